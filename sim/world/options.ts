@@ -23,6 +23,8 @@ export interface WorldOptions {
   readonly explorers: number;
   /** An explorer's longest pause between two batches. Default: 800. */
   readonly explorerThinkMsMax?: number;
+  /** The number of the profile's own clients, where a shrinker may lower it. */
+  readonly profileClients?: number;
   readonly timing: RaftTiming;
   readonly tuning: Tuning;
   readonly surroundings: Surroundings;

@@ -29,6 +29,7 @@ export function optionsProblem(options: WorldOptions): string | null {
   for (const [name, permille] of Object.entries(options.maybes)) {
     if (!isCount(permille)) return `\`options.maybes.${name}\` is not a whole number`;
   }
+  if (!isCount(options.profileClients ?? 0)) return '`options.profileClients` is not a whole number';
   const { compaction = 'levelled', digestWindowEntries = 1, largeValueBytes = 1 } = options.tuning;
   const optional = { compaction, digestWindowEntries, largeValueBytes };
   return (

@@ -127,6 +127,8 @@ export class Shrinker {
       const batches = this.#best.batches.filter((batch) => batch.client !== client);
       this.#attempt({ ...this.#best, batches });
     }
+    for (let fewer = 0; fewer < (this.#best.options.profileClients ?? 0); fewer++)
+      this.#attemptOptions({ profileClients: fewer });
   }
 
   #dropFaults(): void {

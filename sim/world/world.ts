@@ -52,6 +52,9 @@ const KEPT_STORM_MS = 60_000;
 const POWER_CUT_MARKS: ReadonlySet<string> = new Set([
   'a conflicting suffix is replaced',
   'a snapshot is installed',
+  'a shard is forked from its parent',
+  'a node removes its replica of a shard',
+  'a tick deletes keys of another shard',
 ]);
 
 /** The numbers of machines, including spares, and of clients. */

@@ -4,7 +4,9 @@
  *
  * A real crash reveals such a bug only if the lost data is needed later.
  */
+import type { HostedGroup } from '../../../src/server/hosted_group.ts';
 import { Node, type NodeOptions } from '../../../src/server/node.ts';
+import { FIRST_GROUP } from '../../../src/server/node_options.ts';
 import { SimClock } from '../../env/clock.ts';
 import type { SimDisk } from '../../env/disk.ts';
 import { SimNetwork } from '../../env/network.ts';
@@ -31,27 +33,36 @@ export function lossAtPowerCut(node: Node, disk: SimDisk, settings: Settings): s
 
 function lossBetween(node: Node, found: Node | Error): string | null {
   if (found instanceof Error) return `it would not start: ${found.stack ?? found.message}`;
-  const { term, vote } = node.hardState.durable;
+  for (const [group, hosted] of node.groups) {
+    const kept = found.groups.get(group);
+    const loss = kept === undefined ? 'its replica would be gone' : lossInGroup(hosted, kept);
+    if (loss !== null) return group === FIRST_GROUP ? loss : `in group ${group}, ${loss}`;
+  }
+  return null;
+}
+
+function lossInGroup(running: HostedGroup, found: HostedGroup): string | null {
+  const { term, vote } = running.hardState.durable;
   const kept = found.hardState.initial;
   if (kept.term < term || (kept.term === term && vote !== null && kept.vote !== vote)) {
     return `its term ${term} and vote ${vote} are durable, it says; term ${kept.term} and vote ${kept.vote} are`;
   }
-  const { durableIndex } = node.groupLog;
-  const { lastIndex } = found.groupLog;
+  const { durableIndex } = running.log;
+  const { lastIndex } = found.log;
   if (lastIndex < durableIndex) {
     return `its log is durable up to ${durableIndex}, it says; it ends at ${lastIndex}`;
   }
-  const first = Math.max(node.groupLog.firstIndex, found.groupLog.firstIndex);
+  const first = Math.max(running.log.firstIndex, found.log.firstIndex);
   for (let index = first; index <= durableIndex; index++) {
-    const [believed, real] = [node.groupLog.termAt(index), found.groupLog.termAt(index)];
+    const [believed, real] = [running.log.termAt(index), found.log.termAt(index)];
     if (believed !== real) {
       return `entry ${index} of term ${believed} is durable, it says; there is one of term ${real}`;
     }
   }
   const [damaged] = found.store.quarantined;
   if (damaged !== undefined) return `a table of its would be damaged: ${damaged.damage?.message}`;
-  if (found.store.flushedIndex < node.store.flushedIndex) {
-    return `its tables cover ${node.store.flushedIndex} entries, it says; they cover ${found.store.flushedIndex}`;
+  if (found.store.flushedIndex < running.store.flushedIndex) {
+    return `its tables cover ${running.store.flushedIndex} entries, it says; they cover ${found.store.flushedIndex}`;
   }
   return null;
 }

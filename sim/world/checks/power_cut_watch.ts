@@ -39,16 +39,7 @@ export class PowerCutWatch {
     return new WatchedNetwork(network, (to, body) => {
       const { node, id } = machine;
       if (node === null) return;
-      const { raft } = node.replica;
-      const { durable } = node.hardState;
-      if (raft.term === durable.term && raft.vote === durable.vote) return;
-      const { durableIndex } = node.groupLog;
-      const problem = findMessageBeforeDurable(
-        body,
-        nodeOf(to.host),
-        durable,
-        node.groupLog.termAt(durableIndex),
-      );
+      const problem = findMessageBeforeDurable(body, nodeOf(to.host), node.groups);
       if (problem !== null) this.#world.fail('premature promise', `node ${id} says ${problem}`);
     });
   }

@@ -4,8 +4,9 @@
  */
 import { FrameReader } from '../../../src/codec/frame.ts';
 import type { Address, Connection, ConnectionHandler, Listener, Network } from '../../../src/io/network.ts';
-import type { HardState } from '../../../src/raft/output.ts';
+import type { GroupId } from '../../../src/log/entry.ts';
 import { decodeMessage } from '../../../src/replica/message_codec.ts';
+import type { HostedGroup } from '../../../src/server/hosted_group.ts';
 import { decodePeerFrame, PREAMBLE } from '../../../src/server/peers/peer_protocol.ts';
 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
@@ -86,20 +87,20 @@ class WatchedConnection implements Connection {
   }
 }
 
-/**
- * Describes a message that depends on a term or vote that is not durable, or returns null.
- *
- * @param durable The term and vote on disk.
- * @param logTerm The term of the last durable entry. A node restarts in at least this term.
- */
+/** Describes a message that depends on a term or vote that is not durable in its group, or returns null. */
 export function findMessageBeforeDurable(
   body: Uint8Array,
   to: number,
-  durable: HardState,
-  logTerm: number,
+  groups: ReadonlyMap<GroupId, HostedGroup>,
 ): string | null {
   const frame = decodePeerFrame(body);
-  if (frame.kind !== 'raft') return null;
+  const hosted = frame.kind === 'raft' ? groups.get(frame.group) : undefined;
+  if (frame.kind !== 'raft' || hosted === undefined) return null;
+  const { replica, hardState, log } = hosted;
+  const { durable } = hardState;
+  if (replica.raft.term === durable.term && replica.raft.vote === durable.vote) return null;
+  // A node restarts in at least the term of its last durable entry.
+  const logTerm = log.termAt(log.durableIndex);
   const message = decodeMessage(frame.message);
   // Pre-votes promise nothing.
   if (message.type === 'pre-vote' || message.type === 'pre-vote-reply') return null;

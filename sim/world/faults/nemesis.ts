@@ -35,6 +35,9 @@ const HOT_MARKS: ReadonlySet<string> = new Set([
   'a conflicting suffix is replaced',
   'a torn tail of the log is cut',
   'two candidates meet in one term',
+  'a shard is forked from its parent',
+  'a node creates an empty replica of a shard',
+  'a node removes its replica of a shard',
 ]);
 
 export class Nemesis {

@@ -1,5 +1,5 @@
 /**
- * Three to nine nodes under a sample of the general faults, while an operator splits shards, moves replicas, and adds, drains and
+ * Three to nine nodes under the general faults, while an operator splits shards, moves replicas, and adds, drains and
  * removes nodes. The clients' history must be strictly serializable. After the faults, and again after the blackout, all
  * work must finish and every key must be readable.
  */
@@ -17,6 +17,7 @@ import { ShardSafety, unfinishedWork } from './shard_checks.ts';
 import { KEYS, ShardClient, type ShardHistory, TOKEN_KEYS } from './shard_client.ts';
 
 const CLIENTS = 5;
+const HARSH_PERMILLE = 300;
 const SHARDS_MAX = 7;
 const STEP_MS = 4;
 const SETTLE_TIMEOUTS = 300;
@@ -30,21 +31,23 @@ export const SHARDS: Profile = {
     const nodes = random.pick([3, 3, 4, 4, 5, 7]);
     // The atlas damages a minority of all nodes. That is a minority of each shard only if it is one node.
     const mayDamage = nodes <= 4 && random.chance(400);
+    // The general timing and faults leave little time with leaders, so most runs have short timeouts and fewer faults.
+    const isHarsh = random.chance(HARSH_PERMILLE);
+    const { timing, tuning, surroundings } = isHarsh ? general : quietWorld(general);
     const faults = {
-      ...thinned(general.faults, random),
+      ...(isHarsh ? general.faults : thinned(general.faults, random)),
       memberChangeEveryMs: 0,
-      sickDiskEveryMs: 0,
       ...(!mayDamage && NO_DAMAGE),
     };
-    const quiet = { clients: 0, watchers: 0, explorers: 0, powerCutPermille: 0 };
-    // Short timeouts leave time for many splits and transactions between the faults.
-    const { timing, tuning, surroundings } = quietWorld(general);
     return {
       ...general,
-      ...quiet,
+      clients: 0,
+      watchers: 0,
+      explorers: 0,
+      profileClients: CLIENTS,
       timing,
       tuning,
-      surroundings,
+      surroundings: { ...surroundings, ownership: general.surroundings.ownership },
       nodes,
       spares: mayDamage ? 0 : random.below(3),
       faults,
@@ -60,7 +63,7 @@ export const SHARDS: Profile = {
   start: (world) => new ShardedCluster(world),
 };
 
-/** Keeps about half of the kinds of faults, at a third of their rate. The general mix leaves too little time with leaders. */
+/** Keeps about half of the kinds of faults, at a third of their rate. */
 function thinned(faults: FaultMix, random: SimRandom): FaultMix {
   const thin = ([name, value]: [string, number]): [string, number] => {
     if (random.chance(500)) return [name, 0];
@@ -82,7 +85,7 @@ class ShardedCluster implements Actor {
     this.#random = world.random.fork('shards');
     world.invariants.areValuesUnique = false;
     this.#clients = Array.from(
-      { length: CLIENTS },
+      { length: world.options.profileClients ?? CLIENTS },
       (_none, at) => new ShardClient(world, `client${at + 1}`, this.#history),
     );
     const safety = new ShardSafety(world);
