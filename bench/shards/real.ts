@@ -49,7 +49,7 @@ async function withCluster<T>(
 }
 
 /** Like a cluster client: each connection goes to a shard's leader, and pipelines keys of that shard. */
-async function loadOf(
+export async function loadOf(
   server: Server,
   operator: Operator,
   verb: 'SET' | 'GET',

@@ -86,10 +86,14 @@ export class SickDisks {
    */
   #flush({ node, process }: Machine): void {
     if (node === null) return;
-    const applied = node.replica.appliedIndex;
-    const isDue = (): boolean => node.replica.appliedIndex > applied + 2 || node.diskMonitor.status.isStalled;
+    const applied = (): number =>
+      [...node.groups.values()].reduce((sum, { store }) => sum + store.appliedIndex, 0);
+    const before = applied();
+    const isDue = (): boolean => applied() > before + 2 || node.diskMonitor.status.isStalled;
     this.#service.serveUntil(this.#settleMs, isDue);
-    process.run(() => node.store.flush(() => {}));
+    process.run(() => {
+      for (const { store, replica } of node.groups.values()) if (!replica.isInstalling) store.flush(() => {});
+    });
   }
 
   #givesWay(sick: Machine): boolean {

@@ -37,6 +37,10 @@ export class LockQueue {
     this.#waitMs = waitMs;
   }
 
+  get isEmpty(): boolean {
+    return this.#waiters.size === 0;
+  }
+
   /** Like `Replica.execute`. */
   execute(run: Run, done: RunDone, caller: Caller | null): void {
     const { replica } = this.#group;

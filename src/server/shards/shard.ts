@@ -23,6 +23,8 @@ export class Shard implements RoutedReplica {
   report: ShardReport | null = null;
   /** The shard's epoch as a home of transactions, when this node last learned it. */
   epoch = 0;
+  /** Counts the reviews by `ShardUpkeep`. It starts at the first slot, so that the shards' rarer checks do not coincide. */
+  reviews: number;
   readonly #shared: SharedParts;
   #hosted: HostedGroup | null = null;
   #queue: LockQueue | null = null;
@@ -31,6 +33,7 @@ export class Shard implements RoutedReplica {
   constructor(first: number, end: number, shared: SharedParts) {
     this.first = first;
     this.end = end;
+    this.reviews = first;
     this.group = groupOfShard(first);
     this.#shared = shared;
     this.router = makeRouter(this.group, this, shared);
@@ -79,6 +82,14 @@ export class Shard implements RoutedReplica {
     const replica = this.#hosted?.replica;
     if (replica === undefined || this.state === null || replica.maintenance.snapshots.isBusy) return false;
     return isVoter(replica.raft.configuration, replica.raft.id);
+  }
+
+  /** There is no replica, or it sleeps and no request or transaction waits for it. */
+  get isAtRest(): boolean {
+    if (this.#hosted === null) return true;
+    const { state } = this;
+    const isOpen = state !== null && state.intents.size + state.decisions.size > 0;
+    return this.#hosted.replica.isAsleep && !isOpen && this.#queue?.isEmpty === true;
   }
 
   get servesReads(): boolean {

@@ -83,20 +83,28 @@ export function publishTables({ disk, directory }: ShardDisk, done: Done): void 
 }
 
 /** Removes a closed replica's store. `done` is called once the removal is durable. */
-export function removeTables({ disk, directory }: ShardDisk, done: Done): void {
+export function removeTables({ disk, clock, directory }: ShardDisk, done: Done): void {
+  const old = `${directory}/tables.old`;
+  // One file per turn, because freeing a table's pages takes milliseconds.
+  const removeEach = (names: string[]): void =>
+    attempt(done, () => {
+      const name = names.pop();
+      if (name === undefined) {
+        removeLeftovers(disk, directory);
+        done(null);
+        return;
+      }
+      disk.remove(`${old}/${name}`);
+      clock.later(() => removeEach(names));
+    });
   attempt(done, () => {
     if (hasReplica(disk, directory)) {
       removeLeftovers(disk, directory);
-      disk.renameDirectory(`${directory}/tables`, `${directory}/tables.old`);
+      disk.renameDirectory(`${directory}/tables`, old);
     }
     disk.syncDirectory(directory, (error) => {
       if (error !== null) done(error);
-      else {
-        attempt(done, () => {
-          removeLeftovers(disk, directory);
-          done(null);
-        });
-      }
+      else attempt(done, () => removeEach(disk.exists(old) ? [...disk.list(old)] : []));
     });
   });
 }

@@ -19,10 +19,10 @@ import type { ShardContext } from './shard_context.ts';
 
 /** Each pulse checks at most this many sessions, of one shard. */
 const SESSIONS_MAX = 256;
-/** A sleeping replica gets a turn once in this many pulses, for work that nothing announces. */
-const SLEEP_PULSES = 200;
-/** Its tables are checked for reported damage once in this many pulses. */
-const DAMAGE_PULSES = 10;
+/** A sleeping replica gets a turn once in this many reviews, for work that nothing announces. */
+const SLEEP_REVIEWS = 200;
+/** Its tables are checked for reported damage once in this many reviews. */
+const DAMAGE_REVIEWS = 10;
 /** The home repeats a decision after this many election timeouts, in case the coordinator has died. */
 const DECISION_TIMEOUTS = 2;
 /** A shard that is about to split flushes above this share of a memtable, so that the split's own flush is short. */
@@ -44,21 +44,21 @@ export class ShardUpkeep {
     this.#shards = shards;
   }
 
-  review(nowMs: number): void {
+  review(due: readonly Shard[], nowMs: number): void {
     const { all } = this.#shards.map;
     const dueAtMs = this.#dueAtMs;
     this.#dueAtMs = new Map();
-    this.#pulses++;
-    for (const [at, shard] of all.entries()) {
+    for (const shard of due) {
       const { hosted, state } = shard;
       if (hosted === null) continue;
       shard.reviewWaiting();
-      if (hosted.replica.isAsleep && needsTurn(hosted, this.#pulses + at)) hosted.replica.review();
+      if (hosted.replica.isAsleep && needsTurn(hosted, ++shard.reviews)) hosted.replica.review();
       this.#unpinLog(shard, hosted);
-      if (state === null || !shard.isLeader) continue;
-      this.#resolve(shard, state, dueAtMs, nowMs);
-      if (this.#pulses % all.length === at) this.#forgetSessions(shard, hosted);
+      if (state !== null && shard.isLeader) this.#resolve(shard, state, dueAtMs, nowMs);
     }
+    const inTurn = all[this.#pulses++ % all.length];
+    if (inTurn?.isLeader === true && inTurn.state !== null && inTurn.hosted !== null)
+      this.#forgetSessions(inTurn, inTurn.hosted);
     this.#flushBeforeSplits();
   }
 
@@ -162,9 +162,9 @@ export class ShardUpkeep {
   }
 }
 
-function needsTurn({ replica, store }: HostedGroup, pulse: number): boolean {
-  if (pulse % SLEEP_PULSES === 0 || replica.hasTimedWork) return true;
-  return pulse % DAMAGE_PULSES === 0 && store.quarantined.length > 0;
+function needsTurn({ replica, store }: HostedGroup, reviews: number): boolean {
+  if (reviews % SLEEP_REVIEWS === 0 || replica.hasTimedWork) return true;
+  return reviews % DAMAGE_REVIEWS === 0 && store.quarantined.length > 0;
 }
 
 /** Asks the home for its decision, which aborts an undecided transaction, and follows it. */

@@ -29,6 +29,7 @@ import { ShardMap } from './shard_map.ts';
 import { ShardReads } from './shard_reads.ts';
 import { ShardReplicas } from './shard_replicas.ts';
 import { membersIn } from './shard_report.ts';
+import { ShardRota } from './shard_rota.ts';
 import { ShardSettings } from './shard_settings.ts';
 import { ShardUpkeep } from './shard_upkeep.ts';
 
@@ -55,6 +56,7 @@ export class Shards implements ShardContext {
   readonly #parts: ShardsOptions;
   readonly #replicas: ShardReplicas;
   readonly #upkeep: ShardUpkeep;
+  readonly #rota: ShardRota;
   readonly #balancer: Balancer;
   readonly #startedAtMs: number;
   #timer: Timer | null = null;
@@ -82,6 +84,7 @@ export class Shards implements ShardContext {
     this.reads = new ShardReads(this.map);
     this.gossip = new ShardGossip(this);
     this.#upkeep = new ShardUpkeep(this);
+    this.#rota = new ShardRota(this);
     this.#balancer = new Balancer(this);
     this.#replicas = new ShardReplicas({
       shared,
@@ -183,6 +186,7 @@ export class Shards implements ShardContext {
         if (end < shard.end) this.map.learn(end);
         shard.reviewWaiting();
         this.gossip.onTurn(shard);
+        this.#rota.onTurn(shard);
         const unflushedBytes = shard.hosted?.store.unflushedBytes ?? 0;
         if (unflushedBytes > knownBytes) this.#upkeep.onWritten(unflushedBytes - knownBytes);
         knownBytes = unflushedBytes;
@@ -204,9 +208,10 @@ export class Shards implements ShardContext {
     if (this.calls.isStopped) return;
     try {
       const nowMs = this.options.clock.monotonicMs();
-      for (const shard of this.map.all) this.#review(shard, nowMs);
+      const due = this.#rota.due(nowMs);
+      for (const shard of due) this.#review(shard, nowMs);
       this.gossip.pulse();
-      this.#upkeep.review(nowMs);
+      this.#upkeep.review(due, nowMs);
       if (!this.#isDraining) this.#balancer.review(nowMs);
       this.#planPulse();
     } catch (error) {
