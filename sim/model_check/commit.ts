@@ -19,7 +19,7 @@ import { LOCKED } from '../../src/kv/shard/footprint.ts';
 import { SLOTS, slotOf } from '../../src/kv/slots.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import type { NodeOptions } from '../../src/server/node_options.ts';
-import { CrossShard, finish } from '../../src/server/shards/cross_shard.ts';
+import { CrossShard, repeatDecision } from '../../src/server/shards/cross_shard.ts';
 import type { Shard } from '../../src/server/shards/shard.ts';
 import { ShardCalls, type Task } from '../../src/server/shards/shard_calls.ts';
 import { ShardMap } from '../../src/server/shards/shard_map.ts';
@@ -251,7 +251,7 @@ class CommitModel {
         );
       for (const [txn, others] of state?.decisions ?? [])
         add(`shard ${shard.first} repeats ${txn}`, () =>
-          finish(
+          repeatDecision(
             txn,
             others.map((first) => this.#map.ofSlot(first)),
             shard,

@@ -82,7 +82,7 @@ describe('commands over several shards', () => {
 
   it('leave no lock, intent or decision behind', () => {
     client.pipeline(`MSET ${A} 1 ${B} 2 ${C} 3`, `MGET ${A} ${D}`, `RENAME ${A} ${D}`, 'FLUSHALL');
-    rig.run(500);
+    rig.run(1500);
     for (const { id } of rig.machines) {
       for (const { state } of rig.shardsOf(id).map.all)
         expect((state?.intents.size ?? 0) + (state?.decisions.size ?? 0)).toBe(0);

@@ -58,8 +58,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     name: 'decision-forgotten-early',
     what: 'a home forgets its decision although a shard has not confirmed it',
     file: 'src/server/shards/cross_shard.ts',
-    find: ' && confirmed === shards.length',
-    replace: ' && confirmed >= 0',
+    find: "=== 'ok').length === shards.length",
+    replace: "=== 'ok').length >= 0",
   },
   {
     name: 'split-under-an-intent',

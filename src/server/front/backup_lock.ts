@@ -42,7 +42,7 @@ export function* lockShards(
       if (refusal !== undefined) break;
     }
     if (refusal === undefined) return lock;
-    calls.start(finish(lock.txn, lock.shards.slice(0, asked), null));
+    calls.start(finish(lock.txn, lock.shards.slice(0, asked), 'abort'));
     if (refusal.type === 'error') why = `: ${refusal.message}`;
     // A shard without a leader would only hold up the writes of the others again.
     if (refusal.type === 'error' && refusal.reason === undefined) break;
@@ -54,13 +54,13 @@ export function* lockShards(
 export function* unlockShards({ calls }: ShardContext, lock: BackupLock): Task<Result | null> {
   const { txn, shards } = lock;
   const decided = yield* call(homeOf(lock), { type: 'txn-commit', txn, others: null, result: null });
-  calls.start(finish(txn, decided.type === 'error' ? shards : shards.slice(0, -1), null));
+  calls.start(finish(txn, decided.type === 'error' ? shards : shards.slice(0, -1), 'abort'));
   if (decided.type === 'list') return null;
   return decided.type === 'error' ? errorResult('unavailable', decided.message) : RAN_OUT;
 }
 
 export function abandonLock({ calls }: ShardContext, { txn, shards }: BackupLock): void {
-  calls.start(finish(txn, shards, null));
+  calls.start(finish(txn, shards, 'abort'));
 }
 
 function preparesOf(lock: BackupLock, patienceMs: number, order: 'at-once' | 'in-order'): Call[] {

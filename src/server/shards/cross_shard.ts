@@ -74,6 +74,11 @@ export class CrossShard {
   readonly #calls: ShardCalls;
   #name = '';
   #attempts = 0;
+  /**
+   * The decisions that each home may forget. They go with the next commit there, and so need no sync of their own. If none
+   * comes, the home repeats them and forgets them by itself.
+   */
+  readonly #finished = new Map<Shard, string[]>();
 
   constructor(options: NodeOptions, map: ShardMap, calls: ShardCalls) {
     this.#options = options;
@@ -125,11 +130,14 @@ export class CrossShard {
     const evaluated = yield* this.#evaluate(attempt, request);
     const failure = 'failure' in evaluated ? evaluated.failure : requester.hasGivenUp ? CALLER_GONE : null;
     if (failure !== null || 'failure' in evaluated) {
-      this.#calls.start(finish(txn, [...asked], null));
+      this.#calls.start(finish(txn, [...asked], 'abort'));
       return failure ?? AGAIN;
     }
     const [home, others] = [shards[shards.length - 1], shards.slice(0, -1)];
     if (maybe('slow-coordinator')) yield { pauseMs: this.#options.random.below(3 * this.#electionTimeoutMs) };
+    const finished = this.#finished.get(home);
+    this.#finished.delete(home);
+    if (finished !== undefined) this.#calls.start(forget(home, finished));
     // Even a transaction that writes nothing ends with this entry. It proves that all locks were held at the same time.
     const decided = yield* call(home, {
       type: 'txn-commit',
@@ -144,7 +152,10 @@ export class CrossShard {
     }
     const [flag, answer] = itemsOf(decided);
     const hasCommitted = flag?.type === 'flag' && flag.value;
-    this.#calls.start(finish(txn, isError(decided) ? shards : others, hasCommitted ? home : null));
+    this.#calls.start(
+      finish(txn, isError(decided) ? shards : others, hasCommitted ? 'commit' : 'abort'),
+      (isConfirmed) => hasCommitted && isConfirmed && others.length > 0 && addTo(this.#finished, home, txn),
+    );
     if (answer === undefined) return isError(decided) ? decided : AGAIN;
     return once === null ? (evaluated.result ?? answer) : answer;
   }
@@ -271,13 +282,20 @@ function resultsOf(round: Round): Map<Shard, readonly Result[]> {
   return new Map([...round].map(([shard, { results }]) => [shard, results]));
 }
 
-/** Tells the shards the outcome. @param home The home if it has committed. It forgets the decision once all know it. */
-export function* finish(txn: string, shards: readonly Shard[], home: Shard | null): Task<void> {
+/** Tells the shards the outcome. Returns whether all have confirmed it. */
+export function* finish(txn: string, shards: readonly Shard[], outcome: 'commit' | 'abort'): Task<boolean> {
   const results = yield shards.slice(maybe('unreached-shard') ? 1 : 0).map((target) => ({
     target,
-    run: [{ type: 'txn-finish', txn, commits: home !== null }],
+    run: [{ type: 'txn-finish', txn, commits: outcome === 'commit' }],
   }));
-  const confirmed = results.filter(([result]) => result.type === 'ok').length;
-  if (home !== null && shards.length > 0 && confirmed === shards.length)
-    yield* call(home, { type: 'txn-forget', txn });
+  return results.filter(([result]) => result.type === 'ok').length === shards.length;
+}
+
+/** Repeats a home's decision to commit. The home forgets it once all shards know it. */
+export function* repeatDecision(txn: string, shards: readonly Shard[], home: Shard): Task<void> {
+  if (yield* finish(txn, shards, 'commit')) yield* forget(home, [txn]);
+}
+
+function* forget(home: Shard, txns: readonly string[]): Task<void> {
+  yield [{ target: home, run: txns.map((txn) => ({ type: 'txn-forget', txn })) }];
 }

@@ -16,7 +16,7 @@ import { DEFAULT_TIMEOUTS } from '../node_options.ts';
 import { type Done, isStaleRead, type Requester } from '../routing/router_job.ts';
 import { reportsRevision } from '../session/pending_run.ts';
 import { Shard } from './shard.ts';
-import { call, type Target, type Task, withShardName } from './shard_calls.ts';
+import { call, isError, type Target, type Task, withShardName } from './shard_calls.ts';
 import { readFor } from './shard_reads.ts';
 import type { Shards } from './shards.ts';
 import { addTo } from './transaction_plan.ts';
@@ -34,6 +34,8 @@ export class ShardPipeline {
   readonly #shards: Shards;
   #run = NO_RUN;
   #done: Done = () => {};
+  /** Where the run has gone, if it went whole. */
+  #target: Target;
   #requester: Requester = { waitingSinceMs: 0, hasGivenUp: false };
   /** The results so far, at the positions of their requests. */
   #results: (Result | undefined)[] = [];
@@ -42,6 +44,7 @@ export class ShardPipeline {
 
   constructor(shards: Shards) {
     this.#shards = shards;
+    this.#target = shards.first;
   }
 
   /** Like `Router.route`, one run at a time. */
@@ -50,9 +53,33 @@ export class ShardPipeline {
     this.#run = run;
     this.#done = done;
     this.#requester = requester;
-    if (this.#shards.map.isSplit) this.#advance();
-    else this.#shards.first.router.route(run, this.#onUnsplit, 'nearest', requester);
+    const { map, first } = this.#shards;
+    const target = map.isSplit ? this.#onlyTarget() : first;
+    if (target === null) this.#advance();
+    else {
+      this.#target = target;
+      target.router.route(run, map.isSplit ? this.#onWhole : this.#onUnsplit, 'nearest', requester);
+    }
   }
+
+  /** The target that can take the whole run as it is, as with cluster clients. Such a run is not copied. */
+  #onlyTarget(): Target | null {
+    const shard = this.#targetOf(this.#run[0]);
+    if (this.#results.length > 0 || !(shard instanceof Shard)) return null;
+    for (const request of this.#run)
+      if (this.#targetOf(request) !== shard || this.#requestFor(shard, request) !== request) return null;
+    return shard;
+  }
+
+  readonly #onWhole: Done = (results) => {
+    if (results.some(isError)) {
+      for (const [at, result] of results.entries()) this.#take(at, withShardName(this.#target, result));
+      this.#afterRound(results[0]);
+      return;
+    }
+    this.#run = NO_RUN;
+    this.#done(results);
+  };
 
   readonly #onUnsplit: Done = (results) => {
     if (!results.some(isMisrouted)) {

@@ -51,8 +51,8 @@ interface Answered {
 
 /** The read as this shard can serve it here. A bound that its replica cannot check makes it linearizable, which meets any. */
 export function readFor(shard: Shard, read: Read): Read {
-  const { terms, ...plain } = read;
-  if (terms?.consistency !== 'stale') return read;
+  if (read.terms?.consistency !== 'stale') return read;
+  const { terms, ...plain } = { ...read, terms: read.terms };
   const { minPosition, minRevision, maxAgeMs } = terms;
   const index =
     minPosition === undefined ? (minRevision > 0 ? 'narrower' : 'none') : indexIn(minPosition, shard);

@@ -96,8 +96,19 @@ export class ShardReplicas {
     const configuration = configurationOf({ ...parent, founders: foundersOf(parent.group, shared.options) });
     // A node that joined later replays splits that it took no part in.
     if (memberOf(configuration, shared.options.id) === undefined) return true;
+    this.#hurry(parent);
     this.#create(child, { parent, entry, configuration });
     return false;
+  }
+
+  /** Writes wait for the fork, so what it needs later begins now. */
+  #hurry({ replica, store }: HostedGroup): void {
+    this.#options.shared.options.clock.later(() => {
+      if (replica.isStopped || replica.isInstalling) return;
+      store.flush(() => {});
+      // The append tells the followers that the split is committed. The next heartbeat would be later.
+      if (replica.isLeader) replica.propose({ type: 'tick' }, () => {});
+    });
   }
 
   /** Takes a Raft message for a shard without a replica here. */

@@ -12,7 +12,7 @@ import { DEFAULTS } from '../../lsm/store_options.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import { DEFAULT_SNAPSHOT_LIMITS } from '../../replica/transfer/snapshots.ts';
 import type { HostedGroup } from '../hosted_group.ts';
-import { finish } from './cross_shard.ts';
+import { repeatDecision } from './cross_shard.ts';
 import type { Shard } from './shard.ts';
 import { call, type Task } from './shard_calls.ts';
 import type { ShardContext } from './shard_context.ts';
@@ -123,7 +123,7 @@ export class ShardUpkeep {
     const decisionMs = DECISION_TIMEOUTS * (options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
     for (const [txn, others] of decisions)
       whenDue(txn, decisionMs, () =>
-        finish(
+        repeatDecision(
           txn,
           others.map((first) => map.learn(first)),
           shard,
