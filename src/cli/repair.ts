@@ -7,7 +7,7 @@ import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
 import type { KeySpan, Loss } from '../tools/inspect/loss.ts';
-import { assertNoShards, isNodeDirectory, type Repair, repairStore } from '../tools/inspect/repair.ts';
+import { isNodeDirectory, type Repair, repairStore } from '../tools/inspect/repair.ts';
 import { UsageError } from './args.ts';
 import { type Input, withInput } from './backup_input.ts';
 import { describeKey } from './describe.ts';
@@ -51,7 +51,6 @@ async function repairInput(
   const disk = offlineDisk();
   const { to } = command;
   assertStore(disk, directory);
-  assertNoShards(disk, directory);
   const isNode = isNodeDirectory(disk, directory);
   if (isNode && command.as === '') throw nodeError(directory);
   const unlock = lockToRead(directory);
@@ -94,7 +93,7 @@ function nodeError(directory: string): EnvelopeError {
     [
       `${directory} is that of a node: it has a term and a vote, and a repaired node would have forgotten what it has acknowledged and for whom it has voted.`,
       'Of a cluster whose other nodes run: replace the node (docs/operations.md, Replace a node whose disk is lost).',
-      'Of a standalone server: --as server. To get at the data of a node that is left over alone: --as store makes an embedded store of it, which is no node.',
+      'Of a standalone server: --as server. To get at the data of a node that is left over alone: --as store makes an embedded store of it, which is no node. A node with shards needs --as server.',
     ].join('\n'),
   );
 }

@@ -55,6 +55,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   'embedded/level': ['base', 'codec', 'embedded'],
   'tools/inspect': [
     'kinds',
+    'raft',
     'base',
     'io',
     'io/node',

@@ -1,5 +1,5 @@
-/** Backup, restore, import, export, verify and readdress of a cluster with shards, with real processes. */
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+/** Backup, restore, import, export, verify, repair and readdress of a cluster with shards, with real processes. */
+import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, it } from 'vitest';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
@@ -84,8 +84,6 @@ it('stopped nodes with shards are verified, and move to other addresses', async 
   await stop(cluster.ports);
   const first = directoryOf(cluster.ports[0]);
   expect(await cluster.run('verify', first)).toMatch(/^\S+: every checksum holds/);
-  expect(await cluster.run('repair', first, '--as', 'server')).toContain('has shards');
-  expect(existsSync(`${first}.repaired`)).toBe(false);
 
   // The founders move by a new --peers alone, although the shards have recorded the old addresses.
   const ports = await freePorts(8);
@@ -111,4 +109,21 @@ it('stopped nodes with shards are verified, and move to other addresses', async 
   }
   for (const port of third) cluster.startAmong(port, third);
   await expectAllKeys(cluster, third[3]);
+});
+
+it('the last node of a cluster is repaired, and serves all shards alone', async () => {
+  const old = await prepare(3);
+  for (const each of old.ports) old.start(each);
+  await operate(old, old.ports[0], 'SHARD SPLIT INTO 4', 'MSET a 1 b 2 c 3 d 4');
+  await Promise.all(old.ports.map((port) => old.end(port, 'SIGTERM')));
+  const alone = await prepare(1);
+  const [port] = alone.ports;
+  const [from, to] = [`${old.directory}/node-${old.ports[0]}`, `${alone.directory}/node-${port}`];
+  expect(await old.run('repair', from, '--as', 'server', '--to', to)).toContain('nothing is lost');
+  alone.start(port);
+  await operate(alone, port, 'RENAME a e');
+  expect(await alone.run('export', '-', '--node', at(port))).toContain('{"key":"e","value":"1"}');
+  expect(await alone.run('backup', '--from', at(port), `${alone.directory}/backup`)).toContain(
+    'complete with 4 shards',
+  );
 });

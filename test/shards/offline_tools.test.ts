@@ -7,7 +7,6 @@ import { runVerify } from '../../src/cli/verify.ts';
 import { Target } from '../../src/embedded/backup/target.ts';
 import { open } from '../../src/index.ts';
 import { inspect } from '../../src/tools/inspect/inspect.ts';
-import { repairStore } from '../../src/tools/inspect/repair.ts';
 import { copyStore } from '../../src/tools/inspect/store_copy.ts';
 import { verify } from '../../src/tools/inspect/verify.ts';
 import { ShardRig } from './rig.ts';
@@ -93,16 +92,6 @@ describe('an offline copy', () => {
     expect(() => copy(rig, 'backup', '/data', '/backup')).toThrow(path);
     expect(kind === 'new' ? disk.exists('/backup.partial') : disk.list('/backup').length > 0).toBe(false);
   });
-});
-
-it('repair refuses shards', () => {
-  const { rig, machine } = stopped();
-  const options = { ...QUIET, as: 'server', log: 'around' } as const;
-  expect(() =>
-    runTool(rig, machine, ({ disk, clock }) =>
-      repairStore(disk, '/data', new Target(disk, '/repaired'), { ...options, clock }),
-    ),
-  ).toThrow('/data has shards');
 });
 
 it("open refuses a directory with shards, and the tools a shard's directory alone", async () => {

@@ -2,11 +2,14 @@
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
 import type { Disk } from '../../io/disk.ts';
 import { type OpenedFiles, renewManifest } from '../../lsm/store_files.ts';
+import type { Member } from '../../raft/configuration.ts';
 import { HardStateFile } from '../../replica/hard_state_file.ts';
 
 export const GROUP = 1;
 /** A new store shares no history with any cluster, so terms start again. */
 export const TERM = 1;
+/** A shard always records its members. A standalone server never dials itself, so its address here is not used. */
+export const STANDALONE: Member = { id: 1, address: 'localhost:1', identity: 0 };
 
 export function* writeManifest(
   disk: Disk,

@@ -38,7 +38,7 @@ import {
   MEMBERS_MAX,
   type Member,
 } from '../../raft/configuration.ts';
-import { GROUP, writeVotes } from '../inspect/new_store.ts';
+import { GROUP, STANDALONE, writeVotes } from '../inspect/new_store.ts';
 import { isNodeDirectory } from '../inspect/repair.ts';
 import { copyStore, type StoreCopy, type StoreCopyOptions } from '../inspect/store_copy.ts';
 import { placeShards, restoredSettings } from './restored_shards.ts';
@@ -46,8 +46,6 @@ import { type GroupTables, writeFile, writeStore } from './store_writing.ts';
 
 /** The key of `server/shards/shard_settings.ts`. */
 const SETTINGS_KEY = storeKey(SYSTEM_BUCKET, utf8('shards'));
-/** A shard always records its members. A standalone server never dials itself, so its address here is not used. */
-const STANDALONE: Member = { id: 1, address: 'localhost:1', identity: 0 };
 
 /** Records in key order. A null value deletes the key. */
 type Records = readonly (readonly [key: Uint8Array, value: Uint8Array | null])[];
