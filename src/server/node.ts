@@ -34,6 +34,8 @@ import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from './node_options.t
 import { type NotReady, nodeStatus, whyNotReady } from './node_status.ts';
 import { Peers } from './peers/peers.ts';
 import type { Router } from './routing/router.ts';
+import { ShardReadiness } from './shard_readiness.ts';
+import { shardsWithoutLeader } from './shards/shard_status.ts';
 import { Shards } from './shards/shards.ts';
 import { Shutdown } from './shutdown.ts';
 
@@ -51,6 +53,7 @@ export class Node {
   /** Those of the hosted groups, and of the shards that lie on other nodes. */
   readonly #routers = new Map<GroupId, Router>();
   readonly #shards: Shards;
+  readonly #shardReadiness: ShardReadiness;
   #isFlushPlanned = false;
   readonly #peers: Peers;
   readonly #door: FrontDoor;
@@ -135,6 +138,7 @@ export class Node {
       routers: this.#routers,
     });
     this.#shards = shards;
+    this.#shardReadiness = new ShardReadiness(shards);
     peers.onLinkUp = (peer) => shards.gossip.onPeerReset(peer);
     this.#door = new FrontDoor({
       options,
@@ -201,16 +205,25 @@ export class Node {
   whyNotReady(): NotReady[] {
     if (this.isStopped) return ['stopping'];
     const { status } = this.diskMonitor;
-    // A shard without a leader takes only its own keys down, on every node alike. Sending clients elsewhere would not help.
-    const ofNode =
-      ({ group }: HostedGroup) =>
-      (why: NotReady) =>
-        shardOfGroup(group) === null || why === 'disk full';
-    return [
-      ...new Set(
-        [...this.#groups.values()].flatMap((group) => whyNotReady(group, status).filter(ofNode(group))),
+    const reasons = new Set(
+      [...this.#groups.values()].flatMap((hosted) =>
+        whyNotReady(hosted, status).filter(
+          (why) => shardOfGroup(hosted.group) === null || why === 'disk full',
+        ),
       ),
-    ];
+    );
+    if (this.#shardReadiness.isCatchingUp) reasons.add('catching up');
+    if (reasons.size === 0) this.#shardReadiness.onReady();
+    return [...reasons];
+  }
+
+  /** The answer of /readyz. A shard without a leader is down on every node alike, so it is named but is no reason. */
+  readiness(): { readonly isReady: boolean; readonly text: string } {
+    const reasons = this.whyNotReady();
+    const down = shardsWithoutLeader(this.#shards);
+    const lines: string[] = reasons.length === 0 ? ['ok'] : [...reasons];
+    if (down.length > 0) lines.push(`shards without a leader: ${down.join(' ')}`);
+    return { isReady: reasons.length === 0, text: lines.join('\n') };
   }
 
   /** For the admin port; not a stable interface. */

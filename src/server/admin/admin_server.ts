@@ -90,8 +90,8 @@ export class AdminServer {
     if (path === '/livez') return [200, 'ok'];
     if (node === null) return [503, 'starting'];
     if (path === '/readyz') {
-      const reasons = node.whyNotReady();
-      return reasons.length === 0 ? [200, 'ok'] : [503, reasons.join('\n')];
+      const { isReady, text } = node.readiness();
+      return [isReady ? 200 : 503, text];
     }
     const refusal = await refusalOf(request, this.#identities.get(request.socket), node.internals.door);
     if (refusal !== null) return refusal;

@@ -53,6 +53,10 @@ export function hostedGroups({ map, first }: ShardContext): HostedGroup[] {
   return [first, ...map.all.flatMap(({ hosted }) => hosted ?? [])];
 }
 
+export function shardsWithoutLeader({ map }: Pick<ShardContext, 'map'>): number[] {
+  return map.all.flatMap(({ first, leader }) => (leader === null ? [first] : []));
+}
+
 /** The fields of INFO. A cluster that was never split has none. */
 export function shardInfo({ map }: ShardContext): Record<string, string | number> {
   if (!map.isSplit) return {};
@@ -60,8 +64,7 @@ export function shardInfo({ map }: ShardContext): Record<string, string | number
     shards: map.all.length,
     shards_hosted: map.all.filter(({ hosted }) => hosted !== null).length,
     shards_led: map.all.filter(({ isLeader }) => isLeader).length,
-    shards_without_leader:
-      map.all.flatMap(({ first, leader }) => (leader === null ? [first] : [])).join(' ') || 'none',
+    shards_without_leader: shardsWithoutLeader({ map }).join(' ') || 'none',
   };
 }
 
