@@ -8,7 +8,7 @@ import { setFlagsFromString } from 'node:v8';
 import { parseHost } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { assertComplete } from '../embedded/backup/paths.ts';
-import type { Logger, LogLevel } from '../io/logger.ts';
+import type { LogLevel } from '../io/logger.ts';
 import type { Address } from '../io/network.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { lockDirectory } from '../io/node/directory_lock.ts';
@@ -44,7 +44,7 @@ type Start =
   /** A member that joined later, or that joins now through the node `via`. */
   | { readonly type: 'joined'; readonly self: Address; readonly via: Address | null };
 
-/** File descriptors that clients cannot use. With a low system limit, half of all descriptors are reserved instead. */
+/** File descriptors that neither clients nor shards can use. With a low system limit, half of all descriptors are reserved instead. */
 const RESERVED_FILES = 256;
 /**
  * V8 counts buffers as heap growth when it schedules full collections. A node's heap is about 12 MB, and its sockets
@@ -91,6 +91,9 @@ export async function startNode(options: HostOptions): Promise<Node> {
   if (options.clear) clearDirectory(directory);
   if (anew !== null) writeIdentity(directory, anew);
   const place = await placeOf(options);
+  const openFiles = openFilesMax();
+  const descriptorsMax = descriptorsMaxOf(openFiles);
+  const connectionsWanted = tuning.connectionsMax ?? CONNECTIONS_MAX;
   const node = await new Promise<Node>((resolve, reject) => {
     Node.open(
       {
@@ -107,7 +110,8 @@ export async function startNode(options: HostOptions): Promise<Node> {
         logger,
         logging: logger,
         diskSpace: () => diskSpace(directory),
-        connectionsMax: connectionsMax(tuning.connectionsMax ?? CONNECTIONS_MAX, logger),
+        connectionsMax: Math.min(connectionsWanted, descriptorsMax),
+        descriptorsMax,
         store: { ...tuning.store, runBuilder: new ThreadRunBuilder(diskOptions.reads) },
         onFailure: (error) => {
           process.stderr.write(`envelopedb: node ${place.id} cannot go on: ${error.message}\n`);
@@ -121,6 +125,9 @@ export async function startNode(options: HostOptions): Promise<Node> {
     );
   });
   setStopper(stopperOf(node, logger));
+  const { limit: connections } = node.internals.door.node.connections;
+  if (openFiles !== null && connections < connectionsWanted)
+    logger.log('warn', 'connections-limited', { connections, open_files: openFiles });
   await listening(node);
   const { host } = place.listen ?? place.members[place.id - 1];
   const why = describeExposure(host, node, security ?? {});
@@ -185,14 +192,10 @@ function residentBytes(): number {
   }
 }
 
-/** Limits connections so that clients cannot use up the descriptors that the node needs for its files. */
-function connectionsMax(wanted: number, logger: Logger): number {
-  const files = openFilesMax();
-  if (files === null) return wanted;
-  const connections = Math.max(Math.floor(files / 2), files - RESERVED_FILES);
-  if (connections >= wanted) return wanted;
-  logger.log('warn', 'connections-limited', { connections, open_files: files });
-  return connections;
+/** Clients must not use up the descriptors that the node needs for its files. */
+function descriptorsMaxOf(openFiles: number | null): number {
+  if (openFiles === null) return Number.POSITIVE_INFINITY;
+  return Math.max(Math.floor(openFiles / 2), openFiles - RESERVED_FILES);
 }
 
 async function placeOf(

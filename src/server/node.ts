@@ -145,7 +145,10 @@ export class Node {
       first,
       groups: this.#groups,
       shards,
-      connections: new ConnectionLimit(options.connectionsMax ?? CONNECTIONS_MAX),
+      connections: new ConnectionLimit(options.connectionsMax ?? CONNECTIONS_MAX, {
+        max: options.descriptorsMax ?? Number.POSITIVE_INFINITY,
+        shards: () => shards.map.all.length,
+      }),
       port: () => this.port,
       status: () => this.status(),
       onFailure,

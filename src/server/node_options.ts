@@ -92,6 +92,8 @@ export interface NodeOptions {
   readonly luaRunner?: LuaRunner;
   /** Limit on open connections, including those of peers. Further clients get an error and are closed. */
   readonly connectionsMax?: number;
+  /** The file descriptors that connections and shards may use together. By default there is no limit. */
+  readonly descriptorsMax?: number;
   /** Called after a fatal error has stopped the node. */
   readonly onFailure: (error: Error) => void;
 }

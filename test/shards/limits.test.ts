@@ -83,3 +83,17 @@ describe('a split cluster', () => {
     expect(split(3, 3).client().ask('WAIT 1 0')).toBe(1);
   });
 });
+
+describe('the connection limit', () => {
+  const refusalOf = (rig: ShardRig): string | undefined =>
+    Array.from({ length: 120 }, () => rig.connect(1).ask('PING\r\n', 5)).find((reply) => reply[0] === '-');
+
+  it('leaves four descriptors for each shard', () => {
+    expect(refusalOf(split(1, 1, { descriptorsMax: 100 }))).toContain('this node takes 84 at a time');
+    expect(refusalOf(split(1, 1, { descriptorsMax: 200, connectionsMax: 100 }))).toContain('takes 100');
+  });
+
+  it('leaves a few connections for operators, however many shards there are', () => {
+    expect(refusalOf(split(1, 1, { descriptorsMax: 20 }))).toContain('this node takes 16 at a time');
+  });
+});

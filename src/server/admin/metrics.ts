@@ -89,7 +89,7 @@ function clients(out: Families, door: FrontDoor): void {
     by('direction', { received: counts.bytesIn, sent: counts.bytesOut }),
   );
   out.gauge('connections', 'Open connections, those of other nodes included', node.connections.size);
-  out.gauge('connections_max', 'Limit on open connections', node.connections.max);
+  out.gauge('connections_max', 'Limit on open connections', node.connections.limit);
   out.counter('connections_accepted_total', 'Clients admitted', counts.clients);
   out.counter('connections_rejected_total', 'Connections past the limit', counts.rejected);
   out.counter('connections_evicted_total', 'Clients closed to free memory', door.memory.evicted);

@@ -49,7 +49,7 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       uptime_in_seconds: seconds,
       uptime_in_days: Math.floor(seconds / 86_400),
     },
-    Clients: { connected_clients: door.clients.size, maxclients: node.connections.max, blocked_clients: 0 },
+    Clients: { connected_clients: door.clients.size, maxclients: node.connections.limit, blocked_clients: 0 },
     Memory: {
       ...(usage && { used_memory: usage.memoryBytes, used_memory_rss: usage.memoryBytes }),
       number_of_cached_scripts: door.scripts.size,

@@ -11,16 +11,36 @@ import type { Connection } from '../../io/network.ts';
 const PEERS_SPARE = 32;
 /** How many connections that have sent nothing yet, or were refused, are allowed beyond the limit. */
 const PROVISIONAL_MAX = 32;
+/** A replica holds two vote files and a manifest open, and at times a table that it writes. */
+const DESCRIPTORS_PER_SHARD = 4;
+/** Shards leave this many connections, so that an operator can still reach the node. */
+const CONNECTIONS_MIN = 16;
+
+export interface Descriptors {
+  /** The file descriptors that connections and shards share. */
+  readonly max: number;
+  /** All shards of the cluster, since any of them may move to this node while its connections stay open. */
+  readonly shards: () => number;
+}
 
 export class ConnectionLimit implements Iterable<Connection> {
+  /** The configured limit. */
   max: number;
+  readonly #descriptors: Descriptors;
   readonly #all = new Set<Connection>();
   /** Connections that do not count towards the limit, oldest first. */
   readonly #provisional = new Set<Connection>();
 
   /** @param max Includes connections from peers. */
-  constructor(max: number) {
+  constructor(max: number, descriptors: Descriptors) {
     this.max = max;
+    this.#descriptors = descriptors;
+  }
+
+  /** The limit in force: `max`, or less if the shards need the descriptors. */
+  get limit(): number {
+    const left = this.#descriptors.max - DESCRIPTORS_PER_SHARD * this.#descriptors.shards();
+    return Math.min(this.max, Math.max(CONNECTIONS_MIN, left));
   }
 
   get size(): number {
@@ -33,7 +53,7 @@ export class ConnectionLimit implements Iterable<Connection> {
 
   /** Adds a new connection, which must already have a handler. */
   add(connection: Connection): void {
-    const isFull = this.#taken >= this.max;
+    const isFull = this.#taken >= this.limit;
     this.#all.add(connection);
     if (!isFull) return;
     this.#provisional.add(connection);
@@ -46,7 +66,7 @@ export class ConnectionLimit implements Iterable<Connection> {
   /** Decides, after its first byte, whether a connection may stay. */
   admits(connection: Connection, who: 'client' | 'peer'): boolean {
     if (!this.#provisional.has(connection)) return true;
-    if (this.#taken >= this.max + (who === 'peer' ? PEERS_SPARE : 0)) return false;
+    if (this.#taken >= this.limit + (who === 'peer' ? PEERS_SPARE : 0)) return false;
     this.#provisional.delete(connection);
     return true;
   }

@@ -152,7 +152,7 @@ export class Listeners {
     const { door } = this.#parts;
     const { connections } = this.#node;
     const codec = codecFor(firstByte);
-    let why = `too many connections: this node takes ${connections.max} at a time`;
+    let why = `too many connections: this node takes ${connections.limit} at a time`;
     if (connections.admits(connection, 'client')) {
       const refusal = clientRefusal(connection, security);
       if (refusal === null) return new Session(connection, door, codec);
