@@ -24,6 +24,8 @@ import type { HardState } from '../raft/output.ts';
 const RECORD_BYTES = 48;
 const MAGIC = 0x54534845; // "EHST"
 const VERSION = 1;
+/** The same layout, in the first group of a node with shards. Releases that know no shards refuse it. */
+const SHARDED_VERSION = 2;
 const NAMES = ['vote-a', 'vote-b'] as const;
 /** Retry interval while the disk is full. */
 const RETRY_MS = 1000;
@@ -49,7 +51,7 @@ interface Copy {
   readonly lastIsIntact: boolean;
 }
 
-type Newest = HardState & { readonly generation: number };
+type Newest = HardState & { readonly generation: number; readonly version: number };
 
 type SaveCallback = (error: Error | null) => void;
 
@@ -57,6 +59,7 @@ export class HardStateFile {
   /** The state that was read at open. */
   readonly initial: HardState;
   #generation: number;
+  #version: number;
   readonly #options: HardStateOptions;
   readonly #files: AppendFile[];
   /** For each file, the end offset of the last durable record. */
@@ -75,6 +78,7 @@ export class HardStateFile {
     this.#ends = files.map(({ position }) => position);
     this.initial = opened;
     this.#generation = opened.generation;
+    this.#version = opened.version;
     this.#durable = opened;
   }
 
@@ -107,7 +111,12 @@ export class HardStateFile {
       }
       if (newest === null) options.assertMayBeNew?.();
       // Write a record even before the first vote, so that lost files can be distinguished from a new node.
-      rewriteBothCopies(options, copies, newest ?? { term: 0, vote: null, generation: 1 }, done);
+      rewriteBothCopies(
+        options,
+        copies,
+        newest ?? { term: 0, vote: null, generation: 1, version: VERSION },
+        done,
+      );
     } catch (error) {
       done({ ok: false, error: toError(error) });
     }
@@ -127,6 +136,14 @@ export class HardStateFile {
     if (this.#saving === null) this.#startSave();
   }
 
+  /** Raises the format version for good, by saving the newest state again. */
+  markSharded(done: SaveCallback): void {
+    const isMarked = this.#version === SHARDED_VERSION;
+    this.#version = SHARDED_VERSION;
+    if (isMarked) done(null);
+    else this.save(this.#next?.state ?? this.#saving ?? this.#durable, done);
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const file of this.#files) file.close();
@@ -138,7 +155,11 @@ export class HardStateFile {
     this.#next = null;
     this.#saving = job.state;
     this.#generation++;
-    const record = encodeRecord(this.#options, job.state, this.#generation);
+    const record = encodeRecord(this.#options, {
+      ...job.state,
+      generation: this.#generation,
+      version: this.#version,
+    });
     this.#write(0, record, job.done);
   }
 
@@ -200,7 +221,7 @@ function rewriteBothCopies(
   done: (outcome: Outcome<HardStateFile>) => void,
 ): void {
   const { disk, directory } = options;
-  const record = encodeRecord(options, state, state.generation);
+  const record = encodeRecord(options, state);
   /** One copy at a time, so that the other stays intact. */
   const next = (at: number): void => {
     if (at === NAMES.length) {
@@ -302,14 +323,14 @@ function readAll(disk: Disk, path: string): Uint8Array {
   }
 }
 
-function encodeRecord(options: HardStateOptions, state: HardState, generation: number): Uint8Array {
+function encodeRecord(options: HardStateOptions, state: Newest): Uint8Array {
   const record = new Uint8Array(RECORD_BYTES);
   const view = new DataView(record.buffer);
   view.setUint32(0, MAGIC, true);
-  view.setUint16(4, VERSION, true);
+  view.setUint16(4, state.version, true);
   view.setUint32(8, options.group, true);
   view.setUint32(12, options.node, true);
-  view.setBigUint64(16, BigInt(generation), true);
+  view.setBigUint64(16, BigInt(state.generation), true);
   view.setBigUint64(24, BigInt(state.term), true);
   view.setBigUint64(32, BigInt(state.vote ?? 0), true);
   view.setUint32(44, crc32(record.subarray(0, 44)), true);
@@ -325,7 +346,8 @@ function decodeRecord(
   if (!isIntact(record)) return null;
   const view = new DataView(record.buffer, record.byteOffset, record.length);
   const version = view.getUint16(4, true);
-  if (version !== VERSION) throw new CorruptionError(path, offset, `format version ${version} is not known`);
+  if (version !== VERSION && version !== SHARDED_VERSION)
+    throw new CorruptionError(path, offset, `format version ${version} is not known`);
   const node = view.getUint32(12, true);
   if (node !== options.node || view.getUint32(8, true) !== options.group) {
     throw new EnvelopeError(
@@ -335,6 +357,7 @@ function decodeRecord(
   }
   const vote = Number(view.getBigUint64(32, true));
   return {
+    version,
     generation: Number(view.getBigUint64(16, true)),
     term: Number(view.getBigUint64(24, true)),
     vote: vote === 0 ? null : vote,

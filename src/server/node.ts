@@ -112,7 +112,10 @@ export class Node {
       onFailure,
       first: () => first,
       onCrossSlot: () => this.#door.counts.crossSlotScripts++,
-      prepareSplit: (parent, entry, at) => this.#shards.prepareSplit(parent, entry, at),
+      prepareSplit: (parent, entry, at) => {
+        this.#markSharded();
+        return this.#shards.prepareSplit(parent, entry, at);
+      },
       flushLater: () => this.#flushLater(),
     };
     for (const parts of groups.filter(({ group }) => shardOfGroup(group) === null)) {
@@ -168,8 +171,10 @@ export class Node {
     first.stateMachine.onSystemChange = () => {
       this.#door.users.load();
       shards.onSystemChange();
+      if (shards.map.isSplit) this.#markSharded();
     };
     shards.open(groups.filter(({ group }) => shardOfGroup(group) !== null));
+    if (shards.map.isSplit) this.#markSharded();
     this.#peers.linkMembers();
   }
 
@@ -288,6 +293,13 @@ export class Node {
     });
     const nodes = this.replica.raft.configuration.members.length;
     logger.log('info', 'node-started', { node: id, address: formatAddress(address), nodes });
+  }
+
+  /** A release without shards would serve an empty first group from this directory, so make it refuse to start. */
+  #markSharded(): void {
+    this.hardState.markSharded((error) => {
+      if (error !== null) this.#fail(error);
+    });
   }
 
   #flushLater(): void {

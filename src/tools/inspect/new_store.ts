@@ -1,4 +1,5 @@
 /** Writes the manifest and the vote files of a store that a repair or a restore creates. */
+import { shardsWithDirectory } from '../../embedded/backup/paths.ts';
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
 import type { Disk } from '../../io/disk.ts';
 import { type OpenedFiles, renewManifest } from '../../lsm/store_files.ts';
@@ -22,6 +23,7 @@ export function* writeManifest(
   );
 }
 
+/** For the first group, call it after the shards' directories are made. */
 export function* writeVotes(
   disk: Disk,
   directory: string,
@@ -35,6 +37,7 @@ export function* writeVotes(
   );
   try {
     yield (done) => file.save({ term: TERM, vote }, done);
+    if (shardsWithDirectory(disk, directory).length > 0) yield (done) => file.markSharded(done);
   } finally {
     file.close();
   }
