@@ -169,7 +169,8 @@ describe('a standalone server with shards', () => {
 
   it('keeps a transaction whole, whenever it was interrupted', () => {
     const outcomes = new Set<string>();
-    for (let ms = 0; !outcomes.has('2,2 none'); ms += 0.5) {
+    // A power failure keeps a random part of the unsynced entries, so the four outcomes come in no fixed order.
+    for (let ms = 0; ms < 20 && outcomes.size < 4; ms += 0.1) {
       const rig = new ShardRig(1);
       rig.operate('SHARD SPLIT INTO 2');
       const writer = rig.client();
