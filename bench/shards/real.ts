@@ -3,7 +3,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { slotOf } from '../../src/kv/slots.ts';
 import { eventually } from '../../test/process/cluster.ts';
-import { type Exchange, withLoad } from '../load.ts';
+import { type Exchange, type Load, withLoad } from '../load.ts';
 import { memoryBytes, processorUs, type Server, startCluster } from '../servers.ts';
 import { ask, Operator } from './operator.ts';
 
@@ -14,6 +14,11 @@ const VALUE = 'v'.repeat(100);
 const PIPELINE = 16;
 const CONNECTIONS = 48;
 const TURNS = 10;
+/** Without a pause, the client that watches a split or a move would take one core for itself. */
+const PROBE_PAUSE_MS = 10;
+/** A cluster is at rest if it uses less than this much processor time in this period. */
+const [REST_US, REST_MS] = [800_000, 2000];
+const REST_PERIODS_MAX = 10;
 
 function exchange(commands: readonly (readonly string[])[], reply: string): Exchange {
   const request = commands.map(
@@ -156,21 +161,37 @@ export function measureTransaction(): Promise<Row[]> {
   });
 }
 
+/** Waits until compactions and removals have ended. All nodes share one disk, so they would count for the next figure. */
+async function restOf({ pids }: Server): Promise<void> {
+  const usedUs = (): number => pids.reduce((sum, pid) => sum + processorUs(pid), 0);
+  for (let periods = 0; periods < REST_PERIODS_MAX; periods++) {
+    const beforeUs = usedUs();
+    await pause(REST_MS);
+    if (usedUs() - beforeUs < REST_US) return;
+  }
+}
+
 /** Runs `work` while one connection writes to all shards. Returns its longest wait; a failed write rejects. */
 async function longestWaitMs(port: number, work: () => Promise<unknown>): Promise<number> {
-  let isDone = false;
-  const script = (step: number): Exchange | null =>
-    isDone ? null : exchange([['SET', `probe:${step % 64}`, VALUE]], '+OK\r\n');
+  let [isDone, longestMs] = [false, 0];
   const finished = work().finally(() => {
     isDone = true;
   });
-  const [{ latenciesMs }] = await Promise.all([withLoad([port], 1, (load) => load.run(script)), finished]);
-  return latenciesMs.reduce((longest, ms) => Math.max(longest, ms), 0);
+  const probe = async (load: Load): Promise<void> => {
+    for (let count = 0; !isDone; count++) {
+      const write = exchange([['SET', `probe:${count % 64}`, VALUE]], '+OK\r\n');
+      const { latenciesMs } = await load.run((step) => (step === 0 ? write : null));
+      longestMs = Math.max(longestMs, latenciesMs[0]);
+      await pause(PROBE_PAUSE_MS);
+    }
+  };
+  await Promise.all([withLoad([port], 1, probe), finished]);
+  return longestMs;
 }
 
 /** A cluster of four nodes, whose shard 0 has the data on three of them. The shard of the last slot stays empty. */
 export function measureSplitAndMove(mib: number): Promise<Row[]> {
-  return withCluster(4, async (_server, operator) => {
+  return withCluster(4, async (server, operator) => {
     await operator.operate('SHARD SET REPLICAS 3', 'SHARD SPLIT AT 16383');
     const [{ port, voters, leader }] = await operator.shards();
     const value = 'v'.repeat(1000);
@@ -184,10 +205,12 @@ export function measureSplitAndMove(mib: number): Promise<Row[]> {
           );
     await withLoad([port], 8, (load) => load.run(fill));
     await ask(port, ['FLUSH']);
+    await restOf(server);
     const [from, to] = [voters.find((id) => id !== leader), [1, 2, 3, 4].find((id) => !voters.includes(id))];
     const startMs = performance.now();
     const moveWaitMs = await longestWaitMs(port, () => operator.operate(`SHARD MOVE 0 ${from} ${to}`));
     const rate = (mib * MIB) / 1000 / (performance.now() - startMs);
+    await restOf(server);
     const splitWaitMs = await longestWaitMs(port, async () => {
       await ask(port, ['SHARD', 'SPLIT', 'AT', '8192']);
       await eventually('the split', 60_000, async () =>

@@ -62,14 +62,12 @@ export class Journal {
     }
   }
 
-  /** A journal with the drops of this one, and with the changes of the store keys that `keeps` accepts. */
-  copy(limits: JournalLimits, keeps: (key: Uint8Array) => boolean): Journal {
-    const copy = new Journal(this.#start, limits);
-    this.since(this.#start, ({ revision, kind, key }) => {
-      if (kind === ChangeKind.Drop || keeps(key)) copy.add(revision, kind, key);
-      return 'more';
-    });
-    return copy;
+  /** A journal with the same changes so far. It shares their memory, so this takes no time. */
+  fork(limits: JournalLimits): Journal {
+    const fork = new Journal(this.#start, limits);
+    fork.#older = this.#older;
+    fork.#newer = this.#newer.fork(limits);
+    return fork;
   }
 
   /** Visits the changes after `revision`, oldest first, until `visit` stops. `revision` must be at least `start`. */
@@ -100,6 +98,18 @@ class Part {
 
   get lastRevision(): Index {
     return this.#count === 0 ? 0 : this.#revisions[this.#count - 1];
+  }
+
+  /** The fork's arrays end with its last change, so its next change moves it to new ones. */
+  fork(limits: JournalLimits): Part {
+    const fork = new Part(limits);
+    if (this.#count === 0) return fork;
+    fork.#count = this.#count;
+    fork.#revisions = this.#revisions.subarray(0, this.#count);
+    fork.#kinds = this.#kinds.subarray(0, this.#count);
+    fork.#ends = this.#ends.subarray(0, this.#count);
+    fork.#bytes = this.#bytes.subarray(0, this.#ends[this.#count - 1]);
+    return fork;
   }
 
   /** Returns false if the part is full. */

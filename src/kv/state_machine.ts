@@ -18,7 +18,7 @@ import { isWorthPruning } from './expiry_index.ts';
 import { readFeed } from './feed.ts';
 import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
 import { JournaledCells } from './journaled_cells.ts';
-import { configurationKey, keyInStoreKey, lentStoreKey, timeKey } from './key_space.ts';
+import { configurationKey, lentStoreKey, timeKey } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
 import type { SteppedRead } from './long_reads.ts';
@@ -40,7 +40,6 @@ import { loadSession, type SessionRecord } from './sessions.ts';
 import { shardRefusal } from './shard/footprint.ts';
 import type { ShardState } from './shard/shard_state.ts';
 import { eachKey, firstSlice, isWork, type ResultOrWork } from './slices.ts';
-import { hasKey, type SlotRange } from './slots.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
 import type { DamageGuard } from './stepped_reads.ts';
 import { GuardedRead, PinnedRead, scanCollection } from './stepped_reads.ts';
@@ -212,8 +211,8 @@ export class StateMachine {
   }
 
   /** Lets a new shard's feeds continue from positions in its parent, which must be at the same index. */
-  inheritJournal(parent: StateMachine, slots: SlotRange): void {
-    this.#useJournal(parent.#journal.copy(this.#journalLimits, (key) => hasKey(slots, keyInStoreKey(key))));
+  inheritJournal(parent: StateMachine): void {
+    this.#useJournal(parent.#journal.fork(this.#journalLimits));
   }
 
   #useJournal(journal: Journal): void {

@@ -37,6 +37,7 @@ import {
 import { finishLookup, iteratorSources } from './store_reads.ts';
 import { statisticsOf } from './store_statistics.ts';
 import type { KeySpan, Table } from './table.ts';
+import type { LinkedReaders, TableReader } from './table_reader.ts';
 import { closeOpenedTables, type OpenedTable, openTables, type TableSet } from './table_set.ts';
 import { ValuePlace } from './value_place.ts';
 import { decodeReference, encodeReference } from './value_reference.ts';
@@ -96,7 +97,7 @@ export class Store implements StoreEvents {
    * Recovers a store or creates a new one. `done` gets CorruptionError for a damaged or missing file, DiskError if the disk
    * fails, and EnvelopeError `INVALID` or `UNSUPPORTED` for an unknown compression.
    */
-  static open(options: StoreOptions, done: (outcome: Outcome<Store>) => void): void {
+  static open(options: StoreOptions, done: (outcome: Outcome<Store>) => void, linked?: LinkedReaders): void {
     const { disk, directory, clock } = options;
     let opened: readonly OpenedTable[] = [];
     const fail = (error: unknown): void => {
@@ -107,7 +108,7 @@ export class Store implements StoreEvents {
       const settings = settingsOf(options);
       disk.makeDirectory(directory);
       const state = readState(disk, directory);
-      opened = openTables(settings, state);
+      opened = openTables(settings, state, linked);
       renewManifest(disk, directory, state, (outcome) => {
         if (outcome.ok) done({ ok: true, value: new Store(settings, outcome.value, opened) });
         else fail(outcome.error);
@@ -363,6 +364,12 @@ export class Store implements StoreEvents {
       return { number, level, run, low, end };
     });
     return { flushedIndex, tables, nextFile: this.#tables.nextFile, release: () => version.release() };
+  }
+
+  /** The readers of the intact tables, open while those are held. With them a fork opens without reading anything. */
+  tableReaders(): Map<number, TableReader> {
+    const intact = this.#tables.version.placed().filter(({ table }) => table.damage === null);
+    return new Map(intact.map(({ table }) => [table.number, table.reader]));
   }
 
   /**

@@ -2,6 +2,7 @@
  * A table's file, with retries for reads that fail with EIO. A persistent failure is a disk error, or counts as table damage
  * if the store can repair tables from another replica.
  */
+import { assert } from '../base/assert.ts';
 import { CorruptionError } from '../base/errors.ts';
 import { isReadError, readWithRetries } from '../base/read_error.ts';
 import type { Disk, ReadFile } from '../io/disk.ts';
@@ -14,24 +15,33 @@ export class TableFile implements ReadFile {
   readonly size: number;
   readonly #file: ReadFile;
   readonly #unreadable: Unreadable;
+  /** The open objects that share `#file`. */
+  readonly #users: { count: number };
+  #isOpen = true;
 
   /** @throws DiskError, or CorruptionError if `unreadable` is `damage`. */
   static open(disk: Disk, path: string, unreadable: Unreadable): TableFile {
     try {
-      return new TableFile(
-        readWithRetries(() => disk.open(path, 'random')),
-        unreadable,
-      );
+      const file = readWithRetries(() => disk.open(path, 'random'));
+      return new TableFile(path, file, { count: 0 }, unreadable);
     } catch (error) {
       throw unreadable === 'damage' && isReadError(error) ? damageOf(path, 0, 'it cannot be opened') : error;
     }
   }
 
-  private constructor(file: ReadFile, unreadable: Unreadable) {
+  private constructor(path: string, file: ReadFile, users: { count: number }, unreadable: Unreadable) {
     this.#file = file;
+    this.#users = users;
     this.#unreadable = unreadable;
-    this.path = file.path;
+    this.path = path;
     this.size = file.size;
+    users.count++;
+  }
+
+  /** The same open file under the name of a hard link to it. */
+  linkedAs(path: string): TableFile {
+    assert(this.#isOpen, 'only an open table is shared', { path });
+    return new TableFile(path, this.#file, this.#users, this.#unreadable);
   }
 
   get mapped(): Uint8Array | null {
@@ -48,7 +58,8 @@ export class TableFile implements ReadFile {
   }
 
   close(): void {
-    this.#file.close();
+    if (this.#isOpen && --this.#users.count === 0) this.#file.close();
+    this.#isOpen = false;
   }
 
   #viewAgain(offset: number, length: number): Uint8Array {

@@ -29,6 +29,7 @@ import { readParts, type TableParts } from './table_parts.ts';
 
 export class TableReader {
   readonly #file: TableFile;
+  readonly #parts: TableParts;
   readonly number: number;
   readonly properties: Properties;
   readonly ranges: RangeTombstones | null;
@@ -50,6 +51,7 @@ export class TableReader {
     const { footer, properties, ranges, filter, index } = parts;
     this.#file = file;
     this.#cache = cache;
+    this.#parts = parts;
     this.number = number;
     this.properties = properties;
     this.ranges = ranges;
@@ -62,6 +64,15 @@ export class TableReader {
     this.#isPacked = footer.compression !== 0;
     this.#compression = compressions.find(({ id }) => id === footer.compression) ?? null;
     this.#lookup = new BlockLookup(this.#isPacked ? 'unpacked' : 'plain');
+  }
+
+  /**
+   * A reader for a hard link to this table. It shares the index and the filter, and also the mapping, since each new one may
+   * make V8 collect garbage. Null if the file is not mapped, as on Windows, where an open file keeps its directory from going.
+   */
+  linkedAs(path: string, reading: TableReadOptions): TableReader | null {
+    if (this.#file.mapped === null) return null;
+    return new TableReader(this.#file.linkedAs(path), this.number, this.#parts, reading);
   }
 
   get path(): string {
@@ -289,6 +300,9 @@ function boundsOf(
   }
   return { low: starts.sort(compareBytes)[0], end: ends.sort(compareBytes)[ends.length - 1] };
 }
+
+/** By table number: the open readers of another store, whose files this store has hard links to. */
+export type LinkedReaders = ReadonlyMap<number, TableReader>;
 
 export interface TableReadOptions {
   /** Caches the blocks of point reads. */

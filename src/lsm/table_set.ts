@@ -18,7 +18,7 @@ import { unknownCompression } from './packed_block.ts';
 import { type OpenedFiles, tablePath } from './store_files.ts';
 import type { StoreSettings } from './store_options.ts';
 import { Table, type TableIdentity } from './table.ts';
-import { openTable, type TableReader } from './table_reader.ts';
+import { type LinkedReaders, openTable, type TableReader } from './table_reader.ts';
 import { type PlacedTable, Version } from './version.ts';
 
 export interface VersionChange {
@@ -193,12 +193,16 @@ export function entryOf(
  * Opens all tables of a state. With quarantine, a damaged table is returned with its error.
  * @throws CorruptionError, DiskError, after closing the tables opened so far.
  */
-export function openTables(settings: StoreSettings, state: ManifestState): OpenedTable[] {
+export function openTables(
+  settings: StoreSettings,
+  state: ManifestState,
+  linked?: LinkedReaders,
+): OpenedTable[] {
   const opened: OpenedTable[] = [];
   try {
     for (const { number, level, run, low, end } of state.tables) {
       const identity = { number, path: tablePath(settings.directory, number), low, end };
-      opened.push({ level, run, identity, result: openListedTable(settings, identity) });
+      opened.push({ level, run, identity, result: openListedTable(settings, identity, linked?.get(number)) });
     }
     return opened;
   } catch (error) {
@@ -214,10 +218,12 @@ export function closeOpenedTables(opened: readonly OpenedTable[]): void {
 function openListedTable(
   { disk, damagedTables, blockCache, compressions }: StoreSettings,
   { number, path, low, end }: TableIdentity,
+  linked: TableReader | undefined,
 ): TableReader | CorruptionError {
   try {
     const unreadable = damagedTables === 'quarantine' ? 'damage' : 'error';
-    const reader = openTable(disk, path, number, { cache: blockCache, compressions, unreadable });
+    const reading = { cache: blockCache, compressions, unreadable } as const;
+    const reader = linked?.linkedAs(path, reading) ?? openTable(disk, path, number, reading);
     if (!reader.isReadable) {
       reader.close();
       throw unknownCompression(path);

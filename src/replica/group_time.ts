@@ -27,7 +27,7 @@ export interface GroupTimeOptions {
   readonly settlingMs?: number | undefined;
   readonly stateMachine: Pick<
     StateMachine,
-    'nowMs' | 'hasBacklog' | 'isTickDue' | 'isIndexing' | 'appliedIndex' | 'isWorthPruning'
+    'nowMs' | 'hasBacklog' | 'isTickDue' | 'isIndexing' | 'appliedIndex' | 'isWorthPruning' | 'shard'
   >;
   readonly leads: () => boolean;
   /** Whether this group blocks compaction of the shared log until it appends another entry. */
@@ -47,6 +47,8 @@ const CARRIES_TIME: ReadonlySet<Message['type']> = new Set([
 ]);
 /** The minimum pause between two tick entries, which the leader proposes in order to delete expired keys. */
 const SWEEP_PAUSE_MS = 50;
+/** After a split, the other half's keys are deleted only after this long, so that the new shard can elect its leader first. */
+const SPLIT_PAUSE_MS = 300;
 
 export class GroupTime {
   readonly #options: GroupTimeOptions;
@@ -59,6 +61,9 @@ export class GroupTime {
   #tickWaiters: Done[] | null = null;
 
   #isIndexingPaused = false;
+
+  /** The end of the shard's slots, and when this leader first saw it. */
+  #slots = { end: 0, sinceMs: 0 };
 
   constructor(options: GroupTimeOptions) {
     this.#options = options;
@@ -126,6 +131,11 @@ export class GroupTime {
     if (stateMachine.isIndexing && !this.#isIndexingPaused) {
       this.#tickForIndex();
       return;
+    }
+    const { shard } = stateMachine;
+    if (shard !== null && shard.sweepFrom !== null) {
+      if (shard.end !== this.#slots.end) this.#slots = { end: shard.end, sinceMs: nowMs };
+      if (nowMs < this.#slots.sinceMs + SPLIT_PAUSE_MS) return;
     }
     if (!stateMachine.hasBacklog) {
       if (nowMs < this.#nextSweepMs || !stateMachine.isTickDue(this.nowMs())) return;

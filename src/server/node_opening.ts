@@ -10,6 +10,7 @@ import { holdsLog } from '../log/log_presence.ts';
 import { recoverLog } from '../log/recovery.ts';
 import { Store, type StoreOptions } from '../lsm/store.ts';
 import { blockCacheBytesOf } from '../lsm/store_options.ts';
+import type { LinkedReaders } from '../lsm/table_reader.ts';
 import { HardStateFile } from '../replica/hard_state_file.ts';
 import type { GroupParts } from './hosted_group.ts';
 import { FIRST_GROUP, type NodeOptions, type Tuning } from './node_options.ts';
@@ -89,6 +90,7 @@ export function openStore(
   group: GroupId,
   sharers: number,
   opened: (outcome: Outcome<Store>) => void,
+  linked?: LinkedReaders,
 ): void {
   const { disk, clock, logger, directory } = options;
   const store: Tuning<StoreOptions> = { damagedTables: 'quarantine', ...options.store };
@@ -100,6 +102,7 @@ export function openStore(
   Store.open(
     { disk, directory: `${directoryOf(directory, group)}/tables`, clock, logger, ...store, ...shares },
     opened,
+    linked,
   );
 }
 

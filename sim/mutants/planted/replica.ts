@@ -78,8 +78,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'snapshot-not-synced',
     what: 'a fetched snapshot is installed before its file is durable',
     file: 'src/replica/transfer/range_fetcher.ts',
-    find: '    file.sync((error) => {\n      if',
-    replace: '    ((use: (error: Error | null) => void) => use(null))((error) => {\n      if',
+    find: '    writer.end();\n    file.sync((error) => {',
+    replace: '    writer.end();\n    ((use: (error: Error | null) => void) => use(null))((error) => {',
   },
   {
     name: 'snapshot-replaced-too-early',

@@ -149,6 +149,7 @@ class ReadsTrial {
           appliedIndex: 0,
           isWorthPruning: () => false,
           hasBacklog: false,
+          shard: null,
           isIndexing: false,
           isTickDue: () => false,
         },

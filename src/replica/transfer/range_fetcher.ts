@@ -2,7 +2,9 @@
  * Fetches a peer's whole state, or one key range, into a file at a limited rate. It requests one chunk at a time and names
  * the last key received, so a broken connection costs only one chunk.
  */
+
 import { assert } from '../../base/assert.ts';
+import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Index } from '../../log/entry.ts';
@@ -44,6 +46,7 @@ export interface RangeFetcherOptions {
 }
 
 const EMPTY = new Uint8Array(0);
+const SYNC_BYTES = size('fetch-sync-bytes', 16 * 1024 * 1024, 512);
 
 export class RangeFetcher {
   readonly #options: RangeFetcherOptions;
@@ -53,6 +56,7 @@ export class RangeFetcher {
   #number = 0;
   #lastKey: Uint8Array = EMPTY;
   #askedAtMs = 0;
+  #nextSyncAt = SYNC_BYTES.value;
   #state: 'fetching' | 'syncing' | 'over' = 'fetching';
   #timer: Timer | null = null;
 
@@ -119,6 +123,15 @@ export class RangeFetcher {
     if (!isLast) this.#askAt(this.#askedAtMs + (records.length / bytesPerSecondMax) * 1000);
     this.#file.append(records);
     if (isLast) this.#finish(this.#file);
+    else if (this.#file.file.position >= this.#nextSyncAt) this.#syncAhead(this.#file);
+  }
+
+  /** Keeps the last sync short. A long one would delay the installation, and the log's syncs on the same disk. */
+  #syncAhead({ file }: SnapshotFileWriter): void {
+    this.#nextSyncAt = file.position + SYNC_BYTES.value;
+    file.sync((error) => {
+      if (error !== null && this.#state !== 'over') this.#fail(error);
+    });
   }
 
   #finish(writer: SnapshotFileWriter): void {

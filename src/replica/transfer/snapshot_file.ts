@@ -5,10 +5,12 @@
  * The file outlives the installation. After a crash between the store's switch and the log's reset, its first frame says
  * where the log must continue.
  */
+
 import { CorruptionError } from '../../base/errors.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
-import { FRAME_HEADER_BYTES, writeFrame } from '../../codec/frame.ts';
+import { crc32Combine } from '../../codec/crc32_combine.ts';
+import { FRAME_HEADER_BYTES } from '../../codec/frame.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
 import type { AppendFile, Disk, ReadFile } from '../../io/disk.ts';
 import type { Index, Term } from '../../log/entry.ts';
@@ -51,11 +53,16 @@ export class SnapshotFileWriter {
   }
 
   #append(kind: number, content: Uint8Array): void {
-    const body = new Uint8Array(1 + content.length);
-    body[0] = kind;
-    body.set(content, 1);
-    this.#checksum = crc32(body, this.#checksum);
-    this.file.append(writeFrame(body));
+    // Chunks are large, so each is checksummed once and never copied.
+    const start = new Uint8Array(FRAME_HEADER_BYTES + 1);
+    start[FRAME_HEADER_BYTES] = kind;
+    const checksum = crc32(content, crc32(start.subarray(FRAME_HEADER_BYTES)));
+    const header = new DataView(start.buffer);
+    header.setUint32(0, 1 + content.length, true);
+    header.setUint32(4, checksum, true);
+    this.#checksum = crc32Combine(this.#checksum, checksum, 1 + content.length);
+    this.file.append(start);
+    this.file.append(content);
   }
 }
 
@@ -91,10 +98,11 @@ class Frames {
 
   /** A view of the next body. Null if the frame is damaged, or if the final checksum shows a missing frame. */
   next(): Uint8Array | null {
-    const body = bodyAt(this.#file, this.at);
-    if (body === null) return null;
+    const frame = frameAt(this.#file, this.at);
+    if (frame === null) return null;
+    const { body, checksum } = frame;
     if (body[0] === FrameKind.End && checksumIn(body) !== this.#checksum) return null;
-    this.#checksum = crc32(body, this.#checksum);
+    this.#checksum = crc32Combine(this.#checksum, checksum, body.length);
     this.at += FRAME_HEADER_BYTES + body.length;
     return body;
   }
@@ -164,8 +172,8 @@ export class SnapshotFileCursor implements Cursor {
   }
 }
 
-/** The body of the frame at an offset, as a view; null when it is not intact. */
-function bodyAt(file: ReadFile, at: number): Uint8Array | null {
+/** The frame at an offset, with its body as a view; null when it is not intact. */
+function frameAt(file: ReadFile, at: number): { body: Uint8Array; checksum: number } | null {
   if (at + FRAME_HEADER_BYTES > file.size) return null;
   const header = file.view(at, FRAME_HEADER_BYTES);
   const view = new DataView(header.buffer, header.byteOffset, header.byteLength);
@@ -173,7 +181,7 @@ function bodyAt(file: ReadFile, at: number): Uint8Array | null {
   const checksum = view.getUint32(4, true);
   if (length === 0 || at + FRAME_HEADER_BYTES + length > file.size) return null;
   const body = file.view(at + FRAME_HEADER_BYTES, length);
-  return crc32(body) === checksum ? body : null;
+  return crc32(body) === checksum ? { body, checksum } : null;
 }
 
 function checksumIn(end: Uint8Array): number | null {

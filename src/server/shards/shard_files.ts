@@ -5,11 +5,13 @@
  * The vote files outlive a removed replica. A later replica of that shard here thus knows the last term in which its
  * predecessor may have acknowledged entries, and fences its log.
  */
+
 import { DiskError, toError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { HeldTables } from '../../lsm/store.ts';
 import { renewManifest, tablePath } from '../../lsm/store_files.ts';
+import type { TableReader } from '../../lsm/table_reader.ts';
 
 type Done = (error: Error | null) => void;
 
@@ -24,6 +26,8 @@ export interface ShardDisk {
 export interface TableSource {
   readonly directory: string;
   readonly held: Omit<HeldTables, 'release'>;
+  /** The source's open tables. Staging removes those that it has to copy. */
+  readonly readers?: Map<number, TableReader>;
 }
 
 const NO_TABLES: TableSource = { directory: '', held: { flushedIndex: 0, nextFile: 1, tables: [] } };
@@ -63,6 +67,7 @@ export function stageTables(place: ShardDisk, source: TableSource | null, done: 
   });
   function next(error: Error | null): void {
     const number = unlinked.pop();
+    if (number !== undefined) source?.readers?.delete(number);
     if (error !== null) done(error);
     else if (number !== undefined) copyFile(place, tablePath(from, number), tablePath(staged, number), next);
     else {

@@ -217,6 +217,7 @@ export class ShardReplicas {
         source = {
           directory: `${directoryOf(options.directory, group)}/tables`,
           held,
+          readers: store.tableReaders(),
           release: held.release,
         };
         this.#beginLog(shard, fork, done);
@@ -225,16 +226,17 @@ export class ShardReplicas {
     const beginEmptyLog: Step = (done) =>
       fork === null ? this.#beginLog(shard, hardState?.initial.term ?? 0, done) : done(null);
     const open: Step = (done) => {
-      releaseTables();
       openStore(
         options,
         shard.group,
         this.#options.map.all.length,
         take(done, (store) => {
+          releaseTables();
           if (this.#isStopped || hardState === null) return store.close();
           this.#cleanUps.delete(cleanUp);
           this.#start(shard, { group: shard.group, store, hardState }, fork);
         }),
+        source?.readers,
       );
     };
     // The log comes first: a replica exists once its tables are published, and must then find its log.
@@ -287,8 +289,7 @@ export class ShardReplicas {
     });
     if (fork !== null && fork.parent.store.appliedIndex === fork.entry.index - 1) {
       sometimes('a shard is forked from its parent');
-      const { first } = shard;
-      stateMachine.inheritJournal(fork.parent.stateMachine, { first, end: SLOTS });
+      stateMachine.inheritJournal(fork.parent.stateMachine);
       if (fork.parent.replica.isLeader) replica.campaign();
     }
     for (const [from, message] of this.#early.get(shard) ?? []) replica.step(from, message);
