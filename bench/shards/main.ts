@@ -54,7 +54,10 @@ export async function benchShards(args: readonly string[]): Promise<void> {
 
 async function scale(sizes: readonly number[], plots: string | undefined): Promise<Row[]> {
   const rates: number[] = [];
-  measureScaling(sizes, (nodes, rate) => {
+  const idle: string[] = [];
+  measureScaling(sizes, (nodes, rate, shares) => {
+    const [median, most] = [shares.length >> 1, shares.length - 1].map((at) => (100 * shares[at]).toFixed(1));
+    idle.push(`${median} % idle load, ${most} % at most`);
     rates.push(rate);
     process.stderr.write(`${nodes} simulated nodes: ${Math.round(rate)} writes a second\n`);
   });
@@ -71,7 +74,7 @@ async function scale(sizes: readonly number[], plots: string | undefined): Promi
     .slice(1)
     .map((nodes, at) => [
       `${nodes} simulated nodes against 3`,
-      `${(rates[at + 1] / linear[at + 1]).toFixed(2)} of linear`,
+      `${(rates[at + 1] / linear[at + 1]).toFixed(2)} of linear; ${idle[at + 1]}`,
       '0.85',
     ]);
 }

@@ -14,6 +14,7 @@ const VALUE = 'v'.repeat(100);
 const PIPELINE = 16;
 const CONNECTIONS = 48;
 const TURNS = 10;
+const PACED_TURNS = 300;
 /** Without a pause, the client that watches a split or a move would take one core for itself. */
 const PROBE_PAUSE_MS = 10;
 /** A cluster is at rest if it uses less than this much processor time in this period. */
@@ -143,18 +144,28 @@ export function measureTransaction(): Promise<Row[]> {
       exchange([['SET', high, VALUE]], '+OK\r\n'),
       exchange([['MSET', low, VALUE, high, VALUE]], '+OK\r\n'),
     ];
-    const latencies: number[][] = [[], []];
+    const latencies: number[][] = [[], [], [], []];
     await withLoad([shards[1].port], 1, async (load) => {
       for (let turn = -4; turn < 2 * TURNS; turn++) {
         const { latenciesMs } = await load.run(() => exchanges[turn & 1], turn < 0 ? 1.5 : 0.3);
         if (turn >= 0) latencies[turn & 1].push(...latenciesMs);
       }
+      for (let turn = 0; turn < 2 * PACED_TURNS; turn++) {
+        await pause(PROBE_PAUSE_MS);
+        const { latenciesMs } = await load.run((step) => (step === 0 ? exchanges[turn & 1] : null));
+        latencies[2 + (turn & 1)].push(...latenciesMs);
+      }
     });
-    const [write, transaction] = latencies.map(median);
+    const [write, transaction, pacedWrite, pacedTransaction] = latencies.map(median);
     return [
       [
         'latency of a transaction over two shards against a write',
         `${(transaction / write).toFixed(1)}x (${transaction.toFixed(2)} ms)`,
+        '3x',
+      ],
+      [
+        `the same with ${PROBE_PAUSE_MS} ms between requests`,
+        `${(pacedTransaction / pacedWrite).toFixed(1)}x (${pacedTransaction.toFixed(2)} ms)`,
         '3x',
       ],
     ];

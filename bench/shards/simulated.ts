@@ -13,12 +13,12 @@ export const RECORD_US = 100;
 const SHARDS_PER_NODE = 2;
 const PIPELINE = 16;
 const CONNECTIONS_PER_SHARD = 2;
-const [WARM_UP_MS, MEASURED_MS] = [200, 400];
+const [WARM_UP_MS, MEASURED_MS, IDLE_MS] = [200, 400, 1000];
 
-/** Grows a cluster from three nodes, and calls `report` with the writes per simulated second at each size. */
+/** Grows a cluster from three nodes, and calls `report` at each size, with the writes per simulated second and each node's idle load. */
 export function measureScaling(
   sizes: readonly number[],
-  report: (nodes: number, rate: number) => void,
+  report: (nodes: number, rate: number, idleShares: readonly number[]) => void,
 ): void {
   const rig = new ShardRig(3, {
     store: { memtableBytes: 1 << 18 },
@@ -27,8 +27,20 @@ export function measureScaling(
   for (const nodes of sizes) {
     while (rig.machines.length < nodes) rig.addNode(300);
     rig.operate(`SHARD SPLIT INTO ${SHARDS_PER_NODE * nodes}`);
-    report(nodes, measure(rig));
+    const idleShares = measureIdle(rig);
+    report(nodes, measure(rig), idleShares);
   }
+}
+
+/** The share of its core that each node spends without any client, in ascending order. */
+function measureIdle(rig: ShardRig): number[] {
+  rig.run(2 * IDLE_MS);
+  const before = rig.machines.map(({ process }) => process.tasks);
+  rig.run(IDLE_MS);
+  const shares = rig.machines.map(
+    ({ process }, at) => ((process.tasks - before[at]) * CALLBACK_US) / 1000 / IDLE_MS,
+  );
+  return shares.sort((a, b) => a - b);
 }
 
 function measure(rig: ShardRig): number {

@@ -48,6 +48,8 @@ export class SimProcess {
   #catchUpIsPlanned = false;
   /** How long each callback keeps the process busy, in microseconds of virtual time. */
   #taskUs = 0;
+  /** The callbacks run so far. */
+  tasks = 0;
   /** The previous callback keeps the process busy until this time. */
   #busyUntilUs = 0;
   /** The time that the running task has charged with `spend`. */
@@ -160,6 +162,7 @@ export class SimProcess {
   #enter(generation: number, task: () => void): void {
     this.#depth++;
     this.hasRun = true;
+    this.tasks++;
     if (this.#taskUs > 0) this.#busyUntilUs = this.#scheduler.nowUs + this.#taskUs;
     try {
       task();

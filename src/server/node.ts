@@ -164,7 +164,9 @@ export class Node {
       shards,
       diskMonitor,
     });
+    shards.gossip.hasUsers = this.#door.users.revision > 0;
     this.#door.users.onChange = () => {
+      shards.gossip.hasUsers = true;
       this.#door.reviewClients();
       this.#listeners.watchStrangers();
     };

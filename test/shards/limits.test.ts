@@ -78,6 +78,21 @@ describe('a split cluster', () => {
     expect(rig.client(5).ask(`READ STALE GET ${KEYS[at]}`)).toMatch(/^-/);
   });
 
+  it('refuses a write on a running node that has missed the first password', () => {
+    const rig = split(5, 3);
+    const leader = rig.leader();
+    const shards = rig.client(leader).shards();
+    const at = shards.findIndex((shard) => shard.leader !== leader);
+    const cutOff = shards[at].leader;
+    const stranger = rig.client(cutOff);
+    rig.network.block(`node${leader}`, `node${cutOff}`);
+    rig.run(6000);
+    expect(stranger.ask(`SET ${KEYS[at]} allowed`)).toBe('OK');
+    expect(rig.client(leader).ask('ACL SETUSER default on >password ~* +@all')).toBe('OK');
+    rig.run(500);
+    expect(stranger.ask(`SET ${KEYS[at]} forbidden`)).toMatch(/^-/);
+  });
+
   it("counts the shards' replicas in WAIT", () => {
     expect(split(3, 1).client().ask('WAIT 1 0')).toBe(0);
     expect(split(3, 3).client().ask('WAIT 1 0')).toBe(1);

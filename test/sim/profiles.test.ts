@@ -38,6 +38,15 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
   ],
   'long-work': ['an entry is suspended'],
   'slow-link': ['a message takes the express link', 'a follower is offered a snapshot'],
+  shards: [
+    'a shard is forked from its parent',
+    'a node creates an empty replica of a shard',
+    'a node removes its replica of a shard',
+    'a request waits for a lock',
+    'a home aborts an abandoned transaction',
+    'a tick deletes keys of another shard',
+    'an idle shard sleeps',
+  ],
   vectors: [
     'a node crashes while it builds a vector index',
     'a node crashes while it writes a vector checkpoint',

@@ -88,6 +88,7 @@ declare module '../request.ts' {
 }
 
 const NOTHING: Result = { type: 'nothing' };
+const NAMES_PER_STEP = 256;
 const txn = field.text;
 const OWN = { is: 'other-write', revision: SHARDS_REVISION } as const;
 const onceWrite = nested(isOnceWrite, 'an intent');
@@ -186,7 +187,7 @@ function* prepare({ keys }: ApplyContext, request: RequestOf<'txn-prepare'>): Wo
   const { txn, home, epoch, patienceMs, guards, points, write } = request;
   const shard = shardOf(keys);
   if (home === shard.first && epoch < shard.epoch) return { type: 'count', count: shard.epoch };
-  const names = request.locks && new Set(request.locks.map(lockName));
+  const names = request.locks && (yield* namesOf(request.locks));
   const intent: Intent = {
     home,
     epoch,
@@ -201,6 +202,15 @@ function* prepare({ keys }: ApplyContext, request: RequestOf<'txn-prepare'>): Wo
   const branch = yield* branchOf(keys, guards);
   if (branch === 'success' && write === undefined) return yield* draftPoints(keys, txn, intent, [], points);
   return typeof branch === 'string' ? { type: 'transaction', branch, results: [] } : branch;
+}
+
+function* namesOf(locks: readonly OfKey[]): Work<Set<string>> {
+  const names = new Set<string>();
+  for (const [at, lock] of locks.entries()) {
+    names.add(lockName(lock));
+    if (at % NAMES_PER_STEP === NAMES_PER_STEP - 1) yield NAMES_PER_STEP;
+  }
+  return names;
 }
 
 /** Executes the points after the earlier writes, without effect, and keeps the writes among them. */

@@ -140,6 +140,7 @@ export class Conversation {
       users.revision === 0 &&
       users.wasConfirmed &&
       node.shards.map.isSplit &&
+      !node.shards.gossip.hasUsers &&
       node.first.replica.leader === null
     )
       return true;

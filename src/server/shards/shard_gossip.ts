@@ -17,6 +17,8 @@ const MEASURE_PULSES = 10;
 
 export class ShardGossip {
   readonly zones = new Map<NodeId, string>();
+  /** Some node has seen stored users. A node that is cut off from the first group's leader learns only this way that it must check. */
+  hasUsers = false;
   readonly #shards: ShardContext;
   /** The reports that have changed since the last pulse. */
   readonly #changed = new Set<Shard>();
@@ -67,7 +69,7 @@ export class ShardGossip {
     this.#processes.set(options.id, process);
     const pulseOf = (shards: Iterable<Shard>): unknown[] => {
       const reports = [...shards].flatMap(({ report }) => (report?.leader === options.id ? [report] : []));
-      return encodePulse({ zone: options.zone ?? '', reports, process });
+      return encodePulse({ zone: options.zone ?? '', reports, process, hasUsers: this.hasUsers });
     };
     const changes = pulseOf(this.#changed);
     // An empty pulse may overtake bulk data, and so keeps sleeping followers from waking.
@@ -82,9 +84,10 @@ export class ShardGossip {
     }
   }
 
-  onPulse(from: NodeId, { zone, reports, process }: Pulse): void {
+  onPulse(from: NodeId, { zone, reports, process, hasUsers }: Pulse): void {
     const { map } = this.#shards;
     this.zones.set(from, zone);
+    this.hasUsers ||= hasUsers;
     if (this.#processes.get(from) !== process) {
       this.#processes.set(from, process);
       for (const { report } of map.all)

@@ -31,6 +31,8 @@ export interface Pulse {
   readonly reports: readonly ShardReport[];
   /** A random number for each start of the sender. A new one voids its earlier reports. */
   readonly process: number;
+  /** The sender knows that the cluster has stored users. */
+  readonly hasUsers: boolean;
 }
 
 const PULSE_TYPE = 33;
@@ -51,12 +53,13 @@ const FIELDS = field.fieldList({
   middle: field.number,
 } satisfies field.FieldCodecs<ShardReport>);
 
-export function encodePulse({ zone, reports, process }: Pulse): unknown[] {
+export function encodePulse({ zone, reports, process, hasUsers }: Pulse): unknown[] {
   return [
     PULSE_TYPE,
     zone,
     reports.map((report) => field.encodeFields({ ...report, type: '' }, FIELDS)),
     process,
+    hasUsers,
   ];
 }
 
@@ -64,14 +67,19 @@ export function encodePulse({ zone, reports, process }: Pulse): unknown[] {
  * @returns null for any other message.
  * @throws EnvelopeError `FORMAT`
  */
-export function decodePulse([type, zone, encoded, process]: readonly unknown[]): Pulse | null {
+export function decodePulse([type, zone, encoded, process, hasUsers]: readonly unknown[]): Pulse | null {
   if (type !== PULSE_TYPE) return null;
   const reports = field
     .decodeList(encoded)
     .map((raw) => field.decodeFields('', FIELDS, field.decodeList(raw)) as ShardReport);
   if (reports.some(({ first, end }) => first < 0 || end <= first || end > SLOTS))
     throw field.malformed('a shard has no slots');
-  return { zone: field.decodeText(zone), reports, process: field.decodeNumber(process) };
+  return {
+    zone: field.decodeText(zone),
+    reports,
+    process: field.decodeNumber(process),
+    hasUsers: hasUsers === true,
+  };
 }
 
 export function isEmptyPulse([type, , reports]: readonly unknown[]): boolean {
