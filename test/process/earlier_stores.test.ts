@@ -94,6 +94,7 @@ it.each([
   ['with-erased', '1f82e6c', ERASED],
   ['with-large-values', 'ebf14a3', LARGE],
   ['with-shards', '7675c81', SHARDS],
+  ['with-shards', '4ddefc5', SHARDS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });

@@ -36,6 +36,7 @@ const ALL_SLOW_WATCH_MS = 6000;
 /** Split votes still happen, so an election may take this many rounds. */
 const ELECTION_ROUNDS_MAX = 12;
 const SYNCS_PER_ROUND = 8;
+const SESSION_STEPS = 10;
 
 export class SickDisks {
   readonly #world: WorldState;
@@ -90,9 +91,21 @@ export class SickDisks {
       [...node.groups.values()].reduce((sum, { store }) => sum + store.appliedIndex, 0);
     const before = applied();
     const isDue = (): boolean => applied() > before + 2 || node.diskMonitor.status.isStalled;
-    this.#service.serveUntil(this.#settleMs, isDue);
+    this.#writeUntil(this.#settleMs, isDue);
     process.run(() => {
       for (const { store, replica } of node.groups.values()) if (!replica.isInstalling) store.flush(() => {});
+    });
+  }
+
+  /** A node notices a sick disk only if it writes. With shards it may have none of the clients' keys, but it has all sessions. */
+  #writeUntil(boundMs: number, holds: () => boolean): boolean {
+    const world = this.#world;
+    let steps = 0;
+    return this.#service.serveUntil(boundMs, () => {
+      const leader = world.leader();
+      const isSplit = leader !== null && world.machine(leader).node?.internals.shards.map.isSplit === true;
+      if (isSplit && steps++ % SESSION_STEPS === 0) world.operate(leader, 'SESSION OPEN PX 1000');
+      return holds();
     });
   }
 
@@ -100,7 +113,7 @@ export class SickDisks {
     const boundMs = GIVE_WAY_MS + 2 * this.#service.delayMs;
     const isReplaced = (): boolean => ![null, sick.id].includes(this.#world.leader());
     const saysSo = (): boolean => sick.node?.whyNotReady().some((why) => why.startsWith('disk')) === true;
-    if (this.#service.serveUntil(boundMs, () => isReplaced() && saysSo())) return true;
+    if (this.#writeUntil(boundMs, () => isReplaced() && saysSo())) return true;
     const what = saysSo() ? 'no other node leads' : 'the node does not say so';
     return this.#fail(`${Math.round(boundMs)} ms after the disk of node ${sick.id} fell sick, ${what}`);
   }
