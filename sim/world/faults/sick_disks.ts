@@ -104,7 +104,7 @@ export class SickDisks {
     return this.#service.serveUntil(boundMs, () => {
       const leader = world.leader();
       const isSplit = leader !== null && world.machine(leader).node?.internals.shards.map.isSplit === true;
-      if (isSplit && steps++ % SESSION_STEPS === 0) world.operate(leader, 'SESSION OPEN PX 1000');
+      if (isSplit && steps++ % SESSION_STEPS === 0) world.operate(leader, 'SESSION OPEN PX 1000', () => {});
       return holds();
     });
   }

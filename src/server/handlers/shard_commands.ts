@@ -2,6 +2,7 @@
  * The SHARD commands and MEMBER DRAIN. Those that change something record the wish in the settings and answer at once. The
  * cluster then does the work, and SHARD STATUS shows what is left of it.
  */
+
 import type { Result } from '../../kv/result.ts';
 import { SHARDS_REVISION } from '../../kv/shard/shard_state.ts';
 import { formatSlots, SLOTS } from '../../kv/slots.ts';
@@ -12,6 +13,7 @@ import { MEMBERS_MAX } from '../../raft/configuration.ts';
 import type { Handler, TaskHandler } from '../front/front_door.ts';
 import type { Task } from '../shards/shard_calls.ts';
 import type { Settings } from '../shards/shard_settings.ts';
+import { SHARDS_MAX } from '../shards/shard_settings.ts';
 import { shardRows, shardStatus } from '../shards/shard_status.ts';
 import type { Shards } from '../shards/shards.ts';
 import { formatFields } from './info.ts';
@@ -19,7 +21,6 @@ import { formatFields } from './info.ts';
 /** The changes to the settings, or why the command is refused. */
 type Edit = (args: readonly Uint8Array[], settings: Settings, shards: Shards) => Partial<Settings> | string;
 
-export const SHARDS_MAX = 1024;
 const NOT_SPLIT = 'the cluster has no shards: see SHARD SPLIT';
 const SETTINGS = {
   REPLICAS: ['replicas', 1, MEMBERS_MAX - 1],

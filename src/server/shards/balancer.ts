@@ -8,7 +8,7 @@ import type { Shard } from './shard.ts';
 import { call, type Target, type Task } from './shard_calls.ts';
 import type { ShardContext } from './shard_context.ts';
 import type { ShardReport } from './shard_report.ts';
-import type { Settings } from './shard_settings.ts';
+import { type Settings, SHARDS_MAX } from './shard_settings.ts';
 import { measureShard } from './shard_size.ts';
 
 /** Splits in progress at once. Each holds up its shard for a dozen syncs, and they share the disk. */
@@ -27,6 +27,8 @@ export class Balancer {
   readonly #awaited = new Map<Shard, { readonly before: string; readonly untilMs: number }>();
   #isChangingSettings = false;
   #restsUntilMs = 0;
+  /** The last term in which this node has read the settings as the leader, and whether it is reading them now. */
+  #read = { term: 0, isPending: false };
   /** The settings' revision, and since when this leader has known it. */
   #known = { revision: -1, sinceMs: 0 };
 
@@ -36,7 +38,7 @@ export class Balancer {
 
   review(nowMs: number): void {
     const { first, settings, map, options } = this.#shards;
-    if (!first.replica.isLeader || first.replica.lag > 0) return;
+    if (!first.replica.isLeader || first.replica.lag > 0 || !this.#knowsSettings()) return;
     const { electionTimeoutMs } = options.timing ?? DEFAULT_TIMING;
     if (this.#known.revision !== settings.revision)
       this.#known = { revision: settings.revision, sinceMs: nowMs };
@@ -47,9 +49,12 @@ export class Balancer {
     const nodes = this.#shards.nodes();
     const reports = map.all.flatMap(({ report }) => report ?? []);
     const isComplete = map.isSplit && map.all.every(({ report, end }) => report?.end === end);
-    const hasSplits = settings.current.splits.length > 0;
+    const pending = map.isSplit
+      ? settings.current.splits.filter((slot) => map.ofSlot(slot).first !== slot)
+      : [];
+    const splitting = new Set(pending.map((slot) => map.ofSlot(slot)));
     const mayAct = ({ first: slot }: { first: number }): boolean =>
-      !hasSplits && this.#isFree(map.ofSlot(slot), nowMs);
+      !splitting.has(map.ofSlot(slot)) && this.#isFree(map.ofSlot(slot), nowMs);
     const plan = planPlacement(nodes, reports, settings.current, mayAct);
     // A transfer is answered before its election is over. Many at once would leave many shards without a leader.
     const unfinished = [...this.#awaited].filter(
@@ -61,6 +66,18 @@ export class Balancer {
       plan.isSettled && isComplete && plan.steps.length === 0 && !settings.current.isRebalancing;
     this.#restsUntilMs = isAtRest ? nowMs + REST_TIMEOUTS * electionTimeoutMs : 0;
     this.#reviewSettings(nodes, { ...plan, isSettled: plan.isSettled && isComplete });
+  }
+
+  /** This node's copy may be outdated or was unreadable. By the defaults, every shard would have replicas to spare. */
+  #knowsSettings(): boolean {
+    const { first, settings, calls } = this.#shards;
+    const { term } = first.replica.raft;
+    if (this.#read.term === term || this.#read.isPending) return this.#read.term === term;
+    this.#read.isPending = true;
+    calls.start(settings.refresh(), (error) => {
+      this.#read = { term: error === null ? term : 0, isPending: false };
+    });
+    return false;
   }
 
   #isFree(shard: Shard, nowMs: number): boolean {
@@ -172,11 +189,21 @@ export class Balancer {
     const { map, first } = this.#shards;
     if (bytesMax === 0) return [];
     if (!map.isSplit) return measureShard(first.store, null).bytes > bytesMax ? [0] : [];
-    return map.all.flatMap(({ first: slot, end, report }) => {
-      const isLarge = report !== null && report.end === end && !report.isSweeping && report.bytes > bytesMax;
-      return isLarge && report.middle > slot && report.middle < end ? [report.middle] : [];
-    });
+    return oversizedAt(map.all, bytesMax);
   }
+}
+
+type Sized = Pick<Shard, 'first' | 'end' | 'leader'> & {
+  readonly report: Pick<ShardReport, 'end' | 'bytes' | 'middle' | 'isSweeping'> | null;
+};
+
+/** The middle slots of the shards that are above this size and can split now. */
+export function oversizedAt(shards: readonly Sized[], bytesMax: number): number[] {
+  const slots = shards.flatMap(({ first, end, leader, report }) => {
+    if (leader === null || report?.end !== end || report.isSweeping || report.bytes <= bytesMax) return [];
+    return report.middle > first && report.middle < end ? [report.middle] : [];
+  });
+  return slots.slice(0, Math.max(0, SHARDS_MAX - shards.length));
 }
 
 /** What a step changes. */

@@ -26,7 +26,7 @@ export interface ShardDisk {
 export interface TableSource {
   readonly directory: string;
   readonly held: Omit<HeldTables, 'release'>;
-  /** The source's open tables. Staging removes those that it has to copy. */
+  /** The source's open tables. Staging removes those that it cannot link. */
   readonly readers?: Map<number, TableReader>;
 }
 
@@ -58,6 +58,7 @@ export function stageTables(place: ShardDisk, source: TableSource | null, done: 
       try {
         disk.link(tablePath(from, number), tablePath(staged, number));
       } catch (error) {
+        source?.readers?.delete(number);
         // A table that is lost here is lost to the parent too. Both repair it from their peers.
         if (error instanceof DiskError && NO_LINKS.includes(error.errno)) unlinked.push(number);
         else if (!(error instanceof DiskError) || error.errno !== 'ENOENT') throw error;
@@ -67,7 +68,6 @@ export function stageTables(place: ShardDisk, source: TableSource | null, done: 
   });
   function next(error: Error | null): void {
     const number = unlinked.pop();
-    if (number !== undefined) source?.readers?.delete(number);
     if (error !== null) done(error);
     else if (number !== undefined) copyFile(place, tablePath(from, number), tablePath(staged, number), next);
     else {

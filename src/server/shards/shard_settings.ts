@@ -33,6 +33,7 @@ export interface Settings {
   readonly lastNode: NodeId;
 }
 
+export const SHARDS_MAX = 1024;
 export const DEFAULT_SETTINGS: Settings = {
   replicas: 0,
   splitBytes: 0,
