@@ -89,6 +89,18 @@ describe('commands over several shards', () => {
     }
   });
 
+  it('make a write wait that arrives while their lock is proposed but not applied', () => {
+    const { leader } = client.shards()[0];
+    const [locker, writer] = [rig.client(leader), rig.client(leader)];
+    const key = keyIn(0, client.shards().length);
+    for (let round = 0; round < 20; round++) {
+      locker.send(`MSET ${key} locker ${D} locker`);
+      expect(writer.ask(`SET ${key} writer`)).toBe('OK');
+      expect(locker.next()).toBe('OK');
+    }
+    client.ask(`DEL ${key} ${D}`);
+  });
+
   it('all succeed when many clients contend for the same keys', () => {
     client.ask(`MSET ${A} 0 ${B} 0 ${C} 0`);
     const clients = Array.from({ length: 15 }, (_none, at) => rig.client(1 + (at % 5)));

@@ -111,13 +111,6 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     replace: '',
   },
   {
-    name: 'proposed-lock-overlooked',
-    what: 'a leader proposes the later writes of a pipeline behind one that a pending lock will refuse',
-    file: 'src/replica/shard_admission.ts',
-    find: '      else intents.set(txn, locks);\n',
-    replace: '',
-  },
-  {
     name: 'sleeps-on-a-restarted-leader',
     what: 'followers sleep on the report of a leader that has since restarted',
     file: 'src/server/shards/shard_gossip.ts',

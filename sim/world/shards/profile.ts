@@ -18,6 +18,7 @@ import { KEYS, ShardClient, type ShardHistory, TOKEN_KEYS } from './shard_client
 
 const CLIENTS = 5;
 const HARSH_PERMILLE = 300;
+const MISSED_SPLIT_PERMILLE = 250;
 const SHARDS_MAX = 7;
 const STEP_MS = 4;
 const SETTLE_TIMEOUTS = 300;
@@ -79,6 +80,7 @@ class ShardedCluster implements Actor {
   readonly #clients: readonly ShardClient[];
   readonly #stopStorm: readonly (() => void)[];
   readonly #stopChecks: () => void;
+  #isCalm = false;
 
   constructor(world: WorldState) {
     this.#world = world;
@@ -100,6 +102,7 @@ class ShardedCluster implements Actor {
   }
 
   onCalm(): void {
+    this.#isCalm = true;
     for (const stop of this.#stopStorm) stop();
     for (const client of this.#clients) client.leave();
   }
@@ -131,6 +134,7 @@ class ShardedCluster implements Actor {
         ? slotOf(utf8(random.pick(KEYS))) + random.below(2)
         : random.between(1, SLOTS - 1);
       send(`SHARD SPLIT AT ${slot}`);
+      if (other !== node && all.length > 0 && random.chance(MISSED_SPLIT_PERMILLE)) this.#missSplit(other);
     } else if (all.length === 0) return;
     else if (choice < 65) {
       const { first, report } = random.pick(all);
@@ -148,6 +152,20 @@ class ShardedCluster implements Actor {
       ];
       for (const action of actions) world.inject(action);
     } else send(random.pick([`SHARD SET DEAD-MS ${random.pick([0, 1000])}`, 'SHARD REBALANCE'] as const));
+  }
+
+  /** Keeps a node down until the others have split and flushed. If they keep a short log, it skips the split by a snapshot. */
+  #missSplit(node: number): void {
+    const world = this.#world;
+    const { electionTimeoutMs } = world.options.timing;
+    const later = (timeouts: number, act: () => void): void => {
+      world.scheduler.after(timeouts * electionTimeoutMs * 1000, () => this.#isCalm || act());
+    };
+    world.inject({ kind: 'crash', node });
+    later(5, () => {
+      for (const { id } of world.inService()) world.inject({ kind: 'command', node: id, text: 'FLUSH' });
+    });
+    later(6, () => world.members.isWanted(node) && world.inject({ kind: 'boot', node }));
   }
 
   #settleAndCheck(after: string): void {

@@ -17,6 +17,7 @@ import type { WorldState } from '../state.ts';
 export const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', '{t}1', '{t}2'];
 export const TOKEN_KEYS = ['token1', 'token2', 'token3', 'token4'];
 const DROPPED_KEYS = ['x', 'y', 'z', 'w'];
+const ORDERED_KEYS = ['{o}1', '{o}2'];
 const PATIENCE_MS = 3000;
 /** This share of the batches is given up at the next step. */
 const IMPATIENT_PERMILLE = 60;
@@ -131,7 +132,8 @@ export class ShardClient {
     const batch: Exchange[] = [];
     for (let left = random.pick([1, 1, 2, 5]); left > 0; left--) {
       const choice = random.below(100);
-      if (choice < 80) batch.push(this.#transaction(batch));
+      if (choice < 6) batch.push(...this.#order());
+      else if (choice < 80) batch.push(this.#transaction(batch));
       else if (choice < 94) batch.push(choice < 86 ? this.#scan() : this.#token());
       else batch.push(...this.#bucket());
     }
@@ -222,6 +224,19 @@ export class ShardClient {
       return true;
     };
     return { commands: [['RANGE', '-', '+']], take };
+  }
+
+  /** Writes two keys of one slot, whose revisions must rise, or locks the first of them by a read over several shards. */
+  #order(): Exchange[] {
+    if (this.#random.chance(500))
+      return [{ commands: [['MGET', ORDERED_KEYS[0], ...DROPPED_KEYS]], take: Array.isArray }];
+    let before = 0;
+    const take = (revision: Answer): boolean => {
+      const isLater = typeof revision === 'number' && revision > before;
+      before = Number(revision);
+      return isLater;
+    };
+    return ORDERED_KEYS.map((key) => ({ commands: [['SET', key, 'value', 'REV']], take }));
   }
 
   #token(): Exchange {
