@@ -1,10 +1,13 @@
 /** Describes messages briefly enough for a diagram. */
+
 import { unreachable } from '../../src/base/assert.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import type { Request } from '../../src/kv/request.ts';
 import { decodeRequest } from '../../src/kv/request_codec.ts';
 import type { Result } from '../../src/kv/result.ts';
 import { decodeResult } from '../../src/kv/result_codec.ts';
+import { shardOfGroup } from '../../src/kv/shard/shard_group.ts';
+import { formatSlots } from '../../src/kv/slots.ts';
 import { decodeWrite } from '../../src/kv/write_codec.ts';
 import { type Entry, EntryKind } from '../../src/log/entry.ts';
 import type { Message } from '../../src/raft/message.ts';
@@ -12,6 +15,7 @@ import { decodeMessage } from '../../src/replica/message_codec.ts';
 import { decodeSnapshotMessage, isAboutDigests } from '../../src/replica/transfer/codec.ts';
 import { decodeDiskReport } from '../../src/server/disk/disk_report.ts';
 import type { PeerFrame } from '../../src/server/peers/peer_protocol.ts';
+import { decodePulse } from '../../src/server/shards/shard_report.ts';
 import type { MessageKind } from './record.ts';
 
 export interface MessageLabel {
@@ -30,6 +34,12 @@ const ENTRIES_SHOWN_MAX = 4;
 
 /** @throws EnvelopeError if the frame is malformed. */
 export function labelPeerFrame(frame: PeerFrame): MessageLabel {
+  const label = labelContent(frame);
+  const shard = 'group' in frame ? shardOfGroup(frame.group) : null;
+  return shard === null ? label : { ...label, text: `shard ${shard}: ${label.text}` };
+}
+
+function labelContent(frame: PeerFrame): MessageLabel {
   switch (frame.kind) {
     case 'hello':
       return { kind: 'control', isReply: false, term: 0, name: 'hello', text: `from node ${frame.from}` };
@@ -60,6 +70,13 @@ export function labelPeerFrame(frame: PeerFrame): MessageLabel {
       if (report !== null) {
         const text = `syncs take up to ${report.peakMs} ms${report.isSick ? ', the disk is sick' : ''}`;
         return { kind: 'control', isReply: false, term: 0, name: 'disk-report', text };
+      }
+      const pulse = decodePulse(frame.message);
+      if (pulse !== null) {
+        const text = pulse.reports
+          .map((one) => `slots ${formatSlots(one)} on ${one.voters}, ${one.state}`)
+          .join('; ');
+        return { kind: 'control', isReply: false, term: 0, name: 'pulse', text: shorten(text) };
       }
       const message = decodeSnapshotMessage(frame.message);
       if (message === null) {
@@ -224,8 +241,12 @@ function describeRequest(request: Request): string {
       return `get ${keyName(request.bucket, request.key)} ${request.path}`;
     case 'exists':
       return `exists ${request.keys.map((key) => keyName(request.bucket, key)).join(' ')}`;
+    case 'shard-split':
+      return `shard-split at ${request.at}`;
+    case 'txn-finish':
+      return `txn-finish ${request.txn} ${request.commits ? 'commits' : 'aborts'}`;
     default:
-      return request.type;
+      return 'txn' in request ? `${request.type} ${request.txn}` : request.type;
   }
 }
 

@@ -122,7 +122,10 @@ export class World implements WorldState {
     this.#powerCuts = new PowerCutWatch(this, this.random.fork('power cut'));
     this.options = script?.options ?? drawWorld(seed, this.random.fork('options'));
     const { nodes, spares, clients } = this.options;
-    this.#probe = makeProbe === null ? null : makeProbe({ nodes: nodes + spares, clients });
+    this.#probe =
+      makeProbe === null
+        ? null
+        : makeProbe({ nodes: nodes + spares, clients: clients + (this.options.profileClients ?? 0) });
     this.#connectProbe();
     this.members = new Members(this, nodes, spares);
     this.invariants = new Invariants(nodes + spares);

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { RunRecord } from '../../../sim/report/record.ts';
 import { type RecordedRun, recordRun } from '../../../sim/report/record_run.ts';
+import { formatTranscript } from '../../../sim/report/transcript.ts';
 import { recordSeed, runScenario, runSeed } from '../../../sim/world/world.ts';
 
 const STORM_MS = 4000;
@@ -114,4 +115,11 @@ describe('Recorder', () => {
     expect(messages.filter(({ kind }) => kind === 'append').length).toBeGreaterThan(0);
     expect(messages.filter(({ kind }) => kind === 'damaged')).toEqual([]);
   });
+});
+
+it('a run with shards shows its clients, and names the shard of each message', () => {
+  const scenario = { ...recordSeed('1/shards', 20_000).scenario, stormMs: 3000 };
+  const transcript = formatTranscript(recordRun(scenario, RECORDING).record);
+  for (const shown of [/client 5 +request/, /shard 0: term \d+, .*txn-prepare \S+/, /shard-split at 0/])
+    expect(shown.test(transcript), `${shown}`).toBe(true);
 });
