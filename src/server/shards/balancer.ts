@@ -17,6 +17,8 @@ const SPLITS_MAX = 3;
 const STEPS_MAX = 8;
 /** While there is nothing to do, the placement is reviewed once in this many election timeouts. */
 const REST_TIMEOUTS = 2;
+/** With many shards the rest is longer, so that the reviews take the same share of time. */
+const SHARDS_PER_TIMEOUT = 64;
 /** After a step, its shard is left alone until a report shows the effect, or for this many election timeouts. */
 const REPORT_TIMEOUTS = 4;
 
@@ -64,7 +66,8 @@ export class Balancer {
       this.#take(step, nodes, nowMs);
     const isAtRest =
       plan.isSettled && isComplete && plan.steps.length === 0 && !settings.current.isRebalancing;
-    this.#restsUntilMs = isAtRest ? nowMs + REST_TIMEOUTS * electionTimeoutMs : 0;
+    const restTimeouts = Math.max(REST_TIMEOUTS, map.all.length / SHARDS_PER_TIMEOUT);
+    this.#restsUntilMs = isAtRest ? nowMs + restTimeouts * electionTimeoutMs : 0;
     this.#reviewSettings(nodes, { ...plan, isSettled: plan.isSettled && isComplete });
   }
 
