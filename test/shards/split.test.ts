@@ -235,6 +235,9 @@ describe('idle shards', () => {
     const rig = filled(4, { snapshots: { logBytesMax: 1 << 18 } });
     rig.operate('SHARD SET REPLICAS 2', 'SHARD SPLIT INTO 8');
     const client = rig.client();
+    // The leader of group 1 gets none of the writes, so its own log gives it no reason to append.
+    const hot = rig.shardsOf(1).map.ofKey(Buffer.from('hot')).report?.voters;
+    expect(client.ask(`MEMBER TRANSFER ${[1, 2, 3].find((id) => !hot?.includes(id))}`)).toBe('OK');
     for (let round = 0; round < 300; round++) {
       client.ask(`SET hot ${'x'.repeat(7000)}`);
       rig.run(20);

@@ -53,9 +53,10 @@ export class ShardUpkeep {
       if (hosted === null) continue;
       shard.reviewWaiting();
       if (hosted.replica.isAsleep && needsTurn(hosted, ++shard.reviews)) hosted.replica.review();
-      this.#unpinLog(shard, hosted);
+      this.#unpinLog(hosted);
       if (state !== null && shard.isLeader) this.#resolve(shard, state, dueAtMs, nowMs);
     }
+    if (all.length > 0) this.#unpinLog(this.#shards.first);
     const inTurn = all[this.#pulses++ % all.length];
     if (inTurn?.isLeader === true && inTurn.state !== null && inTurn.hosted !== null)
       this.#forgetSessions(inTurn, inTurn.hosted);
@@ -94,15 +95,15 @@ export class ShardUpkeep {
     hosted.store.flush(() => this.#busy.delete(hosted));
   }
 
-  /** An idle shard's last entry keeps this node's log from shrinking. Its leader's own log may be short, so ask for a tick. */
-  #unpinLog(shard: Shard, hosted: HostedGroup): void {
-    const { replica, log } = hosted;
+  /** An idle group's last entry keeps this node's log from shrinking. Its leader's own log may be short, so ask for a tick. */
+  #unpinLog(hosted: HostedGroup): void {
+    const { replica, log, router } = hosted;
     const logBytesMax = this.#shards.options.snapshots?.logBytesMax ?? DEFAULT_SNAPSHOT_LIMITS.logBytesMax;
     if (log.storedBytes <= logBytesMax) return;
     if (replica.isAsleep) replica.review();
-    if (this.#busy.has(hosted) || shard.isLeader || !replica.maintenance.retention.pinsLog) return;
+    if (this.#busy.has(hosted) || replica.isLeader || !replica.maintenance.retention.pinsLog) return;
     this.#busy.add(hosted);
-    shard.router.route([{ type: 'tick' }], () => this.#busy.delete(hosted));
+    router.route([{ type: 'tick' }], () => this.#busy.delete(hosted));
   }
 
   #resolve(
