@@ -120,7 +120,8 @@ export function measureIdle(): Promise<Row[]> {
     await eventually('idle shards', 60_000, async () =>
       (await operator.shards()).every(({ state }) => state === 'idle') ? true : null,
     );
-    await pause(5000);
+    // The first seconds after the last write cost about a second of processor time, once.
+    await pause(20_000);
     const [before, seconds] = [pids.map(processorUs), 15];
     await pause(1000 * seconds);
     const share = Math.max(...pids.map((pid, at) => (processorUs(pid) - before[at]) / seconds / 1e4));
