@@ -15,7 +15,7 @@ export class TableFile implements ReadFile {
   readonly size: number;
   readonly #file: ReadFile;
   readonly #unreadable: Unreadable;
-  /** The open objects that share `#file`. */
+  /** A split lets two stores share `#file`. The last to close it releases it. */
   readonly #users: { count: number };
   #isOpen = true;
 

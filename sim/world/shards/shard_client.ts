@@ -2,6 +2,7 @@
  * A client of the shards profile. It pipelines appends and reads of one or several keys to any node, and records them for
  * `append_history.ts`. With a session it repeats unanswered writes at other nodes. It also moves one token among several keys
  * by RENAME, and fills and drops a bucket, neither of which a reader may see in part.
+ * Pairs of writes to one slot check the order of a pipeline.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Network } from '../../../src/io/network.ts';

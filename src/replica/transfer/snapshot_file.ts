@@ -7,10 +7,10 @@
  */
 
 import { CorruptionError } from '../../base/errors.ts';
-import { compareBytes } from '../../codec/bytes.ts';
+import { compareBytes, concatBytes } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { crc32Combine } from '../../codec/crc32_combine.ts';
-import { FRAME_HEADER_BYTES } from '../../codec/frame.ts';
+import { FRAME_HEADER_BYTES, writeFrameInParts } from '../../codec/frame.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
 import type { AppendFile, Disk, ReadFile } from '../../io/disk.ts';
 import type { Index, Term } from '../../log/entry.ts';
@@ -54,14 +54,10 @@ export class SnapshotFileWriter {
 
   #append(kind: number, content: Uint8Array): void {
     // Chunks are large, so each is checksummed once and never copied.
-    const start = new Uint8Array(FRAME_HEADER_BYTES + 1);
-    start[FRAME_HEADER_BYTES] = kind;
-    const checksum = crc32(content, crc32(start.subarray(FRAME_HEADER_BYTES)));
-    const header = new DataView(start.buffer);
-    header.setUint32(0, 1 + content.length, true);
-    header.setUint32(4, checksum, true);
+    const [header, start] = writeFrameInParts([Uint8Array.of(kind), content]);
+    const checksum = new DataView(header.buffer, header.byteOffset).getUint32(4, true);
     this.#checksum = crc32Combine(this.#checksum, checksum, 1 + content.length);
-    this.file.append(start);
+    this.file.append(concatBytes([header, start]));
     this.file.append(content);
   }
 }

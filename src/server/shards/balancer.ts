@@ -30,7 +30,7 @@ export class Balancer {
   #isChangingSettings = false;
   #restsUntilMs = 0;
   /** The last term in which this node has read the settings as the leader, and whether it is reading them now. */
-  #read = { term: 0, isPending: false };
+  #settingsRead = { term: 0, isPending: false };
   /** The settings' revision, and since when this leader has known it. */
   #known = { revision: -1, sinceMs: 0 };
 
@@ -75,10 +75,11 @@ export class Balancer {
   #knowsSettings(): boolean {
     const { first, settings, calls } = this.#shards;
     const { term } = first.replica.raft;
-    if (this.#read.term === term || this.#read.isPending) return this.#read.term === term;
-    this.#read.isPending = true;
+    if (this.#settingsRead.term === term || this.#settingsRead.isPending)
+      return this.#settingsRead.term === term;
+    this.#settingsRead.isPending = true;
     calls.start(settings.refresh(), (error) => {
-      this.#read = { term: error === null ? term : 0, isPending: false };
+      this.#settingsRead = { term: error === null ? term : 0, isPending: false };
     });
     return false;
   }

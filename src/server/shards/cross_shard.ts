@@ -154,7 +154,9 @@ export class CrossShard {
     const hasCommitted = flag?.type === 'flag' && flag.value;
     this.#calls.start(
       finish(txn, isError(decided) ? shards : others, hasCommitted ? 'commit' : 'abort'),
-      (isConfirmed) => hasCommitted && isConfirmed && others.length > 0 && addTo(this.#finished, home, txn),
+      (isConfirmed) => {
+        if (hasCommitted && isConfirmed && others.length > 0) addTo(this.#finished, home, txn);
+      },
     );
     if (answer === undefined) return isError(decided) ? decided : AGAIN;
     return once === null ? (evaluated.result ?? answer) : answer;

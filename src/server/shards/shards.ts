@@ -20,6 +20,7 @@ import type { Router } from '../routing/router.ts';
 import { Balancer } from './balancer.ts';
 import { CrossShard } from './cross_shard.ts';
 import type { NodeState } from './placement.ts';
+import { ReviewSchedule } from './review_schedule.ts';
 import { SessionProofs } from './session_proofs.ts';
 import { Shard } from './shard.ts';
 import { ShardCalls } from './shard_calls.ts';
@@ -29,7 +30,6 @@ import { ShardMap } from './shard_map.ts';
 import { ShardReads } from './shard_reads.ts';
 import { ShardReplicas } from './shard_replicas.ts';
 import { membersIn } from './shard_report.ts';
-import { ShardRota } from './shard_rota.ts';
 import { ShardSettings } from './shard_settings.ts';
 import { ShardUpkeep } from './shard_upkeep.ts';
 
@@ -56,7 +56,7 @@ export class Shards implements ShardContext {
   readonly #parts: ShardsOptions;
   readonly #replicas: ShardReplicas;
   readonly #upkeep: ShardUpkeep;
-  readonly #rota: ShardRota;
+  readonly #schedule: ReviewSchedule;
   readonly #balancer: Balancer;
   readonly #startedAtMs: number;
   #timer: Timer | null = null;
@@ -84,7 +84,7 @@ export class Shards implements ShardContext {
     this.reads = new ShardReads(this.map);
     this.gossip = new ShardGossip(this);
     this.#upkeep = new ShardUpkeep(this);
-    this.#rota = new ShardRota(this);
+    this.#schedule = new ReviewSchedule(this);
     this.#balancer = new Balancer(this);
     this.#replicas = new ShardReplicas({
       shared,
@@ -186,7 +186,7 @@ export class Shards implements ShardContext {
         if (end < shard.end) this.map.learn(end);
         shard.reviewWaiting();
         this.gossip.onTurn(shard);
-        this.#rota.onTurn(shard);
+        this.#schedule.onTurn(shard);
         const unflushedBytes = shard.hosted?.store.unflushedBytes ?? 0;
         if (unflushedBytes > knownBytes) this.#upkeep.onWritten(unflushedBytes - knownBytes);
         knownBytes = unflushedBytes;
@@ -208,7 +208,7 @@ export class Shards implements ShardContext {
     if (this.calls.isStopped) return;
     try {
       const nowMs = this.options.clock.monotonicMs();
-      const due = this.#rota.due(nowMs);
+      const due = this.#schedule.due(nowMs);
       for (const shard of due) this.#review(shard, nowMs);
       this.gossip.pulse();
       this.#upkeep.review(due, nowMs);

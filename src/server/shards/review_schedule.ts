@@ -10,7 +10,7 @@ import type { ShardContext } from './shard_context.ts';
 /** Each pulse reviews this many shards in turn. */
 const IN_TURN = size('shards-reviewed-in-turn', 32, 1);
 
-export class ShardRota {
+export class ReviewSchedule {
   readonly #shards: ShardContext;
   readonly #busy = new Set<Shard>();
   #next = 0;
