@@ -1,7 +1,7 @@
 /** The benchmarks of shards that run real processes. Each returns rows of what, figure and aim. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { slotOf } from '../../src/kv/slots.ts';
+import { slotOf } from '../../src/codec/slots.ts';
 import { eventually } from '../../test/process/cluster.ts';
 import { type Exchange, type Load, withLoad } from '../load.ts';
 import { memoryBytes, processorUs, type Server, startCluster } from '../servers.ts';

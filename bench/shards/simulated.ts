@@ -4,7 +4,7 @@
  */
 import { setRareProbe } from '../../src/base/rare.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { slotOf } from '../../src/kv/slots.ts';
+import { slotOf } from '../../src/codec/slots.ts';
 import { ShardRig } from '../../test/shards/rig.ts';
 
 /** The modelled core: each callback (a read from a socket, a timer, a turn, a sync) and each record written to a store. */

@@ -9,6 +9,7 @@
  */
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
+import { SLOTS, slotOf } from '../../src/codec/slots.ts';
 import { Draft } from '../../src/kv/draft.ts';
 import { NO_JOURNAL } from '../../src/kv/journal.ts';
 import type { Cells } from '../../src/kv/key_value_store.ts';
@@ -16,7 +17,6 @@ import { DEFAULT_BUCKET, type Point, type Write } from '../../src/kv/request.ts'
 import { errorResult, type Result } from '../../src/kv/result.ts';
 import { bytesOf, countOf } from '../../src/kv/shard/division.ts';
 import { LOCKED } from '../../src/kv/shard/footprint.ts';
-import { SLOTS, slotOf } from '../../src/kv/slots.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import type { NodeOptions } from '../../src/server/node_options.ts';
 import { CrossShard, repeatDecision } from '../../src/server/shards/cross_shard.ts';

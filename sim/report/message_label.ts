@@ -2,12 +2,12 @@
 
 import { unreachable } from '../../src/base/assert.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
+import { formatSlots } from '../../src/codec/slots.ts';
 import type { Request } from '../../src/kv/request.ts';
 import { decodeRequest } from '../../src/kv/request_codec.ts';
 import type { Result } from '../../src/kv/result.ts';
 import { decodeResult } from '../../src/kv/result_codec.ts';
 import { shardOfGroup } from '../../src/kv/shard/shard_group.ts';
-import { formatSlots } from '../../src/kv/slots.ts';
 import { decodeWrite } from '../../src/kv/write_codec.ts';
 import { type Entry, EntryKind } from '../../src/log/entry.ts';
 import type { Message } from '../../src/raft/message.ts';

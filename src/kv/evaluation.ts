@@ -8,6 +8,7 @@
  */
 
 import { assert } from '../base/assert.ts';
+import { SLOTS, type SlotRange, slotOf } from '../codec/slots.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
 import { nameOf } from './key_name.ts';
@@ -31,7 +32,6 @@ import { answerBytes } from './run.ts';
 import { crossSlot } from './shard/division.ts';
 import { type Footprint, footprintOf, LOCKED } from './shard/footprint.ts';
 import { finished, isWork } from './slices.ts';
-import { SLOTS, type SlotRange, slotOf } from './slots.ts';
 import type { StateMachine } from './state_machine.ts';
 import { aborted, TOO_MUCH } from './transaction.ts';
 import type { Work } from './work.ts';

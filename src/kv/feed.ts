@@ -6,6 +6,7 @@
  * again later is left to a later page. So a key's changes never arrive out of order.
  */
 
+import { hasKey } from '../codec/slots.ts';
 import type { Index } from '../log/entry.ts';
 import { NO_VALUE } from './answers.ts';
 import { type Change, ChangeKind, type Journal } from './journal.ts';
@@ -14,7 +15,6 @@ import { bucketPrefix } from './key_space.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES, type LongRead } from './request.ts';
 import { errorResult, type Result } from './result.ts';
-import { hasKey } from './slots.ts';
 import { PLAIN } from './stored_value.ts';
 import { Visibility } from './visibility.ts';
 

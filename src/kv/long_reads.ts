@@ -5,12 +5,12 @@
 
 import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
+import { hasKey } from '../codec/slots.ts';
 import { keyInStoreKey, prefixRange, storeKey, userKeyOf } from './key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 import type { MachineState } from './live_keys.ts';
 import { LiveKeys } from './live_keys.ts';
 import type { Result } from './result.ts';
-import { hasKey } from './slots.ts';
 import type { StoredValue } from './stored_value.ts';
 import type { Visibility } from './visibility.ts';
 

@@ -1,7 +1,7 @@
 /** The unparsed bytes of a connection. The text parser and the RESP parser share this buffer. */
 import { concatBytes } from '../codec/bytes.ts';
+import { joinSmallPieces } from '../codec/pieces.ts';
 import type { ClientCommand } from './command.ts';
-import { joinSmallPieces } from './pieces.ts';
 
 /** The outcome of parsing one command. */
 export type Reading =

@@ -6,13 +6,13 @@
  * names the limit.
  */
 import { concatBytes } from '../codec/bytes.ts';
+import { joinSmallPieces } from '../codec/pieces.ts';
 import { fatal, invalid, isWord, tooManyWords, unwatched, WORDS_MAX, wrongCount } from './arguments.ts';
 import { refuseNestedVerb } from './carried.ts';
 import type { ClientInput, Reading } from './client_input.ts';
 import type { ClientCommand, CommandContext, TextForm } from './command.ts';
 import { makeCommand, understand } from './command_table.ts';
 import { refuseForeignInput } from './foreign_text.ts';
-import { joinSmallPieces } from './pieces.ts';
 import { once } from './session_commands.ts';
 import { cutPhrases, takesArgument } from './text_phrases.ts';
 

@@ -17,12 +17,14 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
   vector: ['base', 'io', 'codec'],
   kinds: ['vector', 'base', 'io', 'codec', 'log', 'lsm', 'kv', 'protocol'],
   kv: ['base', 'io', 'codec', 'log', 'lsm'],
+  wire: ['base', 'codec'],
   protocol: ['base', 'codec', 'kv'],
   replica: ['kinds', 'base', 'io', 'codec', 'log', 'raft', 'lsm', 'kv'],
   threads: ['kinds', 'vector', 'script', 'base', 'io', 'io/node', 'lsm', 'kv'],
   access: ['base', 'io', 'codec', 'kv', 'protocol'],
   script: ['base', 'codec', 'kv', 'protocol', 'access'],
   server: [
+    'wire',
     'kinds',
     'embedded/backup',
     'access',
@@ -37,7 +39,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'protocol',
     'replica',
   ],
-  client: ['base', 'io', 'io/node', 'codec'],
+  client: ['base', 'io', 'io/node', 'codec', 'wire'],
   'embedded/backup': ['base', 'io', 'io/node', 'codec', 'log', 'lsm'],
   embedded: [
     'kinds',
@@ -109,6 +111,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
 };
 
 const CORE = [
+  'wire',
   'vector',
   'base',
   'codec',
@@ -131,7 +134,7 @@ interface SourceFile {
 }
 
 const files: SourceFile[] = readdirSync(SRC, { recursive: true, encoding: 'utf8' })
-  .filter((path) => path.endsWith('.ts'))
+  .filter((path) => path.endsWith('.ts') && !path.endsWith('_pb.ts'))
   .map((path) => {
     const text = readFileSync(join(SRC, path), 'utf8');
     const imports = [...text.matchAll(/^(?:import|export)\s(?:[^;]*?from )?'([^']+)';/gms)].map(

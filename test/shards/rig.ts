@@ -2,7 +2,7 @@
 import { expect } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { slotOf } from '../../src/kv/slots.ts';
+import { slotOf } from '../../src/codec/slots.ts';
 import type { NodeOptions } from '../../src/server/node_options.ts';
 import { ServerRig, type TestClient } from '../server/rig.ts';
 

@@ -4,7 +4,7 @@
  * work must finish and every key must be readable.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { SLOTS, slotOf } from '../../../src/kv/slots.ts';
+import { SLOTS, slotOf } from '../../../src/codec/slots.ts';
 import { checkAppends } from '../../check/append_history.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { answerOfReply } from '../../spec/answer.ts';

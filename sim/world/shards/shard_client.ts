@@ -5,8 +5,8 @@
  * Pairs of writes to one slot check the order of a pipeline.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
+import { slotOf } from '../../../src/codec/slots.ts';
 import type { Network } from '../../../src/io/network.ts';
-import { slotOf } from '../../../src/kv/slots.ts';
 import { type AppendTransaction, WORD_END } from '../../check/append_history.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { type Answer, answerOfReply, describeAnswer, isRefusal } from '../../spec/answer.ts';

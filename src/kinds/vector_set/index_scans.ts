@@ -2,11 +2,11 @@
 
 import { assert } from '../../base/assert.ts';
 import { utf8 } from '../../codec/bytes.ts';
+import { hasKey } from '../../codec/slots.ts';
 import { bucketPrefix } from '../../kv/key_space.ts';
 import type { Reading } from '../../kv/reading.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
-import { hasKey } from '../../kv/slots.ts';
 import { decodeStored } from '../../kv/stored_value.ts';
 import { Visibility } from '../../kv/visibility.ts';
 import { floatsOf, scoreOf } from '../../vector/floats.ts';

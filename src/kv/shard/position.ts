@@ -2,7 +2,7 @@
  * A position in a sharded cluster: a log index for each of some slot ranges. FEED and MINREV use it in place of a revision.
  * A shard continues its parent's indices, so a position stays valid when its ranges are split.
  */
-import { formatSlots, SLOTS, type SlotRange } from '../slots.ts';
+import { formatSlots, SLOTS, type SlotRange } from '../../codec/slots.ts';
 
 export interface Mark extends SlotRange {
   readonly index: number;

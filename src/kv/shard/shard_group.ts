@@ -1,7 +1,7 @@
 /** A shard is named by its first slot, which no split changes. Its Raft group's id follows from that. */
 
+import { SLOTS } from '../../codec/slots.ts';
 import type { GroupId } from '../../log/entry.ts';
-import { SLOTS } from '../slots.ts';
 
 const FIRST_SHARD_GROUP = 2 ** 29;
 

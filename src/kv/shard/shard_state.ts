@@ -10,11 +10,11 @@
  */
 import { decode, encode } from '@msgpack/msgpack';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import type { SlotRange } from '../../codec/slots.ts';
 import { nameOf } from '../key_name.ts';
 import { Owner, rangeOf, storeKey, systemKey } from '../key_space.ts';
 import type { Cells, StoreView } from '../key_value_store.ts';
 import type { OfKey } from '../request.ts';
-import type { SlotRange } from '../slots.ts';
 
 /** The first peer revision whose nodes know shards. */
 export const SHARDS_REVISION = 8;

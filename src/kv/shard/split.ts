@@ -8,6 +8,7 @@
 import { assert } from '../../base/assert.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
+import { hasKey, SLOTS } from '../../codec/slots.ts';
 import { OK } from '../answers.ts';
 import { keyAfter } from '../collections.ts';
 import { eraseBuckets } from '../erase.ts';
@@ -17,7 +18,6 @@ import type { LiveKeys } from '../live_keys.ts';
 import { type ApplyContext, type Operation, operation } from '../operation.ts';
 import { SYSTEM_BUCKET } from '../request.ts';
 import type { Result } from '../result.ts';
-import { hasKey, SLOTS } from '../slots.ts';
 import { isTagged } from '../stored_value.ts';
 import { COLLECTION_KEYS } from '../sweep.ts';
 import { SHARDS_REVISION, type ShardRecord, type ShardState, saveShardRecord } from './shard_state.ts';

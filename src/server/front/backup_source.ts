@@ -7,6 +7,7 @@
  */
 
 import { DiskError } from '../../base/errors.ts';
+import { SLOTS } from '../../codec/slots.ts';
 import {
   encodeAnswer,
   HAS_SHARDS,
@@ -21,7 +22,6 @@ import {
 import type { Timer } from '../../io/clock.ts';
 import type { ReadFile } from '../../io/disk.ts';
 import { SYSTEM_BUCKET } from '../../kv/request.ts';
-import { SLOTS } from '../../kv/slots.ts';
 import type { HeldTables } from '../../lsm/store.ts';
 import { tablePath } from '../../lsm/store_files.ts';
 import { plainAnswer } from '../../protocol/answer.ts';

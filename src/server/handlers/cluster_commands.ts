@@ -1,6 +1,6 @@
 /** The CLUSTER commands. They present an unsplit group as a Redis Cluster with one shard, whose master is the leader. */
 
-import { SLOTS, slotOf } from '../../kv/slots.ts';
+import { SLOTS, slotOf } from '../../codec/slots.ts';
 import { codedReply, replyOf } from '../../protocol/reply.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';

@@ -2,10 +2,11 @@
  * The CLUSTER commands of a split cluster. In Redis a node is either a master or a replica, and here each node leads some
  * shards and follows others. So every node appears as a master, with the slots of the shards that it leads.
  */
+
+import { formatSlots, SLOTS, type SlotRange, slotOf } from '../../codec/slots.ts';
 import { isWrite } from '../../kv/operation.ts';
 import type { Request } from '../../kv/request.ts';
 import { footprintOf } from '../../kv/shard/footprint.ts';
-import { formatSlots, SLOTS, type SlotRange, slotOf } from '../../kv/slots.ts';
 import { type Reply, replyOf } from '../../protocol/reply.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';

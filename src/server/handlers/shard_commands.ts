@@ -3,9 +3,9 @@
  * cluster then does the work, and SHARD STATUS shows what is left of it.
  */
 
+import { formatSlots, SLOTS } from '../../codec/slots.ts';
 import type { Result } from '../../kv/result.ts';
 import { SHARDS_REVISION } from '../../kv/shard/shard_state.ts';
-import { formatSlots, SLOTS } from '../../kv/slots.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import { integerIn, isWord, printable } from '../../protocol/arguments.ts';
 import { errorReply, type Reply } from '../../protocol/reply.ts';

@@ -7,6 +7,7 @@
  * since the other shards keep the keys locked until they have the writes.
  */
 import { maybe, sometimes } from '../../base/rare.ts';
+import { slotOf } from '../../codec/slots.ts';
 import { answerTooLong } from '../../kv/answers.ts';
 import { isPoint, isWrite } from '../../kv/operation.ts';
 import {
@@ -25,7 +26,6 @@ import { answerBytes } from '../../kv/run.ts';
 import { itemsOf } from '../../kv/shard/division.ts';
 import { footprintOf, hasReason } from '../../kv/shard/footprint.ts';
 import type { Once } from '../../kv/shard/shard_sessions.ts';
-import { slotOf } from '../../kv/slots.ts';
 import { aborted } from '../../kv/transaction.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import { CALLER_GONE } from '../../replica/refusal.ts';

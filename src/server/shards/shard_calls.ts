@@ -3,11 +3,11 @@
  * resumed with their results.
  */
 import { toError } from '../../base/errors.ts';
+import { formatSlots } from '../../codec/slots.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import type { Request } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import type { Run } from '../../kv/run.ts';
-import { formatSlots } from '../../kv/slots.ts';
 import type { Router } from '../routing/router.ts';
 import { NO_LEADER, type Requester } from '../routing/router_job.ts';
 import { Shard } from './shard.ts';

@@ -3,7 +3,7 @@
  * add a slot from any source that has seen the split commit. An incomplete map sends a request to an ancestor of the right
  * shard, which refuses it.
  */
-import { SLOTS, slotOf } from '../../kv/slots.ts';
+import { SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Shard } from './shard.ts';
 
 export class ShardMap {

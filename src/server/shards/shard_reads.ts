@@ -6,6 +6,7 @@
  */
 import { maybe } from '../../base/rare.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { SLOTS } from '../../codec/slots.ts';
 import { answerTooLong } from '../../kv/answers.ts';
 import { isPoint, keysOf, operationOf } from '../../kv/operation.ts';
 import type { LongRead, PointRead, Read, ReadTerms, RequestOf } from '../../kv/request.ts';
@@ -15,7 +16,6 @@ import { answerBytes } from '../../kv/run.ts';
 import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
 import { footprintOf, WRONG_SHARD } from '../../kv/shard/footprint.ts';
 import { formatPosition, indexIn, type Mark, type Position } from '../../kv/shard/position.ts';
-import { SLOTS } from '../../kv/slots.ts';
 import type { Requester } from '../routing/router_job.ts';
 import type { Shard } from './shard.ts';
 import { isError, type Task } from './shard_calls.ts';

@@ -8,9 +8,9 @@
 import { type Outcome, toError } from '../../base/errors.ts';
 import { rarely, sometimes } from '../../base/rare.ts';
 import { isShortage } from '../../base/shortage.ts';
+import { hasSlot, SLOTS } from '../../codec/slots.ts';
 import type { Timer } from '../../io/clock.ts';
 import { DEFAULT_JOURNAL_LIMITS } from '../../kv/journal.ts';
-import { hasSlot, SLOTS } from '../../kv/slots.ts';
 import { encodeWrite } from '../../kv/write_codec.ts';
 import { type Entry, EntryKind, type GroupId } from '../../log/entry.ts';
 import { type Configuration, encodeConfiguration, memberOf } from '../../raft/configuration.ts';

@@ -2,8 +2,9 @@
  * What a shard's leader tells all nodes, and the pulse that carries it: `[33, zone, reports, process]` in a snapshot frame. Each node
  * of a sharded cluster sends a pulse to every peer several times per election timeout, with the reports that have changed.
  */
+
+import { SLOTS, type SlotRange } from '../../codec/slots.ts';
 import * as field from '../../kv/field_codecs.ts';
-import { SLOTS, type SlotRange } from '../../kv/slots.ts';
 import type { Index, Term } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 

@@ -1,6 +1,7 @@
 /** Estimates a shard's size from its table indexes. After a split its tables hold the other half too, which does not count. */
+
+import { hasSlot, type SlotRange, slotOf } from '../../codec/slots.ts';
 import { isUserKey, keyInStoreKey, userRange } from '../../kv/key_space.ts';
-import { hasSlot, type SlotRange, slotOf } from '../../kv/slots.ts';
 import type { Store } from '../../lsm/store.ts';
 
 export interface ShardSize {

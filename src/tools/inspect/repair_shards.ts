@@ -11,6 +11,7 @@
  */
 
 import { EnvelopeError } from '../../base/errors.ts';
+import { SLOTS } from '../../codec/slots.ts';
 import { writeLog } from '../../embedded/backup/log_writing.ts';
 import { shardDirectory, shardsWithDirectory } from '../../embedded/backup/paths.ts';
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
@@ -22,7 +23,6 @@ import { configurationKey, sessionOfKey, sessionRange, userRange } from '../../k
 import type { Write } from '../../kv/request.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
 import { loadShardState, type ShardState, saveShardRecord } from '../../kv/shard/shard_state.ts';
-import { SLOTS } from '../../kv/slots.ts';
 import { StateMachine } from '../../kv/state_machine.ts';
 import { loadState } from '../../kv/sweep.ts';
 import { decodeWrite } from '../../kv/write_codec.ts';

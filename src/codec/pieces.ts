@@ -1,5 +1,5 @@
 import { size } from '../base/sizes.ts';
-import { concatBytes } from '../codec/bytes.ts';
+import { concatBytes } from './bytes.ts';
 
 /** Pieces this long are not joined. Joining them would copy a value of 16 MiB eight times. */
 const LONG_BYTES = size('input-piece-bytes', 16 * 1024, 4);

@@ -1,0 +1,35 @@
+/** Encodes and decodes the messages of the driver protocol. Encoding returns a whole frame; decoding takes its message. */
+import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
+import { slabBytes } from '../codec/slab.ts';
+import { type Request, RequestSchema, type Response, ResponseSchema } from './envelopedb_pb.ts';
+import { LENGTH_BYTES } from './frame_reader.ts';
+
+export type RequestInit = MessageInitShape<typeof RequestSchema>;
+export type ResponseInit = MessageInitShape<typeof ResponseSchema>;
+
+const READ_OPTIONS = { readUnknownFields: false };
+
+export function encodeRequest(request: RequestInit): Uint8Array {
+  return frameOf(toBinary(RequestSchema, create(RequestSchema, request)));
+}
+
+export function encodeResponse(response: ResponseInit): Uint8Array {
+  return frameOf(toBinary(ResponseSchema, create(ResponseSchema, response)));
+}
+
+/** Byte fields are views of the message. @throws Error if it is malformed. */
+export function decodeRequest(message: Uint8Array): Request {
+  return fromBinary(RequestSchema, message, READ_OPTIONS);
+}
+
+/** Byte fields are views of the message. @throws Error if it is malformed. */
+export function decodeResponse(message: Uint8Array): Response {
+  return fromBinary(ResponseSchema, message, READ_OPTIONS);
+}
+
+function frameOf(message: Uint8Array): Uint8Array {
+  const frame = slabBytes(LENGTH_BYTES + message.length);
+  new DataView(frame.buffer, frame.byteOffset).setUint32(0, message.length);
+  frame.set(message, LENGTH_BYTES);
+  return frame;
+}
