@@ -1,4 +1,5 @@
 /** What the conformance runner and the benchmark need to know of a driver's language. */
+import { fileURLToPath } from 'node:url';
 
 export interface Program {
   readonly command: string;
@@ -25,4 +26,19 @@ export interface LoadReport {
   readonly seconds: number;
   /** The longest that one call took. */
   readonly longestMs: number;
+}
+
+/** Where a language keeps its build output and virtual environments. */
+export function cacheOf(name: Toolchain['name']): string {
+  return fileURLToPath(new URL(`../../node_modules/.cache/drivers/${name}`, import.meta.url));
+}
+
+/** Whether the language's tests can run. In CI a missing program is an error, elsewhere they are skipped with a note. */
+export function isUsable(toolchain: Toolchain): boolean {
+  const missing = toolchain.missing();
+  if (missing === null) return true;
+  const message = `the ${toolchain.name} driver is not tested, because ${missing} is not installed`;
+  if (process.env.ENVELOPEDB_ALL_DRIVERS === '1') throw new Error(message);
+  console.warn(message);
+  return false;
 }

@@ -99,7 +99,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'border-slot-in-both-halves',
     what: 'the slot at which a shard splits stays in the parent too',
-    file: 'src/kv/slots.ts',
+    file: 'src/codec/slots.ts',
     find: 'slot >= first && slot < end',
     replace: 'slot >= first && slot <= end',
   },
