@@ -22,7 +22,7 @@ export class Operator {
   readonly #port: number;
   readonly #portsById: ReadonlyMap<number, number>;
 
-  static async of({ ports: [port] }: Server): Promise<Operator> {
+  static async of({ ports: [port] }: Pick<Server, 'ports'>): Promise<Operator> {
     const members = [...(await ask(port, ['MEMBER', 'LIST'])).matchAll(/^(\d+) \S+:(\d+)/gm)];
     return new Operator(port, new Map(members.map(([, id, own]) => [Number(id), Number(own)])));
   }
