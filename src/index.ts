@@ -1,5 +1,6 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The package's public door. */
+export type { If } from './base/condition.ts';
 export { CorruptionError, DiskError, EnvelopeError, LimitError } from './base/errors.ts';
 export {
   Client,
@@ -10,13 +11,24 @@ export {
 } from './client/client.ts';
 export { OnceClient, type OnceOptions } from './client/once_client.ts';
 export type { ClientReply } from './client/reply_reader.ts';
+export {
+  type BucketOptions,
+  type Encoded,
+  type Encoding,
+  type JsonOptions,
+  json,
+  type KeyEncoding,
+  type KeysOrValues,
+  type TypeOf,
+  type ValueEncoding,
+} from './codec/encoding.ts';
+export type { Bounds, Range } from './codec/range.ts';
 export type { Batch } from './embedded/batch.ts';
 export type {
   Bucket,
   BucketReader,
   ClearOptions,
   Entry,
-  If,
   PutOptions,
   ScanOptions,
   WriteOptions,
@@ -24,26 +36,14 @@ export type {
 export type { Backup, BackupOptions, BackupProgress, Checkpoint } from './embedded/checkpoint.ts';
 export type { Cursor } from './embedded/cursor.ts';
 export {
-  type BucketOptions,
   type CompactOptions,
   type Database,
-  type JsonOptions,
-  type KeysOrValues,
   open,
   type Snapshot,
 } from './embedded/database.ts';
 export type { DatabaseStatistics } from './embedded/database_statistics.ts';
-export {
-  type Encoded,
-  type Encoding,
-  json,
-  type KeyEncoding,
-  type TypeOf,
-  type ValueEncoding,
-} from './embedded/encoding.ts';
 export type { Durability, StoreTuning } from './embedded/engine_options.ts';
 export type { OpenOptions } from './embedded/open_options.ts';
-export type { Bounds, Range } from './embedded/range.ts';
 export type { Scan } from './embedded/scan.ts';
 export type { Synchronous, Transaction } from './embedded/transaction.ts';
 export type {

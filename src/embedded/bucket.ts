@@ -1,28 +1,11 @@
 /** A bucket of an embedded store: a named key space with one encoding for keys and one for values. */
 
 import { checkSignalAndProgress, describeValue } from '../base/arguments.ts';
+import { checkCondition, type If } from '../base/condition.ts';
 import { EnvelopeError, LimitError, type Outcome } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { concatBytes } from '../codec/bytes.ts';
-import { bucketPrefix, bucketRange } from '../kv/key_space.ts';
-import { type Condition, type PointWrite, VALUE_BYTES_MAX, type Write } from '../kv/request.ts';
-import type { Result } from '../kv/result.ts';
-import { NEVER, type StoredValue } from '../kv/stored_value.ts';
-import type { StoreIterator } from '../lsm/store_iterator.ts';
-import {
-  checkBounds,
-  checkCondition,
-  checkDeletedRange,
-  checkedDurability,
-  checkedTtlMs,
-  checkOptions,
-  checkScan,
-} from './checks.ts';
-import { Cursor } from './cursor.ts';
-import { decodeRange, type Encoding, withKeyInError } from './encoding.ts';
-import type { Decide, Engine } from './engine.ts';
-import type { Durability } from './engine_options.ts';
-import { live, type Moment } from './moment.ts';
+import { decodeRange, type Encoding, withKeyInError } from '../codec/encoding.ts';
 import {
   type Bounds,
   copySpan,
@@ -32,7 +15,24 @@ import {
   limitOf,
   type Range,
   spanOf,
-} from './range.ts';
+} from '../codec/range.ts';
+import { bucketPrefix, bucketRange } from '../kv/key_space.ts';
+import { type Condition, type PointWrite, VALUE_BYTES_MAX, type Write } from '../kv/request.ts';
+import type { Result } from '../kv/result.ts';
+import { NEVER, type StoredValue } from '../kv/stored_value.ts';
+import type { StoreIterator } from '../lsm/store_iterator.ts';
+import {
+  checkBounds,
+  checkDeletedRange,
+  checkedDurability,
+  checkedTtlMs,
+  checkOptions,
+  checkScan,
+} from './checks.ts';
+import { Cursor } from './cursor.ts';
+import type { Decide, Engine } from './engine.ts';
+import type { Durability } from './engine_options.ts';
+import { live, type Moment } from './moment.ts';
 import { Scan } from './scan.ts';
 
 export const KEY_BYTES_MAX = 64 * 1024;
@@ -48,15 +48,6 @@ export interface PutOptions extends WriteOptions {
   /** The key expires after this many milliseconds: a positive integer. */
   readonly ttlMs?: number;
 }
-
-/** The condition of a conditional write. */
-export type If<V> =
-  | { readonly type: 'absent' }
-  | { readonly type: 'present' }
-  /** The key holds this value. */
-  | { readonly type: 'value'; readonly value: V }
-  /** The key has this revision, as returned by `entry`. Revision 0 means that the key does not exist. */
-  | { readonly type: 'revision'; readonly revision: number };
 
 /** A condition on one store key. */
 export interface Check {

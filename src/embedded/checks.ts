@@ -2,10 +2,10 @@
 import { checkFields, checkObject, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
-import { BUCKET_BYTES_MAX, type Condition, TIME_MS_MAX } from '../kv/request.ts';
-import { isWellFormed } from './encoding.ts';
+import { isWellFormed } from '../codec/encoding.ts';
+import type { Bounds, Range } from '../codec/range.ts';
+import { BUCKET_BYTES_MAX, TIME_MS_MAX } from '../kv/request.ts';
 import type { Durability } from './engine_options.ts';
-import type { Bounds, Range } from './range.ts';
 
 /** @throws EnvelopeError `INVALID`, so that a misspelt `sync` is not treated as `buffered`. */
 export function checkedDurability(durability: Durability): Durability {
@@ -76,21 +76,6 @@ export function checkDeletedRange(range: Range<unknown>): void {
     if (value !== undefined || !BOUNDS.has(name)) continue;
     throw new EnvelopeError('INVALID', `${name} is undefined: leave it out to delete without that bound`);
   }
-}
-
-/** @throws EnvelopeError `INVALID` for a malformed condition, which would never hold. */
-export function checkCondition(condition: Pick<Condition, 'type'> & { readonly revision?: unknown }): void {
-  const type: unknown = condition?.type;
-  if (type === 'absent' || type === 'present' || type === 'value') return;
-  if (type !== 'revision') {
-    throw new EnvelopeError(
-      'INVALID',
-      `the type of a condition is absent, present, value or revision, not ${describeValue(type)}`,
-    );
-  }
-  const { revision } = condition;
-  if (Number.isSafeInteger(revision) && Number(revision) >= 0) return;
-  throw new EnvelopeError('INVALID', `revision is a whole number from 0 on, not ${describeValue(revision)}`);
 }
 
 /** @throws EnvelopeError `INVALID` */

@@ -5,9 +5,17 @@
 
 import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkDirectory, checkFields, checkObject, checkSignalAndProgress } from '../base/arguments.ts';
+import { checkDirectory, checkSignalAndProgress } from '../base/arguments.ts';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
+import {
+  type BucketOptions,
+  encodingsOf,
+  type JsonOptions,
+  type KeysOrValues,
+  type TypeOf,
+  type ValueEncoding,
+} from '../codec/encoding.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { type DirectoryLock, lockDirectory } from '../io/node/directory_lock.ts';
@@ -29,7 +37,6 @@ import { bucketNames } from './bucket_names.ts';
 import { type Backup, type BackupOptions, type Checkpoint, Copies } from './checkpoint.ts';
 import { checkBucketName, checkOptions } from './checks.ts';
 import type { DatabaseStatistics } from './database_statistics.ts';
-import { type Encoding, encodingOf, type KeyEncoding, type TypeOf, type ValueEncoding } from './encoding.ts';
 import { Engine } from './engine.ts';
 import type { EngineOptions } from './engine_options.ts';
 import { idleClock } from './idle_clock.ts';
@@ -48,19 +55,6 @@ export interface CompactOptions {
   /** Called every 100 ms with the compaction's input size and approximate progress. */
   readonly onProgress?: (progress: { readonly inputBytes: number; readonly doneBytes: number }) => void;
 }
-
-export interface BucketOptions<K, V extends ValueEncoding> {
-  readonly keys?: K;
-  readonly values?: V;
-}
-
-/** The first type argument of `bucket`: either the key encoding or the type of JSON values. */
-export type KeysOrValues = KeyEncoding | object | number | boolean | null;
-
-/** Options of `bucket<T>(name, { values: 'json' })`; `never` if `T` is an encoding. */
-export type JsonOptions<T> = [T] extends [KeyEncoding]
-  ? never
-  : BucketOptions<'utf8', 'json'> & { readonly values: 'json' };
 
 /**
  * Opens the store in a directory, which is created if it is missing. A relative path is resolved once, at this call.
@@ -379,8 +373,6 @@ export class Snapshot {
   }
 }
 
-const BUCKET_FIELDS: ReadonlySet<string> = new Set(['keys', 'values']);
-
 function bucketOf<K, V extends ValueEncoding>(
   engine: Engine,
   name: string,
@@ -388,15 +380,8 @@ function bucketOf<K, V extends ValueEncoding>(
   moment: Moment | null,
 ): Bucket<TypeOf<K>, TypeOf<V>> {
   checkBucketName(name);
-  checkObject('options are', options);
-  checkFields('a bucket', options, BUCKET_FIELDS);
-  const { keys, values } = options;
-  if ((keys as unknown) === 'json') {
-    throw new EnvelopeError('INVALID', 'keys are utf8, view, buffer or an encoding of your own, not json');
-  }
-  const keyEncoding = encodingOf((keys === undefined ? 'utf8' : keys) as KeyEncoding) as Encoding<TypeOf<K>>;
-  const valueEncoding = encodingOf(values === undefined ? ('utf8' as V) : values);
-  return new Bucket(engine, name, keyEncoding, valueEncoding, moment);
+  const { keys, values } = encodingsOf(options);
+  return new Bucket(engine, name, keys, values, moment);
 }
 
 function settled(task: (done: (error: Error | null) => void) => void): Promise<void> {

@@ -7,6 +7,8 @@
 import { describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { compareBytes } from '../codec/bytes.ts';
+import { withKeyInError } from '../codec/encoding.ts';
+import { isWithin, limitOf, type Range, spanOf } from '../codec/range.ts';
 import { BatchWriter } from '../kv/batch.ts';
 import { nameOf } from '../kv/key_name.ts';
 import type { Write } from '../kv/request.ts';
@@ -14,9 +16,7 @@ import { checkBatchLimit, ttlOf } from './batch.ts';
 import { Bucket, decided, type PutOptions, type WriteOptions } from './bucket.ts';
 import { checkedDurability, checkOptions } from './checks.ts';
 import { lendBytes, returnBytes } from './edit_memory.ts';
-import { withKeyInError } from './encoding.ts';
 import type { Engine } from './engine.ts';
-import { isWithin, limitOf, type Range, spanOf } from './range.ts';
 
 /** Any type except a promise. */
 export type Synchronous<T> = T extends PromiseLike<unknown> ? never : T;

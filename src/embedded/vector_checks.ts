@@ -2,9 +2,9 @@
 import { describeValue } from '../base/arguments.ts';
 import { EnvelopeError, LimitError, toError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
+import { isWellFormed } from '../codec/encoding.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { componentProblem, FLOAT_BYTES } from '../vector/floats.ts';
-import { isWellFormed } from './encoding.ts';
 
 const ID_BYTES_MAX = 64 * 1024;
 const ATTRIBUTE_BYTES_MAX = 8 * 1024 * 1024;

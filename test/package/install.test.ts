@@ -95,7 +95,7 @@ describe('the package with install scripts blocked', () => {
     symlinkSync(join(ROOT, 'node_modules'), join(repository, 'node_modules'));
     const project = install('folder', repository);
     expect(run(project, 'node', 'program.js')).toBe('100 1\n');
-    const source = join(repository, 'src/embedded/encoding.ts');
+    const source = join(repository, 'src/codec/encoding.ts');
     writeFileSync(source, readFileSync(source, 'utf8').replace('JSON.parse(text)', '({ score: 7 })'));
     expect(run(project, 'node', 'program.js')).toBe('7 1\n');
   });

@@ -1,5 +1,5 @@
 /** Draws keys and values of each encoding, and gives the bytes that they must encode to. */
-import type { Encoding, ValueEncoding } from '../../../src/embedded/encoding.ts';
+import type { Encoding, ValueEncoding } from '../../../src/codec/encoding.ts';
 import type { SimRandom } from '../../env/random.ts';
 
 export interface Kind {

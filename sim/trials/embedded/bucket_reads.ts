@@ -1,7 +1,8 @@
 /** Reads buckets in every way that the API offers, and compares the answers with the model. */
+
+import type { Range } from '../../../src/codec/range.ts';
 import type { Cursor } from '../../../src/embedded/cursor.ts';
 import type { Moment } from '../../../src/embedded/moment.ts';
-import type { Range } from '../../../src/embedded/range.ts';
 import { expectEqual, type Pair, textOf } from '../storage/ordered_model.ts';
 import type { EngineClient } from './engine_client.ts';
 import { refusalOf } from './promise_state.ts';

@@ -1,6 +1,8 @@
 /** Draws the writes of an embedded trial: engine commands that expire and compare, and every write of the `Bucket` API. */
+
+import type { If } from '../../../src/base/condition.ts';
 import { Batch } from '../../../src/embedded/batch.ts';
-import { Bucket, type If, type PutOptions } from '../../../src/embedded/bucket.ts';
+import { Bucket, type PutOptions } from '../../../src/embedded/bucket.ts';
 import { transact } from '../../../src/embedded/transaction.ts';
 import type { Write } from '../../../src/kv/request.ts';
 import type { Result } from '../../../src/kv/result.ts';

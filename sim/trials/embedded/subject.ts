@@ -1,9 +1,10 @@
 /** A bucket under test, and the mapping of its keys and values to those of the model. */
+
+import { type Encoding, encodingOf } from '../../../src/codec/encoding.ts';
+import type { Range } from '../../../src/codec/range.ts';
 import { Bucket } from '../../../src/embedded/bucket.ts';
-import { type Encoding, encodingOf } from '../../../src/embedded/encoding.ts';
 import type { Engine } from '../../../src/embedded/engine.ts';
 import type { Moment } from '../../../src/embedded/moment.ts';
-import type { Range } from '../../../src/embedded/range.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { bytesOf, type KeyRange, NEVER, type Pair, type Stored, textOf } from '../storage/ordered_model.ts';
 import type { Kind } from './bucket_kinds.ts';

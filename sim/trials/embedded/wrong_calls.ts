@@ -1,9 +1,9 @@
 /** Makes invalid calls. Each must be refused as docs/embedding.md says, and must change nothing. */
 import type { EnvelopeError } from '../../../src/base/errors.ts';
 import { fromUtf8, strictUtf8 } from '../../../src/codec/bytes.ts';
+import { encodingOf } from '../../../src/codec/encoding.ts';
 import { Batch } from '../../../src/embedded/batch.ts';
 import { Bucket } from '../../../src/embedded/bucket.ts';
-import { encodingOf } from '../../../src/embedded/encoding.ts';
 import type { Engine } from '../../../src/embedded/engine.ts';
 import { type Transaction, transact } from '../../../src/embedded/transaction.ts';
 import type { SimRandom } from '../../env/random.ts';

@@ -1,9 +1,9 @@
 /** The three formats in which `abstract-level` passes keys and values. */
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { copyBuffer, copyBufferRange, copyBytes, copyRange } from '../../codec/copies.ts';
+import type { Encoding } from '../../codec/encoding.ts';
 import type { BucketReader } from '../bucket.ts';
-import { copyBuffer, copyBufferRange, copyBytes, copyRange } from '../copies.ts';
 import type { Database, Snapshot } from '../database.ts';
-import type { Encoding } from '../encoding.ts';
 
 export type Data = string | Buffer | Uint8Array;
 export type Format = 'utf8' | 'buffer' | 'view';

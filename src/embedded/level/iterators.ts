@@ -1,8 +1,8 @@
 /** Level's iterators, backed by synchronous cursors. They yield to the event loop every two milliseconds. */
 import { AbstractIterator, AbstractKeyIterator, AbstractValueIterator } from 'abstract-level';
 import { compareBytes } from '../../codec/bytes.ts';
+import type { Bounds } from '../../codec/range.ts';
 import type { Cursor } from '../cursor.ts';
-import type { Bounds } from '../range.ts';
 import { RECORDS_PER_TURN, Turns } from '../turns.ts';
 import { abortError, levelError } from './errors.ts';
 import { bytesOf, type Data, type Format, type Readers } from './formats.ts';

@@ -1,6 +1,6 @@
 /** Key ranges as callers specify them, and their conversion to byte ranges. */
 import { EnvelopeError } from '../base/errors.ts';
-import { compareBytes } from '../codec/bytes.ts';
+import { compareBytes } from './bytes.ts';
 import type { Encoding } from './encoding.ts';
 
 /** Bounds on keys. If several are given, a key must satisfy all of them. */

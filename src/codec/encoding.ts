@@ -1,8 +1,8 @@
 /** Encodings, which convert a bucket's keys and values to and from bytes. */
-import { describeValue } from '../base/arguments.ts';
+import { checkFields, checkObject, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { NodeBuffer } from '../base/node_types.ts';
-import { fromUtf8, strictUtf8, utf8 } from '../codec/bytes.ts';
+import { fromUtf8, strictUtf8, utf8 } from './bytes.ts';
 import { copyBuffer, copyBufferRange, copyBytes, copyRange } from './copies.ts';
 
 /** The JavaScript type of each built-in encoding. */
@@ -39,6 +39,19 @@ export type TypeOf<E> = E extends EncodingName
   : E extends Encoding<infer T>
     ? T
     : "say how these values are written: bucket<T>(name, { values: 'json' })";
+
+export interface BucketOptions<K, V extends ValueEncoding> {
+  readonly keys?: K;
+  readonly values?: V;
+}
+
+/** The first type argument of `bucket`: either the key encoding or the type of JSON values. */
+export type KeysOrValues = KeyEncoding | object | number | boolean | null;
+
+/** Options of `bucket<T>(name, { values: 'json' })`; `never` if `T` is an encoding. */
+export type JsonOptions<T> = [T] extends [KeyEncoding]
+  ? never
+  : BucketOptions<'utf8', 'json'> & { readonly values: 'json' };
 
 /** `isWellFormed` is ES2024, which Node 20 has but our type declarations lack. */
 const prototype = String.prototype as unknown as { isWellFormed(this: string): boolean };
@@ -82,6 +95,23 @@ export function json<T>(): Encoding<T> {
 export function decodeRange<T>(encoding: Encoding<T>, bytes: Uint8Array, start: number, end: number): T {
   if (encoding.decodeRange !== undefined) return encoding.decodeRange(bytes, start, end);
   return encoding.decode(bytes.subarray(start, end));
+}
+
+const BUCKET_FIELDS: ReadonlySet<string> = new Set(['keys', 'values']);
+
+/** @throws TypeError, EnvelopeError `INVALID` */
+export function encodingsOf<K, V extends ValueEncoding>(
+  options: BucketOptions<K, V>,
+): { readonly keys: Encoding<TypeOf<K>>; readonly values: Encoding<TypeOf<V>> } {
+  checkObject('options are', options);
+  checkFields('a bucket', options, BUCKET_FIELDS);
+  const { keys, values } = options;
+  if ((keys as unknown) === 'json') {
+    throw new EnvelopeError('INVALID', 'keys are utf8, view, buffer or an encoding of your own, not json');
+  }
+  const keyEncoding = encodingOf((keys === undefined ? 'utf8' : keys) as KeyEncoding) as Encoding<TypeOf<K>>;
+  const valueEncoding = encodingOf(values === undefined ? ('utf8' as V) : values);
+  return { keys: keyEncoding, values: valueEncoding };
 }
 
 /** @throws TypeError when there is no such encoding. */

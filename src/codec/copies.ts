@@ -1,5 +1,5 @@
 /** Copies of keys and values for the caller. Short ones are cut from a slab, as in Node's `Buffer.from`. */
-import { Slab } from '../codec/slab.ts';
+import { Slab } from './slab.ts';
 
 /** Longer copies get their own buffer. */
 const POOLED_BYTES_MAX = 2 * 1024;
