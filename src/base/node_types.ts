@@ -6,6 +6,7 @@ export type Signal = Globals extends { readonly AbortSignal: { readonly prototyp
   ? S
   : {
       readonly aborted: boolean;
+      readonly reason?: unknown;
       throwIfAborted(): void;
       addEventListener(type: 'abort', listener: () => void): void;
       removeEventListener(type: 'abort', listener: () => void): void;

@@ -1,0 +1,175 @@
+/** A client of one cluster, as `connect` returns it. Any number of concurrent callers may share it. */
+import { describeValue } from '../../base/arguments.ts';
+import {
+  type BucketOptions,
+  encodingOf,
+  type JsonOptions,
+  type KeysOrValues,
+  type TypeOf,
+  type ValueEncoding,
+} from '../../codec/encoding.ts';
+import { Batch } from './batch.ts';
+import { Bucket } from './bucket.ts';
+import type { Caller } from './caller.ts';
+import { leaderOf, observe } from './election.ts';
+import { type Bytes, bytesOf, checkedBucket, KeySpace } from './key_space.ts';
+import { type Lock, type LockPlace, type LockRequest, lock, read, tryLock } from './lock.ts';
+import {
+  CALL_FIELDS,
+  type CallOptions,
+  checkOptions,
+  fieldsOf,
+  invalid,
+  NO_OPTIONS,
+  READ_FIELDS,
+  type ReadOptions,
+  wholeMs,
+} from './options.ts';
+import { type Reply, replyOf } from './reply.ts';
+import { runTransaction, type Transaction, type TransactionOptions } from './transaction.ts';
+
+export interface CampaignOptions extends CallOptions {
+  /** The default is the URL's bucket. */
+  readonly bucket?: string | undefined;
+  /** How long the lock outlives a holder that has stopped renewing it: 10 s by default. */
+  readonly ttlMs?: number | undefined;
+}
+
+export interface LockOptions extends CampaignOptions {
+  /** Names the holder. `leader` returns it. */
+  readonly label?: Bytes | undefined;
+}
+
+export interface ReplyOptions<E extends ValueEncoding> extends ReadOptions {
+  /** The default is the URL's bucket. */
+  readonly bucket?: string | undefined;
+  /** The encoding of stored bytes in the answer: `utf8` by default. */
+  readonly values?: E;
+}
+
+const LOCK_TTL_MS = 10_000;
+const CAMPAIGN_FIELDS = fieldsOf(CALL_FIELDS, 'bucket', 'ttlMs');
+const LOCK_FIELDS = fieldsOf(CAMPAIGN_FIELDS, 'label');
+const REPLY_FIELDS = fieldsOf(READ_FIELDS, 'bucket', 'values');
+
+export class Cluster {
+  readonly #caller: Caller;
+  readonly #bucket: string;
+
+  /** Use `connect`. */
+  constructor(caller: Caller, bucket: string) {
+    this.#caller = caller;
+    this.#bucket = bucket;
+  }
+
+  /** A handle to a bucket with JSON values of type `T`. The type is not checked at run time. */
+  bucket<T extends KeysOrValues = 'utf8', _V extends ValueEncoding = 'utf8'>(
+    name: string,
+    options: JsonOptions<T>,
+  ): Bucket<string, T>;
+  /** A handle to a bucket, by default the URL's. It need not exist. Keys and values are strings by default. */
+  bucket<K extends KeysOrValues = 'utf8', V extends ValueEncoding = 'utf8'>(
+    name?: string,
+    options?: BucketOptions<K, V>,
+  ): Bucket<TypeOf<K>, TypeOf<V>>;
+  bucket(name: string = this.#bucket, options: BucketOptions<unknown, ValueEncoding> = {}): unknown {
+    return new Bucket(this.#caller, new KeySpace(name, options));
+  }
+
+  /** Creates a batch of writes that are applied atomically. */
+  batch(): Batch {
+    return new Batch(this.#caller);
+  }
+
+  /**
+   * Runs a serializable transaction, and returns the result of `work`. After a conflict `work` runs again, so it should have
+   * no other effects. If it throws, nothing is written.
+   */
+  transaction<T>(
+    work: (txn: Transaction) => T | Promise<T>,
+    options: TransactionOptions = NO_OPTIONS,
+  ): Promise<T> {
+    return runTransaction(this.#caller, work, options);
+  }
+
+  /** Runs a command of docs/commands.md, such as `['APPEND', 'log', 'line']`. An error reply is thrown. */
+  async command<E extends ValueEncoding = 'utf8'>(
+    words: readonly (Bytes | number | bigint)[],
+    options: ReplyOptions<E> = NO_OPTIONS,
+  ): Promise<Reply<TypeOf<E>>> {
+    checkOptions('command', options, REPLY_FIELDS);
+    if (!Array.isArray(words)) throw invalid(`a command is an array of words, not ${describeValue(words)}`);
+    const values = encodingOf(options.values ?? ('utf8' as E));
+    const command = {
+      bucket: this.#bucketOf(options),
+      words: words.map((word) =>
+        bytesOf(typeof word === 'number' || typeof word === 'bigint' ? String(word) : word),
+      ),
+    };
+    return replyOf(await this.#caller.call({ case: 'command', value: command }, options), values);
+  }
+
+  /** Waits until it holds the lock, for at most `timeoutMs` if that is given. The lock renews itself until it is released. */
+  async lock(name: Bytes, options: LockOptions = NO_OPTIONS): Promise<Lock> {
+    checkOptions('lock', options, LOCK_FIELDS);
+    return lock(this.#caller, this.#lockRequest(name, options), options);
+  }
+
+  /** Like `lock`, but returns undefined if another holds the lock. */
+  async tryLock(name: Bytes, options: LockOptions = NO_OPTIONS): Promise<Lock | undefined> {
+    checkOptions('tryLock', options, LOCK_FIELDS);
+    return tryLock(this.#caller, this.#lockRequest(name, options), options);
+  }
+
+  /** Waits until it is the leader of the election, with this value. Release the lock to resign. */
+  async campaign(name: Bytes, value: Bytes, options: CampaignOptions = NO_OPTIONS): Promise<Lock> {
+    checkOptions('campaign', options, CAMPAIGN_FIELDS);
+    return this.lock(name, { ...options, label: value });
+  }
+
+  /** The value of the election's leader, or undefined if it has none. */
+  async leader<E extends ValueEncoding = 'utf8'>(
+    name: Bytes,
+    options: ReplyOptions<E> = NO_OPTIONS,
+  ): Promise<TypeOf<E> | undefined> {
+    checkOptions('leader', options, REPLY_FIELDS);
+    const values = encodingOf(options.values ?? ('utf8' as E));
+    return leaderOf(await read(this.#caller, this.#placeOf(name, options), options), values);
+  }
+
+  /** Yields what `leader` returns, at once and after each change. It may skip a short-lived leader. */
+  observe<E extends ValueEncoding = 'utf8'>(
+    name: Bytes,
+    options: ReplyOptions<E> = NO_OPTIONS,
+  ): AsyncGenerator<TypeOf<E> | undefined, void> {
+    checkOptions('observe', options, REPLY_FIELDS);
+    return observe(
+      this.#caller,
+      this.#placeOf(name, options),
+      encodingOf(options.values ?? ('utf8' as E)),
+      options,
+    );
+  }
+
+  /** Fails the running calls with `CLOSED`, and lets the process exit. Locks are not released: they expire. Idempotent. */
+  close(): Promise<void> {
+    return this.#caller.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #bucketOf({ bucket = this.#bucket }: CampaignOptions): string {
+    return checkedBucket(bucket);
+  }
+
+  #placeOf(name: Bytes, options: CampaignOptions): LockPlace {
+    return { bucket: this.#bucketOf(options), key: bytesOf(name) };
+  }
+
+  #lockRequest(name: Bytes, options: LockOptions): LockRequest {
+    const { label = '', ttlMs = LOCK_TTL_MS } = options;
+    return { ...this.#placeOf(name, options), label: bytesOf(label), ttlMs: wholeMs('ttlMs', ttlMs) };
+  }
+}

@@ -1,0 +1,97 @@
+/**
+ * The driver without promises: calls over a pool of connections, as `docs/protocol.md` prescribes. It is made of step
+ * functions and callbacks over the seams, so the simulator runs this very code.
+ */
+import type { Address } from '../../../base/address.ts';
+import type { Outcome } from '../../../base/errors.ts';
+import type { Timer } from '../../../io/clock.ts';
+import { CLOSED, errorOf } from '../driver_error.ts';
+import { Call, type CallContext, type CallTerms, type Done } from './call.ts';
+import type { Login } from './channel.ts';
+import { Pool } from './pool.ts';
+import type { Body, Kind } from './requests.ts';
+import { type DriverSeams, TICK_MS } from './seams.ts';
+import { Session } from './session.ts';
+
+const OPEN_SESSION: CallTerms = { timeoutMs: 10_000 };
+const CLOSE_SESSION: CallTerms = { timeoutMs: 1000 };
+
+export interface EngineOptions {
+  readonly addresses: readonly Address[];
+  readonly login: Login;
+  /** 0 for the cluster's default. */
+  readonly sessionIdleMs: number;
+}
+
+export class Engine {
+  readonly #context: CallContext;
+  #tick: Timer;
+  #isClosed = false;
+
+  /** Call `connect` next, and `close` in the end even if that fails. */
+  constructor({ addresses, login, sessionIdleMs }: EngineOptions, seams: DriverSeams) {
+    const pool = new Pool(addresses, login, seams);
+    const session = new Session((done) => this.#openSession(sessionIdleMs, done));
+    this.#context = { seams, pool, session, running: new Set() };
+    this.#tick = seams.clock.after(TICK_MS, this.#onTick);
+  }
+
+  /** The nodes of the latest map. */
+  get nodeIds(): readonly number[] {
+    return this.#context.pool.nodeIds;
+  }
+
+  /** Succeeds with the first connection, and fails once every address has failed. */
+  connect(done: (error: Error | null) => void): void {
+    this.#context.pool.wait({
+      onConnected: () => done(null),
+      onRefused: (failure) => done(errorOf(failure)),
+    });
+  }
+
+  /**
+   * Starts a call. If it cannot be sent at all, `done` is called before this returns.
+   * @param onlyNodeId See `Call.onlyNodeId`.
+   */
+  call<K extends Kind>(body: Body<K>, terms: CallTerms, done: Done<K>, onlyNodeId = 0): Call<K> {
+    const call = new Call(this.#context, body, terms, done);
+    call.onlyNodeId = onlyNodeId;
+    if (this.#isClosed) call.fail(CLOSED);
+    else call.start();
+    return call;
+  }
+
+  /** Fails the running calls, closes the session if a node answers within a second, and drops the connections. Call it once. */
+  close(done: () => void): void {
+    const { pool, running, session } = this.#context;
+    this.#isClosed = true;
+    for (const call of running) call.fail(CLOSED);
+    const finish = (): void => {
+      this.#tick.cancel();
+      pool.close();
+      done();
+    };
+    if (session.id === 0n) finish();
+    else
+      new Call(
+        this.#context,
+        { case: 'closeSession', value: { session: session.id } },
+        CLOSE_SESSION,
+        finish,
+      ).start();
+  }
+
+  #openSession(idleMs: number, done: (outcome: Outcome<bigint>) => void): void {
+    this.call({ case: 'openSession', value: { idleMs } }, OPEN_SESSION, (outcome) =>
+      done(outcome.ok ? { ok: true, value: outcome.value.number } : outcome),
+    );
+  }
+
+  readonly #onTick = (): void => {
+    const { pool, running, seams } = this.#context;
+    this.#tick = seams.clock.after(TICK_MS, this.#onTick);
+    pool.onTick();
+    const nowMs = seams.clock.monotonicMs();
+    for (const call of running) call.onTick(nowMs);
+  };
+}

@@ -1,0 +1,215 @@
+/**
+ * A client's connections, at most one to each node, and the map of shards that routes keys to them.
+ *
+ * The pool dials only on demand: a leader when a key needs it, and every address while a call waits for any connection.
+ */
+import { type Address, formatAddress } from '../../../base/address.ts';
+import { slotOf } from '../../../codec/slots.ts';
+import type { Timer } from '../../../io/clock.ts';
+import type { Shard, ShardMap, Welcome } from '../../../wire/envelopedb_pb.ts';
+import { CLOSED, type Failure } from '../driver_error.ts';
+import { Channel, type ChannelFailure, type Login } from './channel.ts';
+import { type Backoff, type DriverSeams, pauseMsOf } from './seams.ts';
+
+const REDIAL: Backoff = { firstMs: 50, lastMs: 1000 };
+const DUPLICATE: ChannelFailure = {
+  code: 'CONNECTION',
+  message: 'another address leads to the same node',
+  isRefusal: false,
+};
+
+/** Waits for any open connection. Exactly one of the methods is called, unless it stops waiting first. */
+export interface Waiter {
+  onConnected(): void;
+  onRefused(failure: Failure): void;
+}
+
+interface Endpoint {
+  readonly address: Address;
+  readonly isInUrl: boolean;
+  /** The node that the address leads to, by its `Welcome` or else by the map. 0 if unknown. */
+  nodeId: number;
+  /** Opening or open. */
+  channel: Channel | null;
+  /** Runs after a connection has ended, and forbids dialling. */
+  pause: Timer | null;
+  /** Failures since the last `Welcome`, and the latest of them. */
+  failures: number;
+  failure: ChannelFailure | null;
+}
+
+export class Pool {
+  /** Why the latest connection failed. */
+  lastFailure: Failure | null = null;
+  /** The nodes of the latest map. */
+  nodeIds: readonly number[] = [];
+  readonly #login: Login;
+  readonly #seams: DriverSeams;
+  /** By formatted address. */
+  readonly #endpoints = new Map<string, Endpoint>();
+  /** By node id. */
+  readonly #open = new Map<number, Channel>();
+  readonly #waiters = new Set<Waiter>();
+  #shards: readonly Shard[] = [];
+  #state: 'new' | 'running' | 'closed' = 'new';
+
+  constructor(addresses: readonly Address[], login: Login, seams: DriverSeams) {
+    this.#login = login;
+    this.#seams = seams;
+    for (const address of addresses) this.#endpoints.set(formatAddress(address), endpointOf(address, 'url'));
+  }
+
+  /**
+   * Returns the connection to the key's leader, or else any, or null if none is open.
+   * @param avoidedId A node that has just failed the call, or 0.
+   */
+  route(key: Uint8Array | null, avoidedId: number): Channel | null {
+    const leaderId = key === null ? 0 : this.#leaderOf(key);
+    const leader = leaderId === 0 || leaderId === avoidedId ? null : this.channelTo(leaderId);
+    if (leader !== null) return leader;
+    const others = [...this.#open.values()].filter(({ nodeId }) => nodeId !== avoidedId);
+    if (others.length > 0) return others[this.#seams.random.below(others.length)];
+    this.#dialAll();
+    return this.#open.get(avoidedId) ?? null;
+  }
+
+  /** Returns the open connection to a node. If there is none, it dials the node and returns null. */
+  channelTo(nodeId: number): Channel | null {
+    const channel = this.#open.get(nodeId);
+    if (channel !== undefined) return channel;
+    for (const endpoint of this.#endpoints.values()) if (endpoint.nodeId === nodeId) this.#dial(endpoint);
+    return null;
+  }
+
+  isDialling(nodeId: number): boolean {
+    return [...this.#endpoints.values()].some((one) => one.nodeId === nodeId && one.channel !== null);
+  }
+
+  /** Call it only while no connection is open. */
+  wait(waiter: Waiter): void {
+    this.#waiters.add(waiter);
+    this.#dialAll();
+  }
+
+  stopWaiting(waiter: Waiter): void {
+    this.#waiters.delete(waiter);
+  }
+
+  onTick(): void {
+    for (const { channel } of [...this.#endpoints.values()]) channel?.onTick();
+  }
+
+  close(): void {
+    this.#state = 'closed';
+    for (const { channel, pause } of this.#endpoints.values()) {
+      pause?.cancel();
+      channel?.close({ ...CLOSED, isRefusal: false });
+    }
+    for (const waiter of this.#takeWaiters()) waiter.onRefused(CLOSED);
+  }
+
+  #leaderOf(key: Uint8Array): number {
+    const shards = this.#shards;
+    if (shards.length <= 1) return shards[0]?.leader ?? 0;
+    const slot = slotOf(key);
+    let low = 0;
+    for (let high = shards.length - 1; low < high; ) {
+      const middle = (low + high + 1) >> 1;
+      if (shards[middle].firstSlot <= slot) low = middle;
+      else high = middle - 1;
+    }
+    return shards[low].leader;
+  }
+
+  #dialAll(): void {
+    for (const endpoint of this.#endpoints.values())
+      if (!this.#open.has(endpoint.nodeId)) this.#dial(endpoint);
+  }
+
+  #dial(endpoint: Endpoint): void {
+    if (endpoint.channel !== null || endpoint.pause !== null || this.#state === 'closed') return;
+    const channel: Channel = new Channel(endpoint.address, this.#login, this.#seams, {
+      onWelcome: (welcome) => this.#onWelcome(endpoint, channel, welcome),
+      onShardMap: (map) => this.#onShardMap(map),
+      onClosed: (failure) => this.#onClosed(endpoint, channel, failure),
+    });
+    endpoint.channel = channel;
+  }
+
+  #onWelcome(endpoint: Endpoint, channel: Channel, { nodeId, shardMap }: Welcome): void {
+    this.#state = 'running';
+    if (shardMap !== undefined) this.#onShardMap(shardMap);
+    endpoint.nodeId = nodeId;
+    if (this.#open.has(nodeId)) {
+      channel.close(DUPLICATE);
+      return;
+    }
+    endpoint.failures = 0;
+    endpoint.failure = null;
+    this.#open.set(nodeId, channel);
+    for (const waiter of this.#takeWaiters()) waiter.onConnected();
+  }
+
+  #onShardMap({ nodes, shards }: ShardMap): void {
+    this.#shards = shards;
+    this.nodeIds = nodes.map(({ id }) => id);
+    const listed = new Set<Endpoint>();
+    for (const { id, host, port } of nodes) {
+      const name = formatAddress({ host, port });
+      const endpoint = this.#endpoints.get(name) ?? endpointOf({ host, port }, 'map');
+      // A new node may have taken over the address of a removed one.
+      if (!this.nodeIds.includes(endpoint.nodeId)) endpoint.nodeId = id;
+      this.#endpoints.set(name, endpoint);
+      listed.add(endpoint);
+    }
+    for (const [name, endpoint] of this.#endpoints) {
+      if (endpoint.isInUrl || endpoint.channel !== null || listed.has(endpoint)) continue;
+      endpoint.pause?.cancel();
+      this.#endpoints.delete(name);
+    }
+  }
+
+  #onClosed(endpoint: Endpoint, channel: Channel, failure: ChannelFailure): void {
+    endpoint.channel = null;
+    if (this.#open.get(channel.nodeId) === channel) this.#open.delete(channel.nodeId);
+    if (this.#state === 'closed') return;
+    endpoint.failure = failure;
+    this.lastFailure = failure;
+    const pauseMs = pauseMsOf(REDIAL, endpoint.failures++, this.#seams.random);
+    endpoint.pause = this.#seams.clock.after(pauseMs, () => {
+      endpoint.pause = null;
+      if (this.#waiters.size > 0) this.#dial(endpoint);
+    });
+    const refusal = this.#refusal();
+    if (refusal !== null) for (const waiter of this.#takeWaiters()) waiter.onRefused(refusal);
+  }
+
+  /** Why waiting is pointless, or null. Before the first connection any failure counts, and later only refusals. */
+  #refusal(): Failure | null {
+    const failures: ChannelFailure[] = [];
+    for (const { failure } of this.#endpoints.values()) {
+      if (failure === null || (this.#state === 'running' && !failure.isRefusal)) return null;
+      failures.push(failure);
+    }
+    const { code } = failures.find(({ isRefusal }) => isRefusal) ?? failures[0];
+    return { code, message: `cannot connect: ${failures.map(({ message }) => message).join('; ')}` };
+  }
+
+  #takeWaiters(): Waiter[] {
+    const waiters = [...this.#waiters];
+    this.#waiters.clear();
+    return waiters;
+  }
+}
+
+function endpointOf(address: Address, source: 'url' | 'map'): Endpoint {
+  return {
+    address,
+    isInUrl: source === 'url',
+    nodeId: 0,
+    channel: null,
+    pause: null,
+    failures: 0,
+    failure: null,
+  };
+}

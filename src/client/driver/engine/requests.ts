@@ -1,0 +1,58 @@
+/** The requests that callers send through the engine, and the response that answers each. */
+import type { Response } from '../../../wire/envelopedb_pb.ts';
+import type { RequestInit } from '../../../wire/messages.ts';
+
+export const UINT32_MAX = 2 ** 32 - 1;
+
+export const ANSWERS = {
+  operation: 'result',
+  awaitChange: 'result',
+  openSession: 'result',
+  closeSession: 'result',
+  transaction: 'transaction',
+  getMany: 'page',
+  scan: 'page',
+  feed: 'changes',
+  vectorSearch: 'hits',
+  command: 'reply',
+} as const;
+
+export type Kind = keyof typeof ANSWERS;
+type AnyBody = Extract<RequestInit['body'], { case: Kind }>;
+type Answers = { [K in Kind]: Extract<Response['body'], { case: (typeof ANSWERS)[K] }>['value'] };
+
+export type Body<K extends Kind> = AnyBody & { readonly case: K };
+export type Answer<K extends Kind> = Answers[K];
+export type Fields<K extends Kind> = Extract<AnyBody, { case: K }>['value'];
+export type OperationInit = Fields<'operation'>;
+export type GuardInit = NonNullable<Fields<'transaction'>['guards']>[number];
+export type ConsistencyInit = RequestInit['consistency'];
+
+/** The key that decides where the request goes, or null. */
+export function keyOf(body: AnyBody): Uint8Array | null {
+  switch (body.case) {
+    case 'operation':
+    case 'awaitChange':
+      return body.value.key ?? null;
+    case 'transaction':
+      return (body.value.guards?.[0] ?? body.value.success?.[0])?.key ?? null;
+    case 'getMany':
+      return body.value.keys?.[0] ?? null;
+    case 'vectorSearch':
+      return body.value.source?.case === 'key' ? body.value.source.value : null;
+    case 'command':
+      return body.value.words?.[1] ?? null;
+    default:
+      return null;
+  }
+}
+
+export function canWrite(body: AnyBody): boolean {
+  if (body.case !== 'operation') return body.case === 'transaction' || body.case === 'command';
+  const kind = body.value.kind?.case;
+  return kind !== 'get' && kind !== 'exists' && kind !== 'timeToLive' && kind !== 'jsonGet';
+}
+
+export function isStream(body: AnyBody): boolean {
+  return body.case === 'scan' || body.case === 'feed';
+}
