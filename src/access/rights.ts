@@ -61,7 +61,7 @@ export class Rights {
   restrict<Asked extends Request>(request: Asked): Asked {
     const { type } = request;
     if (type === 'session-open' || type === 'session-write' || type === 'session-close')
-      return this.user.name === DEFAULT_USER ? request : { ...request, owner: this.user.name };
+      return this.user.name === DEFAULT_USER ? request : { owner: this.user.name, ...request };
     if (this.#mayAll) return request;
     if (type === 'script') return { ...request, rules: rightsRules(this.user) };
     if (!isLongRead(request)) return request;

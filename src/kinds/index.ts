@@ -10,6 +10,7 @@ import { CORE_OPERATIONS } from '../kv/core_operations.ts';
 import { installValueKind } from '../kv/kind.ts';
 import { installOperation } from '../kv/operation.ts';
 import { INTENT_OPERATIONS } from '../kv/shard/intents.ts';
+import { LANE_WRITE } from '../kv/shard/lane_writes.ts';
 import { SHARD_SESSION_OPERATIONS } from '../kv/shard/shard_sessions.ts';
 import { SPLIT_OPERATIONS } from '../kv/shard/split.ts';
 import type { Help } from '../protocol/command.ts';
@@ -81,6 +82,7 @@ for (const core of [
   ...SPLIT_OPERATIONS,
   ...INTENT_OPERATIONS,
   ...SHARD_SESSION_OPERATIONS,
+  LANE_WRITE,
 ])
   installOperation(core);
 for (const kind of BUILT_IN) install(kind);

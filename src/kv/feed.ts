@@ -85,6 +85,11 @@ export function readFeed(
   return answer(keys, bucket, [...changes.values()], through);
 }
 
+/** Whether the result says that the changes after a feed's position are gone. */
+export function isFeedExpired(result: Result): boolean {
+  return result.type === 'error' && /^changes after .* are not kept any more/.test(result.message);
+}
+
 /** Removes the keys that were written again after the scanned part of the journal. A later page reports them. */
 function deferRewrittenKeys(keys: LiveKeys, bucket: string, changes: Map<string, FeedChange>): void {
   for (const [name, change] of changes) {

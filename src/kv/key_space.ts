@@ -9,6 +9,7 @@
  * - `00 'c'`: the membership configuration, once it has changed;
  * - `00 'd' bucket`: a dropped bucket that is still being swept;
  * - `00 'i'`, `00 'j'`, `00 'o'`, `00 'r'`: a shard's records, see `shard/shard_state.ts`;
+ * - `00 'l' session lane`: the number and the answer of a lane's last write, see `lanes.ts`;
  * - `00 's' session`: a session;
  * - `00 't'`: the time of the state machine;
  * - `00 'u'`, `00 'v'`, `00 'w'`: collections, see `collections.ts`;
@@ -135,6 +136,7 @@ export const Owner = {
   Drop: 0x64,
   Intent: 0x69,
   IntentWrites: 0x6a,
+  Lane: 0x6c,
   Decision: 0x6f,
   Shard: 0x72,
   Session: 0x73,
@@ -195,6 +197,13 @@ export function answerKey(session: number, number: number): Uint8Array {
   const whole = systemKey(Owner.Answer, 2 * NUMBER_BYTES);
   writeNumber(whole, 2, session);
   writeNumber(whole, 2 + NUMBER_BYTES, number);
+  return whole;
+}
+
+export function laneKey(session: number, lane: number): Uint8Array {
+  const whole = systemKey(Owner.Lane, 2 * NUMBER_BYTES);
+  writeNumber(whole, 2, session);
+  writeNumber(whole, 2 + NUMBER_BYTES, lane);
   return whole;
 }
 

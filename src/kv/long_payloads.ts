@@ -64,7 +64,11 @@ export function* unpackInSlices(bytes: Uint8Array): Work<unknown> {
 export function* decodeRequestInSlices(fields: readonly unknown[]): Work<Request> {
   const [type, ...rest] = fields;
   const inner = rest[2];
-  if (type === 'session-write' && Array.isArray(inner) && inner[0] === 'transaction') {
+  if (
+    (type === 'session-write' || type === 'lane-write') &&
+    Array.isArray(inner) &&
+    inner[0] === 'transaction'
+  ) {
     const write = yield* decodeRequestInSlices(inner);
     return { ...decodeRequest(fields.with(3, ['transaction', [], [], []])), write } as Request;
   }

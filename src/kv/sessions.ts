@@ -13,6 +13,7 @@ import { concatBytes, fromUtf8, utf8 } from '../codec/bytes.ts';
 import { VarintReader, writeVarint } from '../codec/varint.ts';
 import { answerKey, sessionKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
+import { forgetLanes } from './lanes.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { type OnceWrite, TIME_MS_MAX, type Write } from './request.ts';
 import { errorResult, type Result } from './result.ts';
@@ -63,6 +64,10 @@ export function notOpen(session: number): Result {
   return errorResult('invalid', `session ${session} is not open: it was closed, or has expired`);
 }
 
+export function isNotOpen(result: Result): boolean {
+  return result.type === 'error' && /^session \d+ is not open/.test(result.message);
+}
+
 /** Executes a write of an open session, unless its number has a stored answer. */
 export function* writeNumbered(
   keys: LiveKeys,
@@ -98,6 +103,7 @@ export function forgetSession(cells: Cells, session: number): void {
   if (bytes === null) return;
   const { last } = decodeRecord(decodeStored(bytes).value);
   forgetAnswers(cells, session, last - WINDOW + 1, last);
+  forgetLanes(cells, session);
   cells.delete(sessionKey(session));
 }
 

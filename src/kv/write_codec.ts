@@ -9,7 +9,8 @@
  * - `05 time request`: an erasing entry. This is a drop or a tick, encoded like `03` but applied by the rules of peer
  *   revision 6. A drop erases its keys at once (`erase.ts`). A tick (the entry that sweeps
  *   expired keys) stops early when it has read many bytes of values, and may prune
- *   the expiry index.
+ *   the expiry index;
+ * - `06 time session number lane openIndex bucket key value`: a driver's plain put (`lanes.ts`; the value runs to the end).
  */
 
 import { Decoder, Encoder } from '@msgpack/msgpack';
@@ -18,13 +19,14 @@ import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';
 import { Scratch } from '../codec/scratch.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
 import { checkEdits } from './batch.ts';
+import { isPlainPut, plainPut } from './lanes.ts';
 import { CHUNK_BYTES, decodeRequestInSlices, unpackInSlices } from './long_payloads.ts';
 import { isAdministration, isWrite } from './operation.ts';
 import { BUCKET_BYTES_MAX, isEvaluated, type Request, TIME_MS_MAX, type Write } from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
 import type { Work } from './work.ts';
 
-const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4, Erasing: 5 } as const;
+const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4, Erasing: 5, LanePut: 6 } as const;
 /** Nodes before this peer revision cannot apply an erasing entry. */
 export const ERASING_REVISION = 6;
 
@@ -75,6 +77,20 @@ function encode(
   allocate: (bytes: number) => Uint8Array,
 ): Uint8Array {
   const time = entryTimeOf(timeMs);
+  if (write.type === 'lane-write' && isPlainPut(write.write)) {
+    const bucket = encodeBucket(write.write.bucket);
+    const { key, value } = write.write;
+    const bytes = allocate(1 + 7 * VARINT_BYTES_MAX + bucket.length + key.length + value.length);
+    bytes[0] = OpCode.LanePut;
+    let at = writeVarint(bytes, writeVarint(bytes, 1, time), write.session);
+    at = writeVarint(
+      bytes,
+      writeVarint(bytes, writeVarint(bytes, at, write.number), write.lane),
+      write.openIndex,
+    );
+    at = writeBytes(bytes, writeBytes(bytes, at, bucket), key);
+    return bytes.subarray(0, copyRange(bytes, at, value, 0, value.length));
+  }
   switch (write.type) {
     case 'set': {
       const bucket = encodeBucket(write.bucket);
@@ -126,6 +142,19 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
       const bucket = readBucket(bytes, reader);
       const key = readBytes(bytes, reader);
       return { timeMs, write: { type: 'set', bucket, key, value: bytes.subarray(reader.offset) } };
+    }
+    case OpCode.LanePut: {
+      const session = reader.read();
+      const number = reader.read();
+      const lane = reader.read();
+      const openIndex = reader.read();
+      if (Math.min(session, number, lane, openIndex) < 0) throw malformed('a field is cut short');
+      const write = plainPut(
+        readBucket(bytes, reader),
+        readBytes(bytes, reader),
+        bytes.subarray(reader.offset),
+      );
+      return { timeMs, write: { type: 'lane-write', session, number, write, lane, openIndex } };
     }
     case OpCode.Delete: {
       const bucket = readBucket(bytes, reader);

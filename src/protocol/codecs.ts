@@ -1,4 +1,4 @@
-/** The wire protocols of the client port. */
+/** The codec of the text dialect and RESP. */
 import type { ClientCodec } from './client_codec.ts';
 import { ClientParser } from './client_parser.ts';
 import { withCodes, withRedisCodes } from './reply.ts';
@@ -14,8 +14,3 @@ export const RESP_CODEC: ClientCodec = {
     return writeReply(protocol === 3 ? withRedisCodes(reply, RETRY_CODES[retry]) : reply, protocol);
   },
 };
-
-/** Selects the codec of a connection by its first byte. The byte 0 belongs to the peer protocol. */
-export function codecFor(_firstByte: number): ClientCodec {
-  return RESP_CODEC;
-}

@@ -1,19 +1,26 @@
 /** Encodes and decodes the messages of the driver protocol. Encoding returns a whole frame; decoding takes its message. */
-import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
+
+import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { slabBytes } from '../codec/slab.ts';
+import { BackwardWriter } from './backward_writer.ts';
+import { type RequestInit, type ResponseInit, writeRequest, writeResponse } from './encoders.ts';
 import { type Request, RequestSchema, type Response, ResponseSchema } from './envelopedb_pb.ts';
 import { LENGTH_BYTES } from './frame_reader.ts';
 
-export type RequestInit = MessageInitShape<typeof RequestSchema>;
-export type ResponseInit = MessageInitShape<typeof ResponseSchema>;
+export type { RequestInit, ResponseInit };
 
+const writer = new BackwardWriter();
 const READ_OPTIONS = { readUnknownFields: false };
 
 export function encodeRequest(request: RequestInit): Uint8Array {
+  writer.reset();
+  if (writeRequest(writer, request)) return writer.finish();
   return frameOf(toBinary(RequestSchema, create(RequestSchema, request)));
 }
 
 export function encodeResponse(response: ResponseInit): Uint8Array {
+  writer.reset();
+  if (writeResponse(writer, response)) return writer.finish();
   return frameOf(toBinary(ResponseSchema, create(ResponseSchema, response)));
 }
 

@@ -13,7 +13,7 @@ import { assert } from '../../src/base/assert.ts';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { concatBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { silentLogger } from '../../src/io/logger.ts';
-import type { Address, Connection, Network } from '../../src/io/network.ts';
+import type { Address, Connection, ConnectionHandler, Network } from '../../src/io/network.ts';
 import { Node, type NodeOptions } from '../../src/server/node.ts';
 
 const PORT = 9000;
@@ -153,6 +153,10 @@ export class ServerRig {
       this.run(100);
     }
     throw new Error('no leader');
+  }
+
+  dial(id: number, handler: ConnectionHandler): Connection {
+    return this.#client.connect({ host: `node${id}`, port: PORT }, handler);
   }
 
   connect(id: number, port = PORT): TestClient {

@@ -3,6 +3,7 @@
 import { fromUtf8, strictUtf8, utf8 } from '../../codec/bytes.ts';
 import { NO_VALUE, OK, ONE, valueWouldBeTooLong, ZERO } from '../../kv/answers.ts';
 import * as field from '../../kv/field_codecs.ts';
+import { LANES_REVISION } from '../../kv/lanes.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
 import type { OfKey, Point } from '../../kv/request.ts';
 import { VALUE_BYTES_MAX } from '../../kv/request.ts';
@@ -22,7 +23,7 @@ import { jsonGet } from './json_path.ts';
 
 declare module '../../kv/request.ts' {
   interface PointReads {
-    'json-get': KeyAndPath;
+    'json-get': KeyAndPath & { readonly keepsQuotes?: boolean };
   }
   interface PointWrites {
     'json-set': KeyAndPath & { readonly json: string };
@@ -54,7 +55,8 @@ export const JSON_DOCUMENT = {
         },
       },
       is: 'point-read',
-      fields: ofPath,
+      fields: { ...ofPath, keepsQuotes: field.optional(field.flag) },
+      revision: ({ keepsQuotes }) => (keepsQuotes === undefined ? 0 : LANES_REVISION),
       answersValues: true,
       parsesValue: true,
       wholeValueBytes: valueLength,
@@ -63,7 +65,7 @@ export const JSON_DOCUMENT = {
         if (document.type === 'absent') return NO_VALUE;
         return document.type === 'error'
           ? errorResult('invalid', document.message)
-          : jsonGet(document.text, read.path);
+          : jsonGet(document.text, read.path, read.keepsQuotes === true ? 'quoted' : 'unquoted');
       },
     }),
     entry('json-set', {

@@ -16,8 +16,12 @@ const CHUNK_STEPS = size('json-path-chunk-steps', 1024, 2);
 /** The path of the whole document. To address a member named `$`, write `["$"]`. */
 export const ROOT = '$';
 
-/** Returns a string unquoted, and anything else as JSON without insignificant white space. */
-export function* jsonGet(document: string, path: string): Work<Result> {
+/** Returns the part as JSON without insignificant white space, but by default a string without its quotes. */
+export function* jsonGet(
+  document: string,
+  path: string,
+  strings: 'quoted' | 'unquoted' = 'unquoted',
+): Work<Result> {
   const steps = yield* parsePath(path);
   if (steps === null) return errorResult('invalid', `invalid path '${path.slice(0, 64)}'`);
   const scan = yield* scanJson(document, steps);
@@ -26,7 +30,9 @@ export function* jsonGet(document: string, path: string): Work<Result> {
   const text = document.slice(scan.part.start, scan.part.end);
   return {
     type: 'value',
-    value: utf8(text[0] === '"' ? (JSON.parse(text) as string) : yield* compact(text)),
+    value: utf8(
+      text[0] === '"' && strings === 'unquoted' ? (JSON.parse(text) as string) : yield* compact(text),
+    ),
   };
 }
 

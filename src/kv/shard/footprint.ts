@@ -46,6 +46,7 @@ export function footprintOf(request: Request): Footprint {
       return unionOf(request.guards, request.steps);
     case 'session-write':
     case 'shard-session-write':
+    case 'lane-write':
       return footprintOf(request.write);
     case 'txn-prepare':
       return request.locks ?? 'all';

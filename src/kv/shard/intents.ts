@@ -16,6 +16,7 @@ import { guardsField, pointsField } from '../core_operations.ts';
 import { Draft } from '../draft.ts';
 import * as field from '../field_codecs.ts';
 import { Owner } from '../key_space.ts';
+import { LANES_REVISION } from '../lanes.ts';
 import { LiveKeys } from '../live_keys.ts';
 import {
   type ApplyContext,
@@ -32,6 +33,7 @@ import type { Result } from '../result.ts';
 import { decodeResult, encodeResult } from '../result_codec.ts';
 import { branchOf, runPoints } from '../transaction.ts';
 import type { Work } from '../work.ts';
+import { writeInLane } from './lane_writes.ts';
 import { type Once, writeOnceInShard } from './shard_sessions.ts';
 import {
   type Intent,
@@ -101,10 +103,15 @@ const keyField: field.Codec<OfKey> = {
   },
 };
 const onceField: field.Codec<Once> = {
-  encode: ({ session, number, openIndex }) => [session, number, openIndex],
+  encode: ({ session, number, openIndex, lane }) => [
+    session,
+    number,
+    openIndex,
+    ...(lane === undefined ? [] : [lane]),
+  ],
   decode: (raw) => {
-    const [session, number, openIndex] = field.decodeList(raw).map(field.decodeNumber);
-    return { session, number, openIndex };
+    const [session, number, openIndex, lane] = field.decodeList(raw).map(field.decodeNumber);
+    return { session, number, openIndex, ...(lane !== undefined && { lane }) };
   },
 };
 
@@ -145,6 +152,7 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       result: field.nullable<Result>({ encode: encodeResult, decode: decodeResult }),
       once: field.optional(onceField),
     },
+    revision: ({ once }) => (once?.lane === undefined ? SHARDS_REVISION : LANES_REVISION),
     answersValues: true,
     apply: commit,
   }),
@@ -246,7 +254,9 @@ function* commit(
   // A session's retry gets the stored answer, and so does not commit.
   const answer = yield* once === undefined
     ? execute(intent)
-    : writeOnceInShard(keys, once, () => execute(intent));
+    : once.lane === undefined
+      ? writeOnceInShard(keys, once, () => execute(intent))
+      : writeInLane(keys, { ...once, lane: once.lane }, () => execute(intent));
   release(keys, txn);
   if (hasCommitted && others !== null && others.length > 0) {
     const shard = shardOf(keys);

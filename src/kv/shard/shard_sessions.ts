@@ -21,11 +21,13 @@ export interface Once {
   readonly session: number;
   readonly number: number;
   readonly openIndex: number;
+  /** Set for a driver's write: see `kv/lanes.ts`. */
+  readonly lane?: number;
 }
 
 declare module '../request.ts' {
   interface OtherWrites {
-    'shard-session-write': Once & { readonly write: OnceWrite };
+    'shard-session-write': Omit<Once, 'lane'> & { readonly write: OnceWrite };
     /** In the first group: renews the session for its idle time and `RENEWAL_SHARE` more. Answers the entry's index. */
     'session-touch': { readonly session: number; readonly owner: string };
     /** In a shard: these sessions had ended by that index of the first group. */

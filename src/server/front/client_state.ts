@@ -21,10 +21,13 @@ export interface Login {
   readonly hash: string | null;
 }
 
-export class ClientState {
+/** What commands read of a connection's input, whatever its protocol. */
+type Input = Pick<CommandParser, 'bucket' | 'used' | 'unreadBytes'>;
+
+export class ClientState<Parser extends Input = Input> {
   readonly id: number;
   readonly connection: Connection;
-  readonly parser: CommandParser;
+  readonly parser: Parser;
   readonly wait: LeaderWait;
   /** Routes the connection's runs while it addresses the first group. */
   readonly #pipeline: ShardPipeline;
@@ -50,7 +53,7 @@ export class ClientState {
   constructor(
     id: number,
     connection: Connection,
-    parser: CommandParser,
+    parser: Parser,
     wait: LeaderWait,
     shards: Shards,
     nowMs: number,

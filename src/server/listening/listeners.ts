@@ -1,10 +1,14 @@
-/** The node's ports. The first byte of a connection selects the peer protocol or a client codec. */
+/** The node's ports. The first byte of a connection selects the protocol: that of peers, of drivers, or text and RESP. */
 
 import { toError } from '../../base/errors.ts';
 import type { Address, Connection, ConnectionHandler, Listener } from '../../io/network.ts';
-import { codecFor } from '../../protocol/codecs.ts';
+import { RESP_CODEC } from '../../protocol/codecs.ts';
 import { errorReply } from '../../protocol/reply.ts';
 import type { NodeId } from '../../raft/message.ts';
+import { ErrorCode } from '../../wire/envelopedb_pb.ts';
+import { PREAMBLE as DRIVER_PREAMBLE } from '../../wire/frame_reader.ts';
+import { DriverHub } from '../driver/driver_hub.ts';
+import { DriverSession, refusalBytes } from '../driver/driver_session.ts';
 import type { FrontDoor, NodeView } from '../front/front_door.ts';
 import { secretsOf } from '../node_options.ts';
 import { type Answer, PeerAcceptor } from '../peers/peer_acceptor.ts';
@@ -29,6 +33,7 @@ export class Listeners {
   readonly #parts: ListenersOptions;
   readonly #node: NodeView;
   readonly #strangers: StrangerWatch;
+  readonly #drivers: DriverHub;
   /** The first one listens on the node's own address. */
   readonly #listeners: Listener[] = [];
   /** When each connection that has sent nothing yet was accepted. The key is the connection's temporary handler. */
@@ -39,6 +44,7 @@ export class Listeners {
     const { node, clock } = parts.door;
     this.#parts = parts;
     this.#node = node;
+    this.#drivers = new DriverHub(parts.door);
     this.#strangers = new StrangerWatch(clock, () =>
       [...node.connections].filter((one) => this.#isStranger(one)),
     );
@@ -90,7 +96,7 @@ export class Listeners {
       const { handler } = connection;
       if (how === 'at-once') connection.destroy();
       else if (handler instanceof PeerAcceptor) handler.close();
-      else if (handler instanceof Session) handler.leave();
+      else if (handler instanceof Session || handler instanceof DriverSession) handler.leave();
       else connection.close();
     }
   }
@@ -101,7 +107,8 @@ export class Listeners {
 
   #isStranger(connection: Connection): boolean {
     const { handler, tls } = connection;
-    if (handler instanceof Session || handler instanceof PeerAcceptor) return handler.isStranger;
+    if (handler instanceof Session || handler instanceof DriverSession || handler instanceof PeerAcceptor)
+      return handler.isStranger;
     return (
       (this.#needsLogin && (tls?.name ?? null) === null) ||
       clientRefusal(connection, this.#node.options.security ?? {}) !== null
@@ -151,15 +158,24 @@ export class Listeners {
   #acceptClient(connection: Connection, firstByte: number, security: SecurityOptions): ConnectionHandler {
     const { door } = this.#parts;
     const { connections } = this.#node;
-    const codec = codecFor(firstByte);
+    const isDriver = firstByte === DRIVER_PREAMBLE[0];
+    let code: ErrorCode = ErrorCode.OVERLOADED;
     let why = `too many connections: this node takes ${connections.limit} at a time`;
     if (connections.admits(connection, 'client')) {
       const refusal = clientRefusal(connection, security);
-      if (refusal === null) return new Session(connection, door, codec);
+      if (refusal === null)
+        return isDriver
+          ? new DriverSession(connection, door, this.#drivers)
+          : new Session(connection, door, RESP_CODEC);
       door.logDenied(connection.remote, refusal);
+      code = ErrorCode.UNAUTHENTICATED;
       why = refusal;
     } else door.counts.rejected++;
-    connection.write(codec.write(errorReply(why), { protocol: 2, usesCodes: false }, 'unsafe'));
+    connection.write(
+      isDriver
+        ? refusalBytes({ code, message: why })
+        : RESP_CODEC.write(errorReply(why), { protocol: 2, usesCodes: false }, 'unsafe'),
+    );
     connection.close();
     return this.#ignore(connection);
   }

@@ -109,6 +109,14 @@ export class Peers {
     return common;
   }
 
+  /** The identity of a member's data directory, or 0 if this node does not know it. */
+  identityOf(id: NodeId): number {
+    if (id === this.#options.id) return this.#options.identity ?? 0;
+    return (
+      this.#known().find((member) => member.id === id)?.identity || (this.#identities.identityOf(id) ?? 0)
+    );
+  }
+
   /** The member with the oldest protocol revision, or null if none is older than this node. */
   earliestMember(): OutdatedMember | null {
     let earliest = null as OutdatedMember | null;

@@ -1,6 +1,8 @@
 /** Reads commands from a connection's parser, and enforces the limits that apply before login and while memory is full. */
+
 import { bytesOfFields } from '../../kv/request.ts';
 import { fatal } from '../../protocol/arguments.ts';
+import type { CommandParser } from '../../protocol/client_codec.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import { ALLOWANCE_BYTES, MEMORY_FULL } from '../front/client_memory.ts';
 import type { ClientState } from '../front/client_state.ts';
@@ -16,13 +18,13 @@ const NO_MEMORY = { verb: 'invalid', message: MEMORY_FULL, code: 'overloaded', f
 export class CommandReader {
   /** `ended`: the client has finished sending. `cut`: the node stops, and will not read the rest. */
   input: 'open' | 'ended' | 'cut' = 'open';
-  readonly #client: ClientState;
+  readonly #client: ClientState<CommandParser>;
   readonly #conversation: Conversation;
   /** How many bytes the client has sent without being logged in. */
   #strangerBytes = 0;
   #strangerCommands = 0;
 
-  constructor(client: ClientState, conversation: Conversation) {
+  constructor(client: ClientState<CommandParser>, conversation: Conversation) {
     this.#client = client;
     this.#conversation = conversation;
   }

@@ -19,7 +19,7 @@ import type { ReadTerms, Request } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { isUnavailable } from '../../kv/run.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
-import type { ClientCodec, RetryAdvice } from '../../protocol/client_codec.ts';
+import type { ClientCodec, CommandParser, RetryAdvice } from '../../protocol/client_codec.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import { failureReply, type Reply } from '../../protocol/reply.ts';
 import { ALLOWANCE_BYTES, type MemoryHolder } from '../front/client_memory.ts';
@@ -47,7 +47,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   countedBytes = 0;
   readonly #connection: Connection;
   readonly #door: FrontDoor;
-  readonly #client: ClientState;
+  readonly #client: ClientState<CommandParser>;
   readonly #conversation: Conversation;
   readonly #reader: CommandReader;
   readonly #responder: Responder;

@@ -13,6 +13,9 @@ import { call, type Task } from './shard_calls.ts';
 
 const REMEMBERED_MAX = 65_536;
 
+/** That this user may write under that number of the session. */
+export type Claim = Pick<RequestOf<'session-write'>, 'session' | 'number' | 'owner'>;
+
 export class SessionProofs {
   readonly #first: HostedGroup;
   readonly #clock: Clock;
@@ -25,7 +28,7 @@ export class SessionProofs {
   }
 
   /** The write's proof from this node's replica, or null if it has none. */
-  proveLocally({ session, number, owner = '' }: RequestOf<'session-write'>): Once | null {
+  proveLocally({ session, number, owner = '' }: Claim): Once | null {
     const record = this.#read(session);
     const renewedAtMs = this.#renewedAtMs.get(session);
     if (typeof record !== 'object' || record.owner !== owner || renewedAtMs === null) return null;
@@ -41,7 +44,7 @@ export class SessionProofs {
   }
 
   /** Returns a proof, asking the first group's leader if necessary, or the error for the client. */
-  *prove(write: RequestOf<'session-write'>): Task<Once | Result> {
+  *prove(write: Claim): Task<Once | Result> {
     const local = this.proveLocally(write);
     if (local !== null) return local;
     const { session, number, owner = '' } = write;

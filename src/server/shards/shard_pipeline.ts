@@ -64,10 +64,11 @@ export class ShardPipeline {
 
   /** The target that can take the whole run as it is, as with cluster clients. Such a run is not copied. */
   #onlyTarget(): Target | null {
-    const shard = this.#targetOf(this.#run[0]);
+    const shard = targetOf(this.#shards, this.#run[0]);
     if (this.#results.length > 0 || !(shard instanceof Shard)) return null;
     for (const request of this.#run)
-      if (this.#targetOf(request) !== shard || this.#requestFor(shard, request) !== request) return null;
+      if (targetOf(this.#shards, request) !== shard || this.#requestFor(shard, request) !== request)
+        return null;
     return shard;
   }
 
@@ -132,24 +133,12 @@ export class ShardPipeline {
     );
     for (let at = 0; at < this.#run.length; at++) {
       if (this.#results[at] !== undefined) continue;
-      const target = this.#targetOf(this.#run[at]);
+      const target = targetOf(this.#shards, this.#run[at]);
       const request = target instanceof Shard ? this.#requestFor(target, this.#run[at]) : this.#run[at];
       if (target === null || request === null) break;
       if (keptBytes <= KEPT_BYTES_MAX || at === 0 || parts.has(target)) addTo(parts, target, { at, request });
     }
     return parts;
-  }
-
-  /** Null if the request needs several shards, or work of this node. */
-  #targetOf(request: Request): Target | null {
-    const { map, first } = this.#shards;
-    if (request.type === 'session-close' || request.type === 'member-remove') return null;
-    const footprint = footprintOf(request);
-    if (footprint === 'all') return isEvaluated(request) && map.all.length === 1 ? map.all[0] : null;
-    if (footprint.length === 0) return isEvaluated(request) ? map.all[0] : first;
-    const shard = map.ofKey(footprint[0].key);
-    for (let at = 1; at < footprint.length; at++) if (map.ofKey(footprint[at].key) !== shard) return null;
-    return shard;
   }
 
   #requestFor(shard: Shard, request: Request): Request | null {
@@ -175,11 +164,15 @@ export class ShardPipeline {
         : reads.execute(request, this.#requester);
     }
     if (isOnceWrite(request)) return yield* transactions.execute(request, null, this.#requester);
+    if (request.type === 'lane-write') {
+      const { session, number, lane, openIndex, write } = request;
+      return yield* transactions.execute(write, { session, number, lane, openIndex }, this.#requester);
+    }
     if (request.type !== 'session-write')
       return errorResult('invalid', `'${request.type}' cannot write several shards`);
     const proof: Once | Result = yield* sessions.prove(request);
     if ('type' in proof) return proof;
-    const target = this.#targetOf(request);
+    const target = targetOf(this.#shards, request);
     if (target === null) return yield* transactions.execute(request.write, proof, this.#requester);
     return yield* call(target, { type: 'shard-session-write', ...proof, write: request.write });
   }
@@ -216,6 +209,17 @@ export class ShardPipeline {
     this.#refusedAtMs = null;
     this.#done(this.#results.splice(0, count) as Result[]);
   }
+}
+
+/** Null if the request needs several shards, or work of this node. */
+export function targetOf({ map, first }: Shards, request: Request): Target | null {
+  if (request.type === 'session-close' || request.type === 'member-remove') return null;
+  const footprint = footprintOf(request);
+  if (footprint === 'all') return isEvaluated(request) && map.all.length === 1 ? map.all[0] : null;
+  if (footprint.length === 0) return isEvaluated(request) ? map.all[0] : first;
+  const shard = map.ofKey(footprint[0].key);
+  for (let at = 1; at < footprint.length; at++) if (map.ofKey(footprint[at].key) !== shard) return null;
+  return shard;
 }
 
 function isMisrouted(result: Result): boolean {

@@ -1,0 +1,280 @@
+/**
+ * Executes the calls of one driver connection: checks the user's rights, puts a write into its lane, and answers each call
+ * exactly once. `run_queues.ts` routes the requests.
+ */
+
+import { Queue } from '../../base/queue.ts';
+import { LANES_MAX } from '../../kv/lanes.ts';
+import { isOnceWrite, isWrite } from '../../kv/operation.ts';
+import type { OnceWrite, Request } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import type { Once } from '../../kv/shard/shard_sessions.ts';
+import type { FoundCommand } from '../../protocol/command.ts';
+import type { Reply } from '../../protocol/reply.ts';
+import { ErrorCode, type Once as WireOnce } from '../../wire/envelopedb_pb.ts';
+import type { ClientState } from '../front/client_state.ts';
+import { countError } from '../front/command_statistics.ts';
+import type { FrontDoor } from '../front/front_door.ts';
+import { TASKS } from '../handlers/handlers.ts';
+import { Conversation, isRequest } from '../session/conversation.ts';
+import type { Claim } from '../shards/session_proofs.ts';
+import { type Body, type Call, errorBody } from './call.ts';
+import { errorOfCall, isRepeatable, type Problem, problemOfReply, problemOfResult } from './errors.ts';
+import { wireValueOf } from './responses.ts';
+import { type Routed, type RunListener, RunQueues } from './run_queues.ts';
+import { sessionOfHandle } from './session_handles.ts';
+
+const LATE: Problem = { code: ErrorCode.TIMEOUT, message: 'the time was up before the request started' };
+const NO_SESSION: Problem = { code: ErrorCode.NO_SESSION, message: 'a write needs an open session' };
+const BAD_ONCE: Problem = {
+  code: ErrorCode.INVALID,
+  message: `a lane is below ${LANES_MAX}, and a number is from 1 to 2^53 - 1`,
+};
+const NOT_REPEATABLE: Problem = {
+  code: ErrorCode.UNKNOWN_OUTCOME,
+  message: 'an earlier attempt may have taken effect, and this command cannot be repeated safely',
+};
+const RIGHTS_CHANGED: Problem = {
+  code: ErrorCode.UNAVAILABLE,
+  message: 'the user was changed during the read',
+};
+const COUNTED_AS = new Map<ErrorCode, Parameters<typeof countError>[1]>([
+  [ErrorCode.UNAVAILABLE, 'unavailable'],
+  [ErrorCode.TIMEOUT, 'unavailable'],
+  [ErrorCode.OVERLOADED, 'overloaded'],
+  [ErrorCode.UNKNOWN_OUTCOME, 'unknown'],
+  [ErrorCode.CORRUPTION, 'corruption'],
+  [ErrorCode.INTERNAL, 'internal'],
+]);
+
+/** What the shared handlers read of a connection's parser. */
+export interface DriverInput {
+  bucket: string;
+  used: readonly FoundCommand[];
+  readonly unreadBytes: number;
+}
+
+export type Outlet = Pick<RunListener, 'hasRoom' | 'wake'>;
+
+export class CallExecutor implements RunListener {
+  readonly #client: ClientState<DriverInput>;
+  readonly #door: FrontDoor;
+  readonly #outlet: Outlet;
+  readonly #conversation: Conversation;
+  readonly #queues: RunQueues;
+  /** Calls that wait until this node has confirmed its copy of the users. */
+  #unconfirmed: Call[] = [];
+  #isConfirming = false;
+  /** Tasks run one at a time, as on other connections. */
+  readonly #tasks = new Queue<Call>();
+  #isTaskRunning = false;
+  /** That a session is open, as last found in this turn. */
+  #proof: Once | null = null;
+  #provenHandle = 0n;
+  /** The calls that wait for the leader to confirm their session. */
+  readonly #unproven = new Map<bigint, ((answer: Once | Result) => void)[]>();
+
+  constructor(client: ClientState<DriverInput>, door: FrontDoor, outlet: Outlet) {
+    this.#client = client;
+    this.#door = door;
+    this.#outlet = outlet;
+    this.#conversation = new Conversation(client, door);
+    this.#queues = new RunQueues(door.node.shards, this);
+  }
+
+  get hasRoom(): boolean {
+    return this.#outlet.hasRoom;
+  }
+
+  wake(): void {
+    this.#outlet.wake();
+  }
+
+  /** The call may be answered before this returns. Otherwise it starts at the next `pump`. */
+  submit(call: Call): void {
+    if (this.#conversation.hasFreshUsersFor(call.meaning.command)) this.#admit(call);
+    else this.#unconfirmed.push(call);
+  }
+
+  pump(): void {
+    this.#proof = null;
+    if (this.#unconfirmed.length > 0 && !this.#isConfirming) this.#confirmUsers();
+    if (this.#tasks.size > 0 && !this.#isTaskRunning && this.hasRoom) this.#runTask();
+    this.#queues.pump();
+  }
+
+  onLate(call: Call): void {
+    this.#fail(call, LATE);
+  }
+
+  onResults(calls: readonly Routed[], given: readonly Result[]): void {
+    const { memory, clock, slowLog, statistics, node } = this.#door;
+    const client = this.#client;
+    const nowMs = clock.monotonicMs();
+    const results = memory.isFull
+      ? memory.refuseLongReads(
+          calls.map(({ request }) => request),
+          given,
+          client.connection,
+        )
+      : given;
+    for (let at = 0; at < results.length; at++) {
+      const call = calls[at];
+      const { request, rights } = call;
+      const result = results[at];
+      if (rights !== client.rights && !isWrite(request)) this.#fail(call, RIGHTS_CHANGED);
+      else if (result.type !== 'error' && result.type !== 'script-error')
+        this.#finish(call, this.#bodyOf(call, result), nowMs);
+      else {
+        if (result.type === 'error' && result.reason === 'session-unproven' && request.type === 'lane-write')
+          node.shards.sessions.doubt(request.session);
+        // The conversation logs what a script was denied.
+        if (result.type === 'script-error') this.#bodyOf(call, result);
+        this.#fail(call, problemOfResult(result, request));
+      }
+    }
+    const [{ arrivedAtMs, meaning, request }] = calls;
+    if (!slowLog.isSlow(nowMs - arrivedAtMs)) return;
+    slowLog.add(client, {
+      name: statistics.of(meaning.used[0]).name,
+      request: request.type === 'lane-write' ? request.write : request,
+      commands: results.length,
+      ms: nowMs - arrivedAtMs,
+    });
+  }
+
+  #confirmUsers(): void {
+    const calls = this.#unconfirmed;
+    this.#unconfirmed = [];
+    this.#isConfirming = true;
+    this.#door.users.confirm((result) => {
+      // Continue later, so that the calls do not re-enter the router or the replica.
+      this.#door.clock.later(() => {
+        this.#isConfirming = false;
+        for (const call of calls)
+          if (result.type === 'error') this.#fail(call, problemOfResult(result, null));
+          else this.#admit(call);
+        this.wake();
+      });
+    });
+  }
+
+  #admit(call: Call): void {
+    const client = this.#client;
+    const { command, used } = call.meaning;
+    client.parser.used = used;
+    call.rights = client.rights;
+    const taken = this.#conversation.take(command);
+    // A driver follows its own map, even after CLUSTER SLOTS.
+    client.followsMoved = false;
+    const { once } = call;
+    if (taken !== null && !isRequest(taken)) this.#reply(call, taken);
+    else if (taken !== null && once !== undefined && isOnceWrite(taken)) this.#admitOnce(call, once, taken);
+    else if (once?.repeated === true && !isRepeatable(command)) this.#fail(call, NOT_REPEATABLE);
+    else if (taken === null) this.#tasks.push(call);
+    else this.#route(call, taken);
+  }
+
+  #admitOnce(call: Call, { session: handle, lane, number: asked }: WireOnce, write: OnceWrite): void {
+    const number = Number(asked);
+    if (lane >= LANES_MAX || number < 1 || number > Number.MAX_SAFE_INTEGER) {
+      this.#fail(call, BAD_ONCE);
+      return;
+    }
+    if (handle === 0n) {
+      // Every client begins like this, so it does not count as an error.
+      call.done(call, errorBody(errorOfCall(call, NO_SESSION)));
+      return;
+    }
+    if (this.#proof === null || this.#provenHandle !== handle) {
+      this.#proof = this.#door.node.shards.sessions.proveLocally(this.#claim(handle));
+      this.#provenHandle = handle;
+    }
+    if (this.#proof !== null) this.#route(call, laneWrite(this.#proof, lane, number, write));
+    else
+      this.#prove(handle, (answer) => {
+        if (!('type' in answer)) this.#route(call, laneWrite(answer, lane, number, write));
+        else if ('message' in answer) this.#fail(call, problemOfResult(answer, null));
+      });
+  }
+
+  #claim(handle: bigint): Claim {
+    return { ...sessionOfHandle(handle, this.#client.userName), number: 0 };
+  }
+
+  /** Asks the first group's leader whether the session is open. The calls of a session share one question. */
+  #prove(handle: bigint, done: (answer: Once | Result) => void): void {
+    const waiting = this.#unproven.get(handle);
+    if (waiting !== undefined) {
+      waiting.push(done);
+      return;
+    }
+    const all = [done];
+    this.#unproven.set(handle, all);
+    const { calls, sessions } = this.#door.node.shards;
+    calls.start(sessions.prove(this.#claim(handle)), (answer) => {
+      this.#unproven.delete(handle);
+      for (const each of all) each(answer);
+      this.wake();
+    });
+  }
+
+  #route(call: Call, request: Request): void {
+    this.#queues.add(Object.assign(call, { request }));
+  }
+
+  #runTask(): void {
+    const call = this.#tasks.shift();
+    const command = call?.meaning.command;
+    if (call === null || command?.verb !== 'task') return;
+    const nowMs = this.#door.clock.monotonicMs();
+    if (nowMs >= call.deadlineMs) this.#fail(call, LATE);
+    else if (call.rights !== this.#client.rights) this.submit(call);
+    else {
+      this.#isTaskRunning = true;
+      this.#client.wait.onProgress(nowMs);
+      TASKS[command.name](command.args, this.#client, this.#door, (reply) => {
+        this.#isTaskRunning = false;
+        this.#reply(call, reply);
+        this.wake();
+      });
+    }
+    this.wake();
+  }
+
+  #bodyOf({ meaning: { command, respond }, request }: Routed, result: Result): Body {
+    const { counts } = this.#door;
+    if (request.type === 'get-revision' && respond !== null)
+      counts[result.type === 'list' ? 'hits' : 'misses']++;
+    if (respond !== null) return respond(result);
+    // The text dialect's cursors hold the whole key, so a SCAN may continue at any node.
+    const dialect = command.verb === 'ask' && command.form === 'page' ? 'text' : 'resp';
+    return {
+      case: 'reply',
+      value: wireValueOf(this.#conversation.replyTo(dialect, command, request, result)),
+    };
+  }
+
+  #reply(call: Call, reply: Reply): void {
+    if (reply.type === 'error') this.#fail(call, problemOfReply(reply));
+    else this.#finish(call, { case: 'reply', value: wireValueOf(reply) }, this.#door.clock.monotonicMs());
+  }
+
+  #fail(call: Call, problem: Problem): void {
+    const { statistics, counts, clock } = this.#door;
+    countError(statistics.of(call.meaning.used[0]), COUNTED_AS.get(problem.code));
+    counts.errors++;
+    this.#finish(call, errorBody(errorOfCall(call, problem)), clock.monotonicMs());
+  }
+
+  #finish(call: Call, body: Body, nowMs: number): void {
+    const { statistics, counts } = this.#door;
+    statistics.of(call.meaning.used[0]).durations.add(nowMs - call.arrivedAtMs);
+    counts.commands++;
+    call.done(call, body);
+  }
+}
+
+function laneWrite({ session, openIndex }: Once, lane: number, number: number, write: OnceWrite): Request {
+  return { type: 'lane-write', session, number, write, lane, openIndex };
+}

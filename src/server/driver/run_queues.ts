@@ -1,0 +1,174 @@
+/**
+ * Sends a driver connection's requests to the cluster. Its calls have no order, so each shard has its own queues for writes,
+ * reads and stale reads, and none waits for another. A queue sends what has gathered as one run, and has several in flight.
+ * A request that may be slow or return much forms a run of its own.
+ */
+import { Queue } from '../../base/queue.ts';
+import { sometimes } from '../../base/rare.ts';
+import { size } from '../../base/sizes.ts';
+import type { Clock } from '../../io/clock.ts';
+import { answersValues, isPoint, isWrite } from '../../kv/operation.ts';
+import { type ReadTerms, type Request, sameTerms } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { isUnavailable } from '../../kv/run.ts';
+import type { Requester } from '../routing/router_job.ts';
+import type { Target } from '../shards/shard_calls.ts';
+import { ShardPipeline, targetOf } from '../shards/shard_pipeline.ts';
+import type { Shards } from '../shards/shards.ts';
+import type { Call } from './call.ts';
+
+const RUN_CALLS = size('driver-run-calls', 1024, 3);
+const RUN_BYTES = 1024 * 1024;
+/** The most runs that one queue has in flight. */
+const RUNS_MAX = size('driver-runs', 32, 2);
+
+/** An admitted call. */
+export type Routed = Call & { readonly request: Request };
+type Kind = 'write' | 'read' | 'stale' | 'alone';
+
+export interface RunListener {
+  /** False while the client leaves too many responses unread. Call `RunQueues.pump` when that ends. */
+  readonly hasRoom: boolean;
+  /** These are the results of the first calls. */
+  onResults(calls: readonly Routed[], results: readonly Result[]): void;
+  /** The call's time was up before it started. */
+  onLate(call: Routed): void;
+  /** `RunQueues.pump` has work. */
+  wake(): void;
+}
+
+interface RunQueue {
+  readonly kind: Kind;
+  readonly calls: Queue<Routed>;
+  runs: number;
+}
+
+/** The unanswered calls of a run. It is given up as a whole when one of them is late, and the others are queued again. */
+class Run implements Requester {
+  calls: readonly Routed[];
+  readonly queue: RunQueue;
+  readonly pipeline: ShardPipeline;
+  readonly waitingSinceMs: number;
+  readonly #clock: Clock;
+
+  constructor(calls: readonly Routed[], queue: RunQueue, shards: Shards) {
+    this.calls = calls;
+    this.queue = queue;
+    this.pipeline = new ShardPipeline(shards);
+    this.waitingSinceMs = calls[0].arrivedAtMs;
+    this.#clock = shards.options.clock;
+  }
+
+  get hasGivenUp(): boolean {
+    const nowMs = this.#clock.monotonicMs();
+    return this.calls.some(({ deadlineMs }) => deadlineMs <= nowMs);
+  }
+}
+
+export class RunQueues {
+  readonly #shards: Shards;
+  readonly #listener: RunListener;
+  /** Null stands for the requests that need several shards. */
+  readonly #queues = new Map<Target | null, Partial<Record<Kind, RunQueue>>>();
+  /** The queues that may be able to start a run. */
+  readonly #ready = new Set<RunQueue>();
+  /** Runs of which only a prefix was executed. */
+  readonly #unfinished = new Queue<Run>();
+
+  constructor(shards: Shards, listener: RunListener) {
+    this.#shards = shards;
+    this.#listener = listener;
+  }
+
+  /** The call starts at the next `pump`. */
+  add(call: Routed): void {
+    const shards = this.#shards;
+    const target = shards.map.isSplit ? targetOf(shards, call.request) : shards.first;
+    const kind = target === null ? 'alone' : kindOf(call.request);
+    let queues = this.#queues.get(target);
+    if (queues === undefined) {
+      queues = {};
+      this.#queues.set(target, queues);
+    }
+    queues[kind] ??= { kind, calls: new Queue(), runs: 0 };
+    const queue = queues[kind];
+    if (queue.calls.size === 0) this.#ready.add(queue);
+    queue.calls.push(call);
+  }
+
+  pump(): void {
+    const listener = this.#listener;
+    // A run that is answered at once may come back as unfinished. It continues in the next turn.
+    for (let left = this.#unfinished.size; left > 0 && listener.hasRoom; left--) {
+      const run = this.#unfinished.shift();
+      if (run !== null) this.#route(run);
+    }
+    if (this.#ready.size === 0) return;
+    const nowMs = this.#shards.options.clock.monotonicMs();
+    for (const queue of [...this.#ready]) {
+      // Runs that end at once do not free their places in this turn, which bounds its length.
+      for (let free = RUNS_MAX.value - queue.runs; free > 0 && queue.calls.size > 0; free--) {
+        if (!listener.hasRoom) return;
+        const calls = this.#take(queue, nowMs);
+        if (calls.length === 0) continue;
+        queue.runs++;
+        this.#route(new Run(calls, queue, this.#shards));
+      }
+      if (queue.calls.size === 0 || queue.runs >= RUNS_MAX.value) this.#ready.delete(queue);
+    }
+  }
+
+  #take({ kind, calls: waiting }: RunQueue, nowMs: number): Routed[] {
+    const calls: Routed[] = [];
+    const callsMax = kind === 'alone' ? 1 : RUN_CALLS.value;
+    let bytes = 0;
+    for (let call = waiting.first; call !== null && calls.length < callsMax; call = waiting.first) {
+      bytes += call.bytes;
+      if (calls.length > 0 && bytes > RUN_BYTES) break;
+      if (calls.length > 0 && kind !== 'write' && !sameTerms(termsOf(calls[0]), termsOf(call))) break;
+      waiting.shift();
+      if (call.deadlineMs > nowMs) calls.push(call);
+      else this.#listener.onLate(call);
+    }
+    return calls;
+  }
+
+  #route(run: Run): void {
+    const requests = run.calls.map(({ request }) => request);
+    run.pipeline.route(requests, (results) => this.#onResults(run, results), run);
+  }
+
+  #onResults(run: Run, results: readonly Result[]): void {
+    const { calls, queue } = run;
+    const wasGivenUp = results.some(isUnavailable) && run.hasGivenUp;
+    run.calls = calls.slice(results.length);
+    if (run.calls.length > 0) this.#unfinished.push(run);
+    else {
+      queue.runs--;
+      if (queue.calls.size > 0) this.#ready.add(queue);
+    }
+    if (wasGivenUp) {
+      sometimes('the calls beside a late one are queued again');
+      for (const [at, result] of results.entries())
+        if (isUnavailable(result)) this.add(calls[at]);
+        else this.#listener.onResults([calls[at]], [result]);
+    } else this.#listener.onResults(calls, results);
+    this.#listener.wake();
+  }
+}
+
+function termsOf({ request }: Routed): ReadTerms | undefined {
+  return 'terms' in request ? request.terms : undefined;
+}
+
+function kindOf(asked: Request): Kind {
+  const request = asked.type === 'lane-write' ? asked.write : asked;
+  if (isWrite(request))
+    return (isPoint(request) || request.type === 'transaction') && !answersValues(request)
+      ? 'write'
+      : 'alone';
+  const { terms } = request;
+  if (!isPoint(request)) return 'alone';
+  if (terms?.consistency !== 'stale') return 'read';
+  return terms.minRevision > 0 || terms.answer !== 'plain' ? 'alone' : 'stale';
+}

@@ -1,0 +1,157 @@
+/**
+ * Encoders for the messages that are frequent or can have very many parts. The library takes 7 µs for a put and 3 µs for
+ * each part of a response, which is as much as executing them. Tests compare these encoders with the library's.
+ */
+import { create, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
+import type { BackwardWriter } from './backward_writer.ts';
+import {
+  type ChangesSchema,
+  ErrorSchema,
+  type PageSchema,
+  type RequestSchema,
+  type ResponseSchema,
+  type ResultSchema,
+  type ValueSchema,
+} from './envelopedb_pb.ts';
+
+export type RequestInit = MessageInitShape<typeof RequestSchema>;
+export type ResponseInit = MessageInitShape<typeof ResponseSchema>;
+export type ResultInit = MessageInitShape<typeof ResultSchema>;
+export type ValueInit = MessageInitShape<typeof ValueSchema>;
+export type ErrorInit = MessageInitShape<typeof ErrorSchema>;
+
+/** Writes a get or a put. Returns false, having written nothing, for any other request. */
+export function writeRequest(writer: BackwardWriter, request: RequestInit): boolean {
+  const { id, timeoutMs, once, consistency, body } = request;
+  if (body?.case !== 'operation' || consistency !== undefined) return false;
+  const { bucket, key, kind } = body.value;
+  if (kind?.case === 'put' && kind.value.condition?.case === undefined) {
+    const { value, ttlMs } = kind.value;
+    if (ttlMs) writer.integer(2, ttlMs);
+    if (value?.length) writer.bytes(1, value);
+    writer.enclose(4, 0);
+  } else if (kind?.case === 'get') writer.enclose(3, 0);
+  else return false;
+  if (key?.length) writer.bytes(2, key);
+  if (bucket) writer.text(1, bucket);
+  writer.enclose(5, 0);
+  if (once !== undefined) {
+    const before = writer.length;
+    if (once.repeated) writer.integer(4, 1);
+    if (once.number) writer.integer(3, once.number);
+    if (once.lane) writer.integer(2, once.lane);
+    if (once.session) writer.integer(1, once.session);
+    writer.enclose(3, before);
+  }
+  if (timeoutMs) writer.integer(2, timeoutMs);
+  if (id) writer.integer(1, id);
+  return true;
+}
+
+/** Returns false, having written nothing, for a response that is left to the library. */
+export function writeResponse(writer: BackwardWriter, { id, body }: ResponseInit): boolean {
+  switch (body?.case) {
+    case 'result':
+      writeResult(writer, 2, body.value);
+      break;
+    case 'transaction':
+      for (const result of reversed(body.value.results)) writeResult(writer, 2, result);
+      if (body.value.succeeded) writer.integer(1, 1);
+      writer.enclose(4, 0);
+      break;
+    case 'page':
+      writePage(writer, body.value);
+      break;
+    case 'changes':
+      writeChanges(writer, body.value);
+      break;
+    case 'hits':
+      for (const { name, score, value } of reversed(body.value.hits)) {
+        const before = writer.length;
+        if (value?.length) writer.bytes(3, value);
+        if (score !== undefined && !Object.is(score, 0)) writer.double(2, score);
+        if (name?.length) writer.bytes(1, name);
+        writer.enclose(1, before);
+      }
+      writer.enclose(7, 0);
+      break;
+    case 'reply':
+      writeValue(writer, 8, body.value);
+      break;
+    default:
+      return false;
+  }
+  if (id) writer.integer(1, id);
+  return true;
+}
+
+function writeResult(
+  writer: BackwardWriter,
+  field: number,
+  { ok, value, revision, number }: ResultInit,
+): void {
+  const before = writer.length;
+  if (number) writer.signed(4, number);
+  if (revision) writer.integer(3, revision);
+  if (value?.length) writer.bytes(2, value);
+  if (ok) writer.integer(1, 1);
+  writer.enclose(field, before);
+}
+
+function writePage(writer: BackwardWriter, { entries, next }: MessageInitShape<typeof PageSchema>): void {
+  if (next !== undefined) writer.bytes(2, next);
+  for (const { key, value } of reversed(entries)) {
+    const before = writer.length;
+    if (value !== undefined) writer.bytes(2, value);
+    if (key?.length) writer.bytes(1, key);
+    writer.enclose(1, before);
+  }
+  writer.enclose(5, 0);
+}
+
+function writeChanges(writer: BackwardWriter, page: MessageInitShape<typeof ChangesSchema>): void {
+  if (page.position) writer.text(2, page.position);
+  for (const { type, key, value, revision } of reversed(page.changes)) {
+    const before = writer.length;
+    if (revision) writer.integer(4, revision);
+    if (value?.length) writer.bytes(3, value);
+    if (key?.length) writer.bytes(2, key);
+    if (type) writer.integer(1, type);
+    writer.enclose(1, before);
+  }
+  writer.enclose(6, 0);
+}
+
+function writeValue(writer: BackwardWriter, field: number, { kind }: ValueInit): void {
+  const before = writer.length;
+  switch (kind?.case) {
+    case 'data':
+      writer.bytes(1, kind.value);
+      break;
+    case 'text':
+      writer.text(2, kind.value);
+      break;
+    case 'integer':
+      writer.signed(3, kind.value);
+      break;
+    case 'real':
+      writer.double(4, kind.value);
+      break;
+    case 'flag':
+      writer.integer(5, Number(kind.value));
+      break;
+    case 'list':
+    case 'map':
+      for (const item of reversed(kind.value.items)) writeValue(writer, 1, item);
+      writer.enclose(kind.case === 'list' ? 6 : 7, before);
+      break;
+    case 'error':
+      writer.bytes(8, toBinary(ErrorSchema, create(ErrorSchema, kind.value)));
+      break;
+  }
+  writer.enclose(field, before);
+}
+
+function reversed<Item>(items: readonly Item[] | undefined): Item[] {
+  return items?.toReversed() ?? [];
+}

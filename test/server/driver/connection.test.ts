@@ -1,0 +1,237 @@
+import { describe, expect, it } from 'vitest';
+import { concatBytes, utf8 } from '../../../src/codec/bytes.ts';
+import { PREAMBLE } from '../../../src/wire/frame_reader.ts';
+import { encodeRequest } from '../../../src/wire/messages.ts';
+import { keyIn, ShardRig } from '../../shards/rig.ts';
+import { ask, command, get, increment, operationOn, put, RawDriver } from './raw_driver.ts';
+
+describe('a driver connection', () => {
+  it('answers the first message that the manual prints', () => {
+    const driver = new RawDriver(new ShardRig(3), 2, null);
+    driver.connection.write(Buffer.from('C145440A0000000708018201020801', 'hex'));
+    const { welcome } = driver.next(1);
+    expect(welcome).toMatchObject({ version: 1, user: 'default', nodeId: 2, identity: 2, features: [] });
+    expect(welcome.shardMap.nodes[0]).toEqual({ id: 1, host: 'node1', port: 9000, identity: 1 });
+  });
+
+  it.each([
+    ['a wrong preamble', Uint8Array.of(0xc1, 1, 2, 3), /first four bytes/],
+    ['a long hello', concatBytes([PREAMBLE, Uint8Array.of(0, 1, 0, 0)]), /longer than 16384/],
+    ['bytes that are no message', concatBytes([PREAMBLE, Uint8Array.of(0, 0, 0, 1, 0xff)]), /no request/],
+    ['a request before the hello', concatBytes([PREAMBLE, encodeRequest(get('k', { id: 1 }))]), /hello/],
+  ])('is refused and closed after %s', (_what, bytes, message) => {
+    const rig = new ShardRig(1);
+    const driver = new RawDriver(rig, 1, null);
+    driver.connection.write(bytes);
+    expect(driver.next(0).error).toMatchObject({ code: 'PROTOCOL', message: expect.stringMatching(message) });
+    rig.run(10);
+    expect(driver.isClosed).toBe(true);
+  });
+
+  it('refuses an oversized frame when its length arrives', () => {
+    const driver = new RawDriver(new ShardRig(1), 1);
+    driver.connection.write(Uint8Array.of(0xff, 0xff, 0xff, 0xff));
+    expect(driver.next(0).error.message).toMatch(/longer than 17891328/);
+  });
+
+  it('stays open after an unknown request, and after one with too many fields', () => {
+    const driver = new RawDriver(new ShardRig(1), 1);
+    expect(driver.call({}).error.code).toBe('PROTOCOL');
+    const keys = Array.from({ length: 150_000 }, () => utf8('k'));
+    expect(driver.call(ask('getMany', { keys })).error.message).toMatch(/more than 140000 fields/);
+    expect(driver.call(ask('ping'))).toEqual({ pong: {} });
+  });
+
+  it('sends pongs while a frame is still arriving', () => {
+    const rig = new ShardRig(1);
+    const driver = new RawDriver(rig, 1);
+    rig.run(2000);
+    expect(driver.received).toEqual([]);
+    driver.connection.write(Uint8Array.of(0, 0, 1, 0, 8));
+    rig.run(2000);
+    expect(driver.received.length).toBeGreaterThanOrEqual(2);
+    expect(driver.poll(0)).toEqual({ pong: {} });
+  });
+
+  it('pushes the map after a split and after a leader is lost', () => {
+    const rig = new ShardRig(3);
+    const driver = new RawDriver(rig, 1, { features: ['shard-map', 'unknown'] });
+    const lastMap = () => {
+      rig.run(3000);
+      driver.received.splice(0, driver.received.length - 1);
+      return driver.poll(0).shardMap.shards;
+    };
+    expect(driver.welcome.welcome.features).toEqual(['shard-map']);
+    const leaders = () =>
+      rig
+        .client(1)
+        .shards()
+        .map(({ first, leader }) => ({ firstSlot: first, leader }));
+    rig.operate('SHARD SPLIT INTO 4');
+    expect(lastMap()).toEqual(leaders());
+    rig.kill(2);
+    expect(lastMap()).toEqual(leaders());
+  });
+
+  it('serves other shards while one has no majority', () => {
+    const rig = new ShardRig(3);
+    rig.operate('SHARD SET REPLICAS 1', 'SHARD SPLIT INTO 3');
+    const shards = rig.client().shards();
+    const lost = shards.findIndex(({ leader }) => leader !== 1);
+    const keyOf = (shard: number) => {
+      const slots = rig.shardsOf(1).map;
+      for (let n = 0; ; n++) if (slots.ofKey(utf8(`k${n}`)).first === shards[shard].first) return `k${n}`;
+    };
+    const driver = new RawDriver(rig, 1);
+    const once = driver.open();
+    rig.kill(shards[lost].leader);
+    rig.run(1500);
+    const stuck = Array.from({ length: 200 }, (_none, lane) => {
+      rig.run(1);
+      return driver.send(increment(keyOf(lost), once(lane, 1)));
+    });
+    const other = driver.send(increment(keyOf(shards.findIndex(({ leader }) => leader === 1)), once(200, 1)));
+    rig.run(100);
+    expect(driver.poll(other).result.number).toBe(1);
+    expect(driver.next(stuck[0]).error).toMatchObject({
+      code: 'UNAVAILABLE',
+      retryable: true,
+      mayHaveApplied: false,
+    });
+  });
+
+  it('drops late and cancelled writes that wait for a leader, and executes their neighbours', () => {
+    const rig = new ShardRig(3);
+    const leader = rig.leader();
+    const driver = new RawDriver(rig, (leader % 3) + 1);
+    driver.call(get('warm'));
+    rig.kill(leader);
+    rig.run(20);
+    const requests = [put('late', 'x', { timeoutMs: 30 }), put('kept', 'x'), put('cancelled', 'x')];
+    driver.connection.write(concatBytes(requests.map((one, at) => encodeRequest({ ...one, id: 100 + at }))));
+    driver.send(ask('cancel', {}, { id: 102 }));
+    expect(driver.next(100).error).toMatchObject({ code: 'TIMEOUT', mayHaveApplied: false });
+    expect(driver.next(101).result.ok).toBe(true);
+    expect(['late', 'kept', 'cancelled'].map((key) => driver.call(get(key)).result.ok)).toEqual([
+      false,
+      true,
+      false,
+    ]);
+  });
+
+  it('answers 20,000 calls that arrive at once', () => {
+    const rig = new ShardRig(3, { store: {}, log: {} });
+    rig.operate('SHARD SPLIT INTO 2');
+    const driver = new RawDriver(rig, 1);
+    const once = driver.open();
+    const frames = Array.from({ length: 20_000 }, (_none, at) =>
+      encodeRequest(increment(keyIn(at % 2, 2), { id: 10 + at, ...once(at, 1) })),
+    );
+    driver.connection.write(concatBytes(frames));
+    rig.run(5000);
+    expect(driver.received.filter(({ body }) => body.case === 'result')).toHaveLength(20_000);
+    expect(rig.client().ask(`MGET ${keyIn(0, 2)} ${keyIn(1, 2)}`)).toEqual(['10000', '10000']);
+  });
+
+  it('stops reading values for a client that does not read, and goes on when it does', () => {
+    const rig = new ShardRig(1, { store: {}, log: {} });
+    const driver = new RawDriver(rig, 1);
+    driver.call(put('long', 'x'.repeat(1 << 20)));
+    driver.connection.pause();
+    for (let count = 0; count < 100; count++) driver.send(get('long'));
+    rig.run(1000);
+    const unread = Number(/omem=(\d{7,})/.exec(rig.client().ask('CLIENT LIST'))?.[1]);
+    expect(unread).toBeLessThan(64 << 20);
+    driver.connection.resume();
+    rig.run(5000);
+    expect(driver.received.filter(({ body }) => body.case === 'result')).toHaveLength(100);
+  });
+
+  it('appears in the client list, the statistics and the slow log', () => {
+    const rig = new ShardRig(3);
+    const admin = rig.client(1);
+    const driver = new RawDriver(rig, 1, { clientName: 'shop', libraryName: 'test' });
+    admin.ask('CONFIG SET slowlog-log-slower-than 0');
+    driver.call(put('slow', 'secret', driver.open()(0, 1)));
+    driver.call(get('missing'));
+    expect(admin.ask('CLIENT LIST')).toMatch(/name=shop .*cmd=get .*lib-name=test/);
+    expect(admin.ask('SLOWLOG GET').map((entry: unknown[]) => entry[3])).toContainEqual(['SET', 'slow']);
+    expect(admin.fields('INFO').keyspace_misses).toBe('1');
+    expect(admin.ask('CLIENT KILL TYPE normal')).toBe(1);
+    rig.run(10);
+    expect(driver.isClosed).toBe(true);
+  });
+
+  it.each([
+    'MULTI',
+    'SELECT 1',
+    'AUTH x',
+    'SESSION OPEN',
+    'FEED $ WAIT 10',
+    'QUIT',
+  ])('refuses %s', (words) => {
+    const driver = new RawDriver(new ShardRig(1), 1);
+    expect(driver.call(command(words)).error.code).toBe('INVALID');
+    expect(driver.call(command('PING'))).toEqual({ reply: { text: 'PONG' } });
+  });
+});
+
+describe('the rights of a driver', () => {
+  const prepare = () => {
+    const rig = new ShardRig(3);
+    const admin = rig.client(1);
+    admin.pipeline(
+      'MSET shop:1 a bank:1 b',
+      'ACL SETUSER shop on >secret ~shop:* +get +set +txn +range +feed',
+      'ACL SETUSER reader on >secret ~* +get',
+      'ACL SETUSER admin on >secret ~* +@all',
+      'AUTH admin secret',
+      'ACL SETUSER default off',
+    );
+    rig.run(100);
+    return { rig, admin, as: (user: string) => new RawDriver(rig, 2, { user, password: utf8('secret') }) };
+  };
+
+  it('need the right password', () => {
+    const { rig } = prepare();
+    for (const hello of [{}, { user: 'shop' }, { user: 'shop', password: utf8('wrong') }]) {
+      const driver = new RawDriver(rig, 2, hello);
+      expect(driver.welcome.error).toMatchObject({ code: 'UNAUTHENTICATED', retryable: false });
+      rig.run(10);
+      expect(driver.isClosed).toBe(true);
+    }
+  });
+
+  it('limit commands, keys, guards, scans and sessions', () => {
+    const { as } = prepare();
+    const shop = as('shop');
+    const once = shop.open();
+    expect(shop.call(put('shop:2', 'x', once(0, 1))).result.ok).toBe(true);
+    const guards = [{ key: utf8('bank:1'), operand: { case: 'value', value: utf8('b') } }];
+    for (const request of [
+      get('bank:1'),
+      put('bank:1', 'x'),
+      increment('shop:n'),
+      command('INFO'),
+      ask('awaitChange', { key: utf8('bank:1') }),
+      ask('transaction', { guards }),
+      ask('transaction', { success: [operationOn('shop:1', 'delete')] }),
+    ])
+      expect(shop.call(request).error.code).toBe('DENIED');
+    expect(shop.call(ask('scan', { keysOnly: true })).page.entries).toEqual([
+      { key: 'shop:1' },
+      { key: 'shop:2' },
+    ]);
+    expect(as('reader').call(ask('openSession')).error.code).toBe('DENIED');
+    expect(as('admin').call(put('shop:2', 'x', once(0, 1))).error.code).toBe('NO_SESSION');
+  });
+
+  it('end a running feed when they are withdrawn', () => {
+    const { admin, as } = prepare();
+    const shop = as('shop');
+    const feed = shop.send(ask('feed'));
+    shop.next(feed);
+    admin.pipeline('ACL SETUSER shop -feed', 'SET shop:1 new');
+    expect(['DENIED', 'UNAVAILABLE']).toContain(shop.next(feed).error.code);
+  });
+});

@@ -1,0 +1,83 @@
+import { describe, expect, it } from 'vitest';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { ShardRig } from '../../shards/rig.ts';
+import { ask, put, RawDriver } from './raw_driver.ts';
+
+const KEYS = Array.from({ length: 2000 }, (_none, at) => `k${String(at).padStart(4, '0')}`);
+const credit = (id: number) => ask('credit', { responses: 1 }, { id });
+
+describe.each([1, 4])('in a cluster of %i shards', (shards) => {
+  const prepare = () => {
+    const rig = new ShardRig(3);
+    if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
+    return { rig, driver: new RawDriver(rig, 2) };
+  };
+
+  it('a scan sends two pages, then one for each credit', () => {
+    const { rig, driver } = prepare();
+    rig.client().ask(['MSET', ...KEYS.flatMap((key) => [key, 'v'])]);
+    const scan = (range: object) => {
+      const id = driver.send(ask('scan', range));
+      rig.run(500);
+      expect(driver.received).toHaveLength(2);
+      const keys: string[] = [];
+      for (;;) {
+        const { page } = driver.next(id);
+        keys.push(...page.entries.map(({ key }: { key: string }) => key));
+        if (page.next === undefined) return keys;
+        driver.send(credit(id));
+      }
+    };
+    expect(scan({})).toEqual(KEYS);
+    const range = { start: utf8('k0100'), end: utf8('k1900'), reverse: true, limit: 1700, keysOnly: true };
+    expect(scan(range)).toEqual(KEYS.slice(200, 1900).reverse());
+  });
+
+  it('a feed reports changes promptly, continues at another node, and stops when cancelled', () => {
+    const { rig, driver } = prepare();
+    const id = driver.send(ask('feed', { prefix: utf8('a') }));
+    expect(driver.next(id).changes.changes).toEqual([]);
+    const { revision } = driver.call(put('a1', 'x')).result;
+    rig.run(100);
+    const { changes, position } = driver.poll(id).changes;
+    expect(changes).toEqual([{ type: 1, key: 'a1', value: 'x', revision }]);
+    driver.send(credit(id));
+    driver.send(ask('cancel', {}, { id }));
+    rig.client().pipeline('DEL a1', 'SET b y');
+    rig.run(2000);
+    expect(driver.received).toEqual([]);
+    const resumed = new RawDriver(rig, 3).call(ask('feed', { prefix: utf8('a'), position }));
+    expect(resumed.changes.changes).toMatchObject([{ type: 2, key: 'a1' }]);
+  });
+
+  it('a feed from before a restart is reported as expired', () => {
+    const { rig, driver } = prepare();
+    const { position } = driver.call(ask('feed')).changes;
+    driver.call(put('a', 'x'));
+    rig.run(200);
+    for (const id of [1, 2, 3]) rig.client(id).ask('FLUSH');
+    for (const id of [1, 2, 3]) rig.kill(id);
+    for (const id of [1, 2, 3]) rig.boot(id);
+    rig.run(3000);
+    expect(new RawDriver(rig, 2).call(ask('feed', { position })).error.code).toBe('FEED_EXPIRED');
+  });
+
+  it('a wait for a change ends with a write, an expiry, or after ten seconds', () => {
+    const { rig, driver } = prepare();
+    const wait = (revision: number) =>
+      driver.send(ask('awaitChange', { key: utf8('k'), revision: BigInt(revision) }));
+    const first = wait(0);
+    rig.client().ask('SET other x');
+    rig.run(2000);
+    expect(driver.poll(first)).toBeUndefined();
+    const revision = rig.client().ask('SET k v PX 2500 REV');
+    rig.run(100);
+    expect(driver.poll(first).result).toMatchObject({ ok: true, value: 'v', revision });
+    const second = wait(revision);
+    rig.run(2800);
+    expect(driver.poll(second).result.ok).toBe(false);
+    const third = wait(0);
+    rig.run(10_000);
+    expect(driver.poll(third).result.ok).toBe(false);
+  });
+});
