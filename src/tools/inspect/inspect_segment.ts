@@ -94,7 +94,12 @@ function describeCommand(payload: Uint8Array, options: InspectOptions): Fields {
   }
 }
 
-function describeWrite(write: Write, { values }: InspectOptions): Fields {
+function describeWrite(write: Write, options: InspectOptions): Fields {
+  const { values } = options;
+  if (write.type === 'lane-write') {
+    const { session, lane, number, write: inner } = write;
+    return { session, lane, number, carries: inner.type, ...describeWrite(inner, options) };
+  }
   if (write.type === 'batch') {
     const edits = editsOf(write.edits, values === 'shown');
     return values === 'shown' ? { edits } : { edits: edits.length };
