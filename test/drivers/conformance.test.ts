@@ -5,7 +5,7 @@ import { readCases } from './support/cases.ts';
 import { Stage } from './support/stage.ts';
 
 // Many cases mostly wait, for an expiry or a silent connection.
-vi.setConfig({ maxConcurrency: 24 });
+vi.setConfig({ maxConcurrency: 16 });
 
 const agents = await selectedAgents();
 const runs = readCases().flatMap((one) => one.on.map((target) => ({ one, target })));

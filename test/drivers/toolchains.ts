@@ -6,7 +6,7 @@ const NAMES = ['typescript', 'python', 'go', 'rust'];
 
 const TOOLCHAINS: readonly Toolchain[] = await Promise.all(
   NAMES.filter((name) => existsSync(new URL(`./${name}.ts`, import.meta.url))).map(
-    async (name) => (await import(`./${name}.ts`)).toolchain,
+    async (name) => (await import(/* @vite-ignore */ `./${name}.ts`)).toolchain,
   ),
 );
 

@@ -59,6 +59,7 @@ export function matches(actual: unknown, pattern: unknown): boolean {
     return pattern.every((item, at) => matches(actual[at], item));
   }
   if (!isObject(pattern)) return actual === pattern;
+  if (Object.keys(pattern).length === 0) return isObject(actual);
   return Object.entries(pattern).every(([name, part]) => {
     if (!name.startsWith('$')) return isObject(actual) && matches(actual[name], part);
     if (!(name in OPERATORS)) throw new Error(`there is no operator ${name}`);

@@ -14,7 +14,7 @@ import { type Certificate, ClusterProxy } from './proxy.ts';
 const HOST = '127.0.0.1';
 const SHARDS = 4;
 /** The cases test drivers, so a busy machine should cause no elections. */
-const PATIENT = ['--election-timeout-ms', '1000', '--no-leader-timeout-ms', '5000'];
+const PATIENT = ['--election-timeout-ms', '2000', '--no-leader-timeout-ms', '9000'];
 const USERS_MS = 60_000;
 
 const USERS: Readonly<Record<string, readonly string[]>> = {
@@ -80,8 +80,11 @@ export class Stage {
     await playCase(one, agent, variables, proxy).finally(() => proxy?.stop());
   }
 
+  /** Rejects if a node has crashed. */
   async stop(): Promise<void> {
+    const broken = this.#clusters.find((cluster) => !cluster.ports.every((port) => cluster.isRunning(port)));
     for (const stop of this.#stops.reverse()) await stop();
+    if (broken !== undefined) throw new Error(`a node has ended:\n${broken.log}`);
   }
 
   async #startCluster(flags: readonly string[]): Promise<ProcessCluster> {
