@@ -1,0 +1,263 @@
+//! The connections of a client: at most one to each node, dialled when a call needs it.
+//!
+//! An address has one task while it is dialled or open. The pool owns these and the tasks of locks, and ends them
+//! all when the client closes.
+
+use std::sync::{Arc, Mutex};
+
+use tokio::runtime::Handle;
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use crate::connection::Connection;
+use crate::proto::ShardMap;
+use crate::routing::leader_of;
+use crate::time::Backoff;
+use crate::transport::Dialer;
+use crate::url::Address;
+use crate::{Code, Error, Result, locked};
+
+/// Which node an attempt should go to.
+#[derive(Clone, Copy, Default)]
+pub struct Route {
+    pub slot: Option<u16>,
+    /// The node that failed the previous attempt.
+    pub avoid: Option<u32>,
+}
+
+pub struct Pool {
+    pub runtime: Handle,
+    dialer: Dialer,
+    seeds: Vec<Address>,
+    state: Mutex<State>,
+    /// Notified when a dial or a connection ends, and when the client closes.
+    changed: Notify,
+    /// `None` once the client has closed.
+    tasks: Mutex<Option<JoinSet<()>>>,
+}
+
+#[derive(Default)]
+struct State {
+    /// The addresses of the URL and the map, and former ones that were still in use when the map changed.
+    peers: Vec<Peer>,
+    open: Vec<Arc<Connection>>,
+    map: ShardMap,
+    has_connected: bool,
+    is_closed: bool,
+}
+
+struct Peer {
+    address: Address,
+    /// The node that the map has at this address.
+    node: Option<u32>,
+    has_task: bool,
+    backoff: Backoff,
+    not_before: Instant,
+    /// When and why the last dial or connection ended.
+    failure: Option<(Instant, Error)>,
+}
+
+impl Peer {
+    fn failure_since(&self, start: Instant) -> Option<&Error> {
+        self.failure.as_ref().filter(|(at, _)| *at >= start).map(|(_, error)| error)
+    }
+}
+
+impl State {
+    fn peer(&mut self, address: &Address) -> &mut Peer {
+        let index = self.peers.iter().position(|peer| peer.address == *address).unwrap_or_else(|| {
+            let (address, backoff, not_before) = (address.clone(), Backoff::DIAL, Instant::now());
+            self.peers.push(Peer { address, node: None, has_task: false, backoff, not_before, failure: None });
+            self.peers.len() - 1
+        });
+        &mut self.peers[index]
+    }
+
+    fn connection_to(&self, node: u32) -> Option<Arc<Connection>> {
+        self.open.iter().find(|connection| connection.node == node).cloned()
+    }
+
+    /// The error for a call that has waited since `start`, if waiting longer is pointless.
+    fn refusal(&self, start: Instant) -> Option<Error> {
+        let failures = self.peers.iter().map(|peer| peer.failure_since(start)).collect::<Option<Vec<_>>>()?;
+        if self.has_connected && failures.iter().any(|error| error.retryable) {
+            return None;
+        }
+        let code = failures.iter().find(|error| !error.retryable).map_or(Code::Connection, |error| error.code());
+        let messages: Vec<_> = failures.iter().map(|error| error.message()).collect();
+        Some(Error::new(code, format!("cannot connect to {}", messages.join("; "))))
+    }
+}
+
+impl Pool {
+    pub fn new(dialer: Dialer, seeds: Vec<Address>) -> Arc<Self> {
+        let mut state = State::default();
+        for address in &seeds {
+            state.peer(address);
+        }
+        let (state, tasks) = (Mutex::new(state), Mutex::new(Some(JoinSet::new())));
+        Arc::new(Self { runtime: Handle::current(), dialer, seeds, state, changed: Notify::new(), tasks })
+    }
+
+    /// Returns the best open connection, and waits only if there is none.
+    pub async fn connection(self: &Arc<Self>, route: Route) -> Result<Arc<Connection>> {
+        if let Some(found) = self.pick(&mut locked(&self.state), route) {
+            return found;
+        }
+        let start = Instant::now();
+        self.wait(|state| self.pick(state, route).or_else(|| state.refusal(start).map(Err))).await
+    }
+
+    /// Returns the connection to this node of the map, or fails if one dial does.
+    pub async fn connection_to(self: &Arc<Self>, node: u32) -> Result<Arc<Connection>> {
+        let start = Instant::now();
+        self.wait(|state| {
+            if state.is_closed {
+                return Some(Err(Error::closed()));
+            }
+            if let Some(connection) = state.connection_to(node) {
+                return Some(Ok(connection));
+            }
+            match state.peers.iter_mut().find(|peer| peer.node == Some(node)) {
+                Some(peer) if peer.failure_since(start).is_none() => self.dial(peer),
+                _ => return Some(Err(Error::lost(format!("cannot connect to node {node}")))),
+            }
+            None
+        })
+        .await
+    }
+
+    async fn wait<T>(&self, check: impl Fn(&mut State) -> Option<T>) -> T {
+        loop {
+            let changed = self.changed.notified();
+            if let Some(found) = check(&mut locked(&self.state)) {
+                return found;
+            }
+            changed.await;
+        }
+    }
+
+    /// Also starts the dials that would give a later call a better choice.
+    fn pick(self: &Arc<Self>, state: &mut State, route: Route) -> Option<Result<Arc<Connection>>> {
+        if state.is_closed {
+            return Some(Err(Error::closed()));
+        }
+        let leader = route.slot.and_then(|slot| leader_of(&state.map, slot));
+        if let Some(leader) = leader.filter(|&leader| Some(leader) != route.avoid) {
+            if let Some(connection) = state.connection_to(leader) {
+                return Some(Ok(connection));
+            }
+            state.peers.iter_mut().filter(|peer| peer.node == Some(leader)).for_each(|peer| self.dial(peer));
+        }
+        if let Some(connection) = state.open.iter().find(|connection| Some(connection.node) != route.avoid) {
+            return Some(Ok(connection.clone()));
+        }
+        state.peers.iter_mut().for_each(|peer| self.dial(peer));
+        state.open.first().cloned().map(Ok)
+    }
+
+    fn dial(self: &Arc<Self>, peer: &mut Peer) {
+        if !std::mem::replace(&mut peer.has_task, true) {
+            self.spawn(self.clone().serve(peer.address.clone(), peer.not_before));
+        }
+    }
+
+    /// The task of an address.
+    async fn serve(self: Arc<Self>, address: Address, not_before: Instant) {
+        if not_before > Instant::now() {
+            tokio::time::sleep_until(not_before).await;
+        }
+        let (link, welcome) = match self.dialer.dial(&address).await {
+            Ok(opened) => opened,
+            Err(error) => return drop(self.on_failure(&address, None, &error)),
+        };
+        let connection = Connection::new(&welcome);
+        if !self.on_open(&address, &connection, welcome.shard_map) {
+            return drop(self.on_failure(&address, None, &Error::lost("its node is connected at another address")));
+        }
+        let cause = connection.run(link, |map| self.on_map(&mut locked(&self.state), map)).await;
+        connection.end(&self.on_failure(&address, Some(&connection), &Error::lost(cause.message())));
+    }
+
+    /// Returns false if the node has a connection already.
+    fn on_open(&self, address: &Address, connection: &Arc<Connection>, map: Option<ShardMap>) -> bool {
+        let mut state = locked(&self.state);
+        if state.connection_to(connection.node).is_some() {
+            return false;
+        }
+        state.open.push(connection.clone());
+        state.has_connected = true;
+        let peer = state.peer(address);
+        (peer.backoff, peer.failure) = (Backoff::DIAL, None);
+        self.on_map(&mut state, map.unwrap_or_default());
+        self.changed.notify_waiters();
+        true
+    }
+
+    /// Returns the error with the address in its message.
+    fn on_failure(&self, address: &Address, connection: Option<&Arc<Connection>>, cause: &Error) -> Error {
+        let mut error = Error::new(cause.code(), format!("{address}: {}", cause.message()));
+        error.retryable = cause.retryable;
+        let mut state = locked(&self.state);
+        state.open.retain(|open| connection.is_none_or(|ended| !Arc::ptr_eq(open, ended)));
+        let (peer, now) = (state.peer(address), Instant::now());
+        peer.has_task = false;
+        peer.not_before = now + peer.backoff.pause();
+        peer.failure = Some((now, error.clone()));
+        self.changed.notify_waiters();
+        error
+    }
+
+    fn on_map(&self, state: &mut State, map: ShardMap) {
+        state.peers.iter_mut().for_each(|peer| peer.node = None);
+        for node in &map.nodes {
+            if let Ok(port) = u16::try_from(node.port) {
+                state.peer(&Address { host: node.host.clone(), port }).node = Some(node.id);
+            }
+        }
+        state.peers.retain(|peer| peer.node.is_some() || peer.has_task || self.seeds.contains(&peer.address));
+        state.map = map;
+    }
+
+    pub fn check_open(&self) -> Result<()> {
+        if locked(&self.state).is_closed { Err(Error::closed()) } else { Ok(()) }
+    }
+
+    pub fn nodes(&self) -> Vec<u32> {
+        locked(&self.state).map.nodes.iter().map(|node| node.id).collect()
+    }
+
+    /// Why no connection is open, if none is.
+    pub fn outage(&self) -> Option<Error> {
+        let state = locked(&self.state);
+        let latest = state.peers.iter().filter_map(|peer| peer.failure.as_ref()).max_by_key(|(at, _)| *at);
+        latest.filter(|_| state.open.is_empty()).map(|(_, error)| error.clone())
+    }
+
+    /// Runs a task until it ends or the client closes.
+    pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        if let Some(tasks) = locked(&self.tasks).as_mut() {
+            while tasks.try_join_next().is_some() {}
+            tasks.spawn_on(task, &self.runtime);
+        }
+    }
+
+    /// Refuses all further attempts, and returns a connection for the last request.
+    pub fn refuse_calls(&self) -> Option<Arc<Connection>> {
+        let mut state = locked(&self.state);
+        state.is_closed = true;
+        self.changed.notify_waiters();
+        state.open.first().cloned()
+    }
+
+    /// Fails the calls in flight, and waits until all tasks and sockets are gone.
+    pub async fn shut_down(&self) {
+        let tasks = locked(&self.tasks).take();
+        if let Some(mut tasks) = tasks {
+            tasks.shutdown().await;
+        }
+        let open = std::mem::take(&mut locked(&self.state).open);
+        open.iter().for_each(|connection| connection.end(&Error::closed()));
+    }
+}
