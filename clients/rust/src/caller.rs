@@ -74,7 +74,6 @@ impl Caller {
             loop {
                 match (self.repeat(&mut request, lane.as_mut(), &mut retry, deadline).await, &lane) {
                     (Err(error), Some(lane)) if error.code() == Code::NoSession && !error.may_have_applied => {
-                        retry.in_doubt = false;
                         // Boxed, because this rare path would double the size of every call's future.
                         Box::pin(async { lane.replace_session(self.open_session(deadline)).await }).await?;
                     }
@@ -119,9 +118,10 @@ impl Caller {
                     retry.in_doubt = true;
                     match in_flight.answer(receiver).await {
                         Ok(Body::Error(refusal)) => {
-                            retry.in_doubt = repeated || refusal.may_have_applied;
                             let mut error = Error::from(refusal);
                             error.retryable &= error.code() != Code::NoSession;
+                            // A final answer speaks for the earlier attempts too.
+                            retry.in_doubt = error.may_have_applied || (repeated && error.retryable);
                             error
                         }
                         Ok(body) => return Ok(body),

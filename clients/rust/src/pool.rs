@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::connection::Connection;
-use crate::proto::ShardMap;
+use crate::proto::{ShardMap, Welcome};
 use crate::routing::leader_of;
 use crate::time::Backoff;
 use crate::transport::Dialer;
@@ -51,6 +51,8 @@ struct Peer {
     address: Address,
     /// The node that the map has at this address.
     node: Option<u32>,
+    /// What that node's `Welcome` must say, or 0 for anything.
+    identity: u64,
     has_task: bool,
     backoff: Backoff,
     not_before: Instant,
@@ -68,7 +70,15 @@ impl State {
     fn peer(&mut self, address: &Address) -> &mut Peer {
         let index = self.peers.iter().position(|peer| peer.address == *address).unwrap_or_else(|| {
             let (address, backoff, not_before) = (address.clone(), Backoff::DIAL, Instant::now());
-            self.peers.push(Peer { address, node: None, has_task: false, backoff, not_before, failure: None });
+            self.peers.push(Peer {
+                address,
+                node: None,
+                identity: 0,
+                has_task: false,
+                backoff,
+                not_before,
+                failure: None,
+            });
             self.peers.len() - 1
         });
         &mut self.peers[index]
@@ -173,26 +183,29 @@ impl Pool {
             Err(error) => return drop(self.on_failure(&address, None, &error)),
         };
         let connection = Connection::new(&welcome);
-        if !self.on_open(&address, &connection, welcome.shard_map) {
-            return drop(self.on_failure(&address, None, &Error::lost("its node is connected at another address")));
+        if let Err(error) = self.on_open(&address, &connection, welcome) {
+            return drop(self.on_failure(&address, None, &error));
         }
         let cause = connection.run(link, |map| self.on_map(&mut locked(&self.state), map)).await;
         connection.end(&self.on_failure(&address, Some(&connection), &Error::lost(cause.message())));
     }
 
-    /// Returns false if the node has a connection already.
-    fn on_open(&self, address: &Address, connection: &Arc<Connection>, map: Option<ShardMap>) -> bool {
+    fn on_open(&self, address: &Address, connection: &Arc<Connection>, welcome: Welcome) -> Result<()> {
         let mut state = locked(&self.state);
+        // Behind a forwarded port, an address of the map may lead to another cluster. Those of the URL are trusted.
+        if ![0, welcome.identity].contains(&state.peer(address).identity) && !self.seeds.contains(address) {
+            return Err(Error::lost("it leads to another node than the cluster's map says"));
+        }
         if state.connection_to(connection.node).is_some() {
-            return false;
+            return Err(Error::lost("its node is connected at another address"));
         }
         state.open.push(connection.clone());
         state.has_connected = true;
         let peer = state.peer(address);
         (peer.backoff, peer.failure) = (Backoff::DIAL, None);
-        self.on_map(&mut state, map.unwrap_or_default());
+        self.on_map(&mut state, welcome.shard_map.unwrap_or_default());
         self.changed.notify_waiters();
-        true
+        Ok(())
     }
 
     /// Returns the error with the address in its message.
@@ -213,7 +226,8 @@ impl Pool {
         state.peers.iter_mut().for_each(|peer| peer.node = None);
         for node in &map.nodes {
             if let Ok(port) = u16::try_from(node.port) {
-                state.peer(&Address { host: node.host.clone(), port }).node = Some(node.id);
+                let peer = state.peer(&Address { host: node.host.clone(), port });
+                (peer.node, peer.identity) = (Some(node.id), node.identity);
             }
         }
         state.peers.retain(|peer| peer.node.is_some() || peer.has_task || self.seeds.contains(&peer.address));

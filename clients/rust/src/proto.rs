@@ -110,6 +110,8 @@ pub struct Welcome {
     pub shard_map: ::core::option::Option<ShardMap>,
     #[prost(uint32, tag = "6")]
     pub request_bytes_max: u32,
+    #[prost(uint64, tag = "7")]
+    pub identity: u64,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ShardMap {
@@ -126,6 +128,8 @@ pub struct Node {
     pub host: ::prost::alloc::string::String,
     #[prost(uint32, tag = "3")]
     pub port: u32,
+    #[prost(uint64, tag = "4")]
+    pub identity: u64,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Shard {

@@ -34,11 +34,11 @@ async fn sets_repeated_from_the_first_attempt_in_doubt() {
     let call = increment(&db);
     let unavailable = || error(ErrorCode::Unavailable);
     let mut repeated = Vec::new();
-    for answer in [unavailable(), doubt(ErrorCode::UnknownOutcome, true), unavailable(), error(ErrorCode::Denied)] {
+    for answer in [unavailable(), doubt(ErrorCode::UnknownOutcome, true), unavailable(), error(ErrorCode::WrongType)] {
         repeated.push(peer.answer(answer).await.once.unwrap().repeated);
     }
     assert_eq!(repeated, [false, false, true, true]);
-    assert_eq!(outcome(call.await.unwrap()), (Code::Denied, true));
+    assert_eq!(outcome(call.await.unwrap()), (Code::WrongType, false));
 }
 
 #[tokio::test]

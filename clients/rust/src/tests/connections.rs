@@ -103,6 +103,18 @@ async fn follows_the_map_to_the_leader_and_avoids_a_node_that_failed() {
 }
 
 #[tokio::test]
+async fn refuses_another_cluster_at_an_address_of_the_map_but_trusts_the_url() {
+    let [mut one, mut two] = Node::pair().await;
+    let (db, first) = one.connect().await;
+    (one.identity, two.identity) = (1, 2);
+    drop(first);
+    let call = get(&db);
+    assert_eq!(two.welcome().await.next().await, None);
+    one.welcome().await.answer(missing()).await;
+    assert_eq!(call.await.unwrap(), Ok(None));
+}
+
+#[tokio::test]
 async fn keeps_one_connection_to_a_node_with_two_addresses() {
     let (one, alias) = (Node::new(1).await, Node::new(1).await);
     let url = format!("{},127.0.0.1:{}", one.url(), alias.port());

@@ -14,18 +14,29 @@ pub const REQUEST_BYTES_MAX: usize = 8 << 20;
 pub struct Node {
     id: u32,
     listener: TcpListener,
+    pub identity: u64,
     pub map: ShardMap,
 }
 
 impl Node {
     pub async fn new(id: u32) -> Self {
-        Self { id, listener: TcpListener::bind("127.0.0.1:0").await.unwrap(), map: ShardMap::default() }
+        Self {
+            id,
+            identity: u64::from(id) + 100,
+            listener: TcpListener::bind("127.0.0.1:0").await.unwrap(),
+            map: ShardMap::default(),
+        }
     }
 
     /// Nodes 1 and 2, of which 1 leads all slots.
     pub async fn pair() -> [Self; 2] {
         let mut pair = [Self::new(1).await, Self::new(2).await];
-        let nodes = pair.iter().map(|node| proto::Node { id: node.id, host: "127.0.0.1".into(), port: node.port() });
+        let nodes = pair.iter().map(|node| proto::Node {
+            id: node.id,
+            host: "127.0.0.1".into(),
+            port: node.port(),
+            identity: node.identity,
+        });
         let map = ShardMap { nodes: nodes.collect(), shards: vec![proto::Shard { first_slot: 0, leader: 1 }] };
         pair.iter_mut().for_each(|node| node.map = map.clone());
         pair
@@ -53,6 +64,7 @@ impl Node {
         let welcome = proto::Welcome {
             version: 1,
             node_id: self.id,
+            identity: self.identity,
             shard_map: Some(self.map.clone()),
             request_bytes_max: REQUEST_BYTES_MAX as u32,
             ..Default::default()
