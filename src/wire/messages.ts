@@ -3,6 +3,7 @@
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
 import { slabBytes } from '../codec/slab.ts';
 import { BackwardWriter } from './backward_writer.ts';
+import { readRequest, readResponse } from './decoders.ts';
 import { type RequestInit, type ResponseInit, writeRequest, writeResponse } from './encoders.ts';
 import { type Request, RequestSchema, type Response, ResponseSchema } from './envelopedb_pb.ts';
 import { LENGTH_BYTES } from './frame_reader.ts';
@@ -26,12 +27,12 @@ export function encodeResponse(response: ResponseInit): Uint8Array {
 
 /** Byte fields are views of the message. @throws Error if it is malformed. */
 export function decodeRequest(message: Uint8Array): Request {
-  return fromBinary(RequestSchema, message, READ_OPTIONS);
+  return readRequest(message) ?? fromBinary(RequestSchema, message, READ_OPTIONS);
 }
 
 /** Byte fields are views of the message. @throws Error if it is malformed. */
 export function decodeResponse(message: Uint8Array): Response {
-  return fromBinary(ResponseSchema, message, READ_OPTIONS);
+  return readResponse(message) ?? fromBinary(ResponseSchema, message, READ_OPTIONS);
 }
 
 function frameOf(message: Uint8Array): Uint8Array {

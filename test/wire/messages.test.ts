@@ -1,4 +1,5 @@
 /** Compares the hand-written encoders and decoders with the library, on random messages drawn from the schema. */
+
 import {
   create,
   type DescField,
@@ -9,6 +10,7 @@ import {
 } from '@bufbuild/protobuf';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { readRequest, readResponse } from '../../src/wire/decoders.ts';
 import { RequestSchema, ResponseSchema } from '../../src/wire/envelopedb_pb.ts';
 import { idIfTooManyFields } from '../../src/wire/field_count.ts';
 import { decodeRequest, decodeResponse, encodeRequest, encodeResponse } from '../../src/wire/messages.ts';
@@ -22,7 +24,14 @@ const SCALARS = new Map<number | undefined, fc.Arbitrary<unknown>>([
   [ScalarType.BYTES, fc.uint8Array({ maxLength: 200, size: 'max' })],
   [ScalarType.STRING, fc.string({ unit: 'grapheme', maxLength: 8 })],
   [ScalarType.UINT32, fc.oneof(fc.nat(200), fc.integer({ min: 0, max: 2 ** 32 - 1 }))],
-  [ScalarType.UINT64, fc.oneof(fc.bigInt(0n, 2n ** 54n), fc.bigInt(0n, 2n ** 64n - 1n))],
+  [
+    ScalarType.UINT64,
+    fc.oneof(
+      { weight: 4, arbitrary: fc.bigInt(0n, 2n ** 49n) },
+      fc.bigInt(0n, 2n ** 54n),
+      fc.bigInt(0n, 2n ** 64n - 1n),
+    ),
+  ],
   [ScalarType.SINT64, fc.oneof(fc.bigInt(-200n, 200n), fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n))],
   [ScalarType.DOUBLE, fc.double({ noNaN: true })],
   [ScalarType.FLOAT, fc.float({ noNaN: true })],
@@ -80,6 +89,28 @@ it.each([
     }),
     SETTINGS,
   );
+});
+
+it('decodes a usual get, put and result by hand, and every damaged form of them as the library does', () => {
+  const bytes = Uint8Array.of(8, 1, 0xef);
+  const operation = (kind: object) => ({ case: 'operation', value: { bucket: 'é1', key: bytes, kind } });
+  const once = { session: 2n ** 40n, lane: 300, number: 7n };
+  const put = { case: 'put', value: { value: bytes, ttlMs: 1000n } };
+  const result = { case: 'result', value: { ok: true, value: bytes, revision: 99n } };
+  for (const [schema, read, init] of [
+    [RequestSchema, readRequest, { id: 300, body: operation({ case: 'get', value: {} }) }],
+    [RequestSchema, readRequest, { id: 2 ** 32 - 1, timeoutMs: 30_000, once, body: operation(put) }],
+    [ResponseSchema, readResponse, { id: 5, body: result }],
+  ] as const) {
+    const whole = toBinary<DescMessage>(schema, create<DescMessage>(schema, init));
+    expect(read(whole)).not.toBeNull();
+    for (let at = 0; at < whole.length; at++)
+      for (let byte = 0; byte < 256; byte++) {
+        const damaged = whole.with(at, byte);
+        const found = read(damaged);
+        if (found !== null) expect(found).toEqual(fromBinary<DescMessage>(schema, damaged));
+      }
+  }
 });
 
 it('encodes a response that outgrows the kept buffer', () => {

@@ -67,6 +67,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   #callBytes = 0;
   readonly #streams = new Map<number, Stream>();
   #streamBytes = 0;
+  /** The reads that streams have asked for. They start in the next turn. */
+  readonly #streamReads: Call[] = [];
   /** The frames that the next flush writes. */
   #output: Uint8Array[] = [PREAMBLE];
   #outputBytes = 0;
@@ -197,7 +199,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   }
 
   submit(call: Call): void {
-    this.#executor.submit(call);
+    this.#streamReads.push(call);
     this.wake();
   }
 
@@ -218,6 +220,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   #proceed(): void {
     try {
       this.#readRequests();
+      if (this.#streamReads.length > 0)
+        for (const call of this.#streamReads.splice(0)) this.#executor.submit(call);
       this.#executor.pump();
       const isDone = this.#state === 'ending' && (this.#calls.size === 0 || !this.hasRoom);
       if (isDone) this.#close();
