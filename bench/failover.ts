@@ -58,7 +58,7 @@ export async function benchFailover(): Promise<void> {
   }
 }
 
-async function caughtUp(cluster: ProcessCluster, port: number): Promise<void> {
+export async function caughtUp(cluster: ProcessCluster, port: number): Promise<void> {
   await eventually('the node that was killed has caught up', 30_000, async () => {
     const there = Number((await cluster.info(await cluster.leader()))?.get('commit_index'));
     const here = Number((await cluster.info(port))?.get('applied_index'));

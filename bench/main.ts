@@ -5,6 +5,7 @@ import { benchApp } from './app.ts';
 import { BUILT_MAIN, buildPackage } from './built.ts';
 import { benchCluster } from './cluster.ts';
 import { benchCounts } from './counts.ts';
+import { benchDrivers } from './drivers.ts';
 import { benchEngine } from './engine/main.ts';
 import { benchFailover } from './failover.ts';
 import { benchMemory } from './memory.ts';
@@ -24,6 +25,7 @@ const BENCHES: Readonly<
   engine: { what: 'the embedded store against classic-level and lmdb', run: benchEngine },
   cluster: { what: 'SET and GET on a 3-node cluster, against etcd, Redis and the floor', run: benchCluster },
   app: { what: 'one shared ioredis connection with mixed commands, against Redis', run: benchApp },
+  drivers: { what: 'each driver against the Redis client of its language', run: benchDrivers },
   paired: { what: 'this checkout against another, in many short turns', run: benchPaired },
   counts: { what: 'system calls, hand-offs, messages and bytes per operation', run: benchCounts },
   scale: { what: 'how cost grows with keys, values, connections and nodes', run: benchScale },

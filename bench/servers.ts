@@ -90,6 +90,11 @@ export function memoryBytes(pid: number): number {
   return Number(/RssAnon:\s*(\d+)/.exec(proc(pid, 'status'))?.[1]) * 1024;
 }
 
+/** The highest resident memory since the process started, mapped files included. */
+export function peakMemoryBytes(pid: number): number {
+  return Number(/VmHWM:\s*(\d+)/.exec(proc(pid, 'status'))?.[1]) * 1024;
+}
+
 function proc(pid: number, file: string): string {
   const path = `/proc/${pid}/${file}`;
   return existsSync(path) ? readFileSync(path, 'utf8') : '';
