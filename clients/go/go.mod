@@ -1,0 +1,5 @@
+module envelopedb.example/envelopedb
+
+go 1.23
+
+require google.golang.org/protobuf v1.36.12
