@@ -1,0 +1,1 @@
+"""The messages of the driver protocol. tools/generate.py writes the other files here."""
