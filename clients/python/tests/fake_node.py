@@ -51,6 +51,7 @@ class Asked:
 class FakeNode:
     def __init__(self, id: int = 1) -> None:
         self.id = id
+        self.identity = 100 + id
         self.shard_map = pb.ShardMap()
         self.preamble = PREAMBLE
         self.greets = True
@@ -112,7 +113,9 @@ class FakeNode:
             case "hello" if self.refusal is not None:
                 asked.answer(error=self.refusal)
             case "hello":
-                welcome = pb.Welcome(version=1, node_id=self.id, request_bytes_max=100_000)
+                welcome = pb.Welcome(
+                    version=1, node_id=self.id, identity=self.identity, request_bytes_max=100_000
+                )
                 welcome.shard_map.CopyFrom(self.shard_map)
                 if self.greets:
                     asked.answer(welcome=welcome)

@@ -36,7 +36,10 @@ def other(node: FakeNode) -> Iterator[FakeNode]:
     """A second node, which leads the upper half of the slots."""
     other = FakeNode(2)
     node.shard_map = other.shard_map = pb.ShardMap(
-        nodes=[pb.Node(id=one.id, host="127.0.0.1", port=one.port) for one in (node, other)],
+        nodes=[
+            pb.Node(id=one.id, host="127.0.0.1", port=one.port, identity=one.identity)
+            for one in (node, other)
+        ],
         shards=[pb.Shard(first_slot=0, leader=1), pb.Shard(first_slot=8192, leader=2)],
     )
     yield other
@@ -254,6 +257,18 @@ def test_a_feed_tries_each_node_before_it_has_expired(
     node.take("feed").refuse("FEED_EXPIRED")
     other.take("feed").refuse("FEED_EXPIRED")
     assert failure(call) == ("FEED_EXPIRED", False)
+
+
+def test_another_cluster_at_an_address_of_the_map_is_not_used(
+    other: FakeNode, db: Client, node: FakeNode, threads: ThreadPoolExecutor
+) -> None:
+    other.identity = 999
+    feed = threads.submit(db.feed)
+    node.take("feed").refuse("FEED_EXPIRED")
+    assert failure(feed) == ("FEED_EXPIRED", False)
+    assert other.peers[0].ended.wait(PATIENCE)
+    threads.submit(db.get, "foo")
+    node.take("operation")
 
 
 def test_calls_follow_the_map_and_avoid_a_node_that_failed(

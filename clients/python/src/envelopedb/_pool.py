@@ -62,6 +62,7 @@ class Pool:
         self._settings = settings
         self._on_dialled = on_dialled
         self._targets: dict[Address, _Target] = {}
+        self._identities: dict[Address, int] = {}
         self._first_slots = [0]
         self._leaders = [0]
         self._has_connected = False
@@ -119,7 +120,13 @@ class Pool:
 
     async def _run_dial(self, address: Address, target: _Target) -> None:
         await asyncio.sleep(target.not_before - monotonic())
-        connection = Connection(self._settings.hello, self._on_map, self._on_end)
+        if address not in self._settings.url.addresses and address not in self._identities:
+            target.dial = None  # It has left the map meanwhile.
+            self._on_dialled(None)
+            return
+        # Behind a forwarded port, an address of the map may lead to another cluster. The URL's are trusted.
+        identity = 0 if address in self._settings.url.addresses else self._identities.get(address, 0)
+        connection = Connection(self._settings.hello, identity, self._on_map, self._on_end)
         self.connections.add(connection)
         await self._greet(connection, address)
         target.dial, target.failure = None, connection.failure
@@ -172,6 +179,7 @@ class Pool:
 
     def _on_map(self, shard_map: pb.ShardMap) -> None:
         self.nodes = {node.id: Address(node.host, node.port) for node in shard_map.nodes}
+        self._identities = {Address(node.host, node.port): node.identity for node in shard_map.nodes}
         self._first_slots = [shard.first_slot for shard in shard_map.shards] or [0]
         self._leaders = [shard.leader for shard in shard_map.shards] or [0]
 

@@ -157,20 +157,22 @@ class Hello(_message.Message):
     def __init__(self, version: _Optional[int] = ..., features: _Optional[_Iterable[str]] = ..., user: _Optional[str] = ..., password: _Optional[bytes] = ..., client_name: _Optional[str] = ..., library_name: _Optional[str] = ..., library_version: _Optional[str] = ...) -> None: ...
 
 class Welcome(_message.Message):
-    __slots__ = ("version", "features", "user", "node_id", "shard_map", "request_bytes_max")
+    __slots__ = ("version", "features", "user", "node_id", "shard_map", "request_bytes_max", "identity")
     VERSION_FIELD_NUMBER: _ClassVar[int]
     FEATURES_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
     NODE_ID_FIELD_NUMBER: _ClassVar[int]
     SHARD_MAP_FIELD_NUMBER: _ClassVar[int]
     REQUEST_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    IDENTITY_FIELD_NUMBER: _ClassVar[int]
     version: int
     features: _containers.RepeatedScalarFieldContainer[str]
     user: str
     node_id: int
     shard_map: ShardMap
     request_bytes_max: int
-    def __init__(self, version: _Optional[int] = ..., features: _Optional[_Iterable[str]] = ..., user: _Optional[str] = ..., node_id: _Optional[int] = ..., shard_map: _Optional[_Union[ShardMap, _Mapping]] = ..., request_bytes_max: _Optional[int] = ...) -> None: ...
+    identity: int
+    def __init__(self, version: _Optional[int] = ..., features: _Optional[_Iterable[str]] = ..., user: _Optional[str] = ..., node_id: _Optional[int] = ..., shard_map: _Optional[_Union[ShardMap, _Mapping]] = ..., request_bytes_max: _Optional[int] = ..., identity: _Optional[int] = ...) -> None: ...
 
 class ShardMap(_message.Message):
     __slots__ = ("nodes", "shards")
@@ -181,14 +183,16 @@ class ShardMap(_message.Message):
     def __init__(self, nodes: _Optional[_Iterable[_Union[Node, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[Shard, _Mapping]]] = ...) -> None: ...
 
 class Node(_message.Message):
-    __slots__ = ("id", "host", "port")
+    __slots__ = ("id", "host", "port", "identity")
     ID_FIELD_NUMBER: _ClassVar[int]
     HOST_FIELD_NUMBER: _ClassVar[int]
     PORT_FIELD_NUMBER: _ClassVar[int]
+    IDENTITY_FIELD_NUMBER: _ClassVar[int]
     id: int
     host: str
     port: int
-    def __init__(self, id: _Optional[int] = ..., host: _Optional[str] = ..., port: _Optional[int] = ...) -> None: ...
+    identity: int
+    def __init__(self, id: _Optional[int] = ..., host: _Optional[str] = ..., port: _Optional[int] = ..., identity: _Optional[int] = ...) -> None: ...
 
 class Shard(_message.Message):
     __slots__ = ("first_slot", "leader")
