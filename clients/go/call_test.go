@@ -16,7 +16,8 @@ import (
 )
 
 func onceOf(r received) string {
-	return fmt.Sprintf("session %d lane %d number %d repeated %v", r.Once.Session, r.Once.Lane, r.Once.Number, r.Once.Repeated)
+	o := r.Once
+	return fmt.Sprintf("session %d lane %d number %d repeated %v", o.Session, o.Lane, o.Number, o.Repeated)
 }
 
 // openSession refuses the write, and grants the session that the client then asks for.
@@ -74,7 +75,10 @@ func TestRepeatKeepsItsSessionUntilTheNodeRefusesIt(t *testing.T) {
 	increment(background, db)
 	equal(t, onceOf(node.next()), "session 7 lane 0 number 3 repeated false")
 	db.Close()
-	node.change(func() { equal(t, fmt.Sprint(node.closed), "[7]") })
+	eventually(t, func() (closed bool) {
+		node.change(func() { closed = fmt.Sprint(node.closed) == "[7]" })
+		return closed
+	})
 }
 
 func TestNodesAnswerSettlesALostReply(t *testing.T) {
@@ -112,7 +116,8 @@ func TestUnansweredCallsTimeOut(t *testing.T) {
 	// On a busy machine the time may be up before the write is sent.
 	eventually(t, func() bool {
 		var failure *Error
-		return errors.As(wait(t, increment(background, db)), &failure) && failure.Code == ErrTimeout && failure.MayHaveApplied
+		err := wait(t, increment(background, db))
+		return errors.Is(err, ErrTimeout) && errors.As(err, &failure) && failure.MayHaveApplied
 	})
 }
 

@@ -31,6 +31,7 @@ type fakeNode struct {
 	identity uint64
 	shardMap *pb.ShardMap
 	refusal  *pb.Response // answers Hello
+	hello    *pb.Hello    // the last one
 	closed   []uint64     // sessions
 }
 
@@ -97,7 +98,10 @@ func (n *fakeNode) serve(socket net.Conn) {
 			case r.GetHello() != nil && n.refusal != nil:
 				r.reply(n.refusal)
 			case r.GetHello() != nil:
-				welcome := &pb.Welcome{Version: 1, NodeId: n.id, Identity: n.identity, ShardMap: n.shardMap, RequestBytesMax: 1 << 20}
+				n.hello = r.GetHello()
+				welcome := &pb.Welcome{
+					Version: 1, NodeId: n.id, Identity: n.identity, ShardMap: n.shardMap, RequestBytesMax: 1 << 20,
+				}
 				r.reply(&pb.Response{Body: &pb.Response_Welcome{Welcome: welcome}})
 			case r.GetCloseSession() != nil:
 				n.closed = append(n.closed, r.GetCloseSession().Session)

@@ -33,6 +33,14 @@ func TestConnectFailsWhenEveryAddressHasFailed(t *testing.T) {
 	fails(t, errorFrom(Connect(background, down+","+node.listener.Addr().String())), ErrUnauthenticated, notApplied)
 }
 
+func TestHelloCarriesTheOptions(t *testing.T) {
+	node := newFakeNode(t, 1)
+	for credentials, want := range map[string]string{"": "ada one app", "bob:two@": "bob two app"} {
+		connectTo(t, credentials+node.listener.Addr().String(), WithCredentials("ada", "one"), WithName("app"))
+		node.change(func() { equal(t, node.hello.User+" "+string(node.hello.Password)+" "+node.hello.ClientName, want) })
+	}
+}
+
 func TestServerThatIsNotEnvelopeDB(t *testing.T) {
 	other := listen(t, func(socket net.Conn) {
 		io.WriteString(socket, "-ERR unknown command\r\n")
@@ -70,10 +78,14 @@ func TestChangedPasswordFailsWaitingCalls(t *testing.T) {
 func TestSilentNodeIsPingedAndGivenUp(t *testing.T) {
 	node := newFakeNode(t, 1)
 	db := node.connect(pingAfter(20 * time.Millisecond))
-	for node.next().GetPing() == nil {
-	}
 	get(background, db, "k")
-	equal(t, node.nextCall().socket == node.nextCall().socket, false)
+	ping := node.next()
+	for ping.GetPing() == nil {
+		ping = node.next()
+	}
+	// The call comes again on a new connection.
+	for node.nextCall().socket == ping.socket {
+	}
 }
 
 func TestOversizedResponseBreaksTheConnection(t *testing.T) {
@@ -150,7 +162,8 @@ func TestCallersWaitWhileTheNodeDoesNotRead(t *testing.T) {
 	c, peer := pipeConn(t)
 	send := func(b budget) error {
 		put := &pb.Operation{Key: make([]byte, unsentBytesMax)}
-		if err := c.start(b, &pb.Request{Body: &pb.Request_Operation{Operation: put}}, attempts.New().(*attempt)); err != nil {
+		request := &pb.Request{Body: &pb.Request_Operation{Operation: put}}
+		if err := c.start(b, request, attempts.New().(*attempt)); err != nil {
 			return err
 		}
 		return nil

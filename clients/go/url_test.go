@@ -37,11 +37,12 @@ func TestEmptyPasswordDiffersFromNone(t *testing.T) {
 func TestBadURLsAreRefusedWithoutQuotingThePassword(t *testing.T) {
 	urls := []string{"", "u:secret@h", "redis://u:secret@h", "envelopedb://u:secret", "envelopedb://u:secret%zz@h",
 		"envelopedb://u:1/secret@h", "envelopedb://u:1?secret@h", "envelopedb://u:secret#@h"}
-	for _, rest := range []string{"", "h,", "h:", "h:0", "h:65536", "h:x", "::1", "[::1", "[h]", "a b", "h/%ff", "h/a/b",
-		"h?x=1", "h?ca=url_test.go"} {
+	for _, rest := range []string{"", "h,", "h:", "h:0", "h:65536", "h:x", "::1", "[::1", "[h]", "a b",
+		"h/%ff", "h/a/b", "h?x=1", "h?ca=url_test.go"} {
 		urls = append(urls, "envelopedb://u:secret@"+rest)
 	}
-	for _, query := range []string{"ca=", "ca=missing", "ca=go.mod", "ca=a&ca=b", "cert=go.mod", "cert=go.mod&key=go.mod"} {
+	for _, query := range []string{"ca=", "ca=missing", "ca=go.mod", "ca=a&ca=b", "cert=go.mod",
+		"cert=go.mod&key=go.mod"} {
 		urls = append(urls, "envelopedbs://u:secret@h?"+query)
 	}
 	for _, url := range urls {
@@ -57,6 +58,13 @@ func TestBadOptionsAreRefused(t *testing.T) {
 	for _, option := range []Option{WithTimeout(0), WithSessionIdle(time.Millisecond), WithTLS(&tls.Config{})} {
 		fails(t, errorFrom(newConfig("envelopedb://h", []Option{option})), ErrInvalid, notApplied)
 	}
+}
+
+func TestTLSSettingsAreCopied(t *testing.T) {
+	settings := &tls.Config{ServerName: "node"}
+	c, err := newConfig("envelopedbs://h", []Option{WithTLS(settings)})
+	check(t, err)
+	equal(t, c.tls != settings && c.tls.ServerName == "node", true)
 }
 
 func TestTimeToLiveIsPositiveAndRoundedUp(t *testing.T) {

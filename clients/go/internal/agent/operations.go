@@ -37,7 +37,8 @@ func run(ctx context.Context, r request) (any, error) {
 	case "feedNext":
 		c, err := named[*envelopedb.Feed](&feeds, r.Feed).Next(ctx)
 		return object{
-			"type": c.Type, "key": latin1(c.Key), "value": nullable(c.Value), "revision": c.Revision, "position": c.Position,
+			"type": c.Type, "key": latin1(c.Key), "value": nullable(c.Value),
+			"revision": c.Revision, "position": c.Position,
 		}, err
 	case "feedClose":
 		return nil, named[*envelopedb.Feed](&feeds, r.Feed).Close()
