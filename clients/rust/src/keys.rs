@@ -66,6 +66,9 @@ impl Client {
     /// Reads the keys at one moment, and returns their values in the same order.
     pub async fn get_many(&self, keys: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<Vec<Option<Bytes>>> {
         let get = proto::GetMany { bucket: self.bucket_name(), keys: keys.into_iter().map(owned).collect() };
+        if get.keys.is_empty() {
+            return self.caller.pool.check_open().map(|()| Vec::new());
+        }
         self.call(request::Body::GetMany(get), |body| match body {
             Body::Page(page) => Some(page.entries.into_iter().map(|entry| entry.value).collect()),
             _ => None,

@@ -16,7 +16,7 @@ use crate::routing::leader_of;
 use crate::time::Backoff;
 use crate::transport::Dialer;
 use crate::url::Address;
-use crate::{Code, Error, Result, locked};
+use crate::{Code, Error, Result, locked, random};
 
 /// Which node an attempt should go to.
 #[derive(Clone, Copy, Default)]
@@ -160,11 +160,14 @@ impl Pool {
             }
             state.peers.iter_mut().filter(|peer| peer.node == Some(leader)).for_each(|peer| self.dial(peer));
         }
-        if let Some(connection) = state.open.iter().find(|connection| Some(connection.node) != route.avoid) {
+        if let (None, Some(connection)) = (route.avoid, state.open.first()) {
             return Some(Ok(connection.clone()));
         }
+        // After a failure every node gets a chance, or a call could alternate between two that are cut off.
         state.peers.iter_mut().for_each(|peer| self.dial(peer));
-        state.open.first().cloned().map(Ok)
+        let others: Vec<_> = state.open.iter().filter(|connection| Some(connection.node) != route.avoid).collect();
+        let other = others.get(random() as usize % others.len().max(1)).copied();
+        other.or(state.open.first()).cloned().map(Ok)
     }
 
     fn dial(self: &Arc<Self>, peer: &mut Peer) {

@@ -20,7 +20,7 @@ async fn refuses_a_server_that_is_not_envelopedb() {
 
 #[tokio::test]
 async fn connecting_fails_once_every_address_has_failed() {
-    let [silent, closing] = Node::pair().await;
+    let [silent, closing] = Node::cluster().await;
     let url = format!("envelopedb://127.0.0.1:{},127.0.0.1:{}", silent.port(), closing.port());
     let refusals = async {
         loop {
@@ -78,7 +78,7 @@ async fn replaces_a_connection_after_an_oversized_or_malformed_frame() {
 
 #[tokio::test]
 async fn follows_the_map_to_the_leader_and_avoids_a_node_that_failed() {
-    let [one, mut two] = Node::pair().await;
+    let [one, mut two] = Node::cluster().await;
     let (db, mut first) = one.connect().await;
     let call = get(&db);
     let mut map = one.map.clone();
@@ -104,13 +104,32 @@ async fn follows_the_map_to_the_leader_and_avoids_a_node_that_failed() {
 
 #[tokio::test]
 async fn refuses_another_cluster_at_an_address_of_the_map_but_trusts_the_url() {
-    let [mut one, mut two] = Node::pair().await;
+    let [mut one, mut two] = Node::cluster().await;
     let (db, first) = one.connect().await;
     (one.identity, two.identity) = (1, 2);
     drop(first);
     let call = get(&db);
     assert_eq!(two.welcome().await.next().await, None);
     one.welcome().await.answer(missing()).await;
+    assert_eq!(call.await.unwrap(), Ok(None));
+}
+
+#[tokio::test]
+async fn reaches_a_third_node_when_two_keep_failing() {
+    let [one, two, three] = Node::cluster().await;
+    let (db, first) = one.connect().await;
+    let (connection, second) = tokio::join!(db.caller.pool.connection_to(2), two.welcome());
+    connection.unwrap();
+    for mut peer in [first, second] {
+        tokio::spawn(async move {
+            while let Some(request) = peer.next().await {
+                peer.send(request.id, error(ErrorCode::Unavailable)).await;
+            }
+        });
+    }
+    let call = get(&db);
+    let mut third = three.welcome().await;
+    third.answer(missing()).await;
     assert_eq!(call.await.unwrap(), Ok(None));
 }
 

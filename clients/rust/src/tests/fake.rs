@@ -28,18 +28,16 @@ impl Node {
         }
     }
 
-    /// Nodes 1 and 2, of which 1 leads all slots.
-    pub async fn pair() -> [Self; 2] {
-        let mut pair = [Self::new(1).await, Self::new(2).await];
-        let nodes = pair.iter().map(|node| proto::Node {
-            id: node.id,
-            host: "127.0.0.1".into(),
-            port: node.port(),
-            identity: node.identity,
-        });
-        let map = ShardMap { nodes: nodes.collect(), shards: vec![proto::Shard { first_slot: 0, leader: 1 }] };
-        pair.iter_mut().for_each(|node| node.map = map.clone());
-        pair
+    /// Nodes from 1 to `N`, of which 1 leads all slots.
+    pub async fn cluster<const N: usize>() -> [Self; N] {
+        let mut map = ShardMap { nodes: Vec::new(), shards: vec![proto::Shard { first_slot: 0, leader: 1 }] };
+        let mut nodes = Vec::new();
+        for id in 1..=N as u32 {
+            let node = Self::new(id).await;
+            map.nodes.push(proto::Node { id, host: "127.0.0.1".into(), port: node.port(), identity: node.identity });
+            nodes.push(node);
+        }
+        std::array::from_fn(|_| Self { map: map.clone(), ..nodes.remove(0) })
     }
 
     pub fn port(&self) -> u32 {

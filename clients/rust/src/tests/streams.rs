@@ -75,7 +75,7 @@ async fn a_feed_resumes_and_gives_the_new_position_to_the_last_change_only() {
 
 #[tokio::test]
 async fn an_expired_feed_tries_each_other_node_once() {
-    let [one, two] = Node::pair().await;
+    let [one, two] = Node::cluster().await;
     let (db, mut first) = one.connect().await;
     let open = || spawn(&db, |db| async move { db.feed_from("", "old").await });
     let call = open();
