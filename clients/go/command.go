@@ -11,7 +11,7 @@ import (
 // Pair is an entry of a map in a command's reply.
 type Pair struct{ Name, Value any }
 
-// Command runs a command given as its words, such as "HSET", "user:1", "name", "Ada".
+// Command runs a command given as its words, such as "APPEND", "log", "started".
 // The reply is nil, or a []byte, string (a status or text), int64, float64, bool, []any or [][Pair].
 // An error inside a list is an [*Error].
 func (c *Client) Command(ctx context.Context, words ...string) (any, error) {
