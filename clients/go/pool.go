@@ -68,6 +68,10 @@ func newPool(config *config) *pool {
 // pick returns the connection for a key, which is nil if the request has none. It prefers any other node to
 // the one that has just failed.
 func (p *pool) pick(b budget, key []byte, failed *conn) (*conn, *Error) {
+	if failed != nil {
+		// The nodes in use may all be cut off from the majority.
+		p.dialAll()
+	}
 	r := p.routes.Load()
 	usable := func(c *conn) bool { return c != nil && (failed == nil || c.node != failed.node) }
 	if key != nil && len(r.shards) > 0 {
@@ -92,7 +96,11 @@ func (p *pool) pick(b budget, key []byte, failed *conn) (*conn, *Error) {
 			return c, nil
 		}
 	}
-	// Only the failed node is connected. Use it again, and dial the others for the next attempt.
+	return r.open[0], nil
+}
+
+// dialAll dials every address whose node has no connection.
+func (p *pool) dialAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, e := range p.endpoints {
@@ -100,7 +108,6 @@ func (p *pool) pick(b budget, key []byte, failed *conn) (*conn, *Error) {
 			p.dial(e)
 		}
 	}
-	return r.open[0], nil
 }
 
 func anyFailure(*Error) bool         { return true }

@@ -149,6 +149,30 @@ func TestRetryPrefersAnotherNode(t *testing.T) {
 	check(t, wait(t, done))
 }
 
+func TestRetryReachesANodeThatWasNotInUse(t *testing.T) {
+	one, two := newFakeCluster(t)
+	three := newFakeNode(t, 3)
+	port := uint32(three.listener.Addr().(*net.TCPAddr).Port)
+	shardMap := &pb.ShardMap{Nodes: []*pb.Node{{Id: 3, Host: "127.0.0.1", Port: port}}}
+	for _, n := range []*fakeNode{one, two, three} {
+		n.change(func() { n.shardMap = shardMap })
+	}
+	done := get(background, connectBoth(one, two), "k")
+	for {
+		select {
+		case r := <-one.requests:
+			r.reply(unavailable)
+		case r := <-two.requests:
+			r.reply(unavailable)
+		case r := <-three.requests:
+			r.reply(found("v", 1))
+		case err := <-done:
+			check(t, err)
+			return
+		}
+	}
+}
+
 // pipeConn is a connection whose peer reads nothing until the test does.
 func pipeConn(t *testing.T) (*conn, net.Conn) {
 	ours, theirs := net.Pipe()
