@@ -1,14 +1,12 @@
 /** The toolchains of all drivers. `ENVELOPEDB_DRIVERS=go,rust` selects some. */
-import { existsSync } from 'node:fs';
+import { toolchain as go } from './go.ts';
+import { toolchain as python } from './python.ts';
+import { toolchain as rust } from './rust.ts';
 import { isUsable, type Toolchain } from './toolchain.ts';
+import { toolchain as typescript } from './typescript.ts';
 
-const NAMES = ['typescript', 'python', 'go', 'rust'];
-
-const TOOLCHAINS: readonly Toolchain[] = await Promise.all(
-  NAMES.filter((name) => existsSync(new URL(`./${name}.ts`, import.meta.url))).map(
-    async (name) => (await import(/* @vite-ignore */ `./${name}.ts`)).toolchain,
-  ),
-);
+const TOOLCHAINS: readonly Toolchain[] = [typescript, python, go, rust];
+const NAMES: readonly string[] = TOOLCHAINS.map(({ name }) => name);
 
 /**
  * Returns the selected toolchains that this machine can run.
