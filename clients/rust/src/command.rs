@@ -46,7 +46,7 @@ fn convert(value: proto::Value) -> Value {
 }
 
 impl Client {
-    /// Runs a command such as `["HSET", "user:1", "name", "Ada"]`. Its writes take effect once. A script or an
+    /// Runs a command such as `["APPEND", "log", "line"]`. Its writes take effect once. A script or an
     /// administrative command whose answer is lost fails with [`UnknownOutcome`](crate::Code::UnknownOutcome).
     pub async fn command(&self, words: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<Value> {
         let command = proto::Command { bucket: self.bucket_name(), words: words.into_iter().map(owned).collect() };
