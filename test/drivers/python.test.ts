@@ -11,12 +11,14 @@ import { cacheOf, isUsable } from './toolchain.ts';
 
 const README = readFileSync(join(PROJECT, 'README.md'), 'utf8');
 const EXAMPLES = [...README.matchAll(/```python\n(.*?)```/gs)].map((match) => match[1]);
+/** The tools are installed without bytecode, so they must be allowed to keep what they compile. */
+const ENVIRONMENT = { ...process.env, PYTHONDONTWRITEBYTECODE: '' };
 const PIP = ['-m', 'pip', '--quiet'];
 
 /** Returns the standard output. If the program fails, the error has all its output. */
 function run(command: string, args: readonly string[], cwd = PROJECT): Promise<string> {
   return new Promise((resolve, reject) => {
-    execFile(command, args, { cwd, timeout: 280_000 }, (error, stdout) => {
+    execFile(command, args, { cwd, env: ENVIRONMENT, timeout: 280_000 }, (error, stdout) => {
       if (error === null) resolve(stdout);
       else reject(new Error(`${error.message}\n${stdout}`));
     });

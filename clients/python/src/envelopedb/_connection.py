@@ -94,13 +94,6 @@ class Connection(asyncio.BufferedProtocol):
         if id in self._receivers:
             self._control(pb.Request(id=id, credit=pb.Credit(responses=1)))
 
-    def flush(self) -> None:
-        if (self._requests or self._controls) and self.transport and not (self._is_full or self.failure):
-            data = b"".join([*self._controls, *self._requests.values()])
-            self._controls.clear()
-            self._requests.clear()
-            self.transport.write(data)
-
     def end(self, reason: Error) -> None:
         if self.failure is not None:
             return
@@ -130,11 +123,15 @@ class Connection(asyncio.BufferedProtocol):
 
     def _flush_soon(self) -> None:
         self._flush_is_due = True
-        self._loop.call_soon(self._on_turn_end)
+        self._loop.call_soon(self._flush)
 
-    def _on_turn_end(self) -> None:
+    def _flush(self) -> None:
         self._flush_is_due = False
-        self.flush()
+        if (self._requests or self._controls) and self.transport and not (self._is_full or self.failure):
+            data = b"".join([*self._controls, *self._requests.values()])
+            self._controls.clear()
+            self._requests.clear()
+            self.transport.write(data)
 
     def _on_tick(self) -> None:
         self._ticker = self._loop.call_later(TICK_SECONDS, self._on_tick)

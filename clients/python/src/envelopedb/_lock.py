@@ -9,7 +9,7 @@ from time import monotonic
 from ._engine import Call, Until, Wait, wake
 from ._errors import Error, TimedOutError, error_of
 from ._resource import Resource
-from ._runtime import Runtime, deadline_after
+from ._runtime import Host, Runtime, deadline_after
 from .v1 import envelopedb_pb2 as pb
 
 _PREFIX_BYTES = 33  # 32 random hexadecimal digits and a space precede the label.
@@ -175,7 +175,7 @@ class AsyncObserver(Resource):
         self._name = name
         self._seen = present
         self._reported: bytes | None = None
-        self._calls: set[Wait] = set()
+        self._calls: dict[Call, Host] = {}
         self._is_closed = False
 
     async def next(self, timeout: float | None = None) -> bytes | None:
@@ -185,13 +185,13 @@ class AsyncObserver(Resource):
             host = self._runtime.host()
             request = _await_request(self._bucket, self._name, self._seen)
             call = Call(host.engine, deadline, request, "result", self._name)
-            self._calls.add(call)
+            self._calls[call] = host
             try:
                 if not self._is_closed:
                     await host.wait(call)
                     self._seen = call.response.result
             finally:
-                self._calls.discard(call)
+                del self._calls[call]
         if self._is_closed:
             raise error_of("CLOSED", "the observer is closed")
         self._reported = self._seen.value
@@ -200,9 +200,8 @@ class AsyncObserver(Resource):
     async def close(self) -> None:
         """Ends any loop over the observer."""
         self._is_closed = True
-        for call in list(self._calls):
-            if call.engine is (host := self._runtime.host()).engine:
-                host.soon(call.fail, "CLOSED", "the observer is closed")
+        for call, host in self._calls.copy().items():
+            host.soon(call.fail, "CLOSED", "the observer is closed")
 
     def __aiter__(self) -> "AsyncObserver":
         return self

@@ -157,9 +157,6 @@ class ThreadHost(Host):
     def _drain(self) -> None:
         self._drain_is_due = False
         self._begin_all()
-        # Writing now saves a turn of the loop, in which this thread would queue for the GIL again.
-        for connection in self.engine.pool.open.values():
-            connection.flush()
 
     def _begin_all(self) -> None:
         while self._inbox:
