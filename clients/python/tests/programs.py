@@ -73,6 +73,13 @@ def outlive(url: str) -> None:
     db.close()
 
 
+def descriptors(url: str) -> None:
+    before = os.listdir("/dev/fd")
+    with envelopedb.connect(url) as db:
+        assert os.listdir("/dev/fd") != before
+    assert os.listdir("/dev/fd") == before, db
+
+
 def interrupt(url: str) -> None:
     def raise_once(*_: object) -> None:
         signal.signal(signal.SIGINT, signal.SIG_IGN)

@@ -83,6 +83,11 @@ def test_an_interrupt_cancels_the_call_and_leaves_the_client_usable(node: FakeNo
         after.result()
 
 
+def test_closing_leaves_no_descriptor(node: FakeNode) -> None:
+    with running("descriptors", node):
+        pass
+
+
 def test_the_interpreter_exits_without_close(node: FakeNode) -> None:
     with running("no_close", node):
         first_write(node, 7)
