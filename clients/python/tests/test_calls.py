@@ -271,6 +271,24 @@ def test_another_cluster_at_an_address_of_the_map_is_not_used(
     node.take("operation")
 
 
+def test_retries_get_past_two_nodes_that_are_cut_off(
+    other: FakeNode, node: FakeNode, threads: ThreadPoolExecutor
+) -> None:
+    third = FakeNode(3)
+    node.shard_map.nodes.add(id=3, host="127.0.0.1", port=third.port)
+    third.shard_map = node.shard_map
+    with envelopedb.connect(node.url, timeout=PATIENCE) as db:
+        call = threads.submit(db.has, "foo")
+        while not call.done():
+            for cut_off in (node, other):
+                if asked := cut_off.poll():
+                    asked.refuse("UNAVAILABLE", retryable=True)
+            if asked := third.poll():
+                asked.result(ok=True)
+    third.stop()
+    assert call.result()
+
+
 def test_calls_follow_the_map_and_avoid_a_node_that_failed(
     other: FakeNode, db: Client, node: FakeNode, threads: ThreadPoolExecutor
 ) -> None:

@@ -277,6 +277,7 @@ class Call(Wait):
     def _retry(self, reason: Error) -> None:
         self._failures += 1
         self._last_failure = f"{reason.code}: {reason.message}"
+        self.engine.pool.dial_all()
         self._pause = self.engine.loop.call_later(backoff(self._failures, 0.005, 0.2), self.send)
 
     def _on_no_session(self) -> None:

@@ -79,9 +79,9 @@ class Pool:
                     self._dial(self.nodes[leader])
             elif leader != avoid:
                 return connection
-        for connection in self.open.values():
-            if connection.node != avoid:
-                return connection
+        # At random, so that a call does not alternate between two nodes that are cut off from the rest.
+        if others := [connection for connection in self.open.values() if connection.node != avoid]:
+            return random.choice(others)
         self.dial_all()
         return self.open.get(avoid)
 
