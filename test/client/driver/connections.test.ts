@@ -89,6 +89,21 @@ describe('routing', () => {
     expect(stage.seen.map(({ node }) => node)).toEqual([1, 3]);
   });
 
+  it('does not use an address of the map that leads to another cluster', async () => {
+    const stage = new Stage();
+    stage.leaders = [3];
+    stage.onHello = (seen) => stage.welcome(seen, seen.node === 3 ? 99n : 1n);
+    const bucket = (await stage.connect()).bucket();
+    stage.onRequest = ({ answer }) => answer(OK);
+    await stage.until(bucket.get('k'));
+    await stage.pass(10);
+    await stage.until(bucket.get('k'));
+    expect([stage.accepted, stage.seen.map(({ node }) => node)]).toEqual([
+      [1, 3],
+      [1, 1],
+    ]);
+  });
+
   it('leaves a node that keeps refusing, for one that only the map names', async () => {
     const stage = new Stage();
     const bucket = (await stage.connect()).bucket();

@@ -74,15 +74,15 @@ export class Stage {
 
   get map(): Extract<Answer, { case: 'shardMap' }>['value'] {
     return {
-      nodes: this.#nodes.map((id) => ({ id, host: `node${id}`, port: 9001 })),
+      nodes: this.#nodes.map((id) => ({ id, host: `node${id}`, port: 9001, identity: BigInt(id) })),
       shards: this.leaders.map((leader, at) => ({ leader, firstSlot: (at * 16_384) / this.leaders.length })),
     };
   }
 
-  welcome({ node, answer }: Seen): void {
+  welcome({ node, answer }: Seen, identity = BigInt(node)): void {
     answer({
       case: 'welcome',
-      value: { version: 1, nodeId: node, shardMap: this.map, requestBytesMax: 1000 },
+      value: { version: 1, nodeId: node, identity, shardMap: this.map, requestBytesMax: 1000 },
     });
   }
 

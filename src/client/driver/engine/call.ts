@@ -24,8 +24,6 @@ import { type Backoff, type DriverSeams, pauseMsOf, TICK_MS } from './seams.ts';
 import type { Session } from './session.ts';
 
 const RETRY: Backoff = { firstMs: 5, lastMs: 200 };
-/** A node gives these answers to a repeat only if the first attempt got them too, and so changed nothing. */
-const VERDICTS: readonly string[] = ['INVALID', 'WRONG_TYPE', 'ABORTED'];
 
 /** What the engine may do to any of its calls. */
 export interface RunningCall {
@@ -220,18 +218,15 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
 
   #onError(error: WireError): void {
     const failure = failureOf(error);
-    if (error.mayHaveApplied) this.#isInDoubt = true;
-    else if (failure.code === 'NO_SESSION' && this.#lane >= 0) {
-      this.#onNoSession(failure);
-      return;
-    } else if (VERDICTS.includes(failure.code)) this.#isInDoubt = false;
-    if (error.retryable && failure.code !== 'NO_SESSION') this.#retry(failure);
+    // The node's flag covers the earlier attempts too, since `Once.repeated` told it of them.
+    this.#isInDoubt = error.mayHaveApplied || (this.#isInDoubt && error.retryable);
+    if (failure.code === 'NO_SESSION' && !this.#isInDoubt && this.#lane >= 0) this.#onNoSession(failure);
+    else if (error.retryable) this.#retry(failure);
     else this.fail(failure);
   }
 
   /** The node vouches that no attempt has taken effect, so the call starts afresh in a new session. */
   #onNoSession(failure: Failure): void {
-    this.#isInDoubt = false;
     this.#lastFailure = failure;
     this.nodeId = 0;
     this.#context.session.replace(this.#sessionId, (error) => {

@@ -29,6 +29,8 @@ interface Endpoint {
   readonly isInUrl: boolean;
   /** The node that the address leads to, by its `Welcome` or else by the map. 0 if unknown. */
   nodeId: number;
+  /** What the map says that the node's `Welcome` has, or 0. */
+  identity: bigint;
   /** Opening or open. */
   channel: Channel | null;
   /** Runs after a connection has ended, and forbids dialling. */
@@ -136,7 +138,13 @@ export class Pool {
     endpoint.channel = channel;
   }
 
-  #onWelcome(endpoint: Endpoint, channel: Channel, { nodeId, shardMap }: Welcome): void {
+  #onWelcome(endpoint: Endpoint, channel: Channel, { nodeId, shardMap, identity }: Welcome): void {
+    // Behind a forwarded port, the map's addresses may lead elsewhere. The URL's are the user's choice.
+    if (!endpoint.isInUrl && endpoint.identity !== 0n && endpoint.identity !== identity) {
+      const message = `${formatAddress(endpoint.address)} is not the node that the map names`;
+      channel.close({ code: 'CONNECTION', message, isRefusal: false });
+      return;
+    }
     this.#state = 'running';
     if (shardMap !== undefined) this.#onShardMap(shardMap);
     endpoint.nodeId = nodeId;
@@ -154,11 +162,12 @@ export class Pool {
     this.#shards = shards;
     this.nodeIds = nodes.map(({ id }) => id);
     const listed = new Set<Endpoint>();
-    for (const { id, host, port } of nodes) {
+    for (const { id, host, port, identity } of nodes) {
       const name = formatAddress({ host, port });
       const endpoint = this.#endpoints.get(name) ?? endpointOf({ host, port }, 'map');
       // A new node may have taken over the address of a removed one.
       if (!this.nodeIds.includes(endpoint.nodeId)) endpoint.nodeId = id;
+      endpoint.identity = identity;
       this.#endpoints.set(name, endpoint);
       listed.add(endpoint);
     }
@@ -207,6 +216,7 @@ function endpointOf(address: Address, source: 'url' | 'map'): Endpoint {
     address,
     isInUrl: source === 'url',
     nodeId: 0,
+    identity: 0n,
     channel: null,
     pause: null,
     failures: 0,
