@@ -104,11 +104,12 @@ describe('routing', () => {
     ]);
   });
 
-  it('leaves a node that keeps refusing, for one that only the map names', async () => {
-    const stage = new Stage();
-    const bucket = (await stage.connect()).bucket();
+  it('leaves two nodes that keep refusing, for those that only the map names', async () => {
+    const stage = new Stage(5);
+    const bucket = (await stage.connect('node1,node2')).bucket();
+    await stage.pass(10);
     stage.onRequest = ({ node, answer }) =>
-      answer(node === 1 ? refusal(ErrorCode.UNAVAILABLE, { retryable: true }) : OK);
+      answer(node <= 2 ? refusal(ErrorCode.UNAVAILABLE, { retryable: true }) : OK);
     expect(await stage.until(bucket.has('k'))).toBe(true);
   });
 

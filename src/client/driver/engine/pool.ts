@@ -1,7 +1,7 @@
 /**
  * A client's connections, at most one to each node, and the map of shards that routes keys to them.
  *
- * The pool dials only on demand: a leader when a key needs it, and every address while a call waits for any connection.
+ * The pool dials only on demand: a leader when a key needs it, and every address when a call is retried or waits for any connection.
  */
 import { type Address, formatAddress } from '../../../base/address.ts';
 import { slotOf } from '../../../codec/slots.ts';
@@ -66,12 +66,13 @@ export class Pool {
    * @param avoidedId A node that has just failed the call, or 0.
    */
   route(key: Uint8Array | null, avoidedId: number): Channel | null {
+    // The nodes that it is connected to may all be cut off from the majority.
+    if (avoidedId !== 0) this.#dialAll();
     const leaderId = key === null ? 0 : this.#leaderOf(key);
     const leader = leaderId === 0 || leaderId === avoidedId ? null : this.channelTo(leaderId);
     if (leader !== null) return leader;
     const others = [...this.#open.values()].filter(({ nodeId }) => nodeId !== avoidedId);
     if (others.length > 0) return others[this.#seams.random.below(others.length)];
-    this.#dialAll();
     return this.#open.get(avoidedId) ?? null;
   }
 
