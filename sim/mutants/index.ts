@@ -1,6 +1,7 @@
 /** All planted bugs. They test the simulator: if it misses these, it will miss real ones. */
 
 import type { Mutant } from './mutant.ts';
+import { DRIVER_MUTANTS } from './planted/drivers.ts';
 import { EMBEDDED_MUTANTS } from './planted/embedded.ts';
 import { KV_MUTANTS } from './planted/kv.ts';
 import { LARGE_VALUE_MUTANTS } from './planted/large_values.ts';
@@ -23,6 +24,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...KV_MUTANTS,
   ...SERVER_MUTANTS,
   ...SHARD_MUTANTS,
+  ...DRIVER_MUTANTS,
   ...EMBEDDED_MUTANTS,
   ...VECTOR_MUTANTS,
   ...TOOLS_MUTANTS,

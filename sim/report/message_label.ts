@@ -241,6 +241,8 @@ function describeRequest(request: Request): string {
       return `get ${keyName(request.bucket, request.key)} ${request.path}`;
     case 'exists':
       return `exists ${request.keys.map((key) => keyName(request.bucket, key)).join(' ')}`;
+    case 'lane-write':
+      return `${describeRequest(request.write)} as ${request.number} in lane ${request.lane}`;
     case 'shard-split':
       return `shard-split at ${request.at}`;
     case 'txn-finish':

@@ -9,6 +9,8 @@ import { EnvelopeError } from '../../src/base/errors.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { FrameReader } from '../../src/codec/frame.ts';
 import { decodePeerFrame, frameBytesMax, PREAMBLE } from '../../src/server/peers/peer_protocol.ts';
+import { PREAMBLE as DRIVER_PREAMBLE } from '../../src/wire/frame_reader.ts';
+import { DriverStream } from './driver_stream.ts';
 import { labelClientBytes, labelPeerFrame, type MessageLabel } from './message_label.ts';
 
 /** `end` is the stream position after the message. `raw` is the full text on a client connection, and empty otherwise. */
@@ -35,6 +37,8 @@ export class PeerStream {
   #end = 0;
   #pushed = 0;
   #isDamaged = false;
+  /** Set if a client connection speaks the driver protocol. */
+  #driver: DriverStream | null = null;
 
   constructor(kind: StreamKind) {
     this.#kind = kind;
@@ -51,7 +55,9 @@ export class PeerStream {
   push(bytes: Uint8Array): LabelledMessage[] {
     this.#pushed += bytes.length;
     if (this.#kind === 'request' || this.#kind === 'answer') {
-      return [this.#textMessage(fromUtf8(bytes), this.#kind)];
+      const isFirst = this.#pushed === bytes.length;
+      if (isFirst && bytes[0] === DRIVER_PREAMBLE[0]) this.#driver = new DriverStream(this.#kind);
+      return [this.#textMessage(this.#driver?.push(bytes) ?? fromUtf8(bytes), this.#kind)];
     }
     if (this.#isDamaged) return [this.#damaged('follows damaged bytes')];
     const skipped = Math.min(this.#preambleLeft, bytes.length);

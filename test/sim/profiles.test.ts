@@ -47,6 +47,12 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'a tick deletes keys of another shard',
     'an idle shard sleeps',
   ],
+  drivers: [
+    'the session of a driver expires while a write is in doubt',
+    'the feed of a driver has expired at every node',
+    'the calls beside a late one are queued again',
+  ],
+  'driver-shards': ['a shard is forked from its parent', 'a request waits for a lock'],
   vectors: [
     'a node crashes while it builds a vector index',
     'a node crashes while it writes a vector checkpoint',

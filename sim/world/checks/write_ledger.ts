@@ -32,7 +32,7 @@ export class WriteLedger {
     committedTermAt: (index: number) => number | null,
     commitIndex: number,
   ): string | null {
-    const isNumbered = write.type === 'session-write';
+    const isNumbered = write.type === 'session-write' || write.type === 'lane-write';
     const name = nameOf(isNumbered ? write.write : write);
     if (name === null) return null;
     const places = this.#places.get(name) ?? [];
@@ -64,7 +64,7 @@ function nameOf(write: Write): string | null {
       return nameOfWrite(write.bucket, latin1(write.keys[0]), latin1(write.values[0]));
     case 'transaction': {
       const [first] = write.success;
-      return first?.type === 'set' ? nameOfWrite(first.bucket, latin1(first.key), latin1(first.value)) : null;
+      return first?.type === 'set' || first?.type === 'set-if' ? nameOf(first) : null;
     }
     default:
       return null;

@@ -83,6 +83,7 @@ export function bucketsOf(write: Write): string[] {
     case 'transaction':
       return [...write.guards, ...write.success, ...write.failure].map(({ bucket }) => bucket);
     case 'session-write':
+    case 'lane-write':
       return bucketsOf(write.write);
     default:
       return 'bucket' in write ? [write.bucket] : [];

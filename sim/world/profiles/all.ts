@@ -2,6 +2,7 @@
 
 import type { SimRandom } from '../../env/random.ts';
 import { DIRECTED_PROFILES } from '../directed/all.ts';
+import { DRIVER_SHARDS, DRIVERS } from '../drivers/profile.ts';
 import type { WorldOptions } from '../options.ts';
 import { SHARDS } from '../shards/profile.ts';
 import { CATCH_UP } from './catch_up.ts';
@@ -22,6 +23,8 @@ export const PROFILES: readonly Profile[] = [
   CATCH_UP,
   COMMANDS,
   SHARDS,
+  DRIVERS,
+  DRIVER_SHARDS,
   ...DIRECTED_PROFILES,
 ];
 

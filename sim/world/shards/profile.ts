@@ -65,7 +65,7 @@ export const SHARDS: Profile = {
 };
 
 /** Keeps about half of the kinds of faults, at a third of their rate. */
-function thinned(faults: FaultMix, random: SimRandom): FaultMix {
+export function thinned(faults: FaultMix, random: SimRandom): FaultMix {
   const thin = ([name, value]: [string, number]): [string, number] => {
     if (random.chance(500)) return [name, 0];
     return [name, name.endsWith('EveryMs') ? 3 * value : Math.floor(value / 3)];
@@ -73,22 +73,22 @@ function thinned(faults: FaultMix, random: SimRandom): FaultMix {
   return { ...faults, ...Object.fromEntries(Object.entries(faults).map(thin)) };
 }
 
-class ShardedCluster implements Actor {
+export class ShardedCluster implements Actor {
+  readonly history: ShardHistory = { transactions: [], tokenSinceUs: Number.POSITIVE_INFINITY };
   readonly #world: WorldState;
   readonly #random: SimRandom;
-  readonly #history: ShardHistory = { transactions: [], tokenSinceUs: Number.POSITIVE_INFINITY };
   readonly #clients: readonly ShardClient[];
   readonly #stopStorm: readonly (() => void)[];
   readonly #stopChecks: () => void;
   #isCalm = false;
 
-  constructor(world: WorldState) {
+  constructor(world: WorldState, clients = world.options.profileClients ?? CLIENTS) {
     this.#world = world;
     this.#random = world.random.fork('shards');
     world.invariants.areValuesUnique = false;
     this.#clients = Array.from(
-      { length: world.options.profileClients ?? CLIENTS },
-      (_none, at) => new ShardClient(world, `client${at + 1}`, this.#history),
+      { length: clients },
+      (_none, at) => new ShardClient(world, `client${at + 1}`, this.history),
     );
     const safety = new ShardSafety(world);
     this.#stopChecks = repeat(world, 5 * STEP_MS, () => safety.check());
@@ -200,7 +200,7 @@ class ShardedCluster implements Actor {
   }
 
   #check(values: readonly (string | null)[]): void {
-    const { transactions, tokenSinceUs } = this.#history;
+    const { transactions, tokenSinceUs } = this.history;
     const problem = checkAppends(transactions, new Map(KEYS.map((key, at) => [key, values[at] ?? ''])));
     if (problem !== null) this.#world.fail('strict serializability', problem);
     const tokens = values.slice(KEYS.length).filter((value) => value !== null).length;

@@ -123,3 +123,10 @@ it('a run with shards shows its clients, and names the shard of each message', (
   for (const shown of [/client 5 +request/, /shard 0: term \d+, .*txn-prepare \S+/, /shard-split at 0/])
     expect(shown.test(transcript), `${shown}`).toBe(true);
 });
+
+it('a run with drivers shows their frames, and the lanes of their writes', () => {
+  const scenario = { ...recordSeed('9/drivers', 20_000).scenario, stormMs: 2000 };
+  const transcript = formatTranscript(recordRun(scenario, RECORDING).record);
+  for (const shown of [/#1 hello/, /#\d+ NO_SESSION/, /#\d+ put as \d+ in lane \d+/])
+    expect(shown.test(transcript), `${shown}`).toBe(true);
+});
