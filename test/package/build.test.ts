@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Consumer, ROOT } from './consumer.ts';
+import { DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
 
 function run(...args: string[]): void {
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });
@@ -30,6 +31,7 @@ describe('the built package', () => {
 
   it.each([
     ['index', 'src/index'],
+    ['client', 'src/client/index'],
     ['level', 'src/embedded/level/index'],
     ['sim', 'sim/index'],
   ])('exports the same names from entry/%s.js as from the built module', async (entry, module) => {
@@ -176,6 +178,22 @@ describe('the installed package', () => {
     });
   });
 
+  it("runs the examples of the driver's README against a node", async () => {
+    const opening =
+      "import { connect, DriverError } from 'envelopedb/client';\nawait using db = await connect('envelopedb://localhost:9001');\n";
+    const [first, ...later] = DRIVER_EXAMPLES;
+    const sources = later.map((text, at) => [`driver${at}.ts`, opening + text] as const);
+    consumer.check({ 'driver.ts': first, ...Object.fromEntries(sources) });
+    await withNode((aimed) => {
+      expect(consumer.run('driver.mjs', aimed(first))).toBe(FIRST_EXAMPLE_PRINTS);
+      for (const [, source] of sources) {
+        const { code } = transformSync(aimed(source), { loader: 'ts', format: 'esm', target: 'node20' });
+        const promised = [...source.matchAll(/console\.log.* \/\/ (.*)/g)].map(([, line]) => `${line}\n`);
+        expect(consumer.run('driver.mjs', code)).toBe(promised.join(''));
+      }
+    });
+  });
+
   it("has types that depend on no other types, not even Node's", () => {
     consumer.check(
       {
@@ -185,6 +203,12 @@ describe('the installed package', () => {
         await db.compact({ onProgress: ({ doneBytes }) => doneBytes.toFixed() });
         const { damage } = await verifyStore('./data');
         export { bytes, damage };`,
+        'driver.ts': `import { connect } from 'envelopedb/client';
+        await using db = await connect('envelopedb://localhost');
+        const users = db.bucket<{ score: number }>('users', { values: 'json' });
+        export const score: number | undefined = (await users.get('alice'))?.score;
+        // @ts-expect-error
+        await users.put('alice', 'text');`,
       },
       'none',
     );

@@ -19,6 +19,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { buildImage } from '../deploy/image.ts';
 import { IS_LONG } from '../long.ts';
 import { ROOT } from './consumer.ts';
+import { DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
 
 const TRACKED = [
   '.dockerignore',
@@ -57,6 +58,13 @@ function install(name: string, from: string): string {
   return project;
 }
 
+function expectDriverToRun(project: string): Promise<void> {
+  return withNode((aimed) => {
+    writeFileSync(join(project, 'driver.js'), aimed(DRIVER_EXAMPLES[0]));
+    expect(run(project, 'node', 'driver.js')).toBe(FIRST_EXAMPLE_PRINTS);
+  });
+}
+
 beforeAll(() => {
   root = mkdtempSync(join(tmpdir(), 'envelopedb-install-'));
   repository = join(root, 'repository');
@@ -76,7 +84,7 @@ afterAll(() => rmSync(root, { recursive: true }), 60_000);
 describe('the package with install scripts blocked', () => {
   it.skipIf(spawnSync('git', ['--version']).status !== 0)(
     'runs from a git URL',
-    () => {
+    async () => {
       run(repository, 'git', 'init', '--quiet', '--initial-branch=main');
       run(repository, 'git', 'add', '.');
       const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
@@ -87,6 +95,7 @@ describe('the package with install scripts blocked', () => {
       expect(run(project, 'node_modules/.bin/envelopedb', '--version')).toMatch(/^\d+\.\d+\.\d+\n$/);
       const simulate = "import('envelopedb/sim').then(({ runSeed }) => console.log(typeof runSeed))";
       expect(run(project, 'node', '--eval', simulate)).toBe('function\n');
+      await expectDriverToRun(project);
     },
     120_000,
   );
@@ -96,8 +105,10 @@ describe('the package with install scripts blocked', () => {
     const project = install('folder', repository);
     expect(run(project, 'node', 'program.js')).toBe('100 1\n');
     const source = join(repository, 'src/codec/encoding.ts');
-    writeFileSync(source, readFileSync(source, 'utf8').replace('JSON.parse(text)', '({ score: 7 })'));
+    const text = readFileSync(source, 'utf8');
+    writeFileSync(source, text.replace('JSON.parse(text)', '({ score: 7 })'));
     expect(run(project, 'node', 'program.js')).toBe('7 1\n');
+    writeFileSync(source, text);
   });
 
   it('stops cleanly on a signal that arrives while it compiles its sources', () => {
@@ -125,7 +136,7 @@ describe('the package with install scripts blocked', () => {
     expect([status, stderr]).toEqual([0, expect.stringContaining('stopping cause=SIGTERM')]);
   });
 
-  it('runs from a release, which contains no sources and needs no build tools', () => {
+  it('runs from a release, which contains no sources and needs no build tools', async () => {
     const manifest = readFileSync(join(repository, 'package.json'), 'utf8');
     rmSync(join(repository, 'dist'), { recursive: true, force: true });
     mkdirSync(join(repository, 'deploy/tls'), { recursive: true });
@@ -134,7 +145,7 @@ describe('the package with install scripts blocked', () => {
     expect(readFileSync(join(repository, 'package.json'), 'utf8')).toBe(manifest);
     const { version } = JSON.parse(manifest) as { version: string };
     const project = install('release', join(root, `envelopedb-${version}.tgz`));
-    expect(run(project, 'node', 'program.js')).toMatch(/^(100|7) 1\n$/);
+    expect(run(project, 'node', 'program.js')).toBe('100 1\n');
     const installed = readdirSync(join(project, 'node_modules/envelopedb')).sort();
     expect(installed).toEqual([
       '.dockerignore',
@@ -156,6 +167,7 @@ describe('the package with install scripts blocked', () => {
     ]);
     expect(readdirSync(join(project, 'node_modules'))).toContain('@msgpack');
     expect(readdirSync(join(project, 'node_modules'))).not.toContain('@swc');
+    await expectDriverToRun(project);
   });
 });
 
