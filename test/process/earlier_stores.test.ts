@@ -14,6 +14,7 @@ import { contents } from '../fixtures/contents.ts';
 import { allowedTo } from '../fixtures/rights.ts';
 import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
+import { exchange, writesOf } from '../fixtures/with_lanes.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
 import { HELD as SHARDS } from '../fixtures/with_shards.ts';
 import { HELD } from '../fixtures/with_users.ts';
@@ -97,6 +98,19 @@ it.each([
   ['with-shards', '4ddefc5', SHARDS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
+});
+
+it("answers a driver's repeated writes from the store with-lanes of commit de80ab8", async () => {
+  const running = await prepareWith('de80ab8', 'with-lanes');
+  const client = await start(running);
+  const held = [['MGET put0 put3 n a b', ['x', 'x', '2', '2', '2']]] as const;
+  await expectAnswers(client, held);
+  const bodies = await exchange(running.ports[0], writesOf(554_846n));
+  const sums = bodies.map((body) =>
+    body.case === 'transaction' ? body.value.results[0].number : body.case === 'result' && body.value.number,
+  );
+  expect(sums).toEqual([0n, 1n, 1n, false, 0n, 2n, 2n]);
+  await expectAnswers(client, held);
 });
 
 describe('a store written by commit 86155f7', () => {

@@ -1,8 +1,10 @@
 /** A rolling upgrade under load: each node in turn is shut down cleanly and restarted. */
+
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type Client, ClientError } from '../../src/client/client.ts';
 import { reasonOf } from '../../src/client/error_reason.ts';
+import { connect } from '../../src/client/index.ts';
 import { itemsOf } from '../../src/tools/console/replies.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
@@ -167,6 +169,20 @@ describe('a rolling restart', () => {
       const knowsVectors = (await first.command('VCARD', 'recent')).type !== 'error';
       const knowsShards = (await first.command('SHARD', 'LIST')).type !== 'error';
       first.close();
+      /** Returns the error's message if the write fails. */
+      const writeByDriver = async (port: number): Promise<string> => {
+        try {
+          const db = await connect(`envelopedb://127.0.0.1:${port}`);
+          return await db
+            .bucket()
+            .increment('by-driver')
+            .then(() => 'written')
+            .finally(() => db.close());
+        } catch (error) {
+          return String(error);
+        }
+      };
+      const knowsDrivers = (await writeByDriver(running.ports[0])) === 'written';
       const split = (port: number) =>
         running.run('shard', 'split', 'into', '4', '--node', `127.0.0.1:${port}`);
       const done = writers.map((writer) => writer.run());
@@ -187,6 +203,9 @@ describe('a rolling restart', () => {
         prober.close();
         expect(reply).toMatchObject(
           isMixed ? { text: expect.stringContaining('upgrade all nodes first') } : { type: 'integer' },
+        );
+        expect(await writeByDriver(port)).toMatch(
+          knowsDrivers || port === running.ports[2] ? 'written' : 'upgrade all nodes first',
         );
         if (!knowsShards && port !== running.ports[2]) {
           // The reason is another until this node has heard the versions of both peers.
