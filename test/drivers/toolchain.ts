@@ -14,7 +14,7 @@ export interface Toolchain {
   agents(): Promise<Record<string, Program>>;
   /**
    * Builds the benchmark's load, optimised. It takes the arguments `driver|redis|redis-cluster URL CALLERS SECONDS CLIENTS`.
-   * The callers share that many clients. Each alternates between writing 100 bytes and reading, on random keys `key:0` to
+   * The callers share that many clients. Each alternates between writing 100 `v`s and reading, on random keys `key:0` to
    * `key:9999`. It connects, prints `ready`, waits for a line of input, runs, and prints a `LoadReport` as a line of JSON.
    */
   load(): Promise<Program>;

@@ -129,4 +129,9 @@ it('counts the fields of nested messages and the elements of vectors', () => {
   expect(idOf({ case: 'transaction', value: { success: Array(50_000).fill(operation) } })).toBe(9);
   expect(idOf({ case: 'transaction', value: { success: Array(45_000).fill(operation) } })).toBeNull();
   expect(idOf({ case: 'vectorSearch', value: { vector: Array(150_000).fill(1) } })).toBe(9);
+  const success = Array(50_000).fill(operation);
+  const disguised = encodeRequest({ body: { case: 'transaction', value: { success } } })
+    .subarray(4)
+    .with(0, 0x30);
+  expect(() => idIfTooManyFields(disguised)).toThrow('field transaction has the wrong type');
 });

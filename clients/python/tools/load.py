@@ -20,7 +20,7 @@ import redis.asyncio
 import envelopedb
 
 KEYS = [f"key:{number}" for number in range(10_000)]
-VALUE = b"x" * 100
+VALUE = b"v" * 100
 ERRORS = (envelopedb.Error, redis.RedisError, redis.exceptions.RedisClusterException)
 
 

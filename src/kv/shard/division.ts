@@ -75,3 +75,7 @@ export function mergeSorted<T>(one: readonly T[], other: readonly T[], compare: 
 export function crossSlot(what: string): Result {
   return { type: 'script-error', message: `CROSSSLOT ${what}: give the keys the same {tag}` };
 }
+
+export function isCrossSlot(message: string): boolean {
+  return message.startsWith('CROSSSLOT ') && message.endsWith('give the keys the same {tag}');
+}

@@ -52,6 +52,10 @@ export class Call {
     this.done = done;
   }
 
+  get isCancelled(): boolean {
+    return this.deadlineMs === Number.NEGATIVE_INFINITY;
+  }
+
   cancel(): void {
     this.deadlineMs = Number.NEGATIVE_INFINITY;
   }

@@ -36,7 +36,7 @@ const NOT_REPEATABLE: Problem = {
 };
 const RIGHTS_CHANGED: Problem = {
   code: ErrorCode.UNAVAILABLE,
-  message: 'the user was changed during the read',
+  message: 'the user was changed while the request waited',
 };
 const COUNTED_AS = new Map<ErrorCode, Parameters<typeof countError>[1]>([
   [ErrorCode.UNAVAILABLE, 'unavailable'],
@@ -103,8 +103,11 @@ export class CallExecutor implements RunListener {
     this.#queues.pump();
   }
 
-  onLate(call: Call): void {
-    this.#fail(call, LATE);
+  mayStart(call: Call, nowMs: number): boolean {
+    const problem =
+      nowMs >= call.deadlineMs ? LATE : call.rights === this.#client.rights ? null : RIGHTS_CHANGED;
+    if (problem !== null) this.#fail(call, problem);
+    return problem === null;
   }
 
   onResults(calls: readonly Routed[], given: readonly Result[]): void {
@@ -228,9 +231,7 @@ export class CallExecutor implements RunListener {
     const command = call?.meaning.command;
     if (call === null || command?.verb !== 'task') return;
     const nowMs = this.#door.clock.monotonicMs();
-    if (nowMs >= call.deadlineMs) this.#fail(call, LATE);
-    else if (call.rights !== this.#client.rights) this.submit(call);
-    else {
+    if (this.mayStart(call, nowMs)) {
       this.#isTaskRunning = true;
       this.#client.wait.onProgress(nowMs);
       TASKS[command.name](command.args, this.#client, this.#door, (reply) => {
@@ -262,8 +263,10 @@ export class CallExecutor implements RunListener {
 
   #fail(call: Call, problem: Problem): void {
     const { statistics, counts, clock } = this.#door;
-    countError(statistics.of(call.meaning.used[0]), COUNTED_AS.get(problem.code));
-    counts.errors++;
+    if (!call.isCancelled) {
+      countError(statistics.of(call.meaning.used[0]), COUNTED_AS.get(problem.code));
+      counts.errors++;
+    }
     this.#finish(call, errorBody(errorOfCall(call, problem)), clock.monotonicMs());
   }
 

@@ -1,13 +1,16 @@
 /** Tells a driver what an error means: its code, whether the write may have happened, and whether to try again. */
+
 import { isFeedExpired } from '../../kv/feed.ts';
 import { isAdministration, isWrite } from '../../kv/operation.ts';
 import { isEvaluated, type Request } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { isNotOpen } from '../../kv/sessions.ts';
+import { isCrossSlot } from '../../kv/shard/division.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import type { ErrorInit } from '../../wire/encoders.ts';
 import { ErrorCode } from '../../wire/envelopedb_pb.ts';
+import { isUpgradeRefusal } from '../routing/run_frames.ts';
 import type { Call, Failure } from './call.ts';
 
 const FAILURE_CODES = {
@@ -46,8 +49,10 @@ export function problemOfReply({ text, code }: Failure): Problem {
 
 export function problemOfResult(result: Result & { message: string }, request: Request | null): Problem {
   const { message } = result;
-  if (result.type === 'script-error')
-    return { code: request !== null && isEvaluated(request) ? ErrorCode.SCRIPT : ErrorCode.INVALID, message };
+  if (result.type === 'script-error') {
+    const hasRun = request !== null && isEvaluated(request) && !isCrossSlot(message);
+    return { code: hasRun ? ErrorCode.SCRIPT : ErrorCode.INVALID, message };
+  }
   if (isNotOpen(result)) return { code: ErrorCode.NO_SESSION, message };
   if (isFeedExpired(result)) return { code: ErrorCode.FEED_EXPIRED, message };
   return problemOfReply(plainAnswer(result) as Failure);
@@ -79,16 +84,20 @@ export function errorOfCall({ meaning: { command }, once, request }: Call, probl
     code === ErrorCode.SCRIPT ||
     // A plain DEL deletes a damaged key, and then fails to count it.
     (request?.type === 'delete' && (code === ErrorCode.CORRUPTION || code === ErrorCode.INTERNAL)) ||
-    (once?.repeated === true && !settlesEarlierAttempts(code, request, once.session));
+    (once?.repeated === true && !settlesEarlierAttempts(problem, request, once.session));
   const error = { ...refusal(problem), mayHaveApplied: isInDoubt && mayWrite(command) };
   if (code !== ErrorCode.UNKNOWN_OUTCOME) return error;
   return { ...error, retryable: request?.type === 'lane-write' || isRepeatable(command) };
 }
 
 /** Whether the error shows that the call's earlier attempts changed nothing either. */
-function settlesEarlierAttempts(code: ErrorCode, request: Request | null, session: bigint): boolean {
+function settlesEarlierAttempts(
+  { code, message }: Problem,
+  request: Request | null,
+  session: bigint,
+): boolean {
   if (code === ErrorCode.NO_SESSION) return session === 0n;
-  if (request?.type !== 'lane-write') return false;
+  if (request?.type !== 'lane-write' || isUpgradeRefusal(message)) return false;
   // These come from the lane's record. A write over several shards can also be refused before its lane is read.
   return (
     code === ErrorCode.WRONG_TYPE ||

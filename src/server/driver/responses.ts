@@ -21,10 +21,10 @@ export function resultOf(kind: Operation['kind']['case'], result: Result): Resul
   switch (kind) {
     case 'get': {
       const [revision, value] = itemsOf(result);
-      return { ok: result.type === 'list', value: bytesIn(value), revision: BigInt(countOf(revision)) };
+      return { ok: result.type === 'list', value: bytesIn(value), revision: revisionIn(revision) };
     }
     case 'put':
-      return { ok: result.type === 'count', revision: BigInt(countOf(result)) };
+      return { ok: result.type === 'count', revision: revisionIn(result) };
     case 'increment':
       return { ok: true, number: integerIn(result) };
     case 'timeToLive':
@@ -124,6 +124,11 @@ export function wireValueOf(reply: Reply): ValueInit {
 
 function bytesIn(result: Result | undefined): Uint8Array {
   return bytesOf(result) ?? EMPTY;
+}
+
+/** A client that reuses a lane's number gets the stored answer of another request, which may be any result. */
+function revisionIn(result: Result | undefined): bigint {
+  return BigInt(Math.max(0, countOf(result)));
 }
 
 function integerIn(result: Result): bigint {

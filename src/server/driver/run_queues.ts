@@ -1,7 +1,7 @@
 /**
- * Sends a driver connection's requests to the cluster. Its calls have no order, so each shard has its own queues for writes,
- * reads and stale reads, and none waits for another. A queue sends what has gathered as one run, and has several in flight.
- * A request that may be slow or return much forms a run of its own.
+ * Sends a driver connection's requests to the cluster. Its calls have no order, so each shard has a queue for each kind of
+ * request, and none waits for another. A queue sends what has gathered as one run, and has several runs in flight. The
+ * requests that need several shards share one more set of queues.
  */
 import { Queue } from '../../base/queue.ts';
 import { sometimes } from '../../base/rare.ts';
@@ -10,7 +10,7 @@ import type { Clock } from '../../io/clock.ts';
 import { answersValues, isPoint, isWrite } from '../../kv/operation.ts';
 import { type ReadTerms, type Request, sameTerms } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
-import { isUnavailable } from '../../kv/run.ts';
+import { answerBytes, isUnavailable } from '../../kv/run.ts';
 import type { Requester } from '../routing/router_job.ts';
 import type { Target } from '../shards/shard_calls.ts';
 import { ShardPipeline, targetOf } from '../shards/shard_pipeline.ts';
@@ -21,26 +21,35 @@ const RUN_CALLS = size('driver-run-calls', 1024, 3);
 const RUN_BYTES = 1024 * 1024;
 /** The most runs that one queue has in flight. */
 const RUNS_MAX = size('driver-runs', 32, 2);
+/** The answer to a write cannot be refused. So a queue of long writes expects at most this much, going by its recent answers. */
+const ANSWER_BYTES = 16 * 1024 * 1024;
+const FIRST_ANSWER_BYTES = ANSWER_BYTES / 4;
+const ANSWER_DECAY = 0.75;
 
 /** An admitted call. */
 export type Routed = Call & { readonly request: Request };
-type Kind = 'write' | 'read' | 'stale' | 'alone';
+/** `waiting`: a stale read that may wait for a revision. `long-write`: one that may be slow or return values. */
+type Kind = 'write' | 'long-write' | 'read' | 'stale' | 'waiting' | 'scan';
 
 export interface RunListener {
   /** False while the client leaves too many responses unread. Call `RunQueues.pump` when that ends. */
   readonly hasRoom: boolean;
   /** These are the results of the first calls. */
   onResults(calls: readonly Routed[], results: readonly Result[]): void;
-  /** The call's time was up before it started. */
-  onLate(call: Routed): void;
+  /** Returns false, having answered the call, if it must no longer start. */
+  mayStart(call: Routed, nowMs: number): boolean;
   /** `RunQueues.pump` has work. */
   wake(): void;
 }
 
 interface RunQueue {
   readonly kind: Kind;
+  /** Each call forms a run of its own. */
+  readonly isSingle: boolean;
   readonly calls: Queue<Routed>;
   runs: number;
+  /** The expected size of one answer. 0 unless these are long writes. */
+  answerBytes: number;
 }
 
 /** The unanswered calls of a run. It is given up as a whole when one of them is late, and the others are queued again. */
@@ -84,13 +93,19 @@ export class RunQueues {
   add(call: Routed): void {
     const shards = this.#shards;
     const target = shards.map.isSplit ? targetOf(shards, call.request) : shards.first;
-    const kind = target === null ? 'alone' : kindOf(call.request);
+    const kind = kindOf(call.request);
     let queues = this.#queues.get(target);
     if (queues === undefined) {
       queues = {};
       this.#queues.set(target, queues);
     }
-    queues[kind] ??= { kind, calls: new Queue(), runs: 0 };
+    queues[kind] ??= {
+      kind,
+      isSingle: target === null || kind === 'long-write' || kind === 'waiting' || kind === 'scan',
+      calls: new Queue(),
+      runs: 0,
+      answerBytes: kind === 'long-write' ? FIRST_ANSWER_BYTES : 0,
+    };
     const queue = queues[kind];
     if (queue.calls.size === 0) this.#ready.add(queue);
     queue.calls.push(call);
@@ -107,28 +122,27 @@ export class RunQueues {
     const nowMs = this.#shards.options.clock.monotonicMs();
     for (const queue of [...this.#ready]) {
       // Runs that end at once do not free their places in this turn, which bounds its length.
-      for (let free = RUNS_MAX.value - queue.runs; free > 0 && queue.calls.size > 0; free--) {
+      for (let free = runsMaxOf(queue) - queue.runs; free > 0 && queue.calls.size > 0; free--) {
         if (!listener.hasRoom) return;
         const calls = this.#take(queue, nowMs);
         if (calls.length === 0) continue;
         queue.runs++;
         this.#route(new Run(calls, queue, this.#shards));
       }
-      if (queue.calls.size === 0 || queue.runs >= RUNS_MAX.value) this.#ready.delete(queue);
+      if (queue.calls.size === 0 || queue.runs >= runsMaxOf(queue)) this.#ready.delete(queue);
     }
   }
 
-  #take({ kind, calls: waiting }: RunQueue, nowMs: number): Routed[] {
+  #take({ kind, isSingle, calls: waiting }: RunQueue, nowMs: number): Routed[] {
     const calls: Routed[] = [];
-    const callsMax = kind === 'alone' ? 1 : RUN_CALLS.value;
+    const callsMax = isSingle ? 1 : RUN_CALLS.value;
     let bytes = 0;
     for (let call = waiting.first; call !== null && calls.length < callsMax; call = waiting.first) {
       bytes += call.bytes;
       if (calls.length > 0 && bytes > RUN_BYTES) break;
       if (calls.length > 0 && kind !== 'write' && !sameTerms(termsOf(calls[0]), termsOf(call))) break;
       waiting.shift();
-      if (call.deadlineMs > nowMs) calls.push(call);
-      else this.#listener.onLate(call);
+      if (this.#listener.mayStart(call, nowMs)) calls.push(call);
     }
     return calls;
   }
@@ -142,6 +156,8 @@ export class RunQueues {
     const { calls, queue } = run;
     const wasGivenUp = results.some(isUnavailable) && run.hasGivenUp;
     run.calls = calls.slice(results.length);
+    if (queue.kind === 'long-write')
+      queue.answerBytes = Math.max(answerBytes(results[0]), ANSWER_DECAY * queue.answerBytes);
     if (run.calls.length > 0) this.#unfinished.push(run);
     else {
       queue.runs--;
@@ -157,6 +173,10 @@ export class RunQueues {
   }
 }
 
+function runsMaxOf({ answerBytes: expected }: RunQueue): number {
+  return Math.max(1, Math.min(RUNS_MAX.value, Math.floor(ANSWER_BYTES / expected)));
+}
+
 function termsOf({ request }: Routed): ReadTerms | undefined {
   return 'terms' in request ? request.terms : undefined;
 }
@@ -166,9 +186,9 @@ function kindOf(asked: Request): Kind {
   if (isWrite(request))
     return (isPoint(request) || request.type === 'transaction') && !answersValues(request)
       ? 'write'
-      : 'alone';
+      : 'long-write';
   const { terms } = request;
-  if (!isPoint(request)) return 'alone';
+  if (!isPoint(request)) return 'scan';
   if (terms?.consistency !== 'stale') return 'read';
-  return terms.minRevision > 0 || terms.answer !== 'plain' ? 'alone' : 'stale';
+  return terms.minRevision > 0 || terms.answer !== 'plain' ? 'waiting' : 'stale';
 }

@@ -51,6 +51,7 @@ export class Stream implements Sleeper {
   readonly #reader: Reader;
   #credit = FIRST_CREDIT;
   #state: 'idle' | 'reading' | 'sleeping' | 'ended' = 'idle';
+  /** The read in flight. */
   #call: Call | null = null;
 
   constructor({ id, bytes }: { id: number; bytes: number }, reader: Reader, host: StreamHost) {
@@ -83,15 +84,20 @@ export class Stream implements Sleeper {
     host.submit(this.#call);
   }
 
+  /** A stream whose read is still queued keeps its place and memory until that read is done. */
   end(): void {
     this.#state = 'ended';
-    this.#call?.cancel();
     this.#host.progress.remove(this);
-    this.#host.onStreamEnd(this);
+    if (this.#call === null) this.#host.onStreamEnd(this);
+    else this.#call.cancel();
   }
 
   readonly #onRead = (_call: Call, body: Body): void => {
-    if (this.#state === 'ended') return;
+    this.#call = null;
+    if (this.#state === 'ended') {
+      this.end();
+      return;
+    }
     const host = this.#host;
     const { send, next }: Step =
       body.case === 'error' ? { send: body, next: 'end' } : this.#reader.take(body, host.nowMs());

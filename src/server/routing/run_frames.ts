@@ -33,6 +33,10 @@ export function upgradeRefusal(request: Request, member: OutdatedMember | null):
   );
 }
 
+export function isUpgradeRefusal(message: string): boolean {
+  return message.endsWith('upgrade all nodes first');
+}
+
 /** After this many bytes of values, the remaining results go into another response frame. */
 const PART_BYTES = size('outcome-frame-bytes', 1024 * 1024, 8);
 

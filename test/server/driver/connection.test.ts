@@ -147,6 +147,38 @@ describe('a driver connection', () => {
     expect(driver.received.filter(({ body }) => body.case === 'result')).toHaveLength(100);
   });
 
+  it('holds few long answers of writes for a client that does not read', () => {
+    const rig = new ShardRig(3, { store: {}, log: {} });
+    const id = (rig.leader() % 3) + 1;
+    const driver = new RawDriver(rig, id);
+    driver.call(put('long', 'x'.repeat(2 << 20)));
+    driver.connection.pause();
+    for (let count = 0; count < 64; count++)
+      driver.send(ask('transaction', { success: [operationOn('long', 'get')] }));
+    rig.run(2000);
+    expect(Number(/omem=(\d{7,})/.exec(rig.client(id).ask('CLIENT LIST'))?.[1])).toBeLessThan(40 << 20);
+  });
+
+  it('serves a write and a scan while stale reads wait for a revision, and counts the cancelled reads behind them', () => {
+    const rig = new ShardRig(1);
+    const driver = new RawDriver(rig, 1);
+    const consistency = { level: 2, minRevision: 1_000_000n } as const;
+    for (let count = 0; count < 100; count++) driver.send(get('k', { consistency }));
+    const ids = [driver.send(command('GETSET k v')), driver.send(ask('scan'))];
+    rig.run(50);
+    expect(ids.map((id) => driver.poll(id))).not.toContain(undefined);
+    const heldBytes = () => Number(rig.client().fields('INFO').client_memory_bytes);
+    for (let count = 0; count < 100; count++) driver.send(ask('scan', {}, { consistency }));
+    rig.run(50);
+    const before = heldBytes();
+    for (let count = 0; count < 500; count++)
+      driver.send(ask('cancel', {}, { id: driver.send(ask('scan', { prefix: new Uint8Array(10_000) })) }));
+    rig.run(50);
+    expect(heldBytes() - before).toBeGreaterThan(5_000_000);
+    rig.run(10_000);
+    expect(heldBytes()).toBeLessThan(100_000);
+  });
+
   it('appears in the client list, the statistics and the slow log', () => {
     const rig = new ShardRig(3);
     const admin = rig.client(1);
@@ -224,6 +256,23 @@ describe('the rights of a driver', () => {
     ]);
     expect(as('reader').call(ask('openSession')).error.code).toBe('DENIED');
     expect(as('admin').call(put('shop:2', 'x', once(0, 1))).error.code).toBe('NO_SESSION');
+  });
+
+  it('stop a queued write when they are withdrawn', () => {
+    const { rig, admin, as } = prepare();
+    admin.ask(['SET', 'shop:long', 'x'.repeat(1 << 20)]);
+    const shop = as('shop');
+    shop.connection.pause();
+    const success = ['shop:long', 'shop:late'].map((key, at) => operationOn(key, at === 0 ? 'get' : 'put'));
+    const requests = Array.from({ length: 100 }, (_none, at) =>
+      ask('transaction', { success }, { id: 10 + at }),
+    );
+    shop.connection.write(concatBytes(requests.map(encodeRequest)));
+    rig.run(1000);
+    admin.pipeline('ACL SETUSER shop -set', 'DEL shop:late');
+    shop.connection.resume();
+    expect(shop.next(109).error).toMatchObject({ code: 'UNAVAILABLE', mayHaveApplied: false });
+    expect(admin.ask('EXISTS shop:late')).toBe(0);
   });
 
   it('end a running feed when they are withdrawn', () => {

@@ -98,6 +98,32 @@ describe("a driver's write", () => {
     expect(rig.client().ask(`MGET ${A} ${B}`)).toEqual(['2', '2']);
   });
 
+  it("survives a client that reuses a lane's number for another request", () => {
+    const rig = new ShardRig(1);
+    const driver = new RawDriver(rig, 1);
+    const once = driver.open();
+    const kinds = ['timeToLive', 'put', 'get', 'increment', 'delete', 'jsonGet'];
+    const requests = (more: object) => [
+      ...kinds.map((kind) => ask('transaction', { success: [operationOn('missing', kind)] }, more)),
+      put('p', 'v', more),
+      command('DECRBY n 5', more),
+    ];
+    for (const lane of requests({}).keys()) {
+      driver.call(requests(once(lane, 1))[lane]);
+      for (const request of requests(once(lane, 1))) driver.call(request);
+    }
+    rig.expectNoFailure();
+  });
+
+  it('has changed nothing if its script spans shards', () => {
+    const rig = new ShardRig(1);
+    rig.operate('SHARD SPLIT INTO 2');
+    expect(new RawDriver(rig, 1).call(command(`EVAL return 2 ${A} ${B}`)).error).toMatchObject({
+      code: 'INVALID',
+      mayHaveApplied: false,
+    });
+  });
+
   it('needs a session, unlike a read', () => {
     const driver = new RawDriver(new ShardRig(1), 1);
     const none = { once: { number: 1n, repeated: true } };

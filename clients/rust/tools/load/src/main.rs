@@ -10,7 +10,7 @@ use redis::cluster_async::ClusterConnection;
 
 const USAGE: &str = "usage: driver|redis|redis-cluster URL CALLERS SECONDS CLIENTS";
 const KEYS: u64 = 10_000;
-const VALUE: &[u8] = &[b'x'; 100];
+const VALUE: &[u8] = &[b'v'; 100];
 
 #[derive(Clone)]
 enum Store {
