@@ -144,7 +144,9 @@ async function measureCrowd({ languages, seconds }: Plan): Promise<Table> {
     try {
       const report = await runLoad(language, { client: 'driver', ports, seconds: 2 * seconds, ...CROWD });
       const figures = [rateOf(report), report.longestMs, report.errors, peakMemoryBytes(pids[0]) / 1e6];
-      table.push([language.name, ...figures.map((figure) => figure.toFixed(0)), 'no error, under 400 MB']);
+      // A load that made no call has no errors either, which must not look like a success.
+      const cells = figures.map((figure) => (report.operations === 0 ? 'no call' : figure.toFixed(0)));
+      table.push([language.name, ...cells, 'no error, under 400 MB']);
     } finally {
       await stop();
     }

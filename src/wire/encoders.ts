@@ -1,6 +1,6 @@
 /**
- * Encoders for the messages that are frequent or can have very many parts. The library takes 7 µs for a put and 3 µs for
- * each part of a response, which is as much as executing them. Tests compare these encoders with the library's.
+ * Encoders for the messages that are frequent or can have very many parts. The library takes 7 µs to encode a put and
+ * 3 to 5 µs for the result of a get. Tests compare these encoders with the library's.
  */
 import { create, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
 import type { BackwardWriter } from './backward_writer.ts';

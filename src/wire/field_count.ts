@@ -26,6 +26,7 @@ export function idIfTooManyFields(message: Uint8Array): number | null {
       else if (field?.message !== undefined) count(field.message, reader.bytes());
       else if (isDelimited && field?.scalar === ScalarType.FLOAT)
         fields += reader.bytes().length / FLOAT_BYTES;
+      // A scalar or unknown field counts once, whatever its length.
       else reader.skip(type);
     }
   };

@@ -32,7 +32,7 @@ export class DriverHub {
     this.progress = new ProgressWatch(door.node.shards);
   }
 
-  /** Returns the current map, which the member is told of again when it changes. */
+  /** Subscribes the connection to changes of the shard map, and returns the current map. */
   join(member: HubMember, client: ClientState): ShardMap {
     const state = this.#describe();
     this.#announced = this.#members.size === 0 || state === this.#announced ? state : '';

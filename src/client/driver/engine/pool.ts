@@ -140,7 +140,8 @@ export class Pool {
   }
 
   #onWelcome(endpoint: Endpoint, channel: Channel, { nodeId, shardMap, identity }: Welcome): void {
-    // Behind a forwarded port, the map's addresses may lead elsewhere. The URL's are the user's choice.
+    // Behind a forwarded port, an address from the map may reach another cluster, so check the node's identity.
+    // Addresses from the URL are not checked, because the user chose them.
     if (!endpoint.isInUrl && endpoint.identity !== 0n && endpoint.identity !== identity) {
       const message = `${formatAddress(endpoint.address)} is not the node that the map names`;
       channel.close({ code: 'CONNECTION', message, isRefusal: false });
