@@ -64,7 +64,8 @@ export class TextParser {
     if (this.#skippedBytes > 0) return refusal;
     const line = concatBytes([...this.#pieces, this.#input.buffer.subarray(this.#input.at)]);
     if (line.every((byte) => byte === SPACE || byte === CR)) return null;
-    return refuseForeignInput(line) ?? refusal;
+    // The refusal must end the connection, or the caller would ask for it again without end.
+    return { ...(refuseForeignInput(line) ?? refusal), fatal: true };
   }
 
   #keep(bytes: Uint8Array): void {

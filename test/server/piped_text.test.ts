@@ -66,6 +66,8 @@ describe('piped text', () => {
       `-ERR unknown command '${shown}': words are separated by spaces, not by tabs or other blanks\r\n`;
     expect(pipe(rig, 'SET\tk\tv\nPING\n')).toBe(`${refusal('SET?k?v')}+PONG\r\n`);
     expect(pipe(rig, 'GET\u00a0k\nPING\n')).toBe(`${refusal('GET??k')}+PONG\r\n`);
+    // A last line without a line feed is refused once.
+    expect(pipe(rig, 'PING\nSET\tk\tv')).toBe(`+PONG\r\n${refusal('SET?k?v')}`);
   });
 
   it('without a final line feed gets an error that the last line was not executed', () => {
