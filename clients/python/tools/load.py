@@ -55,6 +55,9 @@ def run_threads(kind: str, url: str, callers: int, seconds: float, count: int) -
     }
     clients = [connectors[kind](url) for _ in range(count)]
     start = Event()
+    if callers > 1000:
+        # A thread that waits for the GIL wakes once an interval. At the default of 5 ms, thousands do little else.
+        sys.setswitchinterval(1)
 
     def call(client: Any) -> Tally:
         tally, put = Tally(), client.put if kind == "driver" else client.set
