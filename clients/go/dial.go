@@ -75,6 +75,8 @@ func (c *conn) hello() (*pb.Welcome, error) {
 	}
 	var greeting [len(preamble)]byte
 	if n, err := io.ReadFull(c.in, greeting[:]); string(greeting[:n]) != preamble[:n] {
+		// An old node has read Hello as text, and may stall if its last line stays unfinished.
+		_, _ = c.stream.Write([]byte{'\n'})
 		return nil, newError(ErrProtocol, "the server is not EnvelopeDB, or is too old")
 	} else if err != nil {
 		return nil, err

@@ -1,5 +1,7 @@
 /** Plays the cases of `clients/conformance` through the agent of every driver, against real clusters. */
-import { afterAll, beforeAll, describe, it, vi } from 'vitest';
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Agent, selectedAgents } from './support/agent.ts';
 import { readCases } from './support/cases.ts';
 import { Stage } from './support/stage.ts';
@@ -22,6 +24,19 @@ describe.skipIf(agents.length === 0)('the agent', () => {
         agent = new Agent(name, program);
       });
       afterAll(() => agent.stop());
+
+      it('ends its last line before it leaves a node that is too old', async ({ onTestFinished }) => {
+        const old = createServer().listen(0, '127.0.0.1');
+        onTestFinished(() => void old.close());
+        await once(old, 'listening');
+        const url = `envelopedb://127.0.0.1:${(old.address() as AddressInfo).port}`;
+        const answer = agent.send({ op: 'connect', client: 'old', url });
+        const [socket] = await once(old, 'connection');
+        await once(socket, 'readable');
+        socket.write('-ERR unknown command\r\n');
+        expect(Buffer.concat(await socket.toArray()).at(-1)).toBe(0x0a);
+        expect((await answer).error?.code).toBe('PROTOCOL');
+      });
 
       for (const { one, target } of runs.filter(({ one }) => one.alone !== true))
         it.concurrent(`${one.name} (${target})`, () => stage.play(one, target, agent));

@@ -83,7 +83,12 @@ impl Dialer {
         write(&mut socket, &self.greeting).await?;
         let mut parser = Parser::default();
         loop {
-            match parser.next::<Response>()?.map(|response| response.body) {
+            let next = parser.next::<Response>();
+            if next.is_err() {
+                // An old node has read `Hello` as text, and may stall if its last line stays unfinished.
+                let _ = write(&mut socket, b"\n").await;
+            }
+            match next?.map(|response| response.body) {
                 Some(Some(response::Body::Welcome(welcome))) => return Ok((Link { socket, parser }, welcome)),
                 Some(Some(response::Body::Error(error))) => {
                     let mut error = Error::from(error);

@@ -182,6 +182,9 @@ class Connection(asyncio.BufferedProtocol):
         except DecodeError:
             self.end(error_of("PROTOCOL", "the node sent a frame that is no response"))
         except Error as error:
+            if self.transport is not None and not self.greeted.done():
+                # An old node has read `Hello` as text, and may stall if its last line stays unfinished.
+                self.transport.write(b"\n")
             self.end(error)
 
     def pause_writing(self) -> None:

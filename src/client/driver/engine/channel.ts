@@ -167,9 +167,12 @@ export class Channel {
     while (this.#state !== 'closed') {
       const message = this.#reader.next(RESPONSE_BYTES_MAX);
       if (message === null) return;
-      if (message === 'bad-preamble')
+      if (message === 'bad-preamble') {
+        // An old node has read `Hello` as text, and may stall if its last line stays unfinished.
+        this.#connection.write(Uint8Array.of(0x0a));
         this.#refuse('is not EnvelopeDB, is too old for this driver, or needs TLS');
-      else if (message === 'too-long') this.#refuse(`sent a frame of more than ${RESPONSE_BYTES_MAX} bytes`);
+      } else if (message === 'too-long')
+        this.#refuse(`sent a frame of more than ${RESPONSE_BYTES_MAX} bytes`);
       else this.#onMessage(message);
     }
   }
