@@ -65,6 +65,7 @@ export const LEFT_OUT = {
   VEMB: VECTOR_PROFILE,
   VGETATTR: VECTOR_PROFILE,
   VSETATTR: VECTOR_PROFILE,
+  VPROJECT: 'only import sends it: see test/process/exchange.test.ts',
   VINFO: VECTOR_PROFILE,
   VISMEMBER: VECTOR_PROFILE,
   VLINKS: VECTOR_PROFILE,

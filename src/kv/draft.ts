@@ -91,6 +91,17 @@ export class Draft implements KeyValueStore {
     this.#deleted = withRange(this.#deleted, range);
   }
 
+  /** The draft must not change meanwhile. */
+  *prepareIterator(): Work<void> {
+    if (this.#sorted !== undefined) return;
+    let sorted: ChangeTree = null;
+    for (const change of this.#changes.values()) {
+      sorted = withItem(sorted, change);
+      yield 2 * recordCost(change.key.length, 0);
+    }
+    this.#sorted = sorted;
+  }
+
   iterator(range: IteratorRange = {}): KeyValueIterator {
     this.#sorted ??= this.#sort();
     return new DraftIterator(this.#base.iterator(range), range, this.#sorted, this.#deleted);

@@ -2,6 +2,7 @@
 
 import type { Index } from '../log/entry.ts';
 import type { ValueOrLarge } from '../lsm/large_value.ts';
+import type { Work } from './work.ts';
 
 export interface KeyValueStore {
   readonly appliedIndex: Index;
@@ -27,7 +28,11 @@ export interface KeyValueStore {
 
 export type StoreView = Pick<KeyValueStore, 'get' | 'peek' | 'iterator'>;
 /** The records that a command reads and writes: the store, or a draft over it. Writes copy their keys and values. */
-export type Cells = StoreView & Pick<KeyValueStore, 'put' | 'delete' | 'deleteRange'>;
+export type Cells = StoreView &
+  Pick<KeyValueStore, 'put' | 'delete' | 'deleteRange'> & {
+    /** Does in slices what the next call of `iterator` would otherwise do at once. */
+    prepareIterator?(): Work<void>;
+  };
 
 export interface PinnedView extends StoreView {
   /** Idempotent. */

@@ -7,6 +7,7 @@ import { assert } from '../base/assert.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import type { Catalogue, LiveKeys, MachineState } from './live_keys.ts';
 import type { OfKey } from './request.ts';
+import type { Result } from './result.ts';
 import type { Head, StoredValue } from './stored_value.ts';
 import { KNOWN_TAGS, TAG_MAX, unknownKind } from './stored_value.ts';
 import type { Work } from './work.ts';
@@ -24,10 +25,24 @@ export interface ValueKind {
   encoding(found: StoredValue): string;
   /** For COPY: copies the value's members, if any, and returns the new value's header. A string is an error to reply. */
   readonly copy: ((keys: LiveKeys, found: StoredValue) => Head) | string;
+  /** Takes the place of `size` and `copy` in the requests of `MEMBERS_REVISION`. Those two remain for earlier log entries. */
+  readonly members?: Members;
   /** The initial values of the fields that the kind adds to `Catalogue`. */
   readonly catalogue?: Partial<Catalogue>;
   /** Creates hooks, once per state machine, for a type that needs more than deleting its members with their key. */
   readonly follow?: (host: FollowerHost) => Follower;
+}
+
+/** The peer revision from which COPY and MEMORY USAGE read the members of a collection. */
+export const MEMBERS_REVISION = 10;
+
+/** Work on all members of a value. The key holds a value of the kind. */
+export interface Members {
+  size(keys: LiveKeys, key: OfKey): Work<number>;
+  /** Returns the new value's header, or an error if it has written nothing. */
+  copy(keys: LiveKeys, key: OfKey): Work<Head | Result>;
+  /** What a copy counts towards `TRANSACTION_VALUE_BYTES_MAX`. It must not read the members. */
+  copiedBytes(keys: LiveKeys, key: OfKey): number;
 }
 
 /** Hooks that keep a data type's own records consistent with the keys while an entry is applied. Not a Raft follower. */

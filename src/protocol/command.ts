@@ -156,6 +156,11 @@ export interface ProtocolLimits {
   readonly valueBytes: number;
   /** Longest line of the text dialect in bytes, its end not counted. */
   readonly lineBytes: number;
+  /**
+   * The peer revision that every member is known to understand; absent: 0. A command that has gained a new request keeps its
+   * earlier one below that request's revision, so it works throughout a rolling upgrade.
+   */
+  readonly commonRevision?: () => number;
 }
 
 const KIB = 1024;

@@ -96,7 +96,7 @@ export function hostGroup(
     upgradeRefusal: (request) => upgradeRefusal(request, peers.earliestMember()),
     interpret: luaInterpreter({
       commands: options.commands ?? COMMAND_TABLE,
-      limits: options.limits ?? DEFAULT_LIMITS,
+      limits: { ...(options.limits ?? DEFAULT_LIMITS), commonRevision: () => peers.commonRevision() },
       runner: options.luaRunner,
       cursors,
       drawSeed: () => random.below(2 ** 32),

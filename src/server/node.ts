@@ -153,6 +153,7 @@ export class Node {
         shards: () => shards.map.all.length,
       }),
       port: () => this.port,
+      commonRevision: () => peers.commonRevision(),
       status: () => this.status(),
       onFailure,
     });

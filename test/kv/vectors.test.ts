@@ -9,6 +9,7 @@ import { StoredHistory } from '../../src/kinds/vector_set/stored_history.ts';
 import { catalogueKey, keysIn, loadCatalogue } from '../../src/kv/collections.ts';
 import '../../src/kinds/index.ts';
 import type { Write } from '../../src/kv/request.ts';
+import { isWork, Slices } from '../../src/kv/slices.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { finish } from '../../src/kv/work.ts';
 import { bytesOf, floatsOf } from '../../src/vector/floats.ts';
@@ -89,6 +90,53 @@ it('switches to product quantization when a set grows too large for a graph inde
   const set = () => Collection.find(store, 1) ?? expect.fail();
   Object.assign(set(), { size: graphCapacity(set().spec) - 1 }).save(store);
   expect(['b', 'c'].map((name) => add('s', name, 2) && set().indexSpec.quantization)).toEqual(['int8', 'pq']);
+});
+
+describe('a large set', () => {
+  const key = utf8('s');
+  const copy = { type: 'copy-any', bucket, key, toBucket: bucket, to: utf8('t'), target: 'any' } as const;
+
+  function filled(count: number, attributeBytes: (at: number) => number) {
+    const rig = opened();
+    const elements = Array.from({ length: count }, (_none, at) => ({
+      name: utf8(String(10_000 + at)),
+      vector: bytesOf(Float32Array.of(at, 1)),
+      attributes: new Uint8Array(attributeBytes(at)),
+    }));
+    rig.apply({ type: 'vector-add', bucket, key, elements });
+    return rig;
+  }
+
+  it('is copied in slices, and leaves no record once both sets are deleted', () => {
+    const { store, machine, apply, leftOver } = filled(2000, () => 3);
+    const started = machine.begin(store.appliedIndex + 1, { timeMs: 1, write: copy }, 'wanted');
+    const slices = new Slices(isWork(started) ? started : expect.fail());
+    let count = 1;
+    while (slices.next() === 'unfinished') count++;
+    expect(count).toBeGreaterThan(4);
+    expect(Collection.find(store, 2)).toMatchObject({ size: 2000, withAttributes: 2000 });
+    apply({ type: 'delete', bucket, keys: [key, copy.to] });
+    expect(leftOver()).toEqual([]);
+  });
+
+  it('is not copied beyond the limit, be it for its elements or for their attributes', () => {
+    const { store, apply, leftOver } = filled(3, () => 11 * 1024 * 1024);
+    const before = leftOver();
+    const refusal = { message: expect.stringContaining('max copied set bytes') };
+    expect(apply(copy)).toMatchObject(refusal);
+    expect(leftOver()).toEqual(before);
+    for (const name of ['10000', '10001']) apply({ type: 'vector-remove', bucket, key, name: utf8(name) });
+    Object.assign(Collection.find(store, 1) ?? expect.fail(), { size: 128_000 }).save(store);
+    expect(apply(copy)).toMatchObject(refusal);
+  });
+
+  it('has its bytes estimated from elements of all ages', () => {
+    const { apply } = filled(4000, (at) => (at < 2000 ? 10 : 100));
+    const read = { type: 'describe', bucket, key, aspect: 'all-bytes' } as const;
+    expect(apply({ type: 'transaction', guards: [], success: [read], failure: [] })).toMatchObject({
+      results: [{ count: expect.closeTo(4000 * (8 + 5 + 55), -4) }],
+    });
+  });
 });
 
 it('repairs collections, whichever records are lost or revert to older versions', () => {

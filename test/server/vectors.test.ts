@@ -48,7 +48,7 @@ describe('vector sets', () => {
   it('keep their settings when VADD names none', () => {
     const { say } = start();
     expect(say('VADD s VALUES 2 0 0 a METRIC l2 NOQUANT\nVADD s VALUES 2 3 4 b')).toBe(':1 :1');
-    expect(say('VSIM s ELE a WITHSCORES\nMEMORY USAGE s')).toBe('*4 $1 a $1 0 $1 b $1 5 :17');
+    expect(say('VSIM s ELE a WITHSCORES\nMEMORY USAGE s')).toBe('*4 $1 a $1 0 $1 b $1 5 :19');
     expect(say('VADD s VALUES 2 3 4 b METRIC ip')).toContain('metric mismatch');
   });
 
@@ -81,6 +81,66 @@ describe('vector sets', () => {
     expect(runsOf('VSIM s ELE a WITHATTRIBS', 3)).toEqual([3, 1]);
     expect(runsOf('VSIM s ELE a COUNT 1001', 2)).toEqual([1, 1]);
     expect(runsOf('READ STALE REV VSIM s ELE a', 2)).toEqual([1, 1]);
+  });
+});
+
+describe('a whole vector set', () => {
+  const SET =
+    'VADD s REDUCE 2 VALUES 3 1 2 4 a SETATTR {"n":1} NOQUANT METRIC l2 M 8 EF 20\nVADD s VALUES 3 4 2 1 b';
+  const contents = (say: Say, key: string): string =>
+    say(`VINFO ${key}\nVSIM ${key} VALUES 3 1 2 3 WITHSCORES WITHATTRIBS\nPEXPIRETIME ${key}`).replace(
+      /vset-uid :\d+/,
+      '',
+    );
+
+  it('is copied with its settings, projection, attributes and expiry, and the copy is independent', () => {
+    const { say } = start();
+    say(`${SET}\nEXPIRE s 1000\nVADD taken VALUES 1 1 old`);
+    const original = contents(say, 's');
+    expect(say('COPY s t\nCOPY s taken\nVCARD taken\nCOPY s taken REPLACE\nCOPY s s DB 1')).toBe(
+      ':1 :0 :1 :1 :1',
+    );
+    expect(say('VREM s a\nDEL s')).toBe(':1 +OK');
+    expect([contents(say, 't'), contents(say, 'taken')]).toEqual([original, original]);
+    say('SELECT 1');
+    expect(contents(say, 's')).toBe(original);
+  });
+
+  it('is copied in transactions, sessions and scripts', () => {
+    const { say } = start();
+    expect(say(`MULTI\n${SET}\nCOPY s t\nVREM s a\nCOPY t u\nDEL t\nEXEC`)).toMatch(/\*6( :1){6}$/);
+    const once = `SESSION DO ${say('SESSION OPEN').slice(1)} 1 COPY u v`;
+    expect(say(`${once}\n${once}`)).toBe(':1 :1');
+    expect(say(script("'COPY', 'v', 'w'"))).toBe(':1');
+    expect(say('VCARD s\nVRANGE w - +')).toBe(':1 *2 $1 a $1 b');
+    expect(say('MULTI\nCOPY s x\nINCR s\nEXEC\nEXISTS x')).toMatch(/EXECABORT.* :0$/);
+  });
+
+  it('counts names and attributes in MEMORY USAGE', () => {
+    const { say } = start();
+    say(SET);
+    expect(say('MEMORY USAGE s\nVSETATTR s b {"n":22}\nMEMORY USAGE s')).toBe(':26 :1 :34');
+  });
+
+  it('is treated as earlier versions do while a member may run one, and strings are still copied', () => {
+    const { say } = start();
+    say(`${SET}\nSET text 1`);
+    vi.spyOn(Peers.prototype, 'commonRevision').mockReturnValue(9);
+    vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 9 });
+    expect(say('COPY text other\nMEMORY USAGE s\nCOPY s t')).toBe(
+      ':1 :17 -ERR a vector set cannot be copied',
+    );
+    expect(say(script("'COPY', 'text', 'third'"))).toBe(':1');
+    expect(say('VPROJECT s 3')).toContain('upgrade all nodes first');
+  });
+
+  it('gets the projection of REDUCE from VPROJECT', () => {
+    const { say } = start();
+    say('VADD reduced REDUCE 2 VALUES 3 1 2 4 b\nVADD s VALUES 2 1 0 a');
+    expect(say('VPROJECT s 1')).toContain('cannot add any');
+    expect(say('VPROJECT none 3\nVPROJECT s 3\nVPROJECT s 3\nVADD s VALUES 3 1 2 4 b')).toBe(':0 :1 :1 :1');
+    expect(say('VEMB s b')).toBe(say('VEMB reduced b'));
+    expect(say('VPROJECT s 4')).toContain('already reduces vectors of 3');
   });
 });
 

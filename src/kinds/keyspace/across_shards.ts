@@ -18,7 +18,7 @@ export function divideRename(write: RequestOf<'rename'>): Division {
   }));
 }
 
-export function divideCopy(write: RequestOf<'copy'>): Division {
+export function divideCopy(write: RequestOf<'copy' | 'copy-any'>): Division {
   const to = { bucket: write.toBucket, key: write.to };
   return transfer(write, to, write.target, ZERO, (set) => ({ parts: [set], join: () => ONE }));
 }

@@ -4,9 +4,9 @@ import { equalBytes, utf8 } from '../../codec/bytes.ts';
 import { NO_VALUE, OK, ONE, tooManyBytesRead, ZERO } from '../../kv/answers.ts';
 import * as field from '../../kv/field_codecs.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import { kindOfValue } from '../../kv/kind.ts';
+import { kindOfValue, MEMBERS_REVISION, type Members } from '../../kv/kind.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
+import type { OfKey, RequestOf } from '../../kv/request.ts';
 import { MET_BYTES_MAX } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { errorResult } from '../../kv/result.ts';
@@ -36,13 +36,18 @@ declare module '../../kv/request.ts' {
     kind: OfKey;
     /** Counts the given keys that exist. A key named twice counts twice, as in Redis. */
     exists: OfKeys;
-    /** The encoding that Redis would choose, or the bytes of key and value. Null if the key is missing. */
-    describe: OfKey & { readonly aspect: 'encoding' | 'bytes' };
+    /**
+     * The encoding that Redis would choose, or the bytes of key and value. Null if the key is missing.
+     * `all-bytes` also reads the members of a collection.
+     */
+    describe: OfKey & { readonly aspect: 'encoding' | 'bytes' | 'all-bytes' };
   }
   interface PointWrites {
     /** The key `to` gets the value and the expiry. */
     rename: OfKey & Target;
-    copy: OfKey & Target & { readonly toBucket: string };
+    /** Refuses a vector set, as it did when earlier versions logged it. */
+    copy: Copy;
+    'copy-any': Copy;
   }
 }
 
@@ -50,6 +55,8 @@ interface Target {
   readonly to: Uint8Array;
   readonly target: 'any' | 'absent';
 }
+
+type Copy = OfKey & Target & { readonly toBucket: string };
 
 const READS = readsKey('keyspace', 'keyspace');
 const WRITES = writesKey('keyspace', 'keyspace');
@@ -71,6 +78,13 @@ const COUNTS = {
 } as const;
 const RENAMES = { ...WRITES, keys: 'two', args: [2, 2], parse: parseRename } as const;
 const targetFields = { to: field.bytes, target: field.oneOf('any', 'absent') };
+const COPIES = {
+  is: 'point-write',
+  fields: { ...field.ofKey, toBucket: field.text, ...targetFields },
+  keys: (write: Copy): OfKey[] => [write, { bucket: write.toBucket, key: write.to }],
+  onlyReadsFirstKey: true,
+  divide: divideCopy,
+} as const;
 
 export const KEYS = [
   entry('kind', {
@@ -134,22 +148,19 @@ export const KEYS = [
         parse: parseCopy,
       },
     },
-    is: 'point-write',
-    fields: { ...field.ofKey, toBucket: field.text, ...targetFields },
+    ...COPIES,
     revision: 4,
-    keys: (write) => [write, { bucket: write.toBucket, key: write.to }],
-    onlyReadsFirstKey: true,
-    divide: divideCopy,
     wholeValueBytes: valueLength,
+    run: copy,
+  }),
+  entry('copy-any', {
+    ...COPIES,
+    revision: MEMBERS_REVISION,
+    wholeValueBytes: (keys, write) =>
+      membersOf(keys, write)?.copiedBytes(keys, write) ?? valueLength(keys, write),
     run(keys, write) {
-      const found = keys.find(write.bucket, write.key);
-      if (found === null) return ZERO;
-      const { copy } = kindOfValue(found);
-      if (typeof copy === 'string') return errorResult('invalid', copy);
-      const value = found.copy();
-      if (write.target === 'absent' && keys.find(write.toBucket, write.to) !== null) return ZERO;
-      keys.put(write.toBucket, write.to, value, found.expiresAtMs, copy(keys, found));
-      return ONE;
+      const members = membersOf(keys, write);
+      return members === undefined ? copy(keys, write) : copyMembers(keys, write, members);
     },
   }),
   entry('describe', {
@@ -174,15 +185,16 @@ export const KEYS = [
       },
     },
     is: 'point-read',
-    fields: { ...field.ofKey, aspect: field.oneOf('encoding', 'bytes') },
-    revision: 4,
+    fields: { ...field.ofKey, aspect: field.oneOf('encoding', 'bytes', 'all-bytes') },
+    revision: ({ aspect }) => (aspect === 'all-bytes' ? MEMBERS_REVISION : 4),
     run(keys, read) {
       const found = keys.find(read.bucket, read.key);
       if (found === null) return NO_VALUE;
       const kind = kindOfValue(found);
-      return read.aspect === 'bytes'
-        ? { type: 'count', count: read.key.length + kind.size(keys, read, found) }
-        : { type: 'value', value: utf8(kind.encoding(found)) };
+      if (read.aspect === 'encoding') return { type: 'value', value: utf8(kind.encoding(found)) };
+      if (read.aspect === 'all-bytes' && kind.members !== undefined)
+        return countBytes(keys, read, kind.members);
+      return { type: 'count', count: read.key.length + kind.size(keys, read, found) };
     },
   }),
 ];
@@ -235,6 +247,41 @@ function rename(keys: LiveKeys, { bucket, key, to, target }: RequestOf<'rename'>
   return target === 'absent' ? ONE : OK;
 }
 
+function copy(keys: LiveKeys, write: Copy): Result {
+  const found = keys.find(write.bucket, write.key);
+  if (found === null) return ZERO;
+  const kind = kindOfValue(found);
+  if (typeof kind.copy === 'string') return errorResult('invalid', kind.copy);
+  const value = found.copy();
+  if (write.target === 'absent' && keys.find(write.toBucket, write.to) !== null) return ZERO;
+  keys.put(write.toBucket, write.to, value, found.expiresAtMs, kind.copy(keys, found));
+  return ONE;
+}
+
+function* copyMembers(keys: LiveKeys, write: Copy, members: Members): Work<Result> {
+  if (write.target === 'absent' && keys.find(write.toBucket, write.to) !== null) return ZERO;
+  const found = keys.find(write.bucket, write.key);
+  if (found === null) return ZERO;
+  const [value, { expiresAtMs }] = [found.copy(), found];
+  const head = yield* members.copy(keys, write);
+  if ('type' in head) return head;
+  keys.put(write.toBucket, write.to, value, expiresAtMs, head);
+  return ONE;
+}
+
+function* countBytes(keys: LiveKeys, read: OfKey, members: Members): Work<Result> {
+  return { type: 'count', count: read.key.length + (yield* members.size(keys, read)) };
+}
+
+function membersOf(keys: LiveKeys, { bucket, key }: OfKey): Members | undefined {
+  const found = keys.find(bucket, key);
+  return found === null ? undefined : kindOfValue(found).members;
+}
+
+function knowsMembers({ commonRevision }: CommandContext): boolean {
+  return (commonRevision?.() ?? 0) >= MEMBERS_REVISION;
+}
+
 function parseCopy([key, to, ...options]: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const { bucket } = context;
   let toBucket = bucket;
@@ -249,13 +296,15 @@ function parseCopy([key, to, ...options]: readonly Uint8Array[], context: Comman
   }
   if (toBucket === bucket && equalBytes(key, to))
     return invalid('source and destination objects are the same');
-  return checkKeys([key, to], context) ?? ask({ type: 'copy', bucket, key, toBucket, to, target });
+  const type = knowsMembers(context) ? 'copy-any' : 'copy';
+  return checkKeys([key, to], context) ?? ask({ type, bucket, key, toBucket, to, target });
 }
 
-/** SAMPLES is checked and ignored, since no kind samples its size. */
+/** SAMPLES is checked and ignored: each kind chooses its own sample. */
 function parseUsage([key, option, count]: readonly Uint8Array[], context: CommandContext): ClientCommand {
   if (option !== undefined && (!isWord(option, 'SAMPLES') || count === undefined))
     return syntaxError('MEMORY USAGE', option);
   if (count !== undefined && parseInteger(count) === null) return NOT_AN_INTEGER;
-  return checkKeys([key], context) ?? ask({ type: 'describe', bucket: context.bucket, key, aspect: 'bytes' });
+  const aspect = knowsMembers(context) ? 'all-bytes' : 'bytes';
+  return checkKeys([key], context) ?? ask({ type: 'describe', bucket: context.bucket, key, aspect });
 }

@@ -10,6 +10,7 @@ import { VECTORS_REVISION } from './requests.ts';
 import { SET_COMMANDS } from './set_commands.ts';
 import { vectorBytes } from './set_points.ts';
 import { VectorUpkeep } from './upkeep.ts';
+import { copySet, leastCopiedBytes, setBytes } from './whole_set.ts';
 
 export const VECTOR_SET = {
   value: {
@@ -19,6 +20,7 @@ export const VECTOR_SET = {
     size: vectorBytes,
     encoding: () => 'raw',
     copy: 'a vector set cannot be copied',
+    members: { size: setBytes, copy: copySet, copiedBytes: leastCopiedBytes },
     catalogue: { indexes: [] } as Partial<Catalogue>,
     follow: (host) => new VectorUpkeep(host),
   },

@@ -41,6 +41,8 @@ export type VectorWrite =
       readonly reduce?: number | undefined;
     } & VectorSetRef &
       Settings)
+  /** Makes the set take vectors of these dimensions and reduce them, as if it had been created with REDUCE. */
+  | ({ readonly type: 'vector-project'; readonly inputDimensions: number } & VectorSetRef)
   | ({ readonly type: 'vector-remove' } & VectorElementRef)
   | ({ readonly type: 'vector-set-attributes'; readonly attributes: Uint8Array } & VectorElementRef);
 
@@ -125,6 +127,7 @@ declare module '../../kv/request.ts' {
 
 /** The peer revision that introduced vectors. */
 export const VECTORS_REVISION = 5;
+export const PROJECT_REVISION = 10;
 
 export const settingsFields = {
   metric: field.optional(field.oneOf(...METRICS)),

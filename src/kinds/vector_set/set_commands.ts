@@ -14,7 +14,7 @@ import { entry, readsKey, writesKey } from '../../protocol/entry.ts';
 import { COUNT_MAX, DIMENSIONS_MAX } from '../../vector/spec.ts';
 import { parseDouble } from './components.ts';
 import type { Element } from './requests.ts';
-import { searchFields, settingsFields, VECTORS_REVISION } from './requests.ts';
+import { PROJECT_REVISION, searchFields, settingsFields, VECTORS_REVISION } from './requests.ts';
 import { readSet, writeSet } from './set_points.ts';
 import { scanSet } from './set_scans.ts';
 import { ANY, parser, type VectorArguments } from './vector_arguments.ts';
@@ -93,6 +93,23 @@ export const SET_COMMANDS = [
     },
     ...WRITE,
     fields: { ...elementFields, attributes: field.bytes },
+  }),
+  entry('vector-project', {
+    commands: {
+      VPROJECT: {
+        ...WRITES,
+        help: ['key dimensions', 'Makes a vector set reduce vectors of that many dimensions'],
+        args: [2, 2],
+        parse: parser((args) => ({
+          type: 'vector-project',
+          ...args.set(),
+          inputDimensions: args.integer('dimensions', 1, DIMENSIONS_MAX),
+        })),
+      },
+    },
+    ...WRITE,
+    revision: PROJECT_REVISION,
+    fields: { ...field.ofKey, inputDimensions: field.number },
   }),
   entry('vector-search', {
     commands: {

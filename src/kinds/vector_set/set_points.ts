@@ -3,7 +3,7 @@
 import { assert } from '../../base/assert.ts';
 import { NO_VALUE } from '../../kv/answers.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { OfKey } from '../../kv/request.ts';
+import type { OfKey, RequestOf } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { NEVER } from '../../kv/stored_value.ts';
 import {
@@ -36,6 +36,7 @@ export function findSet(keys: LiveKeys, { bucket, key }: OfKey): Collection | nu
 export function writeSet(keys: LiveKeys, write: VectorWrite): Result {
   const set = findSet(keys, write);
   if (write.type === 'vector-add') return add(keys, set, write);
+  if (write.type === 'vector-project') return project(keys, set, write);
   const { name } = write;
   const element = set?.element(keys.cells, name) ?? null;
   if (set === null || element === null) return { type: 'flag', value: false };
@@ -66,7 +67,7 @@ export function readSet(keys: LiveKeys, read: VectorRead): Result {
   return { type: 'list', items: rawEmbeddingItems(vector, set.spec.quantization) };
 }
 
-/** For MEMORY USAGE: counts the stored vectors only, not names, attributes or the index. */
+/** MEMORY USAGE before peer revision 10: the vectors only. Sessions store this answer, so it must not change. */
 export function vectorBytes(keys: LiveKeys, key: OfKey): number {
   const set = findSet(keys, key);
   return set === null ? 0 : set.size * set.spec.dimensions * FLOAT_BYTES;
@@ -140,6 +141,20 @@ function add(keys: LiveKeys, found: Collection | null, write: Add): Result {
   }
   save(keys, write, set);
   return { type: 'flag', value: set.size > before };
+}
+
+function project(keys: LiveKeys, set: Collection | null, write: RequestOf<'vector-project'>): Result {
+  if (set === null) return { type: 'flag', value: false };
+  if (write.inputDimensions < set.spec.dimensions)
+    return errorResult(
+      'invalid',
+      `the set has ${set.spec.dimensions} dimensions: a projection cannot add any`,
+    );
+  if (set.inputDimensions !== 0 && set.inputDimensions !== write.inputDimensions)
+    return errorResult('invalid', `the set already reduces vectors of ${set.inputDimensions} dimensions`);
+  set.inputDimensions = write.inputDimensions;
+  save(keys, write, set);
+  return { type: 'flag', value: true };
 }
 
 /**

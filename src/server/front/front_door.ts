@@ -35,6 +35,8 @@ export interface NodeView {
   readonly shards: Shards;
   readonly connections: ConnectionLimit;
   readonly port: () => number;
+  /** The peer revision that every member is known to understand. */
+  readonly commonRevision: () => number;
   readonly status: () => Record<string, string | number>;
   /** Reports a defect of the node, never a client's mistake. */
   readonly onFailure: (error: Error) => void;
@@ -89,7 +91,7 @@ export class FrontDoor {
     const { clock } = options;
     this.node = node;
     this.clock = clock;
-    this.limits = options.limits ?? DEFAULT_LIMITS;
+    this.limits = { ...(options.limits ?? DEFAULT_LIMITS), commonRevision: node.commonRevision };
     this.commands = options.commands ?? COMMAND_TABLE;
     this.users = new Users(first, clock);
     this.passwords = new Passwords(secretsOf(options));

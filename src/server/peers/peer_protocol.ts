@@ -33,8 +33,9 @@ export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03
  * - 7: runs that mix reads, writes and scripts
  * - 8: shards
  * - 9: the lanes of drivers' sessions
+ * - 10: COPY and MEMORY USAGE that read a collection's members, and VPROJECT
  */
-export const PEER_REVISION = 9;
+export const PEER_REVISION = 10;
 
 export const FrameKind = {
   Hello: 0,
