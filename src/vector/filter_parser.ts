@@ -20,7 +20,7 @@ type OperatorStep = { readonly type: 'not' } | ({ readonly type: 'binary' } & Bi
 const SPACE = /[ \t-\r]*/y;
 const PREFIX = /[(!]|not/y;
 const OPERATOR = /\*\*|&&|\|\||[=!<>]=|[-+*/%<>]|and|or|in/y;
-const SELECTOR = /\.[\w.-]*/y;
+const SELECTOR = /\.[\p{Letter}\p{Mark}\p{Number}\p{Join_Control}_.-]*/uy;
 const NUMBER = /-?\d+(?:\.\d*)?(?:[eE][+-]?\d+)?/y;
 const CONSTANT = /null|true|false/y;
 const ESCAPE = /\\(?:u[\da-fA-F]{4}|["'\\/bfnrt])/g;
@@ -101,7 +101,8 @@ export class FilterParser {
     if (selector.includes('-.'))
       throw syntaxError(start, "'-' is part of the name: put a space before it to subtract");
     const path = selector.slice(1).split('.');
-    if (path.includes('')) throw syntaxError(start, "a name of A-Z, a-z, 0-9, _ and - must follow each '.'");
+    if (path.includes(''))
+      throw syntaxError(start, "a name of letters, digits, _ and - must follow each '.'");
     return path;
   }
 

@@ -1,6 +1,7 @@
 /**
  * The values of FILTER expressions and the operators on them, with the coercions of Redis 8.
  * There are no booleans: true is 1 and false is 0. No operator fails: a value that is not numeric counts as 0.
+ * Unlike in Redis, `<` and its relatives order text.
  */
 export type Scalar = number | string | null;
 /** An array comes from the attributes, a `Tuple` from the expression. */
@@ -23,10 +24,10 @@ export const BINARY_OPERATORS: ReadonlyMap<string, BinaryOperator> = new Map([
   ['==', predicate(3, equals)],
   ['!=', predicate(3, (a, b) => !equals(a, b))],
   ['in', predicate(3, isIn)],
-  ['<', numeric(3, (a, b) => a < b)],
-  ['<=', numeric(3, (a, b) => a <= b)],
-  ['>', numeric(3, (a, b) => a > b)],
-  ['>=', numeric(3, (a, b) => a >= b)],
+  ['<', predicate(3, (a, b) => order(a, b) < 0)],
+  ['<=', predicate(3, (a, b) => order(a, b) <= 0)],
+  ['>', predicate(3, (a, b) => order(a, b) > 0)],
+  ['>=', predicate(3, (a, b) => order(a, b) >= 0)],
   ['+', numeric(4, (a, b) => a + b)],
   ['-', numeric(4, (a, b) => a - b)],
   ['*', numeric(5, (a, b) => a * b)],
@@ -62,13 +63,38 @@ function predicate(precedence: number, test: (a: Value, b: Value) => boolean): B
   return { precedence, apply: (a, b) => Number(test(a, b)) };
 }
 
-function numeric(precedence: number, compute: (a: number, b: number) => number | boolean): BinaryOperator {
-  return { precedence, apply: (a, b) => Number(compute(toNumber(a), toNumber(b))) };
+function numeric(precedence: number, compute: (a: number, b: number) => number): BinaryOperator {
+  return { precedence, apply: (a, b) => compute(toNumber(a), toNumber(b)) };
 }
 
 function equals(a: unknown, b: unknown): boolean {
   if (a === null || b === null || (typeof a === 'string' && typeof b === 'string')) return a === b;
   return toNumber(a) === toNumber(b);
+}
+
+/** Negative if `a` comes first, positive if `b` does, 0 for a tie, and NaN if they have no order. */
+function order(a: Value, b: Value): number {
+  if (isText(a) || isText(b)) {
+    if (typeof a === 'string' && typeof b === 'string') return compareCodePoints(a, b);
+    // If both counted as 0, a null date would be on or after every day.
+    if (typeof a === 'object' || typeof b === 'object') return Number.NaN;
+  }
+  const x = toNumber(a);
+  const y = toNumber(b);
+  return x === y ? 0 : x - y;
+}
+
+/** Whether it is a string that does not read as a number. */
+function isText(value: Value): boolean {
+  return typeof value === 'string' && Number.isNaN(readNumber(value) ?? Number.NaN);
+}
+
+/** The order of UTF-8 bytes. JavaScript's `<` would put an emoji before U+E000. */
+function compareCodePoints(a: string, b: string): number {
+  if (a === b) return 0;
+  let at = 0;
+  while (a.charCodeAt(at) === b.charCodeAt(at)) at++;
+  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
 }
 
 function isIn(part: Value, whole: Value): boolean {
@@ -90,8 +116,12 @@ const NUMERIC_LENGTH_MAX = 255;
 function toNumber(value: unknown): number {
   if (typeof value === 'number') return value;
   if (typeof value !== 'string') return value === true ? 1 : 0;
-  const match = value.length > NUMERIC_LENGTH_MAX ? null : NUMERIC.exec(value);
-  if (match === null) return 0;
+  return readNumber(value) ?? 0;
+}
+
+function readNumber(text: string): number | null {
+  const match = text.length > NUMERIC_LENGTH_MAX ? null : NUMERIC.exec(text);
+  if (match === null) return null;
   const [, sign, infinity, digits] = match;
   const magnitude = infinity === undefined ? Number(digits) : Infinity;
   return sign === '-' ? -magnitude : magnitude;

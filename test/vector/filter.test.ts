@@ -29,17 +29,17 @@ const MATCHED = `
   null in .ab ; .a ; [] ; .a == 0 ; .a == .a ; 0 in .aa ; [1] in [0] ; 2**3**2 == 512 ;
   -2**2 == 4 ; !0**0 ; 2 ** !0 == 2 ; 5-1 == 4 ; (5)-1 == 4 ; (5) - 1 == 4 ; .n -1 == 4 ;
   1 - -1 == 2 ; 5. ; 1e3 == 1000 ; 1e999 ; 1 in [1,] ; -1 in [-1] ; "5" == 5 ; " 5" == 5 ;
-  "5x" == 0 ; "0x10" == 16 ; "inf" > 9 ; "b" >= "c" ; "0" ; 0/0 ; 1/0 > 9 ; -5 % 3 == -2 ;
+  "5x" == 0 ; "0x10" == 16 ; "inf" > 9 ; "0" ; 0/0 ; 1/0 > 9 ; -5 % 3 == -2 ;
   1 ** (0/0) == 1 ; "ell" in .s ; "" in .s ; "" in "" ; "5" in [5] ; 0 in ["x"] ; .esc == 'a"b' ;
   .u ; .r == "é" ; .a-b ; 1and1 ; 1 andnot 0 ; 1&&!0 ; not.f ; 0 == 1 < 2 ; 1 or 0 and 0 ;
   2 == 2 in [1] ; (2 or 0) == 1 ; "1" in .a`;
 const NOT_MATCHED = String.raw`
   null ; .z == 0 ; .z != null ; .s == null ; .e == null ; .f == null ; .q == null ; 1 or .q ;
   not .q ; 1 or .o ; 1 or .ao ; .a == 3 ; .a > 0 ; not 1 == 2 ; .n-1 ; .5 ; "5" == "5.0" ;
-  "5 " == 5 ; "nan" == 0 ; "b" > "a" ; "" ; 5 in "5" ; "5" in 5 ; "\a" == "a" ; 3 > 2 > 1 ;
+  "5 " == 5 ; "nan" == 0 ; "" ; 5 in "5" ; "5" in 5 ; "\a" == "a" ; 3 > 2 > 1 ;
   null in [0] ; .z in ["x"] ; 0 in .ab`;
 const REFUSED = `
-  -.n ; -(1) ; - 1 ; -.5 ; 0x10 ; +1 ; 1 in [1 2] ; 1 in [[1]] ; 5 in [.n] ; .é ; 1 AND 1 ; () ;
+  -.n ; -(1) ; - 1 ; -.5 ; 0x10 ; +1 ; 1 in [1 2] ; 1 in [[1]] ; 5 in [.n] ; 1 AND 1 ; () ;
   1 = 1 ; .a$`;
 
 function answer(text: string, attributes: unknown = ATTRIBUTES): boolean | 'error' {
@@ -76,8 +76,52 @@ describe('a filter', () => {
     ['1 2 +', true, 'error'],
     ['+ 1 2', true, 'error'],
     ['.', false, 'error'],
+    ['"b" > "a"', false, true],
+    ['"b" >= "c"', true, false],
+    ['.z >= "a"', true, false],
+    ['.a <= "a"', true, false],
+    ['.é', 'error', false],
   ])('differs on purpose for %s: Redis answers %s, we answer %s', (text, _redis, ours) => {
     expect(answer(text)).toBe(ours);
+  });
+
+  it.each([
+    ['2020-01-31', '2025-01-01'],
+    ['', 'a'],
+    ['Z', 'a'],
+    ['9', '10'],
+    ['-2', '-1e0'],
+    ['10', '9a'],
+    ['Inf', 'Nan'],
+    ['\uff5e', '😀'],
+  ])('orders the string %j before %j', (low, high) => {
+    const answers = (a: string, b: string) =>
+      ['<', '<=', '>', '>='].map((operator) => answer(`.a ${operator} ${JSON.stringify(b)}`, { a }));
+    expect(answers(low, high)).toEqual([true, true, false, false]);
+    expect(answers(high, low)).toEqual([false, false, true, true]);
+    expect(answers(high, high)).toEqual([false, true, false, true]);
+  });
+
+  it('orders text as its UTF-8 bytes', () => {
+    const text = fc.string({ unit: fc.constantFrom(...'zé\ud7ff\ue000\uffff😀😁𐀀'), maxLength: 3 });
+    const isBefore = (a: string, b: string) => Buffer.compare(Buffer.from(a), Buffer.from(b)) < 0;
+    fc.assert(
+      fc.property(text, text, (a, b) => answer('.a < .b', { a, b }) === isBefore(a, b)),
+      SEEDED,
+    );
+  });
+
+  it.each([
+    'größe',
+    'gro\u0308ße',
+    'цена',
+    '価格',
+    'मूल्य',
+    'نام\u200cها',
+    '𠮷',
+    'm²',
+  ])('selects the field %s', (name) => {
+    expect(answer(`.${name}.${name}>1`, { [name]: { [name]: 2 } })).toBe(true);
   });
 
   it('never matches an element without attributes', () => {
@@ -123,6 +167,7 @@ describe('a filter', () => {
       expect(() => compileFilter(nested(FILTER_OPERATORS_MAX + 1))).toThrow('more than 16384 operators');
     }
     expect(answer('1'.padEnd(FILTER_LENGTH_MAX))).toBe(true);
+    expect(answer('.'.padEnd(FILTER_LENGTH_MAX, '価'))).toBe(false);
     expect(() => compileFilter('1'.padEnd(FILTER_LENGTH_MAX + 1))).toThrow('longer than 1048576');
   });
 
