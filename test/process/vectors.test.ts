@@ -34,17 +34,21 @@ async function askAll(port: number, commands: (string | Uint8Array)[][]): Promis
   return replies.map(answerOfReply);
 }
 
-it('answers the example commands of docs/vectors.md as documented', async () => {
-  const lines = readFileSync('docs/vectors.md', 'utf8').match(/^(V[A-Z]+|SET|DEL) .*/gm) ?? [];
-  expect(lines.length).toBeGreaterThan(10);
-  for (const [line, name] of lines.map((one) => one.split(/ +# /))) {
-    const socket = connect(cluster.ports[0], '127.0.0.1');
-    socket.write(`${line}\n`);
-    const [reply] = await once(socket, 'data');
-    socket.destroy();
-    expect(String(reply), line).toMatch(
-      name === undefined ? /^(\+OK|:1)/ : new RegExp(`^\\*1\r\n.*\n${name}\r`, 's'),
-    );
+it('answers the examples of docs/vectors.md, pasted as they stand, as the text after each says', async () => {
+  const examples = [...readFileSync('docs/vectors.md', 'utf8').matchAll(/^```\n(V.*?)\n```\n\n(.*?)\.\s/gms)];
+  expect(examples).toHaveLength(2);
+  for (const [, block, sentence] of examples) {
+    const names = [...sentence.matchAll(/`(.*?)`/g)].map(([, name]) => name);
+    for (const line of block.split('\n')) {
+      const socket = connect(cluster.ports[0], '127.0.0.1');
+      socket.write(`${line}\n`);
+      const [reply] = await once(socket, 'data');
+      socket.destroy();
+      expect(String(reply), line).toMatch(
+        /^VS(IM|EARCH)/.test(line) ? new RegExp(`^\\*1\r\n.*\n${names.shift()}\r`, 's') : /^(\+OK|:1)/,
+      );
+    }
+    expect(names).toEqual([]);
   }
 });
 
