@@ -71,6 +71,24 @@ it('reads JSON and quoted text in a line as one argument', () => {
 });
 
 it.each([
+  ['VADD k VALUES 1 1 e', 'NOQUANT|BIN, Q8|PQ, M 8|M 9, EF 8|EF 9, METRIC l2|METRIC ip, SETATTR 1|SETATTR 2'],
+  [
+    'VSIM k ELE e',
+    'COUNT 1|COUNT 2, EPSILON 1|EPSILON 2, EF 1|EF 2, FILTER .a|FILTER .b, FILTER-EF 0|FILTER-EF 1',
+  ],
+  ['VINDEX CREATE i PATH p DIM 1', 'ON a|ON b, PREFIX a|PREFIX b, PATH p|PATH q, DIM 1|DIM 2, BIN|Q8'],
+  ['VSEARCH i VECTOR 1', 'K 1|K 2, VECTOR [1]|VECTOR 2, FILTER .a|FILTER .b'],
+])('%s takes an option twice only with the same value', (start, pairs) => {
+  for (const [one, other] of pairs.split(', ').map((pair) => pair.split('|'))) {
+    expect(parse(`${start} ${one} ${one}`.split(' '))).toEqual(parse(`${start} ${one}`.split(' ')));
+    expect(parse(`${start} ${one}`.split(' ')).verb).toBe('ask');
+    expect(parse(`${start} ${one} ${other}`.split(' ')), other).toMatchObject({
+      message: expect.stringContaining('contradictory options'),
+    });
+  }
+});
+
+it.each([
   ['max key bytes', `VREM k ${'e'.repeat(65_537)}`],
   ['from 1 to 65536', 'VADD k VALUES 65537 1 e'],
   ['1 to 65536 components', `VSEARCH i VECTOR [${'1,'.repeat(70_000)}1]`],
@@ -80,7 +98,7 @@ it.each([
   ['invalid K', 'VSEARCH i K 100001 VECTOR 1'],
   ['invalid COUNT', 'VRANDMEMBER k -100001'],
   ['invalid index name', `VINDEX DROP ${'i'.repeat(256)}`],
-  ['needs ON', 'VINDEX CREATE i PATH e DIM 1'],
+  ['needs PATH', 'VINDEX CREATE i ON b DIM 1'],
   ['needs VECTOR', 'VSEARCH i K 1'],
 ])('refuses with "%s"', (message, line) => {
   expect(parse(line.split(' '))).toMatchObject({ message: expect.stringContaining(message) });

@@ -92,19 +92,18 @@ export const INDEX_COMMANDS = [
 
 function create(args: VectorArguments): Request {
   const index = args.name('index');
-  let bucket = '';
+  let { bucket } = args;
   let prefix = EMPTY;
   let path = '';
   let dimensions = 0;
   while (args.hasMore) {
-    if (args.take('ON')) bucket = args.name('bucket');
-    else if (args.take('PREFIX')) prefix = args.key();
-    else if (args.take('PATH')) path = args.text('PATH', PATH_BYTES_MAX);
-    else if (args.take('DIM')) dimensions = args.integer('DIM', 1, DIMENSIONS_MAX);
+    if (args.take('ON')) bucket = args.option('ON', args.name('bucket'));
+    else if (args.take('PREFIX')) prefix = args.option('PREFIX', args.key());
+    else if (args.take('PATH')) path = args.option('PATH', args.text('PATH', PATH_BYTES_MAX));
+    else if (args.take('DIM')) dimensions = args.integerOption('DIM', 1, DIMENSIONS_MAX);
     else args.takeSetting();
   }
-  if (bucket === '' || path === '' || dimensions === 0)
-    args.refuse('VINDEX CREATE needs ON bucket, PATH path and DIM n');
+  if (path === '' || dimensions === 0) args.refuse('VINDEX CREATE needs PATH path and DIM n');
   return { type: 'index-create', index, bucket, prefix, path, dimensions, ...args.settings };
 }
 
@@ -113,8 +112,8 @@ function search(args: VectorArguments): Request {
   let query = EMPTY;
   let answer: 'values' | 'keys' = 'values';
   while (args.hasMore) {
-    if (args.take('K')) args.search.count = args.integer('K', 1, COUNT_MAX);
-    else if (args.take('VECTOR')) query = args.anyVector();
+    if (args.take('K')) args.search.count = args.integerOption('K', 1, COUNT_MAX);
+    else if (args.take('VECTOR')) query = args.option('VECTOR', args.anyVector());
     else if (args.take('NOCONTENT')) answer = 'keys';
     else args.takeSearchOption();
   }

@@ -265,7 +265,7 @@ function add(args: VectorArguments): Request {
   const name = args.key();
   let attributes: Uint8Array | null = null;
   while (args.hasMore) {
-    if (args.take('SETATTR')) attributes = args.value();
+    if (args.take('SETATTR')) attributes = args.option('SETATTR', args.value());
     else if (!args.take('CAS')) args.takeSetting();
   }
   return {
@@ -294,10 +294,11 @@ function search(args: VectorArguments): Request {
     else if (args.take('WITHATTRIBS')) withAttributes = true;
     else if (args.take('NORERANK')) mayEstimate = true;
     // The limit on results is checked where the size of the set is known.
-    else if (args.take('COUNT')) args.search.count = args.integer('COUNT', 1, ANY);
+    else if (args.take('COUNT')) args.search.count = args.integerOption('COUNT', 1, ANY);
     else if (args.take('EPSILON')) {
       epsilon = parseDouble(args.word());
       if (!(epsilon > 0 && epsilon < ANY)) args.refuse('invalid EPSILON: it must be a number above 0');
+      args.option('EPSILON', epsilon);
     } else if (!args.take('NOTHREAD')) args.takeSearchOption();
   }
   if (mayEstimate && !withAttributes && args.search.method === 'index') args.search.method = 'estimate';

@@ -2,7 +2,7 @@
  * Reads the arguments of a vector command from left to right. After the first mistake every method returns a harmless value, so a
  * parser reads on and `finish` reports that mistake.
  */
-import { fromUtf8, strictUtf8, utf8 } from '../../codec/bytes.ts';
+import { equalBytes, fromUtf8, strictUtf8, utf8 } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import type { Request } from '../../kv/request.ts';
 import {
@@ -30,6 +30,7 @@ import { parseComponent } from './components.ts';
 import type { SearchTerms, Settings } from './requests.ts';
 
 type Writable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
+type OptionValue = string | number | Uint8Array;
 
 export const ANY = Number.POSITIVE_INFINITY;
 const EMPTY = new Uint8Array(0);
@@ -55,6 +56,8 @@ export class VectorArguments {
   readonly #args: readonly Uint8Array[];
   readonly #context: CommandContext;
   readonly #verb: string;
+  /** The values of the options so far. */
+  #given: Map<string, OptionValue> | null = null;
   #at = 0;
   #mistake: Invalid | null = null;
 
@@ -91,6 +94,23 @@ export class VectorArguments {
     return true;
   }
 
+  /** Returns the value of an option. It may be repeated, but not with another value. */
+  option<Value extends OptionValue>(name: string, value: Value): Value {
+    this.#given ??= new Map();
+    const earlier = this.#given.get(name) ?? value;
+    const isSame =
+      typeof earlier === 'object' && typeof value === 'object'
+        ? equalBytes(earlier, value)
+        : earlier === value;
+    if (!isSame) this.refuse(`contradictory options: ${name} is given twice, with different values`);
+    this.#given.set(name, value);
+    return value;
+  }
+
+  integerOption(name: string, min: number, max: number): number {
+    return this.option(name, this.integer(name, min, max));
+  }
+
   word(): Uint8Array {
     if (this.hasMore) return this.#args[this.#at++];
     this.refuseNext();
@@ -103,8 +123,13 @@ export class VectorArguments {
     return word;
   }
 
+  /** The connection's bucket. */
+  get bucket(): string {
+    return this.#context.bucket;
+  }
+
   set(): { bucket: string; key: Uint8Array } {
-    return { bucket: this.#context.bucket, key: this.key() };
+    return { bucket: this.bucket, key: this.key() };
   }
 
   value(): Uint8Array {
@@ -161,22 +186,24 @@ export class VectorArguments {
   takeSetting(): void {
     const { settings } = this;
     const quantization = QUANTIZATIONS.find(([option]) => this.take(option));
-    if (quantization !== undefined) settings.quantization = quantization[1];
-    else if (this.take('M')) settings.links = this.integer('M', LINKS_MIN, LINKS_MAX);
-    else if (this.take('EF')) settings.buildEffort = this.integer('EF', 1, EFFORT_MAX);
+    if (quantization !== undefined) settings.quantization = this.option('the quantization', quantization[1]);
+    else if (this.take('M')) settings.links = this.integerOption('M', LINKS_MIN, LINKS_MAX);
+    else if (this.take('EF')) settings.buildEffort = this.integerOption('EF', 1, EFFORT_MAX);
     else if (this.take('METRIC')) {
       settings.metric = METRICS.find((metric) => this.take(metric.toUpperCase()));
       if (settings.metric === undefined)
         this.refuse(`invalid METRIC: it must be one of ${METRICS.join(', ')}`);
+      else this.option('METRIC', settings.metric);
     } else this.refuseNext();
   }
 
   /** `EF n`, `FILTER e`, `FILTER-EF n` or `TRUTH`; anything else is a mistake. */
   takeSearchOption(): void {
     const { search } = this;
-    if (this.take('EF')) search.effort = this.integer('EF', 1, EFFORT_MAX);
-    else if (this.take('FILTER')) search.filter = this.text('FILTER', FILTER_LENGTH_MAX);
-    else if (this.take('FILTER-EF')) search.filterEffort = this.integer('FILTER-EF', 0, ANY);
+    if (this.take('EF')) search.effort = this.integerOption('EF', 1, EFFORT_MAX);
+    else if (this.take('FILTER'))
+      search.filter = this.option('FILTER', this.text('FILTER', FILTER_LENGTH_MAX));
+    else if (this.take('FILTER-EF')) search.filterEffort = this.integerOption('FILTER-EF', 0, ANY);
     else if (this.take('TRUTH')) search.method = 'exact';
     else this.refuseNext();
   }
