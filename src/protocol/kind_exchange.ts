@@ -48,9 +48,22 @@ export interface KindExchange {
   readonly marker: string;
   /** The first `ask` must be answered WRONGTYPE if the key is of another kind. */
   exportKey(key: Uint8Array): Exporting;
-  /** Warns about data of the bucket that no key's records hold. */
-  warnOfOmissions?(bucket: string): Exporting;
   importCommand(object: ImportedObject): Words;
+  readonly definitions?: DefinitionExchange;
+}
+
+/** Data of a bucket that belongs to no key, such as an index. Its records follow those of the keys, and are imported one by one. */
+export interface DefinitionExchange {
+  /** The JSON field that marks the records. */
+  readonly marker: string;
+  /** Exports the definitions that concern keys with the prefix. Their commands act on the connection's bucket. */
+  exportAll(bucket: string, prefix: Uint8Array): Exporting;
+  importCommand(object: ImportedObject): Words;
+  /** Whether the words of a Redis command make such a definition. */
+  isCommand(words: readonly Uint8Array[]): boolean;
+  namesBucket(words: readonly Uint8Array[]): boolean;
+  /** Whether the import goes on after the node has refused the command. */
+  isHarmless(refusal: string, words: readonly Uint8Array[], bucket: string): Exporting<boolean>;
 }
 
 export const EXPIRY_FIELD = 'expires_at_ms';

@@ -59,7 +59,7 @@ async function scripted(steps: (string | number)[]): Promise<{ link: BucketLink;
 }
 
 function importTwo(link: BucketLink): Promise<string> {
-  const importer = new Importer(link);
+  const importer = new Importer(link, expect.fail);
   const writes = readWrites(Readable.from([Buffer.from('INCR a\nINCR b')]), null);
   return importer.run(writes).then(
     () => 'done',

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { answerOfReply } from '../../sim/spec/answer.ts';
 import { BucketLink } from '../../src/tools/exchange/bucket_link.ts';
 import { formatRedis } from '../../src/tools/exchange/redis_format.ts';
 import { exportBucket, importBucket } from '../../src/tools/exchange/transfer.ts';
@@ -80,6 +81,7 @@ it('keeps vector sets through both formats, and replaces the key', async () => {
 it.each([
   ['"other"', 'must be "begin"'],
   ['"begin","value":1', 'would be lost'],
+  ['"reduce"', 'needs "input_dimensions"'],
   ['"expire"', 'needs "expires_at_ms"'],
   ['"element","name":"a","vector":[null]', 'array of numbers'],
   ['"element","name":"a","vector":[1],"quantization":"x"', 'must be one of'],
@@ -87,19 +89,67 @@ it.each([
   await expect(load('sets', `{"key":"k","vector_set":${fields}}`)).rejects.toThrow(why);
 });
 
-it('warns that vector indexes and REDUCE projections are not exported', async () => {
-  const create = 'VINDEX CREATE i ON warned PREFIX doc: PATH e DIM 2 Q8 METRIC ip M 16 EF 200';
-  const link = new BucketLink(optionsFor('warned'));
-  await link.ask([create, 'VADD s REDUCE 1 VALUES 2 1 2 a'].map((line) => line.split(' ')));
-  link.close();
+async function ask(bucket: string, ...lines: string[]): Promise<unknown[]> {
+  const link = new BucketLink(optionsFor(bucket));
+  onTestFinished(() => link.close());
+  return (await link.ask(lines.map((line) => line.split(' ')))).map(answerOfReply);
+}
+
+it.each([
+  'jsonl',
+  'redis',
+] as const)('restores REDUCE and vector indexes from the format %s', async (format) => {
+  const [from, to] = [`from-${format}`, `to-${format}`];
+  const reads = [
+    'VADD s VALUES 3 4 2 1 b',
+    'VSIM s VALUES 3 1 2 3 WITHSCORES',
+    `VSEARCH ${format} VECTOR 1 1`,
+    'PEXPIRETIME s',
+  ];
+  await load(
+    from,
+    `VADD s REDUCE 2 VALUES 3 1 2 4 a
+    VINDEX CREATE ${format} PREFIX "\\xff" PATH on DIM 2 NOQUANT METRIC ip M 8 EF 20
+    PEXPIREAT s 9000000000000
+    MSET "\\xff1" '{"on":[1,2]}' uncovered '{"on":[3,4]}'`,
+  );
+  const [file, original] = [await dump(from, format), String(await dump(from))];
+  expect(original).toContain(
+    `{"vector_index":"${format}","prefix_base64":"/w==","path":"on","dimensions":2,"quantization":"f32","metric":"ip","m":8,"ef":20}\n`,
+  );
+  const answers = await ask(from, ...reads);
+  await ask(from, `VINDEX DROP ${format}`);
+  await load(to, file);
+  expect(String(await dump(to))).toBe(original);
+  expect(await ask(to, ...reads)).toEqual(answers);
+});
+
+it('keeps an index whose name an import meets, and warns unless it is the same', async () => {
+  await ask('indexed', 'VINDEX CREATE i PREFIX doc: PATH e DIM 2');
+  const file = String(await dump('indexed'));
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
   onTestFinished(() => write.mockRestore());
-  await dump('warned');
-  await dump('another');
+  await load('indexed', file);
+  expect(write).not.toHaveBeenCalled();
+  await load('indexed', file.replace('"e"', '"other"'));
+  await load('another', `${file}{"key":"a","value":"1"}`);
   expect(write.mock.calls.flat()).toEqual([
-    expect.stringContaining("REDUCE of vector set 's'"),
-    expect.stringContaining(create),
+    expect.stringContaining('VINDEX CREATE name ON indexed PREFIX doc: PATH other DIM 2'),
+    expect.stringContaining('an index on bucket indexed has that name'),
   ]);
+  expect(String(await dump('another'))).toBe('{"key":"a","value":"1"}\n');
+  for (const prefix of ['d', 'doc:1']) expect(String(await dump('indexed', 'jsonl', prefix))).toBe(file);
+  expect(String(await dump('indexed', 'jsonl', 'user:'))).toBe('');
+});
+
+it.each([
+  ['{"vector_index":"j","path":"e"}', 'needs "dimensions"'],
+  ['{"vector_index":"j","path":"e","dimensions":2,"bucket":"b"}', 'would be lost'],
+  ['{"vector_index":"j","path":"e","dimensions":0}', 'invalid DIM'],
+  ['VINDEX CREATE j PATH e on b DIM 2', 'names a bucket'],
+  ['VINDEX DROP i', 'not VINDEX'],
+])('refuses the index record %s', async (record, why) => {
+  await expect(load('sets', record)).rejects.toThrow(why);
 });
 
 it('exports only the keys with a prefix', async () => {

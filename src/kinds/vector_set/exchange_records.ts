@@ -1,9 +1,10 @@
 /**
  * The records of an exported vector set. Each is one command, so a set of any size streams: `begin` deletes the key, each `element`
- * is a VADD, and `expire` comes last, because a set exists only while it has elements. In JSON:
+ * is a VADD of the stored vector, and `reduce` and `expire` come last, because a set exists only while it has elements. In JSON:
  *
  *     {"key":"s","vector_set":"begin"}
  *     {"key":"s","vector_set":"element","name":"a","vector":[0.5,1],"attributes":"{}","quantization":"int8","m":16,"ef":200}
+ *     {"key":"s","vector_set":"reduce","input_dimensions":768}
  *     {"key":"s","vector_set":"expire","expires_at_ms":4102444800000}
  */
 
@@ -14,12 +15,16 @@ import { bytesOf } from '../../vector/floats.ts';
 
 export const PART = 'vector_set';
 const COMMON_FIELDS = [PART, 'key', 'key_base64'];
+export const SETTING_FIELDS = ['quantization', 'metric', 'm', 'ef'];
+const INPUT_FIELD = 'input_dimensions';
 const FIELDS = {
   begin: COMMON_FIELDS,
   element: [
     ...COMMON_FIELDS,
-    ...'name name_base64 vector attributes attributes_base64 quantization metric m ef'.split(' '),
+    ...'name name_base64 vector attributes attributes_base64'.split(' '),
+    ...SETTING_FIELDS,
   ],
+  reduce: [...COMMON_FIELDS, INPUT_FIELD],
   expire: [...COMMON_FIELDS, EXPIRY_FIELD],
 };
 
@@ -40,6 +45,7 @@ export type VectorRecord = { readonly key: Uint8Array } & (
       readonly attributes: Uint8Array | null;
       readonly settings: VectorSettings;
     }
+  | { readonly part: 'reduce'; readonly inputDimensions: string }
   | { readonly part: 'expire'; readonly expiresAtMs: number }
 );
 
@@ -53,14 +59,26 @@ const QUANTIZATION_OPTIONS: ReadonlyMap<string | null, string> = new Map([
 export function recordOf(record: VectorRecord): ExportRecord {
   const fields: Record<string, ExportRecord['fields'][string]> = { [PART]: record.part };
   if (record.part === 'expire') fields[EXPIRY_FIELD] = record.expiresAtMs;
+  if (record.part === 'reduce') fields[INPUT_FIELD] = Number(record.inputDimensions);
   if (record.part === 'element') {
     fields.name = record.name;
     fields.vector = new Float32Array(record.vector);
     if (record.attributes !== null) fields.attributes = record.attributes;
-    for (const [name, text] of Object.entries(record.settings))
-      if (text !== null) fields[name] = Number(text) || text;
+    Object.assign(fields, settingFields(record.settings));
   }
   return { words: wordsOf(record), fields };
+}
+
+export function settingFields(settings: VectorSettings): ExportRecord['fields'] {
+  const given = Object.entries(settings).filter(([, text]) => text !== null);
+  return Object.fromEntries(given.map(([name, text]) => [name, Number(text) || text]));
+}
+
+export function settingsIn(object: ImportedObject): VectorSettings {
+  const [quantization, metric, m, ef] = SETTING_FIELDS.map((name) => optionalText(object, name));
+  if (quantization !== null && !QUANTIZATION_OPTIONS.has(quantization))
+    object.refuse(`"quantization" must be one of ${[...QUANTIZATION_OPTIONS.keys()].join(', ')}`);
+  return { quantization, metric, m, ef };
 }
 
 export function importCommand(object: ImportedObject): Words {
@@ -69,6 +87,7 @@ export function importCommand(object: ImportedObject): Words {
 
 function wordsOf(record: VectorRecord): Words {
   if (record.part === 'begin') return ['DEL', record.key];
+  if (record.part === 'reduce') return ['VPROJECT', record.key, record.inputDimensions];
   if (record.part === 'expire') return ['PEXPIREAT', record.key, String(record.expiresAtMs)];
   const { key, name, vector, attributes, settings } = record;
   const blob = bytesOf(new Float32Array(vector));
@@ -91,8 +110,8 @@ export function optionsOf({ quantization, metric, m, ef }: VectorSettings): stri
 function vectorRecordOf(object: ImportedObject): VectorRecord {
   const { fields } = object;
   const part = optionalText(object, PART);
-  if (part !== 'begin' && part !== 'element' && part !== 'expire')
-    object.refuse(`"${PART}" must be "begin", "element" or "expire"`);
+  if (part !== 'begin' && part !== 'element' && part !== 'reduce' && part !== 'expire')
+    object.refuse(`"${PART}" must be "begin", "element", "reduce" or "expire"`);
   for (const name of fields.keys())
     if (!FIELDS[part].includes(name))
       object.refuse(`the field ${JSON.stringify(name)} would be lost: "${part}" does not take it`);
@@ -100,6 +119,11 @@ function vectorRecordOf(object: ImportedObject): VectorRecord {
   const key = object.bytes('key');
   if (part === 'begin') return { part, key };
   if (part === 'element') return elementOf(object, key);
+  if (part === 'reduce') {
+    const inputDimensions = optionalText(object, INPUT_FIELD);
+    if (inputDimensions === null) object.refuse(`"reduce" needs "${INPUT_FIELD}"`);
+    return { part, key, inputDimensions };
+  }
   const expiresAtMs = object.expiresAtMs();
   if (expiresAtMs === null) object.refuse(`"expire" needs "${EXPIRY_FIELD}"`);
   return { part, key, expiresAtMs };
@@ -110,11 +134,6 @@ function elementOf(object: ImportedObject, key: Uint8Array): VectorRecord {
   const vector: unknown = JSON.parse(fields.get('vector') ?? 'null');
   if (!Array.isArray(vector) || vector.some((component) => typeof component !== 'number'))
     object.refuse('"vector" must be an array of numbers');
-  const [quantization, metric, m, ef] = ['quantization', 'metric', 'm', 'ef'].map((name) =>
-    optionalText(object, name),
-  );
-  if (quantization !== null && !QUANTIZATION_OPTIONS.has(quantization))
-    object.refuse(`"quantization" must be one of ${[...QUANTIZATION_OPTIONS.keys()].join(', ')}`);
   const attributes =
     fields.has('attributes') || fields.has('attributes_base64') ? object.bytes('attributes') : null;
   return {
@@ -123,7 +142,7 @@ function elementOf(object: ImportedObject, key: Uint8Array): VectorRecord {
     name: object.bytes('name'),
     vector,
     attributes,
-    settings: { quantization, metric, m, ef },
+    settings: settingsIn(object),
   };
 }
 

@@ -3,8 +3,9 @@
 import type { Catalogue } from '../../kv/live_keys.ts';
 import type { Kind } from '../../protocol/entry.ts';
 import { importCommand, PART } from './exchange_records.ts';
-import { exportSet, warnOfIndexes } from './export.ts';
+import { exportSet } from './export.ts';
 import { INDEX_COMMANDS } from './index_commands.ts';
+import { INDEX_EXCHANGE } from './index_exchange.ts';
 import { VECTOR_SET_TAG } from './records.ts';
 import { VECTORS_REVISION } from './requests.ts';
 import { SET_COMMANDS } from './set_commands.ts';
@@ -25,5 +26,5 @@ export const VECTOR_SET = {
     follow: (host) => new VectorUpkeep(host),
   },
   entries: [...SET_COMMANDS, ...INDEX_COMMANDS],
-  exchange: { marker: PART, exportKey: exportSet, warnOfOmissions: warnOfIndexes, importCommand },
+  exchange: { marker: PART, exportKey: exportSet, importCommand, definitions: INDEX_EXCHANGE },
 } satisfies Kind;

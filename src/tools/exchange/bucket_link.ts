@@ -38,6 +38,10 @@ export class BucketLink {
     this.#dialsLeft = addresses.length;
   }
 
+  get bucket(): string {
+    return this.#options.bucket;
+  }
+
   /**
    * @param onDoubt Called when an attempt has failed but may still take effect.
    * @throws ClientError `CONNECTION` at the timeout, `REPLY` if the login or the bucket is refused.

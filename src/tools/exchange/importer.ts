@@ -11,6 +11,7 @@ import type { CommandParts } from '../../client/command_connection.ts';
 import { integerOf } from '../../protocol/kind_exchange.ts';
 import { TRANSACTION_COMMANDS_MAX } from '../../protocol/transaction_commands.ts';
 import type { BucketLink } from './bucket_link.ts';
+import { outcomeOf, type Warn } from './read_kinds.ts';
 import { RecordError, type Write } from './record.ts';
 
 const BATCH_BYTES = 1024 * 1024;
@@ -24,14 +25,16 @@ export class Importer {
   /** Records known to be applied: always the first ones of the input. */
   imported = 0;
   readonly #link: BucketLink;
+  readonly #warn: Warn;
   #lastLine = 0;
   /** The writes that were sent but neither acknowledged nor refused. */
   #inDoubt: readonly Write[] = [];
   #session: string | null = null;
   #number = 0;
 
-  constructor(link: BucketLink) {
+  constructor(link: BucketLink, warn: Warn) {
     this.#link = link;
+    this.#warn = warn;
   }
 
   /** @throws RecordError, ClientError */
@@ -71,7 +74,7 @@ export class Importer {
       this.#session = null;
       refusal = await this.#send(batch);
     }
-    if (refusal === null) {
+    if (refusal === null || (await this.#isHarmless(batch[0], refusal))) {
       this.imported += batch.length;
       this.#lastLine = batch[batch.length - 1].line;
       return;
@@ -80,6 +83,11 @@ export class Importer {
     const half = batch.length >> 1;
     await this.#apply(batch.slice(0, half));
     await this.#apply(batch.slice(half));
+  }
+
+  async #isHarmless({ words, definitions }: Write, refusal: string): Promise<boolean> {
+    if (definitions === undefined) return false;
+    return await outcomeOf(definitions.isHarmless(refusal, words, this.#link.bucket), this.#link, this.#warn);
   }
 
   /** @returns null when the batch is applied, or the reason why it certainly is not. */
@@ -113,9 +121,11 @@ async function* inBatches(writes: AsyncIterable<Write>): AsyncGenerator<Write[]>
   let bytes = 0;
   try {
     for await (const write of writes) {
+      const isAlone = write.definitions !== undefined;
+      if (isAlone && batch.length > 0) yield batch.splice(0);
       batch.push(write);
       for (const word of write.words) bytes += word.length + WORD_BYTES;
-      if (batch.length < TRANSACTION_COMMANDS_MAX && bytes < BATCH_BYTES) continue;
+      if (!isAlone && batch.length < TRANSACTION_COMMANDS_MAX && bytes < BATCH_BYTES) continue;
       yield batch;
       batch = [];
       bytes = 0;

@@ -18,13 +18,13 @@ const EXPIRY_MS_MIN = 1e11;
 const FIELDS_SHOWN = 10;
 const KEY_HINT = 'to store each object whole, name its key with --key FIELD';
 
-export function formatJson(entry: Entry | KindRecord): Buffer {
+export function formatJson(entry: Entry | KindRecord | ExportRecord): Buffer {
   const fields =
     'words' in entry
       ? entry.fields
       : { value: entry.value, ...(entry.expiresAtMs !== null && { [EXPIRY_FIELD]: entry.expiresAtMs }) };
-  const texts = Object.entries({ key: entry.key, ...fields }).map(([name, value]) =>
-    formatField(name, value),
+  const texts = Object.entries({ ...('key' in entry && { key: entry.key }), ...fields }).map(
+    ([name, value]) => formatField(name, value),
   );
   return Buffer.from(`{${texts.join()}}\n`);
 }

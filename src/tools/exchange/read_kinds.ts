@@ -1,8 +1,15 @@
-/** Exports values other than strings: runs each value kind's exporter (`protocol/kind_exchange.ts`) over a link. */
+/** Exports values other than strings, and definitions: runs each value kind's exporter (`protocol/kind_exchange.ts`) over a link. */
 
+import { assert } from '../../base/assert.ts';
 import { toError } from '../../base/errors.ts';
 import { KINDS } from '../../kinds/index.ts';
-import type { Exporting, ExportRecord, KindExchange, ReadReply } from '../../protocol/kind_exchange.ts';
+import type {
+  DefinitionExchange,
+  Exporting,
+  ExportRecord,
+  KindExchange,
+  ReadReply,
+} from '../../protocol/kind_exchange.ts';
 import type { BucketLink } from './bucket_link.ts';
 import type { KindRecord } from './record.ts';
 
@@ -11,6 +18,10 @@ export type Warn = (message: string) => void;
 
 export function exchanges(): KindExchange[] {
   return KINDS.flatMap(({ exchange }) => exchange ?? []);
+}
+
+export function definitionExchanges(): DefinitionExchange[] {
+  return exchanges().flatMap(({ definitions }) => definitions ?? []);
 }
 
 export function isWrongType(reply: ReadReply): boolean {
@@ -33,16 +44,30 @@ export async function* readKind(link: Link, key: Buffer, warn: Warn): AsyncGener
   }
 }
 
-export async function warnOfOmissions(link: Link, bucket: string, warn: Warn): Promise<void> {
-  for (const exchange of exchanges()) {
-    // This generator yields no records, so one `next` runs it to its end.
-    if (exchange.warnOfOmissions !== undefined)
-      await drive(exchange.warnOfOmissions(bucket), link, warn).next();
-  }
+export async function* readDefinitions(
+  link: Link,
+  bucket: string,
+  prefix: Buffer,
+  warn: Warn,
+): AsyncGenerator<readonly ExportRecord[]> {
+  for (const definitions of definitionExchanges())
+    yield* drive(definitions.exportAll(bucket, prefix), link, warn);
 }
 
-async function* drive(exporting: Exporting, link: Link, warn: Warn): AsyncGenerator<readonly ExportRecord[]> {
-  for (let next = exporting.next([]); next.done !== true; ) {
+/** Runs an exporter that makes no records. */
+export async function outcomeOf<T>(exporting: Exporting<T>, link: Link, warn: Warn): Promise<T> {
+  const { done, value } = await drive(exporting, link, warn).next();
+  assert(done === true, 'the exporter makes no records');
+  return value;
+}
+
+async function* drive<T>(
+  exporting: Exporting<T>,
+  link: Link,
+  warn: Warn,
+): AsyncGenerator<readonly ExportRecord[], T> {
+  let next = exporting.next([]);
+  while (next.done !== true) {
     const step = next.value;
     let replies: readonly ReadReply[] = [];
     if ('ask' in step) replies = await link.ask(step.ask);
@@ -51,4 +76,5 @@ async function* drive(exporting: Exporting, link: Link, warn: Warn): AsyncGenera
     else yield step.records;
     next = exporting.next(replies);
   }
+  return next.value;
 }

@@ -4,7 +4,7 @@ import { decodeInput } from './decode_input.ts';
 import { Input } from './input.ts';
 import { entryOf, importedObject } from './json_format.ts';
 import { jsonObjects } from './json_objects.ts';
-import { exchanges } from './read_kinds.ts';
+import { definitionExchanges, exchanges } from './read_kinds.ts';
 import { RecordError, setCommand, toBuffer, type Write } from './record.ts';
 import { redisWrites } from './redis_format.ts';
 
@@ -17,11 +17,13 @@ export async function* readWrites(
   const first = await input.peek();
   if (first === '{' || first === '[') {
     for await (const object of jsonObjects(input)) {
-      const kind =
-        keyField === null ? exchanges().find(({ marker }) => object.fields.has(marker)) : undefined;
+      const isMarked = ({ marker }: { marker: string }): boolean =>
+        keyField === null && object.fields.has(marker);
+      const definitions = definitionExchanges().find(isMarked);
+      const kind = definitions ?? exchanges().find(isMarked);
       const words =
         kind?.importCommand(importedObject(object)).map(toBuffer) ?? setCommand(entryOf(object, keyField));
-      yield { line: object.line, words };
+      yield { line: object.line, words, ...(definitions && { definitions }) };
     }
     return;
   }

@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { EnvelopeError } from '../../base/errors.ts';
-import type { ExportRecord, ReadReply } from '../../protocol/kind_exchange.ts';
+import type { DefinitionExchange, ExportRecord, ReadReply } from '../../protocol/kind_exchange.ts';
 import { bulkBytesOf } from '../../protocol/kind_exchange.ts';
 
 /** A key as it was at one moment. */
@@ -25,6 +25,8 @@ export interface Write {
   /** The line on which the record starts. */
   readonly line: number;
   readonly words: readonly Buffer[];
+  /** Set if the record is a definition, which a transaction cannot hold. */
+  readonly definitions?: DefinitionExchange;
 }
 
 /** A record that is malformed, or that the cluster refused. */

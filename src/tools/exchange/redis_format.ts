@@ -1,21 +1,22 @@
 /**
  * Writes and reads Redis commands. An export has one RESP command per record, as `redis-cli --pipe` expects. An import may
- * mix RESP with inline commands and `#` comments; it accepts only writes of named keys.
+ * mix RESP with inline commands and `#` comments; it accepts only writes of named keys, and definitions of indexes.
  */
 
 import { splitWords } from '../../client/split_words.ts';
 import { COMMAND_TABLE } from '../../kinds/index.ts';
 import { isWord, printable, WORDS_MAX } from '../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
+import type { ExportRecord } from '../../protocol/kind_exchange.ts';
 import type { Input } from './input.ts';
-import type { KindRecord } from './record.ts';
+import { definitionExchanges } from './read_kinds.ts';
 import { type Entry, RecordError, requireUtf8, setCommand, toBuffer, type Write } from './record.ts';
 
 const CRLF = Buffer.from('\r\n');
 /** This only bounds memory. The node enforces a lower limit, and states it in its error. */
 const COMMAND_BYTES_MAX = 2 * DEFAULT_LIMITS.valueBytes;
 
-export function formatRedis(entry: Entry | KindRecord): Buffer {
+export function formatRedis(entry: Entry | ExportRecord): Buffer {
   const words = 'words' in entry ? entry.words.map(toBuffer) : setCommand(entry);
   const bulks = words.flatMap((word) => [Buffer.from(`$${word.length}\r\n`), word, CRLF]);
   return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...bulks]);
@@ -30,9 +31,11 @@ export async function* redisWrites(input: Input): AsyncGenerator<Write> {
       continue;
     }
     const words = first === '*' ? await readResp(input) : await readInline(input);
-    const refusal = refusalOf(words);
+    const definitions = definitionExchanges().find(({ isCommand }) => isCommand(words));
+    if (definitions?.namesBucket(words)) throw new RecordError(line, namesBucket(printable(words[0])));
+    const refusal = definitions === undefined ? refusalOf(words) : null;
     if (refusal !== null) throw new RecordError(line, refusal);
-    yield { line, words };
+    yield { line, words, ...(definitions && { definitions }) };
   }
 }
 
@@ -113,8 +116,12 @@ function refusalOf(words: readonly Buffer[]): string | null {
     verb === 'USE' ||
     (verb === 'COPY' && words.slice(3).some((word) => isWord(word, 'DB')))
   ) {
-    return `${verb} names a bucket; remove it and use --bucket`;
+    return namesBucket(verb);
   }
   const writesKeys = access === 'write' && ['first', 'two', 'pairs', 'all'].includes(keys);
   return writesKeys ? null : `import takes only writes of named keys, not ${verb}`;
+}
+
+function namesBucket(verb: string): string {
+  return `${verb} names a bucket; remove it and use --bucket`;
 }

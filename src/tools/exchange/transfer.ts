@@ -8,7 +8,7 @@ import { BucketLink, type LinkOptions } from './bucket_link.ts';
 import { Importer } from './importer.ts';
 import { formatJson } from './json_format.ts';
 import { readBucket } from './read_bucket.ts';
-import { warnOfOmissions } from './read_kinds.ts';
+import { readDefinitions } from './read_kinds.ts';
 import { readWrites } from './read_writes.ts';
 import { formatRedis } from './redis_format.ts';
 import { writeWhole } from './write_whole.ts';
@@ -35,17 +35,19 @@ const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 export async function exportBucket(options: ExportOptions): Promise<number | null> {
   const { path, format, prefix, onProgress } = options;
   const link = new BucketLink(options);
+  const formatRecord = format === 'redis' ? formatRedis : formatJson;
   let keys = 0;
   async function* chunks(): AsyncGenerator<Buffer> {
     let bytes = 0;
     for await (const entries of readBucket(link, Buffer.from(prefix), warn)) {
-      const chunk = Buffer.concat(entries.map(format === 'redis' ? formatRedis : formatJson));
+      const chunk = Buffer.concat(entries.map(formatRecord));
       yield chunk;
       keys += entries.filter((entry) => !('words' in entry) || entry.isFirst).length;
       bytes += chunk.length;
       onProgress(bytes, null);
     }
-    await warnOfOmissions(link, options.bucket, warn);
+    for await (const records of readDefinitions(link, options.bucket, Buffer.from(prefix), warn))
+      yield Buffer.concat(records.map(formatRecord));
   }
   const outcome = path === null ? 'The output is incomplete.' : `${path} was not written.`;
   const restoreSignals = exitOnSignal(() => `interrupted\n${outcome}`);
@@ -76,7 +78,7 @@ export async function importBucket(options: ImportOptions): Promise<number> {
     }
   }
   const link = new BucketLink(options);
-  const importer = new Importer(link);
+  const importer = new Importer(link, warn);
   const describe = (error: unknown): string => `${path ?? 'standard input'}: ${importer.describeStop(error)}`;
   const restoreSignals = exitOnSignal(() => describe('interrupted'));
   try {
