@@ -17,9 +17,9 @@ import { type DeletedRanges, isHidden, rangeContaining, withRange } from './draf
 import { nameOf } from './key_name.ts';
 import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 import { recordCost } from './slices.ts';
-import type { Work } from './work.ts';
+import { finish, type Work } from './work.ts';
 
-/** Beyond this many keys a fork sorts each write at once, so that a scan after many writes causes no long pause. */
+/** Beyond this many keys a fork sorts its writes unasked, so that a scan after many writes causes no long pause. */
 const FORK_UNSORTED_MAX = size('fork-unsorted-keys', 1024, 2);
 
 export class Draft implements KeyValueStore {
@@ -29,6 +29,8 @@ export class Draft implements KeyValueStore {
   readonly #changes = new Map<string, Change>();
   /** The same changes in key order. Undefined until an iterator needs them, since most transactions use none. */
   #sorted: ChangeTree | undefined;
+  /** The changes that `#sorted` lacks, oldest first. Sorting them can cost more than the writes, so it waits for an iterator. */
+  #unsorted: Change[] = [];
   #unsortedMax = Number.POSITIVE_INFINITY;
   #deleted: DeletedRanges = [];
   #sequence = 0;
@@ -93,18 +95,17 @@ export class Draft implements KeyValueStore {
 
   /** The draft must not change meanwhile. */
   *prepareIterator(): Work<void> {
-    if (this.#sorted !== undefined) return;
-    let sorted: ChangeTree = null;
-    for (const change of this.#changes.values()) {
+    let sorted = this.#sorted ?? null;
+    for (const change of this.#toSort()) {
       sorted = withItem(sorted, change);
       yield 2 * recordCost(change.key.length, 0);
     }
     this.#sorted = sorted;
+    this.#unsorted = [];
   }
 
   iterator(range: IteratorRange = {}): KeyValueIterator {
-    this.#sorted ??= this.#sort();
-    return new DraftIterator(this.#base.iterator(range), range, this.#sorted, this.#deleted);
+    return new DraftIterator(this.#base.iterator(range), range, this.#sort(), this.#deleted);
   }
 
   /**
@@ -132,11 +133,16 @@ export class Draft implements KeyValueStore {
   #write(key: Uint8Array, value: ValueOrLarge | null): void {
     const change = { key: key.slice(), value, sequence: ++this.#sequence };
     this.#changes.set(nameOf(key), change);
-    if (this.#sorted !== undefined) this.#sorted = withItem(this.#sorted, change);
-    else if (this.#changes.size > this.#unsortedMax) this.#sorted = this.#sort();
+    const unsorted = this.#sorted === undefined ? this.#changes.size : this.#unsorted.push(change);
+    if (unsorted > this.#unsortedMax) this.#sort();
   }
 
   #sort(): ChangeTree {
-    return [...this.#changes.values()].reduce<ChangeTree>(withItem, null);
+    finish(this.prepareIterator());
+    return this.#sorted ?? null;
+  }
+
+  #toSort(): Iterable<Change> {
+    return this.#sorted === undefined ? this.#changes.values() : this.#unsorted;
   }
 }
