@@ -110,6 +110,16 @@ export class Writes {
     return command(['SET', key, 'text'], 'OK');
   }
 
+  /** Copies the set that most commands go to. */
+  copy({ sets }: State): Command {
+    const to = this.#random.pick(SET_KEYS.filter((key) => key !== this.#busyKey));
+    const options = this.#random.pick([[], ['REPLACE']]);
+    const set = sets.get(this.#busyKey);
+    const isCopied = set !== undefined && (options.length > 0 || !sets.has(to));
+    if (isCopied) sets.set(to, set === 'string' ? set : { ...set, elements: new Map(set.elements) });
+    return command(['COPY', this.#busyKey, to, ...options], Number(isCopied));
+  }
+
   /** Creates the index, or drops it if it exists. */
   ofIndex({ indexes }: State, name: string): Command {
     if (indexes.delete(name)) return command(['VINDEX', 'DROP', name], 'OK');

@@ -20,7 +20,7 @@ const PATIENCE_MS = 200;
 const RETRY_MS = 20;
 const GIVE_UP_MS = 30_000;
 /** Errors that faults explain. */
-const TRANSIENT = /^!(UNAVAILABLE|OVERLOADED|UNKNOWN|CORRUPTION)\b|too stale/;
+const TRANSIENT = /^!(UNAVAILABLE|OVERLOADED|UNKNOWN|CORRUPTION)\b|too stale|cannot be copied/;
 /** A Lua script that runs a batch of commands at most once. It stores the last batch's number in the key `batch`. */
 const SCRIPT = `redis.call('SELECT', 1)
 if tonumber(redis.call('GET', 'batch') or 0) >= tonumber(ARGV[1]) then return 'repeated' end

@@ -131,6 +131,8 @@ class VectorTest {
         if (typeof state.sets.get(words[1]) === 'object' && !words.includes('ELE'))
           return { words, accepts: (answer) => fits(then, answer) };
       }
+      // Only batches copy: a session would store the refusal of a node that has not heard from all members yet.
+      if (random.chance(4)) return this.#writes.copy(state);
       return random.chance(8) ? this.#writes.large(state) : this.#writes.small(state);
     });
   }
