@@ -200,6 +200,8 @@ export const LIMIT_CASES: readonly LimitCase[] = [
       [
         ['VSETATTR', 'set', 'text', `{"a":[${fill('{"b":1},')}0]}`],
         ['VGETATTR', 'set', 'text'],
+        ['MEMORY', 'USAGE', 'set'],
+        ['COPY', 'set', 'copy'],
       ],
       [
         [

@@ -45,9 +45,13 @@ async function filled(): Promise<ProcessCluster> {
   const file = `${cluster.directory}/keys.txt`;
   writeFileSync(
     file,
-    [...KEYS.map((key) => `SET ${key} v-${key}`), 'VADD vectors VALUES 2 1 0 one'].join('\n'),
+    [
+      ...KEYS.map((key) => `SET ${key} v-${key}`),
+      'VADD vectors REDUCE 1 VALUES 2 1 0 one',
+      'VINDEX CREATE i PREFIX doc: PATH v DIM 2',
+    ].join('\n'),
   );
-  expect(await cluster.run('import', file, '--node', at(port))).toContain('1101');
+  expect(await cluster.run('import', file, '--node', at(port))).toContain('1102');
   return cluster;
 }
 
@@ -60,7 +64,12 @@ async function expectAllKeys(cluster: ProcessCluster, port: number): Promise<voi
     .split('\n')
     .map((line) => JSON.parse(line));
   expect(records.slice(0, KEYS.length)).toEqual(KEYS.map((key) => ({ key, value: `v-${key}` })));
-  expect(records.slice(KEYS.length)).toMatchObject([{ vector_set: 'begin' }, { name: 'one' }]);
+  expect(records.slice(KEYS.length)).toMatchObject([
+    { vector_set: 'begin' },
+    { name: 'one' },
+    { input_dimensions: 2 },
+    { vector_index: 'i' },
+  ]);
 }
 
 it('shards go through import, an archive, a restore to fewer nodes, and export', async () => {

@@ -234,6 +234,13 @@ describe('commands over several shards', () => {
     expect(info[info.indexOf('size') + 1]).toBe(60);
   });
 
+  it('copy a vector set within its shard only, also in a transaction over shards', () => {
+    client.pipeline(`DEL ${A} ${B}`, `VADD ${A} VALUES 1 1 a`);
+    expect(client.ask(`COPY ${A} ${B}`)).toMatch(/^-CROSSSLOT/);
+    expect(client.pipeline('MULTI', `COPY ${A} {${A}}copy`, `SET ${B} 1`, 'EXEC').at(-1)).toEqual([1, 'OK']);
+    expect(client.pipeline(`DEL ${A} ${B}`, `VCARD {${A}}copy`, `DEL {${A}}copy`)).toEqual([2, 1, 1]);
+  });
+
   it('redirect only a connection that has asked for the slots', () => {
     const smart = rig.client(1);
     const slots = smart.ask('CLUSTER SLOTS');
