@@ -2,7 +2,7 @@
  * The committed log as explorers need it: the writes to their buckets, and the state machine's time after each entry. An
  * entry is recorded when it first appears in any log, and counts once it is committed.
  */
-import type { Write } from '../../../src/kv/request.ts';
+import type { Request, Write } from '../../../src/kv/request.ts';
 import { decodeWrite, type TimedWrite } from '../../../src/kv/write_codec.ts';
 import { isExplorerBucket } from './buckets.ts';
 
@@ -38,7 +38,7 @@ export class EntryLog {
     const buckets = bucketsOf(write);
     const isOwned = buckets.some(isExplorerBucket) || (buckets.length === 0 && write.type !== 'tick');
     const isTimeless = TIMELESS.has(write.type);
-    const kept = isOwned ? decodeWrite(payload.slice()).write : null;
+    const kept = isOwned ? asInModel(decodeWrite(payload.slice()).write) : null;
     this.#noted.set(`${index}/${term}`, { timeMs, isTimeless, write: kept });
   }
 
@@ -74,6 +74,24 @@ export class EntryLog {
       this.#times.push(isMoved ? Math.max(before, noted.timeMs) : before);
       if (noted !== undefined && noted.write !== null) this.#writes.push({ index, write: noted.write });
     }
+  }
+}
+
+/** COPY and MEMORY USAGE have two requests each, which differ only for vector sets. The model knows the earlier ones. */
+function asInModel<R extends Request>(request: R): R {
+  const known: Request = request;
+  switch (known.type) {
+    case 'copy-any':
+      return { ...request, type: 'copy' };
+    case 'describe':
+      return known.aspect === 'all-bytes' ? { ...request, aspect: 'bytes' } : request;
+    case 'transaction':
+      return { ...request, success: known.success.map(asInModel), failure: known.failure.map(asInModel) };
+    case 'session-write':
+    case 'lane-write':
+      return { ...request, write: asInModel(known.write) };
+    default:
+      return request;
   }
 }
 
