@@ -6,6 +6,7 @@
 import { assert } from '../base/assert.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import type { Catalogue, LiveKeys, MachineState } from './live_keys.ts';
+import type { DerivedIndexes } from './reading.ts';
 import type { OfKey } from './request.ts';
 import type { Result } from './result.ts';
 import type { Head, StoredValue } from './stored_value.ts';
@@ -74,8 +75,8 @@ export interface FollowerHost extends KeyValueStore {
   /** Set it to have `settle` called when the entry ends. */
   needsSettling: boolean;
   updateCatalogue(change: Partial<Catalogue>): void;
-  /** Reports a changed or freed collection to the derived indexes. */
-  onCollectionChanged(collection: number): void;
+  /** Null in a fork, whose entries may never commit. */
+  readonly indexes: DerivedIndexes | null;
 }
 
 const KINDS: ValueKind[] = [];

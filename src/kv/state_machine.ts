@@ -144,7 +144,7 @@ export class StateMachine {
   /** Without indexes, a search reads the whole collection. */
   useIndexes(indexes: DerivedIndexes): void {
     this.#indexes = indexes;
-    this.#store.onCollectionChanged = (id) => indexes.wake(id);
+    this.#store.indexes = indexes;
   }
 
   /** Pins the current state for a long read. */

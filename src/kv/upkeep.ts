@@ -25,14 +25,14 @@ import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_stor
 import type { Follower, FollowerHost } from './kind.ts';
 import { valueKinds } from './kind.ts';
 import type { Catalogue, MachineState } from './live_keys.ts';
+import type { DerivedIndexes } from './reading.ts';
 import { recordCost } from './slices.ts';
 import type { Head } from './stored_value.ts';
 import { decodeStored, isTagged, PLAIN } from './stored_value.ts';
 import type { Work } from './work.ts';
 
 export class Upkeep implements FollowerHost {
-  /** Called when the entry being applied changes or frees a collection. */
-  onCollectionChanged: (collection: number) => void = () => {};
+  indexes: DerivedIndexes | null = null;
   state: MachineState;
   needsSettling = false;
   readonly followers: readonly Follower[];

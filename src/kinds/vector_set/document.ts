@@ -8,6 +8,15 @@ import { type Step, scanJson } from '../json/json_scan.ts';
 /** A document's other fields are stored next to its vector up to this length, so filters need not parse the vector. */
 const REST_LENGTH_MAX = 4096;
 const EMPTY = new Uint8Array(0);
+/** JSON's types by their first character. */
+const TYPES: Readonly<Record<string, string>> = {
+  '"': 'a string',
+  '{': 'an object',
+  t: 'a boolean',
+  f: 'a boolean',
+  n: 'null',
+};
+const NOT_NUMBERS = 'the array has an element that is not a number';
 
 /** Returns null for an invalid path. A leading `$.` is allowed, as in JSONPath. */
 export function stepsOf(path: string): Step[] | null {
@@ -41,25 +50,51 @@ export function* parseFields(bytes: Uint8Array, paths: readonly (readonly string
   return root;
 }
 
-/**
- * Returns null unless the path holds an array of valid numbers with the right length. `attributes` is empty if the rest of
- * the document is too long.
- */
-export function* vectorIn(
+export interface Embedding {
+  readonly vector: Uint8Array;
+  /** The rest of the document, or empty if that is too long. */
+  readonly attributes: Uint8Array;
+}
+
+/** Why a value has no vector. `why` quotes no text of the value. */
+export interface Unusable {
+  readonly problem: 'absent' | 'malformed';
+  readonly why: string;
+}
+
+/** Finds an array of valid numbers with the right length at the path. */
+export function* embeddingIn(
   value: Uint8Array,
   path: string,
   dimensions: number,
-): Work<{ readonly vector: Uint8Array; readonly attributes: Uint8Array } | null> {
+): Work<Embedding | Unusable> {
   const text = textOf(value);
   const scan = yield* scanJson(text, stepsOf(path) ?? []);
-  if (scan?.partValues !== 1 + dimensions || scan.part === null) return null;
+  if (scan === null) return { problem: 'absent', why: 'the value is not JSON' };
+  if (scan.part === null) return { problem: 'absent', why: 'the value has nothing at the path' };
   const { start, end } = scan.part;
-  const numbers: unknown = JSON.parse(text.slice(start, end));
-  if (!Array.isArray(numbers) || numbers.some((number) => typeof number !== 'number')) return null;
+  if (text[start] !== '[')
+    return malformed(`expected an array of ${dimensions} numbers, got ${TYPES[text[start]] ?? 'a number'}`);
+  if (scan.partObjects > 0 || text.lastIndexOf('[', end - 1) > start) return malformed(NOT_NUMBERS);
+  if (scan.partValues !== 1 + dimensions)
+    return malformed(`expected ${dimensions} numbers, got ${scan.partValues - 1}`);
+  const numbers: number[] = JSON.parse(text.slice(start, end));
+  if (numbers.some((number) => typeof number !== 'number')) return malformed(NOT_NUMBERS);
   const vector = new Float32Array(numbers);
-  if (componentProblem(vector) !== null) return null;
+  const problem = componentProblem(vector);
+  if (problem !== null) return malformed(problem);
   const rest = `${text.slice(0, start)}[]${text.slice(end)}`;
   return { vector: bytesOf(vector), attributes: rest.length <= REST_LENGTH_MAX ? utf8(rest) : EMPTY };
+}
+
+/** Like `embeddingIn`, but returns null for an unusable value. */
+export function* vectorIn(value: Uint8Array, path: string, dimensions: number): Work<Embedding | null> {
+  const found = yield* embeddingIn(value, path, dimensions);
+  return 'why' in found ? null : found;
+}
+
+function malformed(why: string): Unusable {
+  return { problem: 'malformed', why };
 }
 
 function textOf(bytes: Uint8Array): string {

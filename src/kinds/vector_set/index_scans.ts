@@ -7,15 +7,16 @@ import { bucketPrefix } from '../../kv/key_space.ts';
 import type { Reading } from '../../kv/reading.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
+import { itemsOf } from '../../kv/shard/division.ts';
 import { decodeStored } from '../../kv/stored_value.ts';
 import { Visibility } from '../../kv/visibility.ts';
 import { floatsOf, scoreOf } from '../../vector/floats.ts';
 import type { Steps } from '../../vector/structure.ts';
 import type { IndexDefinition } from './catalogue.ts';
 import { Collection } from './collection.ts';
-import { vectorIn } from './document.ts';
+import { embeddingIn, vectorIn } from './document.ts';
 import type { IndexScan } from './requests.ts';
-import { type Accepts, LOOKUP_WORK, Search } from './search.ts';
+import { type Accepts, LOOKUP_WORK, Search, vectorIndexesOf } from './search.ts';
 import { vectorProblem } from './set_points.ts';
 import { describe, fieldsResult, matcherOf } from './set_scans.ts';
 import { noSuchIndex } from './upkeep.ts';
@@ -37,7 +38,7 @@ export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
   const { bucket, prefix, path, scanned, backlog } = index;
   const fields = describe(reading, collection);
   const state = backlog === null && fields.pending === 0 ? 'ready' : 'building';
-  return fieldsResult({
+  const info = fieldsResult({
     state,
     bucket,
     prefix,
@@ -46,6 +47,23 @@ export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
     skipped: collection.skipped,
     ...fields,
   });
+  // It comes last, because earlier versions merge the shards' fields by position.
+  const skipped = yield* lastSkipped(reading, index, collection);
+  return { type: 'map', items: [...itemsOf(info), { type: 'word', word: 'last-skipped' }, skipped] };
+}
+
+/** Maps keys to why they are not indexed. Each value is read again, since it may have been corrected or deleted. */
+function* lastSkipped(reading: Reading, index: IndexDefinition, { spec }: Collection): Steps<Result> {
+  const items: Result[] = [];
+  for (const key of vectorIndexesOf(reading)?.skipped.keysOf(index.id) ?? []) {
+    const value = hasKey(reading.keys.state.shard, key)
+      ? reading.keys.find(index.bucket, key)?.copy()
+      : undefined;
+    const found = value && (yield* reading.run(embeddingIn(value, index.path, spec.dimensions)));
+    if (found === undefined || !('why' in found)) continue;
+    items.push({ type: 'value', value: key }, { type: 'value', value: utf8(found.why) });
+  }
+  return { type: 'map', items };
 }
 
 function* search(

@@ -18,6 +18,7 @@ import { SteppedWorkers, type VectorWorkers } from '../../vector/workers.ts';
 import { Collection } from './collection.ts';
 import { Generation, type GenerationHost } from './generation.ts';
 import { headerRange, lastNumberOf } from './records.ts';
+import { SkippedKeys } from './skipped_keys.ts';
 
 export interface VectorTuning {
   /** Without workers, tasks run on this thread in steps. */
@@ -75,6 +76,7 @@ const INLINE_SEARCHES_MAX = 2;
 export class VectorIndexes {
   /** Working memory for the searches that run on this thread and end within one event-loop turn. */
   readonly lane = new Lane(0);
+  readonly skipped: SkippedKeys;
   readonly #options: VectorIndexesOptions & Required<Pick<VectorTuning, keyof typeof DEFAULTS>>;
   readonly #host: GenerationHost;
   readonly #stepped: VectorWorkers;
@@ -97,6 +99,7 @@ export class VectorIndexes {
 
   constructor(options: VectorIndexesOptions) {
     this.#options = { ...DEFAULTS, ...options };
+    this.skipped = new SkippedKeys(options.clock, options.logger);
     this.#stepped = new SteppedWorkers((step) => options.clock.later(() => this.#stopped || step()));
     this.#host = {
       ...this.#options,
@@ -266,6 +269,7 @@ export class VectorIndexes {
   #refresh(id: number): readonly Generation[] {
     const { store, disk, indexedFrom } = this.#options;
     const collection = Collection.find(store, id);
+    if (collection === null) this.skipped.forget(id);
     if (collection === null || collection.changes < indexedFrom) {
       this.#close(id);
       if (this.#withFile.delete(id)) removeIfPossible(disk, this.#host.pathOf(id));

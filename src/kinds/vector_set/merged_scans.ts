@@ -7,6 +7,7 @@ import { addCounts, itemsOf, mergeSorted } from '../../kv/shard/division.ts';
 
 /** The fields of VINDEX INFO that add up. The others are those of one shard. */
 const TOTALS = ['scanned', 'skipped', 'size', 'attributes-count', 'pending', 'memory-bytes', 'built'];
+const SKIPPED_KEYS_MAX = 100;
 
 /** In a shard each hit ends with its distance, because the order of scores depends on the metric. */
 export function mergeHits({ count }: { readonly count: number }, one: Result, other: Result): Result {
@@ -26,12 +27,32 @@ export function withoutDistances(_read: unknown, hits: Result): Result {
   };
 }
 
+/** Matches the fields by name, since a shard on an earlier version lacks some. */
 export function mergeInfo(_read: unknown, one: Result, other: Result): Result {
-  const items = itemsOf(one).map((item, at, fields) => {
-    const [name, theirs] = [fields[at - 1], itemsOf(other)[at]];
-    if (at % 2 === 0 || name.type !== 'word') return item;
-    if (TOTALS.includes(name.word)) return addCounts(item, theirs);
-    return name.word === 'state' && theirs.type === 'word' && theirs.word === 'building' ? theirs : item;
-  });
-  return { type: 'map', items };
+  const fields = fieldsOf(one);
+  for (const [name, theirs] of fieldsOf(other)) {
+    const ours = fields.get(name);
+    fields.set(name, ours === undefined ? theirs : mergeField(name, ours, theirs));
+  }
+  return {
+    type: 'map',
+    items: [...fields].flatMap(([word, value]): Result[] => [{ type: 'word', word }, value]),
+  };
+}
+
+function mergeField(name: string, ours: Result, theirs: Result): Result {
+  if (TOTALS.includes(name)) return addCounts(ours, theirs);
+  if (name === 'last-skipped')
+    return { type: 'map', items: [...itemsOf(ours), ...itemsOf(theirs)].slice(0, 2 * SKIPPED_KEYS_MAX) };
+  return name === 'state' && theirs.type === 'word' && theirs.word === 'building' ? theirs : ours;
+}
+
+function fieldsOf(map: Result): Map<string, Result> {
+  const items = itemsOf(map);
+  const fields = new Map<string, Result>();
+  for (let at = 0; at < items.length; at += 2) {
+    const name = items[at];
+    if (name.type === 'word') fields.set(name.word, items[at + 1]);
+  }
+  return fields;
 }

@@ -5,10 +5,9 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { commonPrefixLength } from '../../codec/bytes.ts';
 import { OK } from '../../kv/answers.ts';
 import { keyAfter, keysIn } from '../../kv/collections.ts';
-import { bucketPrefix, prefixRange, storeKey } from '../../kv/key_space.ts';
+import { bucketPrefix, prefixRange } from '../../kv/key_space.ts';
 import type { Follower, FollowerHost } from '../../kv/kind.ts';
 import type { ApplyContext } from '../../kv/operation.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
@@ -16,9 +15,10 @@ import { recordCost } from '../../kv/slices.ts';
 import { decodeStored } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
 import { specProblem } from '../../vector/spec.ts';
-import type { IndexDefinition } from './catalogue.ts';
+import { covers, type IndexDefinition } from './catalogue.ts';
 import { Collection, specOf } from './collection.ts';
-import { stepsOf, vectorIn } from './document.ts';
+import { embeddingIn, stepsOf } from './document.ts';
+import { VectorIndexes } from './indexes.ts';
 import { isHeaderKey, lastNumberOf } from './records.ts';
 import { INDEXES_MAX, type IndexWrite } from './requests.ts';
 
@@ -96,7 +96,7 @@ export class VectorUpkeep implements Follower {
     // Wake the indexes only after the last yield. Before that, they would not see this entry's writes.
     for (const id of this.#changed) {
       owned.add(id);
-      this.#store.onCollectionChanged(id);
+      this.#store.indexes?.wake(id);
     }
   }
 
@@ -147,11 +147,9 @@ export class VectorUpkeep implements Follower {
   }
 
   /** Makes the collection agree with what is stored at the keys. Returns how many of them it has read. */
-  *#index(
-    { id, bucket, path }: IndexDefinition,
-    keys: readonly Uint8Array[],
-    bytesMax: number,
-  ): Work<number> {
+  *#index(index: IndexDefinition, keys: readonly Uint8Array[], bytesMax: number): Work<number> {
+    const { id, bucket, path } = index;
+    const { indexes } = this.#store;
     const collection = this.#collection(id);
     let read = 0;
     for (let bytes = 0; read < keys.length && bytes < bytesMax; read++) {
@@ -159,10 +157,13 @@ export class VectorUpkeep implements Follower {
       const stored = this.#store.get(keys[read]);
       const length = stored?.length ?? 0;
       const found =
-        stored && (yield* vectorIn(decodeStored(stored).copy(), path, collection.spec.dimensions));
+        stored && (yield* embeddingIn(decodeStored(stored).copy(), path, collection.spec.dimensions));
       bytes += length;
-      if (stored !== null && found === null) collection.skipped++;
-      if (found === null) collection.remove(this.#store, name);
+      if (found !== null && 'why' in found) {
+        collection.skipped++;
+        if (indexes instanceof VectorIndexes) indexes.skipped.add({ index, key: name, ...found });
+      }
+      if (found === null || 'why' in found) collection.remove(this.#store, name);
       else collection.put(this.#store, { name, ...found });
       yield RECORDS_PER_ELEMENT * recordCost(name.length, length);
     }
@@ -190,15 +191,4 @@ export function noSuchIndex(name: string): Result {
 
 function hasBacklog({ backlog }: IndexDefinition): boolean {
   return backlog !== null;
-}
-
-const starts = new WeakMap<IndexDefinition, Uint8Array>();
-
-function covers(index: IndexDefinition, key: Uint8Array): boolean {
-  let start = starts.get(index);
-  if (start === undefined) {
-    start = storeKey(index.bucket, index.prefix);
-    starts.set(index, start);
-  }
-  return commonPrefixLength(start, key) === start.length;
 }
