@@ -80,7 +80,7 @@ export const SETTINGS = {
   'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches and client buffers'),
   'connections-max': count(CONNECTIONS_MAX, 1, 1_000_000, 'Connections at a time'),
   'vector-threads': count(DEFAULT_VECTOR_THREADS, 1, THREADS_MAX, 'Threads for vector indexes'),
-  'vector-backfill-pause-ms': ms(0, 0, 10_000, 'Pause between the steps of VINDEX CREATE'),
+  'vector-backfill-pause-ms': ms(0, 0, 10_000, 'Deprecated: slows VINDEX CREATE'),
   'key-bytes-max': bytes(DEFAULT_LIMITS.keyBytes, KIB, DEFAULT_LIMITS.keyBytes, 'Longest key in a command'),
   'value-bytes-max': bytes(
     DEFAULT_LIMITS.valueBytes,
@@ -217,7 +217,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes },
     connectionsMax: number('connections-max'),
     vectors: {
-      workers: new VectorThreads(number('vector-threads')),
+      workers: new VectorThreads(number('vector-threads'), 'background'),
       backfillPauseMs: number('vector-backfill-pause-ms'),
     },
     luaRunner: new ThreadLuaRunner(),

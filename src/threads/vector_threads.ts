@@ -29,6 +29,12 @@ export interface TaskReply {
   readonly numbers: Numbers;
 }
 
+export interface ThreadSettings {
+  readonly thread: number;
+  /** `background` builds give up the processor after each step if another thread waits for it. */
+  readonly builds: 'foreground' | 'background';
+}
+
 type Done = (outcome: Outcome<Numbers>) => void;
 
 export const DEFAULT_VECTOR_THREADS = Math.max(1, Math.min(4, availableParallelism() - 1));
@@ -38,9 +44,9 @@ export class VectorThreads implements VectorWorkers {
   readonly threads: number;
   readonly #all: readonly Thread[];
 
-  constructor(threads = DEFAULT_VECTOR_THREADS) {
+  constructor(threads = DEFAULT_VECTOR_THREADS, builds: ThreadSettings['builds'] = 'foreground') {
     this.threads = threads;
-    this.#all = Array.from({ length: this.threads }, (_none, at) => new Thread(at + 1));
+    this.#all = Array.from({ length: this.threads }, (_none, at) => new Thread({ thread: at + 1, builds }));
   }
 
   run(arena: Arena, task: Task, done: Done): void {
@@ -58,7 +64,7 @@ export class VectorThreads implements VectorWorkers {
 }
 
 class Thread {
-  readonly #number: number;
+  readonly #settings: ThreadSettings;
   #worker: Worker | null = null;
   #arenas = new WeakMap<Arena, number>();
   #opened = 0;
@@ -68,8 +74,8 @@ class Thread {
   /** Tasks held back until the old thread has been replaced, because the new one uses the same working memory. */
   readonly #held: [Arena, Task, Done][] = [];
 
-  constructor(number: number) {
-    this.#number = number;
+  constructor(settings: ThreadSettings) {
+    this.#settings = settings;
   }
 
   get load(): number {
@@ -113,7 +119,7 @@ class Thread {
   }
 
   #start(): Worker {
-    const worker = startThread('vector_thread', { thread: this.#number });
+    const worker = startThread('vector_thread', this.#settings);
     worker.on('message', ({ id, numbers }: TaskReply) => {
       const done = this.#running.get(id);
       this.#running.delete(id);
