@@ -10,6 +10,7 @@ import { assert } from '../base/assert.ts';
 import { EnvelopeError, type Outcome, toError } from '../base/errors.ts';
 import { Queue } from '../base/queue.ts';
 import { rarely } from '../base/rare.ts';
+import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
 import { VectorIndexes } from '../kinds/vector_set/indexes.ts';
 import { ClockAlarm } from '../kv/clock_alarm.ts';
 import { NO_JOURNAL } from '../kv/journal.ts';
@@ -372,10 +373,12 @@ export class Engine {
       done({ ok: false, error: this.#wal.failure });
       return;
     }
-    if (durability === 'sync') this.#wal.awaitSync(index, result, done);
+    const { pressure } = this.vectors;
+    const answer = pressure.isOn ? pressure.delayed([write], WAIT_MS_MAX, done) : done;
+    if (durability === 'sync') this.#wal.awaitSync(index, result, answer);
     else {
       this.#wal.syncSoon(payload.length);
-      done({ ok: true, value: result });
+      answer({ ok: true, value: result });
     }
   }
 

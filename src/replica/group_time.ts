@@ -15,6 +15,7 @@ import type { StateMachine } from '../kv/state_machine.ts';
 import { SteadyTime } from '../kv/steady_time.ts';
 import { ERASING_REVISION } from '../kv/write_codec.ts';
 import type { Message, NodeId } from '../raft/message.ts';
+import type { BackfillPace } from './backfill_pace.ts';
 import { ExpiryPruner } from './expiry_pruner.ts';
 import type { TimedMessage } from './message_codec.ts';
 import type { Done } from './replica_options.ts';
@@ -35,7 +36,7 @@ export interface GroupTimeOptions {
   readonly propose: (write: Write, done: Done) => void;
   readonly planTurn: () => void;
   readonly commonRevision?: (() => number) | undefined;
-  readonly backfillPauseMs?: number | undefined;
+  readonly backfillPace?: BackfillPace | undefined;
 }
 
 /** The messages that carry the time. Appends do, so that every node with an entry knows that entry's time. */
@@ -145,14 +146,16 @@ export class GroupTime {
   }
 
   #tickForIndex(): void {
-    const { clock, planTurn, backfillPauseMs = 0 } = this.#options;
+    const { clock, planTurn, backfillPace } = this.#options;
     const resume = (): void => {
       this.#isIndexingPaused = false;
       planTurn();
     };
-    this.#isIndexingPaused = backfillPauseMs > 0;
+    const proposedAtMs = clock.monotonicMs();
     this.tick(() => {
-      if (this.#isIndexingPaused) clock.after(backfillPauseMs, resume);
+      const pauseMs = backfillPace?.pauseMs(proposedAtMs, clock.monotonicMs()) ?? 0;
+      this.#isIndexingPaused = pauseMs > 0;
+      if (this.#isIndexingPaused) clock.after(pauseMs, resume);
     });
   }
 }

@@ -134,7 +134,6 @@ export class Replica {
       isInTheWay: () => this.maintenance.retention.pinsLog,
       propose: (write, done) => this.propose(write, done),
       planTurn,
-      backfillPauseMs: options.vectors?.backfillPauseMs,
     });
     this.#reads = new ReplicaReads({
       ...options,
@@ -279,10 +278,11 @@ export class Replica {
   }
 
   /** Executes a batch of requests, or only its first few. `done` is called once, possibly before this returns. */
-  execute(run: Run, done: RunDone, caller: Caller | null = null): void {
+  execute(run: Run, answer: RunDone, caller: Caller | null = null): void {
     this.#sleep?.onActivity();
     const [first] = run;
     const unmixed = unmixedPrefix(run);
+    const done = isWrite(first) || unmixed !== run ? this.#writes.admit(run, answer) : answer;
     if (isAdministration(first))
       this.administer(first, (result) => done(singleRequestOutcome(first, result)));
     // Return the error as each request's result. A refusal would make the router wait for another leader.

@@ -17,6 +17,7 @@ import type { RaftTiming } from '../raft/core.ts';
 import type { FlowLimits } from '../raft/flow.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
+import type { BackfillPace } from './backfill_pace.ts';
 import type { DiskStatus } from './disk_status.ts';
 import type { HardStateFile } from './hard_state_file.ts';
 import type { TimedMessage } from './message_codec.ts';
@@ -56,6 +57,7 @@ export interface ReplicaOptions {
   /** Returns an error if some member runs a version that cannot apply this write. */
   readonly upgradeRefusal?: (write: Write) => Result | null;
   readonly vectors?: VectorTuning | undefined;
+  readonly backfillPace?: BackfillPace;
   readonly interpret: Interpreter;
   readonly clock: Clock;
   /** See `SteadyTimeOptions`. */

@@ -1,9 +1,10 @@
 /** A replica's write path up to the log: refuses, encodes and proposes writes and scripts. `proposals.ts` answers them. */
 
 import { maybe, rarely, sometimes } from '../base/rare.ts';
+import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
 import type { Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
-import { type Caller, isUnavailable, type RunDone } from '../kv/run.ts';
+import { type Caller, isUnavailable, type Run, type RunDone } from '../kv/run.ts';
 import { lendEncodedWrite } from '../kv/write_codec.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
@@ -19,7 +20,7 @@ interface ReplicaWritesParts extends Pick<RunQueueOptions, 'read' | 'confirmThro
   readonly raft: Raft;
   readonly proposals: Proposals;
   readonly time: GroupTime;
-  readonly maintenance: Pick<Maintenance, 'refusal' | 'canApplyNothing' | 'lacksSpace'>;
+  readonly maintenance: Pick<Maintenance, 'refusal' | 'canApplyNothing' | 'lacksSpace' | 'vectors'>;
   readonly counts: { proposals: number };
   readonly isStopped: () => boolean;
   readonly transferLeadership: (to: null) => NodeId | null;
@@ -45,6 +46,15 @@ export class ReplicaWrites {
       timeMs: () => parts.time.nowMs(),
       propose: (write, timeMs, done) => this.#proposeRun([write], done, timeMs),
     });
+  }
+
+  /** Call it for each client's run that writes. Returns its callback, which waits while a vector index lags behind the run. */
+  admit(run: Run, done: RunDone): RunDone {
+    const { backfillPace, answerTimeoutMs } = this.#options;
+    const { pressure } = this.#parts.maintenance.vectors;
+    backfillPace?.onClientWrite();
+    if (!pressure.isOn || this.#parts.raft.role !== 'leader') return done;
+    return pressure.delayed(run, Math.min(WAIT_MS_MAX, answerTimeoutMs / 4), done);
   }
 
   /** Proposes a batch of writes. It waits while a script runs, because the script's effects must be the next entry. */

@@ -13,6 +13,7 @@ import { DEFAULT_LIMITS } from '../protocol/command.ts';
 import { type Configuration, foundingConfiguration } from '../raft/configuration.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
+import type { BackfillPace } from '../replica/backfill_pace.ts';
 import type { MessageEncoder } from '../replica/message_codec.ts';
 import { dropFlushedDamagedEntries, fenceIfEntriesLost } from '../replica/repair/log_damage.ts';
 import { Replica } from '../replica/replica.ts';
@@ -29,6 +30,7 @@ import type { Peers } from './peers/peers.ts';
 import { Router } from './routing/router.ts';
 import type { RoutedReplica } from './routing/router_options.ts';
 import { RUNS_REVISION, upgradeRefusal } from './routing/run_frames.ts';
+import type { VectorMemory } from './vector_memory.ts';
 
 const WAITING_MAX = 10_000;
 const PROPOSAL_BYTES_MAX = 64 * 1024 * 1024;
@@ -40,6 +42,8 @@ export interface SharedParts {
   readonly peers: Peers;
   readonly encoder: MessageEncoder;
   readonly diskMonitor: DiskMonitor;
+  readonly backfillPace: BackfillPace;
+  readonly vectorMemory: VectorMemory;
   readonly cursors: () => CursorTable;
   readonly first: () => HostedGroup;
   readonly onCrossSlot: () => void;
@@ -92,7 +96,8 @@ export function hostGroup(
     hardState,
     store,
     stateMachine,
-    vectors: options.vectors,
+    vectors: { ...options.vectors, onMemoryChange: shared.vectorMemory.onChange },
+    backfillPace: shared.backfillPace,
     upgradeRefusal: (request) => upgradeRefusal(request, peers.earliestMember()),
     interpret: luaInterpreter({
       commands: options.commands ?? COMMAND_TABLE,

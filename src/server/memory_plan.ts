@@ -1,4 +1,4 @@
-/** Divides a node's memory budget. Memtables and caches have bounds of their own; clients get the rest. */
+/** Divides a node's memory budget. Memtables and caches have bounds of their own; clients and vector indexes share the rest. */
 import { EnvelopeError } from '../base/errors.ts';
 import { CACHE_BYTES_DEFAULT } from '../log/log.ts';
 import { blockCacheBytesOf, DEFAULTS } from '../lsm/store_options.ts';
@@ -9,7 +9,7 @@ import type { NodeOptions } from './node_options.ts';
 const MIB = 1024 * 1024;
 export const MEMORY_BYTES = 1024 * MIB;
 /** Enough for one client with the longest transaction and the longest answer. */
-const CLIENT_BYTES_MIN = 96 * MIB;
+export const CLIENT_BYTES_MIN = 96 * MIB;
 
 export type MemoryPlan = Readonly<
   Record<'memtables' | 'block_cache' | 'log_cache' | 'cursors' | 'scripts' | 'clients', number>

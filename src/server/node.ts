@@ -17,6 +17,7 @@ import type { GroupLog } from '../log/group_log.ts';
 import type { Log } from '../log/log.ts';
 import type { Store } from '../lsm/store.ts';
 import { DEFAULT_TIMING } from '../raft/core.ts';
+import { BackfillPace } from '../replica/backfill_pace.ts';
 import type { HardStateFile } from '../replica/hard_state_file.ts';
 import { MessageEncoder } from '../replica/message_codec.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -28,7 +29,6 @@ import { hostGroup, type SharedParts } from './host_group.ts';
 import type { HostedGroup } from './hosted_group.ts';
 import { ConnectionLimit } from './listening/connection_limit.ts';
 import { Listeners } from './listening/listeners.ts';
-import { memoryPlan } from './memory_plan.ts';
 import { type NodeParts, openParts, releaseParts } from './node_opening.ts';
 import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from './node_options.ts';
 import { type NotReady, nodeStatus, whyNotReady } from './node_status.ts';
@@ -38,6 +38,7 @@ import { ShardReadiness } from './shard_readiness.ts';
 import { shardsWithoutLeader } from './shards/shard_status.ts';
 import { Shards } from './shards/shards.ts';
 import { Shutdown } from './shutdown.ts';
+import { VectorMemory } from './vector_memory.ts';
 
 export type { NodeOptions } from './node_options.ts';
 
@@ -90,7 +91,7 @@ export class Node {
 
   private constructor(options: NodeOptions, { log, groups }: NodeParts, diskMonitor: DiskMonitor) {
     // Checks the memory budget before anything starts.
-    memoryPlan(options);
+    const vectorMemory = new VectorMemory(options);
     this.#options = options;
     this.diskMonitor = diskMonitor;
     this.#log = log;
@@ -108,6 +109,8 @@ export class Node {
       peers,
       diskMonitor,
       encoder: new MessageEncoder(),
+      vectorMemory,
+      backfillPace: new BackfillPace(options.vectors?.backfillPauseMs),
       cursors,
       onFailure,
       first: () => first,
@@ -145,6 +148,7 @@ export class Node {
     peers.onLinkUp = (peer) => shards.gossip.onPeerReset(peer);
     this.#door = new FrontDoor({
       options,
+      vectorMemory,
       first,
       groups: this.#groups,
       shards,

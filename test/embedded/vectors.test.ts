@@ -17,6 +17,7 @@ import {
   type OpenOptions,
   open,
   type VectorSearchOptions,
+  type VectorStatistics,
   type Vectors,
 } from '../../src/index.ts';
 import { runs } from '../long.ts';
@@ -339,4 +340,21 @@ describe('the checkpoint file of a vector index', () => {
     await docs().indexed();
     expect(readFileSync(path).equals(bytes)).toBe(true);
   });
+});
+
+it('keeps its memory within the promise while every vector is replaced again and again', async () => {
+  const size = 2000;
+  const set = await filled(itemsOf(size), { buildEffort: 40 });
+  const atRest = set.stats().memoryBytes;
+  let [mostBytes, leastPending] = [0, Number.POSITIVE_INFINITY];
+  const onProgress = ({ memoryBytes, pending }: VectorStatistics): void => {
+    mostBytes = Math.max(mostBytes, memoryBytes);
+    leastPending = Math.min(leastPending, pending);
+  };
+  for (let round = 0; round < 3; round++) {
+    leastPending = Number.POSITIVE_INFINITY;
+    await set.addMany(itemsOf(size), { onProgress });
+  }
+  expect(mostBytes / atRest).toBeLessThan(2.8);
+  expect(leastPending).toBeLessThan(size);
 });

@@ -80,8 +80,8 @@ export class Generation {
   }
 
   /** Does one step of background work. Returns false if the next must wait for `wake`. @throws as `load` */
-  step(): boolean {
-    const hasLoaded = this.load();
+  step(loads: 'all' | 'next-batch'): boolean {
+    const hasLoaded = (loads === 'all' || this.structure === null) && this.load();
     const { structure } = this;
     if (structure === null || this.#running > 0 || this.isSaving) return hasLoaded;
     const workers = this.#host.workersFor(structure.arena);
@@ -89,7 +89,7 @@ export class Generation {
       if (this.#saveIfDue(structure)) return hasLoaded;
       this.#build = structure.build(workers.threads, this.#readers[0] ?? Number.POSITIVE_INFINITY);
       this.#isHeldUp = this.#build === null && this.#readers.length > 0;
-      if (this.#build === null) return hasLoaded;
+      if (this.#build === null) return hasLoaded || this.load();
     }
     const next = this.#build.next(this.#outcomes);
     this.#outcomes = [];

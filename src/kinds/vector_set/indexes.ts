@@ -15,6 +15,7 @@ import { removeIfPossible } from '../../vector/checkpoint.ts';
 import { Lane } from '../../vector/lane.ts';
 import { DEFAULT_EFFORT, type VectorSpec } from '../../vector/spec.ts';
 import { SteppedWorkers, type VectorWorkers } from '../../vector/workers.ts';
+import { BackPressure } from './back_pressure.ts';
 import { Collection } from './collection.ts';
 import { Generation, type GenerationHost } from './generation.ts';
 import { headerRange, lastNumberOf } from './records.ts';
@@ -29,8 +30,10 @@ export interface VectorTuning {
   readonly checkpointChanges?: number;
   /** A search estimated to take more nanoseconds than this runs on a worker. */
   readonly inlineWorkMax?: number;
-  /** The leader's pause between the ticks that add existing keys to an index. */
+  /** Deprecated: the leader's least pause between the ticks that add existing keys to an index. */
   readonly backfillPauseMs?: number;
+  /** Reports that the indexes have grown, or shrunk. */
+  readonly onMemoryChange?: (addedBytes: number) => void;
 }
 
 export interface VectorIndexesOptions extends VectorTuning {
@@ -69,6 +72,9 @@ const CHECKPOINT_NAME = /^vectors-(\d+)(\.new)?$/;
 const SURVEYED_AT_ONCE = size('vector-sets-surveyed-at-once', 64, 2);
 /** Nanoseconds to compare a vector that must be read from the store. */
 const STORED_WORK = 2000;
+/** An index and its predecessor together hold at most this many vectors for each live one, plus `SPARE_VECTORS`. */
+const HELD_PER_VECTOR_MAX = 2.5;
+const SPARE_VECTORS = 256;
 const RETRY_MS = 10_000;
 /** How many searches per event-loop turn may run on this thread. Further ones go to the workers, if there are several. */
 const INLINE_SEARCHES_MAX = 2;
@@ -76,6 +82,7 @@ const INLINE_SEARCHES_MAX = 2;
 export class VectorIndexes {
   /** Working memory for the searches that run on this thread and end within one event-loop turn. */
   readonly lane = new Lane(0);
+  readonly pressure: BackPressure;
   readonly skipped: SkippedKeys;
   readonly #options: VectorIndexesOptions & Required<Pick<VectorTuning, keyof typeof DEFAULTS>>;
   readonly #host: GenerationHost;
@@ -91,6 +98,8 @@ export class VectorIndexes {
   #surveyAtMs: number | null = null;
   /** Collections that may have a checkpoint. */
   readonly #withFile = new Set<number>();
+  /** The memory of each collection's indexes, as last reported. */
+  readonly #reportedBytes = new Map<number, number>();
   #searchesInTurn = 0;
   /** Cached, because a failed attempt is slow: V8 runs several full collections before it refuses a WebAssembly memory. */
   #lacksSimd = false;
@@ -99,6 +108,7 @@ export class VectorIndexes {
 
   constructor(options: VectorIndexesOptions) {
     this.#options = { ...DEFAULTS, ...options };
+    this.pressure = new BackPressure(options.store, options.clock);
     this.skipped = new SkippedKeys(options.clock, options.logger);
     this.#stepped = new SteppedWorkers((step) => options.clock.later(() => this.#stopped || step()));
     this.#host = {
@@ -145,6 +155,7 @@ export class VectorIndexes {
   stop(): void {
     this.#stopped = true;
     this.reload();
+    this.pressure.stop();
   }
 
   workersFor(arena: Arena): VectorWorkers {
@@ -234,12 +245,19 @@ export class VectorIndexes {
     let left = SURVEYED_AT_ONCE.value;
     for (const id of this.#due) {
       this.#due.delete(id);
-      if (this.#guarded(id, () => this.#refresh(id).filter((generation) => generation.step()).length > 0))
-        this.#due.add(id);
+      if (this.#guarded(id, () => this.#step(id))) this.#due.add(id);
       if (this.#generations.has(id) || --left === 0) break;
     }
     this.review();
   };
+
+  /** Returns whether more work is ready. Searches use only the last generation, so the other loads no more than it builds. */
+  #step(id: number): boolean {
+    const all = this.#refresh(id);
+    return (
+      all.filter((generation) => generation.step(generation === all.at(-1) ? 'all' : 'next-batch')).length > 0
+    );
+  }
 
   /** Finds the collections that no write or search has touched yet, and the files of deleted ones. */
   #survey(after: number): void {
@@ -284,8 +302,8 @@ export class VectorIndexes {
       this.#withFile.add(id);
       all.unshift(new Generation(this.#host, collection));
     }
-    if (all.length === 2 && (all[0].pendingOf(collection) === 0 || searchWork(all[0]) <= searchWork(all[1])))
-      all.pop()?.close();
+    if (all.length === 2 && !isWorthKeeping(all[1], all[0])) all.pop()?.close();
+    this.pressure.observe(all[0]);
     return all;
   }
 
@@ -299,7 +317,19 @@ export class VectorIndexes {
     } catch (error) {
       this.#fail(id, toError(error));
       return false;
+    } finally {
+      this.#reportMemory(id);
     }
+  }
+
+  #reportMemory(id: number): void {
+    let bytes = 0;
+    for (const { structure } of this.#generations.get(id) ?? []) bytes += structure?.memoryBytes ?? 0;
+    const addedBytes = bytes - (this.#reportedBytes.get(id) ?? 0);
+    if (addedBytes === 0) return;
+    if (bytes === 0) this.#reportedBytes.delete(id);
+    else this.#reportedBytes.set(id, bytes);
+    this.#options.onMemoryChange?.(addedBytes);
   }
 
   #fail(id: number, error: Error): void {
@@ -313,7 +343,27 @@ export class VectorIndexes {
   #close(id: number): void {
     for (const generation of this.#generations.get(id) ?? []) generation.close();
     this.#generations.delete(id);
+    this.pressure.forget(id);
+    this.#reportMemory(id);
   }
+}
+
+/**
+ * An index's predecessor serves searches while it is faster, and while both fit into the memory that the manual promises.
+ * That bound needs no back-pressure, which a follower's builder cannot exert.
+ */
+function isWorthKeeping(predecessor: Generation, current: Generation): boolean {
+  const { collection } = current.history;
+  const held =
+    additionsOf(predecessor) + Math.min(additionsOf(current), current.structure?.builtChanges ?? 0);
+  if (held > HELD_PER_VECTOR_MAX * collection.size + SPARE_VECTORS) return false;
+  return current.pendingOf(collection) > 0 && searchWork(predecessor) < searchWork(current);
+}
+
+/** The most vectors that the index can hold: those it began with and all added since, removed or not. */
+function additionsOf({ history: { base, baseSize, collection } }: Generation): number {
+  const [changes, growth] = [collection.sequence - base, collection.size - baseSize];
+  return baseSize + (changes + growth) / 2;
 }
 
 function searchWork({ structure, history }: Generation): number {

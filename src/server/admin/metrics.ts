@@ -302,13 +302,15 @@ function tables(out: Families, totals: GroupTotals): void {
 
 function memory(out: Families, door: FrontDoor, totals: GroupTotals, { pageCache }: MetricSources): void {
   const pages = pageCache?.statistics();
-  const plan = memoryPlan(door.node.options);
+  const planned = memoryPlan(door.node.options);
+  const plan = { ...planned, clients: door.memory.bytesMax, vectors: planned.clients - door.memory.bytesMax };
   const used = {
     memtables: totals.storeGauge('memtableBytes'),
     block_cache: totals.storeGauge('blockCacheBytes'),
     cursors: door.cursors.bytes,
     scripts: door.scripts.bytes,
     clients: door.memory.recount(),
+    vectors: door.node.vectorMemory.bytes,
   };
   out.gauge(
     'memory_budget_bytes',
@@ -318,7 +320,7 @@ function memory(out: Families, door: FrontDoor, totals: GroupTotals, { pageCache
   out.gauge('memory_used_bytes', 'Use of the shares whose size varies', by('budget', used));
   out.gauge(
     'vector_memory_bytes',
-    'Vector indexes, which no budget bounds',
+    'Vector indexes',
     totals.sum(({ replica }) => replica.maintenance.vectors.totals.memoryBytes),
   );
   out.gauge(

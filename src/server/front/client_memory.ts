@@ -33,28 +33,33 @@ const STALLED_MS = 10_000;
 const LOG_PAUSE_MS = 60_000;
 
 export class ClientMemory {
-  readonly bytesMax: number;
   /** Number of connections evicted so far. */
   evicted = 0;
   /** The memory of all connections. It may be too high: a connection does not report that a short reply has left. */
   #bytes = 0;
   #reviewAtMs = 0;
   #logAtMs = 0;
+  readonly #budget: { readonly clientBytesMax: number };
   readonly #holders: () => Iterable<MemoryHolder>;
   readonly #seams: { readonly clock: Clock; readonly logger: Logger };
 
   constructor(
-    bytesMax: number,
+    budget: { readonly clientBytesMax: number },
     holders: () => Iterable<MemoryHolder>,
     seams: { clock: Clock; logger: Logger },
   ) {
-    this.bytesMax = bytesMax;
+    this.#budget = budget;
     this.#holders = holders;
     this.#seams = seams;
   }
 
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** It shrinks as vector indexes grow. */
+  get bytesMax(): number {
+    return this.#budget.clientBytesMax;
   }
 
   get isFull(): boolean {

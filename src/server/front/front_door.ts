@@ -12,10 +12,10 @@ import type { Reply } from '../../protocol/reply.ts';
 import { ScriptCache } from '../../script/script_cache.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { ConnectionLimit } from '../listening/connection_limit.ts';
-import { memoryPlan } from '../memory_plan.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
 import { replicasWithKeys } from '../shards/shard_status.ts';
 import type { Shards } from '../shards/shards.ts';
+import type { VectorMemory } from '../vector_memory.ts';
 import { BackupSource } from './backup_source.ts';
 import { ClientMemory, type MemoryHolder } from './client_memory.ts';
 import type { ClientState } from './client_state.ts';
@@ -34,6 +34,7 @@ export interface NodeView {
   readonly groups: ReadonlyMap<GroupId, HostedGroup>;
   readonly shards: Shards;
   readonly connections: ConnectionLimit;
+  readonly vectorMemory: VectorMemory;
   readonly port: () => number;
   /** The peer revision that every member is known to understand. */
   readonly commonRevision: () => number;
@@ -101,7 +102,7 @@ export class FrontDoor {
     this.cursors = new CursorTable(options.random);
     this.keyCounts = new KeyCounts(() => replicasWithKeys(node.shards), clock);
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
-    this.memory = new ClientMemory(memoryPlan(options).clients, () => this.clients.values(), options);
+    this.memory = new ClientMemory(node.vectorMemory, () => this.clients.values(), options);
     this.backups = new BackupSource(options, node.shards);
     this.feedWaits = new FeedWaits(clock, node.shards.map);
     this.scriptChecks = new ScriptChecks({ clock, runner: options.luaRunner, onFailure: node.onFailure });
