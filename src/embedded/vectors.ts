@@ -134,7 +134,10 @@ export class Vectors<A = unknown> {
     return this.stats().size;
   }
 
-  /** Adds an item, or replaces the item with the same id. Returns true if the id is new. */
+  /**
+   * Adds an item, or replaces the item with the same id. Returns true if the id is new. While replacements and deletions
+   * outrun the index's builder, the set's writes resolve up to a second later.
+   */
   async add(item: VectorItem<A>, options: WriteOptions = {}): Promise<boolean> {
     checkOptions('add', options);
     return this.#write(Vectors.writeOf(this, this.#engine, { item }), options);

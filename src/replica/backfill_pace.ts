@@ -3,15 +3,12 @@
  * writes, the ticks follow each other without a pause.
  *
  * A tick takes the same path as a client's write, so its latency shows how busy the processor and the disk are. The pause
- * follows the slowest recent tick. All groups of a node share one pace, because they share one thread.
+ * is as long as that latency, which leaves clients at least half of the time. All groups of a node share one pace, because
+ * they share one thread.
  */
 
-/** The pause, as a multiple of the latency. */
-const PAUSE_PER_LATENCY = 1.5;
 const PAUSE_MS_MAX = 50;
-/** Each tick forgets this part of the slowest latency before it. */
-const DECAY = 0.2;
-/** The least time between the ticks of different groups. A tick takes about a millisecond of the node's thread. */
+/** The least pause, and the least time between the ticks of different groups. A tick takes about 1 ms of the node's thread. */
 const SPACING_MS = 3;
 /** Clients count as idle this long after their last write. */
 const IDLE_AFTER_MS = 100;
@@ -20,7 +17,6 @@ export class BackfillPace {
   readonly #pauseMsMin: number;
   #hasNewWrite = false;
   #idleAtMs = Number.NEGATIVE_INFINITY;
-  #slowestMs = 0;
   /** The latest time that a group was given for its next tick. */
   #nextSlotMs = Number.NEGATIVE_INFINITY;
 
@@ -37,10 +33,9 @@ export class BackfillPace {
   pauseMs(proposedAtMs: number, nowMs: number): number {
     if (this.#hasNewWrite) this.#idleAtMs = nowMs + IDLE_AFTER_MS;
     this.#hasNewWrite = false;
-    this.#slowestMs = Math.max(nowMs - proposedAtMs, (1 - DECAY) * this.#slowestMs);
     if (nowMs >= this.#idleAtMs) return this.#pauseMsMin;
     this.#nextSlotMs = Math.max(this.#nextSlotMs, nowMs) + SPACING_MS;
-    const yieldedMs = Math.min(PAUSE_MS_MAX, PAUSE_PER_LATENCY * this.#slowestMs);
-    return Math.max(this.#pauseMsMin, yieldedMs, this.#nextSlotMs - nowMs);
+    const latencyMs = Math.min(PAUSE_MS_MAX, nowMs - proposedAtMs);
+    return Math.max(this.#pauseMsMin, latencyMs, this.#nextSlotMs - nowMs);
   }
 }

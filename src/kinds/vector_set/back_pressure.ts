@@ -7,6 +7,7 @@
  */
 
 import { CorruptionError, DiskError } from '../../base/errors.ts';
+import { Queue } from '../../base/queue.ts';
 import { rarely } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
@@ -40,21 +41,30 @@ interface Lag {
 }
 
 interface Waiter {
-  readonly collections: readonly number[];
   readonly untilMs: number;
   readonly answer: () => void;
+}
+
+export interface BackPressureOptions {
+  readonly store: StoreView;
+  readonly clock: Clock;
+  /** False while the store must not be read. */
+  readonly isReady: () => boolean;
 }
 
 export class BackPressure {
   readonly #store: StoreView;
   readonly #clock: Clock;
+  readonly #isReady: () => boolean;
   readonly #lags = new Map<number, Lag>();
-  readonly #waiters = new Set<Waiter>();
+  /** The answers that wait for each collection, oldest first. No queue is empty. */
+  readonly #waiters = new Map<number, Queue<Waiter>>();
   #timer: Timer | null = null;
 
-  constructor(store: StoreView, clock: Clock) {
+  constructor({ store, clock, isReady }: BackPressureOptions) {
     this.#store = store;
     this.#clock = clock;
+    this.#isReady = isReady;
   }
 
   /** False while no builder is behind. Writes can then skip `delayed`. */
@@ -88,11 +98,12 @@ export class BackPressure {
   ): (outcome: T) => void {
     const untilMs = this.#clock.monotonicMs() + waitMsMax;
     return (outcome) => {
-      const collections = this.#writtenBy(requests.flatMap(writtenKeysOf));
-      const waiter = { collections, untilMs, answer: () => done(outcome) };
-      if (!this.#mustWait(waiter)) return done(outcome);
+      const id = this.#isReady() ? this.#heldUpBy(requests.flatMap(writtenKeysOf)) : null;
+      if (id === null) return done(outcome);
       rarely('an answer waits for a vector index');
-      this.#waiters.add(waiter);
+      const queue = this.#waiters.get(id) ?? new Queue<Waiter>();
+      this.#waiters.set(id, queue);
+      queue.push({ untilMs, answer: () => done(outcome) });
       this.#timer ??= this.#clock.after(POLL_MS, this.#poll);
     };
   }
@@ -106,29 +117,30 @@ export class BackPressure {
 
   readonly #poll = (): void => {
     this.#timer = null;
-    for (const waiter of [...this.#waiters])
-      if (!this.#mustWait(waiter) && this.#waiters.delete(waiter)) waiter.answer();
+    const nowMs = this.#clock.monotonicMs();
+    for (const [id, queue] of this.#waiters) {
+      while (queue.first !== null && (!this.#isBehind(id) || nowMs >= queue.first.untilMs))
+        queue.shift()?.answer();
+      if (queue.size === 0) this.#waiters.delete(id);
+    }
     if (this.#waiters.size > 0) this.#timer ??= this.#clock.after(POLL_MS, this.#poll);
   };
 
-  #mustWait({ collections, untilMs }: Waiter): boolean {
-    const isBehind = (id: number): boolean => {
-      const lag = this.#lags.get(id);
-      return lag !== undefined && lag.owed > lag.forgiven;
-    };
-    return collections.some(isBehind) && this.#clock.monotonicMs() < untilMs;
+  #isBehind(id: number): boolean {
+    const lag = this.#lags.get(id);
+    return lag !== undefined && lag.owed > lag.forgiven;
   }
 
-  /** The lagging collections that a write of these keys changes. */
-  #writtenBy(keys: readonly OfKey[]): number[] {
+  /** A collection that is behind, and that a write of these keys changes. Null if there is none. */
+  #heldUpBy(keys: readonly OfKey[]): number | null {
     const storeKeys = keys.map(({ bucket, key }) => storeKey(bucket, key));
-    const written: number[] = [];
     let sets: readonly number[] | null = null;
     for (const [id, { index }] of this.#lags) {
+      if (!this.#isBehind(id)) continue;
       if (index === null) sets ??= storeKeys.map((key) => this.#collectionAt(key));
-      if (index === null ? sets?.includes(id) : storeKeys.some((key) => covers(index, key))) written.push(id);
+      if (index === null ? sets?.includes(id) : storeKeys.some((key) => covers(index, key))) return id;
     }
-    return written;
+    return null;
   }
 
   /** Returns 0 if the key holds no collection, or cannot be read. The write has succeeded, so damage must not fail it. */

@@ -108,7 +108,7 @@ export class VectorIndexes {
 
   constructor(options: VectorIndexesOptions) {
     this.#options = { ...DEFAULTS, ...options };
-    this.pressure = new BackPressure(options.store, options.clock);
+    this.pressure = new BackPressure(options);
     this.skipped = new SkippedKeys(options.clock, options.logger);
     this.#stepped = new SteppedWorkers((step) => options.clock.later(() => this.#stopped || step()));
     this.#host = {
