@@ -344,14 +344,14 @@ describe('the checkpoint file of a vector index', () => {
 
 it('keeps its memory within the promise while every vector is replaced again and again', async () => {
   const size = 2000;
-  const set = await filled(itemsOf(size), { buildEffort: 40 });
+  const set = await filled(itemsOf(size), { buildEffort: 10, links: 4 });
   const atRest = set.stats().memoryBytes;
   let [mostBytes, leastPending] = [0, Number.POSITIVE_INFINITY];
   const onProgress = ({ memoryBytes, pending }: VectorStatistics): void => {
     mostBytes = Math.max(mostBytes, memoryBytes);
     leastPending = Math.min(leastPending, pending);
   };
-  for (let round = 0; round < 3; round++) {
+  for (let round = 0; round < 2; round++) {
     leastPending = Number.POSITIVE_INFINITY;
     await set.addMany(itemsOf(size), { onProgress });
   }

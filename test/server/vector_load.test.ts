@@ -11,17 +11,24 @@ const SIZE = 600;
 const PIPELINE = 20;
 const draw = clustered('load', 8);
 
-/** A builder whose speed the test sets. */
+/** A builder that is slow, or stuck. */
 class Builder implements VectorWorkers {
   readonly threads = 1;
-  state: 'working' | 'stuck' | 'failing' = 'working';
+  isStuck = false;
   later: (step: () => void) => void = () => {};
   readonly #workers = new SteppedWorkers((step) => this.later(step), 1);
 
+  readonly #stuck: Parameters<VectorWorkers['run']>[2][] = [];
+
   readonly run: VectorWorkers['run'] = (arena, task, done) => {
-    if (this.state === 'working') this.#workers.run(arena, task, done);
-    if (this.state === 'failing') this.later(() => done({ ok: false, error: new Error('no thread') }));
+    if (this.isStuck) this.#stuck.push(done);
+    else this.#workers.run(arena, task, done);
   };
+
+  fail(): void {
+    for (const done of this.#stuck.splice(0))
+      this.later(() => done({ ok: false, error: new Error('no thread') }));
+  }
 
   release(): void {}
 }
@@ -82,9 +89,9 @@ describe.each([
     expect(Math.min(...pending)).toBeLessThan(SIZE);
   });
 
-  it('delays no other write, and no answer by more than a second', () => {
+  it('delays no other write, no answer by more than a second, and none once the index has failed', () => {
     const { rig, builders, client, msOf } = filled(1, write);
-    builders[0].state = 'stuck';
+    builders[0].isStuck = true;
     let slowestMs = 0;
     for (let n = 0; n < SIZE && slowestMs < 100; n++) slowestMs = msOf(() => client.ask(write(n)));
     expect(slowestMs).toBeGreaterThan(900);
@@ -93,12 +100,9 @@ describe.each([
     const other = new ShardClient(rig, 1);
     expect(msOf(() => other.pipeline('SET other 1', 'VADD t VALUES 1 1 a', 'GET doc0'))).toBeLessThan(100);
     expect(client.poll()).toBeUndefined();
-  });
-
-  it('does not wait for an index that has failed', () => {
-    const { builders, client, msOf } = filled(1, write);
-    builders[0].state = 'failing';
-    expect(msOf(() => writeAll(client, write))).toBeLessThan(900);
+    builders[0].fail();
+    expect(msOf(() => client.next())).toBeLessThan(100);
+    expect(msOf(() => writeAll(client, write, undefined, 100))).toBeLessThan(900);
   });
 });
 
@@ -106,15 +110,15 @@ it('a follower whose builder is stuck keeps its memory bounded, and its searches
   const { rig, builders, leader, client, indexesOf } = filled(3, vadd);
   const follower = (leader % 3) + 1;
   const atRest = indexesOf(follower).totals.memoryBytes;
-  builders[follower - 1].state = 'stuck';
+  builders[follower - 1].isStuck = true;
   let most = 0;
   const measure = (): void => {
     most = Math.max(most, indexesOf(follower).totals.memoryBytes);
   };
-  for (let round = 0; round < 2; round++) writeAll(client, vadd, measure);
+  for (let round = 0; round < 3; round++) writeAll(client, vadd, measure);
   // A few hundred spare vectors are a noticeable part of so small a set.
   expect(most / atRest).toBeLessThan(3.5);
-  builders[follower - 1].state = 'working';
+  builders[follower - 1].isStuck = false;
   const reader = new ShardClient(rig, follower);
   const search = 'VSIM s ELE e7';
   expect(reader.ask(search)).toEqual(client.ask(`${search} TRUTH`));
@@ -122,7 +126,7 @@ it('a follower whose builder is stuck keeps its memory bounded, and its searches
 
 it('a first bulk load does not wait for the builder, even with some duplicates', () => {
   const { builders, client, msOf } = start(1);
-  builders[0].state = 'stuck';
+  builders[0].isStuck = true;
   expect(msOf(() => writeAll(client, (n) => vadd(n % 2000), undefined, 2200))).toBeLessThan(900);
 });
 
