@@ -15,6 +15,7 @@ const SLOW = [
   'test/server/{table_repair,divergence,sick_disk,log_damage}.test.ts',
   'test/io/tls.test.ts',
   'test/shards/backup.test.ts',
+  'test/vector/recall.test.ts',
 ];
 
 /** Quick tests that change modules or globals. All others share their processes, which saves a second for each file. */
