@@ -45,7 +45,7 @@ export function bytesOf(row: Float32Array | Int32Array): Buffer {
   return Buffer.from(row.buffer, row.byteOffset, row.byteLength);
 }
 
-function writeRows(path: string, rows: Iterable<Float32Array | Int32Array>): void {
+export function writeRows(path: string, rows: Iterable<Float32Array | Int32Array>): void {
   writeFileSync(`${path}.tmp`, Buffer.concat(Array.from(rows, bytesOf)));
   renameSync(`${path}.tmp`, path);
 }
@@ -65,8 +65,8 @@ export function readTruth(data: DataSet): Answers {
   return rows.map((row) => [...new Int32Array(row.buffer, row.byteOffset, COUNT)]);
 }
 
-/** At least `count` embeddings. Smaller sets use the first rows of the largest one made so far. */
-function embeddings(count: number, { cache, python }: DataOptions): Float32Array[] {
+/** At least `count` embeddings, not normalised. Smaller sets use the first rows of the largest one made so far. */
+export function embeddings(count: number, { cache, python }: DataOptions): Float32Array[] {
   const path = join(cache, 'embeddings.f32');
   const cached = existsSync(path) ? readRows(path, DIMENSIONS.sentences) : [];
   if (cached.length >= count) return cached;
@@ -76,6 +76,11 @@ function embeddings(count: number, { cache, python }: DataOptions): Float32Array
   execFileSync(python, [script, tarball, String(count), `${path}.tmp`], { stdio: 'inherit' });
   renameSync(`${path}.tmp`, path);
   return readRows(path, DIMENSIONS.sentences);
+}
+
+function normalised(row: Float32Array): Float32Array {
+  const length = Math.hypot(...row);
+  return row.map((value) => value / length);
 }
 
 export function isCached(name: DataName, size: number, { cache }: DataOptions): boolean {
@@ -95,9 +100,11 @@ export function prepareData(name: DataName, wantedSize: number, options: DataOpt
   announce(`Making ${data.directory}`);
   mkdirSync(data.directory, { recursive: true });
   if (name === 'sentences') {
-    const rows = embeddings(QUERIES + size, options);
+    const rows = embeddings(QUERIES + size, options)
+      .slice(0, QUERIES + size)
+      .map(normalised);
     writeRows(file('queries.f32'), rows.slice(0, QUERIES));
-    writeRows(file('base.f32'), rows.slice(QUERIES, QUERIES + size));
+    writeRows(file('base.f32'), rows.slice(QUERIES));
   } else if (name === 'streamed') {
     writeRows(file('queries.f32'), mixture(data, 'queries', STREAMED_QUERIES));
   } else {

@@ -2,7 +2,8 @@
 
 The sentences are distinct definitions and examples of five words or more from WordNet 3.1 (Copyright 2011 Princeton
 University, WordNet licence), in a seeded random order. The model is all-MiniLM-L6-v2 (sentence-transformers,
-Apache 2.0) in Xenova's ONNX export with 8-bit weights. The output is rows of 384 little-endian floats of length 1.
+Apache 2.0) in Xenova's ONNX export with 8-bit weights. The output is rows of 384 little-endian floats: the mean of
+each sentence's token vectors, not normalised.
 """
 
 import random
@@ -50,7 +51,7 @@ def embed(sentences):
             vectors[batch] = model.run(None, inputs)[0].mean(axis=1)
         if len(rows) > 2000:
             print(f"  embedded {np.sum(lengths <= length):,} of {len(tokens):,}", file=sys.stderr)
-    return vectors / np.linalg.norm(vectors, axis=1, keepdims=True)
+    return vectors
 
 
 if __name__ == "__main__":

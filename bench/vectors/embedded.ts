@@ -71,7 +71,7 @@ export async function buildSet(
 export async function searchAll(
   set: BuiltSet['set'],
   queries: readonly Float32Array[],
-  choice: { readonly effort: number; readonly filter?: string },
+  choice: { readonly count?: number; readonly effort?: number; readonly filter?: string },
   call: 'search' | 'searchIds' = 'search',
 ): Promise<Pass> {
   const options = { count: COUNT, ...choice };

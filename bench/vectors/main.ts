@@ -6,19 +6,21 @@ import { parseArgs } from 'node:util';
 import { isCached, prepareData } from './data.ts';
 import { benchFilter } from './filter.ts';
 import { announce } from './progress.ts';
+import { benchRecall } from './recall.ts';
 import { benchReopen } from './reopen.ts';
 import { isAvailable } from './rivals.ts';
 import { benchSearch, CONTESTANTS } from './search.ts';
 import { COUNT } from './truth.ts';
 import { benchWrites } from './writes.ts';
 
-const PARTS = ['data', 'search', 'writes', 'filter', 'restart', 'large'] as const;
+const PARTS = ['data', 'search', 'recall', 'writes', 'filter', 'restart', 'large'] as const;
 const DATA_SETS = ['random128', 'random768', 'sentences'] as const;
 const USAGE = `Usage: npm run bench -- vectors [options]
 
   --parts LIST        default: search,writes,filter
       data            only make the data sets
       search          inserts/s, and searches/s at recall@10 of 0.95 (cosine, M 16, construction ef 200)
+      recall          recall@10 and time of a search on sentences with default settings, against NumPy's exact search
       writes          latency of SET while VINDEX CREATE builds, on the first data set
       filter          recall and time with filters, on the first data set
       restart         time from the start of a process to its first answer
@@ -31,7 +33,7 @@ const USAGE = `Usage: npm run bench -- vectors [options]
   --restart-size N    vectors of 128 dimensions for restart (1000000)
   --large-size N      vectors of 128 dimensions for large (10000000)
   --passes N          timed passes over the queries; the median counts (7)
-  --python PROGRAM    runs the rivals and the model; what it lacks is left out (python3)
+  --python PROGRAM    runs the rivals, the model and NumPy; what it lacks is left out (python3)
   --cache DIRECTORY   keeps the data sets (envelopedb-vectors in the temporary directory)
 `;
 
@@ -86,14 +88,16 @@ async function runPart(
   if (part === 'restart' || part === 'large') {
     return await benchReopen(part, prepareData('streamed', options.streamedSizes[part], options));
   }
+  if (part === 'recall' && !isAvailable(part, python)) return;
   const names = part === 'writes' || part === 'filter' ? options.data.slice(0, 1) : options.data;
-  const sets = names
+  const sets = (part === 'recall' ? (['sentences'] as const) : names)
     .filter((name) => isCached(name, size, options) || isAvailable(name, python))
     .map((name) => prepareData(name, size, options));
   const contestants =
     part === 'search' ? options.contestants.filter((name) => isAvailable(name, python)) : [];
   for (const data of sets) {
     if (part === 'search') await benchSearch(data, { ...options, contestants });
+    if (part === 'recall') await benchRecall(data, python);
     if (part === 'writes') await benchWrites(data);
     if (part === 'filter') await benchFilter(data);
   }

@@ -10,11 +10,12 @@ const PACKAGES: Readonly<Record<string, readonly string[] | undefined>> = {
   hnswlib: ['hnswlib'],
   faiss: ['faiss-cpu'],
   usearch: ['usearch'],
+  recall: ['numpy'],
   sentences: ['onnxruntime', 'tokenizers', 'huggingface_hub'],
 };
 
 /**
- * Returns whether the Python packages for this contestant or data set are installed. Prints their versions if so, and
+ * Returns whether the Python packages for this contestant, part or data set are installed. Prints their versions if so, and
  * installation advice if not.
  */
 export function isAvailable(name: string, python: string): boolean {

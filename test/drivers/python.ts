@@ -11,25 +11,47 @@ export const PROJECT = fileURLToPath(new URL('../../clients/python', import.meta
 const REQUIREMENTS = join(PROJECT, 'requirements-dev.txt');
 const run = promisify(execFile);
 
-/** Returns the environment's interpreter, and creates the environment if it is missing. */
-export async function python(): Promise<string> {
+/** Describes the Python that is needed, or returns null if this machine has Python 3.`minor` or later. */
+export function missingPython(minor: number): string | null {
+  const check = `import ensurepip, sys, venv; sys.exit(sys.version_info < (3, ${minor}))`;
+  return spawnSync('python3', ['-c', check]).status === 0 ? null : `python3 (3.${minor} or later, with venv)`;
+}
+
+/** The interpreter that has the driver and its tools. */
+export function python(): Promise<string> {
+  return virtualEnvironment(REQUIREMENTS, [join(PROJECT, 'src')]);
+}
+
+/**
+ * Returns the interpreter of a cached environment, and creates the environment if it is missing.
+ * @param requirements The path of a requirements file.
+ * @param sources Directories that the environment also imports from.
+ */
+export async function virtualEnvironment(
+  requirements: string,
+  sources: readonly string[] = [],
+): Promise<string> {
   const { stdout: base } = await run('python3', ['-c', 'import sys; print(sys.executable, sys.version)']);
-  const inputs = createHash('sha256').update(base).update(PROJECT).update(readFileSync(REQUIREMENTS));
+  const inputs = createHash('sha256').update(base).update(sources.join()).update(readFileSync(requirements));
   const directory = join(cacheOf('python'), `env-${inputs.digest('hex').slice(0, 12)}`);
-  if (!existsSync(directory)) await createEnvironment(directory);
+  if (!existsSync(directory)) await createEnvironment(directory, requirements, sources);
   return join(directory, 'bin', 'python');
 }
 
 /** Builds under another name and renames, so that another process never sees half an environment. */
-async function createEnvironment(directory: string): Promise<void> {
+async function createEnvironment(
+  directory: string,
+  requirements: string,
+  sources: readonly string[],
+): Promise<void> {
   mkdirSync(cacheOf('python'), { recursive: true });
   const draft = mkdtempSync(`${directory}-`);
   try {
     const interpreter = join(draft, 'bin', 'python');
     await run('python3', ['-m', 'venv', draft]);
-    await run(interpreter, ['-m', 'pip', 'install', '--quiet', '--no-compile', '-r', REQUIREMENTS]);
+    await run(interpreter, ['-m', 'pip', 'install', '--quiet', '--no-compile', '-r', requirements]);
     const { stdout } = await run(interpreter, ['-c', 'import site; print(site.getsitepackages()[0])']);
-    writeFileSync(join(stdout.trim(), 'envelopedb.pth'), join(PROJECT, 'src'));
+    writeFileSync(join(stdout.trim(), 'sources.pth'), sources.join('\n'));
     renameSync(draft, directory);
   } catch (error) {
     // Another process may have finished first.
@@ -41,10 +63,7 @@ async function createEnvironment(directory: string): Promise<void> {
 
 export const toolchain: Toolchain = {
   name: 'python',
-  missing() {
-    const check = 'import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 10))';
-    return spawnSync('python3', ['-c', check]).status === 0 ? null : 'python3 (3.10 or later, with venv)';
-  },
+  missing: () => missingPython(10),
   async agents() {
     const command = await python();
     const agent = join(PROJECT, 'tools', 'agent.py');

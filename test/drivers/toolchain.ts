@@ -33,11 +33,15 @@ export function cacheOf(name: Toolchain['name']): string {
   return fileURLToPath(new URL(`../../node_modules/.cache/drivers/${name}`, import.meta.url));
 }
 
-/** Whether the language's tests can run. In CI a missing program is an error, elsewhere they are skipped with a note. */
+/** Whether the language's tests can run. */
 export function isUsable(toolchain: Toolchain): boolean {
-  const missing = toolchain.missing();
+  return canRun(`the ${toolchain.name} driver`, toolchain.missing());
+}
+
+/** Whether the tests of `subject` can run. In CI a missing program is an error, elsewhere they are skipped with a note. */
+export function canRun(subject: string, missing: string | null): boolean {
   if (missing === null) return true;
-  const message = `the ${toolchain.name} driver is not tested, because ${missing} is not installed`;
+  const message = `${subject} is not tested, because ${missing} is not installed`;
   if (process.env.ENVELOPEDB_ALL_DRIVERS === '1') throw new Error(message);
   console.warn(message);
   return false;
