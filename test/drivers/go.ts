@@ -9,7 +9,12 @@ import { cacheOf, type Program, type Toolchain } from './toolchain.ts';
 export const MODULE_DIRECTORY = fileURLToPath(new URL('../../clients/go', import.meta.url));
 
 /** With `-trimpath`, the installs that have their own module cache reuse the compiled packages. */
-export const GOFLAGS = '-trimpath -buildvcs=false';
+const OPTIMISED = '-trimpath -buildvcs=false';
+/**
+ * Go compiles its standard library anew for each set of flags. So all tests use these, which compile fastest, and so does
+ * `test/process/clients`.
+ */
+export const GOFLAGS = `${OPTIMISED} '-gcflags=all=-N -l -dwarf=false'`;
 
 /** Returns the program's standard output. If it fails, the error has all of its output. */
 export function run(
@@ -28,11 +33,11 @@ export function run(
 }
 
 /** Builds under a name of its own and then renames, because another process may be running the program. */
-async function build(name: string, directory: string): Promise<Program> {
+async function build(name: string, directory: string, flags: string): Promise<Program> {
   mkdirSync(cacheOf('go'), { recursive: true });
   const command = join(cacheOf('go'), name);
   const temporary = `${command}-${randomUUID()}`;
-  await run('go', ['build', '-o', temporary, '.'], join(MODULE_DIRECTORY, directory));
+  await run('go', ['build', '-o', temporary, '.'], join(MODULE_DIRECTORY, directory), { GOFLAGS: flags });
   renameSync(temporary, command);
   return { command, args: [] };
 }
@@ -40,6 +45,6 @@ async function build(name: string, directory: string): Promise<Program> {
 export const toolchain: Toolchain = {
   name: 'go',
   missing: () => (spawnSync('go', ['version']).status === 0 ? null : 'go'),
-  agents: async () => ({ go: await build('agent', 'internal/agent') }),
-  load: () => build('load', 'bench'),
+  agents: async () => ({ go: await build('agent', 'internal/agent', GOFLAGS) }),
+  load: () => build('load', 'bench', OPTIMISED),
 };

@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { run as runGo } from '../../drivers/go.ts';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 const BUILT = fileURLToPath(new URL('../../../node_modules/.cache/clients', import.meta.url));
@@ -46,10 +47,7 @@ const LANGUAGES = [
   },
   {
     needs: ['go version'],
-    build: () =>
-      run('go', ['build', '-buildvcs=false', '-gcflags=all=-N -l', '-o', `${BUILT}/go-client`], {
-        cwd: `${HERE}go`,
-      }),
+    build: () => runGo('go', ['build', '-o', `${BUILT}/go-client`], `${HERE}go`),
     programs: { 'go-redis': [`${BUILT}/go-client`] },
   },
   {
