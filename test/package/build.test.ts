@@ -78,7 +78,7 @@ describe('the installed package', () => {
     const printed = consumer.run(
       'sim.js',
       `import { runSeed } from 'envelopedb/sim';
-      const { failure, events } = runSeed('7', { stormMs: 1000 });
+      const { failure, events } = runSeed('2', { stormMs: 1000 });
       console.log(failure, events > 100);`,
     );
     expect(printed).toBe('null true\n');

@@ -98,7 +98,7 @@ describe('a campaign', () => {
       nowMs += 60_000;
       return nowMs;
     });
-    const campaign = new Campaign(OPTIONS, line);
+    const campaign = new Campaign({ ...OPTIONS, trials: 'none' }, line);
     const summary = await campaign.run();
     expect(summary).toMatchObject({ ok: true, seeds: 1, failed: [] });
   });

@@ -16,6 +16,8 @@ import { shrinkCommand } from '../../sim/cli/shrink.ts';
 /** A planted bug, and three requests that expose it to clients. */
 const UNASKED = ['--mutant', 'reads-of-a-follower-unasked'];
 const EXAMPLE = 'test/sim/scenarios/reads_of_a_follower_ask_the_leader.json';
+/** A seed that draws only quick profiles. Seed 1 takes several times as long. */
+const QUICK_SEED = '2';
 
 let directory = '';
 
@@ -160,11 +162,11 @@ describe('a targeted trial that fails', () => {
   it("is reported separately from the seed's cluster run, and has no schedule to shrink", () => {
     const planted = ['--storm-ms', '200', '--mutant', 'memtable-used-under-iterator'];
     const transcript = join(directory, 'run.txt');
-    expect(sim('--seed', '1', ...planted, '--transcript', transcript).status).toBe(1);
+    expect(sim('--seed', QUICK_SEED, ...planted, '--transcript', transcript).status).toBe(1);
     expect(readFileSync(transcript, 'utf8')).toContain('The cluster that is shown here held all its checks.');
-    const { status, stdout } = sim('shrink', '1', ...planted);
+    const { status, stdout } = sim('shrink', QUICK_SEED, ...planted);
     expect(stdout).toContain(
-      'again with its seed alone: npm run sim -- --seed 1 --storm-ms 200 --mutant memtable-used-under-iterator',
+      `again with its seed alone: npm run sim -- --seed ${QUICK_SEED} --storm-ms 200 --mutant memtable-used-under-iterator`,
     );
     expect(status).toBe(1);
   });
@@ -188,7 +190,7 @@ describe('the command line', () => {
 
 describe('the store of failing seeds', () => {
   const CAMPAIGN: CampaignOptions = {
-    first: 1,
+    first: Number(QUICK_SEED),
     seeds: 1,
     seconds: null,
     stormMs: 200,
@@ -234,10 +236,10 @@ describe('the store of failing seeds', () => {
   it('makes a campaign run each stored seed first and only once, with the fault duration that failed', async () => {
     const file = join(directory, 'failures.json');
     const store = new FailureStore(file);
-    store.failed({ seed: '1', stormMs: 200, check: 'liveness' });
-    store.failed({ seed: '1', stormMs: 300, check: 'liveness' });
+    store.failed({ seed: QUICK_SEED, stormMs: 200, check: 'liveness' });
+    store.failed({ seed: QUICK_SEED, stormMs: 300, check: 'liveness' });
     const summary = await new Campaign({ ...CAMPAIGN, failures: file }).run();
-    // Seed 1 runs with both storm lengths, and neither run fails.
+    // The seed runs with both storm lengths, and neither run fails.
     expect(summary).toMatchObject({ ok: true, seeds: 2 });
     expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual([]);
   });

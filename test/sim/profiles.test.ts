@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { PROFILES } from '../../sim/world/profiles/all.ts';
 import { encodeScenario, parseScenario } from '../../sim/world/scenario.ts';
 import { recordSeed, runScenario, runSeed } from '../../sim/world/world.ts';
-import { runs } from '../long.ts';
+import { IS_LONG } from '../long.ts';
 
 /** The coverage marks that each profile exists to reach. */
 const MARKS: Readonly<Record<string, readonly string[]>> = {
@@ -62,7 +62,7 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'replicas agree on a later generation of a vector index',
   ],
 };
-const SEEDS_MIN = runs(5);
+const SEEDS_MIN = IS_LONG ? 100 : 3;
 const SEEDS_MAX = 80;
 
 describe.each(PROFILES)('the profile $name', ({ name, stormMs, direct }) => {

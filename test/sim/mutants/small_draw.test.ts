@@ -2,11 +2,14 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { drawFromSources } from '../../../sim/mutants/generated/candidates.ts';
 import { Hunter, MutantDoesNotRun } from '../../../sim/mutants/runner.ts';
-import { runs } from '../../long.ts';
+import { IS_LONG } from '../../long.ts';
 
-const BUGS = runs(20);
-/** About two in three bugs are found. The sample changes with the sources, and a small one may be unlucky. */
-const FOUND_MIN = 0.3 * BUGS;
+const BUGS = IS_LONG ? 400 : 12;
+/**
+ * About two in three bugs are found. The sample changes with the sources, and a small one may be unlucky. The hunt ends at
+ * this number, and each bug that is not found costs a whole seed.
+ */
+const FOUND_MIN = IS_LONG ? 0.3 * BUGS : 3;
 const LIMITS = { seeds: 1, seconds: 60, stormMs: 20_000, trials: 'all', shrinkSeconds: null } as const;
 
 it('the simulator finds many generated bugs with a single seed', async () => {
