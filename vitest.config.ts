@@ -1,5 +1,10 @@
-import { defineConfig } from 'vitest/config';
+import { join, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { defineConfig, type Plugin } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
+import { bundle } from './test/bundle.ts';
+
+const ROOT = fileURLToPath(new URL('.', import.meta.url));
 
 /** Their nodes keep two cores busy and must meet default timeouts, so they run alone. */
 const TIMED = ['test/process/{large_values,limits,long_scripts,operation_counts,sick_disk}.test.ts'];
@@ -26,6 +31,22 @@ const ISOLATED = [
 
 const LONG = /small_draw|profiles\.test|test\/package\/|clients\.test|sim\/(commands|world|trials\/trials)\./;
 
+/** Slow tests that spend their time in simulated worlds. Each runs as one bundle, so it cannot mock modules. */
+const BUNDLED =
+  /test\/sim\/(profiles|world|nemesis|scenarios|faults|lab|report\/recorder|trials\/trials)\.test\.ts$/;
+
+const bundling: Plugin = {
+  name: 'bundling',
+  enforce: 'pre',
+  async load(path) {
+    if (!BUNDLED.test(path)) return null;
+    // Vitest leaves what lies in `node_modules` to Node.
+    const outfile = join(ROOT, 'node_modules/.cache/bundled', `${relative(ROOT, path)}.mjs`);
+    await bundle({ entryPoints: [path], outfile, sourcemap: 'inline', sourcesContent: false });
+    return `import ${JSON.stringify(outfile)};`;
+  },
+};
+
 /** A long file that starts last leaves the other core idle. */
 class LongFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -42,6 +63,7 @@ function timeouts(ms: number): { testTimeout: number; hookTimeout: number } {
 }
 
 export default defineConfig({
+  plugins: [bundling],
   test: {
     projects: [
       {

@@ -7,7 +7,7 @@
  * - `npm run test:long` (`--all --long`): all of it with more runs and seeds, see `long.ts`.
  */
 import { spawn } from 'node:child_process';
-import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -49,13 +49,12 @@ const OTHER_NODE_SEEDS = 20;
 const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-test-'));
 const report = join(scratch, 'vitest.json');
 const built = join(ROOT, 'node_modules/.cache/built');
-cpSync(join(ROOT, 'package.json'), join(built, 'package.json'));
-process.env.ENVELOPEDB_BUILT = join(built, 'dist/src/cli/main.js');
+process.env.ENVELOPEDB_BUILT = join(built, 'dist/src/cli/bundled.js');
 
 const TSC = 'node_modules/typescript/bin/tsc';
 const build: Step = {
   name: 'build',
-  args: [TSC, '--project', 'tsconfig.build.json', '--outDir', join(built, 'dist')],
+  args: [...process.execArgv, 'test/build.ts', built],
   count: one,
 };
 const quick: readonly Step[] = [

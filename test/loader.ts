@@ -9,3 +9,6 @@ export const PROGRAM: readonly string[] =
   process.env.ENVELOPEDB_BUILT === undefined
     ? ['--import', LOADER, fileURLToPath(new URL('../src/cli/main.ts', import.meta.url))]
     : [process.env.ENVELOPEDB_BUILT];
+
+/** The same program in separate modules, as users have it. `build.ts` makes both. */
+export const UNBUNDLED_PROGRAM = PROGRAM.map((word) => word.replace(/bundled\.js$/, 'main.js'));

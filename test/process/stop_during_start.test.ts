@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { PROGRAM } from '../loader.ts';
+import { UNBUNDLED_PROGRAM } from '../loader.ts';
 import { ProcessCluster } from './cluster.ts';
 import { freeRange, isFree } from './ports.ts';
 
@@ -36,7 +36,7 @@ function patched(code: string): string[] {
   return ['--import', asModule(`${imports} ${code}; module.syncBuiltinESMExports();`)];
 }
 
-function start(nodeOptions: readonly string[], args: readonly string[], program = PROGRAM) {
+function start(nodeOptions: readonly string[], args: readonly string[], program = UNBUNDLED_PROGRAM) {
   const words = [...args, '--port', String(port), '--data', place.directory];
   const child = spawn(process.execPath, [
     ...program.slice(0, -1),

@@ -1,0 +1,36 @@
+/**
+ * Bundles programs for the tests. Hundreds of modules take Node half a second to load. Under Vitest they also run slowly,
+ * because it turns each use of an import into the call of a getter. Packages stay outside of a bundle.
+ */
+import { readFile } from 'node:fs/promises';
+import { pathToFileURL } from 'node:url';
+import { type BuildOptions, build, type Plugin, transform } from 'esbuild';
+
+/** Each module keeps its own `import.meta.url`, so that it finds the files beside it. */
+const OWN_URLS: Plugin = {
+  name: 'own URLs',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /\.(ts|m?js)$/ }, async ({ path }) => {
+      const text = await readFile(path, 'utf8');
+      if (!text.includes('import.meta.url')) return undefined;
+      const { code } = await transform(text, {
+        loader: path.endsWith('.ts') ? 'ts' : 'js',
+        define: { 'import.meta.url': JSON.stringify(pathToFileURL(path)) },
+        sourcefile: path,
+        sourcemap: 'inline',
+      });
+      return { contents: code };
+    }),
+};
+
+export async function bundle(options: BuildOptions): Promise<void> {
+  await build({
+    bundle: true,
+    packages: 'external',
+    platform: 'node',
+    format: 'esm',
+    target: 'node20',
+    plugins: [OWN_URLS],
+    ...options,
+  });
+}
