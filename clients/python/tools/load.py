@@ -62,7 +62,8 @@ def run_threads(kind: str, url: str, callers: int, seconds: float, count: int) -
     def call(client: Any) -> Tally:
         tally, put = Tally(), client.put if kind == "driver" else client.set
         start.wait()
-        while (before := perf_counter()) < began + seconds:
+        # Of thousands of threads, some wake only after the end. They still make one call.
+        while (before := perf_counter()) < began + seconds or not tally.longest:
             try:
                 key = random.choice(KEYS)
                 _ = client.get(key) if (tally.operations + tally.errors) % 2 else put(key, VALUE)
