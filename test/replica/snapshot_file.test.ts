@@ -1,6 +1,6 @@
 import { decode, encode } from '@msgpack/msgpack';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { SimDisk } from '../../sim/env/disk.ts';
 import { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';
@@ -360,3 +360,16 @@ function flipped(bytes: Uint8Array, at: number): Uint8Array {
   copy[at] = (copy[at] ?? 0) ^ 0x10;
   return copy;
 }
+
+it('a snapshot file is closed if the disk is too full for its first frame', () => {
+  const scheduler = new Scheduler();
+  const drive = new SimDisk({ scheduler, random: new SimRandom('full'), trace: new Trace(), faults: {} });
+  const disk = drive.attach(new SimProcess('node', scheduler));
+  disk.makeDirectory('/data');
+  const file = disk.create(PATH);
+  const close = vi.spyOn(file, 'close');
+  vi.spyOn(disk, 'create').mockReturnValue(file);
+  drive.fill(0);
+  expect(() => new SnapshotFileWriter(disk, '/data/other', { index: 1, term: 1 })).toThrow();
+  expect(close).toHaveBeenCalledOnce();
+});

@@ -38,7 +38,12 @@ export class SnapshotFileWriter {
     this.file = disk.create(path);
     const head = new Uint8Array(2 * VARINT_BYTES_MAX);
     const end = writeVarint(head, writeVarint(head, 0, index), term);
-    this.#append(FrameKind.Head, head.subarray(0, end));
+    try {
+      this.#append(FrameKind.Head, head.subarray(0, end));
+    } catch (error) {
+      this.file.close();
+      throw error;
+    }
   }
 
   append(records: Uint8Array): void {
