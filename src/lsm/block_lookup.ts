@@ -160,9 +160,11 @@ export class BlockLookup {
       if (at >= recordsEnd) return false;
       const shared = bytes[at];
       const rest = bytes[at + 1];
-      const valueLength = bytes[at + 2];
-      // Give up on a record that is hard to check (multi-byte lengths, long shared prefix): it may be the newest version.
-      if ((shared | rest | valueLength) >= MORE) return false;
+      let valueLength = bytes[at + 2];
+      if (valueLength >= MORE && bytes[at + 3] < MORE) valueLength += MORE * (bytes[++at + 2] - 1);
+      else if (valueLength >= MORE) return false;
+      // Give up on a record that is hard to check (long key or value, long shared prefix): it may be the newest version.
+      if ((shared | rest) >= MORE) return false;
       if (shared + rest !== keyLength) continue;
       if (shared > known + PROVEN_BYTES) return false;
       const kindAt = at + 3;
