@@ -270,7 +270,7 @@ export class Vectors<A = unknown> {
       count,
       effort,
       method: exact ? 'exact' : method,
-      filter: null,
+      filter: typeof filter === 'string' ? filter : null,
       filterEffort: 0,
       answer: method === 'index' ? 'both' : 'scores',
     } as const;

@@ -31,11 +31,10 @@ const UNQUANTIZED_DIMENSIONS = 16;
 
 const modules = new Map<string, object>();
 
-export function shapeOf({ dimensions, metric, quantization }: VectorSpec): Shape {
+export function shapeOf({ dimensions, quantization }: VectorSpec): Shape {
   const wordsFor = (bits: number): number => 4 * Math.ceil((dimensions * bits) / 128);
-  if (quantization === 'pq') return { kind: 'squares', codeWords: wordsFor(32) };
-  if (quantization === 'none' || dimensions <= UNQUANTIZED_DIMENSIONS)
-    return { kind: metric === 'ip' ? 'products' : 'squares', codeWords: wordsFor(32) };
+  if (quantization === 'pq' || quantization === 'none' || dimensions <= UNQUANTIZED_DIMENSIONS)
+    return { kind: 'squares', codeWords: wordsFor(32) };
   return quantization === 'binary'
     ? { kind: 'bits', codeWords: wordsFor(1) }
     : { kind: 'int8', codeWords: wordsFor(8) };
@@ -63,6 +62,8 @@ export class Arena {
   readonly shape: Shape;
   readonly memory: SharedMemory | null;
   readonly kernel: Kernel;
+  /** Measures from a query to the points of a graph. It differs from `kernel` for inner products. */
+  readonly queryKernel: Kernel;
   readonly pointWords: number;
   /** The address of the first word after the scratch space, where the index's own data begins. */
   readonly start: number;
@@ -77,11 +78,9 @@ export class Arena {
     this.memory = memory;
     this.pointWords = CODE + this.shape.codeWords;
     this.start = this.listOf(LANES_MAX);
-    const { rank, measure, anyNearer } =
-      memory === null
-        ? scalarKernel(this.shape, this)
-        : new wasm.Instance(moduleFor(this.shape), { env: { memory } }).exports;
-    this.kernel = { rank, measure, anyNearer };
+    this.kernel = this.#kernelFor(this.shape);
+    const kind = this.shape.kind === 'int8' ? 'int8-products' : 'products';
+    this.queryKernel = spec.metric === 'ip' ? this.#kernelFor({ ...this.shape, kind }) : this.kernel;
     this.reserve(this.start);
   }
 
@@ -109,6 +108,15 @@ export class Arena {
     this.words = new Int32Array(buffer);
     this.floats = new Float32Array(buffer);
     this.int8 = new Int8Array(buffer);
+  }
+
+  #kernelFor(shape: Shape): Kernel {
+    const { memory } = this;
+    const { rank, measure, anyNearer } =
+      memory === null
+        ? scalarKernel(shape, this)
+        : new wasm.Instance(moduleFor(shape), { env: { memory } }).exports;
+    return { rank, measure, anyNearer };
   }
 }
 

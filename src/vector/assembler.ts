@@ -88,6 +88,8 @@ export const i32 = {
 export const i64 = { load: load(0x29), popcount: op(0x7b), xor: op(0x85) };
 export const f32 = {
   load: load(0x2a),
+  neg: op(0x8c),
+  sqrt: op(0x91),
   add: op(0x92),
   sub: op(0x93),
   mul: op(0x94),

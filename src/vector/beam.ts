@@ -20,15 +20,36 @@ export class Beam {
   /** The same memory as doubles, to move both words of a candidate at once. Addresses are below 2^30, so none is NaN. */
   #pairs = new Float64Array(0);
 
+  get capacity(): number {
+    return this.#capacity;
+  }
+
   reset(capacity: number): void {
+    this.size = 0;
+    this.restart(capacity);
+  }
+
+  /** Keeps the nearest `capacity` candidates, as if none had been expanded. */
+  restart(capacity: number): void {
     if (capacity > this.#pairs.length) {
-      this.#pairs = new Float64Array(capacity);
-      this.#words = new Int32Array(this.#pairs.buffer);
+      const pairs = new Float64Array(capacity);
+      pairs.set(this.#pairs);
+      this.#pairs = pairs;
+      this.#words = new Int32Array(pairs.buffer);
     }
     this.#capacity = capacity;
     this.#cursor = 0;
-    this.size = 0;
-    this.limit = RANK_MAX;
+    this.size = Math.min(this.size, capacity);
+    this.limit = this.size === capacity ? this.rankAt(capacity - 1) : RANK_MAX;
+    for (let place = 0; place < this.size; place++) this.#words[2 * place + 1] &= ~EXPANDED;
+  }
+
+  /** Drops the candidates at this address and above. Call `restart` next. */
+  keepBelow(end: number): void {
+    let kept = 0;
+    for (let place = 0; place < this.size; place++)
+      if (this.pointAt(place) < end) this.#pairs[kept++] = this.#pairs[place];
+    this.size = kept;
   }
 
   rankAt(place: number): number {

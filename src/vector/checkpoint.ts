@@ -3,7 +3,7 @@
  * ignored, and the index is built again.
  *
  * | bytes | field                                                     |
- * | 6 x 8 | doubles: format, words, then the four numbers of the `Stamp` |
+ * | 7 x 8 | doubles: format, words, then the five numbers of the `Stamp` |
  * | 4 n   | the words                                                 |
  * | 4     | CRC-32 of all before                                      |
  */
@@ -18,15 +18,18 @@ import { bytesOf } from './floats.ts';
 import type { Steps } from './structure.ts';
 
 /** Increase this when an arena's layout or the build algorithm changes. */
-const FORMAT = 2;
-const HEADER_BYTES = 48;
+const FORMAT = 3;
+const HEADER_BYTES = 56;
 const CRC_BYTES = 4;
 const CHUNK_WORDS = size('vector-checkpoint-chunk-words', 64 * 1024, 1024);
 /** Sync after this many chunks, because one long sync would delay the log's syncs. */
 const CHUNKS_PER_SYNC = 2;
 
-/** Identifies a checkpoint: sequence number and history checksum where the index began, then at its last change. */
-export type Stamp = readonly [base: number, baseChain: number, built: number, chain: number];
+/**
+ * Identifies a checkpoint: sequence number and history checksum where the index began, then at its last change, and the
+ * checksum of its centre.
+ */
+export type Stamp = readonly [base: number, baseChain: number, built: number, chain: number, centre: number];
 
 export interface CheckpointWriteOptions {
   readonly disk: Disk;
@@ -112,8 +115,8 @@ export function* readCheckpoint(
   try {
     if (file.size < HEADER_BYTES + CRC_BYTES) return 'damaged';
     const header = new Uint8Array(file.view(0, HEADER_BYTES));
-    const [format, words, base, baseChain, built, chain] = new Float64Array(header.buffer);
-    if (format !== FORMAT || !fits([base, baseChain, built, chain])) return 'outdated';
+    const [format, words, base, baseChain, built, chain, centre] = new Float64Array(header.buffer);
+    if (format !== FORMAT || !fits([base, baseChain, built, chain, centre])) return 'outdated';
     if (!Number.isInteger(words) || file.size !== HEADER_BYTES + 4 * words + CRC_BYTES) return 'damaged';
     arena.reserve(arena.start + words);
     let crc = crc32(header);

@@ -11,42 +11,73 @@ export type Filter = (attributes: unknown) => boolean;
 
 /** @throws EnvelopeError `INVALID`, with the position and the cause of the syntax error. */
 export function compileFilter(text: string): Filter {
-  const steps = new FilterParser(text).parse();
-  const stack: Value[] = [];
-  return (attributes) => attributes !== undefined && run(steps, stack, attributes);
+  const filter = new RowFilter(text);
+  const row: Value[] = [];
+  return (attributes) => filter.fillRow(attributes, row, 0) && filter.matches(row, 0);
 }
 
 /** The distinct paths of the fields that a filter reads. Throws like `compileFilter`. */
 export function selectorsOf(text: string): (readonly string[])[] {
-  const paths = new FilterParser(text)
-    .parse()
-    .flatMap((step) => (step.type === 'selector' ? [step.path] : []));
-  return [...new Map(paths.map((path) => [path.join('.'), path])).values()];
+  return new RowFilter(text).paths;
 }
 
-function run(steps: readonly Step[], stack: Value[], attributes: unknown): boolean {
-  let top = -1;
-  for (const step of steps) {
-    switch (step.type) {
-      case 'literal':
-        stack[++top] = step.value;
-        break;
-      case 'selector': {
-        const value = select(attributes, step.path);
-        if (value === undefined) return false;
-        stack[++top] = value;
-        break;
-      }
-      case 'not':
-        stack[top] = isTrue(stack[top]) ? 0 : 1;
-        break;
-      case 'binary':
-        top--;
-        stack[top] = step.apply(stack[top], stack[top + 1]);
-        break;
-    }
+/** A filter over rows. A row holds the values of the selected fields, and serves every filter with the same `paths`. */
+export class RowFilter {
+  readonly paths: (readonly string[])[] = [];
+  /** Nanoseconds that `matches` takes, roughly. */
+  readonly work: number;
+  readonly #steps: readonly Step[];
+  /** For each step that is a selector, its place in a row. */
+  readonly #columns: readonly number[];
+  readonly #stack: Value[] = [];
+
+  /** Throws like `compileFilter`. */
+  constructor(text: string) {
+    const columns = new Map<string, number>();
+    this.work = 16 + text.length;
+    this.#steps = new FilterParser(text).parse();
+    this.#columns = this.#steps.map((step) => {
+      if (step.type !== 'selector') return 0;
+      const name = step.path.join('.');
+      const column = columns.get(name) ?? this.paths.push(step.path) - 1;
+      columns.set(name, column);
+      return column;
+    });
   }
-  return isTrue(stack[0]);
+
+  /** Writes an element's row at `start`. Returns false if it lacks a field, so that no filter on these fields matches. */
+  fillRow(attributes: unknown, values: Value[], start: number): boolean {
+    for (let column = 0; column < this.paths.length; column++) {
+      const value = select(attributes, this.paths[column]);
+      if (value === undefined) return false;
+      values[start + column] = value;
+    }
+    return attributes !== undefined;
+  }
+
+  matches(values: readonly Value[], start: number): boolean {
+    const stack = this.#stack;
+    let top = -1;
+    for (let at = 0; at < this.#steps.length; at++) {
+      const step = this.#steps[at];
+      switch (step.type) {
+        case 'literal':
+          stack[++top] = step.value;
+          break;
+        case 'selector':
+          stack[++top] = values[start + this.#columns[at]];
+          break;
+        case 'not':
+          stack[top] = isTrue(stack[top]) ? 0 : 1;
+          break;
+        case 'binary':
+          top--;
+          stack[top] = step.apply(stack[top], stack[top + 1]);
+          break;
+      }
+    }
+    return isTrue(stack[0]);
+  }
 }
 
 /** Returns undefined if the field is missing, is an object, or contains one. */

@@ -9,9 +9,9 @@ import { crc32 } from '../codec/crc32.ts';
 import type { Arena } from './arena.ts';
 import { bytesOf, scramble } from './floats.ts';
 import type { GraphLinkBack, GraphPick, GraphSettle } from './graph_build.ts';
+import { encode } from './graph_codes.ts';
 import {
   distanceWork,
-  encode,
   Flag,
   firstRecord,
   has,
@@ -25,11 +25,10 @@ import {
   REMOVAL_WORDS,
   State,
   sequenceOf,
-  unitFactor,
   writeName,
   writeRecordHeader,
 } from './graph_layout.ts';
-import type { GraphSearch } from './graph_walk.ts';
+import type { GraphSearch } from './graph_search.ts';
 import { SCALE } from './kernel.ts';
 import { STEP_WORK } from './lane.ts';
 import type { Build, Change, History, Structure } from './structure.ts';
@@ -40,10 +39,10 @@ const BATCH_MIN = 4;
 const BATCH_MAX = 64;
 /** A batch holds 1/64 as many changes as are already in the graph, but between `BATCH_MIN` and `BATCH_MAX`. */
 const BATCH_SHIFT = 6;
-/** Vectors are quantized relative to a centre: the median of the vectors in this many initial changes. */
-const CENTRE_CHANGES = 15;
 /** Bounds the bytes read in one load step, since attributes may be long. */
 const LOADED_BYTES_MAX = size('graph-load-bytes', 256 * 1024, 512);
+/** A walk costs about as much as scanning this many nodes for each unit of effort and each link. */
+const SCANNED_PER_LINK = size('graph-scanned-per-link', 2, 0);
 const ANCHOR_EVERY = size('graph-anchor-records', 32, 2);
 const COUNTED_AT_ONCE = size('graph-counted-at-once', 4096, 3);
 
@@ -60,11 +59,12 @@ export class Graph implements Structure<GraphTask> {
   #nodes = 0;
 
   /** @param arena New, or filled from a checkpoint. */
-  constructor(arena: Arena, history: History) {
+  constructor(arena: Arena, history: History, centre: Float32Array) {
     this.arena = arena;
     this.#history = history;
     this.#countedEnd = firstRecord(arena);
     arena.reserve(this.#countedEnd);
+    arena.floats.set(centre, arena.start + State.Centre);
     this.#end = this.builtEnd;
     this.loaded = this.built;
   }
@@ -88,7 +88,7 @@ export class Graph implements Structure<GraphTask> {
   }
 
   get slack(): number {
-    return (this.loaded === 0 ? CENTRE_CHANGES : this.#batchSize) - 1;
+    return this.#batchSize - 1;
   }
 
   get levels(): number {
@@ -110,7 +110,7 @@ export class Graph implements Structure<GraphTask> {
       return true;
     }
     const before = this.loaded;
-    if (before >= this.#history.sequence || (before === 0 && !this.#findCentre())) return false;
+    if (before >= this.#history.sequence) return false;
     this.#history.read(
       before,
       Math.ceil(STEP_WORK / (1000 + 6 * this.arena.spec.dimensions)),
@@ -128,29 +128,13 @@ export class Graph implements Structure<GraphTask> {
     return sequenceOf(this.arena, batch[batchSize - 1]) > limit ? null : this.#buildBatch(batch, threads);
   }
 
-  search(query: Float32Array, effort: number): GraphTask {
-    return {
-      type: 'graph-search',
-      query,
-      effort,
-      count: effort,
-      answer: 'sequences',
-      from: this.builtEnd,
-      end: this.#end,
-    };
+  search(query: Float32Array, effort: number, count: number): GraphTask {
+    return this.#searchTask(query, effort, count, 'sequences');
   }
 
   searchPlaces(query: Float32Array, effort: number, count: number): GraphTask | null {
     if (this.#history.isSuperseded || this.arena.shape.kind === 'bits') return null;
-    return {
-      type: 'graph-search',
-      query,
-      effort,
-      count,
-      answer: 'places',
-      from: this.builtEnd,
-      end: this.#end,
-    };
+    return this.#searchTask(query, effort, count, 'places');
   }
 
   nameAt(place: number): Uint8Array | null {
@@ -158,7 +142,7 @@ export class Graph implements Structure<GraphTask> {
   }
 
   searchWork(effort: number): number {
-    const walked = Math.min(this.builtChanges, (effort + 16) * this.arena.spec.links);
+    const walked = this.#isScanned(effort) ? this.builtChanges : (effort + 16) * this.arena.spec.links;
     return (walked + Math.max(0, this.#records - this.builtChanges)) * distanceWork(this.arena);
   }
 
@@ -174,6 +158,15 @@ export class Graph implements Structure<GraphTask> {
 
   get #batchSize(): number {
     return Math.max(BATCH_MIN, Math.min(BATCH_MAX, this.builtChanges >> BATCH_SHIFT));
+  }
+
+  #isScanned(effort: number): boolean {
+    return this.builtChanges <= SCANNED_PER_LINK.value * effort * this.arena.spec.links;
+  }
+
+  #searchTask(query: Float32Array, effort: number, count: number, answer: GraphSearch['answer']): GraphTask {
+    const from = this.#isScanned(effort) ? 0 : this.builtEnd;
+    return { type: 'graph-search', query, effort, count, answer, from, end: this.#end };
   }
 
   #state(word: number): number {
@@ -200,26 +193,6 @@ export class Graph implements Structure<GraphTask> {
     words[start + State.Digest] = crc32(bytesOf(words.subarray(from, end)), this.digest);
     words[start + State.Last] = last;
     words[start + State.Changes] += batch.length;
-  }
-
-  /** Computes the centre for quantization, or returns false if it is too early. For inner products the centre stays 0. */
-  #findCentre(): boolean {
-    const { spec, shape, floats, start } = this.arena;
-    const vectors: Float32Array[] = [];
-    let changes = 0;
-    this.#history.read(0, CENTRE_CHANGES, (change) => {
-      changes++;
-      if (change.type === 'add') vectors.push(change.vector.slice());
-    });
-    if (changes < CENTRE_CHANGES) return false;
-    if (shape.kind !== 'int8' || spec.metric === 'ip') return true;
-    const factors = vectors.map((vector) => unitFactor(spec, vector));
-    const column = new Float32Array(vectors.length);
-    for (let at = 0; at < spec.dimensions; at++) {
-      for (let row = 0; row < vectors.length; row++) column[row] = vectors[row][at] * factors[row];
-      floats[start + State.Centre + at] = column.sort()[column.length >> 1];
-    }
-    return true;
   }
 
   readonly #append = (change: Change): void => {

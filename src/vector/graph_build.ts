@@ -50,17 +50,23 @@ export interface GraphSettle {
   readonly end: number;
 }
 
+/** The size of the beam on the levels above a new node. */
+const UPPER_EFFORT = 4;
+
 export function* pick(arena: Arena, lane: Lane, { from, nodes }: GraphPick): Steps {
   const { links, buildEffort } = arena.spec;
   const effort = Math.min(CANDIDATES_MAX, Math.max(links, buildEffort));
   const edges: number[] = [];
   for (const node of nodes) {
-    const walk = new Walk(arena, lane, node, from);
+    const walk = new Walk(arena, arena.kernel, lane, node, from);
     const top = levelOf(arena, node);
     const before = edges.length;
-    let entry = arena.words[arena.start + State.Entry];
-    for (let level = Math.max(top, entry === 0 ? 0 : levelOf(arena, entry)); level >= 0; level--) {
-      entry = yield* walk.search(entry, level, level > top ? 1 : effort);
+    const entry = arena.words[arena.start + State.Entry];
+    const entryLevel = entry === 0 ? -1 : levelOf(arena, entry);
+    for (let level = Math.max(top, entryLevel); level >= 0; level--) {
+      if (level >= entryLevel) walk.begin(level === entryLevel ? entry : 0);
+      else lane.beam.keepBelow(from);
+      yield* walk.search(level, level > top ? UPPER_EFFORT : effort);
       if (level > top) continue;
       yield* walk.scan(from, node, level);
       pickDiverseNeighbours(arena, lane, node, level, links);

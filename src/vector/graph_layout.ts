@@ -13,7 +13,7 @@
  */
 import { ARENA_WORDS_MAX, type Arena, shapeOf } from './arena.ts';
 import { lengthOf } from './floats.ts';
-import { BIAS, CODE, SCALE } from './kernel.ts';
+import { CODE } from './kernel.ts';
 import type { VectorSpec } from './spec.ts';
 
 /** Word offsets from `arena.start`. `Last` holds the address of the last built record. */
@@ -126,46 +126,4 @@ export function distanceWork({ shape, memory }: Arena): number {
 export function unitFactor({ metric }: VectorSpec, vector: Float32Array): number {
   const length = metric === 'cosine' ? lengthOf(vector) : 1;
   return length === 0 ? 0 : 1 / length;
-}
-
-/** Encodes the vector, with its scale and bias, into the arena at address `point`. */
-export function encode(arena: Arena, point: number, vector: Float32Array): void {
-  const { words, floats, shape } = arena;
-  const factor = unitFactor(arena.spec, vector);
-  const code = point + CODE;
-  // Puts the zero vector at distance 1 from all unit vectors.
-  floats[point + BIAS] = factor === 0 ? 0.5 : 0;
-  if (shape.kind === 'int8') quantize(arena, point, vector, factor);
-  else if (shape.kind === 'bits') {
-    // Compare with the mean: against 0, all non-negative vectors would get the same code.
-    const mean = vector.reduce((sum, part) => sum + part) / vector.length;
-    words.fill(0, code, code + shape.codeWords);
-    for (let at = 0; at < vector.length; at++) words[code + (at >> 5)] |= Number(vector[at] > mean) << at;
-  } else for (let at = 0; at < vector.length; at++) floats[code + at] = vector[at] * factor;
-}
-
-/** The 8 bits are spent on the difference from the centre: vectors often share a large common part. */
-function quantize(
-  { floats, int8, start, spec }: Arena,
-  point: number,
-  vector: Float32Array,
-  factor: number,
-): void {
-  const centre = start + State.Centre;
-  const code = 4 * (point + CODE);
-  let largest = 0;
-  for (let at = 0; at < vector.length; at++) {
-    const size = Math.abs(vector[at] * factor - floats[centre + at]);
-    if (size > largest) largest = size;
-  }
-  const stretch = largest === 0 ? 0 : 127 / largest;
-  let squares = 0;
-  for (let at = 0; at < vector.length; at++) {
-    const byte = (((vector[at] * factor - floats[centre + at]) * stretch + 128.5) | 0) - 128;
-    int8[code + at] = byte;
-    squares += byte * byte;
-  }
-  const scale = Math.fround(largest / 127);
-  floats[point + SCALE] = scale;
-  if (spec.metric !== 'ip') floats[point + BIAS] += (Math.fround(scale * scale) * Math.fround(squares)) / 2;
 }

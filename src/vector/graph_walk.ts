@@ -1,41 +1,26 @@
 /** Searches a graph: algorithms 2 and 5 of Malkov and Yashunin, "Hierarchical Navigable Small World graphs" (2018). */
+
 import { size } from '../base/sizes.ts';
 import { type Arena, LIST_WORDS } from './arena.ts';
-import {
-  distanceWork,
-  encode,
-  Flag,
-  has,
-  levelOf,
-  linksAt,
-  linksMax,
-  nextRecord,
-  OTHER,
-  State,
-  sequenceOf,
-} from './graph_layout.ts';
-import { distanceOf } from './kernel.ts';
+import { distanceWork, Flag, has, levelOf, linksAt, linksMax, nextRecord, OTHER } from './graph_layout.ts';
+import type { Kernel } from './kernel.ts';
 import { type Lane, STEP_WORK } from './lane.ts';
+import { DEFAULT_EFFORT } from './spec.ts';
 import type { Steps } from './structure.ts';
-
-export interface GraphSearch {
-  readonly type: 'graph-search';
-  readonly query: Float32Array;
-  readonly effort: number;
-  readonly count: number;
-  readonly answer: 'sequences' | 'places';
-  /** The records from here to `end` are not linked yet, and are compared one by one. */
-  readonly from: number;
-  readonly end: number;
-}
 
 const SCANNED_AT_ONCE = size('graph-scan-records', 32, 2);
 
+/** The size of the beam on the upper levels, for a search with this effort. Below the default, the caller wants speed. */
+export function upperEffort(effort: number): number {
+  return Math.ceil(effort / (effort < DEFAULT_EFFORT ? 32 : 4));
+}
+
 /** One graph search: collects the nodes nearest to a vector in the candidate list (the beam) of its task. */
 export class Walk {
-  /** Nodes whose removal records `scan` has seen. */
+  /** Nodes whose removal `scan` has seen, and that are not marked as removed yet. */
   readonly removed = new Set<number>();
   readonly #arena: Arena;
+  readonly #kernel: Kernel;
   readonly #lane: Lane;
   readonly #point: number;
   /** Links to this address and above are not followed. */
@@ -46,8 +31,9 @@ export class Walk {
   readonly #distanceWork: number;
   #level = 0;
 
-  constructor(arena: Arena, lane: Lane, point: number, end: number) {
+  constructor(arena: Arena, kernel: Kernel, lane: Lane, point: number, end: number) {
     this.#arena = arena;
+    this.#kernel = kernel;
     this.#lane = lane;
     this.#point = point;
     this.#end = end;
@@ -56,20 +42,55 @@ export class Walk {
     this.#distanceWork = distanceWork(arena);
   }
 
-  /**
-   * Clears the beam and searches one level from `entry`, if that node is on the level. Returns the entry for the level
-   * below.
-   */
-  *search(entry: number, level: number, effort: number): Steps<number> {
+  /** Starts at `entry`, or with an empty beam if that is 0. */
+  begin(entry: number): void {
+    const { beam } = this.#lane;
+    beam.reset(1);
+    if (entry !== 0) beam.add(this.#kernel.rank(this.#point, entry), entry);
+  }
+
+  /** Searches one level, starting from all nodes of the beam. They must be on that level. */
+  *search(level: number, effort: number): Steps<void> {
     const lane = this.#lane;
-    lane.beam.reset(effort);
-    if (entry === 0 || levelOf(this.#arena, entry) < level) return entry;
+    const { beam } = lane;
+    beam.restart(effort);
     lane.forgetVisits((this.#end >> this.#shift) + 1);
-    lane.visited[entry >> this.#shift] = lane.mark;
-    lane.beam.add(this.#arena.kernel.rank(this.#point, entry), entry);
+    for (let place = 0; place < beam.size; place++)
+      lane.visited[beam.pointAt(place) >> this.#shift] = lane.mark;
     this.#level = level;
     while (this.#advance()) if (lane.mustPause()) yield;
-    return lane.beam.pointAt(0);
+  }
+
+  /** Measures the nodes of the beam again, after the query has changed. */
+  remeasure(): void {
+    const { beam } = this.#lane;
+    const nodes = Array.from({ length: beam.size }, (_none, place) => beam.pointAt(place));
+    beam.reset(nodes.length);
+    for (const node of nodes) beam.add(this.#kernel.rank(this.#point, node), node);
+    this.#lane.work += nodes.length * this.#distanceWork;
+  }
+
+  /** After a search of level 0: how many of the nearest `count` nodes at most one node of the beam links to. */
+  countLoners(count: number): number {
+    const lane = this.#lane;
+    const { beam } = lane;
+    const { words } = this.#arena;
+    const [offset, length, shift] = [linksAt(this.#arena, 0, 0), linksMax(this.#arena, 0), this.#shift];
+    // Two marks stand for no link so far, and for one.
+    const [none, one] = [lane.forgetVisits(0, 2), lane.mark];
+    const { visited } = lane;
+    for (let place = 0; place < count; place++) visited[beam.pointAt(place) >> shift] = none;
+    let loners = count;
+    for (let place = 0; place < beam.size && loners > 0; place++) {
+      for (let at = beam.pointAt(place) + offset, stop = at + length; at < stop && words[at] !== 0; at++) {
+        const slot = words[at] >> shift;
+        if (words[at] >= this.#end || visited[slot] < none) continue;
+        if (visited[slot] === one) loners--;
+        visited[slot] = visited[slot] === one ? 0 : one;
+      }
+    }
+    lane.work += 2 * beam.size * length;
+    return loners;
   }
 
   /** Compares every node on `level` between the addresses `from` and `to`, and keeps the nearest as candidates. */
@@ -78,8 +99,11 @@ export class Walk {
     for (let record = from; record < to; ) {
       let count = 0;
       for (; record < to && count < SCANNED_AT_ONCE.value; record = nextRecord(arena, record)) {
-        if (has(arena, record, Flag.Removal)) this.removed.add(arena.words[record + OTHER]);
-        else if (levelOf(arena, record) >= level) arena.words[this.#list + count++] = record;
+        if (has(arena, record, Flag.Removal)) {
+          const node = arena.words[record + OTHER];
+          if (!has(arena, node, Flag.Removed)) this.removed.add(node);
+        } else if (levelOf(arena, record) >= level && !has(arena, record, Flag.Removed))
+          arena.words[this.#list + count++] = record;
       }
       this.#offer(count);
       if (this.#lane.mustPause()) yield;
@@ -96,18 +120,29 @@ export class Walk {
     const list = this.#list;
     const shift = this.#shift;
     const end = this.#end;
+    const nodes = lane.expanded;
+    const width = Math.min(nodes.length, Math.floor(LIST_WORDS / length), beam.capacity);
     while (lane.work < STEP_WORK) {
-      const node = beam.expand();
-      if (node === 0) return false;
+      let taken = 0;
+      for (; taken < width; taken++) {
+        const node = beam.expand();
+        if (node === 0) break;
+        nodes[taken] = node + offset;
+        // Reading the links now lets the cache misses of all nodes overlap.
+        lane.touched = words[node + offset] ^ words[node + offset + (length >> 1)];
+      }
+      if (taken === 0) return false;
       let count = 0;
-      for (let at = node + offset, stop = at + length; at < stop; at++) {
-        const next = words[at];
-        if (next === 0) break;
-        if (next >= end) continue;
-        // Always write the node, but count it only if unvisited. A branch here would be unpredictable.
-        words[list + count] = next;
-        count += Number(visited[next >> shift] !== mark);
-        visited[next >> shift] = mark;
+      for (let place = 0; place < taken; place++) {
+        for (let at = nodes[place], stop = at + length; at < stop; at++) {
+          const next = words[at];
+          if (next === 0) break;
+          if (next >= end) continue;
+          // Always write the node, but count it only if unvisited. A branch here would be unpredictable.
+          words[list + count] = next;
+          count += Number(visited[next >> shift] !== mark);
+          visited[next >> shift] = mark;
+        }
       }
       if (count > 0) this.#offer(count);
     }
@@ -115,49 +150,14 @@ export class Walk {
   }
 
   #offer(count: number): void {
-    const { words, kernel } = this.#arena;
+    const { words } = this.#arena;
     const { beam } = this.#lane;
     const list = this.#list;
-    kernel.measure(this.#point, list, count, list + LIST_WORDS);
+    this.#kernel.measure(this.#point, list, count, list + LIST_WORDS);
     for (let at = list; at < list + count; at++) {
       const rank = words[at + LIST_WORDS];
       if (rank < beam.limit) beam.add(rank, words[at]);
     }
     this.#lane.work += count * this.#distanceWork;
   }
-}
-
-export function* searchGraph(
-  arena: Arena,
-  lane: Lane,
-  { query, effort, count, answer, from, end }: GraphSearch,
-): Steps {
-  const point = arena.pointOf(lane.number);
-  encode(arena, point, query);
-  const walk = new Walk(arena, lane, point, end);
-  let entry = arena.words[arena.start + State.Entry];
-  if (entry >= end) entry = 0;
-  for (let level = entry === 0 ? 0 : levelOf(arena, entry); level >= 0; level--)
-    entry = yield* walk.search(entry, level, level === 0 ? effort : 1);
-  yield* walk.scan(from, end, 0);
-  const { beam } = lane;
-  const found: number[] = [];
-  // A node may be found twice: through a twin chain, or while its batch is being built.
-  const skipped = walk.removed;
-  for (let place = 0; place < beam.size && found.length < 2 * count; place++) {
-    // A Hamming distance is too rough to rule out a candidate.
-    const estimate = arena.shape.kind === 'bits' ? Number.NaN : distanceOf(beam.rankAt(place));
-    for (
-      let node = beam.pointAt(place);
-      node !== 0 && node < end && found.length < 2 * count;
-      node = arena.words[node + OTHER]
-    ) {
-      if (!has(arena, node, Flag.Removed) && !skipped.has(node))
-        found.push(answer === 'places' ? node : sequenceOf(arena, node), estimate);
-      skipped.add(node);
-      lane.work += 16;
-      if (lane.mustPause()) yield;
-    }
-  }
-  return found;
 }

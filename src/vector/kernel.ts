@@ -14,13 +14,17 @@ export const SUMS = 4;
 
 export interface Shape {
   /**
-   * The distance is the sum of both biases and one of these terms:
-   * - `int8`: minus both scales times the dot product of the bytes;
-   * - `squares`: half the sum of the squared differences of floats;
-   * - `products`: minus the dot product of floats;
-   * - `bits`: the number of bits that differ.
+   * With the scales s and the biases b of the first and the second point, the distance is:
+   * - `int8`: b1 + b2 - s1 s2 times the dot product of the bytes;
+   * - `squares`: b1 + b2 + half the sum of the squared differences of floats;
+   * - `bits`: b1 + b2 + the number of bits that differ.
+   *
+   * Two more measure from a query to an inverted point (see `graph_codes.ts`). They give its negated inner product with the
+   * original vector if b1 is 1, or with that vector's direction if b1 is 0. With w(l) = b1 l + (1 - b1) sqrt(l):
+   * - `int8-products`: -w(1 / 2 b2) s2 s1 times the dot product of the bytes;
+   * - `products`: -w(s2) times the dot product of floats.
    */
-  readonly kind: 'int8' | 'squares' | 'products' | 'bits';
+  readonly kind: 'int8' | 'squares' | 'bits' | 'int8-products' | 'products';
   /** The length of an encoded vector in 32-bit words, always a multiple of 4. */
   readonly codeWords: number;
 }
@@ -56,7 +60,7 @@ export function distanceOf(rank: number): number {
 
 export function scalarKernel(shape: Shape, views: Views): Kernel {
   const rank = (a: number, b: number): number =>
-    rankOf(fround(views.floats[a + BIAS] + views.floats[b + BIAS]) + fround(termOf(shape, views, a, b)));
+    rankOf(distanceFrom(shape.kind, views.floats, a, b, fround(sumOf(shape, views, a, b))));
   return {
     rank,
     measure: (point, list, count, ranks) => {
@@ -69,12 +73,34 @@ export function scalarKernel(shape: Shape, views: Views): Kernel {
   };
 }
 
-function termOf({ kind, codeWords }: Shape, { words, floats, int8 }: Views, a: number, b: number): number {
+function distanceFrom(kind: Shape['kind'], floats: Float32Array, a: number, b: number, sum: number): number {
+  const biases = fround(floats[a + BIAS] + floats[b + BIAS]);
+  switch (kind) {
+    case 'int8':
+      return biases - fround(fround(floats[a + SCALE] * floats[b + SCALE]) * sum);
+    case 'squares':
+      return biases + fround(sum / 2);
+    case 'bits':
+      return biases + sum;
+    case 'int8-products': {
+      const weight = weightOf(floats[a + BIAS], fround(1 / fround(2 * floats[b + BIAS])));
+      return -fround(weight * floats[b + SCALE]) * fround(floats[a + SCALE] * sum);
+    }
+    case 'products':
+      return -weightOf(floats[a + BIAS], floats[b + SCALE]) * sum;
+  }
+}
+
+function weightOf(bias: number, squares: number): number {
+  return fround(bias * squares + (1 - bias) * fround(Math.sqrt(squares)));
+}
+
+function sumOf({ kind, codeWords }: Shape, { words, floats, int8 }: Views, a: number, b: number): number {
   const end = CODE + codeWords;
   let sum = 0;
-  if (kind === 'int8') {
+  if (kind === 'int8' || kind === 'int8-products') {
     for (let at = 4 * CODE; at < 4 * end; at++) sum += int8[4 * a + at] * int8[4 * b + at];
-    return -(fround(floats[a + SCALE] * floats[b + SCALE]) * fround(sum));
+    return sum;
   }
   if (kind === 'bits') {
     for (let at = CODE; at < end; at++)
@@ -90,5 +116,5 @@ function termOf({ kind, codeWords }: Shape, { words, floats, int8 }: Views, a: n
   }
   for (let at = 4; at < lanes.length; at++) lanes[at % 4] += lanes[at];
   for (let at = 1; at < 4; at++) lanes[0] += lanes[at];
-  return kind === 'squares' ? lanes[0] / 2 : -lanes[0];
+  return lanes[0];
 }

@@ -15,6 +15,10 @@ export class Lane {
   /** A node was visited if its byte equals `mark`. */
   visited = new Uint8Array(0);
   mark = 0;
+  /** The link lists that a walk reads together. With four it waits less for memory, and computes few needless distances. */
+  readonly expanded = new Int32Array(4);
+  /** Takes the words that are read only to bring them into the processor's cache. */
+  touched = 0;
   /** Work done since the last pause. */
   work = 0;
 
@@ -29,10 +33,14 @@ export class Lane {
     return true;
   }
 
-  forgetVisits(nodes: number): void {
+  /** Takes the next `marks` marks, which no byte of `visited` reaches yet. Returns the first; `mark` is the last. */
+  forgetVisits(nodes: number, marks = 1): number {
     if (nodes > this.visited.length) this.visited = new Uint8Array(Math.ceil(nodes * 1.25));
-    if (++this.mark < 256) return;
-    this.visited.fill(0);
-    this.mark = 1;
+    if (this.mark + marks > 255) {
+      this.visited.fill(0);
+      this.mark = 0;
+    }
+    this.mark += marks;
+    return this.mark - marks + 1;
   }
 }

@@ -61,7 +61,7 @@ function rank({ kind, codeWords }: Shape, count: 1 | 2): Routine {
       return i32.wrap(i64.popcount(i64.xor(i64.load(get(at), offset), i64.load(get(other), offset))));
     const pair = [get(own), load(get(other), offset)];
     if (kind === 'squares') return [...set(gap, f32x4.sub(...pair)), ...f32x4.mul(get(gap), get(gap))];
-    return kind === 'int8' ? i32x4.dot(...pair) : f32x4.mul(...pair);
+    return isFloat ? f32x4.mul(...pair) : i32x4.dot(...pair);
   };
   const addTerms = (bytes: number): Code[] =>
     steps(bytes, loadBytes).flatMap((offset, place) => [
@@ -112,15 +112,26 @@ function rank({ kind, codeWords }: Shape, count: 1 | 2): Routine {
 function distance(kind: Shape['kind'], a: number, b: number, total: Code): Code {
   const fields = (word: number): Code[] => [f32.load(get(a), 4 * word), f32.load(get(b), 4 * word)];
   const biases = f32.add(...fields(BIAS));
+  const float = (value: number): Code => f32.convert(int(value));
+  const [bias] = fields(BIAS);
+  const weight = (squares: Code): Code =>
+    f32.add(f32.mul(bias, squares), f32.mul(f32.sub(float(1), bias), f32.sqrt(squares)));
   switch (kind) {
     case 'int8':
       return f32.sub(biases, f32.mul(f32.mul(...fields(SCALE)), f32.convert(total)));
     case 'bits':
       return f32.add(biases, f32.convert(total));
     case 'products':
-      return f32.sub(biases, total);
+      return f32.mul(f32.neg(weight(fields(SCALE)[1])), total);
+    case 'int8-products': {
+      const squares = f32.div(float(1), f32.mul(float(2), fields(BIAS)[1]));
+      return f32.mul(
+        f32.neg(f32.mul(weight(squares), fields(SCALE)[1])),
+        f32.mul(fields(SCALE)[0], f32.convert(total)),
+      );
+    }
     case 'squares':
-      return f32.add(biases, f32.div(total, f32.convert(int(2))));
+      return f32.add(biases, f32.div(total, float(2)));
   }
 }
 

@@ -66,8 +66,8 @@ export interface Structure<Task> {
   load(): boolean;
   /** Returns the next build step, for `threads` threads and up to sequence number `limit`. Only one may run at a time. */
   build(threads: number, limit: number): Build<Task> | null;
-  /** Returns a task that finds up to `effort` candidates. It may run during a `Build`. */
-  search(query: Float32Array, effort: number): Task;
+  /** Returns a task that finds up to `effort` candidates for `count` hits. It may run during a `Build`. */
+  search(query: Float32Array, effort: number, count: number): Task;
   /**
    * A search that needs no store reads. The task returns up to `count` distinct addresses for `nameAt`, all live as of
    * `loaded`. Returns null if the structure cannot do this now.

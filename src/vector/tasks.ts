@@ -6,7 +6,7 @@ import { Queue } from '../base/queue.ts';
 import type { Arena } from './arena.ts';
 import { Graph, type GraphTask } from './graph.ts';
 import { linkBack, pick, settle } from './graph_build.ts';
-import { searchGraph } from './graph_walk.ts';
+import { searchGraph } from './graph_search.ts';
 import { Ivf, type IvfTask } from './ivf.ts';
 import { encodeVectors } from './ivf_encode.ts';
 import { searchIvf } from './ivf_search.ts';
@@ -16,8 +16,8 @@ import type { History, Numbers, Steps, Structure } from './structure.ts';
 
 export type Task = GraphTask | IvfTask;
 
-export function createIndexStructure(arena: Arena, history: History): Structure<Task> {
-  return arena.spec.quantization === 'pq' ? new Ivf(arena, history) : new Graph(arena, history);
+export function createIndexStructure(arena: Arena, history: History, centre: Float32Array): Structure<Task> {
+  return arena.spec.quantization === 'pq' ? new Ivf(arena, history) : new Graph(arena, history, centre);
 }
 
 export function perform(arena: Arena, lane: Lane, task: Task): Steps {

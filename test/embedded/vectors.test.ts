@@ -1,4 +1,5 @@
 /** Vector sets of an embedded store, on real files and threads, against exact search. */
+
 import {
   copyFileSync,
   mkdtempSync,
@@ -11,7 +12,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { setTinySizes } from '../../src/base/sizes.ts';
 import {
   type Database,
   type OpenOptions,
@@ -20,6 +22,7 @@ import {
   type VectorStatistics,
   type Vectors,
 } from '../../src/index.ts';
+import { Search } from '../../src/kinds/vector_set/search.ts';
 import { runs } from '../long.ts';
 import { clustered, nearest, score } from '../vector/samples.ts';
 
@@ -32,10 +35,13 @@ let draw: () => Float32Array;
 beforeEach(async () => {
   root = mkdtempSync(join(tmpdir(), 'envelopedb-vectors-'));
   db = await open(join(root, 'a'), STEPS);
+  // Graphs of this size would be scanned.
+  setTinySizes(['graph-scanned-per-link']);
   draw = clustered('vectors', dimensions);
 });
 
 afterEach(async () => {
+  setTinySizes([]);
   await db.close();
   rmSync(root, { recursive: true });
 });
@@ -172,6 +178,39 @@ describe('a search', () => {
     let calls = 0;
     expect(await set.search(draw(), { filter: () => calls++ < 0 })).toEqual([]);
     expect(calls).toBe(4000);
+  });
+
+  it('with a selective filter reads the store once, and then sees every change of attributes', async () => {
+    const items = itemsOf(4000);
+    const set = await filled(items, { buildEffort: 20 });
+    const { memoryBytes } = set.stats();
+    const offer = vi.spyOn(Search.prototype, 'offer');
+    onTestFinished(() => offer.mockRestore());
+    const byId = new Map(items.map((item) => [item.id, item]));
+    const check = async (rest: number): Promise<void> => {
+      const query = draw();
+      const matching = [...byId.values()].filter(({ attributes }) => attributes.n % 1000 === rest);
+      const found = await set.search(query, { filter: `.n % 1000 == ${rest}`, count: 20 });
+      expect(idsOf(found)).toEqual(nearest('cosine', matching, query, 20));
+    };
+    await check(0);
+    expect(set.stats().memoryBytes).toBe(memoryBytes + 16 * 4000);
+    offer.mockClear();
+    await check(1);
+    expect(offer.mock.calls.length).toBeLessThan(200);
+    const changes = fc.constantFrom('attributes', 'vector', 'delete');
+    await fc.assert(
+      fc.asyncProperty(fc.nat(4100), fc.nat(9), changes, async (row, n, change) => {
+        const id = `e${row}`;
+        const vector = (change === 'attributes' ? byId.get(id)?.vector : undefined) ?? draw();
+        const item = { id, vector, attributes: { n } };
+        if (change === 'delete') byId.delete(id);
+        else byId.set(id, item);
+        await (change === 'delete' ? set.delete(id) : set.add(item, { durability: 'buffered' }));
+        await check(n);
+      }),
+      { seed: 36, numRuns: runs(100), endOnFailure: true },
+    );
   });
 
   it('is not trapped by duplicates or zero vectors, and finds them', async () => {

@@ -1,8 +1,10 @@
 /** The vector commands, sent to a follower. `test/redis` compares the vector set commands with Redis. */
+
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Peers } from '../../src/server/peers/peers.ts';
 import { Router } from '../../src/server/routing/router.ts';
 import { command } from '../redis/transcript.ts';
+import { clustered } from '../vector/samples.ts';
 import { ServerRig } from './rig.ts';
 
 type Say = (lines: string) => string;
@@ -43,6 +45,27 @@ describe('vector sets', () => {
       expect(say(`VSIM s ELE short FILTER '${filter}'`)).toBe('*2 $5 short $4 long');
     for (const filter of ['.t == "y"', '.n', '.o', '.none or 1', '.t or .t.u'])
       expect(say(`VSIM s ELE short FILTER '${filter}'`)).toBe('*0');
+  });
+
+  it('estimate their recall on request, as indexes do', () => {
+    const { say } = start();
+    const draw = clustered('recall', 24);
+    say('VINDEX CREATE i ON default PREFIX d PATH e DIM 24 M 4 EF 1');
+    for (let n = 0; n < 400; n++) {
+      const vector = [...draw()];
+      say(`VADD s VALUES 24 ${vector.join(' ')} e${n} M 4 EF 1\nSET d${n} {"e":[${vector}]}`);
+    }
+    for (const info of ['VINFO s', 'VINDEX INFO i']) {
+      const recall = (options: string) =>
+        Number(/\+recall \$\d+ (\S+)$/.exec(say(`${info} ${options}`))?.[1]);
+      expect(say(info)).not.toContain('recall');
+      expect(recall('RECALL')).toBe(1);
+      expect(recall('recall ef 1')).toBeLessThan(0.9);
+      expect(say(`${info} EF 5`)).toContain('syntax error');
+      // Earlier versions build other graphs, and report 0 here. Their digests must not be compared with this one.
+      expect(say(info)).toMatch(/\+generation :[1-9]/);
+    }
+    expect(say('VADD one VALUES 1 1 a\nVINFO one RECALL')).toMatch(/\+recall \$1 1$/);
   });
 
   it('keep their settings when VADD names none', () => {

@@ -3,8 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { Arena, LIST_WORDS, sharedMemoryFor } from '../../src/vector/arena.ts';
 import { Beam } from '../../src/vector/beam.ts';
 import { reduce } from '../../src/vector/floats.ts';
-import { encode, firstRecord } from '../../src/vector/graph_layout.ts';
-import { distanceOf, rankOf } from '../../src/vector/kernel.ts';
+import { encode, encodeQuery } from '../../src/vector/graph_codes.ts';
+import { firstRecord } from '../../src/vector/graph_layout.ts';
+import { BIAS, distanceOf, rankOf } from '../../src/vector/kernel.ts';
 import { DEFAULT_SPEC, METRICS, type VectorSpec } from '../../src/vector/spec.ts';
 import { runs } from '../long.ts';
 import { clustered, score } from './samples.ts';
@@ -26,6 +27,19 @@ function measured(spec: VectorSpec, kernel: string, a: Float32Array, b: Float32A
   ]);
   expect([rank, rank + 1].map((limit) => arena.kernel.anyNearer(query, 0, 1, limit))).toEqual([0, 1]);
   return distanceOf(rank);
+}
+
+/** The estimates for a query: of the inner product, and of the product with the vector's direction. */
+function products(spec: VectorSpec, kernel: string, a: Float32Array, b: Float32Array): number[] {
+  const arena = new Arena(spec, kernel === 'simd' ? sharedMemoryFor(spec) : null);
+  const [query, point] = [arena.pointOf(0), firstRecord(arena)];
+  arena.reserve(point + arena.pointWords);
+  encodeQuery(arena, query, a);
+  encode(arena, point, b);
+  return [1, 0].map((bias) => {
+    arena.floats[query + BIAS] = bias;
+    return -distanceOf(arena.queryKernel.rank(query, point));
+  });
 }
 
 describe('the kernels', () => {
@@ -59,6 +73,20 @@ describe('the kernels', () => {
       1 - score('cosine', a, b),
       2,
     );
+  });
+
+  it.each(['int8', 'none'] as const)('estimate inner products with inverted vectors (%s)', (quantization) => {
+    const spec = { ...DEFAULT_SPEC, dimensions: 300, metric: 'ip', quantization } as const;
+    const draw = clustered('products', 300);
+    for (const size of [1e-12, 1, 3e14]) {
+      const [a, b] = [draw(), draw()].map((vector) => vector.map((value) => (value + 1) * size));
+      const [product, towards] = products(spec, 'simd', a, b);
+      expect(products(spec, 'scalar', a, b)).toEqual([product, towards]);
+      expect(product / score('ip', a, b)).toBeCloseTo(1, 2);
+      expect((towards * Math.hypot(...b)) / product).toBeCloseTo(1, 2);
+    }
+    for (const kernel of ['simd', 'scalar'])
+      expect(products(spec, kernel, draw(), new Float32Array(300))[0]).toBeCloseTo(0, 12);
   });
 
   it('give ranks that sort like their distances', () => {

@@ -12,9 +12,16 @@ export const VECTOR_MUTANTS: readonly Mutant[] = [
   {
     name: 'vector-estimate-ignores-removal',
     what: 'a search without re-ranking finds an element whose removal is not built yet',
-    file: 'src/vector/graph_walk.ts',
+    file: 'src/vector/graph_search.ts',
     find: 'const skipped = walk.removed;',
     replace: 'const skipped = new Set();',
+  },
+  {
+    name: 'vector-centre-depends-on-timing',
+    what: 'the centre is fitted to all changes that a replica has at that moment, so the graphs of replicas differ',
+    file: 'src/vector/centre.ts',
+    find: 'this.#sample(this.#lastChecked)',
+    replace: 'this.#sample(this.#history.sequence)',
   },
   {
     name: 'vector-checkpoint-unchecked',
@@ -27,7 +34,7 @@ export const VECTOR_MUTANTS: readonly Mutant[] = [
     name: 'vector-checkpoint-of-old-generation',
     what: 'the checkpoint of an earlier generation is used',
     file: 'src/vector/checkpoint.ts',
-    find: ' || !fits([base, baseChain, built, chain])',
+    find: ' || !fits([base, baseChain, built, chain, centre])',
     replace: '',
   },
   {

@@ -4,17 +4,21 @@
  */
 
 import { DiskError } from '../../base/errors.ts';
+import { crc32 } from '../../codec/crc32.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Logger } from '../../io/logger.ts';
 import type { StoreView } from '../../kv/key_value_store.ts';
 import type { Arena } from '../../vector/arena.ts';
+import { Centre } from '../../vector/centre.ts';
 import { readCheckpoint, type Stamp, writeCheckpoint } from '../../vector/checkpoint.ts';
+import { bytesOf } from '../../vector/floats.ts';
 import type { VectorSpec } from '../../vector/spec.ts';
 import type { Build, Numbers, Steps, Structure } from '../../vector/structure.ts';
 import { createIndexStructure, type Task } from '../../vector/tasks.ts';
 import type { VectorWorkers } from '../../vector/workers.ts';
 import type { Collection } from './collection.ts';
+import { FieldTables } from './field_tables.ts';
 import { StoredHistory } from './stored_history.ts';
 
 export interface GenerationHost {
@@ -39,12 +43,15 @@ const UNSAVED_AT_REST = 1 / 16;
 
 export class Generation {
   readonly history: StoredHistory;
+  readonly fields = new FieldTables();
   /** Null until the checkpoint is read. */
   structure: Structure<Task> | null = null;
   isClosed = false;
   readonly #host: GenerationHost;
   readonly #id: number;
+  readonly #centre: Centre;
   readonly #opening: Steps<void>;
+  #checking: Steps<boolean> | null = null;
   /** The sequence number that each running search reads at. The index waits for them, or it might drop vectors they see. */
   readonly #readers: number[] = [];
   #isHeldUp = false;
@@ -58,7 +65,20 @@ export class Generation {
     this.#host = host;
     this.#id = collection.id;
     this.history = new StoredHistory(host.store, collection);
+    this.#centre = new Centre(collection.indexSpec, this.history);
     this.#opening = this.#open();
+  }
+
+  /**
+   * Tells the builds of a collection's index apart. Earlier versions build other graphs and report the history's base, so
+   * the 1 keeps their digests from being compared with ours.
+   */
+  get number(): number {
+    return this.#centre.fittedAt + 1;
+  }
+
+  get memoryBytes(): number {
+    return (this.structure?.memoryBytes ?? 0) + this.fields.memoryBytes;
   }
 
   get isSaving(): boolean {
@@ -81,6 +101,7 @@ export class Generation {
 
   /** Does one step of background work. Returns false if the next must wait for `wake`. @throws as `load` */
   step(loads: 'all' | 'next-batch'): boolean {
+    if (this.structure !== null && this.#checkCentre()) return true;
     const hasLoaded = (loads === 'all' || this.structure === null) && this.load();
     const { structure } = this;
     if (structure === null || this.#running > 0 || this.isSaving) return hasLoaded;
@@ -121,6 +142,16 @@ export class Generation {
     this.#releaseArena();
   }
 
+  /** Does one step of a check that is due. Returns false if there is none. */
+  #checkCentre(): boolean {
+    if (this.#checking === null && !this.#centre.isDue) return false;
+    this.#checking ??= this.#centre.check();
+    const { done, value } = this.#checking.next();
+    if (done === true) this.#checking = null;
+    if (value === true) this.history.hasDrifted = true;
+    return true;
+  }
+
   /** Makes the workers drop the index's shared memory. Skipped during a search, which would share it again and leak it. */
   #releaseArena(): void {
     const arena = this.structure?.arena;
@@ -144,6 +175,7 @@ export class Generation {
     const path = this.#host.pathOf(this.#id);
     const newArena = (): Arena => this.#host.newArena(spec);
     const fits = (stamp: Stamp): boolean => stamp.join() === this.#stampAt(stamp[2]).join();
+    yield* this.#centre.check();
     let arena = newArena();
     let verdict = 'missing';
     try {
@@ -156,13 +188,14 @@ export class Generation {
       logger.log('warn', 'vector-checkpoint-ignored', { path, why: verdict });
       arena = newArena();
     }
-    this.structure = createIndexStructure(arena, this.history);
+    this.structure = createIndexStructure(arena, this.history, this.#centre.vector);
     this.#savedChanges = this.structure.builtChanges;
   }
 
   #stampAt(built: number): Stamp {
     const { collection } = this.history;
-    return [collection.base, collection.baseChain, built, collection.chainAt(this.#host.store, built) ?? -1];
+    const chain = collection.chainAt(this.#host.store, built) ?? -1;
+    return [collection.base, collection.baseChain, built, chain, crc32(bytesOf(this.#centre.vector))];
   }
 
   #saveIfDue({ arena, built, builtChanges, builtEnd: end }: Structure<Task>): boolean {

@@ -6,7 +6,13 @@ import { commandsOnly, entry, family } from '../../protocol/entry.ts';
 import { COUNT_MAX, DIMENSIONS_MAX } from '../../vector/spec.ts';
 import { scanIndex } from './index_scans.ts';
 import { mergeHits, mergeInfo, withoutDistances } from './merged_scans.ts';
-import { searchFields, settingsFields, VECTORS_REVISION } from './requests.ts';
+import {
+  recallTermsFields,
+  recallTraits,
+  searchFields,
+  settingsFields,
+  VECTORS_REVISION,
+} from './requests.ts';
 import { defineIndex } from './upkeep.ts';
 import { ANY, parser, type VectorArguments } from './vector_arguments.ts';
 
@@ -29,7 +35,7 @@ export const INDEX_COMMANDS = [
     VINDEX: {
       group: 'vectors',
       help: [
-        'CREATE|DROP|INFO|LIST [name] [ON bucket] [PREFIX prefix] [PATH path] [DIM n] [METRIC cosine|l2|ip] [NOQUANT|Q8|BIN|PQ] [M n] [EF n]',
+        'CREATE|DROP|INFO|LIST [name] [ON bucket] [PREFIX prefix] [PATH path] [DIM n] [METRIC cosine|l2|ip] [NOQUANT|Q8|BIN|PQ] [M n] [RECALL] [EF n]',
         'Vector indexes over JSON values',
       ],
       ...family('write', {
@@ -41,8 +47,8 @@ export const INDEX_COMMANDS = [
         },
         INFO: {
           ...READS,
-          args: [1, 1],
-          parse: parser((args) => ({ type: 'index-info', index: args.name('index') })),
+          args: [1, 4],
+          parse: parser((args) => ({ type: 'index-info', index: args.name('index'), ...args.recallTerms() })),
         },
         LIST: { ...READS, args: [0, 0], parse: parser(() => ({ type: 'index-list' })) },
       }),
@@ -62,10 +68,11 @@ export const INDEX_COMMANDS = [
   entry('index-drop', { ...WRITE, fields: { index: field.text } }),
   entry('index-info', {
     ...SCAN,
+    ...recallTraits,
     answersValues: true,
     countsAllKeys: true,
     merge: mergeInfo,
-    fields: { index: field.text, ...restrictions },
+    fields: { index: field.text, ...restrictions, ...recallTermsFields },
   }),
   entry('index-list', { ...SCAN, fields: restrictions, merge: (_read, one) => one }),
   entry('index-search', {

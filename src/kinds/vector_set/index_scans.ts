@@ -15,6 +15,7 @@ import type { Steps } from '../../vector/structure.ts';
 import type { IndexDefinition } from './catalogue.ts';
 import { Collection } from './collection.ts';
 import { embeddingIn, vectorIn } from './document.ts';
+import { recallFields } from './recall.ts';
 import type { IndexScan } from './requests.ts';
 import { type Accepts, LOOKUP_WORK, Search, vectorIndexesOf } from './search.ts';
 import { vectorProblem } from './set_points.ts';
@@ -47,9 +48,13 @@ export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
     skipped: collection.skipped,
     ...fields,
   });
-  // It comes last, because earlier versions merge the shards' fields by position.
+  // These come last, because earlier versions merge the shards' fields by position.
   const skipped = yield* lastSkipped(reading, index, collection);
-  return { type: 'map', items: [...itemsOf(info), { type: 'word', word: 'last-skipped' }, skipped] };
+  const recall = yield* recallFields(reading, collection, read.recallEffort);
+  return {
+    type: 'map',
+    items: [...itemsOf(info), { type: 'word', word: 'last-skipped' }, skipped, ...recall],
+  };
 }
 
 /** Maps keys to why they are not indexed. Each value is read again, since it may have been corrected or deleted. */
@@ -83,7 +88,11 @@ function* search(
     collection,
     floatsOf(read.query),
     // For a user with hidden keys, never give up early: a short result would reveal how many hidden keys are near.
-    read.visible === undefined && !hasForeignKeys ? read : { ...read, filterEffort: 0 },
+    {
+      ...read,
+      isOverValues: true,
+      filterEffort: read.visible === undefined && !hasForeignKeys ? read.filterEffort : 0,
+    },
     candidateFilterOf(reading, bucket, read),
   );
   yield* nearest.run();

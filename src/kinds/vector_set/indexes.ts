@@ -138,6 +138,11 @@ export class VectorIndexes {
     this.review();
   }
 
+  /** Call it when the record of a live element was written. */
+  onElementWritten(id: number, sequence: number): void {
+    for (const { fields } of this.#generations.get(id) ?? []) fields.onWritten(sequence);
+  }
+
   review(): void {
     if (this.#failures.size > 0 || this.#surveyAtMs !== null) this.#planRetries();
     if (this.#isPlanned || (this.#due.size === 0 && this.#surveyed === null) || !this.#isReady) return;
@@ -197,8 +202,6 @@ export class VectorIndexes {
   statusOf(collection: Collection): IndexStatus {
     const all = this.#generations.get(collection.id) ?? [];
     const current = all.find(({ history }) => history.base === collection.base);
-    const sum = (part: 'memoryBytes' | 'codeBytes'): number =>
-      all.reduce((bytes, { structure }) => bytes + (structure?.[part] ?? 0), 0);
     const { levels = 0, built = 0, digest = 0 } = current?.structure ?? {};
     return {
       pending:
@@ -206,10 +209,10 @@ export class VectorIndexes {
         (collection.changes < this.#options.indexedFrom ? 0 : collection.changes),
       isBusy: current !== undefined && (current.isSaving || this.#due.has(collection.id)),
       failure: this.#failures.get(collection.id)?.error ?? null,
-      memoryBytes: sum('memoryBytes'),
-      codeBytes: sum('codeBytes'),
+      memoryBytes: all.reduce((sum, { memoryBytes }) => sum + memoryBytes, 0),
+      codeBytes: all.reduce((sum, { structure }) => sum + (structure?.codeBytes ?? 0), 0),
       levels,
-      generation: collection.base,
+      generation: current?.number ?? collection.base,
       built,
       digest,
     };
@@ -324,7 +327,7 @@ export class VectorIndexes {
 
   #reportMemory(id: number): void {
     let bytes = 0;
-    for (const { structure } of this.#generations.get(id) ?? []) bytes += structure?.memoryBytes ?? 0;
+    for (const { memoryBytes } of this.#generations.get(id) ?? []) bytes += memoryBytes;
     const addedBytes = bytes - (this.#reportedBytes.get(id) ?? 0);
     if (addedBytes === 0) return;
     if (bytes === 0) this.#reportedBytes.delete(id);

@@ -42,6 +42,8 @@ export function mergeInfo(_read: unknown, one: Result, other: Result): Result {
 
 function mergeField(name: string, ours: Result, theirs: Result): Result {
   if (TOTALS.includes(name)) return addCounts(ours, theirs);
+  if (name === 'recall')
+    return ours.type === 'double' && theirs.type === 'double' && theirs.value < ours.value ? theirs : ours;
   if (name === 'last-skipped')
     return { type: 'map', items: [...itemsOf(ours), ...itemsOf(theirs)].slice(0, 2 * SKIPPED_KEYS_MAX) };
   return name === 'state' && theirs.type === 'word' && theirs.word === 'building' ? theirs : ours;

@@ -52,6 +52,14 @@ export function historyKey(id: number, base: number, sequence: number): Uint8Arr
   return key;
 }
 
+/** The collection of a `liveKey`, or 0 for any other key. */
+export function collectionOfLive(key: Uint8Array): number {
+  if (key[0] !== 0 || key[1] !== Owner.Members || key[partEnd(key) - 1] !== Part.Live) return 0;
+  let id = 0;
+  for (let at = 3; at < partEnd(key) - 1; at++) id = 256 * id + key[at];
+  return id;
+}
+
 /** The sequence number, or the collection number, with which a key ends. */
 export function lastNumberOf(key: Uint8Array): number {
   let at = isHeaderKey(key) ? 2 : partEnd(key);

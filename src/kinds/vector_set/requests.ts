@@ -64,6 +64,11 @@ export interface SearchTerms {
   readonly filterEffort: number;
 }
 
+export interface RecallTerms {
+  /** Asks for an estimate of the recall at this effort. */
+  readonly recallEffort?: number | undefined;
+}
+
 export type SetScan =
   | ({
       readonly type: 'vector-search';
@@ -75,7 +80,7 @@ export type SetScan =
       readonly answer: 'names' | 'scores' | 'attributes' | 'both';
     } & VectorSetRef &
       SearchTerms)
-  | ({ readonly type: 'vector-info' } & VectorSetRef)
+  | ({ readonly type: 'vector-info' } & VectorSetRef & RecallTerms)
   | ({ readonly type: 'vector-links'; readonly answer: 'names' | 'scores' } & VectorElementRef)
   /** A null `count` asks for one name, not in a list. A negative one allows repeats. */
   | ({ readonly type: 'vector-random'; readonly count: number | null; readonly seed: number } & VectorSetRef)
@@ -106,7 +111,7 @@ export type IndexScan = (
       readonly query: Uint8Array;
       readonly answer: 'values' | 'keys';
     } & SearchTerms)
-  | { readonly type: 'index-info'; readonly index: string }
+  | ({ readonly type: 'index-info'; readonly index: string } & RecallTerms)
   | { readonly type: 'index-list' }
 ) & { readonly buckets?: readonly Uint8Array[] };
 
@@ -144,3 +149,11 @@ export const searchFields = {
   filter: field.nullable(field.text),
   filterEffort: field.number,
 };
+
+const RECALL_REVISION = 10;
+
+export const recallTraits = {
+  revision: ({ recallEffort }: RecallTerms): number =>
+    recallEffort === undefined ? VECTORS_REVISION : RECALL_REVISION,
+};
+export const recallTermsFields = { recallEffort: field.optional(field.number) };

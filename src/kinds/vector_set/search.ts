@@ -4,18 +4,21 @@
  * only `filterEffort` makes it shorter than it could be. The method `estimate` reads no candidates: see `#estimate`.
  *
  * If many candidates are refused, by a filter for one, the index is asked again for more. Once that would cost as much as reading
- * all vectors, they are read, once.
+ * all vectors, they are read, once. That fills a table of the filter's fields, which spares later searches the scan.
+ * The index is also asked for more if its estimates prove too coarse to order the candidates.
  */
 
 import { EnvelopeError } from '../../base/errors.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import type { Reading } from '../../kv/reading.ts';
-import { clamped, distance, lendFloats } from '../../vector/floats.ts';
+import { RowFilter } from '../../vector/filter.ts';
+import { clamped, distanceFrom, lendFloats } from '../../vector/floats.ts';
 import { STEP_WORK } from '../../vector/lane.ts';
-import { CANDIDATES_MAX } from '../../vector/spec.ts';
+import { CANDIDATES_MAX, DEFAULT_COUNT } from '../../vector/spec.ts';
 import type { Numbers, Steps, Structure } from '../../vector/structure.ts';
 import { perform, type Task } from '../../vector/tasks.ts';
 import type { Collection } from './collection.ts';
+import type { FieldRows } from './field_tables.ts';
 import type { Generation } from './generation.ts';
 import { VectorIndexes } from './indexes.ts';
 import { lastNumberOf, liveRange, StoredChange } from './records.ts';
@@ -31,13 +34,20 @@ export type Candidate = Pick<StoredChange, 'name' | 'attributes' | 'vector'> & {
 /** A filter on search candidates; null accepts all. A slow filter returns a generator, so that it can pause. */
 export type Accepts = ((candidate: Candidate) => boolean | Steps<boolean>) | null;
 
+type Terms = SearchTerms & {
+  readonly answer?: string;
+  /** True for an index over JSON, in which empty attributes mean that only the value has them. */
+  readonly isOverValues?: boolean;
+};
+
 /** Nanoseconds to find a record by its key. */
 export const LOOKUP_WORK = 2500;
 /** Checking one candidate of the index costs about as much as scanning this many vectors. */
 const SCAN_RATIO = 4;
-/** A search computes at least this many exact distances, and this share of all, before trusting the index's estimates. */
+/** A search computes at least this many exact distances before it trusts the index's estimates. */
 const CHECKED_MIN = 8;
-const CHECKED_PART = 1 / 6;
+/** An estimate is taken to be wrong by at most this many times the largest error measured so far. */
+const ERROR_MARGIN = 1.5;
 const HELD_BYTES_MAX = 128 * 1024 * 1024;
 const NO_ATTRIBUTES = new Uint8Array(0);
 
@@ -45,29 +55,30 @@ export class Search {
   readonly #reading: Reading;
   readonly #collection: Collection;
   readonly #query: Float32Array;
-  readonly #terms: SearchTerms;
+  readonly #distanceTo: (vector: Float32Array) => number;
+  readonly #terms: Terms;
   readonly #accepts: Accepts;
   /** Nearest first, and by name among equals. */
   readonly hits: Hit[] = [];
   /** Sequence numbers that have been read. */
   readonly #seen = new Set<number>();
   readonly #keepsAttributes: boolean;
+  /** Null without a filter expression, and in a script or transaction, whose writes are not final. */
+  #rows: FieldRows | null = null;
   #heldBytes = 0;
   #refused = 0;
   #gone = 0;
   /** The largest gap so far between an estimate and the exact distance. */
   #error = 0;
+  /** The exact distance of the last candidate, and the least one after the first third of the candidates. */
+  #lastMeasured = Number.NaN;
+  #nearestLate = Number.POSITIVE_INFINITY;
 
-  constructor(
-    reading: Reading,
-    collection: Collection,
-    query: Float32Array,
-    terms: SearchTerms & { readonly answer?: string },
-    accepts: Accepts,
-  ) {
+  constructor(reading: Reading, collection: Collection, query: Float32Array, terms: Terms, accepts: Accepts) {
     this.#reading = reading;
     this.#collection = collection;
     this.#query = query;
+    this.#distanceTo = distanceFrom(collection.spec.metric, query);
     this.#terms = terms;
     this.#keepsAttributes = terms.answer === 'attributes' || terms.answer === 'both';
     this.#accepts = accepts;
@@ -78,10 +89,22 @@ export class Search {
     const indexes = vectorIndexesOf(this.#reading);
     const { id, sequence } = this.#collection;
     const generation = this.#terms.method === 'exact' ? null : indexes?.best(this.#collection);
+    const { filter, isOverValues } = this.#terms;
+    if (generation && filter !== null && this.#reading.mayWait)
+      this.#rows = generation.fields.open(new RowFilter(filter), sequence);
     const covered = indexes && generation ? yield* this.#searchIndex(indexes, generation) : 0;
     if (covered >= sequence) return this.hits;
+    const filled = this.#rows !== null && covered <= this.#rows.covered ? this.#rows : null;
     yield* this.#reading.each(liveRange(id, covered), (at) => {
-      const offered = this.#seen.has(lastNumberOf(at.key())) ? 0 : this.offer(new StoredChange(at.value()));
+      const number = lastNumberOf(at.key());
+      const live = new StoredChange(at.value());
+      const mayMatch =
+        filled?.fill(
+          this.#reading,
+          number,
+          isOverValues && live.attributes.length === 0 ? null : live.attributes,
+        ) ?? true;
+      const offered = mayMatch && !this.#seen.has(number) ? this.offer(live) : 0;
       return typeof offered === 'number' ? 'more' : offered;
     });
     return this.hits;
@@ -91,7 +114,7 @@ export class Search {
   offer(candidate: Candidate): number | Steps<number> {
     const { hits } = this;
     const { count } = this.#terms;
-    const measured = distance(this.#collection.spec.metric, this.#query, lendFloats(candidate.vector));
+    const measured = this.#distanceTo(lendFloats(candidate.vector));
     this.#reading.spend(4 * this.#query.length + (candidate.bytes ?? 0) / 2);
     if (hits.length === count && measured > hits[count - 1].distance) return measured;
     const { name } = candidate;
@@ -145,7 +168,8 @@ export class Search {
       while ((generation.structure?.loaded ?? 0) < sequence && indexes.load(generation))
         if (this.#reading.spend(STEP_WORK)) yield;
       const { structure } = generation;
-      let effort = Math.max(count, this.#terms.effort);
+      // The effort is meant for the default count. Each further hit needs one more candidate.
+      let effort = Math.max(count, this.#terms.effort + Math.max(0, count - DEFAULT_COUNT));
       const mayEstimate =
         this.#terms.method === 'estimate' && this.#accepts === null && effort <= CANDIDATES_MAX;
       if (
@@ -159,22 +183,47 @@ export class Search {
         const candidates = yield* this.#propose(
           indexes,
           structure,
-          structure.search(this.#query, effort),
+          structure.search(this.#query, effort, count),
           effort,
         );
         if (candidates === null) break;
-        yield* this.#confirm(candidates);
+        const isTooCoarse = !(yield* this.#confirm(candidates)) && this.#isTooCoarse(candidates);
         // The index misses more of the distant candidates, so stop only if at most half of the candidates were dropped.
-        if (this.hits.length === count && 2 * (this.#refused + this.#gone) <= effort) return loaded;
+        const isEnough = this.hits.length === count && 2 * (this.#refused + this.#gone) <= effort;
+        if (isEnough && !isTooCoarse) return loaded;
         if (filterEffort > 0 && this.#refused >= filterEffort) return loaded;
-        const needed = Math.ceil((3 * count * this.#seen.size) / (this.hits.length + 1));
+        const needed = isEnough ? 0 : Math.ceil((3 * count * this.#seen.size) / (this.hits.length + 1));
         effort = Math.max(2 * effort, Math.min(needed, filterEffort || needed));
-        if (effort * SCAN_RATIO > size) break;
+        if (effort * SCAN_RATIO > size || effort > CANDIDATES_MAX) break;
+        if (yield* this.#readMatching(2 * effort)) return this.#rows?.covered ?? 0;
       }
-      return 0;
+      return (yield* this.#readMatching(size / SCAN_RATIO)) ? (this.#rows?.covered ?? 0) : 0;
     } finally {
       generation.release(sequence);
     }
+  }
+
+  /** Reads the elements that the table of fields proposes. Returns false if that would cost more than `readsMax` reads. */
+  *#readMatching(readsMax: number): Steps<boolean> {
+    const rows = this.#rows;
+    if (rows === null || rows.covered === 0 || rows.work > readsMax * LOOKUP_WORK) return false;
+    const matching = yield* rows.matching(this.#reading, readsMax);
+    for (const sequence of matching ?? []) {
+      const offered = this.#offerStored(sequence);
+      if (typeof offered !== 'number') yield* offered;
+      if (this.#reading.spend(LOOKUP_WORK)) yield;
+    }
+    return matching !== null;
+  }
+
+  /** Like `offer`. Returns NaN if the element was offered before, or is gone. */
+  #offerStored(sequence: number): number | Steps<number> {
+    if (this.#seen.has(sequence)) return Number.NaN;
+    this.#seen.add(sequence);
+    const live = this.#collection.liveAt(this.#reading.view, sequence);
+    if (live !== null) return this.offer(live);
+    this.#gone++;
+    return Number.NaN;
   }
 
   /** Takes the hits from the index alone, which must match the pinned state. Returns false if it cannot supply them all. */
@@ -216,27 +265,43 @@ export class Search {
     }
   }
 
-  /** Computes the candidates' exact distances, nearest first, until the rest are too far to beat the worst hit. */
-  *#confirm(candidates: Numbers): Steps<void> {
+  /**
+   * Computes the candidates' exact distances, nearest first, until the rest are too far to beat the worst hit. Returns false
+   * if the candidates ran out before that.
+   */
+  *#confirm(candidates: Numbers): Steps<boolean> {
     const { hits } = this;
     const { count } = this.#terms;
-    const checkedMin = Math.max(CHECKED_MIN, (CHECKED_PART * candidates.length) / 2);
+    this.#nearestLate = Number.POSITIVE_INFINITY;
     for (let at = 0; at < candidates.length; at += 2) {
-      const sequence = candidates[at];
       const estimate = candidates[at + 1];
-      const isSettled = hits.length === count && this.#seen.size - this.#gone >= checkedMin;
-      if (isSettled && estimate - this.#error > hits[count - 1].distance) return;
-      if (this.#seen.has(sequence)) continue;
-      this.#seen.add(sequence);
-      const live = this.#collection.liveAt(this.#reading.view, sequence);
-      if (live === null) this.#gone++;
-      else {
-        const offered = this.offer(live);
-        const measured = typeof offered === 'number' ? offered : yield* offered;
+      const isSettled = hits.length === count && this.#seen.size - this.#gone >= CHECKED_MIN;
+      if (isSettled && estimate - ERROR_MARGIN * this.#error > hits[count - 1].distance) return true;
+      const offered = this.#offerStored(candidates[at]);
+      const measured = typeof offered === 'number' ? offered : yield* offered;
+      if (!Number.isNaN(measured)) {
+        this.#lastMeasured = measured;
+        if (3 * at >= candidates.length) this.#nearestLate = Math.min(this.#nearestLate, measured);
         this.#error = Math.max(this.#error, Math.abs(estimate - measured));
       }
       if (this.#reading.spend(LOOKUP_WORK)) yield;
     }
+    return false;
+  }
+
+  /** Whether the estimates' error exceeds the spread of the spare candidates, so that the index may have left out hits. */
+  #isTooCoarse(candidates: Numbers): boolean {
+    // More duplicates of the worst hit would improve nothing.
+    if (
+      this.#lastMeasured === this.hits.at(-1)?.distance &&
+      this.#lastMeasured === this.hits.at(-2)?.distance
+    )
+      return false;
+    // Bits give an order, but no estimates.
+    if (Number.isNaN(this.#error)) return this.#nearestLate <= (this.hits.at(-1)?.distance ?? 0);
+    const length = candidates.length / 2;
+    const firstSpare = Math.max(0, Math.min(this.#terms.count - 1, length - DEFAULT_COUNT));
+    return ERROR_MARGIN * this.#error > candidates[2 * length - 1] - candidates[2 * firstSpare + 1];
   }
 }
 

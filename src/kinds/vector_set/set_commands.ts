@@ -14,7 +14,14 @@ import { entry, readsKey, writesKey } from '../../protocol/entry.ts';
 import { COUNT_MAX, DIMENSIONS_MAX } from '../../vector/spec.ts';
 import { parseDouble } from './components.ts';
 import type { Element } from './requests.ts';
-import { PROJECT_REVISION, searchFields, settingsFields, VECTORS_REVISION } from './requests.ts';
+import {
+  PROJECT_REVISION,
+  recallTermsFields,
+  recallTraits,
+  searchFields,
+  settingsFields,
+  VECTORS_REVISION,
+} from './requests.ts';
 import { readSet, writeSet } from './set_points.ts';
 import { scanSet } from './set_scans.ts';
 import { ANY, parser, type VectorArguments } from './vector_arguments.ts';
@@ -182,14 +189,15 @@ export const SET_COMMANDS = [
     commands: {
       VINFO: {
         ...READS,
-        help: ['key', 'Settings and state of a vector set'],
-        args: [1, 1],
-        parse: parser((args) => ({ type: 'vector-info', ...args.set() })),
+        help: ['key [RECALL [EF n]]', 'Settings and state of a vector set'],
+        args: [1, 4],
+        parse: parser((args) => ({ type: 'vector-info', ...args.set(), ...args.recallTerms() })),
       },
     },
     ...SCAN,
+    ...recallTraits,
     answersValues: false,
-    fields: { ...field.ofKey, visible },
+    fields: { ...field.ofKey, visible, ...recallTermsFields },
   }),
   entry('vector-links', {
     commands: {

@@ -7,6 +7,7 @@ import { keysIn } from '../../kv/collections.ts';
 import type { Reading } from '../../kv/reading.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
+import { itemsOf } from '../../kv/shard/division.ts';
 import { compileFilter, selectorsOf } from '../../vector/filter.ts';
 import {
   distance,
@@ -21,6 +22,7 @@ import { COUNT_MAX, DEFAULT_EFFORT, type Metric } from '../../vector/spec.ts';
 import type { Steps } from '../../vector/structure.ts';
 import type { Collection } from './collection.ts';
 import { parseFields, parseJson } from './document.ts';
+import { recallFields } from './recall.ts';
 import { lastNumberOf, liveRange, nameIn, nameRange } from './records.ts';
 import type { SetScan } from './requests.ts';
 import { type Accepts, type Hit, LOOKUP_WORK, Search, vectorIndexesOf } from './search.ts';
@@ -41,8 +43,11 @@ export function* scanSet(reading: Reading, read: SetScan): Steps<Result> {
   switch (read.type) {
     case 'vector-search':
       return set === null ? NO_ITEMS : yield* search(reading, set, read);
-    case 'vector-info':
-      return set === null ? { type: 'nothing' } : fieldsResult(describe(reading, set));
+    case 'vector-info': {
+      if (set === null) return { type: 'nothing' };
+      const info = itemsOf(fieldsResult(describe(reading, set)));
+      return { type: 'map', items: [...info, ...(yield* recallFields(reading, set, read.recallEffort))] };
+    }
     case 'vector-links':
       return set === null ? NO_VALUE : yield* links(reading, set, read);
     case 'vector-range':
@@ -76,7 +81,15 @@ export function attributeFilter(reading: Reading, filter: string | null): Accept
 export function describe(reading: Reading, set: Collection): Record<string, string | number> {
   const indexes = vectorIndexesOf(reading);
   indexes?.best(set);
-  const { levels = 0, pending = 0, memoryBytes = 0, built = 0, digest = 0 } = indexes?.statusOf(set) ?? {};
+  const status = indexes?.statusOf(set);
+  const {
+    levels = 0,
+    pending = 0,
+    memoryBytes = 0,
+    generation = set.base,
+    built = 0,
+    digest = 0,
+  } = status ?? {};
   return {
     'quant-type': QUANTIZATION_NAMES[set.indexSpec.quantization],
     'hnsw-m': set.spec.links,
@@ -91,7 +104,7 @@ export function describe(reading: Reading, set: Collection): Record<string, stri
     'ef-construction': set.spec.buildEffort,
     pending,
     'memory-bytes': memoryBytes,
-    generation: set.base,
+    generation,
     built,
     digest,
   };

@@ -13,6 +13,8 @@ export class StoredHistory implements History {
   readonly baseSize: number;
   /** The collection's header. The caller must update it before each use of the index that reads this history. */
   collection: Collection;
+  /** Set when the centre of the index no longer fits the vectors, so that a new index replaces it. */
+  hasDrifted = false;
   readonly #store: StoreView;
 
   constructor(store: StoreView, collection: Collection) {
@@ -27,7 +29,7 @@ export class StoredHistory implements History {
   }
 
   get isSuperseded(): boolean {
-    return this.collection.base !== this.base;
+    return this.collection.base !== this.base || this.hasDrifted;
   }
 
   read(after: number, count: number, take: (change: Change) => void, bytesMax = END): void {

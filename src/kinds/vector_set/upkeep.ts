@@ -19,7 +19,7 @@ import { covers, type IndexDefinition } from './catalogue.ts';
 import { Collection, specOf } from './collection.ts';
 import { embeddingIn, stepsOf } from './document.ts';
 import { VectorIndexes } from './indexes.ts';
-import { isHeaderKey, lastNumberOf } from './records.ts';
+import { collectionOfLive, isHeaderKey, lastNumberOf } from './records.ts';
 import { INDEXES_MAX, type IndexWrite } from './requests.ts';
 
 /** A tick indexes at most this many existing keys, or this many bytes, because other writes wait for it. */
@@ -32,6 +32,8 @@ export class VectorUpkeep implements Follower {
   readonly #store: FollowerHost;
   /** The collections that this entry has written or released. */
   readonly #changed = new Set<number>();
+  /** Pairs of a collection and a sequence number: the elements that this entry has written. */
+  #written: number[] = [];
 
   constructor(store: FollowerHost) {
     this.#store = store;
@@ -47,6 +49,7 @@ export class VectorUpkeep implements Follower {
 
   reset(): void {
     this.#changed.clear();
+    if (this.#written.length > 0) this.#written = [];
   }
 
   watches(key: Uint8Array): boolean {
@@ -57,6 +60,8 @@ export class VectorUpkeep implements Follower {
 
   onRecordWritten(key: Uint8Array): void {
     if (isHeaderKey(key)) this.#note(lastNumberOf(key));
+    const id = collectionOfLive(key);
+    if (id !== 0) this.#written.push(id, lastNumberOf(key));
   }
 
   onReleased(collection: number): void {
@@ -98,6 +103,9 @@ export class VectorUpkeep implements Follower {
       owned.add(id);
       this.#store.indexes?.wake(id);
     }
+    const { indexes } = this.#store;
+    for (let at = 0; indexes instanceof VectorIndexes && at < this.#written.length; at += 2)
+      indexes.onElementWritten(this.#written[at], this.#written[at + 1]);
   }
 
   /** Backfills a new index with some of the keys that existed before it. Each `tick` log entry calls this. */

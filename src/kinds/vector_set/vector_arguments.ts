@@ -27,7 +27,7 @@ import {
   METRICS,
 } from '../../vector/spec.ts';
 import { parseComponent } from './components.ts';
-import type { SearchTerms, Settings } from './requests.ts';
+import type { RecallTerms, SearchTerms, Settings } from './requests.ts';
 
 type Writable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] };
 type OptionValue = string | number | Uint8Array;
@@ -109,6 +109,12 @@ export class VectorArguments {
 
   integerOption(name: string, min: number, max: number): number {
     return this.option(name, this.integer(name, min, max));
+  }
+
+  /** `[RECALL [EF n]]` */
+  recallTerms(): RecallTerms {
+    if (!this.take('RECALL')) return {};
+    return { recallEffort: this.take('EF') ? this.integer('EF', 1, EFFORT_MAX) : DEFAULT_EFFORT };
   }
 
   word(): Uint8Array {
