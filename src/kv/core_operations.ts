@@ -10,6 +10,7 @@ import { bucketPrefix, bucketRange, storeKey, userRange } from './key_space.ts';
 import type { ApplyContext, Operation } from './operation.ts';
 import {
   answersValues,
+  highestRevision,
   isOnceWrite,
   isPoint,
   isStep,
@@ -17,7 +18,7 @@ import {
   revisionNeeded,
   runWrite,
 } from './operation.ts';
-import type { Guard, Request } from './request.ts';
+import type { Guard } from './request.ts';
 import { editsField, nested } from './request_codec.ts';
 import type { Result } from './result.ts';
 import { closeSession, openSession, writeOnce } from './sessions.ts';
@@ -163,10 +164,6 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('member-promote', { is: 'administration', fields: { id: field.number } }),
   operation('member-transfer', { is: 'administration', fields: { id: field.number } }),
 ];
-
-function highestRevision(parts: readonly Request[]): number {
-  return parts.reduce((highest, part) => Math.max(highest, revisionNeeded(part)), 0);
-}
 
 function drop({ store, keys, journal, isErasing }: ApplyContext, bucket: string): Result {
   if (isErasing) eraseBuckets(store, keys, bucket);

@@ -232,6 +232,10 @@ export function revisionNeeded(request: Request): number {
   return Math.max(hasLaterField ? 4 : 0, typeof revision === 'number' ? revision : revision(request));
 }
 
+export function highestRevision(parts: readonly Request[]): number {
+  return parts.reduce((highest, part) => Math.max(highest, revisionNeeded(part)), 0);
+}
+
 /** All keys that a request names. */
 export function keysOf(request: Point | Script): OfKey[] {
   return operationOf(request).keys(request);

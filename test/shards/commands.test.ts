@@ -1,6 +1,8 @@
 /** Commands in a cluster of several shards. */
-import { beforeAll, describe, expect, it } from 'vitest';
+
+import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
+import { Peers } from '../../src/server/peers/peers.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 
 const [A, B, C, D] = [0, 1, 2, 3].map((shard) => keyIn(shard, 4));
@@ -265,4 +267,16 @@ describe('commands over several shards', () => {
       expect(app.ask('SHARD SPLIT INTO 8')).toMatch(/^-NOPERM/);
     }
   });
+});
+
+it('a transaction over shards is refused if a member does not know one of its commands', () => {
+  const client = split().client(1);
+  client.ask(`VADD ${A} VALUES 2 1 1 a`);
+  const earliest = vi.spyOn(Peers.prototype, 'earliestMember').mockReturnValue({ id: 3, revision: 9 });
+  onTestFinished(() => earliest.mockRestore());
+  const run = () => client.pipeline('MULTI', `SET ${B} 1`, `VPROJECT ${A} 3`, 'EXEC').at(-1);
+  expect(run()).toMatch(/upgrade all nodes first/);
+  expect(client.ask(`EXISTS ${B}`)).toBe(0);
+  earliest.mockRestore();
+  expect(run()).toHaveLength(2);
 });

@@ -20,6 +20,7 @@ import { LANES_REVISION } from '../lanes.ts';
 import { LiveKeys } from '../live_keys.ts';
 import {
   type ApplyContext,
+  highestRevision,
   isOnceWrite,
   isPoint,
   isPointWrite,
@@ -130,12 +131,15 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       points: pointsField,
       write: field.optional(onceWrite),
     },
+    revision: ({ points, write }) =>
+      Math.max(SHARDS_REVISION, highestRevision(write === undefined ? points : [...points, write])),
     answersValues: true,
     apply: prepare,
   }),
   operation('txn-continue', {
     ...OWN,
     fields: { txn, earlier: field.oneOf('kept', 'discarded'), points: pointsField },
+    revision: ({ points }) => Math.max(SHARDS_REVISION, highestRevision(points)),
     answersValues: true,
     apply: ({ keys }, { txn, earlier, points }) => {
       const intent = shardOf(keys).intents.get(txn);
