@@ -11,7 +11,8 @@ import { report } from './report.ts';
 import { exactSearch, recallOf } from './truth.ts';
 
 const GROUPS = 1000;
-const MATCHING_GROUPS = [100, 10, 1, 0];
+/** 0.1 % comes before 1 %, so that its first search shows the scan that later ones reuse. */
+const MATCHING_GROUPS = [100, 1, 10, 0];
 const QUERIES = 200;
 
 export async function benchFilter(data: DataSet): Promise<void> {

@@ -77,7 +77,7 @@ export const SETTINGS = {
   'slowlog-ms': ms(DEFAULT_SLOW_LOG.slowMs, 0, HOUR_MS, 'Commands that take this long are kept for SLOWLOG'),
   'slowlog-entries': count(DEFAULT_SLOW_LOG.entriesMax, 0, SLOW_ENTRIES_MAX, 'Entries that SLOWLOG keeps'),
 
-  'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches and client buffers'),
+  'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches, vectors and clients'),
   'connections-max': count(CONNECTIONS_MAX, 1, 1_000_000, 'Connections at a time'),
   'vector-threads': count(DEFAULT_VECTOR_THREADS, 1, THREADS_MAX, 'Threads for vector indexes'),
   'vector-backfill-pause-ms': ms(0, 0, 10_000, 'Deprecated: slows VINDEX CREATE'),

@@ -54,7 +54,9 @@ export class ReplicaWrites {
     const { pressure } = this.#parts.maintenance.vectors;
     backfillPace?.onClientWrite();
     if (!pressure.isOn || this.#parts.raft.role !== 'leader') return done;
-    return pressure.delayed(run, Math.min(WAIT_MS_MAX, answerTimeoutMs / 4), done);
+    const delayed = pressure.delayed(run, Math.min(WAIT_MS_MAX, answerTimeoutMs / 4), done);
+    // A refusal must not wait: the router needs it to try the next leader.
+    return (outcome) => (outcome.refusal === null ? delayed : done)(outcome);
   }
 
   /** Proposes a batch of writes. It waits while a script runs, because the script's effects must be the next entry. */

@@ -20,7 +20,7 @@ export class VectorMemory {
     this.#seams = options;
   }
 
-  /** What is left of the budget for clients. */
+  /** Clients may use the memory that the indexes do not need. */
   get clientBytesMax(): number {
     return CLIENT_BYTES_MIN + Math.max(0, this.bytesMax - this.bytes);
   }

@@ -7,7 +7,7 @@
  */
 import { size } from '../base/sizes.ts';
 import { shapeOf } from './arena.ts';
-import { distance, scramble } from './floats.ts';
+import { distance, drawFrom } from './floats.ts';
 import { unitFactor } from './graph_layout.ts';
 import type { VectorSpec } from './spec.ts';
 import type { History, Steps } from './structure.ts';
@@ -78,7 +78,7 @@ export class Centre {
     });
     const span = last - first + 1;
     for (let at = 0, taken = 0; at < SAMPLE_SIZE; at++) {
-      const drawn = first + Math.floor((at * span + (scramble(at + 1) % span)) / SAMPLE_SIZE);
+      const drawn = first + drawFrom(span, at, SAMPLE_SIZE, 1);
       const wanted = sample.length + 1;
       this.#history.read(Math.max(taken, drawn - 1), TRIED_CHANGES, (change) => {
         if (change.type !== 'add' || change.sequence > last || sample.length === wanted) return;
@@ -86,7 +86,7 @@ export class Centre {
         sample.push(change.vector.map((part) => part * factor));
         taken = change.sequence;
       });
-      if (at % 4 === 3) yield;
+      yield;
     }
     return sample;
   }

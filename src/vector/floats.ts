@@ -117,6 +117,11 @@ export function scramble(value: number): number {
   return (twice ^ (twice >>> 16)) >>> 0;
 }
 
+/** Splits `count` items into `stretches` equal ranges, and draws an index from range number `at`. */
+export function drawFrom(count: number, at: number, stretches: number, salt: number): number {
+  return Math.floor((at * count + (scramble(salt + at) % count)) / stretches);
+}
+
 /** A fixed random projection: sign flips, a Hadamard transform, then a sample of the rows (Ailon and Chazelle, 2006). */
 export function reduce(vector: Float32Array, dimensions: number): Float32Array {
   const size = 1 << (32 - Math.clz32(vector.length - 1));

@@ -32,7 +32,7 @@ export interface GraphSearch {
 
 /** Single links are counted among at least this many nodes. If more than this share has one, the search is repeated. */
 const JUDGED_MIN = 20;
-const LONERS_SHARE = 0.05;
+const SINGLY_LINKED_SHARE = 0.05;
 const EFFORT_GROWTH = 3;
 const REPEATS_MAX = 2;
 
@@ -66,7 +66,8 @@ export function* searchGraph(arena: Arena, lane: Lane, task: GraphSearch): Steps
     for (
       let node = beam.pointAt(place);
       node !== 0 && node < end && found.length < length;
-      node = arena.words[node + OTHER]
+      // A scan has put the twins into the beam itself.
+      node = from === 0 ? 0 : arena.words[node + OTHER]
     ) {
       if (!has(arena, node, Flag.Removed) && !skipped.has(node))
         found.push(answer === 'places' ? node : sequenceOf(arena, node), estimate);
@@ -88,6 +89,6 @@ function* descend(walk: Walk, { beam }: Lane, entry: number, top: number, task: 
     effort *= EFFORT_GROWTH;
     if (repeats === 0 || effort > CANDIDATES_MAX) return;
     const judged = Math.min(beam.size, Math.max(JUDGED_MIN, task.count));
-    if (walk.countLoners(judged) <= LONERS_SHARE * judged) return;
+    if (walk.countSinglyLinked(judged) <= SINGLY_LINKED_SHARE * judged) return;
   }
 }

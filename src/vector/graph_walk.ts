@@ -71,7 +71,7 @@ export class Walk {
   }
 
   /** After a search of level 0: how many of the nearest `count` nodes at most one node of the beam links to. */
-  countLoners(count: number): number {
+  countSinglyLinked(count: number): number {
     const lane = this.#lane;
     const { beam } = lane;
     const { words } = this.#arena;
@@ -80,17 +80,17 @@ export class Walk {
     const [none, one] = [lane.forgetVisits(0, 2), lane.mark];
     const { visited } = lane;
     for (let place = 0; place < count; place++) visited[beam.pointAt(place) >> shift] = none;
-    let loners = count;
-    for (let place = 0; place < beam.size && loners > 0; place++) {
+    let singles = count;
+    for (let place = 0; place < beam.size && singles > 0; place++) {
       for (let at = beam.pointAt(place) + offset, stop = at + length; at < stop && words[at] !== 0; at++) {
         const slot = words[at] >> shift;
         if (words[at] >= this.#end || visited[slot] < none) continue;
-        if (visited[slot] === one) loners--;
+        if (visited[slot] === one) singles--;
         visited[slot] = visited[slot] === one ? 0 : one;
       }
     }
     lane.work += 2 * beam.size * length;
-    return loners;
+    return singles;
   }
 
   /** Compares every node on `level` between the addresses `from` and `to`, and keeps the nearest as candidates. */

@@ -3,7 +3,7 @@
  * find their centroid through the groups. Only that search runs in parallel, so floats are always summed in the same order.
  */
 import type { Arena } from './arena.ts';
-import { scramble } from './floats.ts';
+import { drawFrom, scramble } from './floats.ts';
 import { nearestCentroid, nearestCodeword, rankGroups, toDirection } from './ivf_encode.ts';
 import { CODEWORDS, Group, IvfLayout, type IvfTaskBase } from './ivf_layout.ts';
 import { CODE } from './kernel.ts';
@@ -67,11 +67,6 @@ export function* train(arena: Arena, lane: Lane, { baseSize, round }: IvfTrain):
   return [];
 }
 
-/** Splits `count` items into `stretches` equal ranges, and draws an index from range number `at`. */
-function drawFrom(count: number, at: number, stretches: number, seed: number): number {
-  return Math.floor((at * count + (scramble(scramble(seed) + at) % count)) / stretches);
-}
-
 /**
  * One k-means update: moves each mean to the average of the vectors assigned to it by their first word. A mean without
  * vectors moves to a randomly chosen vector.
@@ -93,7 +88,7 @@ function* moveMeans(arena: Arena, lane: Lane, points: Points, means: Points, see
   }
   for (let mean = 0; mean < means.count; mean++) {
     if (sizes[mean] === 0)
-      add(mean, points.first + pointWords * drawFrom(points.count, mean, means.count, seed));
+      add(mean, points.first + pointWords * drawFrom(points.count, mean, means.count, scramble(seed)));
     const code = means.first + mean * pointWords + CODE;
     for (let at = 0; at < dimensions; at++)
       arena.floats[code + at] = sums[mean * dimensions + at] / sizes[mean];
@@ -168,7 +163,8 @@ function* moveCodewords(
     if (lane.mustPause()) yield;
   }
   for (let word = 0; word < CODEWORDS; word++)
-    if (sizes[word] === 0) add(word, points[drawFrom(points.length, word, CODEWORDS, round + from)]);
+    if (sizes[word] === 0)
+      add(word, points[drawFrom(points.length, word, CODEWORDS, scramble(round + from))]);
   for (let at = 0; at < sums.length; at++)
     arena.floats[codebook + CODEWORDS * from + at] = sums[at] / sizes[at % CODEWORDS];
 }

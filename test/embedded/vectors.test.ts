@@ -12,7 +12,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import {
   type Database,
@@ -72,6 +72,17 @@ async function filled(items: Item[], options = {}): Promise<Docs> {
 
 async function remove(set: Docs, items: Item[]): Promise<void> {
   await items.reduce((batch, { id }) => batch.deleteVector(set, id), db.batch()).write();
+}
+
+/** How many vectors the search compares exactly. */
+async function offersOf(search: () => Promise<unknown>): Promise<number> {
+  const offer = vi.spyOn(Search.prototype, 'offer');
+  try {
+    await search();
+    return offer.mock.calls.length;
+  } finally {
+    offer.mockRestore();
+  }
 }
 
 /** Measures recall. Also checks that each result is full length and holds only `items`, with exact scores. */
@@ -184,8 +195,6 @@ describe('a search', () => {
     const items = itemsOf(4000);
     const set = await filled(items, { buildEffort: 20 });
     const { memoryBytes } = set.stats();
-    const offer = vi.spyOn(Search.prototype, 'offer');
-    onTestFinished(() => offer.mockRestore());
     const byId = new Map(items.map((item) => [item.id, item]));
     const check = async (rest: number): Promise<void> => {
       const query = draw();
@@ -195,9 +204,7 @@ describe('a search', () => {
     };
     await check(0);
     expect(set.stats().memoryBytes).toBe(memoryBytes + 16 * 4000);
-    offer.mockClear();
-    await check(1);
-    expect(offer.mock.calls.length).toBeLessThan(200);
+    expect(await offersOf(() => check(1))).toBeLessThan(200);
     const changes = fc.constantFrom('attributes', 'vector', 'delete');
     await fc.assert(
       fc.asyncProperty(fc.nat(4100), fc.nat(9), changes, async (row, n, change) => {
@@ -211,6 +218,30 @@ describe('a search', () => {
       }),
       { seed: 36, numRuns: runs(100), endOnFailure: true },
     );
+  });
+
+  it('asks the index again rather than scan what a full table of fields lacks', async () => {
+    const set = await filled(itemsOf(4000), { buildEffort: 20 });
+    setTinySizes(['graph-scanned-per-link', 'field-table-bytes']);
+    await set.search(draw(), { filter: '.n < 0' });
+    expect(await offersOf(() => set.search(draw(), { filter: '.n % 10 == 0' }))).toBeLessThan(1000);
+  });
+
+  it('for one hit reads no more duplicates than its effort', async () => {
+    const vector = draw();
+    const set = await filled(itemsOf(2000).map((item) => ({ ...item, vector })));
+    expect(await offersOf(() => set.search(vector, { count: 1 }))).toBeLessThanOrEqual(100);
+  });
+
+  it('finds each duplicate once when it scans a small graph', async () => {
+    const vector = draw();
+    const items = itemsOf(600).map((item, at) => (at % 2 === 0 ? { ...item, vector } : item));
+    const set = await filled(items);
+    await remove(set, items.slice(0, 100));
+    await set.indexed();
+    setTinySizes([]);
+    const duplicates = idsOf(items.slice(100).filter((item) => item.vector === vector));
+    expect(idsOf(await set.searchIds(vector, { count: 250 })).sort()).toEqual(duplicates.sort());
   });
 
   it('is not trapped by duplicates or zero vectors, and finds them', async () => {

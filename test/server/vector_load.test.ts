@@ -148,6 +148,15 @@ it('vector indexes take their memory from the budget for clients, and warn when 
   expect(spareBytes()).toBe(150_000);
 });
 
+it('the fields that a filter keeps count towards the budget without a further write', () => {
+  const { rig, client } = filled(1, (n) => `${vadd(n)} SETATTR {"n":${n}}`);
+  const clientBytes = (): number => Number(rig.machine(1).node?.status().client_memory_bytes_max);
+  const before = clientBytes();
+  client.ask('VSIM s ELE e1 FILTER .n<0');
+  rig.run(10);
+  expect(before - clientBytes()).toBe(16 * SIZE);
+});
+
 it('the backfill of a new index slows down while clients write, but finishes', () => {
   const msToScan = (command: string): number => {
     const { rig, client, msOf } = start(1);

@@ -10,8 +10,10 @@ const CREATE = 'VINDEX CREATE i ON default PATH e DIM 2';
 
 function lastSkipped(client: ShardClient): string[][] {
   const info = client.ask('VINDEX INFO i');
-  const items: string[] = info[info.indexOf('last-skipped') + 1];
-  return items.flatMap((key, at) => (at % 2 === 0 ? [[key, items[at + 1]]] : []));
+  // The `export` of earlier versions fails on a nested reply.
+  expect(info.some(Array.isArray)).toBe(false);
+  const text = String(info[info.indexOf('last-skipped') + 1]);
+  return [...text.matchAll(/^(".*"): (.*)$/gm)].map(([, key, why]) => [JSON.parse(key), why]);
 }
 
 function start() {

@@ -3,7 +3,7 @@
  * one rebuild after another, and none would finish.
  *
  * A write executes at once and in order. Only its answer waits, until the builder has built `BUILT_PER_REMOVAL` changes for
- * each removal. Additions alone never wait, so a bulk load runs at full speed.
+ * each removal. Additions alone cause no waiting, so a bulk load runs at full speed.
  */
 
 import { CorruptionError, DiskError } from '../../base/errors.ts';

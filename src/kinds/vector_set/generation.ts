@@ -47,6 +47,11 @@ export class Generation {
   /** Null until the checkpoint is read. */
   structure: Structure<Task> | null = null;
   isClosed = false;
+  /**
+   * Tells the builds of a collection's index apart. Earlier versions build other graphs and report the history's base, so
+   * it is larger than that, and their digests are not compared with ours.
+   */
+  number: number;
   readonly #host: GenerationHost;
   readonly #id: number;
   readonly #centre: Centre;
@@ -66,15 +71,8 @@ export class Generation {
     this.#id = collection.id;
     this.history = new StoredHistory(host.store, collection);
     this.#centre = new Centre(collection.indexSpec, this.history);
+    this.number = collection.base + 1;
     this.#opening = this.#open();
-  }
-
-  /**
-   * Tells the builds of a collection's index apart. Earlier versions build other graphs and report the history's base, so
-   * the 1 keeps their digests from being compared with ours.
-   */
-  get number(): number {
-    return this.#centre.fittedAt + 1;
   }
 
   get memoryBytes(): number {
@@ -176,6 +174,7 @@ export class Generation {
     const newArena = (): Arena => this.#host.newArena(spec);
     const fits = (stamp: Stamp): boolean => stamp.join() === this.#stampAt(stamp[2]).join();
     yield* this.#centre.check();
+    this.number = this.#centre.fittedAt + 1;
     let arena = newArena();
     let verdict = 'missing';
     try {

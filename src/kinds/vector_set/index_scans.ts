@@ -1,13 +1,12 @@
 /** Executes the read commands of vector indexes over JSON values. */
 
 import { assert } from '../../base/assert.ts';
-import { utf8 } from '../../codec/bytes.ts';
+import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { hasKey } from '../../codec/slots.ts';
 import { bucketPrefix } from '../../kv/key_space.ts';
 import type { Reading } from '../../kv/reading.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
-import { itemsOf } from '../../kv/shard/division.ts';
 import { decodeStored } from '../../kv/stored_value.ts';
 import { Visibility } from '../../kv/visibility.ts';
 import { floatsOf, scoreOf } from '../../vector/floats.ts';
@@ -39,36 +38,38 @@ export function* scanIndex(reading: Reading, read: Read): Steps<Result> {
   const { bucket, prefix, path, scanned, backlog } = index;
   const fields = describe(reading, collection);
   const state = backlog === null && fields.pending === 0 ? 'ready' : 'building';
-  const info = fieldsResult({
-    state,
-    bucket,
-    prefix,
-    path: utf8(path),
-    scanned,
-    skipped: collection.skipped,
-    ...fields,
-  });
-  // These come last, because earlier versions merge the shards' fields by position.
-  const skipped = yield* lastSkipped(reading, index, collection);
   const recall = yield* recallFields(reading, collection, read.recallEffort);
-  return {
-    type: 'map',
-    items: [...itemsOf(info), { type: 'word', word: 'last-skipped' }, skipped, ...recall],
-  };
+  // New fields come last, because earlier versions merge the shards' fields by position.
+  return fieldsResult(
+    {
+      state,
+      bucket,
+      prefix,
+      path: utf8(path),
+      scanned,
+      skipped: collection.skipped,
+      ...fields,
+      'last-skipped': yield* lastSkipped(reading, index, collection),
+    },
+    recall,
+  );
 }
 
-/** Maps keys to why they are not indexed. Each value is read again, since it may have been corrected or deleted. */
-function* lastSkipped(reading: Reading, index: IndexDefinition, { spec }: Collection): Steps<Result> {
-  const items: Result[] = [];
+/**
+ * A line for each key, with why it is not indexed. It is one string, because clients take the reply for a flat list. Each value
+ * is read again, since it may have been corrected or deleted.
+ */
+function* lastSkipped(reading: Reading, index: IndexDefinition, { spec }: Collection): Steps<Uint8Array> {
+  let lines = '';
   for (const key of vectorIndexesOf(reading)?.skipped.keysOf(index.id) ?? []) {
     const value = hasKey(reading.keys.state.shard, key)
       ? reading.keys.find(index.bucket, key)?.copy()
       : undefined;
     const found = value && (yield* reading.run(embeddingIn(value, index.path, spec.dimensions)));
     if (found === undefined || !('why' in found)) continue;
-    items.push({ type: 'value', value: key }, { type: 'value', value: utf8(found.why) });
+    lines += `${JSON.stringify(fromUtf8(key))}: ${found.why}\n`;
   }
-  return { type: 'map', items };
+  return utf8(lines);
 }
 
 function* search(

@@ -1,4 +1,5 @@
 /** Combines what the shards answer about a vector index. Each shard indexes its own keys. */
+import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { answerTooLong } from '../../kv/answers.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
@@ -44,8 +45,12 @@ function mergeField(name: string, ours: Result, theirs: Result): Result {
   if (TOTALS.includes(name)) return addCounts(ours, theirs);
   if (name === 'recall')
     return ours.type === 'double' && theirs.type === 'double' && theirs.value < ours.value ? theirs : ours;
-  if (name === 'last-skipped')
-    return { type: 'map', items: [...itemsOf(ours), ...itemsOf(theirs)].slice(0, 2 * SKIPPED_KEYS_MAX) };
+  if (name === 'last-skipped' && ours.type === 'value' && theirs.type === 'value') {
+    const lines = [ours, theirs].flatMap(
+      ({ value }) => fromUtf8(value ?? new Uint8Array(0)).match(/[^\n]*\n/g) ?? [],
+    );
+    return { type: 'value', value: utf8(lines.slice(0, SKIPPED_KEYS_MAX).join('')) };
+  }
   return name === 'state' && theirs.type === 'word' && theirs.word === 'building' ? theirs : ours;
 }
 

@@ -2,12 +2,12 @@
 import { keysIn } from '../../kv/collections.ts';
 import type { Reading } from '../../kv/reading.ts';
 import type { Result } from '../../kv/result.ts';
-import { floatsOf, scramble } from '../../vector/floats.ts';
+import { drawFrom, floatsOf } from '../../vector/floats.ts';
 import { DEFAULT_COUNT } from '../../vector/spec.ts';
 import type { Steps } from '../../vector/structure.ts';
 import type { Collection } from './collection.ts';
 import { lastNumberOf, liveRange, StoredChange } from './records.ts';
-import { Search } from './search.ts';
+import { type Hit, Search } from './search.ts';
 
 const QUERIES_MIN = 5;
 const QUERIES_MAX = 50;
@@ -31,6 +31,9 @@ function* estimateRecall(reading: Reading, set: Collection, effort: number): Ste
   // Each query's own element is one of the hits, and does not count.
   const terms = { count: DEFAULT_COUNT + 1, effort, method: 'index', filter: null, filterEffort: 0 } as const;
   const queries = yield* sample(reading, set);
+  // The index goes first, because later it may lack vectors that are replaced meanwhile.
+  const approximate: (readonly Hit[])[] = [];
+  for (const query of queries) approximate.push(yield* new Search(reading, set, query, terms, null).run());
   const exact = queries.map((query) => new Search(reading, set, query, terms, null));
   yield* reading.each(liveRange(set.id, 0), function* (at) {
     const live = new StoredChange(new Uint8Array(at.value()));
@@ -40,8 +43,7 @@ function* estimateRecall(reading: Reading, set: Collection, effort: number): Ste
     }
   });
   let [found, wanted] = [0, 0];
-  for (const [at, query] of queries.entries()) {
-    const hits = yield* new Search(reading, set, query, terms, null).run();
+  for (const [at, hits] of approximate.entries()) {
     const truth = exact[at].hits;
     const limit = truth[truth.length - 1].distance;
     found += Math.max(0, hits.filter(({ distance }) => distance <= limit).length - 1);
@@ -58,7 +60,7 @@ function* sample(reading: Reading, set: Collection): Steps<Float32Array[]> {
   const span = set.sequence - first + 1;
   const queries: Float32Array[] = [];
   for (let at = 0, taken = 0; at < count; at++) {
-    const drawn = first + Math.floor((at * span + (scramble(at) % span)) / count);
+    const drawn = first + drawFrom(span, at, count, 0);
     yield* reading.each(liveRange(set.id, Math.max(taken, drawn - 1)), (record) => {
       taken = lastNumberOf(record.key());
       queries.push(floatsOf(new StoredChange(record.value()).vector));

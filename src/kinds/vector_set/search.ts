@@ -48,6 +48,8 @@ const SCAN_RATIO = 4;
 const CHECKED_MIN = 8;
 /** An estimate is taken to be wrong by at most this many times the largest error measured so far. */
 const ERROR_MARGIN = 1.5;
+/** `pq` and `binary` are always coarse, and serve sets too large to scan. Their effort grows by this factor at most. */
+const COARSE_WIDENING_MAX = 16;
 const HELD_BYTES_MAX = 128 * 1024 * 1024;
 const NO_ATTRIBUTES = new Uint8Array(0);
 
@@ -73,6 +75,8 @@ export class Search {
   /** The exact distance of the last candidate, and the least one after the first third of the candidates. */
   #lastMeasured = Number.NaN;
   #nearestLate = Number.POSITIVE_INFINITY;
+  /** The last two candidates were equally far. */
+  #isLastRepeated = false;
 
   constructor(reading: Reading, collection: Collection, query: Float32Array, terms: Terms, accepts: Accepts) {
     this.#reading = reading;
@@ -107,6 +111,8 @@ export class Search {
       const offered = mayMatch && !this.#seen.has(number) ? this.offer(live) : 0;
       return typeof offered === 'number' ? 'more' : offered;
     });
+    // The next step of the index reports the table's memory.
+    if (filled !== null) indexes?.wake(id);
     return this.hits;
   }
 
@@ -170,6 +176,11 @@ export class Search {
       const { structure } = generation;
       // The effort is meant for the default count. Each further hit needs one more candidate.
       let effort = Math.max(count, this.#terms.effort + Math.max(0, count - DEFAULT_COUNT));
+      const { quantization } = this.#collection.indexSpec;
+      const widenedMax =
+        quantization === 'pq' || quantization === 'binary'
+          ? COARSE_WIDENING_MAX * effort
+          : CANDIDATES_MAX + 1;
       const mayEstimate =
         this.#terms.method === 'estimate' && this.#accepts === null && effort <= CANDIDATES_MAX;
       if (
@@ -190,7 +201,7 @@ export class Search {
         const isTooCoarse = !(yield* this.#confirm(candidates)) && this.#isTooCoarse(candidates);
         // The index misses more of the distant candidates, so stop only if at most half of the candidates were dropped.
         const isEnough = this.hits.length === count && 2 * (this.#refused + this.#gone) <= effort;
-        if (isEnough && !isTooCoarse) return loaded;
+        if (isEnough && (!isTooCoarse || effort >= widenedMax)) return loaded;
         if (filterEffort > 0 && this.#refused >= filterEffort) return loaded;
         const needed = isEnough ? 0 : Math.ceil((3 * count * this.#seen.size) / (this.hits.length + 1));
         effort = Math.max(2 * effort, Math.min(needed, filterEffort || needed));
@@ -206,7 +217,9 @@ export class Search {
   /** Reads the elements that the table of fields proposes. Returns false if that would cost more than `readsMax` reads. */
   *#readMatching(readsMax: number): Steps<boolean> {
     const rows = this.#rows;
-    if (rows === null || rows.covered === 0 || rows.work > readsMax * LOOKUP_WORK) return false;
+    if (rows === null || rows.work > readsMax * LOOKUP_WORK) return false;
+    // The caller scans what the table lacks, which is most of a large collection if the table is full.
+    if (rows.covered === 0 || this.#collection.sequence - rows.covered > readsMax * SCAN_RATIO) return false;
     const matching = yield* rows.matching(this.#reading, readsMax);
     for (const sequence of matching ?? []) {
       const offered = this.#offerStored(sequence);
@@ -280,6 +293,7 @@ export class Search {
       const offered = this.#offerStored(candidates[at]);
       const measured = typeof offered === 'number' ? offered : yield* offered;
       if (!Number.isNaN(measured)) {
+        this.#isLastRepeated = measured === this.#lastMeasured;
         this.#lastMeasured = measured;
         if (3 * at >= candidates.length) this.#nearestLate = Math.min(this.#nearestLate, measured);
         this.#error = Math.max(this.#error, Math.abs(estimate - measured));
@@ -292,11 +306,7 @@ export class Search {
   /** Whether the estimates' error exceeds the spread of the spare candidates, so that the index may have left out hits. */
   #isTooCoarse(candidates: Numbers): boolean {
     // More duplicates of the worst hit would improve nothing.
-    if (
-      this.#lastMeasured === this.hits.at(-1)?.distance &&
-      this.#lastMeasured === this.hits.at(-2)?.distance
-    )
-      return false;
+    if (this.#lastMeasured === this.hits.at(-1)?.distance && this.#isLastRepeated) return false;
     // Bits give an order, but no estimates.
     if (Number.isNaN(this.#error)) return this.#nearestLate <= (this.hits.at(-1)?.distance ?? 0);
     const length = candidates.length / 2;

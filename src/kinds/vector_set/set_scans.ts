@@ -7,7 +7,6 @@ import { keysIn } from '../../kv/collections.ts';
 import type { Reading } from '../../kv/reading.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
-import { itemsOf } from '../../kv/shard/division.ts';
 import { compileFilter, selectorsOf } from '../../vector/filter.ts';
 import {
   distance,
@@ -43,11 +42,9 @@ export function* scanSet(reading: Reading, read: SetScan): Steps<Result> {
   switch (read.type) {
     case 'vector-search':
       return set === null ? NO_ITEMS : yield* search(reading, set, read);
-    case 'vector-info': {
+    case 'vector-info':
       if (set === null) return { type: 'nothing' };
-      const info = itemsOf(fieldsResult(describe(reading, set)));
-      return { type: 'map', items: [...info, ...(yield* recallFields(reading, set, read.recallEffort))] };
-    }
+      return fieldsResult(describe(reading, set), yield* recallFields(reading, set, read.recallEffort));
     case 'vector-links':
       return set === null ? NO_VALUE : yield* links(reading, set, read);
     case 'vector-range':
@@ -110,14 +107,17 @@ export function describe(reading: Reading, set: Collection): Record<string, stri
   };
 }
 
-export function fieldsResult(fields: Record<string, string | number | Uint8Array>): Result {
+export function fieldsResult(
+  fields: Record<string, string | number | Uint8Array>,
+  more: readonly Result[] = [],
+): Result {
   const items = Object.entries(fields)
     .flat()
     .map((part): Result => {
       if (typeof part === 'string') return { type: 'word', word: part };
       return typeof part === 'number' ? { type: 'count', count: part } : { type: 'value', value: part };
     });
-  return { type: 'map', items };
+  return { type: 'map', items: [...items, ...more] };
 }
 
 function* search(reading: Reading, set: Collection, read: Of<'vector-search'>): Steps<Result> {
