@@ -12,6 +12,7 @@ export function loneDoor(later: (task: () => void) => void, router: object, stor
   const door = new FrontDoor({
     options: { clock: { monotonicMs: () => 0, later } },
     first,
+    vectorMemory: { clientBytesMax: 2 ** 30 },
     shards: { first, map: { isSplit: false, all: [] } },
     onFailure: (error: Error) => {
       throw error;

@@ -56,7 +56,8 @@ def run_threads(kind: str, url: str, callers: int, seconds: float, count: int) -
     clients = [connectors[kind](url) for _ in range(count)]
     start = Event()
     if callers > 1000:
-        # A thread that waits for the GIL wakes once an interval. At the default of 5 ms, thousands do little else.
+        # A thread that waits for the GIL wakes once an interval.
+        # At the default of 5 ms, thousands of threads do little else.
         sys.setswitchinterval(1)
 
     def call(client: Any) -> Tally:

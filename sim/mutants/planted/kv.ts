@@ -414,8 +414,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'vector-search-repeats-element',
     what: 'the scan after an index search offers its candidates again',
     file: 'src/kinds/vector_set/search.ts',
-    find: " && !this.#seen.has(number)",
-    replace: "",
+    find: ' && !this.#seen.has(number)',
+    replace: '',
   },
   {
     name: 'vector-search-wrong-direction',
