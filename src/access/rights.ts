@@ -117,9 +117,11 @@ export class Rights {
 
   #checkPoint(point: Point): Denial | null {
     const keys = keysOf(point);
-    const { isBlind, onlyReadsFirstKey } = operationOf(point);
+    const { isBlind, onlyReadsFirstKey, onlyWritesFirstKey } = operationOf(point);
     const read = isBlind(point) ? [] : keys;
-    const written = isPointWrite(point) ? keys.slice(onlyReadsFirstKey ? 1 : 0) : [];
+    const written = isPointWrite(point)
+      ? keys.slice(onlyReadsFirstKey ? 1 : 0, onlyWritesFirstKey ? 1 : undefined)
+      : [];
     return (
       first(read, (key) => this.#checkKey(key, this.#readable)) ??
       first(written, (key) => this.#checkKey(key, this.#writable))

@@ -23,12 +23,20 @@ import { READ_COMMANDS } from '../protocol/read_terms.ts';
 import { SCRIPT_COMMANDS } from '../protocol/script_commands.ts';
 import { SESSION_COMMAND } from '../protocol/session_commands.ts';
 import { TRANSACTION_COMMANDS } from '../protocol/transaction_commands.ts';
+import { ACROSS_SHARDS } from './collection/across_shards.ts';
+import { HASH } from './hash/index.ts';
 import { JSON_DOCUMENT } from './json/index.ts';
 import { BUCKETS } from './keyspace/buckets.ts';
 import { EXPIRY } from './keyspace/expiry.ts';
 import { KEYS } from './keyspace/keys.ts';
 import { SCANS } from './keyspace/scans.ts';
+import { LIST } from './list/index.ts';
+import { SET } from './set/index.ts';
+import { SORT } from './sort/index.ts';
+import { SORTED_SET } from './sorted_set/index.ts';
+import { STREAM } from './stream/index.ts';
 import { STRING } from './string/index.ts';
+import { STRING_VIEWS } from './string_views/index.ts';
 import { VECTOR_SET } from './vector_set/index.ts';
 
 const BUILT_IN = [
@@ -40,7 +48,13 @@ const BUILT_IN = [
   { entries: [READ_COMMANDS, MEMBER_COMMAND, NODE_COMMANDS] },
 ] satisfies Kind[];
 
+/** The verbs that the simulator's specification must name one by one. */
 export type Verb = VerbOf<(typeof BUILT_IN)[number]>;
+
+/** Redis' data types. The simulator has a separate model of them. */
+export const DATA_TYPES: readonly Kind[] = [HASH, LIST, SET, SORTED_SET, STREAM, SORT, STRING_VIEWS];
+
+const ALL: readonly Kind[] = [...BUILT_IN, ...DATA_TYPES, { entries: ACROSS_SHARDS }];
 
 /** COMMAND and ACL CAT list these verbs first, in the order of earlier versions. New commands follow, and need no place here. */
 const LISTED_FIRST = `
@@ -55,7 +69,7 @@ const LISTED_FIRST = `
   .trim()
   .split(/\s+/);
 
-const described = BUILT_IN.flatMap((kind: Kind) => kind.entries.flatMap(({ commands }) => commands));
+const described = ALL.flatMap((kind) => kind.entries.flatMap(({ commands }) => commands));
 const byVerb = Object.fromEntries(described);
 assert(Object.keys(byVerb).length === described.length, 'each verb has one entry');
 
@@ -85,7 +99,7 @@ for (const core of [
   LANE_WRITE,
 ])
   installOperation(core);
-for (const kind of BUILT_IN) install(kind);
+for (const kind of ALL) install(kind);
 
 /** Adds a kind that is not built in. Call it before the first store is opened. */
 export function addKind(kind: Kind): void {

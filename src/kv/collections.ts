@@ -6,6 +6,7 @@
  * | `00 'u'`        | the last collection id handed out                                         |
  * | `00 'u' id`     | the collection's header, if its kind keeps one apart from the key         |
  * | `00 'v' id ...` | a member; the kind chooses the rest of the key                            |
+ * | `00 'v' id`     | empty: the collection has had many records, see `markLarge`               |
  * | `00 'w'`        | the catalogue, as MessagePack                                             |
  * | `00 'w' key`    | owner record: the id that this store key holds, then its tag unless that is 1 |
  *
@@ -54,6 +55,16 @@ export function blankMemberKey(id: number, bytes: number): Uint8Array {
 
 export function memberRange(id: number): Required<KeyRange> {
   return { gte: blankMemberKey(id, 0), lt: blankMemberKey(id + 1, 0) };
+}
+
+/** Has the collection freed by a range tombstone, without a scan. A scan would pass the tombstones of all its former records. */
+export function markLarge(cells: Cells, id: number): void {
+  cells.put(blankMemberKey(id, 0), new Uint8Array(0));
+}
+
+export function eraseCollection(store: KeyValueStore, id: number): Work<void> {
+  const range = memberRange(id);
+  return store.has(range.gte) ? eraseRecords(store, range, RANGE_RECORDS) : eraseUncounted(store, range);
 }
 
 export function ownerKey(key: Uint8Array): Uint8Array {

@@ -12,7 +12,7 @@ import type { ValueOrLarge } from '../lsm/large_value.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
 import type { Result } from './result.ts';
-import { FAILURES, failure } from './result.ts';
+import { errorResult, FAILURES, failure } from './result.ts';
 import type { ShardState } from './shard/shard_state.ts';
 import {
   decodeStored,
@@ -54,8 +54,18 @@ export class WrongType extends EnvelopeError {
   }
 }
 
-/** @throws the error, unless it is a `WrongType`. */
+/** Thrown when a command cannot go on, before it has written anything. The command answers `result`. */
+export class Refused {
+  readonly result: Result;
+
+  constructor(why: string | Result) {
+    this.result = typeof why === 'string' ? errorResult('invalid', why) : why;
+  }
+}
+
+/** @throws the error, unless it is a `WrongType` or `Refused`. */
 export function wrongTypeResult(error: unknown): Result {
+  if (error instanceof Refused) return error.result;
   if (error instanceof WrongType) return failure('wrong-type');
   throw error;
 }

@@ -77,6 +77,11 @@ export type Execution<R> = R extends PointRead
                   : 'administration';
             };
 
+export interface Anchor {
+  readonly read: PointRead;
+  bind(result: Result): Point;
+}
+
 export interface Traits<R> {
   /** The first peer revision that understands the request. */
   readonly revision?: number | ((request: R) => number);
@@ -86,6 +91,13 @@ export interface Traits<R> {
   readonly keys?: (request: R) => OfKey[];
   /** The write only reads its first key, so that key needs no write permission. */
   readonly onlyReadsFirstKey?: boolean;
+  /** The write only reads the keys after its first. */
+  readonly onlyWritesFirstKey?: boolean;
+  /**
+   * For a blocking read whose request means something else at each attempt, such as "after the stream's last id": a read to make
+   * once, and the request that its result fixes. Null if this request needs none.
+   */
+  readonly anchor?: (request: R) => Anchor | null;
   /** The answer reveals nothing about stored data, so the write needs no read permission. */
   readonly isBlind?: (request: R) => boolean;
   /** The answer counts keys that a user may not see, so the read needs permission for all keys. */
@@ -118,6 +130,8 @@ const DEFAULTS = {
   keys: (request: Point | Script): OfKey[] =>
     'keys' in request ? request.keys.map((key) => ({ bucket: request.bucket, key })) : [request],
   onlyReadsFirstKey: false,
+  onlyWritesFirstKey: false,
+  anchor: (_point: Point): Anchor | null => null,
   isBlind: (_point: Point): boolean => false,
   countsAllKeys: false,
   wholeValueBytes: (_keys: LiveKeys, _point: Point): number => 0,
@@ -250,7 +264,16 @@ export function maxItemsOfScan(scan: CollectionScan): number {
 /** Executes a point request. @throws CorruptionError, DiskError: a replica that cannot read a key must not continue. */
 export function runPoint(keys: LiveKeys, point: Point): ResultOrWork {
   try {
-    return operationOf(point).run(keys, point);
+    const started = operationOf(point).run(keys, point);
+    return isWork(started) ? catchingRefusals(started) : started;
+  } catch (error) {
+    return wrongTypeResult(error);
+  }
+}
+
+function* catchingRefusals(work: Work<Result>): Work<Result> {
+  try {
+    return yield* work;
   } catch (error) {
     return wrongTypeResult(error);
   }

@@ -161,6 +161,11 @@ export function isTagged(record: ValueOrLarge): boolean {
   return headOf(record)[0] > FORM_MASK;
 }
 
+/** Whether the value has members outside its record. */
+export function hasCollection(record: ValueOrLarge): boolean {
+  return isTagged(record) && decodeStored(record).collection !== 0;
+}
+
 /** Whether the record has an expiry time. */
 export function mayExpire(bytes: Uint8Array): boolean {
   return bytes[0] === Form.Expiring;

@@ -28,7 +28,7 @@ import type { LiveKeys, MachineState } from './live_keys.ts';
 import { SYSTEM_BUCKET } from './request.ts';
 import { forgetSession } from './sessions.ts';
 import { isLocked, isShard, loadShardState } from './shard/shard_state.ts';
-import { decodeStored, encodeStored, isTagged, NEVER } from './stored_value.ts';
+import { decodeStored, encodeStored, hasCollection, NEVER } from './stored_value.ts';
 
 const SWEPT_KEYS_MAX = 256;
 /** A value with members counts as this many keys, because its members are freed in the same entry. */
@@ -117,7 +117,7 @@ function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
     if (left <= 0) break;
     const { key } = parseExpiryKey(entry);
     const bytes = store.peek(key);
-    left -= bytes !== null && isTagged(bytes) ? COLLECTION_KEYS : 1;
+    left -= bytes !== null && hasCollection(bytes) ? COLLECTION_KEYS : 1;
     left -= Math.floor((bytes?.length ?? 0) / bytesPerKey);
     keys.touchedBytes += bytes?.length ?? 0;
     store.delete(entry);
@@ -169,7 +169,7 @@ function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
       seen += 1 + Math.floor(iterator.peek().length / bytesPerKey);
       last = iterator.key().slice();
       if (decodeStored(iterator.peek()).revision <= dropped) gone.push(last);
-      if (gone.at(-1) === last && isTagged(iterator.peek())) seen += COLLECTION_KEYS - 1;
+      if (gone.at(-1) === last && hasCollection(iterator.peek())) seen += COLLECTION_KEYS - 1;
     }
   } finally {
     iterator.close();

@@ -12,11 +12,10 @@ import { type ValueOrLarge, wholeOf } from '../lsm/large_value.ts';
 import {
   decodeOwner,
   encodeOwner,
-  eraseUncounted,
+  eraseCollection,
   keysIn,
   lastIdKey,
   leadingVarint,
-  memberRange,
   ownerKey,
   saveCatalogue,
 } from './collections.ts';
@@ -28,7 +27,7 @@ import type { Catalogue, MachineState } from './live_keys.ts';
 import type { DerivedIndexes } from './reading.ts';
 import { recordCost } from './slices.ts';
 import type { Head } from './stored_value.ts';
-import { decodeStored, isTagged, PLAIN } from './stored_value.ts';
+import { decodeStored, hasCollection, PLAIN } from './stored_value.ts';
 import type { Work } from './work.ts';
 
 export class Upkeep implements FollowerHost {
@@ -68,7 +67,7 @@ export class Upkeep implements FollowerHost {
 
   put(key: Uint8Array, value: ValueOrLarge): void {
     if (!isUserKey(key)) this.#noteRecord(key, wholeOf(value));
-    else if (isTagged(value) || this.#matters(key)) this.#noteKey(key);
+    else if (hasCollection(value) || this.#matters(key)) this.#noteKey(key);
     this.unwatched.put(key, value);
   }
 
@@ -114,7 +113,7 @@ export class Upkeep implements FollowerHost {
   *settle(): Work<void> {
     const held = yield* this.#updateOwners();
     for (const follower of this.followers) yield* follower.settle(this.#keys, held);
-    for (const id of this.#loose) if (!held.has(id)) yield* eraseUncounted(this.unwatched, memberRange(id));
+    for (const id of this.#loose) if (!held.has(id)) yield* eraseCollection(this.unwatched, id);
   }
 
   #matters(key: Uint8Array): boolean {

@@ -13,6 +13,9 @@ export type Dialect = 'text' | 'resp';
 /** Stores the key at which a scan resumes, and returns a cursor below 2^53. Null if cursors may have any length. */
 type Remember = ((key: Uint8Array) => bigint) | null;
 
+/** These messages begin with Redis' error code. */
+const CODED = /^(WRONGTYPE|NOGROUP|BUSYGROUP|INVALIDOBJ) /;
+
 export function answer(dialect: Dialect, form: AnswerForm, result: Result, remember: Remember): Reply {
   switch (form) {
     case 'deleted':
@@ -79,10 +82,10 @@ function plain(dialect: Dialect, result: Result): Reply {
   }
 }
 
-function failed({ code, message, reason }: Extract<Result, { type: 'error' }>): Reply {
+function failed({ code, message }: Extract<Result, { type: 'error' }>): Reply {
   switch (code) {
     case 'invalid':
-      return reason === 'wrong-type' ? { type: 'error', text: message } : errorReply(message);
+      return CODED.test(message) ? { type: 'error', text: message } : errorReply(message);
     case 'aborted':
       return { type: 'error', text: `EXECABORT ${message}` };
     // The prefix tells a person that this write may still take effect.

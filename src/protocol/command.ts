@@ -12,7 +12,7 @@ export type ClientCommand =
       readonly verb: 'ask';
       readonly request: Request;
       readonly form: AnswerForm;
-      /** How long a feed waits for a change if it has none. */
+      /** How long a feed waits for a change if it has none, or a blocking command for an answer other than null. */
       readonly waitMs: number;
     }
   /** A SCAN that continues at the key that this node remembers under `cursor`. */
@@ -101,8 +101,17 @@ export interface Description {
   readonly help?: Help;
   /** `write`: it may change what is stored. `connection`: it touches nothing but its connection. */
   readonly access: 'read' | 'write' | 'admin' | 'connection';
-  /** Which arguments are keys. `pairs`: every other one; `carried`: those of the commands that it carries. */
-  readonly keys: 'none' | 'first' | 'second' | 'two' | 'all' | 'pairs' | 'carried';
+  /** Which arguments are keys. `pairs`: every other one; `carried`: only parsing tells, as with a count of keys. */
+  readonly keys:
+    | 'none'
+    | 'first'
+    | 'second'
+    | 'two'
+    | 'all'
+    | 'all-but-first'
+    | 'all-but-last'
+    | 'pairs'
+    | 'carried';
   /** The minimum and maximum number of arguments. */
   readonly args: readonly [number, number];
   readonly parse: (args: readonly Uint8Array[], context: CommandContext, verb: string) => ClientCommand;

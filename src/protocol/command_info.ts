@@ -14,6 +14,8 @@ const KEY_POSITIONS = {
   second: [2, 2, 1],
   two: [1, 2, 1],
   all: [1, -1, 1],
+  'all-but-first': [2, -1, 1],
+  'all-but-last': [1, -2, 1],
   pairs: [1, -1, 2],
   carried: [0, 0, 0],
 } as const;

@@ -13,6 +13,8 @@ export type Reply =
   | { readonly type: 'map' | 'set'; readonly items: readonly Reply[] }
   /** A map that RESP2 sends as one flat array, with the items of any array value inlined. */
   | { readonly type: 'flat-map'; readonly items: readonly Reply[] }
+  /** The items as RESP2 sends them. `inResp3` has the difference. */
+  | { readonly type: 'pairs' | 'pair-map'; readonly items: readonly Reply[] }
   /** RESP2 has no booleans, so there it is sent as 1 or 0. */
   | { readonly type: 'boolean'; readonly value: boolean }
   /** Text for people to read. RESP2 sends it as a bulk string. */
@@ -84,6 +86,20 @@ export function replyOf(plain: Plain): Reply {
 
 export function itemsInResp2({ type, items }: Extract<Reply, { items: unknown }>): readonly Reply[] {
   return type === 'flat-map' ? items.flatMap((item) => (item.type === 'array' ? item.items : item)) : items;
+}
+
+/** RESP3 groups the items of `pairs` by two, and sends the pairs of a `pair-map` as a map. */
+export function inResp3(reply: Extract<Reply, { items: unknown }>): {
+  readonly type: 'array' | 'map' | 'set';
+  readonly items: readonly Reply[];
+} {
+  const { type, items } = reply;
+  if (type === 'pair-map')
+    return { type: 'map', items: items.flatMap((pair) => (pair.type === 'array' ? pair.items : pair)) };
+  if (type !== 'pairs') return { type: type === 'flat-map' ? 'map' : type, items };
+  const pairs: Reply[] = [];
+  for (let at = 0; at < items.length; at += 2) pairs.push({ type: 'array', items: items.slice(at, at + 2) });
+  return { type: 'array', items: pairs };
 }
 
 /** The answer of TIME: seconds since 1970, and microseconds. */

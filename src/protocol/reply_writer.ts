@@ -5,7 +5,7 @@
 
 import { copyRange, utf8 } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes } from '../codec/slab.ts';
-import { itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
+import { inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
 
@@ -55,12 +55,11 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     case 'array':
     case 'map':
     case 'flat-map':
+    case 'pairs':
+    case 'pair-map':
     case 'set': {
-      const { type } = reply;
-      const items = protocol === 2 ? itemsInResp2(reply) : reply.items;
-      let header = `*${items.length}`;
-      if (protocol === 3 && type !== 'array')
-        header = type === 'set' ? `~${items.length}` : `%${items.length / 2}`;
+      const { type, items } = protocol === 2 ? { type: 'array', items: itemsInResp2(reply) } : inResp3(reply);
+      const header = type === 'map' ? `%${items.length / 2}` : `${type === 'set' ? '~' : '*'}${items.length}`;
       return writeItems(utf8(`${header}\r\n`), items, protocol);
     }
   }

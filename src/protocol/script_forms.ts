@@ -1,12 +1,19 @@
 /**
- * The RESP3 replies that only scripts return, and that `Result` has no type for. Each travels as a map of one pair: the name
+ * The RESP3 replies of scripts and collections that `Result` has no type for. Each travels as a map of one pair: the name
  * of the form, and the result as RESP2 shows it. A node that does not know the forms gets only the latter.
  */
 import { fromUtf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/result.ts';
 import type { Reply } from './reply.ts';
 
-type Form = readonly ['map' | 'set' | 'big-number'] | readonly ['verbatim', format: string];
+/**
+ * - `map`: names and values, alternating;
+ * - `pairs`: the same, but RESP3 shows an array of pairs;
+ * - `pair-map`: an array of pairs, which RESP3 shows as a map.
+ */
+export type ListForm = 'map' | 'set' | 'pairs' | 'pair-map';
+
+type Form = readonly [ListForm | 'big-number'] | readonly ['verbatim', format: string];
 
 export function inForm(form: Form, inResp2: Result): Result {
   return { type: 'map', items: [{ type: 'names', names: form }, inResp2] };
@@ -20,7 +27,11 @@ export function withoutForms(result: Result): Result {
 
 /** Restores the RESP3 reply from the name of its form and its RESP2 reply. */
 export function replyInForm([name, format]: readonly string[], inResp2: Reply): Reply {
-  if (inResp2.type === 'array') return { type: name === 'map' ? 'map' : 'set', items: inResp2.items };
+  if (inResp2.type === 'array')
+    return {
+      type: name === 'map' || name === 'pairs' || name === 'pair-map' ? name : 'set',
+      items: inResp2.items,
+    };
   if (inResp2.type !== 'bulk' || inResp2.value === null) return inResp2;
   const { value } = inResp2;
   return name === 'verbatim'

@@ -3,7 +3,7 @@
 import { fromUtf8, utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/result.ts';
 import { decodeScriptError } from '../kv/result_codec.ts';
-import { itemsInResp2, type Reply } from '../protocol/reply.ts';
+import { inResp3, itemsInResp2, type Reply } from '../protocol/reply.ts';
 import { inForm } from '../protocol/script_forms.ts';
 import type { RunningScript } from './running_script.ts';
 import { bytesOf, LuaError, listOf, type Table, textOf, type Value } from './values.ts';
@@ -43,9 +43,10 @@ export function valueOfReply(reply: Reply, script: RunningScript): Value {
       return isResp2 ? false : null;
     default: {
       script.budget.spend(reply.items.length);
-      const items = (isResp2 ? itemsInResp2(reply) : reply.items).map((item) => valueOfReply(item, script));
-      if (isResp2 || reply.type === 'array') return listOf(items);
-      if (reply.type === 'set') return tagged('set', new Map(items.map((item) => [item, true])));
+      const shown = isResp2 ? { type: 'array', items: itemsInResp2(reply) } : inResp3(reply);
+      const items = shown.items.map((item) => valueOfReply(item, script));
+      if (shown.type === 'array') return listOf(items);
+      if (shown.type === 'set') return tagged('set', new Map(items.map((item) => [item, true])));
       const map: Table = new Map();
       for (let at = 0; at < items.length; at += 2) map.set(items[at], items[at + 1]);
       return tagged('map', map);

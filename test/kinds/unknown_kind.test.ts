@@ -11,5 +11,5 @@ it('reports a stored value of an unknown data type as corruption', () => {
     return new LiveKeys(store, state).find('b', utf8('k'));
   };
   expect([find(1)?.tag, find(5)?.tag]).toEqual([0, 1]);
-  expect(() => find(9)).toThrow(/unknown kind 2/);
+  expect(() => find(161)).toThrow(/unknown kind 40/);
 });

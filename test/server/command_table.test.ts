@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { Draws } from '../../sim/spec/draws.ts';
@@ -11,6 +11,11 @@ import { ask } from '../../src/protocol/command.ts';
 import { CommandTable, makeCommand } from '../../src/protocol/command_table.ts';
 import { CONTEXT } from '../protocol/readable.ts';
 import { ServerRig } from './rig.ts';
+
+const DOCS = new URL('../../docs/', import.meta.url);
+const manual = ['commands.md', ...readdirSync(new URL('types', DOCS)).map((name) => `types/${name}`)]
+  .map((page) => readFileSync(new URL(page, DOCS), 'utf8'))
+  .join('\n');
 
 describe('the command table', () => {
   it('makes an added command work in RESP and text, pipelines, transactions, sessions and COMMAND', () => {
@@ -56,6 +61,8 @@ describe('the command table', () => {
           second: args.slice(1, 2),
           two: args.slice(0, 2),
           all: args,
+          'all-but-first': args.slice(1),
+          'all-but-last': args.slice(0, -1),
           pairs,
         }[keys];
         const named = !isPoint(request) ? [] : keysOf(request).map(({ key }) => key);
@@ -72,7 +79,6 @@ describe('the command table', () => {
   });
 
   it('agrees with the tables of the manual on commands and their options', () => {
-    const manual = readFileSync(new URL('../../docs/commands.md', import.meta.url), 'utf8');
     const tables = manual.match(/^\| command \| answer \|\n(\|.*\n)+/gm)?.join('') ?? '';
     const verbs = [...tables.matchAll(/^\| `([A-Z_]+)/gm)].map(([, verb]) => verb);
     expect(verbs.length).toBeGreaterThan(50);
@@ -82,7 +88,6 @@ describe('the command table', () => {
   });
 
   it('has no command that the manual lacks', () => {
-    const manual = readFileSync(new URL('../../docs/commands.md', import.meta.url), 'utf8');
     expect(
       leafCommands(COMMAND_TABLE)
         .map(({ verb }) => verb)

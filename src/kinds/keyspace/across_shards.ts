@@ -1,11 +1,14 @@
 /** RENAME and COPY from one shard to another: read the source and check the target, then write. */
+
+import { assert } from '../../base/assert.ts';
 import { OK, ONE, ZERO } from '../../kv/answers.ts';
 import type { Expiry, OfKey, Point, RequestOf } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { bytesOf, countOf, crossSlot, type Division, itemsOf, settled } from '../../kv/shard/division.ts';
+import { LAYOUTS } from '../collection/stored_collection.ts';
 
 const NO_SUCH_KEY = errorResult('invalid', 'no such key');
-const NOT_A_STRING = crossSlot('only strings and JSON values can move to another shard');
+const STAYS = crossSlot('a vector set cannot move to another shard');
 /** The answers of the `expiry` read. */
 const [MISSING, LASTING] = [-2, -1];
 
@@ -35,12 +38,23 @@ function transfer(
       { type: 'expiry', bucket, key, from: 'epoch', unit: 'ms' },
       { type: 'get-many', bucket, keys: [key] },
       { type: 'exists', bucket: to.bucket, keys: [to.key] },
+      { type: 'kind', bucket, key },
     ],
-    next([expiresAt, values, existing]) {
+    next([expiresAt, values, existing, kind]) {
       const [ms, value] = [countOf(expiresAt), bytesOf(itemsOf(values)[0])];
       if (ms === MISSING) return settled(ifMissing);
-      if (value === null) return settled(NOT_A_STRING);
+      if (value === null && !(kind.type === 'word' && kind.word in LAYOUTS)) return settled(STAYS);
       if (target === 'absent' && countOf(existing) > 0) return settled(ZERO);
+      if (value === null) {
+        return {
+          parts: [{ type: 'dump', bucket, key }],
+          next: ([dumped]) => {
+            const dump = bytesOf(dumped);
+            assert(dump !== null, 'a locked key stays');
+            return write({ type: 'restore', ...to, dump });
+          },
+        };
+      }
       const expiry: Expiry = ms === LASTING ? { type: 'never' } : { type: 'at', ms };
       return write({ type: 'set-if', ...to, value, condition: { type: 'always' }, expiry, answer: 'status' });
     },

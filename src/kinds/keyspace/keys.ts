@@ -91,7 +91,7 @@ export const KEYS = [
     commands: {
       TYPE: {
         ...fast(READS),
-        help: ['key', 'string, vectorset, or none'],
+        help: ['key', 'The type of the value, or none'],
         args: [1, 1],
         parse: oneKey((key, bucket) => ({ type: 'kind', bucket, key })),
       },

@@ -1,9 +1,11 @@
 /** Turns results and replies into the bodies of a driver's responses. */
+
 import { unreachable } from '../../base/assert.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
 import type { Result } from '../../kv/result.ts';
 import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
 import type { Reply } from '../../protocol/reply.ts';
+import { inResp3 } from '../../protocol/reply.ts';
 import type { ResultInit, ValueInit } from '../../wire/encoders.ts';
 import { ChangeType, type Operation } from '../../wire/envelopedb_pb.ts';
 import type { Body } from './call.ts';
@@ -111,6 +113,9 @@ export function wireValueOf(reply: Reply): ValueInit {
     case 'map':
     case 'flat-map':
       return { kind: { case: 'map', value: { items: reply.items.map(wireValueOf) } } };
+    case 'pairs':
+    case 'pair-map':
+      return wireValueOf(inResp3(reply));
     case 'boolean':
       return { kind: { case: 'flag', value: reply.value } };
     case 'double':

@@ -1,0 +1,115 @@
+/**
+ * Commands whose keys lie in several shards, and that write at most their first key. The other shards dump their keys. The shard
+ * of the first key then runs the command on a draft that holds copies of them. So no command needs a second implementation, and the
+ * work is done in slices like any other.
+ */
+
+import { OK } from '../../kv/answers.ts';
+import { Draft } from '../../kv/draft.ts';
+import * as field from '../../kv/field_codecs.ts';
+import { LiveKeys } from '../../kv/live_keys.ts';
+import { isPoint, isPointWrite, keysOf, runPoint } from '../../kv/operation.ts';
+import type { OfKey, Point } from '../../kv/request.ts';
+import { nested } from '../../kv/request_codec.ts';
+import type { Result } from '../../kv/result.ts';
+import { bytesOf, type Division, type Grouping } from '../../kv/shard/division.ts';
+import { isWork } from '../../kv/slices.ts';
+import type { Work } from '../../kv/work.ts';
+import { entry } from '../../protocol/entry.ts';
+import { COLLECTIONS_REVISION } from './stored_collection.ts';
+import { dumpValue, restoreValue } from './whole_value.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    /** Answers the value with its members and expiry as one byte string, or null. */
+    dump: OfKey;
+    'read-with-copies': WithCopies;
+  }
+  interface PointWrites {
+    restore: OfKey & { readonly dump: Uint8Array };
+    'write-with-copies': WithCopies;
+  }
+}
+
+interface WithCopies extends OfKey {
+  /** The keys of other shards, and their dumps. */
+  readonly others: readonly Uint8Array[];
+  readonly dumps: readonly (Uint8Array | null)[];
+  readonly point: Point;
+}
+
+const revision = COLLECTIONS_REVISION;
+const WITH_COPIES = {
+  fields: {
+    ...field.ofKey,
+    others: field.list(field.bytes),
+    dumps: field.list(field.bytesOrNull),
+    point: nested(isPoint, 'a command with copies'),
+  },
+  revision,
+  answersValues: true,
+  run: runWithCopies,
+} as const;
+
+export const ACROSS_SHARDS = [
+  entry('dump', {
+    is: 'point-read',
+    fields: field.ofKey,
+    revision,
+    answersValues: true,
+    *run(keys, read) {
+      return { type: 'value', value: yield* dumpValue(keys, read) };
+    },
+  }),
+  entry('restore', {
+    is: 'point-write',
+    fields: { ...field.ofKey, dump: field.bytes },
+    revision,
+    *run(keys, write) {
+      yield* restoreValue(keys, write, write.dump);
+      return OK;
+    },
+  }),
+  entry('read-with-copies', { is: 'point-read', ...WITH_COPIES }),
+  entry('write-with-copies', { is: 'point-write', ...WITH_COPIES }),
+];
+
+/** The `divide` of such a command. All its keys must be in one bucket. */
+export function divideByCopying(point: Point, group: Grouping): Division {
+  const named = keysOf(point);
+  const [{ bucket, key }] = named;
+  const others = group(named.map((one) => one.key))
+    .filter((positions) => !positions.includes(0))
+    .flatMap((positions) => positions.map((at) => named[at].key));
+  return {
+    parts: others.map((other) => ({ type: 'dump', bucket, key: other })),
+    next(results) {
+      const type = isPointWrite(point) ? 'write-with-copies' : 'read-with-copies';
+      return {
+        parts: [{ type, bucket, key, others, dumps: results.map(bytesOf), point }],
+        join: ([result]) => result,
+      };
+    },
+  };
+}
+
+function* runWithCopies(keys: LiveKeys, { bucket, others, dumps, point }: WithCopies): Work<Result> {
+  const draft = new Draft(keys.cells);
+  const drafted = new LiveKeys(draft, { ...keys.state });
+  drafted.revision = keys.revision;
+  for (const [at, key] of others.entries()) {
+    const dump = dumps[at];
+    // The store may still hold the key from before a split.
+    if (dump === null) drafted.delete(bucket, key);
+    else yield* restoreValue(drafted, { bucket, key }, dump);
+    yield 1;
+  }
+  const started = runPoint(drafted, point);
+  const result = isWork(started) ? yield* started : started;
+  keys.touchedBytes += drafted.touchedBytes;
+  if (result.type === 'error' || !isPointWrite(point)) return result;
+  for (const key of others) drafted.delete(bucket, key);
+  yield* draft.commit();
+  keys.state.nextDueMs = Math.min(keys.state.nextDueMs, drafted.state.nextDueMs);
+  return result;
+}

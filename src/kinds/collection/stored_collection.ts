@@ -1,0 +1,146 @@
+/**
+ * A hash, list, set, sorted set or stream, opened for one command. It has a fixed number of trees (`tree.ts`) and a few bytes that
+ * its kind defines. Nothing is written before `save`, so a collection that is never saved also serves as scratch space.
+ *
+ * The value of the key's record:
+ *
+ *     varint  the last record number
+ *     varint  the total length of the records
+ *     for each tree: varint members, varint length of the root, the root
+ *     rest    `extra`
+ */
+
+import { CorruptionError } from '../../base/errors.ts';
+import { copyRange } from '../../codec/bytes.ts';
+import { slabBytes } from '../../codec/slab.ts';
+import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
+import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
+import { type OfKey, TRANSACTION_VALUE_BYTES_MAX } from '../../kv/request.ts';
+import { NEVER, type StoredValue } from '../../kv/stored_value.ts';
+import type { Work } from '../../kv/work.ts';
+import { Tree } from './tree.ts';
+import { TreeNode } from './tree_node.ts';
+import { TreeRecords } from './tree_records.ts';
+
+/** The peer revision that brought these kinds and their commands. */
+export const COLLECTIONS_REVISION = 11;
+/** The most that one command builds or copies. It must fit into memory, and other writes wait for it. */
+export const BUILT_BYTES_MAX = TRANSACTION_VALUE_BYTES_MAX;
+
+export interface Layout {
+  readonly tag: number;
+  readonly trees: number;
+  /** Whether the key remains when the first tree is empty, as a stream's does. */
+  readonly mayBeEmpty: boolean;
+}
+
+/** The layout of each kind. All of it is part of the stored format. */
+export const LAYOUTS = {
+  hash: { tag: 2, trees: 1, mayBeEmpty: false },
+  list: { tag: 3, trees: 1, mayBeEmpty: false },
+  set: { tag: 4, trees: 1, mayBeEmpty: false },
+  zset: { tag: 5, trees: 2, mayBeEmpty: false },
+  stream: { tag: 6, trees: 2, mayBeEmpty: true },
+} as const satisfies Record<string, Layout>;
+
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+export class StoredCollection {
+  readonly trees: Tree[] = [];
+  extra = EMPTY;
+  readonly #keys: LiveKeys;
+  readonly #key: OfKey;
+  readonly #layout: Layout;
+  readonly #records: TreeRecords;
+  readonly #expiresAtMs: number;
+
+  private constructor(keys: LiveKeys, key: OfKey, layout: Layout, found: StoredValue | null) {
+    this.#keys = keys;
+    this.#key = key;
+    this.#layout = layout;
+    this.#expiresAtMs = found?.expiresAtMs ?? NEVER;
+    if (found === null) {
+      this.#records = new TreeRecords(keys, 0, 0, 0);
+      while (this.trees.length < layout.trees) this.trees.push(new Tree(this.#records, TreeNode.empty(0), 0));
+      return;
+    }
+    const { bytes, start, end } = found;
+    const reader = new VarintReader(bytes, start, end);
+    this.#records = new TreeRecords(keys, found.collection, reader.read(), reader.read());
+    while (this.trees.length < layout.trees) {
+      const size = reader.read();
+      const rootEnd = reader.read() + reader.offset;
+      if (size < 0 || rootEnd > end) throw new CorruptionError('a collection', 0, 'its head is cut short');
+      this.trees.push(new Tree(this.#records, TreeNode.load(bytes, reader.offset, rootEnd), size));
+      reader.offset = rootEnd;
+    }
+    if (reader.offset < end) this.extra = new Uint8Array(bytes.subarray(reader.offset, end));
+  }
+
+  /** Null if the key is missing. Open a key only once in a command that changes it. @throws WrongType */
+  static find(keys: LiveKeys, key: OfKey, layout: Layout): StoredCollection | null {
+    const found = keys.findValue(key.bucket, key.key, layout.tag);
+    return found && new StoredCollection(keys, key, layout, found);
+  }
+
+  /** Like `find`, but a missing key is an empty collection. */
+  static open(keys: LiveKeys, key: OfKey, layout: Layout): StoredCollection {
+    return new StoredCollection(keys, key, layout, keys.findValue(key.bucket, key.key, layout.tag));
+  }
+
+  /** An empty collection without expiry. Saving it replaces whatever the key holds. */
+  static create(keys: LiveKeys, key: OfKey, layout: Layout): StoredCollection {
+    return new StoredCollection(keys, key, layout, null);
+  }
+
+  /** The first tree. */
+  get members(): Tree {
+    return this.trees[0];
+  }
+
+  /** For commands that build a collection from others. @throws Refused once they have added too much. */
+  checkBuiltBytes(): void {
+    if (this.#records.addedBytes <= BUILT_BYTES_MAX * this.#layout.trees) return;
+    throw new Refused(`the result has more than ${BUILT_BYTES_MAX} bytes (max built collection bytes)`);
+  }
+
+  /** Deletes the key instead of saving it. This takes constant time. */
+  remove(): void {
+    this.#keys.delete(this.#key.bucket, this.#key.key);
+  }
+
+  /** Writes the changes, or deletes the key of an empty collection. Call it once, after all checks, and only if something changed. */
+  *save(): Work<void> {
+    const records = this.#records;
+    if (this.members.size === 0 && !this.#layout.mayBeEmpty) {
+      this.remove();
+      return;
+    }
+    yield* records.write();
+    const head = { tag: this.#layout.tag, collection: records.id };
+    this.#keys.put(this.#key.bucket, this.#key.key, this.#encode(), this.#expiresAtMs, head);
+  }
+
+  #encode(): Uint8Array {
+    let length = 2 * VARINT_BYTES_MAX + this.extra.length;
+    for (const { root } of this.trees) length += 2 * VARINT_BYTES_MAX + root.length;
+    const bytes = slabBytes(length);
+    let at = writeVarint(bytes, writeVarint(bytes, 0, this.#records.last), this.#records.bytes);
+    for (const { root, size } of this.trees) {
+      at = writeVarint(bytes, writeVarint(bytes, at, size), root.length);
+      at = copyRange(bytes, at, root.encoded, 0, root.length);
+    }
+    return bytes.subarray(0, copyRange(bytes, at, this.extra, 0, this.extra.length));
+  }
+}
+
+/** The bytes of a collection's head and records. */
+export function storedBytes(found: StoredValue): number {
+  const reader = new VarintReader(found.bytes, found.start, found.end);
+  reader.read();
+  return found.length + reader.read();
+}
+
+export function isCollectionTag(tag: number): boolean {
+  return tag >= LAYOUTS.hash.tag && tag <= LAYOUTS.stream.tag;
+}

@@ -1,0 +1,347 @@
+/**
+ * The members of a collection, as a B+ tree whose inner nodes count the members below each child. So a member is found by its key or
+ * by its rank in logarithmic time. A list uses only ranks, and has empty keys.
+ *
+ * Nodes are records of the store (`tree_records.ts`) and are only ever looked up, never iterated over. Removed members therefore
+ * leave no tombstones that a later command must pass. The root lives in the key's record, so a small collection is that record alone.
+ *
+ * In an inner node, the key of entry `i` is above all keys of earlier children and at most the first key of child `i`. The key of
+ * entry 0 is ignored. All byte strings that a tree returns are copies.
+ */
+
+import { assert } from '../../base/assert.ts';
+import { size } from '../../base/sizes.ts';
+import { commonPrefixLength } from '../../codec/bytes.ts';
+import { Refused } from '../../kv/live_keys.ts';
+import type { Work } from '../../kv/work.ts';
+import { reference, TreeNode } from './tree_node.ts';
+import type { TreeRecords } from './tree_records.ts';
+
+// The next three decide what a log entry writes, so their normal values must never change.
+const NODE_BYTES = size('tree-node-bytes', 1024, 48);
+const NODE_ENTRIES = 128;
+/** A longer value gets its own record, so that changing its neighbours does not rewrite it. */
+const INLINE_VALUE_BYTES = size('tree-inline-value-bytes', 512, 6);
+
+/** An entry's tombstones must fit into memory, and other writes wait for it. */
+export const REMOVED_MEMBERS_MAX = 5_000_000;
+/** What a member counts towards limits, besides its bytes. */
+export const MEMBER_OVERHEAD_BYTES = 16;
+/** The cost of passing one node, and of reading one member of a leaf, as `Work` yields it. */
+const NODE_COST = 1;
+const MEMBER_COST = 0.3;
+const BYTES_PER_COST = 1024;
+const EMPTY: Uint8Array = new Uint8Array(0);
+
+/** The way to a place in a leaf. `indexes[n]` is the entry of `nodes[n]` that leads on; the last is the place itself. */
+interface Path {
+  readonly nodes: TreeNode[];
+  readonly indexes: number[];
+  readonly leaf: TreeNode;
+  readonly index: number;
+  readonly rank: number;
+}
+
+export class Tree {
+  root: TreeNode;
+  size: number;
+  readonly #records: TreeRecords;
+
+  constructor(records: TreeRecords, root: TreeNode, size: number) {
+    this.#records = records;
+    this.root = root;
+    this.size = size;
+  }
+
+  has(key: Uint8Array): boolean {
+    return holds(this.#pathToKey(key), key);
+  }
+
+  get(key: Uint8Array): Uint8Array | null {
+    const path = this.#pathToKey(key);
+    return holds(path, key) ? readValue(path.leaf, this.#records) : null;
+  }
+
+  /** The number of members whose key is below `key`. */
+  rankOf(key: Uint8Array): number {
+    return this.#pathToKey(key).rank;
+  }
+
+  /** Returns whether the key is new. `value` must not change until the collection is saved. */
+  set(key: Uint8Array, value: Uint8Array = EMPTY): boolean {
+    const path = this.#pathToKey(key);
+    const isNew = !holds(path, key);
+    if (!isNew) this.#removeEntries(path.leaf, path.index, path.index + 1);
+    this.#insert(path, key, value, isNew ? 1 : 0);
+    return isNew;
+  }
+
+  /** Returns whether the key was there. */
+  delete(key: Uint8Array): boolean {
+    const path = this.#pathToKey(key);
+    if (!holds(path, key)) return false;
+    this.#remove(path, 1);
+    return true;
+  }
+
+  /** A cursor on the member of that rank, which must exist. */
+  at(rank: number): Cursor {
+    const cursor = this.cursor(rank);
+    assert(cursor.next(), 'a member has the rank', { rank, size: this.size });
+    return cursor;
+  }
+
+  /** A cursor whose first `next` moves to that rank. It is invalid once the tree changes. */
+  cursor(rank = 0, direction: 1 | -1 = 1): Cursor {
+    return new Cursor(this, this.#records, rank, direction);
+  }
+
+  /** For a tree without keys. `rank` may be the size. */
+  insertAt(rank: number, value: Uint8Array): void {
+    this.#insert(this.pathToRank(rank), EMPTY, value, 1);
+  }
+
+  replaceAt(rank: number, value: Uint8Array): void {
+    assert(rank < this.size, 'a member has the rank', { rank, size: this.size });
+    const path = this.pathToRank(rank);
+    const key = path.leaf.seek(path.index).key();
+    this.#removeEntries(path.leaf, path.index, path.index + 1);
+    this.#insert(path, key, value, 0);
+  }
+
+  removeAt(rank: number): void {
+    assert(rank < this.size, 'a member has the rank', { rank, size: this.size });
+    this.#remove(this.pathToRank(rank), 1);
+  }
+
+  /** Removes the ranks `[from, to)`, a leaf at a time. @throws Refused if they are too many. */
+  *removeRange(from: number, to: number): Work<void> {
+    assert(from >= 0 && to <= this.size, 'the range lies in the tree', { from, to, size: this.size });
+    checkRemoved(to - from);
+    for (let left = to - from; left > 0; ) {
+      const path = this.pathToRank(from);
+      const count = Math.min(left, path.leaf.count - path.index);
+      this.#remove(path, count);
+      left -= count;
+      yield this.takeCost();
+    }
+  }
+
+  /** The cost of the work on this tree's collection since the last call. A loop over members yields it. */
+  takeCost(): number {
+    const { cost } = this.#records;
+    this.#records.cost = 0;
+    return cost;
+  }
+
+  /** Only for `Cursor`. */
+  pathToRank(rank: number): Path {
+    assert(rank >= 0 && rank <= this.size, 'the rank lies in the tree', { rank, size: this.size });
+    const [nodes, indexes] = [[this.root], [] as number[]];
+    let node = this.root;
+    let left = rank;
+    while (node.height > 0) {
+      const last = node.count - 1;
+      for (node.seek(0); node.index < last && left >= node.targetSize; node.seek(node.index + 1))
+        left -= node.targetSize;
+      indexes.push(node.index);
+      node = this.#records.node(node.target);
+      nodes.push(node);
+    }
+    indexes.push(left);
+    this.#records.cost += NODE_COST * nodes.length;
+    return { nodes, indexes, leaf: node, index: left, rank };
+  }
+
+  #pathToKey(key: Uint8Array): Path {
+    const [nodes, indexes] = [[this.root], [] as number[]];
+    let node = this.root;
+    let rank = 0;
+    while (node.height > 0) {
+      let { target, targetSize } = node.seek(0);
+      let index = 0;
+      while (index + 1 < node.count && node.seek(index + 1).compare(key) <= 0) {
+        rank += targetSize;
+        ({ index, target, targetSize } = node);
+      }
+      indexes.push(index);
+      node = this.#records.node(target);
+      nodes.push(node);
+    }
+    const index = node.find(key);
+    indexes.push(index);
+    this.#records.cost += (NODE_COST + (8 * key.length) / BYTES_PER_COST) * nodes.length;
+    return { nodes, indexes, leaf: node, index, rank: rank + index };
+  }
+
+  #insert(path: Path, key: Uint8Array, value: Uint8Array, added: 0 | 1): void {
+    const { nodes, indexes, leaf, index, rank } = path;
+    const records = this.#records;
+    if (value.length <= INLINE_VALUE_BYTES.value) leaf.insert(index, key, value, 0);
+    else leaf.insert(index, key, reference(records.add(value), value.length), 1);
+    records.addedBytes += MEMBER_OVERHEAD_BYTES + key.length + value.length;
+    const edge = rank === this.size ? 'last' : rank === 0 ? 'first' : null;
+    this.#count(path, added);
+    for (let level = nodes.length - 1; level >= 0 && isOverfull(nodes[level]); level--) {
+      if (level === 0) this.#split(this.#addRoot(), 0, nodes[0], edge);
+      else this.#split(nodes[level - 1], indexes[level - 1], nodes[level], edge);
+    }
+  }
+
+  /** Records that the path's leaf has changed, and has `added` more members. */
+  #count({ nodes, indexes, leaf }: Path, added: number): void {
+    this.size += added;
+    this.#records.noteChanged(leaf);
+    for (let level = 0; added !== 0 && level < nodes.length - 1; level++) {
+      nodes[level].seek(indexes[level]).targetSize += added;
+      this.#records.noteChanged(nodes[level]);
+    }
+  }
+
+  #addRoot(): TreeNode {
+    const child = this.root;
+    this.root = TreeNode.empty(child.height + 1);
+    this.root.insert(0, EMPTY, reference(this.#records.add(child), this.size), 1);
+    return this.root;
+  }
+
+  /** A tree that grows at one edge, as a queue does, is split there. That leaves its nodes full. */
+  #split(parent: TreeNode, index: number, left: TreeNode, edge: 'first' | 'last' | null): void {
+    const least = leastEntries(left);
+    const wanted = edge === null ? left.middle() : edge === 'first' ? 0 : left.count;
+    const right = TreeNode.empty(left.height);
+    left.moveTo(right, Math.max(least, Math.min(wanted, left.count - least)));
+    let separator = right.seek(0).key();
+    if (left.height > 0) replaceFirstKey(right, EMPTY);
+    else
+      separator = separator.subarray(0, commonPrefixLength(left.seek(left.count - 1).key(), separator) + 1);
+    const moved = right.countMembers();
+    parent.seek(index).targetSize -= moved;
+    parent.insert(index + 1, separator, reference(this.#records.add(right), moved), 1);
+    this.#records.noteChanged(parent);
+  }
+
+  /** Removes members of the path's leaf, from its place on. */
+  #remove(path: Path, count: number): void {
+    const { nodes, indexes, leaf, index } = path;
+    this.#removeEntries(leaf, index, index + count);
+    this.#count(path, -count);
+    for (let level = nodes.length - 1; level > 0; level--)
+      if (!this.#dissolve(nodes[level - 1], indexes[level - 1], nodes[level])) break;
+    while (this.root.height > 0 && this.root.count <= 1) {
+      this.root = this.root.count === 0 ? TreeNode.empty(0) : this.#records.node(this.root.seek(0).target);
+      if (this.root.number !== 0) this.#records.free(this.root.number, this.root.storedLength);
+      this.root.number = 0;
+    }
+  }
+
+  #removeEntries(leaf: TreeNode, from: number, to: number): void {
+    for (let at = from; at < to; at++)
+      if (leaf.seek(at).form === 1) this.#records.free(leaf.target, leaf.targetSize);
+    leaf.remove(from, to);
+  }
+
+  /** Drops an empty node, or merges a small one with a sibling. Returns whether the parent has lost an entry. */
+  #dissolve(parent: TreeNode, index: number, node: TreeNode): boolean {
+    const records = this.#records;
+    if (node.count === 0) {
+      records.free(node.number, node.storedLength);
+      parent.remove(index, index + 1);
+      return true;
+    }
+    if (parent.count === 1 || 4 * node.length > NODE_BYTES.value || 4 * node.count > NODE_ENTRIES)
+      return false;
+    const rightIndex = Math.max(index, 1);
+    const sibling = records.node(parent.seek(index === 0 ? 1 : index - 1).target);
+    const [left, right] = index === 0 ? [node, sibling] : [sibling, node];
+    if (left.length + right.length > NODE_BYTES.value || left.count + right.count > NODE_ENTRIES)
+      return false;
+    const moved = parent.seek(rightIndex).targetSize;
+    if (right.height > 0) replaceFirstKey(right, parent.key());
+    right.moveTo(left, 0);
+    parent.seek(rightIndex - 1).targetSize += moved;
+    parent.remove(rightIndex, rightIndex + 1);
+    records.noteChanged(left);
+    records.free(right.number, right.storedLength);
+    return true;
+  }
+}
+
+/** Reads members in the order of their ranks. It holds no memory of the store, so work may pause between its steps. */
+export class Cursor {
+  /** The rank of the current member. */
+  rank: number;
+  readonly #tree: Tree;
+  readonly #records: TreeRecords;
+  readonly #direction: 1 | -1;
+  #leaf: TreeNode;
+  /** The current member's place in the leaf. */
+  #index = Number.NaN;
+
+  constructor(tree: Tree, records: TreeRecords, rank: number, direction: 1 | -1) {
+    this.#tree = tree;
+    this.#records = records;
+    this.#direction = direction;
+    this.#leaf = tree.root;
+    this.rank = rank - direction;
+  }
+
+  /** Returns false at the end of the tree. */
+  next(): boolean {
+    this.rank += this.#direction;
+    this.#index += this.#direction;
+    if (this.rank < 0 || this.rank >= this.#tree.size) return false;
+    if (!(this.#index >= 0 && this.#index < this.#leaf.count))
+      ({ leaf: this.#leaf, index: this.#index } = this.#tree.pathToRank(this.rank));
+    this.#records.cost += MEMBER_COST + this.#leaf.length / this.#leaf.count / BYTES_PER_COST;
+    return true;
+  }
+
+  key(): Uint8Array {
+    return this.#leaf.seek(this.#index).key();
+  }
+
+  value(): Uint8Array {
+    return readValue(this.#leaf.seek(this.#index), this.#records);
+  }
+
+  /** Does not read a long value. */
+  get valueLength(): number {
+    const leaf = this.#leaf.seek(this.#index);
+    return leaf.form === 1 ? leaf.targetSize : leaf.valueLength;
+  }
+}
+
+/** @throws Refused if one command may not remove so many members. */
+export function checkRemoved(count: number): void {
+  if (count <= REMOVED_MEMBERS_MAX) return;
+  throw new Refused(
+    `the command would remove ${count} members, the limit is ${REMOVED_MEMBERS_MAX} (max removed members): remove them in parts`,
+  );
+}
+
+function holds({ leaf, index }: Path, key: Uint8Array): boolean {
+  return index < leaf.count && leaf.seek(index).compare(key) === 0;
+}
+
+/** The value of the leaf's current entry. */
+function readValue(leaf: TreeNode, records: TreeRecords): Uint8Array {
+  return leaf.form === 1 ? records.value(leaf.target) : leaf.value();
+}
+
+/** A split leaves an inner node at least two children, or long keys could make the tree ever higher. */
+function leastEntries(node: TreeNode): number {
+  return node.height === 0 ? 1 : 2;
+}
+
+function isOverfull(node: TreeNode): boolean {
+  return (
+    node.count > NODE_ENTRIES || (node.length > NODE_BYTES.value && node.count >= 2 * leastEntries(node))
+  );
+}
+
+function replaceFirstKey(node: TreeNode, key: Uint8Array): void {
+  const child = node.seek(0).value();
+  node.remove(0, 1);
+  node.insert(0, key, child, 1);
+}

@@ -1,0 +1,130 @@
+/**
+ * Work on a whole collection, whatever its kind: its size, a copy, and a dump that takes it to another shard. A collection's records
+ * refer to each other by numbers alone, so they are copied without being understood.
+ *
+ * A dump is four varints (tag, expiry, length of the head, 1 if it has a collection id) and the head. Each record follows as two
+ * varints (the lengths of its key after the id, and of its value), that key and the value.
+ */
+
+import { assert } from '../../base/assert.ts';
+import { concatBytes } from '../../codec/bytes.ts';
+import { VarintReader } from '../../codec/varint.ts';
+import { memberKey, memberRange, newCollectionId, pack } from '../../kv/collections.ts';
+import type { ValueKind } from '../../kv/kind.ts';
+import { type LiveKeys, Refused, WrongType } from '../../kv/live_keys.ts';
+import { type OfKey, VALUE_BYTES_MAX } from '../../kv/request.ts';
+import { recordCost } from '../../kv/slices.ts';
+import { type Head, PLAIN, type StoredValue } from '../../kv/stored_value.ts';
+import type { Work } from '../../kv/work.ts';
+import {
+  BUILT_BYTES_MAX,
+  COLLECTIONS_REVISION,
+  isCollectionTag,
+  LAYOUTS,
+  storedBytes,
+} from './stored_collection.ts';
+
+/** The iterator passes at most this many tombstones between two yields. */
+const STEP_RECORDS = 16;
+
+/** @param encodings What OBJECT ENCODING answers while the collection fits into its key's record, and afterwards. */
+export function collectionKind(name: keyof typeof LAYOUTS, encodings: readonly [string, string]): ValueKind {
+  const bytesOf = (keys: LiveKeys, key: OfKey): number => storedBytes(existing(keys, key));
+  return {
+    tag: LAYOUTS[name].tag,
+    name,
+    revision: COLLECTIONS_REVISION,
+    size: (_keys, _key, found) => storedBytes(found),
+    encoding: (found) => encodings[storedBytes(found) === found.length ? 0 : 1],
+    // A node asks this way only until it has heard every member's revision.
+    copy: `a ${name} cannot be copied before all members are known to be upgraded`,
+    members: {
+      *size(keys, key) {
+        yield 0;
+        return bytesOf(keys, key);
+      },
+      copy: copyRecords,
+      copiedBytes: bytesOf,
+    },
+  };
+}
+
+function* copyRecords(keys: LiveKeys, key: OfKey): Work<Head> {
+  const found = existing(keys, key);
+  if (storedBytes(found) > BUILT_BYTES_MAX)
+    throw new Refused(`the value has more than ${BUILT_BYTES_MAX} bytes (max built collection bytes)`);
+  const records = yield* packRecords(keys, found.collection);
+  return { tag: found.tag, collection: yield* restoreRecords(keys, records, found.collection !== 0) };
+}
+
+/** Null if the key is missing. @throws Refused if the value is too large, WrongType for a kind that has no dump. */
+export function* dumpValue(keys: LiveKeys, { bucket, key }: OfKey): Work<Uint8Array | null> {
+  const found = keys.find(bucket, key);
+  if (found === null) return null;
+  const { tag, expiresAtMs } = found;
+  if (tag !== PLAIN.tag && !isCollectionTag(tag)) throw new WrongType();
+  if (tag !== PLAIN.tag && storedBytes(found) > VALUE_BYTES_MAX) {
+    throw new Refused(
+      `a value of more than ${VALUE_BYTES_MAX} bytes cannot go to another shard (max moved bytes): give the keys the same {tag}`,
+    );
+  }
+  const head = pack([tag, expiresAtMs, found.length, Math.sign(found.collection)], found.value);
+  return concatBytes([head, ...(yield* packRecords(keys, found.collection))]);
+}
+
+export function* restoreValue(keys: LiveKeys, { bucket, key }: OfKey, dump: Uint8Array): Work<void> {
+  const reader = new VarintReader(dump);
+  const [tag, expiresAtMs, length, hasId] = [reader.read(), reader.read(), reader.read(), reader.read()];
+  const headEnd = reader.offset + length;
+  const collection = yield* restoreRecords(keys, [dump.subarray(headEnd)], hasId === 1);
+  keys.put(bucket, key, dump.subarray(reader.offset, headEnd), expiresAtMs, { tag, collection });
+}
+
+function* packRecords({ cells }: LiveKeys, id: number): Work<Uint8Array[]> {
+  const packed: Uint8Array[] = [];
+  if (id === 0) return packed;
+  const range = memberRange(id);
+  if (cells.prepareIterator !== undefined) yield* cells.prepareIterator();
+  const iterator = cells.iterator(range);
+  try {
+    for (
+      let state = iterator.nextWithin(STEP_RECORDS);
+      state !== 'end';
+      state = iterator.nextWithin(STEP_RECORDS)
+    ) {
+      let bytes = 0;
+      if (state === 'key') {
+        const [name, value] = [iterator.key().subarray(range.gte.length), iterator.value()];
+        packed.push(pack([name.length, value.length], name, value));
+        bytes = value.length;
+      }
+      yield STEP_RECORDS + recordCost(0, 2 * bytes);
+    }
+  } finally {
+    iterator.close();
+  }
+  return packed;
+}
+
+/** Writes packed records under a new id, and returns it. Each part holds whole records. */
+function* restoreRecords({ cells }: LiveKeys, parts: readonly Uint8Array[], needsId: boolean): Work<number> {
+  const id = needsId ? newCollectionId(cells) : 0;
+  for (const part of parts) {
+    for (const reader = new VarintReader(part); reader.offset < part.length; ) {
+      const [nameLength, valueLength] = [reader.read(), reader.read()];
+      assert(nameLength >= 0 && valueLength >= 0, 'a dump holds whole records');
+      const valueStart = reader.offset + nameLength;
+      const name = memberKey(id, part.subarray(reader.offset, valueStart));
+      reader.offset = valueStart + valueLength;
+      cells.put(name, part.subarray(valueStart, reader.offset));
+      yield 2 * recordCost(name.length, valueLength);
+    }
+  }
+  return id;
+}
+
+function existing(keys: LiveKeys, { bucket, key }: OfKey): StoredValue {
+  const found = keys.find(bucket, key);
+  assert(found !== null, 'the caller has found the collection');
+  return found;
+}

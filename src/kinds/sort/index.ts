@@ -1,0 +1,5 @@
+/** SORT and SORT_RO, over lists, sets and sorted sets. */
+
+import type { Kind } from '../../protocol/entry.ts';
+
+export const SORT: Kind = { entries: [] };
