@@ -19,6 +19,7 @@ const SLOW = [
   'test/{script/long_scripts,script/limits,inspect/repair,cli/backup,cli/repair,lsm/every_failure}.test.ts',
   'test/server/{table_repair,divergence,sick_disk,log_damage}.test.ts',
   'test/io/tls.test.ts',
+  'test/kinds/**/*redis.test.ts',
   'test/shards/backup.test.ts',
   'test/vector/recall.test.ts',
 ];
