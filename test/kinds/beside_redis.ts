@@ -14,8 +14,8 @@ import { format } from '../../sim/world/clients/dialect.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { ServerRig } from '../server/rig.ts';
 
-/** A reply: its RESP type byte and its text, or its type byte and its items. */
-export type Parsed = string | [type: string, ...items: Parsed[]];
+/** A reply: its RESP type byte and text as one string, or an array of its type byte and its items. */
+export type Parsed = string | readonly Parsed[];
 
 export interface Comparison {
   /** Draws the words of the next command. Blocking commands must not be left to block. */
