@@ -1,0 +1,173 @@
+/** Commands that read a list. */
+
+import * as field from '../../kv/field_codecs.ts';
+import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys, type Invalid, invalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, entry, fast, oneKey } from '../../protocol/entry.ts';
+import { AnswerList, countResult, valueResult } from '../collection/answer_list.ts';
+import { parseIndex, rankRange, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
+import { cursorFrom, isAt, openList, READS, rankOfIndex } from './stored_list.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    'list-length': OfKey;
+    'list-get': OfKey & { readonly index: number };
+    'list-range': OfKey & { readonly start: number; readonly stop: number };
+    'list-find': OfKey & {
+      readonly element: Uint8Array;
+      /** The first match to answer, from 1 on. A negative one searches from the right. */
+      readonly rank: number;
+      /** Null: one index, without a list around it. 0: all. */
+      readonly count: number | null;
+      /** The most elements to compare. 0: all. */
+      readonly compared: number;
+    };
+  }
+}
+
+const READ = { is: 'point-read', revision: COLLECTIONS_REVISION } as const;
+
+export const LOOKUPS = [
+  entry('list-length', {
+    commands: {
+      LLEN: {
+        ...fast(READS),
+        help: ['key', 'The number of elements'],
+        args: [1, 1],
+        parse: oneKey((key, bucket) => ({ type: 'list-length', bucket, key })),
+      },
+    },
+    ...READ,
+    fields: field.ofKey,
+    run: (keys, read) => countResult(openList(keys, read).members.size),
+  }),
+  entry('list-get', {
+    commands: {
+      LINDEX: { ...READS, help: ['key index', 'The element at an index'], args: [2, 2], parse: parseGet },
+    },
+    ...READ,
+    fields: { ...field.ofKey, index: field.number },
+    answersValues: true,
+    run(keys, read) {
+      const { members } = openList(keys, read);
+      const rank = rankOfIndex(members, read.index);
+      return valueResult(rank === null ? null : members.at(rank).value());
+    },
+  }),
+  entry('list-range', {
+    commands: {
+      LRANGE: {
+        ...READS,
+        help: ['key start stop', 'The elements between two indexes, both included'],
+        args: [3, 3],
+        parse: indexRangeParser('list-range'),
+      },
+    },
+    ...READ,
+    fields: { ...field.ofKey, start: field.number, stop: field.number },
+    answersValues: true,
+    run: range,
+  }),
+  entry('list-find', {
+    commands: {
+      LPOS: {
+        ...READS,
+        help: ['key element [RANK n] [COUNT n] [MAXLEN n]', 'The indexes at which an element is found'],
+        args: [2, ANY],
+        parse: parseFind,
+      },
+    },
+    ...READ,
+    fields: {
+      ...field.ofKey,
+      element: field.bytes,
+      rank: field.number,
+      count: field.numberOrNull,
+      compared: field.number,
+    },
+    answersValues: ({ count }) => count !== null,
+    run: find,
+  }),
+];
+
+/** The parser of `key start stop`. */
+export function indexRangeParser(type: 'list-range' | 'list-trim') {
+  return ([key, first, last]: readonly Uint8Array[], context: CommandContext): ClientCommand => {
+    const [start, stop] = [parseIndex(first), parseIndex(last)];
+    if (start === null || stop === null) return NOT_AN_INTEGER;
+    return checkKeys([key], context) ?? ask({ type, bucket: context.bucket, key, start, stop });
+  };
+}
+
+function parseGet([key, word]: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const index = parseIndex(word);
+  if (index === null) return NOT_AN_INTEGER;
+  return checkKeys([key], context) ?? ask({ type: 'list-get', bucket: context.bucket, key, index });
+}
+
+function* range(keys: LiveKeys, read: RequestOf<'list-range'>): Work<Result> {
+  const { members } = openList(keys, read);
+  const [from, to] = rankRange(read.start, read.stop, members.size);
+  const answer = new AnswerList();
+  for (const at = members.cursor(from); at.rank + 1 < to && at.next(); ) {
+    answer.add(at.value());
+    yield members.takeCost();
+  }
+  return answer.result();
+}
+
+function parseFind(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const [key, element] = args;
+  let [rank, compared] = [1, 0];
+  let count: number | null = null;
+  for (let at = 2; at < args.length; at += 2) {
+    const [option, word] = [args[at], args[at + 1]];
+    if (word === undefined) return SYNTAX_ERROR;
+    if (isWord(option, 'RANK')) {
+      const parsed = parseRank(word);
+      if (typeof parsed !== 'number') return parsed;
+      rank = parsed;
+    } else if (isWord(option, 'COUNT')) {
+      count = parseIndex(word) ?? -1;
+      if (count < 0) return invalid("COUNT can't be negative");
+    } else if (isWord(option, 'MAXLEN')) {
+      compared = parseIndex(word) ?? -1;
+      if (compared < 0) return invalid("MAXLEN can't be negative");
+    } else return SYNTAX_ERROR;
+  }
+  const { bucket } = context;
+  return checkKeys([key], context) ?? ask({ type: 'list-find', bucket, key, element, rank, count, compared });
+}
+
+function parseRank(word: Uint8Array): number | Invalid {
+  if (parseInteger(word) === INTEGER_MIN)
+    return invalid(`value is out of range, value must between ${-INTEGER_MAX} and ${INTEGER_MAX}`);
+  const rank = parseIndex(word);
+  if (rank !== 0) return rank ?? NOT_AN_INTEGER;
+  return invalid(
+    "RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list",
+  );
+}
+
+function* find(keys: LiveKeys, read: RequestOf<'list-find'>): Work<Result> {
+  const { members } = openList(keys, read);
+  const at = cursorFrom(members, read.rank > 0 ? 'left' : 'right');
+  const wanted = read.count === 0 ? members.size : (read.count ?? 1);
+  const answer = new AnswerList();
+  let matches = 0;
+  for (
+    let left = read.compared || members.size;
+    left > 0 && answer.items.length < wanted && at.next();
+    left--
+  ) {
+    if (isAt(at, read.element) && ++matches >= Math.abs(read.rank)) answer.add(countResult(at.rank));
+    yield members.takeCost();
+  }
+  return read.count === null ? (answer.items[0] ?? valueResult(null)) : answer.result();
+}
