@@ -332,6 +332,7 @@ export class ReferenceModel {
       for (const [at, key] of keys.entries()) this.#put({ bucket, key }, fromUtf8(values[at]), FOREVER);
       return condition === 'all-absent' ? 1 : 'OK';
     }
+    if (!('key' in write)) throw new Error(`the model has no write '${write.type}'`);
     const found = this.find(write);
     const kept = found?.expiresAtMs ?? FOREVER;
     switch (write.type) {
