@@ -2,5 +2,12 @@
 
 import type { Kind } from '../../protocol/entry.ts';
 import { collectionKind } from '../collection/whole_value.ts';
+import { HASH_COUNTERS } from './counters.ts';
+import { HASH_LISTINGS } from './listings.ts';
+import { HASH_READS } from './reads.ts';
+import { HASH_WRITES } from './writes.ts';
 
-export const HASH: Kind = { value: collectionKind('hash', ['listpack', 'hashtable']), entries: [] };
+export const HASH: Kind = {
+  value: collectionKind('hash', ['listpack', 'hashtable']),
+  entries: [...HASH_WRITES, ...HASH_COUNTERS, ...HASH_READS, ...HASH_LISTINGS],
+};

@@ -1,0 +1,171 @@
+/** Commands that list the fields of a hash: all, a page, or random ones. A small hash lists them in the order of their insertion. */
+
+import { NO_VALUE } from '../../kv/answers.ts';
+import * as field from '../../kv/field_codecs.ts';
+import { parseInteger } from '../../kv/integer.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { itemsOf } from '../../kv/shard/division.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys, invalid, isInvalid, isWord } from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, type Documented, entry, oneKey } from '../../protocol/entry.ts';
+import { AnswerList, listResult } from '../collection/answer_list.ts';
+import {
+  drawRanks,
+  type MemberScan,
+  memberOf,
+  memberScanFields,
+  parseMemberScan,
+  SMALL_MEMBERS_MAX,
+  scanMembers,
+} from '../collection/hashed_members.ts';
+import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { parseRandomCount } from '../collection/random_count.ts';
+import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
+import type { Tree } from '../collection/tree.ts';
+import { openHash, ordinalOf, READS, withoutOrdinal } from './stored_hash.ts';
+
+type Part = 'fields' | 'values' | 'pairs';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    'hash-all': OfKey & { readonly part: Part };
+    'hash-scan': MemberScan;
+    /** Without a count, the answer is one field instead of a list. */
+    'hash-random': OfKey & {
+      readonly count: number | null;
+      readonly part: 'fields' | 'pairs';
+      readonly seed: number;
+    };
+  }
+}
+
+const LISTS = { is: 'point-read', revision: COLLECTIONS_REVISION, answersValues: true } as const;
+/** Redis doubles the count of HRANDFIELD WITHVALUES in 64 bits. */
+const PAIRS_MAX = 2n ** 62n - 1n;
+
+export const HASH_LISTINGS = [
+  entry('hash-all', {
+    commands: {
+      HGETALL: listsAll('pairs', 'All fields and values of a hash'),
+      HKEYS: listsAll('fields', 'All fields of a hash'),
+      HVALS: listsAll('values', 'All values of a hash'),
+    },
+    ...LISTS,
+    fields: { ...field.ofKey, part: field.oneOf('fields', 'values', 'pairs') },
+    *run(keys, read) {
+      const items = yield* listAll(openHash(keys, read).members, read.part);
+      return listResult(items, read.part === 'pairs' ? 'map' : undefined);
+    },
+  }),
+  entry('hash-scan', {
+    commands: {
+      HSCAN: {
+        ...READS,
+        help: ['key cursor [MATCH pattern] [COUNT n]', 'A page of the fields and values of a hash'],
+        args: [2, ANY],
+        parse(args, context) {
+          const scan = checkKeys([args[0]], context) ?? parseMemberScan(args, context.bucket);
+          return isInvalid(scan) ? scan : ask({ type: 'hash-scan', ...scan });
+        },
+      },
+    },
+    ...LISTS,
+    fields: memberScanFields,
+    run: scanFields,
+  }),
+  entry('hash-random', {
+    commands: {
+      HRANDFIELD: {
+        ...READS,
+        help: ['key [count [WITHVALUES]]', 'Random fields of a hash'],
+        args: [1, ANY],
+        parse: parseRandom,
+      },
+    },
+    ...LISTS,
+    fields: {
+      ...field.ofKey,
+      count: field.numberOrNull,
+      part: field.oneOf('fields', 'pairs'),
+      seed: field.number,
+    },
+    run: drawFields,
+  }),
+];
+
+function listsAll(part: Part, summary: string): Documented {
+  const parse = oneKey((key, bucket) => ({ type: 'hash-all', bucket, key, part }));
+  return { ...READS, help: ['key', summary], args: [1, 1], parse };
+}
+
+function* listAll(members: Tree, part: Part): Work<readonly Result[]> {
+  const isSmall = members.size <= SMALL_MEMBERS_MAX;
+  const answer = new AnswerList();
+  const ordinals: number[] = [];
+  for (const at = members.cursor(); at.next(); ) {
+    if (part !== 'values') answer.add(memberOf(at.key()));
+    if (isSmall || part !== 'fields') {
+      const stored = at.value();
+      if (isSmall) ordinals.push(ordinalOf(stored));
+      if (part !== 'fields') answer.add(withoutOrdinal(stored));
+    }
+    yield members.takeCost();
+  }
+  return isSmall ? inOrder(answer.items, ordinals) : answer.items;
+}
+
+/** Sorts a short list that has one item, or two, for each ordinal. */
+function inOrder(items: readonly Result[], ordinals: readonly number[]): Result[] {
+  const width = items.length / ordinals.length;
+  const sorted: Result[] = [];
+  for (const place of ordinals.map((_ordinal, at) => at).sort((a, b) => ordinals[a] - ordinals[b]))
+    for (let at = 0; at < width; at++) sorted.push(items[width * place + at]);
+  return sorted;
+}
+
+function* scanFields(keys: LiveKeys, read: MemberScan): Work<Result> {
+  const { members } = openHash(keys, read);
+  const ordinals: number[] = [];
+  const result = yield* scanMembers(members, read, (page, at) => {
+    const stored = at.value();
+    ordinals.push(ordinalOf(stored));
+    page.add(withoutOrdinal(stored));
+  });
+  if (members.size > SMALL_MEMBERS_MAX) return result;
+  const [cursor, page] = itemsOf(result);
+  return listResult([cursor, listResult(inOrder(itemsOf(page), ordinals))]);
+}
+
+function parseRandom(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const [key, amount, option] = args;
+  const count = amount === undefined ? null : parseRandomCount(amount);
+  if (count !== null && typeof count !== 'number') return count;
+  if (option !== undefined) {
+    if (args.length > 3 || !isWord(option, 'WITHVALUES')) return SYNTAX_ERROR;
+    const exact = parseInteger(amount) ?? 0n;
+    if (exact > PAIRS_MAX || exact < -PAIRS_MAX) return invalid('value is out of range');
+  }
+  const part = option === undefined ? 'fields' : 'pairs';
+  return (
+    checkKeys([key], context) ??
+    ask({ type: 'hash-random', bucket: context.bucket, key, count, part, seed: 0 })
+  );
+}
+
+function* drawFields(keys: LiveKeys, read: RequestOf<'hash-random'>): Work<Result> {
+  const { count, part, seed } = read;
+  const { members } = openHash(keys, read);
+  const form = part === 'pairs' ? 'pairs' : undefined;
+  if (count !== null && count >= members.size) return listResult(yield* listAll(members, part), form);
+  const answer = new AnswerList();
+  for (const rank of drawRanks(seed, members.size, count ?? 1)) {
+    const at = members.at(rank);
+    answer.add(memberOf(at.key()));
+    if (part === 'pairs') answer.add(withoutOrdinal(at.value()));
+    yield members.takeCost();
+  }
+  return count === null ? (answer.items[0] ?? NO_VALUE) : answer.result(form);
+}

@@ -1,0 +1,95 @@
+/** Commands that read named fields of a hash, or count them. */
+
+import * as field from '../../kv/field_codecs.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys } from '../../protocol/arguments.ts';
+import { ask, type Help } from '../../protocol/command.ts';
+import { ANY, type Documented, entry, fast, oneKey } from '../../protocol/entry.ts';
+import { AnswerList, countResult, valueResult } from '../collection/answer_list.ts';
+import { hashedKey } from '../collection/hashed_members.ts';
+import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
+import { openHash, READS, readField } from './stored_hash.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    'hash-get': OfKey & { readonly name: Uint8Array; readonly answer: 'value' | 'exists' | 'length' };
+    'hash-get-many': OfKey & { readonly names: readonly Uint8Array[] };
+    'hash-size': OfKey;
+  }
+}
+
+export const HASH_READS = [
+  entry('hash-get', {
+    commands: {
+      HGET: readsField('value', ['key field', 'The value of a field of a hash']),
+      HEXISTS: readsField('exists', ['key field', 'Whether a hash has the field']),
+      HSTRLEN: readsField('length', ['key field', "The length of a field's value"]),
+    },
+    is: 'point-read',
+    fields: { ...field.ofKey, name: field.bytes, answer: field.oneOf('value', 'exists', 'length') },
+    revision: COLLECTIONS_REVISION,
+    answersValues: ({ answer }) => answer === 'value',
+    run: getField,
+  }),
+  entry('hash-get-many', {
+    commands: {
+      HMGET: {
+        ...fast(READS),
+        help: ['key field...', 'The values of fields of a hash'],
+        args: [2, ANY],
+        parse: (args, context) =>
+          checkKeys([args[0]], context) ??
+          ask({ type: 'hash-get-many', bucket: context.bucket, key: args[0], names: args.slice(1) }),
+      },
+    },
+    is: 'point-read',
+    fields: { ...field.ofKey, names: field.list(field.bytes) },
+    revision: COLLECTIONS_REVISION,
+    answersValues: true,
+    run: getFields,
+  }),
+  entry('hash-size', {
+    commands: {
+      HLEN: {
+        ...fast(READS),
+        help: ['key', 'The number of fields of a hash'],
+        args: [1, 1],
+        parse: oneKey((key, bucket) => ({ type: 'hash-size', bucket, key })),
+      },
+    },
+    is: 'point-read',
+    fields: field.ofKey,
+    revision: COLLECTIONS_REVISION,
+    run: (keys, read) => countResult(openHash(keys, read).members.size),
+  }),
+];
+
+function readsField(answer: RequestOf<'hash-get'>['answer'], help: Help): Documented {
+  return {
+    ...fast(READS),
+    help,
+    args: [2, 2],
+    parse: ([key, name], context) =>
+      checkKeys([key], context) ?? ask({ type: 'hash-get', bucket: context.bucket, key, name, answer }),
+  };
+}
+
+function getField(keys: LiveKeys, read: RequestOf<'hash-get'>): Result {
+  const hash = openHash(keys, read);
+  if (read.answer === 'exists') return countResult(Number(hash.members.has(hashedKey(read.name))));
+  const value = readField(hash, read.name);
+  return read.answer === 'value' ? valueResult(value) : countResult(value?.length ?? 0);
+}
+
+function* getFields(keys: LiveKeys, read: RequestOf<'hash-get-many'>): Work<Result> {
+  const hash = openHash(keys, read);
+  const answer = new AnswerList();
+  for (const name of read.names) {
+    answer.add(readField(hash, name));
+    yield hash.members.takeCost();
+  }
+  return answer.result();
+}
