@@ -1,0 +1,130 @@
+/** Commands that combine several sets, and answer, count or store the result. `algebra.ts` computes it. */
+
+import * as field from '../../kv/field_codecs.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { OfKeys, RequestOf } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys, invalid, isWord } from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, type Documented, entry, onlyKeys } from '../../protocol/entry.ts';
+import { divideByCopying } from '../collection/across_shards.ts';
+import { countResult, listResult } from '../collection/answer_list.ts';
+import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { COLLECTIONS_REVISION, LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
+import { type Combination, combine, intersect } from './algebra.ts';
+import { listMembers, READS, WRITES } from './stored_set.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    'set-combine': OfKeys & { readonly combination: Combination };
+    /** A limit of 0 is none. */
+    'set-count-common': OfKeys & { readonly limit: number };
+  }
+  interface PointWrites {
+    /** The first key is the destination. */
+    'set-store': OfKeys & { readonly combination: Combination };
+  }
+}
+
+const SEVERAL_KEYS = { revision: COLLECTIONS_REVISION, divide: divideByCopying };
+const COMBINATION = {
+  ...field.ofKeys,
+  combination: field.oneOf<Combination>('union', 'intersection', 'difference'),
+};
+
+export const SET_COMBINATIONS = [
+  entry('set-combine', {
+    commands: {
+      SUNION: answers('union', 'The members that any of the sets has'),
+      SINTER: answers('intersection', 'The members that all the sets have'),
+      SDIFF: answers('difference', 'The members that only the first set has'),
+    },
+    is: 'point-read',
+    ...SEVERAL_KEYS,
+    fields: COMBINATION,
+    answersValues: true,
+    *run(keys, read) {
+      const { members } = yield* build(keys, read.keys[0], read, read.combination);
+      return listResult(yield* listMembers(members), 'set');
+    },
+  }),
+  entry('set-store', {
+    commands: {
+      SUNIONSTORE: stores('union', 'Stores the members that any of the sets has'),
+      SINTERSTORE: stores('intersection', 'Stores the members that all the sets have'),
+      SDIFFSTORE: stores('difference', 'Stores the members that only the first set has'),
+    },
+    is: 'point-write',
+    ...SEVERAL_KEYS,
+    fields: COMBINATION,
+    onlyWritesFirstKey: true,
+    run: store,
+  }),
+  entry('set-count-common', {
+    commands: {
+      SINTERCARD: {
+        ...READS,
+        help: ['numkeys key... [LIMIT n]', 'The number of members that all the sets have'],
+        keys: 'carried',
+        args: [2, ANY],
+        parse: parseCountCommon,
+      },
+    },
+    is: 'point-read',
+    ...SEVERAL_KEYS,
+    fields: { ...field.ofKeys, limit: field.number },
+    *run(keys, read) {
+      return countResult(yield* intersect(keys, read, read.limit || Number.POSITIVE_INFINITY, () => 0));
+    },
+  }),
+];
+
+function answers(combination: Combination, summary: string): Documented {
+  const parse = onlyKeys((keys, bucket) => ask({ type: 'set-combine', bucket, keys, combination }));
+  return { ...READS, help: ['key...', summary], keys: 'all', args: [1, ANY], parse };
+}
+
+function stores(combination: Combination, summary: string): Documented {
+  const parse = onlyKeys((keys, bucket) => ask({ type: 'set-store', bucket, keys, combination }));
+  return { ...WRITES, help: ['destination key...', summary], keys: 'all', args: [2, ANY], parse };
+}
+
+/** The result as an unsaved set under `key`. */
+function* build(
+  keys: LiveKeys,
+  key: Uint8Array,
+  sets: OfKeys,
+  combination: Combination,
+): Work<StoredCollection> {
+  const built = StoredCollection.create(keys, { bucket: sets.bucket, key }, LAYOUTS.set);
+  const { members } = built;
+  yield* combine(keys, sets, combination, (member) => {
+    // Setting a member again would count towards the limit.
+    if (combination !== 'union' || !members.has(member)) members.set(member);
+    built.checkBuiltBytes();
+    return members.takeCost();
+  });
+  return built;
+}
+
+function* store(keys: LiveKeys, { bucket, keys: names, combination }: RequestOf<'set-store'>): Work<Result> {
+  const built = yield* build(keys, names[0], { bucket, keys: names.slice(1) }, combination);
+  const { size } = built.members;
+  if (size > 0 || keys.find(bucket, names[0]) !== null) yield* built.save();
+  return countResult(size);
+}
+
+function parseCountCommon(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const count = parseIndex(args[0]) ?? 0;
+  if (count < 1) return invalid('numkeys should be greater than 0');
+  if (count >= args.length) return invalid("Number of keys can't be greater than number of args");
+  let limit = 0;
+  for (let at = count + 1; at < args.length; at += 2) {
+    if (!isWord(args[at], 'LIMIT') || at + 1 === args.length) return SYNTAX_ERROR;
+    limit = parseIndex(args[at + 1]) ?? -1;
+    if (limit < 0) return invalid("LIMIT can't be negative");
+  }
+  const keys = args.slice(1, count + 1);
+  return checkKeys(keys, context) ?? ask({ type: 'set-count-common', bucket: context.bucket, keys, limit });
+}

@@ -1,0 +1,64 @@
+/** How a set lies in its collection: a tree key is the hashed member, and has no value. Also lists a whole set. */
+
+import { compareBytes } from '../../codec/bytes.ts';
+import { parseInteger } from '../../kv/integer.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { OfKey } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import type { Work } from '../../kv/work.ts';
+import { readsKey, writesKey } from '../../protocol/entry.ts';
+import { AnswerList, valueResult } from '../collection/answer_list.ts';
+import { memberOf } from '../collection/hashed_members.ts';
+import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
+import type { Tree } from '../collection/tree.ts';
+
+export const READS = readsKey('sets', 'set');
+export const WRITES = writesKey('sets', 'set');
+
+/** Redis keeps up to so many integers sorted, and programs have come to rely on it. */
+const SORTED_MEMBERS_MAX = 512;
+/** The bytes of a member that cost a microsecond when it is compared with nine others. */
+const SORTED_BYTES_PER_COST = 64;
+
+/** A missing key is an empty set. @throws WrongType */
+export function openSet(keys: LiveKeys, key: OfKey): StoredCollection {
+  return StoredCollection.open(keys, key, LAYOUTS.set);
+}
+
+/** A small set is sorted: by number if all members are integers, and otherwise by bytes. @throws Refused */
+export function* listMembers(tree: Tree): Work<readonly Result[]> {
+  const isSmall = tree.size <= SORTED_MEMBERS_MAX;
+  const answer = new AnswerList();
+  const members: Uint8Array[] = [];
+  for (const at = tree.cursor(); at.next(); ) {
+    const member = memberOf(at.key());
+    answer.add(member);
+    if (isSmall) members.push(member);
+    yield tree.takeCost();
+  }
+  if (!isSmall) return answer.items;
+  const compare = members.every((member) => parseInteger(member) !== null) ? compareIntegers : compareBytes;
+  const sorted: Uint8Array[] = [];
+  // Members may be long, so this is an insertion sort that can pause.
+  for (const member of members) {
+    let low = 0;
+    for (let high = sorted.length; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if (compare(sorted[middle], member) < 0) low = middle + 1;
+      else high = middle;
+    }
+    sorted.splice(low, 0, member);
+    yield 1 + member.length / SORTED_BYTES_PER_COST;
+  }
+  return sorted.map(valueResult);
+}
+
+/** Compares integers in their shortest decimal form. */
+function compareIntegers(a: Uint8Array, b: Uint8Array): number {
+  const sign = signOf(a);
+  return sign === signOf(b) ? sign * (a.length - b.length || compareBytes(a, b)) : sign;
+}
+
+function signOf(integer: Uint8Array): 1 | -1 {
+  return integer[0] === '-'.charCodeAt(0) ? -1 : 1;
+}

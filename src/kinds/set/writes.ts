@@ -1,0 +1,184 @@
+/** Commands that add, remove and move the members of a set. */
+
+import { equalBytes } from '../../codec/bytes.ts';
+import { NO_VALUE, ONE, ZERO } from '../../kv/answers.ts';
+import * as field from '../../kv/field_codecs.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { countOf, type Division, settled } from '../../kv/shard/division.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys, invalid } from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { AnswerList, countResult, listResult } from '../collection/answer_list.ts';
+import { drawRanks, hashedKey, memberOf } from '../collection/hashed_members.ts';
+import { checkMembers, parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
+import { listMembers, openSet, WRITES } from './stored_set.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointWrites {
+    'set-add': OfKey & { readonly members: readonly Uint8Array[] };
+    'set-remove': OfKey & { readonly members: readonly Uint8Array[] };
+    /** Without a count, the answer is one member instead of a list. */
+    'set-pop': OfKey & { readonly count: number | null; readonly seed: number };
+    'set-move': OfKey & { readonly to: Uint8Array; readonly member: Uint8Array };
+  }
+}
+
+const CHANGES_MEMBERS = {
+  is: 'point-write',
+  fields: { ...field.ofKey, members: field.list(field.bytes) },
+  revision: COLLECTIONS_REVISION,
+  isBlind: () => true,
+  run: changeMembers,
+} as const;
+
+export const SET_WRITES = [
+  entry('set-add', {
+    commands: {
+      SADD: {
+        ...fast(WRITES),
+        help: ['key member...', 'Adds members to a set'],
+        args: [2, ANY],
+        parse: (args, context) =>
+          checkKeys([args[0]], context) ??
+          checkMembers(args, 1) ??
+          ask({ type: 'set-add', bucket: context.bucket, key: args[0], members: args.slice(1) }),
+      },
+    },
+    ...CHANGES_MEMBERS,
+  }),
+  entry('set-remove', {
+    commands: {
+      SREM: {
+        ...fast(WRITES),
+        help: ['key member...', 'Removes members from a set'],
+        args: [2, ANY],
+        parse: (args, context) =>
+          checkKeys([args[0]], context) ??
+          ask({ type: 'set-remove', bucket: context.bucket, key: args[0], members: args.slice(1) }),
+      },
+    },
+    ...CHANGES_MEMBERS,
+  }),
+  entry('set-pop', {
+    commands: {
+      SPOP: {
+        ...fast(WRITES),
+        help: ['key [count]', 'Removes random members from a set, and answers them'],
+        args: [1, ANY],
+        parse: parsePop,
+      },
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, count: field.numberOrNull, seed: field.number },
+    revision: COLLECTIONS_REVISION,
+    answersValues: true,
+    run: pop,
+  }),
+  entry('set-move', {
+    commands: {
+      SMOVE: {
+        ...fast(WRITES),
+        help: ['source destination member', 'Moves a member from one set to another'],
+        keys: 'two',
+        args: [3, 3],
+        parse: ([key, to, member], context) =>
+          checkKeys([key, to], context) ?? ask({ type: 'set-move', bucket: context.bucket, key, to, member }),
+      },
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, to: field.bytes, member: field.bytes },
+    revision: COLLECTIONS_REVISION,
+    keys: ({ bucket, key, to }) => [
+      { bucket, key },
+      { bucket, key: to },
+    ],
+    divide: divideMove,
+    run: move,
+  }),
+];
+
+function* changeMembers(keys: LiveKeys, write: RequestOf<'set-add' | 'set-remove'>): Work<Result> {
+  const set = openSet(keys, write);
+  const tree = set.members;
+  const before = tree.size;
+  for (const member of write.members) {
+    if (write.type === 'set-add') tree.set(hashedKey(member));
+    else tree.delete(hashedKey(member));
+    yield tree.takeCost();
+  }
+  if (tree.size !== before) yield* set.save();
+  return countResult(Math.abs(tree.size - before));
+}
+
+function parsePop(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const [key, amount] = args;
+  if (args.length > 2) return SYNTAX_ERROR;
+  const count = amount === undefined ? null : (parseIndex(amount) ?? -1);
+  if (count !== null && count < 0) return invalid('value is out of range, must be positive');
+  return checkKeys([key], context) ?? ask({ type: 'set-pop', bucket: context.bucket, key, count, seed: 0 });
+}
+
+function* pop(keys: LiveKeys, write: RequestOf<'set-pop'>): Work<Result> {
+  const { count, seed } = write;
+  const set = openSet(keys, write);
+  const tree = set.members;
+  if (count !== null && count >= tree.size) {
+    const all = yield* listMembers(tree);
+    if (all.length > 0) set.remove();
+    return listResult(all, 'set');
+  }
+  const answer = new AnswerList();
+  const drawn: Uint8Array[] = [];
+  for (const rank of drawRanks(seed, tree.size, count ?? 1)) {
+    const key = tree.at(rank).key();
+    answer.add(memberOf(key));
+    drawn.push(key);
+    yield tree.takeCost();
+  }
+  for (const key of drawn) {
+    tree.delete(key);
+    yield tree.takeCost();
+  }
+  if (drawn.length > 0) yield* set.save();
+  return count === null ? (answer.items[0] ?? NO_VALUE) : answer.result('set');
+}
+
+function* move(keys: LiveKeys, { bucket, key, to, member }: RequestOf<'set-move'>): Work<Result> {
+  const source = openSet(keys, { bucket, key });
+  // As in Redis, a missing source hides a destination of the wrong type.
+  if (source.members.size === 0) return ZERO;
+  const hashed = hashedKey(member);
+  if (equalBytes(key, to)) return source.members.has(hashed) ? ONE : ZERO;
+  const destination = openSet(keys, { bucket, key: to });
+  if (!source.members.delete(hashed)) return ZERO;
+  const isNew = destination.members.set(hashed);
+  yield* source.save();
+  if (isNew) yield* destination.save();
+  return ONE;
+}
+
+function divideMove({ bucket, key, to, member }: RequestOf<'set-move'>): Division {
+  const members = [member];
+  return {
+    parts: [
+      { type: 'set-size', bucket, key },
+      { type: 'set-has', bucket, key, member },
+    ],
+    next([size, has]) {
+      if (countOf(size) === 0) return settled(ZERO);
+      // The size of the destination is read only to check its type.
+      if (countOf(has) === 0) return { parts: [{ type: 'set-size', bucket, key: to }], join: () => ZERO };
+      return {
+        parts: [
+          { type: 'set-add', bucket, key: to, members },
+          { type: 'set-remove', bucket, key, members },
+        ],
+        join: () => ONE,
+      };
+    },
+  };
+}
