@@ -9,6 +9,7 @@ import { assert } from '../base/assert.ts';
 import { CORE_OPERATIONS } from '../kv/core_operations.ts';
 import { installValueKind } from '../kv/kind.ts';
 import { installOperation } from '../kv/operation.ts';
+import { READINESS } from '../kv/readiness.ts';
 import { INTENT_OPERATIONS } from '../kv/shard/intents.ts';
 import { LANE_WRITE } from '../kv/shard/lane_writes.ts';
 import { SHARD_SESSION_OPERATIONS } from '../kv/shard/shard_sessions.ts';
@@ -97,6 +98,7 @@ for (const core of [
   ...INTENT_OPERATIONS,
   ...SHARD_SESSION_OPERATIONS,
   LANE_WRITE,
+  READINESS,
 ])
   installOperation(core);
 for (const kind of ALL) install(kind);

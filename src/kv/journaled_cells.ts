@@ -1,4 +1,4 @@
-/** Wraps the store, and records each written user key in the journal of the change feed. */
+/** Wraps the store, and records each written user key in the journal of the change feed. It also reports the key to a listener. */
 
 import { assert } from '../base/assert.ts';
 import type { ValueOrLarge } from '../lsm/large_value.ts';
@@ -6,11 +6,17 @@ import { ChangeKind, type Journal } from './journal.ts';
 import { isUserKey } from './key_space.ts';
 import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 
+interface KeyListener {
+  onKeyWritten(key: Uint8Array): void;
+}
+
 export class JournaledCells implements Cells {
   readonly #store: KeyValueStore;
   readonly #journal: Journal;
+  readonly #listener: KeyListener;
 
-  constructor(store: KeyValueStore, journal: Journal) {
+  constructor(store: KeyValueStore, journal: Journal, listener: KeyListener) {
+    this.#listener = listener;
     this.#store = store;
     this.#journal = journal;
   }
@@ -45,6 +51,8 @@ export class JournaledCells implements Cells {
 
   /** The store's last entry is the one being applied. */
   #note(key: Uint8Array): void {
-    if (isUserKey(key)) this.#journal.add(this.#store.appliedIndex, ChangeKind.Key, key);
+    if (!isUserKey(key)) return;
+    this.#journal.add(this.#store.appliedIndex, ChangeKind.Key, key);
+    this.#listener.onKeyWritten(key);
   }
 }

@@ -86,6 +86,8 @@ export class StateMachine {
   onDamage: (error: CorruptionError) => void = () => {};
   /** Called during an entry that may have changed the system bucket. The callback must not write. */
   onSystemChange: () => void = () => {};
+  /** Called during an entry for each store key that it writes, except by a plain SET. The callback must not read or write. */
+  onKeyWritten: (key: Uint8Array) => void = () => {};
 
   /** The state machine's own records could not be read. It is unusable until `reload`. */
   readonly isUnreadable: boolean;
@@ -117,7 +119,7 @@ export class StateMachine {
     };
     this.#store = new Upkeep(digest === null ? store : new DigestedStore(store, digest), this.#state);
     this.#journal = new Journal(store.appliedIndex, journalLimits);
-    this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal), this.#state);
+    this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal, this), this.#state);
   }
 
   /** Call it after a raft snapshot has replaced the store. */
@@ -217,7 +219,7 @@ export class StateMachine {
 
   #useJournal(journal: Journal): void {
     this.#journal = journal;
-    this.#keys = new LiveKeys(new JournaledCells(this.#store, journal), this.#state);
+    this.#keys = new LiveKeys(new JournaledCells(this.#store, this.#journal, this), this.#state);
   }
 
   /** Whether stale entries of the expiry index take much of the disk. Reads a few keys. */

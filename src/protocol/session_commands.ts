@@ -44,6 +44,8 @@ export function once(id: Uint8Array, count: Uint8Array, command: ClientCommand):
   if (number === null) return badNumber('number', count);
   if (command.verb === 'invalid') return command;
   if (command.verb === 'exec') return { verb: 'exec', once: { session, number } };
+  if (command.verb === 'ask' && command.waitMs > 0 && isOnceWrite(command.request))
+    return invalid('SESSION DO cannot wait: use the form of the command that does not block');
   if (command.verb === 'ask' && isOnceWrite(command.request)) {
     return ask({ type: 'session-write', session, number, write: command.request }, command.form);
   }

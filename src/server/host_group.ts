@@ -21,6 +21,7 @@ import type { ShardHooks } from '../replica/replica_options.ts';
 import { encodeSnapshotMessage } from '../replica/transfer/codec.ts';
 import { DEFAULT_SNAPSHOT_LIMITS, finishInstall } from '../replica/transfer/snapshots.ts';
 import { luaInterpreter } from '../script/interpreter.ts';
+import type { KeyWatches } from './blocking/key_watches.ts';
 import type { DiskMonitor } from './disk/disk_monitor.ts';
 import type { CursorTable } from './front/cursor_table.ts';
 import type { GroupParts, HostedGroup } from './hosted_group.ts';
@@ -44,6 +45,7 @@ export interface SharedParts {
   readonly diskMonitor: DiskMonitor;
   readonly backfillPace: BackfillPace;
   readonly vectorMemory: VectorMemory;
+  readonly watches: KeyWatches;
   readonly cursors: () => CursorTable;
   readonly first: () => HostedGroup;
   readonly onCrossSlot: () => void;
@@ -83,6 +85,7 @@ export function hostGroup(
     members.length === 1 && shard === null ? 'throw' : 'wait',
     new StateDigest(options.digestWindowEntries),
   );
+  stateMachine.onKeyWritten = (key) => shared.watches.noteWrite(group, key, store.appliedIndex);
   const replica = new Replica({
     id,
     founders: foundersOf(group, options),

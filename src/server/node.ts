@@ -21,6 +21,7 @@ import { BackfillPace } from '../replica/backfill_pace.ts';
 import type { HardStateFile } from '../replica/hard_state_file.ts';
 import { MessageEncoder } from '../replica/message_codec.ts';
 import type { Replica } from '../replica/replica.ts';
+import { KeyWatches } from './blocking/key_watches.ts';
 import { DiskMonitor } from './disk/disk_monitor.ts';
 import { encodeDiskReport } from './disk/disk_report.ts';
 import { FrontDoor } from './front/front_door.ts';
@@ -103,6 +104,11 @@ export class Node {
       for (const { store } of this.#groups.values()) store.rest();
     };
     const cursors = () => this.#door.cursors;
+    const watches = new KeyWatches({
+      clock: options.clock,
+      groups: this.#groups,
+      send: (to, message) => peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message }),
+    });
     const shared: SharedParts = {
       options,
       log,
@@ -110,6 +116,7 @@ export class Node {
       diskMonitor,
       encoder: new MessageEncoder(),
       vectorMemory,
+      watches,
       backfillPace: new BackfillPace(options.vectors?.backfillPauseMs),
       cursors,
       onFailure,
@@ -156,6 +163,7 @@ export class Node {
         max: options.descriptorsMax ?? Number.POSITIVE_INFINITY,
         shards: () => shards.map.all.length,
       }),
+      watches,
       port: () => this.port,
       commonRevision: () => peers.commonRevision(),
       status: () => this.status(),
@@ -168,6 +176,7 @@ export class Node {
       routers: this.#routers,
       shards,
       diskMonitor,
+      watches,
     });
     shards.gossip.hasUsers = this.#door.users.revision > 0;
     this.#door.users.onChange = () => {
@@ -356,6 +365,7 @@ export class Node {
     for (const { replica } of this.#groups.values()) replica.stop();
     this.#shards.stop();
     this.#door.feedWaits.stop();
+    this.#door.blocked.stop();
     this.#peers.close(how);
     this.#listeners.closeConnections(how);
     if (how === 'at-once') for (const { store } of this.#groups.values()) store.close();

@@ -262,7 +262,11 @@ export class Translator {
     if (found !== undefined)
       return invalid(`${found.verb} needs a connection of its own: use the driver's options and methods`);
     return command.verb === 'ask' && command.waitMs > 0
-      ? invalid("FEED cannot wait here: use the driver's feed")
+      ? invalid(
+          command.request.type === 'feed'
+            ? "FEED cannot wait here: use the driver's feed"
+            : `${context.used[0].verb} cannot wait here: use its form that does not block, or a Redis client`,
+        )
       : command;
   }
 

@@ -10,6 +10,8 @@ import type { GroupId } from '../../log/entry.ts';
 import { type Commands, DEFAULT_LIMITS, type ProtocolLimits } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
 import { ScriptCache } from '../../script/script_cache.ts';
+import { BlockedClients } from '../blocking/blocked_clients.ts';
+import type { KeyWatches } from '../blocking/key_watches.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { ConnectionLimit } from '../listening/connection_limit.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
@@ -35,6 +37,7 @@ export interface NodeView {
   readonly shards: Shards;
   readonly connections: ConnectionLimit;
   readonly vectorMemory: VectorMemory;
+  readonly watches: KeyWatches;
   readonly port: () => number;
   /** The peer revision that every member is known to understand. */
   readonly commonRevision: () => number;
@@ -69,6 +72,7 @@ export class FrontDoor {
   readonly memory: ClientMemory;
   readonly backups: BackupSource;
   readonly feedWaits: FeedWaits;
+  readonly blocked: BlockedClients;
   readonly scripts = new ScriptCache();
   readonly scriptChecks: ScriptChecks;
   /** Each client with its session. `end` closes a session after its pending replies. */
@@ -105,6 +109,12 @@ export class FrontDoor {
     this.memory = new ClientMemory(node.vectorMemory, () => this.clients.values(), options);
     this.backups = new BackupSource(options, node.shards);
     this.feedWaits = new FeedWaits(clock, node.shards.map);
+    this.blocked = new BlockedClients({
+      clock,
+      shards: node.shards,
+      watches: node.watches,
+      onFailure: node.onFailure,
+    });
     this.scriptChecks = new ScriptChecks({ clock, runner: options.luaRunner, onFailure: node.onFailure });
     this.startedAtMs = clock.monotonicMs();
   }

@@ -49,7 +49,11 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       uptime_in_seconds: seconds,
       uptime_in_days: Math.floor(seconds / 86_400),
     },
-    Clients: { connected_clients: door.clients.size, maxclients: node.connections.limit, blocked_clients: 0 },
+    Clients: {
+      connected_clients: door.clients.size,
+      maxclients: node.connections.limit,
+      blocked_clients: door.blocked.count,
+    },
     Memory: {
       ...(usage && { used_memory: usage.memoryBytes, used_memory_rss: usage.memoryBytes }),
       number_of_cached_scripts: door.scripts.size,

@@ -4,6 +4,7 @@ import type { GroupId } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { decodeMessage } from '../../replica/message_codec.ts';
 import { decodeSnapshotMessage } from '../../replica/transfer/codec.ts';
+import type { KeyWatches } from '../blocking/key_watches.ts';
 import type { DiskMonitor } from '../disk/disk_monitor.ts';
 import { decodeDiskReport } from '../disk/disk_report.ts';
 import type { HostedGroup } from '../hosted_group.ts';
@@ -18,11 +19,12 @@ export interface Recipients {
   readonly routers: ReadonlyMap<GroupId, Router>;
   readonly shards: Shards;
   readonly diskMonitor: DiskMonitor;
+  readonly watches: KeyWatches;
 }
 
 /** @throws EnvelopeError `FORMAT` if the frame's content is malformed. */
 export function deliverFrame(
-  { groups, routers, shards, diskMonitor }: Recipients,
+  { groups, routers, shards, diskMonitor, watches }: Recipients,
   from: NodeId,
   frame: PeerFrame,
   answer: Answer,
@@ -40,6 +42,7 @@ export function deliverFrame(
       if (report !== null) diskMonitor.onReport(from, report);
       const pulse = decodePulse(frame.message);
       if (pulse !== null) shards.gossip.onPulse(from, pulse);
+      watches.onMessage(from, frame.message);
       const message = decodeSnapshotMessage(frame.message);
       if (message !== null) groups.get(frame.group)?.replica.stepSnapshot(from, message);
       return;

@@ -14,7 +14,7 @@ const SCAN_ITEMS_MAX = 1000;
 export function classOf(command: ClientCommand): CommandClass {
   switch (command.verb) {
     case 'ask':
-      return classOfRequest(command.request);
+      return isBlocking(command) ? 'alone' : classOfRequest(command.request);
     case 'eval':
     case 'evalsha':
       return 'write';
@@ -27,6 +27,11 @@ export function classOf(command: ClientCommand): CommandClass {
     default:
       return 'local';
   }
+}
+
+/** Whether the command waits for something to take or read, as BLPOP does. */
+export function isBlocking(command: ClientCommand): boolean {
+  return command.verb === 'ask' && command.waitMs > 0 && isPoint(command.request);
 }
 
 function classOfRequest(request: Request): CommandClass {

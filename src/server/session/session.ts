@@ -14,13 +14,13 @@ import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
-import { isWrite } from '../../kv/operation.ts';
-import type { ReadTerms, Request } from '../../kv/request.ts';
+import { isPoint, isWrite } from '../../kv/operation.ts';
+import type { Point, ReadTerms, Request } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { isUnavailable } from '../../kv/run.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import type { ClientCodec, CommandParser, RetryAdvice } from '../../protocol/client_codec.ts';
-import type { ClientCommand } from '../../protocol/command.ts';
+import type { Ask, ClientCommand } from '../../protocol/command.ts';
 import { failureReply, type Reply } from '../../protocol/reply.ts';
 import { ALLOWANCE_BYTES, type MemoryHolder } from '../front/client_memory.ts';
 import { ClientState } from '../front/client_state.ts';
@@ -28,7 +28,7 @@ import type { FrontDoor } from '../front/front_door.ts';
 import { isFailure, LeaderWait } from '../front/leader_wait.ts';
 import { TASKS } from '../handlers/handlers.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
-import { bytesOfCommand, type CommandClass } from './command_class.ts';
+import { bytesOfCommand, type CommandClass, isBlocking } from './command_class.ts';
 import { CommandReader } from './command_reader.ts';
 import { Conversation, isRequest } from './conversation.ts';
 import { PendingRun } from './pending_run.ts';
@@ -42,6 +42,11 @@ const WAITING_BYTES = size('session-waiting-bytes', 64 * 1024, 256);
 const TASK_NOT_STARTED = failureReply('unavailable', 'the node is stopping');
 const TASK_INTERRUPTED = failureReply('unknown', 'unknown outcome: the node stops before this is done');
 const RIGHTS_CHANGED = errorResult('unavailable', 'the user was changed during the read: ask again');
+
+const INPUT_ENDED = errorResult(
+  'unavailable',
+  'a blocking command needs an open connection, and this one is closing',
+);
 
 export class Session implements ConnectionHandler, MemoryHolder {
   countedBytes = 0;
@@ -109,6 +114,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#ending = 'closed';
     this.#isDestroyed = true;
     this.#client.wait.onClosed();
+    this.#door.blocked.release(this.#client, INPUT_ENDED);
     this.#client.parser.abandon();
     this.#connection.destroy();
   }
@@ -117,6 +123,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   end(): void {
     if (this.#ending !== 'no') return;
     this.#ending = 'after-answers';
+    this.#door.blocked.release(this.#client, INPUT_ENDED);
     if (this.#hasUnread) this.#close();
     else this.#door.clock.later(this.#proceed);
   }
@@ -155,6 +162,8 @@ export class Session implements ConnectionHandler, MemoryHolder {
   onEnd(): void {
     if (this.#reader.input === 'open') this.#reader.input = 'ended';
     this.#client.wait.onInputEnded();
+    // A client that was killed looks the same, and must not take an element.
+    this.#door.blocked.release(this.#client, INPUT_ENDED);
     this.#proceed();
   }
 
@@ -162,6 +171,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#ending = 'closed';
     this.#isDestroyed = true;
     this.#door.feedWaits.cancel(this.#client);
+    this.#door.blocked.release(this.#client, INPUT_ENDED);
     this.#client.wait.onClosed();
     this.#door.clients.delete(this.#client);
     this.#door.memory.update(this);
@@ -234,6 +244,8 @@ export class Session implements ConnectionHandler, MemoryHolder {
   }
 
   #mayJoin(command: ClientCommand, kind: CommandClass): boolean {
+    // Earlier replies must not wait with it.
+    if (kind === 'alone' && this.#run.slots.length > 0 && isBlocking(command)) return false;
     if (this.#run.requests.length === 0)
       return this.#confirmation !== null || this.#conversation.hasFreshUsersFor(command);
     const request = kind === 'alone' ? null : this.#conversation.preview(command);
@@ -297,7 +309,26 @@ export class Session implements ConnectionHandler, MemoryHolder {
         isEnding: () => this.#ending !== 'no',
         done: this.#onResults,
       });
-    } else this.#client.route(requests, this.#onResults);
+    } else if (command.verb === 'ask' && command.waitMs > 0 && isPoint(request))
+      this.#block(command, request);
+    else this.#client.route(requests, this.#onResults);
+  }
+
+  #block(command: Ask, request: Point): void {
+    const client = this.#client;
+    if (this.#reader.input === 'ended' || this.#ending !== 'no') {
+      this.#onResults([INPUT_ENDED]);
+      return;
+    }
+    this.#door.blocked.start(request, command.waitMs, {
+      client,
+      // Nothing is parsed while the command waits, so `used` stays its own.
+      refusal: () => (client.rights?.check(command, client.parser.used) === null ? null : RIGHTS_CHANGED),
+      done: (result, attemptMs) => {
+        this.#startedAtMs = attemptMs;
+        this.#onResults([result]);
+      },
+    });
   }
 
   #yieldTurn(): void {

@@ -6,6 +6,7 @@
  * by one in slot order, and wait. So no cycle of waits can form. The client is answered as soon as the home has committed,
  * since the other shards keep the keys locked until they have the writes.
  */
+import { addTo } from '../../base/add_to.ts';
 import { maybe, sometimes } from '../../base/rare.ts';
 import { slotOf } from '../../codec/slots.ts';
 import { answerTooLong } from '../../kv/answers.ts';
@@ -34,7 +35,7 @@ import type { Requester } from '../routing/router_job.ts';
 import type { Shard } from './shard.ts';
 import { type Call, call, isError, type ShardCalls, type Task } from './shard_calls.ts';
 import type { ShardMap } from './shard_map.ts';
-import { addTo, type ShardOf, TransactionPlan } from './transaction_plan.ts';
+import { type ShardOf, TransactionPlan } from './transaction_plan.ts';
 
 export type Spanning = Point | OnceWrite;
 

@@ -5,6 +5,7 @@
  * As with a router, the caller gets the results of a prefix and sends the rest again. The results that other shards have
  * given beyond that prefix are kept for then.
  */
+import { addTo } from '../../base/add_to.ts';
 import { isOnceWrite, isPoint, isWrite } from '../../kv/operation.ts';
 import { isEvaluated, type Request } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
@@ -19,7 +20,6 @@ import { Shard } from './shard.ts';
 import { call, isError, type Target, type Task, withShardName } from './shard_calls.ts';
 import { readFor } from './shard_reads.ts';
 import type { Shards } from './shards.ts';
-import { addTo } from './transaction_plan.ts';
 
 /** The pause before a request is sent again whose shard this node does not know yet. */
 const RETRY_MS = 5;

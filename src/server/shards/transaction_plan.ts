@@ -2,6 +2,7 @@
  * Divides the commands of a transaction among its shards, in rounds. Most transactions need one. A command whose writes
  * depend on what it reads in another shard, such as RENAME, ends a round, and its writes open the next.
  */
+import { addTo } from '../../base/add_to.ts';
 import { assert } from '../../base/assert.ts';
 import { keysOf, operationOf } from '../../kv/operation.ts';
 import type { Point } from '../../kv/request.ts';
@@ -29,13 +30,6 @@ export function divide(point: Point, shardOf: ShardOf): Division {
   const division = operationOf(point).divide?.(point, group);
   assert(division !== undefined, 'a command of several keys can be divided', { type: point.type });
   return division;
-}
-
-/** Adds the item to the key's list, and returns its position there. */
-export function addTo<Key, Item>(lists: Map<Key, Item[]>, key: Key, item: Item): number {
-  const list = lists.get(key) ?? [];
-  lists.set(key, list);
-  return list.push(item) - 1;
 }
 
 export class TransactionPlan {

@@ -1,0 +1,48 @@
+/**
+ * Tries blocking commands on a draft, to learn which of them would get an answer. A node asks this before it proposes a waiting
+ * client's command again, so a write costs no log entry for each client that it does not serve. The answer is only a hint: keys
+ * other than the named one may belong to other shards.
+ */
+
+import { Draft } from './draft.ts';
+import * as field from './field_codecs.ts';
+import { LiveKeys } from './live_keys.ts';
+import { highestRevision, isPoint, type Operation, operation, runPoint } from './operation.ts';
+import { nested } from './request_codec.ts';
+import type { Result } from './result.ts';
+import { isWork } from './slices.ts';
+import type { Work } from './work.ts';
+
+declare module './request.ts' {
+  interface PointReads {
+    /** Answers a flag for each point, each tried after those before it. The list ends early once the key has nothing left. */
+    readiness: OfKey & { readonly points: readonly Point[] };
+  }
+}
+
+const POINT_COST = 10;
+
+export const READINESS: Operation = operation('readiness', {
+  is: 'point-read',
+  fields: { ...field.ofKey, points: field.list(nested(isPoint, 'a trial of blocking commands')) },
+  revision: ({ points }) => highestRevision(points),
+  *run(keys, { bucket, key, points }): Work<Result> {
+    const drafted = new LiveKeys(new Draft(keys.cells), { ...keys.state });
+    // A write at an earlier revision would be hidden by a pending drop of its bucket.
+    drafted.revision = Number.MAX_SAFE_INTEGER;
+    const items: Result[] = [];
+    for (const point of points) {
+      const started = runPoint(drafted, point);
+      const isReady = !isEmptyAnswer(isWork(started) ? yield* started : started);
+      items.push({ type: 'flag', value: isReady });
+      if (!isReady && drafted.find(bucket, key) === null) break;
+      yield POINT_COST;
+    }
+    return { type: 'list', items };
+  },
+});
+
+/** Whether a blocking command has found nothing, and goes on waiting. */
+export function isEmptyAnswer(result: Result): boolean {
+  return result.type === 'nothing' || (result.type === 'value' && result.value === null);
+}

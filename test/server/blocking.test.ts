@@ -1,0 +1,153 @@
+import { describe, expect, it } from 'vitest';
+import { type ShardClient, ShardRig } from '../shards/rig.ts';
+
+/** Sends a blocking command, and checks that it waits. */
+function block(rig: ShardRig, node: number, command: string): ShardClient {
+  const client = rig.client(node);
+  client.send(command);
+  rig.run(50);
+  expect(client.poll()).toBeUndefined();
+  return client;
+}
+
+/** Below a heartbeat, and far below the second after which a node asks the leader unprompted. */
+function soon(rig: ShardRig, client: ShardClient): unknown {
+  rig.run(20);
+  return client.poll();
+}
+
+function lastIndex(rig: ShardRig): number {
+  return rig.machine(rig.leader()).node?.groupLog.lastIndex ?? 0;
+}
+
+describe('a blocked client', () => {
+  it.each([1, 2, 3])('at node %i is woken by a push at any node', (node) => {
+    const rig = new ShardRig(3);
+    const waiter = block(rig, node, 'BLPOP a q 0');
+    expect(rig.client(2).ask('RPUSH q x')).toBe(1);
+    expect(soon(rig, waiter)).toEqual(['q', 'x']);
+  });
+
+  it('is served first come, first served, and costs one log entry for each element', () => {
+    const rig = new ShardRig(3);
+    const node = (rig.leader() % 3) + 1;
+    const waiters = Array.from({ length: 6 }, () => block(rig, node, 'BLPOP q 0'));
+    const before = lastIndex(rig);
+    const late = rig.client(node);
+    // The pusher's own BLPOP arrives before the sleepers' pops.
+    late.send('RPUSH q a b c', 'BLPOP q 0');
+    rig.run(100);
+    expect(waiters.map((waiter) => waiter.poll()?.[1])).toEqual([
+      'a',
+      'b',
+      'c',
+      undefined,
+      undefined,
+      undefined,
+    ]);
+    expect(lastIndex(rig) - before).toBe(4);
+    rig.client().ask('RPUSH q d e f g');
+    rig.run(100);
+    expect([...waiters.slice(3).map((waiter) => waiter.poll()[1]), late.poll(), late.poll()]).toEqual([
+      'd',
+      'e',
+      'f',
+      3,
+      ['q', 'g'],
+    ]);
+  });
+
+  it('answers null at its timeout, after the replies before it and before those after it', () => {
+    const rig = new ShardRig(3);
+    const client = rig.client();
+    client.send('PING', 'BLPOP q 0.5', 'PING');
+    rig.run(400);
+    expect([client.poll(), client.poll()]).toEqual(['PONG', undefined]);
+    expect(rig.client().fields('INFO clients').blocked_clients).toBe('1');
+    rig.run(200);
+    expect([client.poll(), client.poll()]).toEqual([null, 'PONG']);
+    expect(client.fields('INFO clients').blocked_clients).toBe('0');
+  });
+
+  it.each(['end', 'endSending'] as const)('takes nothing after its connection is closed by %s', (how) => {
+    const rig = new ShardRig(3);
+    const [gone, next] = [block(rig, 1, 'BLPOP q 0'), block(rig, 1, 'BLPOP q 0')];
+    gone.send('BLPOP q 0');
+    gone.raw[how]();
+    rig.run(20);
+    rig.client().ask('RPUSH q a b');
+    expect([soon(rig, next), rig.client().ask('LRANGE q 0 -1')]).toEqual([['q', 'a'], ['b']]);
+  });
+
+  it('is woken by MULTI, a script, RENAME and another waiter', () => {
+    const rig = new ShardRig(3);
+    const writer = rig.client();
+    for (const writes of [
+      ['MULTI', 'RPUSH q x', 'EXEC'],
+      [['EVAL', "redis.call('RPUSH', 'q', 'x')", '0']],
+      ['RPUSH other x', 'RENAME other q'],
+    ]) {
+      const [first, second] = [block(rig, 2, 'BLMOVE q r LEFT LEFT 0'), block(rig, 3, 'BRPOP r 0')];
+      writer.pipeline(...writes);
+      expect([soon(rig, first), soon(rig, second)]).toEqual(['x', ['r', 'x']]);
+    }
+  });
+
+  it('does not wait in MULTI or a script, and is refused in a session', () => {
+    const client = new ShardRig(1).client();
+    expect(client.pipeline('MULTI', 'BLPOP q 0', 'EXEC')[2]).toEqual([null]);
+    expect(client.ask(['EVAL', "return redis.call('BLPOP', 'q', 0)", '0'])).toBeNull();
+    expect(client.ask(`SESSION DO ${client.ask('SESSION OPEN')} 1 BLPOP q 0`)).toMatch(/cannot wait/);
+  });
+
+  it('takes nothing once its user has lost the key', () => {
+    const rig = new ShardRig(1);
+    const admin = rig.client();
+    admin.ask('ACL SETUSER ann on nopass ~* +@all');
+    const waiter = rig.client();
+    waiter.ask('AUTH ann x');
+    waiter.send('BLPOP q 0');
+    rig.run(50);
+    admin.pipeline('ACL SETUSER ann resetkeys ~other', 'RPUSH q x');
+    expect([soon(rig, waiter), admin.ask('LLEN q')]).toEqual([expect.stringMatching(/user was changed/), 1]);
+  });
+
+  it('survives a change of leader', () => {
+    const rig = new ShardRig(3);
+    const leader = rig.leader();
+    const node = (leader % 3) + 1;
+    const waiter = block(rig, node, 'BLPOP q 0');
+    rig.crash(leader);
+    rig.run(5000);
+    expect(waiter.poll()).toBeUndefined();
+    rig.client(node).ask('RPUSH q x');
+    expect(soon(rig, waiter)).toEqual(['q', 'x']);
+  });
+
+  it('gets an error once its node has had no leader for ten seconds', () => {
+    const rig = new ShardRig(3);
+    const waiter = block(rig, 1, 'BLPOP q 0');
+    for (const id of [2, 3]) rig.crash(id);
+    rig.run(9000);
+    expect(waiter.poll()).toBeUndefined();
+    expect(waiter.next()).toMatch(/no leader/);
+  });
+
+  it('survives splits, and is woken at a node without a replica of its keys', () => {
+    const rig = new ShardRig(5);
+    const nodes = [1, 2, 3, 4, 5];
+    const waiters = nodes.map((node) => block(rig, node, `BLPOP {a}${node} {b}${node} 0`));
+    rig.operate('SHARD SET REPLICAS 3', 'SHARD SPLIT INTO 2');
+    // The leaders are balanced first, and then the nodes renew their watches.
+    rig.run(5000);
+    const writer = rig.client();
+    expect(writer.shards().map(({ voters }) => voters.length)).toEqual([3, 3]);
+    for (const [at, node] of nodes.entries()) {
+      writer.ask(`RPUSH {b}${node} x`);
+      expect(soon(rig, waiters[at])).toEqual([`{b}${node}`, 'x']);
+      const again = block(rig, node, 'BLPOP {a}q 0');
+      writer.ask('RPUSH {a}q y');
+      expect(soon(rig, again)).toEqual(['{a}q', 'y']);
+    }
+  });
+});
