@@ -11,7 +11,7 @@ const TIMED = ['test/process/{large_values,limits,long_scripts,operation_counts,
 
 /** Tests that take long, or need more than Node. `npm test` leaves them to `npm run test:all`. */
 const SLOW = [
-  'test/{process,package,deploy,bench,threads,drivers}/**/*.test.ts',
+  'test/{process,package,deploy,bench,threads,drivers,jobs}/**/*.test.ts',
   'test/sim/{mutants,trials,model_check}/**/*.test.ts',
   'test/sim/{commands,world,campaign,shrink,scenarios,memory,comparison,compile}.test.ts',
   'test/sim/{nemesis,profiles,history_watch,faults,disk_crash,lab,members,report/recorder}.test.ts',
