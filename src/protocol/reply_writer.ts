@@ -5,6 +5,7 @@
 
 import { copyRange, utf8 } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes } from '../codec/slab.ts';
+import { formatDouble } from './double_text.ts';
 import { inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
@@ -41,7 +42,7 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     case 'no-array':
       return protocol === 2 ? NO_ARRAY_BYTES : NULL_BYTES;
     case 'double': {
-      const text = String(reply.value).replace('Infinity', 'inf').replace('NaN', 'nan');
+      const text = formatDouble(reply.value);
       return protocol === 2 ? writeBulk(utf8(text)) : utf8(`,${text}\r\n`);
     }
     case 'big-number':

@@ -3,6 +3,7 @@
 import { fromUtf8, utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/result.ts';
 import { decodeScriptError } from '../kv/result_codec.ts';
+import { formatDouble } from '../protocol/double_text.ts';
 import { inResp3, itemsInResp2, type Reply } from '../protocol/reply.ts';
 import { inForm } from '../protocol/script_forms.ts';
 import type { RunningScript } from './running_script.ts';
@@ -28,7 +29,7 @@ export function valueOfReply(reply: Reply, script: RunningScript): Value {
     case 'boolean':
       return isResp2 ? Number(reply.value) : reply.value;
     case 'double':
-      return isResp2 ? String(reply.value) : tagged('double', reply.value);
+      return isResp2 ? formatDouble(reply.value) : tagged('double', reply.value);
     case 'big-number':
       return isResp2 ? reply.text : tagged('big_number', reply.text);
     case 'verbatim': {

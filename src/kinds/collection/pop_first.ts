@@ -16,7 +16,7 @@ import { COLLECTIONS_REVISION } from './stored_collection.ts';
 declare module '../../kv/request.ts' {
   interface PointReads {
     /** Answers the position of the first key that exists, or `NOTHING`. The keys must lie in one shard. */
-    'first-existing': { readonly bucket: string; readonly keys: readonly Uint8Array[] };
+    'first-existing': OfKeys;
   }
 }
 

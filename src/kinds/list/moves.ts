@@ -28,13 +28,8 @@ import {
 
 declare module '../../kv/request.ts' {
   interface PointWrites {
-    'list-move': {
-      readonly bucket: string;
-      /** The source and the destination. */
-      readonly keys: readonly Uint8Array[];
-      readonly from: End;
-      readonly to: End;
-    };
+    /** The keys are the source and the destination. */
+    'list-move': OfKeys & { readonly from: End; readonly to: End };
   }
 }
 

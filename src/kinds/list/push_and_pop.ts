@@ -41,7 +41,7 @@ declare module '../../kv/request.ts' {
     };
     'list-pop': OfKey & Taking;
     /** Pops from the first key that exists, and answers that key too. */
-    'list-pop-first': Taking & { readonly bucket: string; readonly keys: readonly Uint8Array[] };
+    'list-pop-first': Taking & OfKeys;
   }
 }
 
