@@ -2,5 +2,25 @@
 
 import type { Kind } from '../../protocol/entry.ts';
 import { collectionKind } from '../collection/whole_value.ts';
+import { ADDING } from './adding.ts';
+import { CLAIMING } from './claiming.ts';
+import { EDITING } from './editing.ts';
+import { GROUP_COMMANDS } from './group_commands.ts';
+import { INFO_COMMANDS } from './info.ts';
+import { PENDING } from './pending.ts';
+import { RANGES } from './ranges.ts';
+import { READING } from './reading.ts';
 
-export const STREAM: Kind = { value: collectionKind('stream', ['stream', 'stream']), entries: [] };
+export const STREAM: Kind = {
+  value: collectionKind('stream', ['stream', 'stream']),
+  entries: [
+    ...ADDING,
+    ...EDITING,
+    ...RANGES,
+    ...READING,
+    ...GROUP_COMMANDS,
+    ...PENDING,
+    ...CLAIMING,
+    ...INFO_COMMANDS,
+  ],
+};

@@ -1,0 +1,265 @@
+/** XADD and XTRIM, which share their options. */
+
+import { compareBytes } from '../../codec/bytes.ts';
+import { NO_VALUE, ZERO } from '../../kv/answers.ts';
+import * as field from '../../kv/field_codecs.ts';
+import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import type { Work } from '../../kv/work.ts';
+import {
+  checkKeys,
+  checkValue,
+  type Invalid,
+  invalid,
+  isInvalid,
+  isWord,
+  NOT_AN_INTEGER,
+  wrongCount,
+} from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { countResult } from '../collection/answer_list.ts';
+import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import type { Tree } from '../collection/tree.ts';
+import { ALL, BLIND_WRITE, WRITES } from './command_parts.ts';
+import { packFields } from './entry_fields.ts';
+import { increased, Stream, timeOf } from './stream.ts';
+import {
+  adjacentId,
+  HALF_BYTES,
+  type Id,
+  INVALID_ID,
+  idAt,
+  idOrNullField,
+  idResult,
+  isSign,
+  isZero,
+  parseId,
+} from './stream_id.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointWrites {
+    'stream-add': OfKey &
+      Trimming & {
+        /** Null: it is generated. */
+        readonly id: Id | null;
+        /** Only the milliseconds of `id` count. */
+        readonly generatesSequence: boolean;
+        /** See `entry_fields.ts`. */
+        readonly fields: Uint8Array;
+        readonly createsStream: boolean;
+      };
+    'stream-trim': OfKey & Trimming;
+  }
+}
+
+/** At most one of `maxLength` and `minId` is set. */
+interface Trimming {
+  maxLength: number | null;
+  minId: Id | null;
+  /** The most entries that approximate trimming removes. Null: trimming is exact. */
+  approximateLimit: number | null;
+}
+
+interface Options extends Trimming {
+  createsStream: boolean;
+  /** The position of the first argument after the options. */
+  end: number;
+}
+
+/** Approximate trimming removes a multiple of this, as Redis does with full nodes. It decides what a log entry does: never change it. */
+const TRIM_STEP = 100;
+const DEFAULT_TRIM_LIMIT = 100 * TRIM_STEP;
+const TRIMMING = {
+  maxLength: field.numberOrNull,
+  minId: idOrNullField,
+  approximateLimit: field.numberOrNull,
+};
+const TRIM_USAGE = 'MAXLEN|MINID [=|~] threshold [LIMIT count]';
+
+export const ADDING = [
+  entry('stream-add', {
+    commands: {
+      XADD: {
+        ...fast(WRITES),
+        help: [`key [NOMKSTREAM] [${TRIM_USAGE}] *|id field value...`, 'Appends an entry to a stream'],
+        args: [4, ANY],
+        parse: parseAdd,
+      },
+    },
+    ...BLIND_WRITE,
+    fields: {
+      ...field.ofKey,
+      id: idOrNullField,
+      generatesSequence: field.flag,
+      fields: field.bytes,
+      createsStream: field.flag,
+      ...TRIMMING,
+    },
+    run: add,
+  }),
+  entry('stream-trim', {
+    commands: {
+      XTRIM: {
+        ...WRITES,
+        help: [`key ${TRIM_USAGE}`, "Removes a stream's oldest entries"],
+        args: [3, ANY],
+        parse: parseTrim,
+      },
+    },
+    ...BLIND_WRITE,
+    fields: { ...field.ofKey, ...TRIMMING },
+    *run(keys, write) {
+      const stream = Stream.open(keys, write);
+      const count = countTrimmed(stream.entries, write);
+      if (count === 0) return ZERO;
+      yield* stream.entries.removeRange(0, count);
+      yield* stream.save();
+      return countResult(count);
+    },
+  }),
+];
+
+function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+  const options = parseOptions(args, verb);
+  if (isInvalid(options)) return options;
+  const { end, createsStream, maxLength, minId, approximateLimit } = options;
+  const words = args.length - end - 1;
+  if (words < 2 || words % 2 === 1) return wrongCount(verb);
+  const id = parseNewId(args[end]);
+  if (id !== null && isInvalid(id)) return id;
+  const generatesSequence = id !== null && endsWithStar(args[end]);
+  if (id !== null && !generatesSequence && isZero(id))
+    return invalid('The ID specified in XADD must be greater than 0-0');
+  const [key] = args;
+  const fields = packFields(args, end + 1);
+  return (
+    checkKeys([key], context) ??
+    checkValue(fields, context) ??
+    ask({
+      type: 'stream-add',
+      bucket: context.bucket,
+      key,
+      id,
+      generatesSequence,
+      fields,
+      createsStream,
+      maxLength,
+      minId,
+      approximateLimit,
+    })
+  );
+}
+
+/** Null for `*`. `ms-*` gives the first id of that millisecond. */
+function parseNewId(word: Uint8Array): Id | Invalid | null {
+  if (isSign(word, '*')) return null;
+  if (!endsWithStar(word)) return parseId(word);
+  const dash = word.indexOf('-'.charCodeAt(0));
+  return dash === word.length - 2 ? parseId(word.subarray(0, dash)) : INVALID_ID;
+}
+
+function endsWithStar(word: Uint8Array): boolean {
+  return word[word.length - 1] === '*'.charCodeAt(0);
+}
+
+function parseTrim(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+  const options = parseOptions(args, verb);
+  if (isInvalid(options)) return options;
+  const { maxLength, minId, approximateLimit } = options;
+  const [key] = args;
+  return (
+    checkKeys([key], context) ??
+    ask({ type: 'stream-trim', bucket: context.bucket, key, maxLength, minId, approximateLimit })
+  );
+}
+
+/** XADD's options end at its id. */
+function parseOptions(args: readonly Uint8Array[], verb: string): Options | Invalid {
+  const options: Options = {
+    maxLength: null,
+    minId: null,
+    approximateLimit: null,
+    createsStream: true,
+    end: 1,
+  };
+  let limit: number | null = null;
+  for (let at = 1; at < args.length; options.end = ++at) {
+    const word = args[at];
+    const more = args.length - at - 1;
+    if (more > 0 && (isWord(word, 'MAXLEN') || isWord(word, 'MINID'))) {
+      if (trims(options))
+        return invalid('syntax error, MAXLEN and MINID options at the same time are not compatible');
+      const isApproximate = more > 1 && isSign(args[at + 1], '~');
+      if (isApproximate) options.approximateLimit = DEFAULT_TRIM_LIMIT;
+      at += isApproximate || (more > 1 && isSign(args[at + 1], '=')) ? 2 : 1;
+      const refusal = parseThreshold(options, word, args[at]);
+      if (refusal !== null) return refusal;
+    } else if (more > 0 && isWord(word, 'LIMIT')) {
+      limit = parseIndex(args[++at]);
+      if (limit === null) return NOT_AN_INTEGER;
+      if (limit < 0) return invalid('The LIMIT argument must be >= 0.');
+    } else if (verb === 'XTRIM') return SYNTAX_ERROR;
+    else if (isWord(word, 'NOMKSTREAM')) options.createsStream = false;
+    else if (parseNewId(word) === INVALID_ID) return INVALID_ID;
+    else break;
+  }
+  if (limit === null) return options;
+  if (limit > 0 && !trims(options))
+    return invalid('syntax error, LIMIT cannot be used without specifying a trimming strategy');
+  if (verb === 'XTRIM' && !trims(options))
+    return invalid('syntax error, XTRIM must be called with a trimming strategy');
+  if (options.approximateLimit === null)
+    return invalid('syntax error, LIMIT cannot be used without the special ~ option');
+  options.approximateLimit = limit === 0 ? ALL : limit;
+  return options;
+}
+
+function parseThreshold(trimming: Trimming, strategy: Uint8Array, threshold: Uint8Array): Invalid | null {
+  if (isWord(strategy, 'MAXLEN')) {
+    trimming.maxLength = parseIndex(threshold);
+    if (trimming.maxLength === null) return NOT_AN_INTEGER;
+    return trimming.maxLength < 0 ? invalid('The MAXLEN argument must be >= 0.') : null;
+  }
+  const minId = parseId(threshold);
+  if (isInvalid(minId)) return minId;
+  trimming.minId = minId;
+  return null;
+}
+
+function trims({ maxLength, minId }: Trimming): boolean {
+  return maxLength !== null || minId !== null;
+}
+
+function* add(keys: LiveKeys, write: RequestOf<'stream-add'>): Work<Result> {
+  const stream = write.createsStream ? Stream.open(keys, write) : Stream.find(keys, write);
+  if (stream === null) return NO_VALUE;
+  const id = chooseId(stream.lastId, write, timeOf(keys));
+  stream.entries.set(id, write.fields);
+  stream.lastId = id;
+  stream.entriesAdded = increased(stream.entriesAdded);
+  const trimmed = countTrimmed(stream.entries, write);
+  if (trimmed > 0) yield* stream.entries.removeRange(0, trimmed);
+  yield* stream.save();
+  return idResult(id);
+}
+
+function chooseId(lastId: Id, { id, generatesSequence }: RequestOf<'stream-add'>, nowMs: number): Id {
+  const wanted = id ?? idAt(nowMs);
+  if (compareBytes(wanted, lastId) > 0) return wanted;
+  const next = adjacentId(lastId, 1);
+  if (next === null)
+    throw new Refused('The stream has exhausted the last possible ID, unable to add more items');
+  if (id === null) return next;
+  if (generatesSequence && id.every((byte, at) => at >= HALF_BYTES || byte === next[at])) return next;
+  throw new Refused('The ID specified in XADD is equal or smaller than the target stream top item');
+}
+
+/** How many of the oldest entries go. It depends on counts alone, never on the tree's shape. */
+function countTrimmed(entries: Tree, { maxLength, minId, approximateLimit }: Trimming): number {
+  const excess = minId === null ? Math.max(0, entries.size - (maxLength ?? ALL)) : entries.rankOf(minId);
+  if (approximateLimit === null) return excess;
+  const allowed = Math.min(excess, approximateLimit);
+  return allowed - (allowed % TRIM_STEP);
+}

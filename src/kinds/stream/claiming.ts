@@ -1,0 +1,240 @@
+/** XCLAIM and XAUTOCLAIM, which give pending entries to another consumer. Both drop those that the stream no longer has. */
+
+import { compareBytes } from '../../codec/bytes.ts';
+import * as field from '../../kv/field_codecs.ts';
+import { parseInteger } from '../../kv/integer.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import type { Work } from '../../kv/work.ts';
+import { type Invalid, invalid, isInvalid, isWord, printable } from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { AnswerList } from '../collection/answer_list.ts';
+import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { ALL, checkGroup, checkName, OF_GROUP, type OfGroup, WRITE, WRITES } from './command_parts.ts';
+import { entryResult } from './entry_fields.ts';
+import { Group, idleMs, type Pending } from './group.ts';
+import { increased, timeOf } from './stream.ts';
+import { adjacentId, type Id, idField, idResult, parseBound, parseId, ZERO_ID } from './stream_id.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointWrites {
+    'stream-claim': Claim & ClaimOptions & { readonly ids: readonly Id[] };
+    'stream-auto-claim': Claim & { readonly start: Id; readonly count: number };
+  }
+}
+
+interface Claim extends OfGroup {
+  readonly consumer: Uint8Array;
+  readonly minIdleMs: number;
+  /** JUSTID: the answer has no fields, so the claim does not count as a delivery. */
+  readonly answersIds: boolean;
+}
+
+interface ClaimOptions {
+  answersIds: boolean;
+  /** FORCE: an entry that is not pending becomes so. */
+  isForced: boolean;
+  /** TIME, which overrides `idleMs`. */
+  deliveredAtMs: number | null;
+  idleMs: number;
+  /** RETRYCOUNT. */
+  deliveries: number | null;
+  /** The group advances to this id, if it is not there yet. */
+  lastId: Id;
+}
+
+const AUTO_COUNT = 100;
+/** Redis' bound of COUNT. */
+const AUTO_COUNT_MAX = 2n ** 59n - 1n;
+/** XAUTOCLAIM examines at most this many pending entries for each that it may claim. */
+const ATTEMPTS_PER_CLAIM = 10;
+/** No consumer has this number. */
+const NOBODY = 0;
+const CLAIM = { ...OF_GROUP, consumer: field.bytes, minIdleMs: field.number, answersIds: field.flag };
+const TRAITS = { ...WRITE, answersValues: true, isBlind: ({ answersIds }: Claim) => answersIds } as const;
+
+export const CLAIMING = [
+  entry('stream-claim', {
+    commands: {
+      XCLAIM: {
+        ...fast(WRITES),
+        help: [
+          'key group consumer min-idle-ms id... [IDLE ms] [TIME ms] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]',
+          'Gives pending entries to a consumer',
+        ],
+        args: [5, ANY],
+        parse: parseClaim,
+      },
+    },
+    ...TRAITS,
+    fields: {
+      ...CLAIM,
+      ids: field.list(idField),
+      isForced: field.flag,
+      deliveredAtMs: field.numberOrNull,
+      idleMs: field.number,
+      deliveries: field.numberOrNull,
+      lastId: idField,
+    },
+    run: claim,
+  }),
+  entry('stream-auto-claim', {
+    commands: {
+      XAUTOCLAIM: {
+        ...fast(WRITES),
+        help: [
+          'key group consumer min-idle-ms start [COUNT count] [JUSTID]',
+          'Finds idle pending entries, and gives them to a consumer',
+        ],
+        args: [5, ANY],
+        parse: parseAutoClaim,
+      },
+    },
+    ...TRAITS,
+    fields: { ...CLAIM, start: idField, count: field.number },
+    run: autoClaim,
+  }),
+];
+
+function parseClaim(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const [key, group, consumer] = args;
+  const minIdleMs = parseIndex(args[3]);
+  if (minIdleMs === null) return invalid('Invalid min-idle-time argument for XCLAIM');
+  const ids: Id[] = [];
+  for (const word of args.slice(4)) {
+    const id = parseId(word);
+    if (isInvalid(id)) break;
+    ids.push(id);
+  }
+  const options = parseClaimOptions(args.slice(4 + ids.length));
+  if (isInvalid(options)) return options;
+  return (
+    checkGroup(key, group, context) ??
+    checkName(consumer) ??
+    ask({ type: 'stream-claim', bucket: context.bucket, key, group, consumer, minIdleMs, ids, ...options })
+  );
+}
+
+function parseClaimOptions(words: readonly Uint8Array[]): ClaimOptions | Invalid {
+  const options: ClaimOptions = {
+    answersIds: false,
+    isForced: false,
+    deliveredAtMs: null,
+    idleMs: 0,
+    deliveries: null,
+    lastId: ZERO_ID,
+  };
+  for (let at = 0; at < words.length; at++) {
+    const word = words[at];
+    const hasValue = at + 1 < words.length;
+    const numeric = ['IDLE', 'TIME', 'RETRYCOUNT'].find((name) => isWord(word, name));
+    if (isWord(word, 'FORCE')) options.isForced = true;
+    else if (isWord(word, 'JUSTID')) options.answersIds = true;
+    else if (hasValue && numeric !== undefined) {
+      const value = parseIndex(words[++at]);
+      if (value === null) return invalid(`Invalid ${numeric} option argument for XCLAIM`);
+      if (numeric === 'RETRYCOUNT') options.deliveries = value < 0 ? null : value;
+      else if (numeric === 'TIME') options.deliveredAtMs = value;
+      else [options.idleMs, options.deliveredAtMs] = [value, null];
+    } else if (hasValue && isWord(word, 'LASTID')) {
+      const lastId = parseId(words[++at]);
+      if (isInvalid(lastId)) return lastId;
+      options.lastId = lastId;
+    } else return invalid(`Unrecognized XCLAIM option '${printable(word)}'`);
+  }
+  return options;
+}
+
+function parseAutoClaim(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const [key, group, consumer] = args;
+  const minIdleMs = parseIndex(args[3]);
+  if (minIdleMs === null) return invalid('Invalid min-idle-time argument for XAUTOCLAIM');
+  const start = parseBound(args[4], 'start');
+  if (isInvalid(start)) return start;
+  let count = AUTO_COUNT;
+  let answersIds = false;
+  for (let at = 5; at < args.length; at++) {
+    if (at + 1 < args.length && isWord(args[at], 'COUNT')) {
+      const given = parseInteger(args[++at]);
+      if (given === null || given < 1n || given > AUTO_COUNT_MAX) return invalid('COUNT must be > 0');
+      count = Math.min(Number(given), ALL);
+    } else if (isWord(args[at], 'JUSTID')) answersIds = true;
+    else return SYNTAX_ERROR;
+  }
+  const { bucket } = context;
+  return (
+    checkGroup(key, group, context) ??
+    checkName(consumer) ??
+    ask({ type: 'stream-auto-claim', bucket, key, group, consumer, minIdleMs, answersIds, start, count })
+  );
+}
+
+function* claim(keys: LiveKeys, write: RequestOf<'stream-claim'>): Work<Result> {
+  const claims = new Claims(keys, write);
+  const { group, nowMs } = claims;
+  const wantedMs = write.deliveredAtMs ?? nowMs - write.idleMs;
+  const deliveredAtMs = wantedMs < 0 || wantedMs > nowMs ? nowMs : wantedMs;
+  if (compareBytes(write.lastId, group.position.lastId) > 0)
+    group.moveTo({ ...group.position, lastId: write.lastId });
+  for (const id of write.ids) {
+    const pending = group.findPending(id);
+    if (!group.stream.entries.has(id)) {
+      if (pending !== null) group.removePending(pending);
+    } else if (pending === null ? write.isForced : idleMs(pending, nowMs) >= write.minIdleMs)
+      yield* claims.take(id, pending, deliveredAtMs, write.deliveries);
+    yield group.takeCost();
+  }
+  yield* group.save();
+  return claims.answer.result();
+}
+
+function* autoClaim(keys: LiveKeys, write: RequestOf<'stream-auto-claim'>): Work<Result> {
+  const claims = new Claims(keys, write);
+  const { group, nowMs, answer } = claims;
+  const dropped = new AnswerList();
+  let pending = group.firstPending(write.start, null);
+  for (let left = ATTEMPTS_PER_CLAIM * write.count; pending !== null && left > 0; left--) {
+    if (answer.items.length + dropped.items.length === write.count) break;
+    if (!group.stream.entries.has(pending.id)) {
+      group.removePending(pending);
+      dropped.add(idResult(pending.id));
+    } else if (idleMs(pending, nowMs) >= write.minIdleMs)
+      yield* claims.take(pending.id, pending, nowMs, null);
+    pending = group.firstPending(adjacentId(pending.id, 1), null);
+    yield group.takeCost();
+  }
+  const whole = new AnswerList();
+  for (const part of [idResult(pending?.id ?? ZERO_ID), answer.result(), dropped.result()]) whole.add(part);
+  yield* group.save();
+  return whole.result();
+}
+
+/** The entries that one command claims. */
+class Claims {
+  readonly group: Group;
+  readonly nowMs: number;
+  readonly answer = new AnswerList();
+  readonly #claim: Claim;
+  /** The consumer is created or seen only once it gets an entry. */
+  #owner = NOBODY;
+
+  constructor(keys: LiveKeys, claim: Claim) {
+    this.group = Group.require(keys, claim);
+    this.nowMs = timeOf(keys);
+    this.#claim = claim;
+  }
+
+  /** @param deliveries Null: they are counted. */
+  *take(id: Id, before: Pending | null, deliveredAtMs: number, deliveries: number | null): Work<void> {
+    const { group } = this;
+    const { consumer, answersIds } = this.#claim;
+    if (this.#owner === NOBODY) this.#owner = group.seeConsumer(consumer, this.nowMs).number;
+    const earlier = before?.deliveries ?? 1;
+    const counted = deliveries ?? (answersIds ? earlier : increased(earlier));
+    group.setPending({ id, owner: this.#owner, deliveredAtMs, deliveries: counted }, before);
+    const fields = answersIds ? null : group.stream.entries.get(id);
+    this.answer.add(fields === null ? idResult(id) : yield* entryResult(id, fields));
+  }
+}

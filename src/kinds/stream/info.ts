@@ -1,0 +1,195 @@
+/** XINFO: describes a stream, its groups or a group's consumers. */
+
+import { utf8 } from '../../codec/bytes.ts';
+import { NO_VALUE } from '../../kv/answers.ts';
+import * as field from '../../kv/field_codecs.ts';
+import type { Result } from '../../kv/result.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, entry, oneKey } from '../../protocol/entry.ts';
+import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
+import { parseIndex } from '../collection/member_arguments.ts';
+import {
+  ALL,
+  checkGroup,
+  OF_GROUP,
+  type OfGroup,
+  READ,
+  READS,
+  streamFamily,
+  wrongSubcommand,
+} from './command_parts.ts';
+import { entriesResult, entryResult } from './entry_fields.ts';
+import { type Consumer, Group } from './group.ts';
+import { Stream, timeOf } from './stream.ts';
+import { idResult, ZERO_ID } from './stream_id.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    /** `fullCount` bounds each list of entries in the FULL form. Null asks for the short form. */
+    'stream-info': OfKey & { readonly fullCount: number | null };
+    'stream-groups': OfKey;
+    'stream-consumers': OfGroup;
+  }
+}
+
+type Facts = Readonly<Record<string, Result | Uint8Array | number | null>>;
+
+const FULL_COUNT = 10;
+/** Redis keeps up to this many entries in a node of its radix tree. */
+const REDIS_NODE_ENTRIES = 100;
+/** The cost of describing a group, a consumer or a pending entry. */
+const ITEM_COST = 3;
+const INFO = { ...READ, answersValues: true } as const;
+
+const XINFO = streamFamily('XINFO', 'read', {
+  STREAM: {
+    ...READS,
+    help: ['key [FULL [COUNT count]]', 'Describes a stream'],
+    args: [1, ANY],
+    parse: parseInfo,
+  },
+  GROUPS: {
+    ...READS,
+    help: ['key', "Lists a stream's groups"],
+    args: [1, 1],
+    parse: oneKey((key, bucket) => ({ type: 'stream-groups', bucket, key })),
+  },
+  CONSUMERS: {
+    ...READS,
+    help: ['key group', "Lists a group's consumers"],
+    args: [2, 2],
+    parse: ([key, group], context) =>
+      checkGroup(key, group, context) ??
+      ask({ type: 'stream-consumers', bucket: context.bucket, key, group }),
+  },
+});
+
+export const INFO_COMMANDS = [
+  entry('stream-info', {
+    commands: {
+      XINFO: {
+        ...XINFO,
+        help: ['STREAM|GROUPS|CONSUMERS key ...', 'Describes a stream, or its consumer groups'],
+      },
+    },
+    ...INFO,
+    fields: { ...field.ofKey, fullCount: field.numberOrNull },
+    run: (keys, read) => describeStream(Stream.require(keys, read), read.fullCount),
+  }),
+  entry('stream-groups', {
+    ...INFO,
+    fields: field.ofKey,
+    *run(keys, read) {
+      const answer = new AnswerList();
+      for (const group of Group.all(Stream.require(keys, read))) {
+        const counts = { consumers: group.countConsumers(), pending: group.countPending(null) };
+        answer.add(factsResult({ name: group.name, ...counts, ...progressOf(group) }));
+        yield ITEM_COST + group.takeCost();
+      }
+      return answer.result();
+    },
+  }),
+  entry('stream-consumers', {
+    ...INFO,
+    fields: OF_GROUP,
+    *run(keys, read) {
+      const group = Group.requireIn(Stream.require(keys, read), read);
+      const nowMs = timeOf(keys);
+      const answer = new AnswerList();
+      for (const consumer of group.consumers()) {
+        const idle = Math.max(0, nowMs - consumer.seenAtMs);
+        answer.add(factsResult({ name: consumer.name, pending: group.countPending(consumer), idle }));
+        yield ITEM_COST + group.takeCost();
+      }
+      return answer.result();
+    },
+  }),
+];
+
+function parseInfo(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+  const [key] = args;
+  let fullCount: number | null = null;
+  if (args.length > 1) {
+    const hasCount = args.length === 4 && isWord(args[2], 'COUNT');
+    if (!isWord(args[1], 'FULL') || (args.length > 2 && !hasCount)) return wrongSubcommand(verb);
+    const count = hasCount ? parseIndex(args[3]) : FULL_COUNT;
+    if (count === null) return NOT_AN_INTEGER;
+    fullCount = count < 0 ? FULL_COUNT : count || ALL;
+  }
+  return checkKeys([key], context) ?? ask({ type: 'stream-info', bucket: context.bucket, key, fullCount });
+}
+
+function* describeStream(stream: Stream, fullCount: number | null): Work<Result> {
+  const { entries } = stream;
+  // There is no radix tree, but clients expect its figures.
+  const nodes = Math.ceil(entries.size / REDIS_NODE_ENTRIES);
+  const common = {
+    length: entries.size,
+    'radix-tree-keys': nodes,
+    'radix-tree-nodes': nodes + 1,
+    'last-generated-id': idResult(stream.lastId),
+    'max-deleted-entry-id': idResult(stream.maxDeletedId),
+    'entries-added': stream.entriesAdded,
+    'recorded-first-entry-id': idResult(stream.firstId),
+  };
+  if (fullCount === null) {
+    return factsResult({
+      ...common,
+      groups: Group.count(stream),
+      'first-entry': yield* entryAt(stream, 0),
+      'last-entry': yield* entryAt(stream, entries.size - 1),
+    });
+  }
+  const groups = new AnswerList();
+  for (const group of Group.all(stream)) groups.add(yield* describeGroup(group, fullCount));
+  return factsResult({
+    ...common,
+    entries: yield* entriesResult(entries, 0, fullCount),
+    groups: groups.result(),
+  });
+}
+
+function* entryAt({ entries }: Stream, rank: number): Work<Result> {
+  if (entries.size === 0) return NO_VALUE;
+  const cursor = entries.at(rank);
+  return yield* entryResult(cursor.key(), cursor.value());
+}
+
+function* describeGroup(group: Group, count: number): Work<Result> {
+  const consumers = new AnswerList();
+  for (const consumer of group.consumers()) {
+    const pending = yield* pendingOf(group, consumer, count);
+    consumers.add(factsResult({ name: consumer.name, 'seen-time': consumer.seenAtMs, ...pending }));
+  }
+  const pending = yield* pendingOf(group, null, count);
+  return factsResult({ name: group.name, ...progressOf(group), ...pending, consumers: consumers.result() });
+}
+
+function progressOf({ position, lag }: Group): Facts {
+  return { 'last-delivered-id': idResult(position.lastId), 'entries-read': position.entriesRead, lag };
+}
+
+function* pendingOf(group: Group, consumer: Consumer | null, count: number): Work<Facts> {
+  const answer = new AnswerList();
+  for (const pending of group.pendingFrom(ZERO_ID, consumer)) {
+    if (answer.items.length === count) break;
+    const owner = consumer === null ? [valueResult(group.ownerName(pending))] : [];
+    const { id, deliveredAtMs, deliveries } = pending;
+    answer.add(listResult([idResult(id), ...owner, countResult(deliveredAtMs), countResult(deliveries)]));
+    yield ITEM_COST + group.takeCost();
+  }
+  yield ITEM_COST + group.takeCost();
+  return { 'pel-count': group.countPending(consumer), pending: answer.result() };
+}
+
+/** @throws Refused if the answer is too long. */
+function factsResult(facts: Facts): Result {
+  const answer = new AnswerList();
+  for (const [name, fact] of Object.entries(facts)) {
+    answer.add(utf8(name));
+    answer.add(typeof fact === 'number' ? countResult(fact) : fact);
+  }
+  return answer.result('map');
+}

@@ -1,0 +1,114 @@
+/**
+ * A stream, opened for one command. Tree 0 maps ids to entries (`entry_fields.ts`), and tree 1 holds the consumer groups
+ * (`group.ts`). The collection's `extra`:
+ *
+ *     varint    entries ever added
+ *     varint    the last number given to a group or a consumer
+ *     16 bytes  the last id
+ *     16 bytes  the highest id that XDEL has removed
+ */
+
+import { compareBytes } from '../../codec/bytes.ts';
+import { VarintReader } from '../../codec/varint.ts';
+import { pack } from '../../kv/collections.ts';
+import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
+import type { OfKey } from '../../kv/request.ts';
+import type { Work } from '../../kv/work.ts';
+import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
+import type { Tree } from '../collection/tree.ts';
+import { adjacentId, ID_BYTES, type Id, isZero, ZERO_ID } from './stream_id.ts';
+
+export class Stream {
+  readonly entries: Tree;
+  readonly groups: Tree;
+  /** No entry has a higher id. */
+  lastId = ZERO_ID;
+  /** As in Redis, trimming does not raise it. */
+  maxDeletedId = ZERO_ID;
+  /** At least the number of entries. */
+  entriesAdded = 0;
+  #lastNumber = 0;
+  readonly #stored: StoredCollection;
+
+  private constructor(stored: StoredCollection) {
+    this.#stored = stored;
+    this.entries = stored.trees[0];
+    this.groups = stored.trees[1];
+    const { extra } = stored;
+    if (extra.length === 0) return;
+    const reader = new VarintReader(extra);
+    this.entriesAdded = reader.read();
+    this.#lastNumber = reader.read();
+    // A view of so short an array would cost more than a copy: V8 must first move the array off its heap.
+    this.lastId = extra.slice(reader.offset, reader.offset + ID_BYTES);
+    this.maxDeletedId = extra.slice(reader.offset + ID_BYTES);
+  }
+
+  /** Null if the key is missing. @throws WrongType */
+  static find(keys: LiveKeys, key: OfKey): Stream | null {
+    const stored = StoredCollection.find(keys, key, LAYOUTS.stream);
+    return stored && new Stream(stored);
+  }
+
+  /** Like `find`, but a missing key is an empty stream. */
+  static open(keys: LiveKeys, key: OfKey): Stream {
+    return new Stream(StoredCollection.open(keys, key, LAYOUTS.stream));
+  }
+
+  /** @throws Refused if the key is missing, WrongType */
+  static require(keys: LiveKeys, key: OfKey, refusal = 'no such key'): Stream {
+    const stream = Stream.find(keys, key);
+    if (stream === null) throw new Refused(refusal);
+    return stream;
+  }
+
+  /** The id of the first entry; 0-0 if there is none. */
+  get firstId(): Id {
+    return this.entries.size === 0 ? ZERO_ID : this.entries.at(0).key();
+  }
+
+  /** The number of entries up to and including that id. */
+  rankAfter(id: Id): number {
+    const next = compareBytes(id, this.lastId) >= 0 ? null : adjacentId(id, 1);
+    return next === null ? this.entries.size : this.entries.rankOf(next);
+  }
+
+  /** A number above 0 that no group or consumer of this stream has had. */
+  takeNumber(): number {
+    return ++this.#lastNumber;
+  }
+
+  /** Whether XDEL may have left a gap among the entries from that id on. */
+  hasGapFrom(id: Id): boolean {
+    const { maxDeletedId } = this;
+    if (this.entries.size === 0 || isZero(maxDeletedId)) return false;
+    return compareBytes(id, maxDeletedId) <= 0 && compareBytes(this.firstId, maxDeletedId) <= 0;
+  }
+
+  /** How many entries were added up to and including that id. Null where Redis cannot tell, though ranks often could. */
+  countAddedThrough(id: Id): number | null {
+    const { entriesAdded, entries } = this;
+    const fromLast = compareBytes(id, this.lastId);
+    if (entriesAdded === 0 || fromLast === 0) return entriesAdded;
+    if (fromLast > 0) return null;
+    if (entries.size === 0) return entriesAdded;
+    const fromFirst = compareBytes(id, this.firstId);
+    if (fromFirst > 0 || this.hasGapFrom(ZERO_ID)) return null;
+    return entriesAdded - entries.size + (fromFirst === 0 ? 1 : 0);
+  }
+
+  save(): Work<void> {
+    this.#stored.extra = pack([this.entriesAdded, this.#lastNumber], this.lastId, this.maxDeletedId);
+    return this.#stored.save();
+  }
+}
+
+/** Adds 1 to a counter. A client can set it to any value, so it stops at the highest that can be stored. */
+export function increased(count: number): number {
+  return Math.min(count + 1, Number.MAX_SAFE_INTEGER);
+}
+
+/** The time from which idle times are measured. A read may know a later one than the last entry of the log. */
+export function timeOf(keys: LiveKeys): number {
+  return Math.floor(Math.max(keys.state.nowMs, keys.asOfMs));
+}
