@@ -309,7 +309,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
         isEnding: () => this.#ending !== 'no',
         done: this.#onResults,
       });
-    } else if (command.verb === 'ask' && command.waitMs > 0 && isPoint(request))
+    } else if (command.verb === 'ask' && command.waitMs > 0 && reply === null && isPoint(request))
       this.#block(command, request);
     else this.#client.route(requests, this.#onResults);
   }

@@ -43,3 +43,11 @@ describe('lists in several shards', () => {
     expect(client.pipeline('MULTI', ...commands, 'EXEC').at(-1)).toEqual([1, '1', [b, '1'], null]);
   });
 });
+
+describe('a blocking pop that is queued in MULTI', () => {
+  it('does not make an earlier command of the pipeline wait', () => {
+    const client = new ShardRig(1).client();
+    const replies = client.pipeline('LINDEX q 0', 'MULTI', 'BLPOP q 0', 'EXEC');
+    expect(replies).toEqual([null, 'OK', 'QUEUED', [null]]);
+  });
+});
