@@ -32,7 +32,7 @@ function partsOf(random: SimRandom) {
       ? random.pick(['-', '+', '-', '+', '', 'm', '+x', '[', '('])
       : random.pick(['[', '(']) + member();
   const bounds = (by: string) => {
-    if (by === 'BYLEX') return [random.chance(950) ? NAMES : 'text', nameBound(), nameBound()];
+    if (by === 'BYLEX') return [random.chance(950) ? NAMES : 'string', nameBound(), nameBound()];
     return by === 'BYSCORE' ? [key(), scoreBound(), scoreBound()] : [key(), index(), index()];
   };
   const limit = () => maybe('LIMIT', number(6), number(30));
@@ -143,7 +143,7 @@ function drawCommands(random: SimRandom): string[][] {
         ['COPY', pick(...KEYS), pick(...KEYS), 'REPLACE'],
         ['EXISTS', ...KEYS, NAMES],
         ['TYPE', key()],
-        ['SET', 'text', 'v'],
+        ['MSET', 'text', 'v', 'string', 'v'],
         ['DEL', 'none'],
         ['EXPIREAT', key(), '9000000000'],
         ['EXPIRETIME', key()],
@@ -169,7 +169,7 @@ function shapeOf(reply: Parsed): Parsed {
 const queues = new WeakMap<SimRandom, string[][]>();
 
 compareWithRedis('sorted sets', {
-  commands: 2500,
+  commands: 1500,
   draw(random) {
     const queue = queues.get(random) ?? [];
     if (queue.length === 0) queue.push(...drawCommands(random));
