@@ -12,7 +12,7 @@ import { NEVER } from '../../kv/stored_value.ts';
 import { checkKeys, checkValue, invalid, NOT_AN_INTEGER, valueTooLong } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
-import { entry, fast, oneKey, valueLength } from '../../protocol/entry.ts';
+import { commandsOnly, entry, fast, oneKey, valueLength } from '../../protocol/entry.ts';
 import { READS, WRITES } from './categories.ts';
 
 declare module '../../kv/request.ts' {
@@ -102,6 +102,15 @@ export const SUBSTRINGS = [
     run: setRange,
   }),
 ];
+
+export const SUBSTR = commandsOnly({
+  SUBSTR: {
+    ...READS,
+    help: ['key start end', 'The old name of GETRANGE'],
+    args: [3, 3],
+    parse: parseGetRange,
+  },
+});
 
 function parseAppend(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const [key, value] = args;

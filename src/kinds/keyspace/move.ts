@@ -1,0 +1,58 @@
+/** MOVE: takes a key to another bucket. Members stay where they are, and so does the key's shard, which its name alone decides. */
+
+import { ONE, ZERO } from '../../kv/answers.ts';
+import * as field from '../../kv/field_codecs.ts';
+import { parseInteger } from '../../kv/integer.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { checkKeys, invalid, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { bucketOfDatabase, DATABASES } from '../../protocol/databases.ts';
+import { entry, fast, valueLength, writesKey } from '../../protocol/entry.ts';
+import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointWrites {
+    /** Does nothing if the key is missing, or if the other bucket has it too. */
+    move: OfKey & { readonly toBucket: string };
+  }
+}
+
+export const MOVE = entry('move', {
+  commands: {
+    MOVE: {
+      ...fast(writesKey('keyspace', 'keyspace')),
+      help: ['key db', 'Moves a value and its expiry to another database'],
+      args: [2, 2],
+      parse,
+    },
+  },
+  is: 'point-write',
+  fields: { ...field.ofKey, toBucket: field.text },
+  revision: COLLECTIONS_REVISION,
+  keys: (write) => [write, { bucket: write.toBucket, key: write.key }],
+  wholeValueBytes: valueLength,
+  run: move,
+});
+
+function parse([key, word]: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const database = parseInteger(word);
+  if (database === null) return NOT_AN_INTEGER;
+  if (BigInt.asIntN(32, database) !== database)
+    return invalid('value is out of range, value must between -2147483648 and 2147483647');
+  if (database < 0 || database >= DATABASES) return invalid('DB index is out of range');
+  const [bucket, toBucket] = [context.bucket, bucketOfDatabase(Number(database))];
+  if (toBucket === bucket) return invalid('source and destination objects are the same');
+  return checkKeys([key], context) ?? ask({ type: 'move', bucket, key, toBucket });
+}
+
+function move(keys: LiveKeys, { bucket, key, toBucket }: RequestOf<'move'>): Result {
+  if (keys.find(toBucket, key) !== null) return ZERO;
+  const found = keys.find(bucket, key);
+  if (found === null) return ZERO;
+  const value = found.copy();
+  keys.delete(bucket, key);
+  keys.put(toBucket, key, value, found.expiresAtMs, found);
+  return ONE;
+}

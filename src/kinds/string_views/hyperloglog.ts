@@ -1,0 +1,207 @@
+/**
+ * Commands on HyperLogLog sketches, which count distinct elements approximately. The low bits of an element's hash choose a register.
+ * The register keeps the highest rank that it has seen: one more than the number of trailing zeros in the rest of the hash.
+ */
+
+import { equalBytes } from '../../codec/bytes.ts';
+import { OK, ONE, tooManyBytesRead, ZERO } from '../../kv/answers.ts';
+import * as field from '../../kv/field_codecs.ts';
+import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
+import { MET_BYTES_MAX, type OfKeys, type RequestOf } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { recordCost } from '../../kv/slices.ts';
+import { NEVER } from '../../kv/stored_value.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys } from '../../protocol/arguments.ts';
+import { ask } from '../../protocol/command.ts';
+import { ANY, entry, fast, onlyKeys, readsKey, writesKey } from '../../protocol/entry.ts';
+import { divideByCopying } from '../collection/across_shards.ts';
+import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
+import { BYTES_PER_COST, inSlices } from './in_slices.ts';
+import { Murmur64 } from './murmur64.ts';
+import { estimate, RANK_BITS } from './sketch_estimate.ts';
+import {
+  cachedCount,
+  denseRegister,
+  type Encoding,
+  encodeSketch,
+  encodingOf,
+  INDEX_BITS,
+  mergeInto,
+  REGISTERS,
+  setDenseRegister,
+} from './sketch_format.ts';
+
+declare module '../../kv/request.ts' {
+  interface PointReads {
+    /** Estimates the size of the union. */
+    'sketch-count': OfKeys;
+  }
+  interface PointWrites {
+    /** Answers 1 if it created the key or changed a register. */
+    'sketch-add': OfKey & { readonly elements: readonly Uint8Array[] };
+    /** The first key gets the union of all, itself included. */
+    'sketch-merge': OfKeys;
+  }
+}
+
+const revision = COLLECTIONS_REVISION;
+const WRITES = writesKey('hyperloglog', 'hyperloglog');
+/** The cost of one loop over all registers. */
+const PASS_COST = REGISTERS / BYTES_PER_COST;
+
+export const HYPERLOGLOG = [
+  entry('sketch-add', {
+    commands: {
+      PFADD: {
+        ...fast(WRITES),
+        help: ['key [element...]', 'Adds elements to a HyperLogLog'],
+        args: [1, ANY],
+        parse: ([key, ...elements], context) =>
+          checkKeys([key], context) ?? ask({ type: 'sketch-add', bucket: context.bucket, key, elements }),
+      },
+    },
+    is: 'point-write',
+    fields: { ...field.ofKey, elements: field.list(field.bytes) },
+    revision,
+    isBlind: () => true,
+    run: add,
+  }),
+  entry('sketch-count', {
+    commands: {
+      PFCOUNT: {
+        ...readsKey('hyperloglog', 'hyperloglog'),
+        help: ['key...', 'Estimates the number of distinct elements'],
+        keys: 'all',
+        args: [1, ANY],
+        parse: onlyKeys((keys, bucket) => ask({ type: 'sketch-count', bucket, keys })),
+      },
+    },
+    is: 'point-read',
+    fields: field.ofKeys,
+    revision,
+    parsesValue: true,
+    divide: divideByCopying,
+    run: count,
+  }),
+  entry('sketch-merge', {
+    commands: {
+      PFMERGE: {
+        ...WRITES,
+        help: ['to [key...]', 'Adds the elements of other HyperLogLogs'],
+        keys: 'all',
+        args: [1, ANY],
+        parse: onlyKeys((keys, bucket) => ask({ type: 'sketch-merge', bucket, keys })),
+      },
+    },
+    is: 'point-write',
+    fields: field.ofKeys,
+    revision,
+    onlyWritesFirstKey: true,
+    divide: divideByCopying,
+    run: merge,
+  }),
+];
+
+function* add(keys: LiveKeys, { bucket, key, elements }: RequestOf<'sketch-add'>): Work<Result> {
+  const ranks = yield* ranksOf(elements);
+  const found = keys.findValue(bucket, key);
+  const isDense = found !== null && encodingOf(found.value) === 'dense';
+  if (found !== null && ranks.size === 0) return ZERO;
+  const sketch = isDense ? raiseDense(found.value, ranks) : raiseSparse(found?.value ?? null, ranks);
+  if (sketch !== null) keys.put(bucket, key, sketch, found?.expiresAtMs ?? NEVER);
+  yield isDense ? ranks.size / 16 : PASS_COST;
+  return sketch === null ? ZERO : ONE;
+}
+
+/** The highest rank among the elements, for each register that they choose. */
+function* ranksOf(elements: readonly Uint8Array[]): Work<Map<number, number>> {
+  const ranks = new Map<number, number>();
+  const hash = new Murmur64();
+  for (const element of elements) {
+    hash.start(element.length);
+    yield* inSlices(element.length, (from, to) => hash.update(element, from, to));
+    hash.finish();
+    const index = hash.low & (REGISTERS - 1);
+    ranks.set(index, Math.max(ranks.get(index) ?? 0, rankOf(hash)));
+    yield 1;
+  }
+  return ranks;
+}
+
+function rankOf({ high, low }: Murmur64): number {
+  const rest = low >>> INDEX_BITS;
+  if (rest !== 0) return 1 + trailingZeros(rest);
+  return 1 + (high === 0 ? RANK_BITS : 32 - INDEX_BITS + trailingZeros(high));
+}
+
+function trailingZeros(word: number): number {
+  return 31 - Math.clz32(word & -word);
+}
+
+/** Returns the new sketch, or null if nothing changes. */
+function raiseDense(before: Uint8Array, ranks: ReadonlyMap<number, number>): Uint8Array | null {
+  let sketch: Uint8Array | null = null;
+  for (const [index, rank] of ranks) {
+    if (denseRegister(before, index) >= rank) continue;
+    sketch ??= new Uint8Array(before);
+    setDenseRegister(sketch, index, rank);
+  }
+  return sketch;
+}
+
+/** Like `raiseDense`. `before` is null if the key is missing. */
+function raiseSparse(before: Uint8Array | null, ranks: ReadonlyMap<number, number>): Uint8Array | null {
+  const registers = new Uint8Array(REGISTERS);
+  if (before !== null) mergeInto(registers, before);
+  let isChanged = before === null;
+  for (const [index, rank] of ranks) {
+    if (registers[index] >= rank) continue;
+    registers[index] = rank;
+    isChanged = true;
+  }
+  return isChanged ? encodeSketch(registers, 'sparse') : null;
+}
+
+function* count(keys: LiveKeys, read: RequestOf<'sketch-count'>): Work<Result> {
+  if (read.keys.length === 1) {
+    const found = keys.findValue(read.bucket, read.keys[0]);
+    if (found === null) return ZERO;
+    encodingOf(found.value);
+    const cached = cachedCount(found.value);
+    if (cached !== null) return { type: 'integer', value: cached };
+  }
+  const { registers } = yield* unionOf(keys, read);
+  return { type: 'integer', value: estimate(registers) };
+}
+
+function* merge(keys: LiveKeys, write: RequestOf<'sketch-merge'>): Work<Result> {
+  const { registers, encoding } = yield* unionOf(keys, write);
+  const sketch = encodeSketch(registers, encoding);
+  const found = keys.findValue(write.bucket, write.keys[0]);
+  if (found === null || !equalBytes(found.value, sketch))
+    keys.put(write.bucket, write.keys[0], sketch, found?.expiresAtMs ?? NEVER);
+  return OK;
+}
+
+/** The union is dense if any of the sketches is. @throws Refused, WrongType */
+function* unionOf(
+  keys: LiveKeys,
+  { bucket, keys: names }: OfKeys,
+): Work<{ registers: Uint8Array; encoding: Encoding }> {
+  const bytesMax = keys.touchedBytes + MET_BYTES_MAX;
+  const registers = new Uint8Array(REGISTERS);
+  let encoding: Encoding = 'sparse';
+  for (const name of names) {
+    const found = keys.findValue(bucket, name);
+    if (keys.touchedBytes > bytesMax) throw new Refused(tooManyBytesRead());
+    if (found !== null) {
+      if (encodingOf(found.value) === 'dense') encoding = 'dense';
+      mergeInto(registers, found.value);
+    }
+    yield recordCost(name.length, 0) + (found === null ? 0 : PASS_COST);
+  }
+  // The caller passes over the registers once more.
+  yield PASS_COST;
+  return { registers, encoding };
+}

@@ -1,0 +1,126 @@
+/**
+ * Redis' string format of a HyperLogLog sketch, which has 16,384 registers.
+ *
+ *     4 bytes  "HYLL"
+ *     1        0: dense, 1: sparse
+ *     3        unused
+ *     8        a cached count, little-endian. It is stale if its highest bit is set
+ *     rest     dense: 6 bits for each register, lowest bit first. Sparse: runs of equal registers, each one of
+ *                00nnnnnn            n + 1 zeros
+ *                01nnnnnn nnnnnnnn   n + 1 zeros
+ *                1vvvvvnn            n + 1 times the value v + 1
+ */
+
+import { utf8 } from '../../codec/bytes.ts';
+import { Refused } from '../../kv/live_keys.ts';
+
+export const INDEX_BITS = 14;
+export const REGISTERS = 1 << INDEX_BITS;
+
+export type Encoding = 'dense' | 'sparse';
+
+const MAGIC = utf8('HYLL');
+const ENCODINGS: readonly Encoding[] = ['dense', 'sparse'];
+const [ENCODING_AT, CACHE_AT, HEADER_BYTES] = [4, 8, 16];
+const STALE = 0x80;
+const REGISTER_BITS = 6;
+const REGISTER_MASK = (1 << REGISTER_BITS) - 1;
+const DENSE_BYTES = HEADER_BYTES + (REGISTERS * REGISTER_BITS) / 8;
+const [LONG_ZEROS, VALUES] = [0x40, 0x80];
+const [SHORT_ZEROS_MAX, VALUES_MAX, SPARSE_VALUE_MAX] = [64, 4, 32];
+/** Redis' default. It decides what a log entry writes, so it must never change. */
+const SPARSE_BYTES_MAX = 3000;
+
+/** Checks the header. The other functions expect a sketch that has passed. @throws Refused */
+export function encodingOf(sketch: Uint8Array): Encoding {
+  const hasHeader = sketch.length >= HEADER_BYTES && MAGIC.every((byte, at) => sketch[at] === byte);
+  const encoding = hasHeader ? ENCODINGS[sketch[ENCODING_AT]] : undefined;
+  if (encoding === undefined || (encoding === 'dense' && sketch.length !== DENSE_BYTES))
+    throw new Refused('WRONGTYPE Key is not a valid HyperLogLog string value.');
+  return encoding;
+}
+
+/** Null if the cache is stale. Only a value that comes from Redis has a fresh one. */
+export function cachedCount(sketch: Uint8Array): bigint | null {
+  if (sketch[HEADER_BYTES - 1] >= STALE) return null;
+  return new DataView(sketch.buffer, sketch.byteOffset).getBigUint64(CACHE_AT, true);
+}
+
+/** Raises each of the registers to the sketch's. @throws Refused if the sketch is corrupt. */
+export function mergeInto(registers: Uint8Array, sketch: Uint8Array): void {
+  if (encodingOf(sketch) === 'dense') {
+    for (let index = 0; index < REGISTERS; index++)
+      registers[index] = Math.max(registers[index], denseRegister(sketch, index));
+    return;
+  }
+  let index = 0;
+  let at = HEADER_BYTES;
+  while (at < sketch.length && index < REGISTERS) {
+    const code = sketch[at++];
+    if (code < LONG_ZEROS) index += code + 1;
+    else if (code < VALUES) index += (((code - LONG_ZEROS) << 8) | sketch[at++]) + 1;
+    else {
+      const value = ((code - VALUES) >> 2) + 1;
+      for (const end = index + (code & 3) + 1; index < end; index++)
+        if (registers[index] < value) registers[index] = value;
+    }
+  }
+  if (index !== REGISTERS || at !== sketch.length)
+    throw new Refused('INVALIDOBJ Corrupted HLL object detected');
+}
+
+/** A sketch that does not fit the sparse encoding becomes dense. */
+export function encodeSketch(registers: Uint8Array, encoding: Encoding): Uint8Array {
+  return (encoding === 'sparse' ? encodeSparse(registers) : null) ?? encodeDense(registers);
+}
+
+export function denseRegister(sketch: Uint8Array, index: number): number {
+  const bit = index * REGISTER_BITS;
+  const at = HEADER_BYTES + (bit >> 3);
+  const next = at + 1 < DENSE_BYTES ? sketch[at + 1] : 0;
+  return ((sketch[at] | (next << 8)) >> (bit & 7)) & REGISTER_MASK;
+}
+
+/** Also marks the cached count as stale. */
+export function setDenseRegister(sketch: Uint8Array, index: number, value: number): void {
+  const bit = index * REGISTER_BITS;
+  const at = HEADER_BYTES + (bit >> 3);
+  const flipped = (denseRegister(sketch, index) ^ value) << (bit & 7);
+  sketch[at] ^= flipped;
+  if (flipped > 0xff) sketch[at + 1] ^= flipped >> 8;
+  sketch[HEADER_BYTES - 1] |= STALE;
+}
+
+function encodeDense(registers: Uint8Array): Uint8Array {
+  const sketch = blankSketch('dense', DENSE_BYTES);
+  for (let index = 0; index < REGISTERS; index++) setDenseRegister(sketch, index, registers[index]);
+  return sketch;
+}
+
+function encodeSparse(registers: Uint8Array): Uint8Array | null {
+  // The last run may pass the limit by two bytes.
+  const sketch = blankSketch('sparse', SPARSE_BYTES_MAX + 2);
+  let at = HEADER_BYTES;
+  for (let index = 0; index < REGISTERS; ) {
+    const [first, value] = [index, registers[index]];
+    const end = value === 0 ? REGISTERS : Math.min(REGISTERS, first + VALUES_MAX);
+    while (index < end && registers[index] === value) index++;
+    const more = index - first - 1;
+    if (value > 0) sketch[at++] = VALUES | ((value - 1) << 2) | more;
+    else if (more < SHORT_ZEROS_MAX) sketch[at++] = more;
+    else {
+      sketch[at++] = LONG_ZEROS | (more >> 8);
+      sketch[at++] = more & 0xff;
+    }
+    if (value > SPARSE_VALUE_MAX || at > SPARSE_BYTES_MAX) return null;
+  }
+  return sketch.subarray(0, at);
+}
+
+function blankSketch(encoding: Encoding, length: number): Uint8Array {
+  const sketch = new Uint8Array(length);
+  sketch.set(MAGIC);
+  sketch[ENCODING_AT] = ENCODINGS.indexOf(encoding);
+  sketch[HEADER_BYTES - 1] = STALE;
+  return sketch;
+}
