@@ -117,7 +117,8 @@ export class Rights {
 
   #checkPoint(point: Point): Denial | null {
     const keys = keysOf(point);
-    const { isBlind, onlyReadsFirstKey, onlyWritesFirstKey } = operationOf(point);
+    const { isBlind, onlyReadsFirstKey, onlyWritesFirstKey, readsUnnamedKeys } = operationOf(point);
+    if (!this.#readable.isAll && readsUnnamedKeys(point)) return { reason: 'key', object: '*' };
     const read = isBlind(point) ? [] : keys;
     const written = isPointWrite(point)
       ? keys.slice(onlyReadsFirstKey ? 1 : 0, onlyWritesFirstKey ? 1 : undefined)

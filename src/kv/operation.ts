@@ -102,6 +102,8 @@ export interface Traits<R> {
   readonly isBlind?: (request: R) => boolean;
   /** The answer counts keys that a user may not see, so the read needs permission for all keys. */
   readonly countsAllKeys?: boolean;
+  /** The point request reads keys that it does not name, so it needs permission to read all keys. */
+  readonly readsUnnamedKeys?: (request: R) => boolean;
   /** Bytes of the value that the request rewrites or parses as a whole: see `TRANSACTION_VALUE_BYTES_MAX`. */
   readonly wholeValueBytes?: (keys: LiveKeys, request: R) => number;
   /** The read parses the value, which costs much more than copying it. */
@@ -134,6 +136,7 @@ const DEFAULTS = {
   anchor: (_point: Point): Anchor | null => null,
   isBlind: (_point: Point): boolean => false,
   countsAllKeys: false,
+  readsUnnamedKeys: (_point: Point): boolean => false,
   wholeValueBytes: (_keys: LiveKeys, _point: Point): number => 0,
   parsesValue: false,
   cannotPause: false,

@@ -1,5 +1,53 @@
 /** SORT and SORT_RO, over lists, sets and sorted sets. */
 
-import type { Kind } from '../../protocol/entry.ts';
+import * as field from '../../kv/field_codecs.ts';
+import { ANY, entry, type Kind } from '../../protocol/entry.ts';
+import { divideByCopying } from '../collection/across_shards.ts';
+import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
+import { answerSorted, storeSorted } from './sort.ts';
+import { parseSort, readsOtherKeys, sortingFields } from './sorting.ts';
 
-export const SORT: Kind = { entries: [] };
+const USAGE = 'key [BY pattern] [LIMIT offset count] [GET pattern]... [ASC|DESC] [ALPHA]';
+const CATEGORIES = ['set', 'sortedset', 'list', 'dangerous'];
+const COMMAND = { group: 'keyspace', keys: 'first', args: [1, ANY], parse: parseSort } as const;
+const TRAITS = { revision: COLLECTIONS_REVISION, readsUnnamedKeys: readsOtherKeys };
+
+export const SORT: Kind = {
+  entries: [
+    entry('sort-store', {
+      commands: {
+        SORT: {
+          ...COMMAND,
+          help: [`${USAGE} [STORE to]`, 'Sorts a list, set or sorted set'],
+          access: 'write',
+          categories: ['write', ...CATEGORIES],
+        },
+      },
+      is: 'point-write',
+      fields: { ...sortingFields, to: field.bytes },
+      ...TRAITS,
+      keys: ({ bucket, key, to }) => [
+        { bucket, key: to },
+        { bucket, key },
+      ],
+      onlyWritesFirstKey: true,
+      divide: divideByCopying,
+      run: storeSorted,
+    }),
+    entry('sort', {
+      commands: {
+        SORT_RO: {
+          ...COMMAND,
+          help: [USAGE, 'Sorts, and cannot store the result'],
+          access: 'read',
+          categories: ['read', ...CATEGORIES],
+        },
+      },
+      is: 'point-read',
+      fields: sortingFields,
+      ...TRAITS,
+      answersValues: true,
+      run: answerSorted,
+    }),
+  ],
+};
