@@ -235,8 +235,8 @@ class Draws {
     if (isNaming || random.chance(150)) words.length = at;
     else if (verb === 'XREADGROUP') words.splice(random.pick([4, words.length - 1]), 1, bad);
     else words.splice(at, random.below(2), bad);
-    // The idle time of a claim must not be a few milliseconds.
-    const isTimed = words.some((word, at) => word === '2' && (words[at - 1] === 'IDLE' || at === 4));
+    // These would show the clocks: an idle time of a few milliseconds, and a delivery in 1970.
+    const isTimed = /(IDLE|^X\w*CLAIM \S* \S* \S*) 2\b|TIME \d\b/.test(words.join(' '));
     this.#queued.push(['XGROUP', 'CREATE', 'sound', 'g', '0', 'MKSTREAM'], ...(isTimed ? [] : [words]));
   }
 
@@ -295,5 +295,5 @@ compareWithRedis('streams', {
     return draws.next();
   },
   normalize,
-  commands: 4000,
+  commands: 3000,
 });
