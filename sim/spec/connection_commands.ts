@@ -38,6 +38,7 @@ export type AnyMeaning = Meaning | ConnectionMeaning;
 const VECTOR_PROFILE = 'the vectors profile sends it, from sim/spec/vectors';
 const ACCESS_PROFILE = 'the access profile sends it, to a cluster of its own';
 const LOGIN = 'explorers send it only in a login, see sim/world/explorer/login.ts';
+const PUBSUB = 'pub/sub stores nothing; test/server has it';
 const OF_NODE = 'it is about the node, not about what is stored; test/server has it';
 
 /** The commands that the simulator's random clients ("explorers") do not draw at random, each with the reason. */
@@ -80,6 +81,15 @@ export const LEFT_OUT = {
   READONLY: OF_NODE,
   READWRITE: OF_NODE,
   ASKING: OF_NODE,
+  PUBLISH: PUBSUB,
+  SPUBLISH: PUBSUB,
+  SUBSCRIBE: PUBSUB,
+  PSUBSCRIBE: PUBSUB,
+  SSUBSCRIBE: PUBSUB,
+  UNSUBSCRIBE: PUBSUB,
+  PUNSUBSCRIBE: PUBSUB,
+  SUNSUBSCRIBE: PUBSUB,
+  PUBSUB: PUBSUB,
   MEMBER: "the world's operator sends it, and checks what comes of it",
   MERGE: "the world's operator sends it",
   FLUSH: "the world's operator sends it",

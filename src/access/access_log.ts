@@ -6,7 +6,7 @@ const ENTRIES_MAX = 128;
 const PAUSE_MS = 1000;
 
 export interface Refused {
-  readonly reason: 'auth' | 'command' | 'key' | 'bucket';
+  readonly reason: 'auth' | 'command' | 'key' | 'bucket' | 'channel';
   readonly context: 'toplevel' | 'multi' | 'lua';
   readonly object: string;
   readonly username: string;

@@ -5,6 +5,7 @@
 
 import { utf8 } from '../codec/bytes.ts';
 import { matchesAnything } from '../kv/glob.ts';
+import { nameOf } from '../kv/key_name.ts';
 import { isAdministration, isLongRead, isPoint, isPointWrite, keysOf, operationOf } from '../kv/operation.ts';
 import type { OfKey, Point, Request } from '../kv/request.ts';
 import type { Denial } from '../kv/result.ts';
@@ -33,6 +34,7 @@ export class Rights {
   readonly #readable: Visibility;
   readonly #writable: Visibility;
   readonly #buckets: Visibility;
+  readonly #channels: Visibility;
   readonly #decided = new Map<FoundCommand, boolean>();
 
   constructor(user: User) {
@@ -44,8 +46,10 @@ export class Rights {
     this.#readable = new Visibility(this.#visible);
     this.#writable = new Visibility(patternsOf(keysWithout('%R')));
     this.#buckets = new Visibility(this.#bucketPatterns);
+    this.#channels = new Visibility(user.channels.includes('*') ? undefined : user.channels.map(utf8));
     this.seesAll = this.#readable.isAll && this.#buckets.isAll;
-    this.#mayAll = this.seesAll && this.#writable.isAll && user.commands.join() === '+@all';
+    this.#mayAll =
+      this.seesAll && this.#writable.isAll && this.#channels.isAll && user.commands.join() === '+@all';
   }
 
   /** Returns null if the user may run the command. @param used Its command-table entry, and those of nested commands. */
@@ -54,7 +58,22 @@ export class Rights {
     for (const found of used)
       if (!this.#mayRun(found, namedArgument(command))) return { reason: 'command', object: found.name };
     if (command.verb === 'use') return this.#checkBucket(command.bucket);
+    if (command.verb === 'publish') return this.checkChannels([command.message.channel]);
+    if (command.verb === 'task' && command.name === 'psubscribe') return this.checkPatterns(command.args);
+    if (command.verb === 'task' && /^s?subscribe$/.test(command.name))
+      return this.checkChannels(command.args);
     return 'request' in command ? this.#checkRequest(command.request) : null;
+  }
+
+  checkChannels(channels: readonly Uint8Array[]): Denial | null {
+    return channelDenial(channels.find((channel) => !this.#channels.shows(channel)));
+  }
+
+  /** As in Redis, a user may subscribe to a pattern only if a rule has exactly that pattern, or allows all channels. */
+  checkPatterns(patterns: readonly Uint8Array[]): Denial | null {
+    if (this.#channels.isAll) return null;
+    const allowed = new Set(this.user.channels.map((pattern) => nameOf(utf8(pattern))));
+    return channelDenial(patterns.find((pattern) => !allowed.has(nameOf(pattern))));
   }
 
   /** Adds the user's restrictions to a request: scans skip hidden keys, scripts carry the rules, and sessions get an owner. */
@@ -150,6 +169,10 @@ export class Rights {
 function namedArgument(command: ClientCommand): string | undefined {
   if (command.verb === 'use') return databaseOfBucket(command.bucket)?.toString();
   return command.verb === 'say' ? command.subcommand : undefined;
+}
+
+function channelDenial(name: Uint8Array | undefined): Denial | null {
+  return name === undefined ? null : { reason: 'channel', object: printable(name) };
 }
 
 function patternsOf(texts: readonly string[]): Uint8Array[] | undefined {

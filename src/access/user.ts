@@ -3,7 +3,7 @@
  * `command_rules.ts` explains how those differ from `ACL LIST`. Passwords arrive here as hashes: see `passwords.ts`.
  */
 import { utf8 } from '../codec/bytes.ts';
-import { GLOB_REST_BYTES_MAX } from '../kv/glob.ts';
+import { GLOB_REST_BYTES_MAX, matchesAnything } from '../kv/glob.ts';
 import type { Commands } from '../protocol/command.ts';
 import { isKnown, toShown, toStored, withRuleAppended } from './command_rules.ts';
 
@@ -18,6 +18,8 @@ export interface User {
   readonly keys: readonly string[];
   /** Bucket patterns. Null allows all buckets. */
   readonly buckets: readonly string[] | null;
+  /** Channel patterns. All channels are just `*`. */
+  readonly channels: readonly string[];
   /** `+get`, `-@write`: see `command_rules.ts`. */
   readonly commands: readonly string[];
 }
@@ -27,10 +29,16 @@ export type UserTable = ReadonlyMap<string, User>;
 const STORED_HASH = /^scrypt:[0-9a-f]{32}:[0-9a-f]{64}$/;
 const ALIASES = new Map([
   ['allkeys', '~*'],
+  ['allchannels', '&*'],
   ['allcommands', '+@all'],
   ['nocommands', '-@all'],
 ]);
-const NOBODY = { isOn: false, hashes: [], keys: [], buckets: null, commands: ['-@all'] };
+const NOBODY = { isOn: false, hashes: [], keys: [], buckets: null, channels: [], commands: ['-@all'] };
+/**
+ * Earlier versions drop channel rules whenever they store the users, but keep key rules. So each channel rule is stored after
+ * this mark, as a key pattern that matches nothing.
+ */
+const CHANNEL_MARK = '%W~[]';
 
 /** The user table until the first user is created. */
 export const NO_USERS: UserTable = parseUsers(`user ${DEFAULT_USER} on nopass ~* +@all`);
@@ -57,13 +65,16 @@ function changesOfRule(given: string, user: User): Partial<User> | null {
   if (word === 'resetkeys') return { keys: [] };
   const [, access = '', pattern] = /^(?:(%[RW])|%RW|%WR)?~(.*)$/i.exec(rule) ?? [];
   if (pattern !== undefined) return { keys: adding(user.keys, `${access.toUpperCase()}~${pattern}`) };
+  if (word === 'resetchannels') return { channels: [] };
+  if (rule[0] === '&')
+    return { channels: rest === '*' || user.channels.includes('*') ? ['*'] : adding(user.channels, rest) };
   if (word === 'allbuckets') return { buckets: null };
   if (word === 'resetbuckets') return { buckets: [] };
   if (word.startsWith('bucket:')) return { buckets: adding(user.buckets, rule.slice('bucket:'.length)) };
   if (/^[+-]@all$/.test(word)) return { commands: [word] };
   if (/^[+-]./.test(word)) return { commands: withRuleAppended(user.commands, word) };
-  // Accept and ignore Redis rules about features that this server lacks: channels, selectors and RESTORE payloads.
-  return /^(&.*|(all|reset)channels|clearselectors|(skip-)?sanitize-payload)$/.test(word) ? {} : null;
+  // Accept and ignore Redis rules about features that this server lacks: selectors and RESTORE payloads.
+  return /^(clearselectors|(skip-)?sanitize-payload)$/.test(word) ? {} : null;
 }
 
 function adding(items: readonly string[] | null, item: string): string[] {
@@ -102,21 +113,49 @@ export function bucketRules({ buckets }: User): string[] {
     : ['resetbuckets', ...buckets.map((pattern) => `bucket:${pattern}`)];
 }
 
-/** The rules that say what a user may do. */
-export function rightsRules(user: User): string[] {
-  return [...user.keys, ...bucketRules(user), ...user.commands];
+function channelRules({ channels }: User): string[] {
+  return channels.includes('*') ? ['&*'] : ['resetchannels', ...channels.map((pattern) => `&${pattern}`)];
 }
 
-export function formatUser(user: User): string {
+/** The channels of a user that is stored without channel rules: all if it has all keys of all buckets, otherwise none. */
+function impliedChannels({ keys, buckets }: User): string[] {
+  const isAll = (pattern: string): boolean => matchesAnything(utf8(pattern));
+  const hasAllWithout = (mark: string): boolean =>
+    keys.some((rule) => !rule.startsWith(mark) && isAll(rule.slice(rule.indexOf('~') + 1)));
+  return hasAllWithout('%R') && hasAllWithout('%W') && (buckets?.some(isAll) ?? true) ? ['*'] : [];
+}
+
+/** The rules that say what a user may do. */
+export function rightsRules(user: User): string[] {
+  return [...user.keys, ...channelRules(user), ...bucketRules(user), ...user.commands];
+}
+
+export function formatUser(user: User, rights = rightsRules(user)): string {
   const passwords = user.hashes?.map((hash) => `#${hash}`) ?? ['nopass'];
-  return ['user', user.name, user.isOn ? 'on' : 'off', ...passwords, ...rightsRules(user)].join(' ');
+  return ['user', user.name, user.isOn ? 'on' : 'off', ...passwords, ...rights].join(' ');
+}
+
+function formatStored(user: User): string {
+  const isImplied = JSON.stringify(user.channels) === JSON.stringify(impliedChannels(user));
+  const channels = isImplied ? [] : channelRules(user).map((rule) => CHANNEL_MARK + rule);
+  return formatUser(user, [...user.keys, ...channels, ...bucketRules(user), ...user.commands]);
+}
+
+function parseStored(name: string, stored: readonly string[]): User {
+  const isMarked = (rule: string): boolean =>
+    rule.startsWith(`${CHANNEL_MARK}&`) || rule === `${CHANNEL_MARK}resetchannels`;
+  const user = applyRules(
+    name,
+    stored.map((rule) => (isMarked(rule) ? rule.slice(CHANNEL_MARK.length) : rule)),
+  );
+  return stored.some(isMarked) ? user : { ...user, channels: impliedChannels(user) };
 }
 
 export function formatUsers(users: UserTable): string {
-  return [...users.values()].map(formatUser).sort().join('\n');
+  return [...users.values()].map(formatStored).sort().join('\n');
 }
 
 export function parseUsers(text: string): UserTable {
   const lines = text.split('\n').map((line) => line.split(' '));
-  return new Map(lines.map(([, name, ...rules]) => [name, applyRules(name, rules)]));
+  return new Map(lines.map(([, name, ...rules]) => [name, parseStored(name, rules)]));
 }

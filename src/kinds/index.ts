@@ -20,6 +20,7 @@ import type { Documented, Kind, VerbOf } from '../protocol/entry.ts';
 import { FEED_COMMAND } from '../protocol/feed_command.ts';
 import { MEMBER_COMMAND } from '../protocol/member_commands.ts';
 import { NODE_COMMANDS } from '../protocol/node_commands.ts';
+import { PUBSUB_COMMANDS, STAMP } from '../protocol/pubsub_commands.ts';
 import { READ_COMMANDS } from '../protocol/read_terms.ts';
 import { SCRIPT_COMMANDS } from '../protocol/script_commands.ts';
 import { SESSION_COMMAND } from '../protocol/session_commands.ts';
@@ -46,7 +47,7 @@ const BUILT_IN = [
   JSON_DOCUMENT,
   VECTOR_SET,
   { entries: [...BUCKETS, TRANSACTION_COMMANDS, SESSION_COMMAND, SCRIPT_COMMANDS] },
-  { entries: [READ_COMMANDS, MEMBER_COMMAND, NODE_COMMANDS] },
+  { entries: [READ_COMMANDS, MEMBER_COMMAND, NODE_COMMANDS, PUBSUB_COMMANDS, STAMP] },
 ] satisfies Kind[];
 
 /** The verbs that the simulator's specification must name one by one. */

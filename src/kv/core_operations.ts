@@ -142,6 +142,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       user: field.optional(field.text),
       cursors: field.optional(field.list(cursor)),
       knowsForms: field.optional(field.flag),
+      takesMessages: field.optional(field.flag),
     },
     revision: 4,
     answersValues: true,

@@ -12,6 +12,7 @@ import { SLOTS, type SlotRange, slotOf } from '../codec/slots.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
 import { nameOf } from './key_name.ts';
+import { bytesOfMessage, type Message, SCRIPT_MESSAGE_BYTES_MAX, withMessages } from './messages.ts';
 import { isLongRead, isPointWrite, keysOf, operationOf } from './operation.ts';
 import {
   ANSWER_BYTES_MAX,
@@ -44,6 +45,8 @@ export interface ScriptStore {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** @throws errors that end the script. The interpreter must pass them on. */
   call(step: Exclude<Step, Script>): Work<Result>;
+  /** Keeps a message, to be published if the script commits. @throws as `call` */
+  publish(message: Message): void;
   /** Reports the steps that the script has used. */
   spend(steps: number): void;
 }
@@ -177,6 +180,9 @@ class Evaluation implements ScriptStore {
   readonly #writes: Point[] = [];
   /** The keys of the last delete among the writes. */
   #deletedKeys: Uint8Array[] = [];
+  /** The messages of the current script. */
+  #messages: Message[] = [];
+  #messageBytes = 0;
   #effectBytes = 0;
   #touchedBytes = 0;
   #changedBytes = 0;
@@ -205,6 +211,15 @@ class Evaluation implements ScriptStore {
     this.#steps += steps;
   }
 
+  publish(message: Message): void {
+    this.#messageBytes += bytesOfMessage(message);
+    if (this.#messageBytes > SCRIPT_MESSAGE_BYTES_MAX)
+      throw new TooLarge(
+        `the messages have more than ${SCRIPT_MESSAGE_BYTES_MAX} bytes (max script message bytes)`,
+      );
+    this.#messages.push(message);
+  }
+
   *run(request: Evaluated): Work<Effects> {
     const declared = footprintOf(request);
     if (declared !== 'all' && declared.length > 0) this.#slot = slotOf(declared[0].key);
@@ -214,7 +229,8 @@ class Evaluation implements ScriptStore {
 
   *#runScript(script: Script): Work<Effects> {
     const { end, result } = yield* this.#interpret(script, this, this.#place);
-    return this.#effects(end === 'returned' ? this.#writes : [], result);
+    if (end === 'failed') return this.#effects([], result);
+    return this.#effects(this.#writes, withMessages(result, this.#messages));
   }
 
   *#runProgram({ guards, steps }: Extract<Evaluated, { type: 'program' }>): Work<Effects> {
@@ -240,7 +256,8 @@ class Evaluation implements ScriptStore {
       bytes += answerBytes(result);
       if (bytes > ANSWER_BYTES_MAX)
         throw new TooLarge(`the answer is longer than ${ANSWER_BYTES_MAX} bytes (max answer bytes)`);
-      results.push(result);
+      results.push(withMessages(result, this.#messages));
+      this.#messages = [];
     }
     return this.#effects(this.#writes, { type: 'transaction', branch: 'success', results });
   }

@@ -184,6 +184,8 @@ export interface Script extends OfKeys {
   readonly cursors?: readonly { readonly cursor: number; readonly key: Uint8Array }[];
   /** The client's node understands the RESP3 forms of a result: see `protocol/script_forms.ts`. */
   readonly knowsForms?: boolean;
+  /** The client's node publishes the messages that come with the result: see `messages.ts`. */
+  readonly takesMessages?: boolean;
 }
 
 /** A request that a script or a MULTI block may contain. */

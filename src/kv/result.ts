@@ -42,9 +42,9 @@ export type ErrorCode =
   | 'corruption'
   | 'internal';
 
-/** The command, key or bucket that the access rules deny to a user. */
+/** The command, key, bucket or channel that the access rules deny to a user. */
 export interface Denial {
-  readonly reason: 'command' | 'key' | 'bucket';
+  readonly reason: 'command' | 'key' | 'bucket' | 'channel';
   readonly object: string;
 }
 

@@ -71,6 +71,6 @@ export function decodeResult(fields: unknown): Result {
 /** Also decodes errors that come out of Lua, where an error is only a string that a script may catch and return. */
 export function decodeScriptError(message: string): Result {
   const [, object, reason] = /^NOPERM this user .*? '(.{0,255})' (\w+)$/.exec(message.slice(0, 512)) ?? [];
-  const isDenial = reason === 'command' || reason === 'key' || reason === 'bucket';
+  const isDenial = reason === 'command' || reason === 'key' || reason === 'bucket' || reason === 'channel';
   return { type: 'script-error', message, ...(isDenial && { denial: { reason, object } }) };
 }

@@ -1,3 +1,4 @@
+import type { Message } from '../kv/messages.ts';
 import { operationOf } from '../kv/operation.ts';
 import type { ReadTerms, Request, Script } from '../kv/request.ts';
 import type { FailureCode, Reply } from './reply.ts';
@@ -41,6 +42,7 @@ export type ClientCommand =
   | { readonly verb: 'node'; readonly name: NodeCommandName; readonly args: readonly Uint8Array[] }
   /** A command that the node answers asynchronously. The connection waits for the reply. */
   | { readonly verb: 'task'; readonly name: TaskName; readonly args: readonly Uint8Array[] }
+  | { readonly verb: 'publish'; readonly message: Message }
   | { readonly verb: 'reset' | 'quit' }
   /** A command whose reply the parser already knows. `subcommand` is in lower case, for access rules. */
   | {
@@ -76,7 +78,12 @@ export type NodeCommandName =
   | `script|${'load' | 'exists' | 'flush'}`
   | `acl|${'log' | 'whoami' | 'cat' | 'genpass'}`;
 
+export type PubSubTaskName =
+  | `${'' | 'p' | 's'}${'subscribe' | 'unsubscribe'}`
+  | `pubsub|${'channels' | 'numsub' | 'numpat' | 'shardchannels' | 'shardnumsub'}`;
+
 export type TaskName =
+  | PubSubTaskName
   | 'script|load'
   | 'hello'
   | 'auth'

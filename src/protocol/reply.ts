@@ -23,6 +23,8 @@ export type Reply =
   | { readonly type: 'big-number'; readonly text: string }
   /** RESP2 has no doubles, so there it is sent as a bulk string. */
   | { readonly type: 'double'; readonly value: number }
+  /** Several pushes that answer one command, as SUBSCRIBE's confirmations do. RESP2 sends each as an array. */
+  | { readonly type: 'pushes'; readonly pushes: readonly (readonly Reply[])[] }
   /** A null array. */
   | { readonly type: 'no-array' };
 

@@ -6,7 +6,7 @@
 import { copyRange, utf8 } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes } from '../codec/slab.ts';
 import { formatDouble } from './double_text.ts';
-import { inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
+import { bulkReply, inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
 
@@ -53,6 +53,10 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
         ? writeBulk(text)
         : joinInSlab([utf8(`=${text.length + 4}\r\n${reply.format ?? 'txt'}:`), text, CRLF]);
     }
+    case 'pushes':
+      return joinInSlab(
+        reply.pushes.map((items) => writeItems(pushHeader(items.length, protocol), items, protocol)),
+      );
     case 'array':
     case 'map':
     case 'flat-map':
@@ -64,6 +68,15 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
       return writeItems(utf8(`${header}\r\n`), items, protocol);
     }
   }
+}
+
+/** A push without its last item, a bulk string that the caller writes after it. */
+export function writePushHead(words: readonly Uint8Array[], protocol: Protocol): Uint8Array {
+  return writeItems(pushHeader(words.length + 1, protocol), words.map(bulkReply), protocol);
+}
+
+function pushHeader(length: number, protocol: Protocol): Uint8Array {
+  return utf8(`${protocol === 2 ? '*' : '>'}${length}\r\n`);
 }
 
 /** Writes bulk strings in place: KEYS may return a million, and a view for each would take half a second. */

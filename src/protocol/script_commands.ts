@@ -52,6 +52,7 @@ function parseScript(
     args,
     mode,
     knowsForms: true,
+    takesMessages: true,
   } as const;
   return (
     checkScript(source) ??

@@ -39,6 +39,7 @@ export function valueOfReply(reply: Reply, script: RunningScript): Value {
         : tagged('verbatim_string', tagged('string', text).set('format', reply.format ?? 'txt'));
     }
     case 'bulk':
+    case 'pushes':
     case 'no-array':
       if (reply.type === 'bulk' && reply.value !== null) return textOf(reply.value);
       return isResp2 ? false : null;

@@ -7,6 +7,7 @@ import { describeDenial, Rights } from '../access/rights.ts';
 import { applyRules } from '../access/user.ts';
 import { fractions } from '../base/fractions.ts';
 import type { ScriptStore } from '../kv/evaluation.ts';
+import type { Message } from '../kv/messages.ts';
 import { isStep, isWrite, operationOf } from '../kv/operation.ts';
 import type { Script } from '../kv/request.ts';
 import type { Work } from '../kv/work.ts';
@@ -23,9 +24,16 @@ export interface ScriptEnvironment {
   readonly commands: Commands;
   readonly limits: ProtocolLimits;
   readonly cursors: () => CursorMemory;
+  /** Counts the subscriptions at this node that a message would reach. */
+  readonly audienceOf?: (message: Message) => Work<number>;
 }
 
 const NOT_ALLOWED = errorReply('This Redis command is not allowed from script');
+const READ_ONLY = errorReply('Write commands are not allowed from read-only scripts.');
+const OLD_NODE = errorReply(
+  "the client's node runs an earlier version that lacks this command: upgrade all nodes first",
+);
+const PUBLISH_STEPS = 10;
 
 export class ScriptCalls {
   readonly cursors: ScriptCursors;
@@ -35,6 +43,7 @@ export class ScriptCalls {
   readonly #store: ScriptStore;
   readonly #mode: Script['mode'];
   readonly #rights: Rights | null;
+  readonly #takesMessages: boolean;
   #bucket: string;
 
   constructor(script: Script, store: ScriptStore, setting: ScriptEnvironment, seed: number) {
@@ -46,6 +55,7 @@ export class ScriptCalls {
     this.#store = store;
     this.#mode = mode;
     this.#rights = rules === undefined ? null : new Rights(applyRules('', rules));
+    this.#takesMessages = script.takesMessages === true;
     this.#bucket = bucket;
   }
 
@@ -59,6 +69,7 @@ export class ScriptCalls {
     if (denial !== null) return codedReply('NOPERM', describeDenial(denial));
     if (command.verb === 'say') return command.reply;
     if (command.verb === 'node' && command.name === 'time') return timeReply(this.#store.nowMs);
+    if (command.verb === 'publish') return yield* this.#publish(command.message);
     if (command.verb === 'use') {
       this.#bucket = command.bucket;
       return OK;
@@ -73,12 +84,21 @@ export class ScriptCalls {
     const { scriptRefusal } = operationOf(request);
     if (scriptRefusal !== null) return errorReply(scriptRefusal);
     if (!isStep(request) || request.type === 'script' || 'terms' in request) return NOT_ALLOWED;
-    if (this.#mode === 'read' && isWrite(request))
-      return errorReply('Write commands are not allowed from read-only scripts.');
+    if (this.#mode === 'read' && isWrite(request)) return READ_ONLY;
     if ('seed' in request) request = { ...request, seed: this.#random() * 2 ** 32 };
     const result = yield* this.#store.call(this.#rights?.restrict(request) ?? request);
     return command.verb === 'scan-on' || command.form === 'page'
       ? pageForScript(result, this.cursors.remember)
       : answer('resp', command.form, result, null);
+  }
+
+  /** A read-only script may run twice, since clients repeat it freely. So it may not publish, as in Redis. */
+  *#publish(message: Message): Work<Reply> {
+    if (this.#mode === 'read') return READ_ONLY;
+    if (!this.#takesMessages) return OLD_NODE;
+    this.#store.publish(message);
+    yield PUBLISH_STEPS;
+    const { audienceOf } = this.#setting;
+    return { type: 'integer', value: audienceOf === undefined ? 0 : yield* audienceOf(message) };
   }
 }

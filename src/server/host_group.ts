@@ -4,9 +4,11 @@ import { storedAddress } from '../base/address.ts';
 import { withFields } from '../io/logger.ts';
 import { COMMAND_TABLE } from '../kinds/index.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../kv/journal.ts';
+import type { Message } from '../kv/messages.ts';
 import { shardOfGroup } from '../kv/shard/shard_group.ts';
 import { StateDigest } from '../kv/state_digest.ts';
 import { StateMachine } from '../kv/state_machine.ts';
+import type { Work } from '../kv/work.ts';
 import type { Entry, GroupId } from '../log/entry.ts';
 import type { Log } from '../log/log.ts';
 import { DEFAULT_LIMITS } from '../protocol/command.ts';
@@ -47,6 +49,7 @@ export interface SharedParts {
   readonly vectorMemory: VectorMemory;
   readonly watches: KeyWatches;
   readonly cursors: () => CursorTable;
+  readonly audienceOf: (message: Message) => Work<number>;
   readonly first: () => HostedGroup;
   readonly onCrossSlot: () => void;
   /** See `ReplicaOptions.prepareSplit`. */
@@ -107,6 +110,7 @@ export function hostGroup(
       limits: { ...(options.limits ?? DEFAULT_LIMITS), commonRevision: () => peers.commonRevision() },
       runner: options.luaRunner,
       cursors,
+      audienceOf: shared.audienceOf,
       drawSeed: () => random.below(2 ** 32),
     }),
     clock,

@@ -119,6 +119,7 @@ export class Node {
       watches,
       backfillPace: new BackfillPace(options.vectors?.backfillPauseMs),
       cursors,
+      audienceOf: (message) => this.#door.pubsub.subscriptions.audienceOf(message),
       onFailure,
       first: () => first,
       onCrossSlot: () => this.#door.counts.crossSlotScripts++,
@@ -164,12 +165,17 @@ export class Node {
         shards: () => shards.map.all.length,
       }),
       watches,
+      peers,
       port: () => this.port,
       commonRevision: () => peers.commonRevision(),
       status: () => this.status(),
       onFailure,
     });
+    const { pubsub } = this.#door;
+    peers.onTally = (peer, tally) => pubsub.onTally(peer, tally);
+    peers.onLinkDown = (peer) => pubsub.onPeerDown(peer);
     this.#listeners = new Listeners({
+      pubsub,
       door: this.#door,
       peers,
       groups: this.#groups,
@@ -366,6 +372,7 @@ export class Node {
     this.#shards.stop();
     this.#door.feedWaits.stop();
     this.#door.blocked.stop();
+    this.#door.pubsub.stop();
     this.#peers.close(how);
     this.#listeners.closeConnections(how);
     if (how === 'at-once') for (const { store } of this.#groups.values()) store.close();

@@ -94,6 +94,14 @@ function clients(out: Families, door: FrontDoor): void {
   out.counter('connections_rejected_total', 'Connections past the limit', counts.rejected);
   out.counter('connections_evicted_total', 'Clients closed to free memory', door.memory.evicted);
   out.gauge('backups', 'Backups being read', door.backups.size);
+  const { subscriptions, delivery, counts: messages } = door.pubsub;
+  out.gauge('subscribers', 'Clients with a subscription', subscriptions.subscribers);
+  out.counter('subscribers_cut_off_total', 'Subscribers closed for not reading', delivery.counts.cutOff);
+  out.counter(
+    'messages_total',
+    'Pub/sub messages: published here, delivered to a subscriber here, dropped for a slow or lost peer',
+    by('event', { ...messages, delivered: delivery.counts.delivered }),
+  );
 }
 
 function consensus(

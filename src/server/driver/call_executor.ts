@@ -5,6 +5,7 @@
 
 import { Queue } from '../../base/queue.ts';
 import { LANES_MAX } from '../../kv/lanes.ts';
+import { type Message, takeMessages } from '../../kv/messages.ts';
 import { isOnceWrite, isWrite } from '../../kv/operation.ts';
 import type { OnceWrite, Request } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
@@ -68,6 +69,7 @@ export class CallExecutor implements RunListener {
   /** Tasks run one at a time, as on other connections. */
   readonly #tasks = new Queue<Call>();
   #isTaskRunning = false;
+  #backloggedMessages = 0;
   /** That a session is open, as last found in this turn. */
   #proof: Once | null = null;
   #provenHandle = 0n;
@@ -83,7 +85,7 @@ export class CallExecutor implements RunListener {
   }
 
   get hasRoom(): boolean {
-    return this.#outlet.hasRoom;
+    return this.#outlet.hasRoom && this.#backloggedMessages === 0;
   }
 
   wake(): void {
@@ -124,7 +126,7 @@ export class CallExecutor implements RunListener {
     for (let at = 0; at < results.length; at++) {
       const call = calls[at];
       const { request, rights } = call;
-      const result = results[at];
+      const result = takeMessages(request, results[at], this.#publish);
       if (rights !== client.rights && !isWrite(request)) this.#fail(call, RIGHTS_CHANGED);
       else if (result.type !== 'error' && result.type !== 'script-error')
         this.#finish(call, this.#bodyOf(call, result), nowMs);
@@ -145,6 +147,18 @@ export class CallExecutor implements RunListener {
       ms: nowMs - arrivedAtMs,
     });
   }
+
+  /** Publishes a script's message. While messages pile up, the connection starts no more requests. */
+  readonly #publish = (message: Message): void => {
+    const { pubsub } = this.#door;
+    const waits = pubsub.isBacklogged;
+    if (waits) this.#backloggedMessages++;
+    pubsub.publish(message, waits ? this.#onPublished : null);
+  };
+
+  readonly #onPublished = (): void => {
+    if (--this.#backloggedMessages === 0) this.wake();
+  };
 
   #confirmUsers(): void {
     const calls = this.#unconfirmed;
@@ -174,6 +188,11 @@ export class CallExecutor implements RunListener {
     if (taken !== null && !isRequest(taken)) this.#reply(call, taken);
     else if (taken !== null && once !== undefined && isOnceWrite(taken)) this.#admitOnce(call, once, taken);
     else if (once?.repeated === true && !isRepeatable(command)) this.#fail(call, NOT_REPEATABLE);
+    else if (command.verb === 'publish')
+      this.#door.pubsub.publish(command.message, (count) => {
+        this.#reply(call, { type: 'integer', value: count });
+        this.wake();
+      });
     else if (taken === null) this.#tasks.push(call);
     else this.#route(call, taken);
   }

@@ -31,7 +31,7 @@ const PREFIX_CODES = new Map<string, ErrorCode>([
 ]);
 
 /** Tasks that change nothing that a second run could disturb. */
-const REPEATABLE_TASK = /^(acl\|(getuser|list|users)|shard\|status|script\|load|merge|flush)$/;
+const REPEATABLE_TASK = /^(acl\|(getuser|list|users)|shard\|status|script\|load|merge|flush|pubsub\|\w+)$/;
 
 export interface Problem {
   readonly code: ErrorCode;
@@ -61,7 +61,7 @@ export function problemOfResult(result: Result & { message: string }, request: R
 /** Whether running the command twice could change something twice. */
 export function mayWrite(command: ClientCommand): boolean {
   if (command.verb === 'task') return !REPEATABLE_TASK.test(command.name);
-  if (!('request' in command)) return false;
+  if (!('request' in command)) return command.verb === 'publish';
   const { request } = command;
   if (request.type === 'script') return request.mode === 'write';
   return isWrite(request) && !['member-list', 'session-open', 'session-close'].includes(request.type);

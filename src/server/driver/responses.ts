@@ -121,6 +121,7 @@ export function wireValueOf(reply: Reply): ValueInit {
     case 'double':
       return { kind: { case: 'real', value: reply.value } };
     case 'no-array':
+    case 'pushes':
       return {};
     default:
       return unreachable(reply);

@@ -261,6 +261,8 @@ export class Translator {
     const found = context.used.find(({ name }) => CONNECTION_COMMAND.test(name));
     if (found !== undefined)
       return invalid(`${found.verb} needs a connection of its own: use the driver's options and methods`);
+    if (command.verb === 'task' && command.name.endsWith('subscribe'))
+      return invalid(`${context.used[0].verb} needs a connection of its own: use a Redis client`);
     return command.verb === 'ask' && command.waitMs > 0
       ? invalid(
           command.request.type === 'feed'

@@ -9,6 +9,7 @@ import type { CommandParser } from '../../protocol/client_codec.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP } from '../node_options.ts';
+import type { Subscriber } from '../pubsub/subscriber.ts';
 import type { Done, Requester } from '../routing/router_job.ts';
 import { ShardPipeline } from '../shards/shard_pipeline.ts';
 import type { Shards } from '../shards/shards.ts';
@@ -49,6 +50,8 @@ export class ClientState<Parser extends Input = Input> {
   /** Null while the client must log in. */
   rights: Rights | null = null;
   login: Login | null = null;
+  /** Null until the first subscription. */
+  subscriber: Subscriber | null = null;
 
   constructor(
     id: number,
@@ -69,6 +72,20 @@ export class ClientState<Parser extends Input = Input> {
 
   get userName(): string {
     return this.rights?.user.name ?? DEFAULT_USER;
+  }
+
+  get isSubscribed(): boolean {
+    return this.subscriber?.isSubscribed === true;
+  }
+
+  get mayKeepSubscriptions(): boolean {
+    if (this.subscriber === null || !this.isSubscribed) return true;
+    const { channel, pattern, shard } = this.subscriber.names;
+    const channels = [...channel.values(), ...shard.values()];
+    return (
+      this.rights?.checkChannels(channels) === null &&
+      this.rights.checkPatterns([...pattern.values()]) === null
+    );
   }
 
   /** Like `Router.route`, in the group that the connection addresses or its shards. One run at a time. */
@@ -106,10 +123,11 @@ export class ClientState<Parser extends Input = Input> {
       name: this.name,
       age: secondsSince(this.connectedAtMs),
       idle: secondsSince(Math.max(this.heardAtMs, this.connectedAtMs)),
-      flags: 'N',
+      flags: this.isSubscribed ? 'P' : 'N',
       db: /^db(\d+)$/.exec(bucket)?.[1] ?? 0,
-      sub: 0,
-      psub: 0,
+      sub: this.subscriber?.names.channel.size ?? 0,
+      psub: this.subscriber?.names.pattern.size ?? 0,
+      ssub: this.subscriber?.names.shard.size ?? 0,
       qbuf: unreadBytes,
       omem: this.connection.bufferedBytes,
       'tot-mem': unreadBytes + this.connection.bufferedBytes,

@@ -15,6 +15,7 @@ import type { KeyWatches } from '../blocking/key_watches.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { ConnectionLimit } from '../listening/connection_limit.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
+import { PubSub, type PubSubOptions } from '../pubsub/pubsub.ts';
 import { replicasWithKeys } from '../shards/shard_status.ts';
 import type { Shards } from '../shards/shards.ts';
 import type { VectorMemory } from '../vector_memory.ts';
@@ -38,6 +39,7 @@ export interface NodeView {
   readonly connections: ConnectionLimit;
   readonly vectorMemory: VectorMemory;
   readonly watches: KeyWatches;
+  readonly peers: PubSubOptions['peers'];
   readonly port: () => number;
   /** The peer revision that every member is known to understand. */
   readonly commonRevision: () => number;
@@ -73,6 +75,7 @@ export class FrontDoor {
   readonly backups: BackupSource;
   readonly feedWaits: FeedWaits;
   readonly blocked: BlockedClients;
+  readonly pubsub: PubSub;
   readonly scripts = new ScriptCache();
   readonly scriptChecks: ScriptChecks;
   /** Each client with its session. `end` closes a session after its pending replies. */
@@ -107,6 +110,13 @@ export class FrontDoor {
     this.keyCounts = new KeyCounts(() => replicasWithKeys(node.shards), clock);
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
     this.memory = new ClientMemory(node.vectorMemory, () => this.clients.values(), options);
+    this.pubsub = new PubSub({
+      ...options,
+      peers: node.peers,
+      memory: this.memory,
+      onFailure: node.onFailure,
+      onTraffic: () => this.users.keepFresh(),
+    });
     this.backups = new BackupSource(options, node.shards);
     this.feedWaits = new FeedWaits(clock, node.shards.map);
     this.blocked = new BlockedClients({
@@ -121,14 +131,17 @@ export class FrontDoor {
 
   /**
    * Updates every client's rights after the users changed. Closes clients whose user or password was removed. An anonymous
-   * client stays connected, and may have to log in.
+   * client stays connected, and may have to log in. A subscriber that has lost one of its channels is closed.
    */
   reviewClients(): void {
     for (const [client, session] of this.clients) {
-      const { userName } = client;
+      const { userName, rights } = client;
       client.review(this.users);
       const isLoggedOut = client.rights === null && typeof client.login?.hash === 'string';
-      if (isLoggedOut || (userName !== DEFAULT_USER && userName !== client.userName)) session.end();
+      const isRenamed = userName !== DEFAULT_USER && userName !== client.userName;
+      if (!isLoggedOut && !isRenamed && (client.rights === rights || client.mayKeepSubscriptions)) continue;
+      this.pubsub.subscriptions.removeAll(client.subscriber);
+      session.end();
     }
   }
 

@@ -84,6 +84,11 @@ export class Users {
     return this.#confirmedAtMs !== null;
   }
 
+  /** For pub/sub, which needs no leader: confirms an old copy in the background, and meanwhile uses it. */
+  keepFresh(): void {
+    if (!this.isTrusted('request')) this.refresh();
+  }
+
   /** Runs `confirm` in the background. */
   refresh(): void {
     if (this.#isRefreshing || this.#group.replica.leader === null) return;

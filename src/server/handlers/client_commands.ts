@@ -39,6 +39,10 @@ const FILTERS = new Map<string, (client: ClientState) => string>([
   ['USER', ({ userName }) => userName],
 ]);
 
+function ofType(clients: readonly ClientState[], type: string): ClientState[] {
+  return clients.filter(({ isSubscribed }) => type.toLowerCase() === (isSubscribed ? 'pubsub' : 'normal'));
+}
+
 const kill: Handler = (args, self, { clients }) => {
   const isOldForm = args.length === 1;
   const words = isOldForm ? ['ADDR', fromUtf8(args[0]), 'SKIPME', 'no'] : args.map(fromUtf8);
@@ -49,7 +53,7 @@ const kill: Handler = (args, self, { clients }) => {
     const [name, value] = [words[at].toUpperCase(), words[at + 1]];
     const fieldOf = FILTERS.get(name);
     if (fieldOf !== undefined) chosen = chosen.filter((client) => fieldOf(client) === value);
-    else if (name === 'TYPE') chosen = /^normal$/i.test(value) ? chosen : [];
+    else if (name === 'TYPE') chosen = ofType(chosen, value);
     else if (name === 'SKIPME' && /^(yes|no)$/i.test(value)) spared = /yes/i.test(value) ? self : null;
     else return SYNTAX_ERROR;
   }
@@ -73,8 +77,7 @@ export const CLIENT_HANDLERS = {
   'client|list': ([filter, ...values], _client, door) => {
     const all = [...door.clients.keys()];
     if (filter === undefined) return lines(all, door);
-    if (isWord(filter, 'TYPE') && values.length === 1)
-      return lines(isWord(values[0], 'NORMAL') ? all : [], door);
+    if (isWord(filter, 'TYPE') && values.length === 1) return lines(ofType(all, printable(values[0])), door);
     const ids = new Set(values.map(printable));
     return isWord(filter, 'ID') && ids.size > 0
       ? lines(

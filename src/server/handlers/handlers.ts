@@ -6,6 +6,7 @@ import type { NodeCommandName, TaskName } from '../../protocol/command.ts';
 import { errorReply, failureReply, OK, replyOf, timeReply } from '../../protocol/reply.ts';
 import { checkScript } from '../../protocol/script_commands.ts';
 import type { Handler, TaskHandler } from '../front/front_door.ts';
+import { PUBSUB_TASKS } from '../pubsub/pubsub_tasks.ts';
 import { CLIENT_HANDLERS, SYNTAX_ERROR } from './client_commands.ts';
 import { CLUSTER_HANDLERS } from './cluster_commands.ts';
 import { configGet, configSet } from './config_commands.ts';
@@ -65,6 +66,7 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
 export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   ...USER_TASKS,
   ...SHARD_TASKS,
+  ...PUBSUB_TASKS,
   hello,
   auth,
   'backup|open': (_none, client, { backups }, done) => backups.open(client, done),

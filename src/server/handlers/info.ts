@@ -37,6 +37,7 @@ export function formatFields(fields: Fields): string {
 
 function redisSections(client: ClientState, door: FrontDoor): Record<string, Fields> {
   const { node, counts } = door;
+  const { subscriptions } = door.pubsub;
   const seconds = Math.floor((door.clock.monotonicMs() - door.startedAtMs) / 1000);
   const usage = node.options.processUsage?.();
   return {
@@ -53,6 +54,7 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       connected_clients: door.clients.size,
       maxclients: node.connections.limit,
       blocked_clients: door.blocked.count,
+      pubsub_clients: subscriptions.subscribers,
     },
     Memory: {
       ...(usage && { used_memory: usage.memoryBytes, used_memory_rss: usage.memoryBytes }),
@@ -73,6 +75,9 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       evicted_keys: 0,
       keyspace_hits: counts.hits,
       keyspace_misses: counts.misses,
+      pubsub_channels: subscriptions.sizeOf('channel'),
+      pubsub_patterns: subscriptions.sizeOf('pattern'),
+      pubsubshard_channels: subscriptions.sizeOf('shard'),
       cross_slot_scripts: counts.crossSlotScripts,
     },
     Replication: replicationFields(door),

@@ -106,7 +106,7 @@ function describeUser(user: User): Plain {
     passwords: user.hashes ?? [],
     commands: user.commands.join(' '),
     keys: user.keys.join(' '),
-    channels: '',
+    channels: user.channels.map((pattern) => `&${pattern}`).join(' '),
     selectors: [],
     buckets: bucketRules(user).join(' '),
   };

@@ -1,4 +1,4 @@
-/** Delivers the frames that arrive from peers to the replica, the router or the disk monitor. */
+/** Delivers the frames that arrive from peers to the replica, the router, the disk monitor or pub/sub. */
 
 import type { GroupId } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
@@ -8,6 +8,7 @@ import type { KeyWatches } from '../blocking/key_watches.ts';
 import type { DiskMonitor } from '../disk/disk_monitor.ts';
 import { decodeDiskReport } from '../disk/disk_report.ts';
 import type { HostedGroup } from '../hosted_group.ts';
+import type { PubSub } from '../pubsub/pubsub.ts';
 import type { Router } from '../routing/router.ts';
 import { decodePulse } from '../shards/shard_report.ts';
 import type { Shards } from '../shards/shards.ts';
@@ -20,11 +21,12 @@ export interface Recipients {
   readonly shards: Shards;
   readonly diskMonitor: DiskMonitor;
   readonly watches: KeyWatches;
+  readonly pubsub: PubSub;
 }
 
 /** @throws EnvelopeError `FORMAT` if the frame's content is malformed. */
 export function deliverFrame(
-  { groups, routers, shards, diskMonitor, watches }: Recipients,
+  { groups, routers, shards, diskMonitor, watches, pubsub }: Recipients,
   from: NodeId,
   frame: PeerFrame,
   answer: Answer,
@@ -47,6 +49,9 @@ export function deliverFrame(
       if (message !== null) groups.get(frame.group)?.replica.stepSnapshot(from, message);
       return;
     }
+    case 'pubsub':
+      pubsub.onQuestions(from, frame, answer);
+      return;
     case 'request':
     case 'run':
       (routers.get(frame.group) ?? shards.learnGroup(frame.group)?.router)?.onQuestion(frame, answer);

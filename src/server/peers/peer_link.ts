@@ -21,7 +21,14 @@ import { isResponse, type Response } from '../routing/run_frames.ts';
 import type { SecretExchange } from '../security.ts';
 import { FrameBatch } from './frame_batch.ts';
 import type { LastRead } from './last_read.ts';
-import { decodePeerFrame, encodePeerFrame, type Hello, type PeerFrame, PREAMBLE } from './peer_protocol.ts';
+import {
+  decodePeerFrame,
+  encodePeerFrame,
+  type Hello,
+  type PeerFrame,
+  PREAMBLE,
+  type Tally,
+} from './peer_protocol.ts';
 import { explainFailure } from './peer_watch.ts';
 
 export interface PeerLinkOptions {
@@ -48,7 +55,7 @@ export interface PeerLinkOptions {
   /** Dialling failed, the peer refused this node for now, or the connection ended; see `PeerWatch.onFailed`. */
   readonly onFailed: (why: string | null) => void;
   /** Delivers a response. Returns false if it is malformed, which ends the connection. */
-  readonly onAnswer: (response: Response) => boolean;
+  readonly onAnswer: (response: Response | Tally) => boolean;
   /** A new connection is open. Frames sent on an earlier one may be lost. */
   readonly onUp: () => void;
   /**
@@ -253,7 +260,7 @@ export class PeerLink {
       else if (frame.kind === 'pong') {
         this.#revision = frame.revision;
         this.lastRevision = frame.revision;
-      } else if (isResponse(frame) && !this.#options.onAnswer(frame)) {
+      } else if ((isResponse(frame) || frame.kind === 'tally') && !this.#options.onAnswer(frame)) {
         this.#drop(null);
         return;
       } else if (frame.kind === 'goodbye') {

@@ -48,6 +48,8 @@ export const FrameKind = {
   Snapshot: 6,
   Run: 7,
   Outcome: 8,
+  PubSub: 9,
+  Tally: 10,
   Refused: 16,
   Goodbye: 17,
   TurnedAway: 18,
@@ -102,6 +104,14 @@ export type PeerFrame =
       readonly isLast: boolean;
     }
   | { readonly kind: 'snapshot'; readonly group: number; readonly message: Fields }
+  /** Messages and other questions about subscribers, and their answers; see `server/pubsub`. */
+  | {
+      readonly kind: 'pubsub';
+      readonly sender: number;
+      readonly id: number;
+      readonly questions: readonly Fields[];
+    }
+  | { readonly kind: 'tally'; readonly id: number; readonly answers: readonly Fields[] }
   /** Refuses a hello permanently. */
   | { readonly kind: 'refused'; readonly why: string }
   /** Refuses a hello for now. */
@@ -112,6 +122,8 @@ export type PeerFrame =
   | { readonly kind: 'proof'; readonly proof: string }
   | { readonly kind: 'ping' }
   | { readonly kind: 'pong'; readonly revision: number };
+
+export type Tally = PeerFrame & { readonly kind: 'tally' };
 
 const decoder = new Decoder();
 
@@ -166,6 +178,10 @@ export function decodePeerFrame(body: Uint8Array): PeerFrame {
       const [results, refusal] = [array(c).map(array), d === null ? null : array(d)];
       return { kind: 'outcome', group: unsigned(a), id: unsigned(b), results, refusal, isLast: e === true };
     }
+    case FrameKind.PubSub:
+      return { kind: 'pubsub', sender: unsigned(a), id: unsigned(b), questions: array(c).map(array) };
+    case FrameKind.Tally:
+      return { kind: 'tally', id: unsigned(a), answers: array(b).map(array) };
     case FrameKind.Refused:
       return { kind: 'refused', why: text(a) };
     case FrameKind.TurnedAway:
@@ -203,6 +219,10 @@ function fieldsOf(frame: PeerFrame): unknown[] {
       return [FrameKind.Run, frame.group, frame.id, frame.requests];
     case 'outcome':
       return [FrameKind.Outcome, frame.group, frame.id, frame.results, frame.refusal, frame.isLast];
+    case 'pubsub':
+      return [FrameKind.PubSub, frame.sender, frame.id, frame.questions];
+    case 'tally':
+      return [FrameKind.Tally, frame.id, frame.answers];
     case 'refused':
       return [FrameKind.Refused, frame.why];
     case 'turned-away':

@@ -22,7 +22,14 @@ import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
 import type { Refusal } from './peer_acceptor.ts';
 import { PeerLanes } from './peer_lanes.ts';
-import { frameBytesMax, type Hello, isFormatError, PEER_REVISION, type PeerFrame } from './peer_protocol.ts';
+import {
+  frameBytesMax,
+  type Hello,
+  isFormatError,
+  PEER_REVISION,
+  type PeerFrame,
+  type Tally,
+} from './peer_protocol.ts';
 import { PeerWatch } from './peer_watch.ts';
 
 export class Peers {
@@ -31,6 +38,8 @@ export class Peers {
   readonly watch: PeerWatch;
   /** Called when the link to a peer is new, so that earlier frames may have been lost. */
   onLinkUp: (peer: NodeId) => void = () => {};
+  onLinkDown: (peer: NodeId) => void = () => {};
+  onTally: (peer: NodeId, tally: Tally) => void = () => {};
   readonly #options: NodeOptions;
   readonly #groups: ReadonlyMap<GroupId, HostedGroup>;
   readonly #routers: ReadonlyMap<GroupId, Router>;
@@ -255,9 +264,10 @@ export class Peers {
   }
 
   /** Returns false if the response is malformed. */
-  #onAnswer(from: NodeId, response: Response): boolean {
+  #onAnswer(from: NodeId, response: Response | Tally): boolean {
     try {
-      this.#routers.get(response.group)?.onResponse(from, response);
+      if (response.kind === 'tally') this.onTally(from, response);
+      else this.#routers.get(response.group)?.onResponse(from, response);
       return true;
     } catch (error) {
       if (isFormatError(error)) return false;
@@ -339,6 +349,7 @@ export class Peers {
         }
         for (const [group, router] of this.#routers)
           router.onPeerDown(peer, lastRead === null ? null : lastReadOf(lastRead, group));
+        this.onLinkDown(peer);
       },
     });
   }

@@ -1,11 +1,15 @@
 /** Classifies commands by which others they may share a run with, and estimates their size. */
 
+import { bytesOfMessage } from '../../kv/messages.ts';
 import { isCollectionScan, isPoint, isWrite, maxItemsOfScan } from '../../kv/operation.ts';
 import { bytesOfFields, type Request } from '../../kv/request.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 
-/** A `local` command is answered without the group, and joins any run. An `alone` command shares its run with no request. */
-export type CommandClass = 'read' | 'write' | 'alone' | 'local';
+/**
+ * A `local` command is answered without the group, and joins any run. An `alone` command shares its run with no request. A
+ * `publish` may follow requests, but none joins a run that it begins, since it must not wait for a leader.
+ */
+export type CommandClass = 'read' | 'write' | 'alone' | 'local' | 'publish';
 
 /** A scan that may return more items than this is not batched with other commands, since batches limit only bytes. */
 const SCAN_ITEMS_MAX = 1000;
@@ -18,6 +22,8 @@ export function classOf(command: ClientCommand): CommandClass {
     case 'eval':
     case 'evalsha':
       return 'write';
+    case 'publish':
+      return 'publish';
     case 'scan-on':
     case 'watch':
     case 'task':
@@ -43,6 +49,7 @@ function classOfRequest(request: Request): CommandClass {
 
 /** Bytes of keys and values in a command. */
 export function bytesOfCommand(command: ClientCommand): number {
+  if (command.verb === 'publish') return bytesOfMessage(command.message);
   return 'request' in command ? bytesOfRequest(command.request) : 0;
 }
 

@@ -60,7 +60,10 @@ export class CommandReader {
       return { ...NO_MEMORY, fatal: true };
     }
     const { isQueueing, heldBytes } = this.#conversation;
-    const isKept = 'request' in command || (isQueueing && ['say', 'node'].includes(command.verb));
+    const isKept =
+      'request' in command ||
+      command.verb === 'publish' ||
+      (isQueueing && ['say', 'node'].includes(command.verb));
     if (!isKept || heldBytes + bytesOfFields(command) <= ALLOWANCE_BYTES) return command;
     return command.verb === 'watch' ? { ...NO_MEMORY, unwatched: true } : NO_MEMORY;
   }

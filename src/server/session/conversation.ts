@@ -28,6 +28,8 @@ import type { FrontDoor } from '../front/front_door.ts';
 import { HANDLERS } from '../handlers/handlers.ts';
 import { NO_AUTH } from '../handlers/login_commands.ts';
 import { movedReply } from '../handlers/shard_cluster_commands.ts';
+import { Publisher, withStamp } from '../pubsub/publisher.ts';
+import { replyWhileSubscribed } from '../pubsub/subscribed_mode.ts';
 import { type CommandClass, classOf } from './command_class.ts';
 import { reportsRevision } from './pending_run.ts';
 import { TransactionQueue } from './transaction_queue.ts';
@@ -44,6 +46,7 @@ export function isRequest(value: Request | Reply | null): value is Request {
 }
 
 export class Conversation {
+  readonly publisher: Publisher;
   readonly #client: ClientState;
   readonly #door: FrontDoor;
   /** Null if nothing is watched or queued. */
@@ -55,11 +58,16 @@ export class Conversation {
   constructor(client: ClientState, door: FrontDoor) {
     this.#client = client;
     this.#door = door;
+    this.publisher = new Publisher(door.pubsub);
   }
 
   /** Memory of the watched keys and queued commands. */
   get heldBytes(): number {
     return (this.#transaction?.bytes ?? 0) + this.#executingBytes;
+  }
+
+  get executing(): readonly TransactionQueue[] {
+    return this.#executing;
   }
 
   /** Between MULTI and EXEC. */
@@ -71,7 +79,9 @@ export class Conversation {
     if (!this.isQueueing) return classOf(command);
     if (command.verb !== 'exec') return command.verb === 'reset' ? 'alone' : 'local';
     // Commands such as SELECT change the connection when EXEC succeeds, so later commands must wait for that.
-    const isPlain = this.#queue().commands.every(({ command: { verb } }) => verb === 'ask' || verb === 'say');
+    const isPlain = this.#queue().commands.every(
+      ({ command: { verb } }) => verb === 'ask' || verb === 'say' || verb === 'publish',
+    );
     return isPlain && this.#client.rights !== null ? 'write' : 'alone';
   }
 
@@ -81,7 +91,7 @@ export class Conversation {
     return 'request' in command ? command.request : null;
   }
 
-  /** Interprets the command just parsed. Returns a request for the group, a reply, or null if a local task may start. */
+  /** Interprets the command just parsed. Returns a request for the group, a reply, or null if a task or PUBLISH may start. */
   take(command: ClientCommand): Request | Reply | null {
     const client = this.#client;
     const { used } = client.parser;
@@ -94,6 +104,9 @@ export class Conversation {
       else if (isWatch || this.isQueueing) this.#queue().refuse();
       return refusal;
     }
+    const inMode =
+      client.isSubscribed && client.protocol === 2 ? replyWhileSubscribed(command, used[0].name) : null;
+    if (inMode !== null) return inMode;
     switch (command.verb) {
       case 'multi':
         return this.#queue().open(client.parser.bucket);
@@ -109,7 +122,8 @@ export class Conversation {
         return OK;
     }
     if (this.isQueueing) return this.#enqueue(command, used);
-    if (!('request' in command)) return command.verb === 'task' ? null : this.#answerLocal(command);
+    if (!('request' in command))
+      return command.verb === 'task' || command.verb === 'publish' ? null : this.#answerLocal(command);
     const bound = this.#bind(command);
     if (!isRequest(bound)) return bound;
     const moved =
@@ -132,6 +146,13 @@ export class Conversation {
   /** Whether this node's copy of the users is recent enough to check the command's rights. */
   hasFreshUsersFor(command: ClientCommand): boolean {
     const { users, node } = this.#door;
+    if (
+      command.verb === 'publish' ||
+      (command.verb === 'task' && /^([ps]?subscribe|pubsub)/.test(command.name))
+    ) {
+      if (users.wasConfirmed) users.keepFresh();
+      return users.wasConfirmed;
+    }
     if (command.verb === 'task')
       return !/^(acl\||shard\||member\||backup\|(open|shards|hold))/.test(command.name);
     // While no user exists, other groups and shards do not depend on the first group.
@@ -246,7 +267,7 @@ export class Conversation {
     if (command.verb === 'use') this.#client.parser.bucket = command.bucket;
     if (command.verb === 'task' && command.name === 'script|load')
       return queue.add({ verb: 'node', name: command.name, args: command.args }, used);
-    if (['say', 'use', 'unwatch', 'node'].includes(command.verb)) return queue.add(command, used);
+    if (['say', 'use', 'unwatch', 'node', 'publish'].includes(command.verb)) return queue.add(command, used);
     const request =
       'request' in command && command.verb !== 'watch' && !('terms' in command.request)
         ? this.#bind(command)
@@ -278,7 +299,9 @@ export class Conversation {
     this.#executing.push(queue);
     this.#executingBytes += queue.bytes;
     if (once === null || write.type !== 'transaction') return write;
-    return this.#rights.restrict({ type: 'session-write', ...once, write });
+    const publishes = queue.commands.some(({ command }) => command.verb === 'publish');
+    const stamped = publishes ? withStamp(write, this.#door.node.options.random.below(2 ** 32)) : write;
+    return this.#rights.restrict({ type: 'session-write', ...once, write: stamped });
   }
 
   #onExecuted(dialect: Dialect, result: Result): Reply {
@@ -320,6 +343,7 @@ export class Conversation {
     client.terms = undefined;
     client.name = '';
     client.followsMoved = false;
+    this.#door.pubsub.subscriptions.removeAll(client.subscriber);
     client.logIn(null, this.#door.users);
     return { type: 'simple', text: 'RESET' };
   }
@@ -329,6 +353,8 @@ export class Conversation {
     switch (command.verb) {
       case 'say':
         return command.reply;
+      case 'publish':
+        return this.publisher.takeReply(command);
       case 'node':
         return HANDLERS[command.name](command.args, client, this.#door);
       case 'use':

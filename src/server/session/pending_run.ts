@@ -10,7 +10,7 @@ import type { ReplyStyle } from '../../protocol/client_codec.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
 import type { CommandCounts } from '../front/command_statistics.ts';
-import { bytesOfRequest, type CommandClass } from './command_class.ts';
+import { bytesOfCommand, bytesOfRequest, type CommandClass } from './command_class.ts';
 
 const MIB = 1024 * 1024;
 const RUN_COMMANDS = size('run-commands', 1024, 3);
@@ -25,7 +25,7 @@ const ANSWER_BYTES_MIN = WRITE_ANSWER_BYTES / 128;
 /** The memory that one command of the batch takes, not counting its keys and values. */
 const SLOT_BYTES = 400;
 
-/** One command of the run. It has a request for the group, or its reply already; a running task has neither. */
+/** One command of the run. It has a request for the group, or its reply already; a running task or a PUBLISH has neither. */
 export interface Slot extends ReplyStyle {
   readonly command: ClientCommand;
   readonly dialect: Dialect;
@@ -39,6 +39,8 @@ export class PendingRun {
   slots: Slot[] = [];
   /** The requests to send to the group, in order. Commands that are answered locally have none. */
   requests: Request[] = [];
+  /** It has a PUBLISH, an EXEC or a script. */
+  mayPublish = false;
   #isAlone = false;
   #hasWrites = false;
   #hasReads = false;
@@ -81,9 +83,11 @@ export class PendingRun {
     this.slots.push(slot);
     this.#isAlone ||= kind === 'alone';
     if (request === null) {
-      this.#bytes += bytesOfFields(reply);
+      this.mayPublish ||= kind === 'publish';
+      this.#bytes += kind === 'publish' ? bytesOfCommand(slot.command) : bytesOfFields(reply);
       return;
     }
+    this.mayPublish ||= slot.command.verb === 'exec' || request.type === 'script';
     if (kind === 'write') {
       this.#hasWrites = true;
       if (returnsValuesLate(request)) this.#valueWrites++;
@@ -103,6 +107,7 @@ export class PendingRun {
     this.slots = slots === this.slots.length ? [] : this.slots.slice(slots);
     this.requests = this.slots.length === 0 ? [] : this.requests.slice(requests);
     if (this.slots.length > 0) return;
+    this.mayPublish = false;
     this.#isAlone = false;
     this.#hasWrites = false;
     this.#hasReads = false;

@@ -36,9 +36,8 @@ export class Responder {
       answered++;
       const reply =
         request === null
-          ? slot.reply
+          ? (slot.reply ?? this.#conversation.publisher.takeReply(command))
           : this.#conversation.replyTo(dialect, command, request, results[next++]);
-      if (reply === null) continue;
       counts.durations.add(ms);
       if (reply.type === 'error') {
         countError(counts, reply.code);

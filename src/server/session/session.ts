@@ -103,10 +103,13 @@ export class Session implements ConnectionHandler, MemoryHolder {
     if (this.#isDestroyed) return 0;
     const blocked = this.#blocked === null ? 0 : bytesOfCommand(this.#blocked);
     const commands = this.#run.heldBytes + blocked + this.#conversation.heldBytes;
-    return commands + this.#client.parser.heldBytes + this.#connection.bufferedBytes;
+    const { parser, subscriber } = this.#client;
+    return commands + parser.heldBytes + (subscriber?.bytes ?? 0) + this.#connection.bufferedBytes;
   }
 
   isIdleSince(ms: number): boolean {
+    const { parser, subscriber } = this.#client;
+    if (subscriber?.isListeningSince(ms) === true && parser.heldBytes <= ALLOWANCE_BYTES) return false;
     return this.#inFlight === 'nothing' && this.#activeAtMs < ms;
   }
 
@@ -116,6 +119,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#client.wait.onClosed();
     this.#door.blocked.release(this.#client, INPUT_ENDED);
     this.#client.parser.abandon();
+    this.#unsubscribe();
     this.#connection.destroy();
   }
 
@@ -173,6 +177,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#door.feedWaits.cancel(this.#client);
     this.#door.blocked.release(this.#client, INPUT_ENDED);
     this.#client.wait.onClosed();
+    this.#unsubscribe();
     this.#door.clients.delete(this.#client);
     this.#door.memory.update(this);
     this.#door.backups.close(this.#client);
@@ -203,6 +208,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
         if (this.#run.slots.length > 0) this.#execute();
         else if (this.#blocked !== null && this.#ending === 'no') this.#confirmUsers();
         else {
+          this.#conversation.publisher.refusal = null;
           if (this.#reader.input !== 'open' || this.#ending === 'after-answers') this.#close();
           break;
         }
@@ -246,7 +252,8 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #mayJoin(command: ClientCommand, kind: CommandClass): boolean {
     // Earlier replies must not wait with it.
     if (kind === 'alone' && this.#run.slots.length > 0 && isBlocking(command)) return false;
-    if (this.#run.requests.length === 0)
+    if (this.#run.requests.length === 0 && this.#run.mayPublish && kind !== 'publish') return false;
+    if (this.#run.requests.length === 0 || kind === 'publish')
       return this.#confirmation !== null || this.#conversation.hasFreshUsersFor(command);
     const request = kind === 'alone' ? null : this.#conversation.preview(command);
     return request !== null && this.#run.accepts(request, kind, this.#termsOf(command));
@@ -298,6 +305,8 @@ export class Session implements ConnectionHandler, MemoryHolder {
     }
     if (request === undefined || refusal !== null) {
       if (this.#run.hasMaxCommands) this.#yieldTurn();
+      if (refusal !== null && !this.#door.users.wasConfirmed)
+        this.#conversation.publisher.refusal = plainAnswer(refusal);
       this.#answer(refusal === null ? [] : requests.map(() => refusal));
       return;
     }
@@ -361,6 +370,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
 
   readonly #onResults = (results: readonly Result[]): void => {
     this.#inFlight = 'nothing';
+    this.#conversation.publisher.refusal = null;
     const { rights, parser } = this.#client;
     const { requests } = this.#run;
     // Stale reads and feeds may wait for a long time, so the user's rights may have changed meanwhile.
@@ -373,8 +383,26 @@ export class Session implements ConnectionHandler, MemoryHolder {
       this.#door.clock.later(this.#proceed);
   };
 
-  /** Sends the replies for the executed prefix of the run, in one write. */
+  /** Publishes the messages of the executed prefix of the run, and then replies. */
   #answer(results: readonly Result[]): void {
+    const { publisher, executing } = this.#conversation;
+    if (!this.#run.mayPublish) {
+      publisher.onResults(this.#run.requests, results);
+      this.#reply(results);
+      return;
+    }
+    let isLater = false;
+    this.#inFlight = 'request';
+    publisher.publish(this.#run.slots, results, executing, (plain) => {
+      this.#inFlight = 'nothing';
+      this.#reply(plain);
+      if (isLater) this.#door.clock.later(this.#proceed);
+    });
+    isLater = true;
+  }
+
+  /** Sends the replies for the executed prefix of the run, in one write. */
+  #reply(results: readonly Result[]): void {
     this.#answeredAtMs = this.#door.clock.monotonicMs();
     if (results.length > 0) {
       if (isFailure(results[results.length - 1])) this.#client.wait.onFailure();
@@ -392,6 +420,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #retryAdvice(results: readonly Result[]): RetryAdvice {
     if (!results.every(isUnavailable) || results.length !== this.#run.requests.length) return 'unsafe';
     if (this.#blocked !== null || !this.#client.parser.isEmpty) return 'unsafe';
+    if (this.#run.slots.some(({ command }) => command.verb === 'publish')) return 'unsafe';
     return this.#client.group.replica.leader === null ? 'after-election' : 'now';
   }
 
@@ -403,7 +432,12 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #close(): void {
     if (this.#ending === 'closed') return;
     this.#ending = 'closed';
+    this.#unsubscribe();
     this.#connection.close();
+  }
+
+  #unsubscribe(): void {
+    this.#door.pubsub.subscriptions.removeAll(this.#client.subscriber);
   }
 }
 

@@ -1,0 +1,167 @@
+/**
+ * Answers questions for this node's subscribers, one after the other and in slices. Above all it writes messages to them. A
+ * subscriber gets one write for each slice, and nothing stays unwritten between slices. So no message follows the
+ * confirmation of an UNSUBSCRIBE.
+ */
+import { toError } from '../../base/errors.ts';
+import { Queue } from '../../base/queue.ts';
+import { utf8 } from '../../codec/bytes.ts';
+import type { Clock, Timer } from '../../io/clock.ts';
+import type { Logger } from '../../io/logger.ts';
+import type { Message } from '../../kv/messages.ts';
+import type { Result } from '../../kv/result.ts';
+import { SLICE_COST } from '../../kv/slices.ts';
+import type { Work } from '../../kv/work.ts';
+import { bulkReply } from '../../protocol/reply.ts';
+import { writePushHead, writeReply } from '../../protocol/reply_writer.ts';
+import type { ClientMemory } from '../front/client_memory.ts';
+import { bytesOfQuestion, type Question } from './question.ts';
+import { SHARED_BYTES, type Subscriber } from './subscriber.ts';
+import type { Subscriptions } from './subscriptions.ts';
+
+/** A subscriber that leaves more than this unread is cut off. It is Redis' default, and holds the longest message. */
+export const UNREAD_MESSAGE_BYTES_MAX = 32 * 1024 * 1024;
+/** Estimates in microseconds: a write to a socket, and copying. */
+const WRITE_COST = 20;
+const BYTES_PER_COST = 1000;
+const WORDS = { channel: utf8('message'), pattern: utf8('pmessage'), shard: utf8('smessage') };
+
+export interface DeliveryOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly memory: ClientMemory;
+  readonly onFailure: (error: Error) => void;
+}
+
+interface Job {
+  readonly question: Question;
+  readonly done: ((answer: Result) => void) | null;
+}
+
+export class Delivery {
+  /** Totals since the node started. */
+  readonly counts = { delivered: 0, cutOff: 0 };
+  /** The bytes of the questions that are not answered yet. */
+  waitingBytes = 0;
+  readonly #subscriptions: Subscriptions;
+  readonly #options: DeliveryOptions;
+  readonly #jobs = new Queue<Job>();
+  /** The work of the first job, once it has begun. */
+  #work: Work<Result> | null = null;
+  readonly #unflushed = new Set<Subscriber>();
+  #isPlanned = false;
+  #pause: Timer | null = null;
+
+  constructor(subscriptions: Subscriptions, options: DeliveryOptions) {
+    this.#subscriptions = subscriptions;
+    this.#options = options;
+  }
+
+  /** Calls `done` in a later turn, and in the order of the questions. */
+  add(question: Question, done: Job['done']): void {
+    this.#jobs.push({ question, done });
+    this.waitingBytes += bytesOfQuestion(question);
+    if (!this.#isPlanned) this.#options.clock.later(this.#onTurn);
+    this.#isPlanned = true;
+  }
+
+  /** Runs a last slice, and drops the jobs that are left. */
+  stop(): void {
+    this.#slice();
+    this.#jobs.clear();
+    this.#pause?.cancel();
+  }
+
+  readonly #onTurn = (): void => {
+    try {
+      this.#slice();
+      this.#isPlanned = this.#jobs.size > 0;
+      if (this.#isPlanned) this.#pause = this.#options.clock.after(0, this.#onTurn);
+    } catch (error) {
+      this.#options.onFailure(toError(error));
+    }
+  };
+
+  #slice(): void {
+    const answered: [Job, Result][] = [];
+    let cost = 0;
+    for (let job = this.#jobs.first; job !== null && cost < SLICE_COST; job = this.#jobs.first) {
+      this.#work ??= this.#begin(job.question);
+      const next = this.#work.next();
+      if (next.done !== true) {
+        cost += next.value === 'wait' ? SLICE_COST : next.value;
+        continue;
+      }
+      cost++;
+      this.#work = null;
+      this.#jobs.shift();
+      this.waitingBytes -= bytesOfQuestion(job.question);
+      answered.push([job, next.value]);
+    }
+    this.#flush();
+    for (const [{ done }, answer] of answered) done?.(answer);
+  }
+
+  #begin(question: Question): Work<Result> {
+    if (question.type === 'publish') return this.#deliver(question);
+    return question.type === 'count'
+      ? this.#subscriptions.count(question.scope, question.names)
+      : this.#subscriptions.list(question.scope, question.pattern);
+  }
+
+  *#deliver(message: Message): Work<Result> {
+    const { version } = this.#subscriptions;
+    const topics = yield* this.#subscriptions.topicsOf(message);
+    if (topics.length === 0) return { type: 'count', count: 0 };
+    const tail = writeReply(bulkReply(message.payload));
+    yield tail.length / BYTES_PER_COST;
+    let count = 0;
+    for (const { scope, bytes, subscribers } of topics) {
+      const words = [WORDS[scope], ...(scope === 'pattern' ? [bytes] : []), message.channel];
+      const heads: { 2?: Uint8Array; 3?: Uint8Array } = {};
+      for (const [subscriber, since] of subscribers) {
+        // Later subscriptions come last. Without this, one that is renewed during a pause would get the message twice.
+        if (since > version) break;
+        const { protocol } = subscriber.client;
+        const head = heads[protocol] ?? writePushHead(words, protocol);
+        heads[protocol] = head;
+        count++;
+        yield this.#send(subscriber, head, tail);
+      }
+    }
+    return { type: 'count', count };
+  }
+
+  /** Returns the cost. */
+  #send(subscriber: Subscriber, head: Uint8Array, tail: Uint8Array): number {
+    const bytes = head.length + tail.length;
+    if (subscriber.unreadBytes + bytes > UNREAD_MESSAGE_BYTES_MAX) return this.#cutOff(subscriber);
+    const needsWrite = !this.#unflushed.has(subscriber) || bytes >= SHARED_BYTES;
+    this.#unflushed.add(subscriber);
+    this.counts.delivered++;
+    subscriber.push(head, tail);
+    return (needsWrite ? WRITE_COST : 0.5) + bytes / BYTES_PER_COST;
+  }
+
+  #cutOff(subscriber: Subscriber): number {
+    const { client, holder, unreadBytes } = subscriber;
+    this.counts.cutOff++;
+    this.#options.logger.log('warn', 'subscriber-cut-off', {
+      client: client.id,
+      remote: client.connection.remote,
+      unread_bytes: unreadBytes,
+    });
+    holder.evict();
+    return WRITE_COST;
+  }
+
+  #flush(): void {
+    const { clock, memory } = this.#options;
+    const nowMs = clock.monotonicMs();
+    for (const subscriber of this.#unflushed) {
+      subscriber.flush(nowMs);
+      memory.update(subscriber.holder);
+    }
+    this.#unflushed.clear();
+  }
+}

@@ -1,0 +1,85 @@
+/**
+ * The questions on their way to one peer. They share the link with Raft, so only a window of them is unanswered at a time, and
+ * an append never waits behind more than that and one message. The rest waits here, up to a limit. Nothing is sent twice.
+ */
+import { Queue } from '../../base/queue.ts';
+import type { Result } from '../../kv/result.ts';
+import { bytesOfQuestion, type Question } from './question.ts';
+
+const WINDOW_BYTES = 512 * 1024;
+const FRAME_BYTES = 64 * 1024;
+export const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
+
+/** Takes the peer's answer, or null if there will be none. */
+export type OnAnswer = (answer: Result | null) => void;
+
+interface Item {
+  readonly question: Question;
+  readonly done: OnAnswer | null;
+}
+
+interface SentFrame {
+  readonly id: number;
+  readonly dones: readonly Item['done'][];
+  readonly bytes: number;
+  readonly atMs: number;
+}
+
+export class PeerQueue {
+  waitingBytes = 0;
+  readonly #waiting = new Queue<Item>();
+  readonly #sent = new Queue<SentFrame>();
+  #sentBytes = 0;
+
+  /** Whether a frame that was sent before `ms` is still unanswered. */
+  isSilentSince(ms: number): boolean {
+    return (this.#sent.first?.atMs ?? ms) < ms;
+  }
+
+  /** Returns false if the queue is full. */
+  add(question: Question, done: OnAnswer | null): boolean {
+    const bytes = bytesOfQuestion(question);
+    if (this.waitingBytes + bytes > QUEUED_BYTES_MAX) return false;
+    this.waitingBytes += bytes;
+    this.#waiting.push({ question, done });
+    return true;
+  }
+
+  /** The questions of the next frame, which then counts as sent. Null if none wait, or the window is full. */
+  takeFrame(id: number, nowMs: number): Question[] | null {
+    if (this.#waiting.size === 0 || this.#sentBytes >= WINDOW_BYTES) return null;
+    const items: Item[] = [];
+    let bytes = 0;
+    while (bytes < FRAME_BYTES) {
+      const item = this.#waiting.shift();
+      if (item === null) break;
+      const own = bytesOfQuestion(item.question);
+      this.waitingBytes -= own;
+      // The answer to a listing may be long, so it fills the window.
+      bytes += item.question.type === 'list' ? WINDOW_BYTES : own;
+      items.push(item);
+    }
+    this.#sent.push({ id, dones: items.map(({ done }) => done), bytes, atMs: nowMs });
+    this.#sentBytes += bytes;
+    return items.map(({ question }) => question);
+  }
+
+  onAnswers(id: number, answers: readonly Result[]): void {
+    const frame = this.#sent.first;
+    if (frame?.id !== id) return;
+    this.#sent.shift();
+    this.#sentBytes -= frame.bytes;
+    for (const [at, done] of frame.dones.entries()) done?.(answers[at] ?? null);
+  }
+
+  /** Gives up all questions, since the connection has ended. Returns the number of messages that were never sent. */
+  abandon(): number {
+    let unsent = 0;
+    while (this.#sent.size > 0) for (const done of this.#sent.shift()?.dones ?? []) done?.(null);
+    for (let item = this.#waiting.shift(); item !== null; item = this.#waiting.shift()) {
+      if (item.question.type === 'publish') unsent++;
+      item.done?.(null);
+    }
+    return unsent;
+  }
+}

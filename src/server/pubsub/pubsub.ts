@@ -1,0 +1,218 @@
+/**
+ * Pub/sub across the cluster. A node knows only its own subscribers. It puts each question, such as a message, to itself and
+ * to every connected peer, and collects their answers. So a subscription needs no announcement, and nothing needs a leader.
+ *
+ * All of a node's questions take one path to each peer, in order, and none is repeated. A message thus arrives at most once,
+ * and after the earlier messages of its connection.
+ */
+import { Queue } from '../../base/queue.ts';
+import type { Timer } from '../../io/clock.ts';
+import type { Random } from '../../io/random.ts';
+import type { Message } from '../../kv/messages.ts';
+import type { Result } from '../../kv/result.ts';
+import { decodeResult, encodeResult } from '../../kv/result_codec.ts';
+import { countOf } from '../../kv/shard/division.ts';
+import { PUBSUB_REVISION } from '../../protocol/pubsub_commands.ts';
+import type { NodeId } from '../../raft/message.ts';
+import type { Answer } from '../peers/peer_acceptor.ts';
+import type { PeerFrame, Tally } from '../peers/peer_protocol.ts';
+import type { Peers } from '../peers/peers.ts';
+import { Delivery, type DeliveryOptions } from './delivery.ts';
+import { PeerQueue } from './peer_queue.ts';
+import { QUESTION_CODEC, type Question } from './question.ts';
+import { Subscriptions } from './subscriptions.ts';
+
+/** The longest wait for a peer's answer. A peer that has been silent for this long is not waited for. */
+const WAIT_MS = 500;
+/** Above this backlog, scripts wait for their messages too, which slows them down. */
+const BACKLOG_BYTES = 1024 * 1024;
+const LOG_PAUSE_MS = 10_000;
+
+export interface PubSubOptions extends DeliveryOptions {
+  readonly peers: Pick<Peers, 'linked' | 'isUp' | 'revisionOf' | 'send'>;
+  readonly random: Random;
+  /** Called when a peer's messages arrive for this node's subscribers. */
+  readonly onTraffic: () => void;
+}
+
+/** A question whose answers are being collected. */
+interface Poll {
+  readonly answers: Result[];
+  readonly deadlineMs: number;
+  isAnsweredHere: boolean;
+  peersLeft: number;
+  /** Null once it was called. */
+  done: ((answers: readonly Result[]) => void) | null;
+}
+
+export class PubSub {
+  readonly subscriptions = new Subscriptions();
+  readonly delivery: Delivery;
+  /** Totals since the node started. A message is dropped once for each peer whose queue was full or abandoned. */
+  readonly counts = { published: 0, dropped: 0 };
+  readonly #options: PubSubOptions;
+  readonly #queues = new Map<NodeId, PeerQueue>();
+  /** Oldest first. */
+  readonly #polls = new Queue<Poll>();
+  /** The last frame from each peer. */
+  readonly #received = new Map<NodeId, { readonly sender: number; readonly id: number }>();
+  /** Tells this process from earlier ones of the node, whose frame ids began at 0 too. */
+  #sender: number | null = null;
+  #nextId = 0;
+  #isSendPlanned = false;
+  #timer: Timer | null = null;
+  #logAtMs = 0;
+  #isStopped = false;
+
+  constructor(options: PubSubOptions) {
+    this.#options = options;
+    this.delivery = new Delivery(this.subscriptions, options);
+  }
+
+  get isBacklogged(): boolean {
+    if (this.delivery.waitingBytes > BACKLOG_BYTES) return true;
+    for (const { waitingBytes } of this.#queues.values()) if (waitingBytes > BACKLOG_BYTES) return true;
+    return false;
+  }
+
+  /** @param done Takes the number of subscriptions that the message has reached. */
+  publish(message: Message, done: ((count: number) => void) | null): void {
+    this.counts.published++;
+    this.ask(message, done && ((answers) => done(answers.reduce((sum, one) => sum + countOf(one), 0))));
+  }
+
+  /** Calls `done` with the answers of the nodes that answered in time. It does so in a later turn, unless the node has stopped. */
+  ask(question: Question, done: Poll['done']): void {
+    if (this.#isStopped) {
+      done?.([]);
+      return;
+    }
+    const { peers, clock } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const poll: Poll | null = done && {
+      answers: [],
+      deadlineMs: nowMs + WAIT_MS,
+      isAnsweredHere: false,
+      peersLeft: 0,
+      done,
+    };
+    this.delivery.add(question, poll && ((answer) => this.#onOwnAnswer(poll, answer)));
+    for (const peer of peers.linked()) {
+      if (!peers.isUp(peer) || peers.revisionOf(peer) < PUBSUB_REVISION) continue;
+      const queue = this.#queues.get(peer) ?? new PeerQueue();
+      this.#queues.set(peer, queue);
+      const waiting = queue.isSilentSince(nowMs - WAIT_MS) ? null : poll;
+      if (!queue.add(question, waiting && ((answer) => this.#onPeerAnswer(waiting, answer)))) {
+        if (question.type === 'publish') this.#onDropped(peer, 1);
+      } else if (waiting !== null) waiting.peersLeft++;
+      this.#planSend();
+    }
+    if (poll === null) return;
+    this.#polls.push(poll);
+    this.#planExpiry();
+  }
+
+  /** @throws EnvelopeError `FORMAT` */
+  onQuestions(from: NodeId, frame: PeerFrame & { kind: 'pubsub' }, answer: Answer): void {
+    const { sender, id } = frame;
+    const questions = frame.questions.map((fields) => QUESTION_CODEC.decode(fields));
+    const last = this.#received.get(from);
+    // The frame is from a connection that the peer has given up, and later messages have overtaken it.
+    if (last?.sender === sender && id <= last.id) return;
+    this.#received.set(from, { sender, id });
+    if (this.subscriptions.subscribers > 0) this.#options.onTraffic();
+    const answers: unknown[][] = [];
+    const onAnswer = (result: Result): void => {
+      if (answers.push(encodeResult(result)) === questions.length) answer({ kind: 'tally', id, answers });
+    };
+    for (const question of questions) this.delivery.add(question, onAnswer);
+  }
+
+  /** @throws EnvelopeError `FORMAT` */
+  onTally(from: NodeId, { id, answers }: Tally): void {
+    this.#queues.get(from)?.onAnswers(id, answers.map(decodeResult));
+    this.#planSend();
+  }
+
+  onPeerDown(peer: NodeId): void {
+    const queue = this.#queues.get(peer);
+    this.#queues.delete(peer);
+    const unsent = queue?.abandon() ?? 0;
+    if (unsent > 0) this.#onDropped(peer, unsent);
+  }
+
+  /** Sends what fits the windows, and ends all waits. */
+  stop(): void {
+    this.#send();
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.delivery.stop();
+    for (let poll = this.#polls.shift(); poll !== null; poll = this.#polls.shift()) this.#end(poll);
+  }
+
+  #onOwnAnswer(poll: Poll, answer: Result): void {
+    poll.answers.push(answer);
+    poll.isAnsweredHere = true;
+    if (poll.peersLeft <= 0) this.#end(poll);
+  }
+
+  #onPeerAnswer(poll: Poll, answer: Result | null): void {
+    if (answer !== null) poll.answers.push(answer);
+    if (--poll.peersLeft <= 0 && poll.isAnsweredHere) this.#end(poll);
+  }
+
+  #end(poll: Poll): void {
+    const { done } = poll;
+    poll.done = null;
+    while (this.#polls.first?.done === null) this.#polls.shift();
+    done?.(poll.answers);
+  }
+
+  #planExpiry(): void {
+    const { clock } = this.#options;
+    const poll = this.#polls.first;
+    if (this.#timer !== null || poll === null) return;
+    // Expire at the end of the turn: after a process pause, timers fire before pending answers are read.
+    const delayMs = Math.max(1, poll.deadlineMs - clock.monotonicMs());
+    this.#timer = clock.after(delayMs, () => clock.later(this.#expire));
+  }
+
+  readonly #expire = (): void => {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (let poll = this.#polls.first; poll !== null && poll.deadlineMs <= nowMs; poll = this.#polls.first) {
+      this.#polls.shift();
+      poll.peersLeft = 0;
+      if (poll.isAnsweredHere) this.#end(poll);
+    }
+    this.#timer = null;
+    this.#planExpiry();
+  };
+
+  #planSend(): void {
+    if (!this.#isSendPlanned) this.#options.clock.later(this.#send);
+    this.#isSendPlanned = true;
+  }
+
+  readonly #send = (): void => {
+    const { peers, clock, random } = this.#options;
+    this.#isSendPlanned = false;
+    if (this.#isStopped) return;
+    for (const [peer, queue] of this.#queues) {
+      for (;;) {
+        const id = this.#nextId++;
+        const questions = queue.takeFrame(id, clock.monotonicMs())?.map((one) => QUESTION_CODEC.encode(one));
+        if (questions === undefined) break;
+        this.#sender ??= random.below(2 ** 32);
+        peers.send(peer, { kind: 'pubsub', sender: this.#sender, id, questions });
+      }
+    }
+  };
+
+  #onDropped(peer: NodeId, messages: number): void {
+    const { clock, logger } = this.#options;
+    this.counts.dropped += messages;
+    if (clock.monotonicMs() < this.#logAtMs) return;
+    this.#logAtMs = clock.monotonicMs() + LOG_PAUSE_MS;
+    logger.log('warn', 'messages-dropped', { peer, dropped: this.counts.dropped });
+  }
+}

@@ -1,0 +1,91 @@
+/** The handlers of SUBSCRIBE, UNSUBSCRIBE and their variants, and of PUBSUB. */
+import { nameOf } from '../../kv/key_name.ts';
+import type { Result } from '../../kv/result.ts';
+import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
+import { plainAnswer } from '../../protocol/answer.ts';
+import type { PubSubTaskName } from '../../protocol/command.ts';
+import { errorReply, failureReply, type Reply, replyOf } from '../../protocol/reply.ts';
+import { ALLOWANCE_BYTES, MEMORY_FULL } from '../front/client_memory.ts';
+import type { TaskHandler } from '../front/front_door.ts';
+import type { Scope } from './question.ts';
+import { Subscriber } from './subscriber.ts';
+import { bytesOfSubscription } from './subscriptions.ts';
+
+const SUBSCRIPTION_BYTES_MAX = 16 * 1024 * 1024;
+const TOO_MANY = errorReply(
+  `the subscriptions of a connection take at most ${SUBSCRIPTION_BYTES_MAX} bytes (max subscription bytes)`,
+);
+const PREFIXES = { channel: '', pattern: 'p', shard: 's' };
+
+/** Subscribes to all names or to none. The reply is written in the same turn, so no message precedes it. */
+function subscribe(scope: Scope): TaskHandler {
+  const word = replyOf(`${PREFIXES[scope]}subscribe`);
+  return (names, client, { clients, memory, pubsub }, done) => {
+    const session = clients.get(client);
+    if (session === undefined) return done(errorReply('the connection is closed'));
+    client.subscriber ??= new Subscriber(client, session);
+    const { subscriber } = client;
+    let { bytes } = subscriber;
+    for (const name of names)
+      if (!subscriber.names[scope].has(nameOf(name))) bytes += bytesOfSubscription(scope, name);
+    if (bytes > SUBSCRIPTION_BYTES_MAX) return done(TOO_MANY);
+    if (memory.isFull && bytes > Math.max(ALLOWANCE_BYTES, subscriber.bytes))
+      return done(failureReply('overloaded', MEMORY_FULL));
+    const pushes = names.map((name) => {
+      pubsub.subscriptions.add(subscriber, scope, name);
+      return [word, replyOf(name), replyOf(subscriber.countFor(scope))];
+    });
+    done({ type: 'pushes', pushes });
+  };
+}
+
+function unsubscribe(scope: Scope): TaskHandler {
+  const word = replyOf(`${PREFIXES[scope]}unsubscribe`);
+  return (given, { subscriber }, { pubsub }, done) => {
+    const names = given.length > 0 ? given : [...(subscriber?.names[scope].values() ?? [])];
+    const pushes = (names.length > 0 ? names : [null]).map((name) => {
+      if (subscriber !== null && name !== null) pubsub.subscriptions.remove(subscriber, scope, nameOf(name));
+      return [word, replyOf(name), replyOf(subscriber?.countFor(scope) ?? 0)];
+    });
+    done({ type: 'pushes', pushes });
+  };
+}
+
+function countSubscribers(scope: Scope): TaskHandler {
+  return (names, _client, { pubsub }, done) =>
+    pubsub.ask({ type: 'count', scope, names }, (answers) => {
+      const sumAt = (at: number): number => answers.reduce((sum, one) => sum + countOf(itemsOf(one)[at]), 0);
+      done(replyOf(names.flatMap((name, at) => [name, sumAt(at)])));
+    });
+}
+
+function listNames(scope: Scope, reply: (names: Uint8Array[]) => Reply): TaskHandler {
+  return ([pattern = null], _client, { pubsub }, done) =>
+    pubsub.ask({ type: 'list', scope, pattern }, (answers) => {
+      const error = answers.find(({ type }) => type === 'error');
+      done(error === undefined ? reply(distinctNames(answers)) : plainAnswer(error));
+    });
+}
+
+function distinctNames(answers: readonly Result[]): Uint8Array[] {
+  const names = new Map<string, Uint8Array>();
+  for (const item of answers.flatMap(itemsOf)) {
+    const bytes = bytesOf(item);
+    if (bytes !== null) names.set(nameOf(bytes), bytes);
+  }
+  return [...names.values()];
+}
+
+export const PUBSUB_TASKS: Readonly<Record<PubSubTaskName, TaskHandler>> = {
+  subscribe: subscribe('channel'),
+  psubscribe: subscribe('pattern'),
+  ssubscribe: subscribe('shard'),
+  unsubscribe: unsubscribe('channel'),
+  punsubscribe: unsubscribe('pattern'),
+  sunsubscribe: unsubscribe('shard'),
+  'pubsub|numsub': countSubscribers('channel'),
+  'pubsub|shardnumsub': countSubscribers('shard'),
+  'pubsub|channels': listNames('channel', replyOf),
+  'pubsub|shardchannels': listNames('shard', replyOf),
+  'pubsub|numpat': listNames('pattern', ({ length }) => replyOf(length)),
+};
