@@ -117,6 +117,15 @@ function labelContent(frame: PeerFrame): MessageLabel {
       const text = `#${frame.id} ${results.map((each) => describeResult(decodeResult(each))).join('; ')}`;
       return { kind: 'forward', isReply: true, term: 0, name: 'result', text: shorten(text) };
     }
+    case 'pubsub':
+    case 'tally':
+      return {
+        kind: 'forward',
+        isReply: frame.kind === 'tally',
+        term: 0,
+        name: frame.kind,
+        text: `#${frame.id}`,
+      };
     default:
       return unreachable(frame);
   }

@@ -132,7 +132,7 @@ describe('ACL SETUSER', () => {
     const say = talker();
     expect(say(`ACL SETUSER ann on sanitize-payload ~* resetchannels &a* ${rules}`)).toBe('+OK');
     expect(say('ACL SETUSER ann off')).toBe('+OK');
-    expect(say('ACL LIST')).toContain(`user ann off ~* allbuckets ${rules} $`);
+    expect(say('ACL LIST')).toContain(`user ann off ~* resetchannels &a* allbuckets ${rules} $`);
     expect(say('ACL GETUSER ann')).toContain(`$${rules.length} ${rules} $`);
   });
 

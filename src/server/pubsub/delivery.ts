@@ -152,6 +152,7 @@ export class Delivery {
       unread_bytes: unreadBytes,
     });
     holder.evict();
+    this.#options.memory.update(holder);
     return WRITE_COST;
   }
 

@@ -370,7 +370,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
 
   readonly #onResults = (results: readonly Result[]): void => {
     this.#inFlight = 'nothing';
-    this.#conversation.publisher.refusal = null;
+    if (results.length > 0) this.#conversation.publisher.refusal = null;
     const { rights, parser } = this.#client;
     const { requests } = this.#run;
     // Stale reads and feeds may wait for a long time, so the user's rights may have changed meanwhile.

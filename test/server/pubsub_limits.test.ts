@@ -1,0 +1,108 @@
+/** Slow subscribers, slow peers, and many subscriptions. Subscribers are sessions on connections that the test controls. */
+import { expect, it, vi } from 'vitest';
+import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import type { Connection } from '../../src/io/network.ts';
+import { RESP_CODEC } from '../../src/protocol/codecs.ts';
+import { Session } from '../../src/server/session/session.ts';
+import { ShardRig } from '../shards/rig.ts';
+
+const MIB = 1024 * 1024;
+const message = (payload: Uint8Array) =>
+  ({ type: 'publish', scope: 'channel', channel: utf8('c'), payload }) as const;
+
+function start(nodes = 1) {
+  const events: string[] = [];
+  const rig = new ShardRig(nodes, { logger: { log: (_level, event) => void events.push(event) } });
+  const { door, peers } = (rig.machine(rig.leader()).node ?? expect.fail()).internals;
+  const connect = (line: string) => {
+    const connection = {
+      bufferedBytes: 0,
+      text: '',
+      isDestroyed: false,
+      onWrite: (): void => {},
+      write(bytes: Uint8Array) {
+        connection.text += fromUtf8(bytes);
+        connection.onWrite();
+      },
+      destroy() {
+        connection.isDestroyed = true;
+      },
+    };
+    const session = new Session(connection as unknown as Connection, door, RESP_CODEC);
+    const send = (text: string): void => session.onData(utf8(`${text}\n`));
+    send(line);
+    return Object.assign(connection, { send });
+  };
+  return { rig, door, peers, events, connect, client: rig.client(rig.leader()) };
+}
+
+const names = (count: number, prefix: string): string =>
+  Array.from({ length: count }, (_none, at) => `${prefix}${at}`).join(' ');
+
+it('a subscriber that does not read is counted, then cut off and logged', () => {
+  const { door, events, connect, client } = start();
+  const [slow, quick] = [connect('SUBSCRIBE c'), connect('SUBSCRIBE c')];
+  slow.bufferedBytes = 31 * MIB;
+  client.ask('PUBLISH c 1');
+  expect([slow.isDestroyed, door.memory.bytes > 31 * MIB]).toEqual([false, true]);
+  slow.bufferedBytes = 32 * MIB;
+  client.ask('PUBLISH c 2');
+  expect([slow.isDestroyed, quick.isDestroyed, door.memory.bytes < MIB]).toEqual([true, false, true]);
+  expect([
+    client.ask('PUBLISH c 3'),
+    events.filter((event) => event === 'subscriber-cut-off').length,
+  ]).toEqual([1, 1]);
+});
+
+it('full memory closes a stalled subscriber, spares an idle one, and refuses many new subscriptions', () => {
+  const { rig, door, connect } = start();
+  const [idle, stalled] = [connect(`SUBSCRIBE ${names(200, 'c')}`), connect('SUBSCRIBE c')];
+  stalled.bufferedBytes = 20_000;
+  rig.run(11_000);
+  const busy = connect('PING');
+  busy.bufferedBytes = 0.8 * door.memory.bytesMax;
+  busy.send('PING');
+  expect([idle.isDestroyed, stalled.isDestroyed]).toEqual([false, true]);
+  expect(connect(`SUBSCRIBE ${names(200, 'c')}`).text).toMatch(/^-ERR overloaded/);
+  expect(connect('SUBSCRIBE c').text).toContain('subscribe');
+});
+
+it('a connection has a bounded number of subscriptions', () => {
+  const { connect, client } = start();
+  expect(connect(`PSUBSCRIBE ${names(14_000, '*')}`).text).toMatch(/^-ERR .*max subscription bytes/);
+  expect(connect(`PSUBSCRIBE *${'x'.repeat(1024)}`).text).toMatch(/^-ERR a pattern has at most/);
+  expect(client.ask('PUBSUB NUMPAT')).toBe(0);
+});
+
+it('a message for many subscribers goes out in slices, and once to one that subscribes anew meanwhile', () => {
+  const { rig, door, connect, client } = start();
+  const all = Array.from({ length: 1000 }, () => connect('SUBSCRIBE c'));
+  const reached = () => all.filter(({ text }) => text.includes('payload')).length;
+  let reachedInFirstTurn = 0;
+  all[0].onWrite = () => {
+    all[0].onWrite = () => {};
+    door.clock.later(() => {
+      reachedInFirstTurn = reached();
+      all[0].send('UNSUBSCRIBE c\nSUBSCRIBE c');
+    });
+  };
+  expect(client.ask('PUBLISH c payload')).toBe(1000);
+  rig.run(10);
+  expect([reachedInFirstTurn < 500, reached(), all[0].text.split('payload').length]).toEqual([true, 1000, 2]);
+});
+
+it('a peer that does not answer is sent one window, and misses what exceeds its queue', () => {
+  const { rig, door, peers, events } = start(3);
+  const send = vi.spyOn(peers, 'send');
+  const slow = (rig.leader() % 3) + 1;
+  rig.machine(slow).process.pause();
+  const revisionOf = peers.revisionOf.bind(peers);
+  vi.spyOn(peers, 'revisionOf').mockImplementation((peer) => (peer === slow ? revisionOf(peer) : 10));
+  const payload = new Uint8Array(MIB / 4);
+  for (let count = 0; count < 130; count++) door.pubsub.publish(message(payload), null);
+  rig.run(100);
+  expect(send.mock.calls.filter(([, { kind }]) => kind === 'pubsub')).toHaveLength(2);
+  expect([door.pubsub.counts.dropped, events.includes('messages-dropped')]).toEqual([3, true]);
+  rig.run(5000);
+  expect([door.pubsub.counts.dropped, door.pubsub.isBacklogged]).toEqual([128, false]);
+});
