@@ -21,8 +21,8 @@ export interface InterpreterOptions extends ScriptEnvironment {
   readonly drawSeed: () => number;
 }
 
-/** The longest script that is compiled on the main thread. Compiling this much takes a few milliseconds. */
-export const IN_PLACE_SOURCE_BYTES = 8 * 1024;
+/** The longest script that runs on the main thread. BullMQ's have up to 40 KiB. Compiling is cached, and limited by `IN_PLACE`. */
+export const IN_PLACE_SOURCE_BYTES = 64 * 1024;
 /** Some 10 to 30 ms of work. */
 export const IN_PLACE: Share = { steps: 30_000, bytes: 8 * 1024 * 1024 };
 /** A command that yields more often than this is also timed, because step counts ignore the size of scanned values. */

@@ -148,7 +148,7 @@ describe('a long script', () => {
       "local t = setmetatable({}, {__index = function(_, k) return redis.call('get', k) end}) return t.n .. t.n",
     ];
     for (const source of cases) {
-      const [short, long] = [source, `${source} --${'x'.repeat(9000)}`].map((text) =>
+      const [short, long] = [source, `${source} --${'x'.repeat(66_000)}`].map((text) =>
         ask(client, 'EVAL', text, '1', 'key', '', 'arg'),
       );
       expect(long).toBe(short);
@@ -211,6 +211,11 @@ describe('a long script', () => {
     rig.connect(leader).send('MERGE\n');
     const entries = keys.flatMap((key) => [key, key]);
     expect(ask(client, 'EXEC').match(/key:\d+/g)).toEqual([...entries, ...entries.toReversed()]);
+  });
+
+  it("stays on the main thread with a source as long as BullMQ's", () => {
+    expect(ask(client, 'EVAL', `return redis.call('incr', 'long') --${'x'.repeat(40_000)}`, '0')).toBe(':1');
+    expect(runs).toBe(0);
   });
 
   it('is compiled on a worker thread by SCRIPT LOAD, which skips that check inside a transaction', () => {

@@ -8,7 +8,7 @@ import type { Clock } from '../../io/clock.ts';
 import { TooLongInPlace } from '../../kv/evaluation.ts';
 import type { Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
-import { IN_PLACE, IN_PLACE_SOURCE_BYTES } from '../../script/interpreter.ts';
+import { IN_PLACE } from '../../script/interpreter.ts';
 import { type LuaEnding, type LuaJob, loadLua, runLua, runLuaInSlices } from '../../script/lua.ts';
 import { type LuaRunner, SAME_THREAD } from '../../script/lua_runner.ts';
 
@@ -18,8 +18,10 @@ export interface ScriptChecksOptions {
   readonly onFailure: (error: Error) => void;
 }
 
+/** Compiling this much takes a few milliseconds. */
+const SHORT_SOURCE_BYTES = 8 * 1024;
 /** How many bytes of script source are compiled per event-loop turn. Each script also counts as `OVERHEAD_BYTES`. */
-const TURN_BYTES = 2 * IN_PLACE_SOURCE_BYTES;
+const TURN_BYTES = 2 * SHORT_SOURCE_BYTES;
 const OVERHEAD_BYTES = 128;
 const WAIT_MS = 1;
 
@@ -41,13 +43,13 @@ export class ScriptChecks {
 
   /** For transactions, which cannot wait. A script over this turn's budget is not checked, and fails only when it runs. */
   checkAtOnce(source: Uint8Array): Result | null {
-    if (source.length > IN_PLACE_SOURCE_BYTES || !this.#takeShare(source)) return null;
+    if (source.length > SHORT_SOURCE_BYTES || !this.#takeShare(source)) return null;
     return errorOf(runLua(jobOf(source), throwOnCommandCall));
   }
 
   *#check(source: Uint8Array, done: (error: Result | null) => void): Work<void> {
     const { runner = SAME_THREAD } = this.#options;
-    const ending = source.length > IN_PLACE_SOURCE_BYTES ? null : yield* this.#compileInPlace(source);
+    const ending = source.length > SHORT_SOURCE_BYTES ? null : yield* this.#compileInPlace(source);
     done(errorOf(ending ?? (yield* runner.run(jobOf(source), throwOnCommandCall))));
   }
 
