@@ -51,6 +51,8 @@ export function* extremesOf(commands: readonly FoundCommand[]): Generator<Words[
     const [least, most] = args;
     // The cases below cover the short key commands, with valid arguments.
     if (most === 0 || (keyPlaces !== 'none' && most <= 3)) continue;
+    // These have a reply for each argument.
+    if (verb.endsWith('UNSUBSCRIBE')) continue;
     yield [[...words, ...many.slice(0, Math.min(most, WORDS_MAX - words.length))]];
     yield [[...words, ...many.slice(0, Math.max(0, least - 1)), long], ['RESET']];
   }

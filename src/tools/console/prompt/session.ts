@@ -105,6 +105,9 @@ export class Session {
 
   /** @throws ClientError if the node gave no answer. */
   async send(words: Words): Promise<ClientReply> {
+    // The prompt reads one reply for each command. Inside MULTI the node refuses these itself.
+    if (this.#transaction !== 'multi' && /^[PS]?(UN)?SUBSCRIBE$/.test(keywordOf(words[0])))
+      return { type: 'error', text: 'not sent: the prompt cannot receive messages; use redis-cli' };
     if (this.#client !== null) {
       const reply = await this.#exchange(this.#client, words);
       if (reply !== null) return reply;
