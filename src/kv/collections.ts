@@ -142,6 +142,19 @@ export function keysIn(
   return keys;
 }
 
+/** Yields copies of the records of a range. */
+export function* recordsIn(
+  store: KeyValueStore,
+  range: Parameters<KeyValueStore['iterator']>[0],
+): Generator<[key: Uint8Array, value: Uint8Array]> {
+  const iterator = store.iterator(range);
+  try {
+    while (iterator.next()) yield [new Uint8Array(iterator.key()), new Uint8Array(iterator.value())];
+  } finally {
+    iterator.close();
+  }
+}
+
 /** The lowest key above this one. */
 export function keyAfter(key: Uint8Array): Uint8Array {
   return concatBytes([key, new Uint8Array(1)]);

@@ -156,7 +156,7 @@ it('repairs collections, whichever records are lost or revert to older versions'
       for (const key of keysIn(store, {})) if (fate.next().value === 'lost') store.delete(key);
       for (const [key, value] of older) if (fate.next().value === 'older') store.put(key, value);
       store.beginEntry(store.appliedIndex + 1);
-      repairVectorSets(store, 1);
+      repairVectorSets(store, 1, new Set());
       machine.reload();
       write(2);
       sweep();

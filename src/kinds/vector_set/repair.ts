@@ -6,6 +6,7 @@
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import {
+  decodeOwner,
   eraseUncounted,
   keysIn,
   lastIdKey,
@@ -13,6 +14,7 @@ import {
   loadCatalogue,
   ownerKey,
   pack,
+  recordsIn,
   saveCatalogue,
 } from '../../kv/collections.ts';
 import { prefixRange, userRange } from '../../kv/key_space.ts';
@@ -20,6 +22,7 @@ import type { KeyValueStore } from '../../kv/key_value_store.ts';
 import { decodeStored, encodeWithHead, isTagged, NEVER } from '../../kv/stored_value.ts';
 import { finish } from '../../kv/work.ts';
 import { FLOAT_BYTES } from '../../vector/floats.ts';
+import { isCollectionTag } from '../collection/stored_collection.ts';
 import type { IndexDefinition } from './catalogue.ts';
 import { Collection, specOf } from './collection.ts';
 import {
@@ -39,15 +42,21 @@ const EMPTY = new Uint8Array(0);
 
 export interface RepairSummary {
   readonly sets: number;
+  readonly indexes: number;
   /** The store keys of sets whose header was lost: they have the default settings now. */
   readonly withoutSettings: readonly Uint8Array[];
 }
 
 /**
- * Call it while applying one log entry. Returns null if the store has no vectors.
+ * Call it while applying one log entry. Returns null if the store has never had a collection.
  * @param revision The revision of restored keys.
+ * @param otherIds The collections of other kinds. Their records are kept.
  */
-export function repairVectorSets(store: KeyValueStore, revision: number): RepairSummary | null {
+export function repairVectorSets(
+  store: KeyValueStore,
+  revision: number,
+  otherIds: ReadonlySet<number>,
+): RepairSummary | null {
   const owners = findOwners(store, revision);
   if (owners.size === 0 && keysIn(store, { gte: lastIdKey, lt: ownerKey(userRange.lt) }, 1).length === 0)
     return null;
@@ -64,10 +73,12 @@ export function repairVectorSets(store: KeyValueStore, revision: number): Repair
     kept.push(set);
   }
   const sets = kept.length;
-  // Erase all collection records except the live elements of the kept sets and the records of their names.
+  // Erase all collection records except those of other kinds, the live elements of the kept sets and the records of their names.
   let from = collectionRange(0).gte;
-  for (const { id } of kept.toSorted((a, b) => a.id - b.id)) {
-    finish(eraseUncounted(store, { gte: from, lt: nameKey(id, EMPTY) }));
+  const ids = [...otherIds, ...kept.map(({ id }) => id)].sort((a, b) => a - b);
+  for (const id of ids) {
+    const lt = otherIds.has(id) ? collectionRange(id).gte : nameKey(id, EMPTY);
+    finish(eraseUncounted(store, { gte: from, lt }));
     from = collectionRange(id).lt;
   }
   finish(eraseUncounted(store, { gte: from, lt: collectionRange(Number.MAX_SAFE_INTEGER).gte }));
@@ -79,21 +90,20 @@ export function repairVectorSets(store: KeyValueStore, revision: number): Repair
   });
   for (const [key] of recordsIn(store, headerRange(0))) store.delete(key);
   for (const collection of kept) collection.save(store);
-  store.put(
-    lastIdKey,
-    pack([kept.reduce((last, { id }) => Math.max(last, id), leadingVarint(store.get(lastIdKey)))]),
-  );
-  saveCatalogue(store, { sets, indexes });
-  return { sets, withoutSettings };
+  const lastId = Math.max(ids.at(-1) ?? 0, leadingVarint(store.get(lastIdKey)));
+  store.put(lastIdKey, pack([kept.reduce((last, { id }) => Math.max(last, id), lastId)]));
+  saveCatalogue(store, { sets: sets + otherIds.size, indexes });
+  return { sets, indexes: indexes.length, withoutSettings };
 }
 
-/** Finds the key of each set, from the keys or else from the owner records. Deletes the owner records. */
+/** Finds the key of each set, from the keys or else from the owner records. Deletes the owner records of sets. */
 function findOwners(store: KeyValueStore, revision: number): Map<number, Uint8Array> {
   const owners = new Map<number, Uint8Array>();
   for (const [key, value] of recordsIn(store, userRange)) {
     if (!isTagged(value)) continue;
     const { tag, collection } = decodeStored(value);
-    // The caller erases all members that belong to no vector set.
+    if (isCollectionTag(tag)) continue;
+    // The caller erases all members that it knows no owner of.
     assert(tag === VECTOR_SET_TAG || collection === 0, 'repair knows every kind that has members', { tag });
     if (collection === 0) continue;
     if (owners.has(collection)) store.delete(key);
@@ -103,7 +113,8 @@ function findOwners(store: KeyValueStore, revision: number): Map<number, Uint8Ar
     gte: ownerKey(userRange.gte),
     lt: ownerKey(userRange.lt),
   })) {
-    const [id, key] = [leadingVarint(value), record.subarray(2)];
+    const [{ tag, collection: id }, key] = [decodeOwner(value), record.subarray(2)];
+    if (isCollectionTag(tag)) continue;
     store.delete(record);
     if (owners.has(id) || store.has(key)) continue;
     store.put(key, encodeWithHead({ tag: VECTOR_SET_TAG, collection: id }, EMPTY, revision, NEVER));
@@ -140,17 +151,4 @@ function rebuildHeader(store: KeyValueStore, id: number): Collection | null {
   set.inputDimensions = old?.inputDimensions ?? 0;
   set.beginGeneration();
   return set;
-}
-
-/** Yields copies of the records of a range. */
-function* recordsIn(
-  store: KeyValueStore,
-  range: Parameters<KeyValueStore['iterator']>[0],
-): Generator<[key: Uint8Array, value: Uint8Array]> {
-  const iterator = store.iterator(range);
-  try {
-    while (iterator.next()) yield [new Uint8Array(iterator.key()), new Uint8Array(iterator.value())];
-  } finally {
-    iterator.close();
-  }
 }

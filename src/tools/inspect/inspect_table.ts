@@ -1,5 +1,6 @@
 /** Lists a table's sections and then its blocks. See `docs/formats/table.md`. */
 import { CorruptionError } from '../../base/errors.ts';
+import { LAYOUTS } from '../../kinds/collection/stored_collection.ts';
 import { isUserKey } from '../../kv/key_space.ts';
 import { decodeStored, NEVER } from '../../kv/stored_value.ts';
 import { BlockReader } from '../../lsm/block_reader.ts';
@@ -86,8 +87,11 @@ function recordOf(records: BlockReader, block: number, { values }: InspectOption
 function storedFields(key: Uint8Array, bytes: Uint8Array): Fields {
   if (!isUserKey(key)) return { value: bytes };
   try {
-    const { revision, expiresAtMs, value, collection: vectorSet } = decodeStored(bytes);
-    const fields: Fields = vectorSet === 0 ? { revision, value: value.slice() } : { revision, vectorSet };
+    const { revision, expiresAtMs, value, tag, collection } = decodeStored(bytes);
+    const kind = Object.entries(LAYOUTS).find(([, layout]) => layout.tag === tag)?.[0];
+    let fields: Fields = { revision, value: value.slice() };
+    if (kind !== undefined) fields = { revision, kind, collection, head: value.slice() };
+    else if (collection !== 0) fields = { revision, vectorSet: collection };
     return expiresAtMs === NEVER ? fields : { ...fields, expiresAtMs };
   } catch {
     return { value: bytes };

@@ -27,7 +27,7 @@ import { entryOf } from '../../lsm/table_set.ts';
 import { causeOf } from './item.ts';
 import { ANY_KEY, covers, type Loss } from './loss.ts';
 import { GROUP, TERM, writeManifest } from './new_store.ts';
-import { repairVectors } from './repair_vectors.ts';
+import { repairMembers } from './repair_members.ts';
 import { type LogSalvage, salvageLog } from './salvage_log.ts';
 import {
   LOSSES_REPORTED_PER_VALUE,
@@ -133,7 +133,7 @@ class GroupSalvage {
     const written = yield* this.#writeTables(start);
     const flushedIndex = this.#skipGap(start.flushedIndex, log);
     yield* this.#writeManifest(written, flushedIndex);
-    if (this.#losses.length > 0) yield* this.#repairVectorSets(flushedIndex);
+    if (this.#losses.length > 0) yield* this.#repairMembers(flushedIndex);
     const lastIndex = this.#lastIndex(flushedIndex, log);
     const findLast = (matches: (entry: Pick<Entry, 'kind' | 'payload'>) => boolean): Index => {
       for (let index = lastIndex; index > flushedIndex; index--) {
@@ -276,14 +276,14 @@ class GroupSalvage {
     }
   }
 
-  *#repairVectorSets(flushedIndex: Index): Steps<void> {
+  *#repairMembers(flushedIndex: Index): Steps<void> {
     const place = {
       disk: this.#disk,
       directory: `${this.#partial}/tables`,
       clock: this.#options.clock,
       logger: { log: () => {} },
     };
-    const tables = yield* repairVectors(place, this.#notes, (records) => this.#writeRun(records, []));
+    const tables = yield* repairMembers(place, this.#notes, (records) => this.#writeRun(records, []));
     if (tables !== null) yield* this.#writeManifest(tables, flushedIndex);
   }
 
