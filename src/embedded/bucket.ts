@@ -34,6 +34,7 @@ import type { Decide, Engine } from './engine.ts';
 import type { Durability } from './engine_options.ts';
 import { live, type Moment } from './moment.ts';
 import { Scan } from './scan.ts';
+import { isServerType, serverTypeError } from './server_types.ts';
 
 export const KEY_BYTES_MAX = 64 * 1024;
 /** How many keys `clear` deletes in one atomic write. */
@@ -109,7 +110,7 @@ export class Bucket<K, V> {
    * @throws CorruptionError, DiskError when the value is unreadable; EnvelopeError `CLOSED`, or `ENCODING` for invalid JSON.
    */
   get(key: K): V | undefined {
-    const found = this.#find(key);
+    const found = this.#findValue(key);
     return found === null ? undefined : this.#decode(key, found);
   }
 
@@ -126,12 +127,12 @@ export class Bucket<K, V> {
    * loop.
    */
   view(key: K): Uint8Array | undefined {
-    return this.#find(key)?.value;
+    return this.#findValue(key)?.value;
   }
 
   /** Like `get`, with the value's revision and expiry time. */
   entry(key: K): Entry<V> | undefined {
-    const found = this.#find(key);
+    const found = this.#findValue(key);
     if (found === null) return undefined;
     const { revision, expiresAtMs } = found;
     return {
@@ -277,6 +278,12 @@ export class Bucket<K, V> {
       span = range.reverse === true ? { from: span.from, to: from } : { from: to, to: span.to };
     }
     return keys;
+  }
+
+  #findValue(key: K): StoredValue | null {
+    const found = this.#find(key);
+    if (found !== null && isServerType(found)) throw serverTypeError(found, this.name, this.keyBytes(key));
+    return found;
   }
 
   #find(key: K): StoredValue | null {

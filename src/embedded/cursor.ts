@@ -13,6 +13,7 @@ import { decodePlaced, NEVER, type StoredValue } from '../kv/stored_value.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
 import { ValuePlace } from '../lsm/value_place.ts';
 import type { Engine } from './engine.ts';
+import { isServerType, serverTypeError } from './server_types.ts';
 
 /** The parts of a bucket that a cursor needs. */
 export interface CursorPlace<K, V> {
@@ -90,7 +91,7 @@ export class Cursor<K, V> {
 
   /** The current value. @throws as `key`; CorruptionError, DiskError if the value is large */
   get value(): V {
-    const { bytes, start, end } = this.#current();
+    const { bytes, start, end } = this.#currentValue();
     try {
       return decodeRange(this.#place.values, bytes, start, end);
     } catch (error) {
@@ -106,7 +107,7 @@ export class Cursor<K, V> {
 
   /** The value's bytes, under the same rules as `keyView`. */
   get valueView(): Uint8Array {
-    return this.#current().value;
+    return this.#currentValue().value;
   }
 
   /**
@@ -131,6 +132,12 @@ export class Cursor<K, V> {
 
   [Symbol.dispose](): void {
     this.close();
+  }
+
+  #currentValue(): StoredValue {
+    const stored = this.#current();
+    if (isServerType(stored)) throw serverTypeError(stored, this.#place.bucket, this.keyView);
+    return stored;
   }
 
   #current(): StoredValue {

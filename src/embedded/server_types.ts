@@ -1,0 +1,21 @@
+/** A store that was copied from a server may hold hashes, lists, sets, sorted sets and streams. Their records are no values. */
+
+import { EnvelopeError } from '../base/errors.ts';
+import { fromUtf8 } from '../codec/bytes.ts';
+import { isCollectionTag } from '../kinds/collection/stored_collection.ts';
+import { kindOfValue } from '../kv/kind.ts';
+import type { Head } from '../kv/stored_value.ts';
+
+const KEY_BYTES_SHOWN = 100;
+
+export function isServerType({ tag }: Head): boolean {
+  return isCollectionTag(tag);
+}
+
+export function serverTypeError(found: Head, bucket: string, key: Uint8Array): EnvelopeError {
+  const { name } = kindOfValue(found);
+  return new EnvelopeError(
+    'REFUSED',
+    `the key ${JSON.stringify(fromUtf8(key.subarray(0, KEY_BYTES_SHOWN)))} in bucket '${bucket}' holds a ${name === 'zset' ? 'sorted set' : name}, which only a server can read`,
+  );
+}
