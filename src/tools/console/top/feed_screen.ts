@@ -105,7 +105,7 @@ function positionOf(reply: ClientReply | undefined): string {
 
 function rowOf(change: ClientReply): Row {
   const [revision, kind, key, value] = itemsOf(change);
-  const isVectorSet = textOf(kind) === 'set' && value?.type === 'bulk' && value.value === null;
+  const isCollection = textOf(kind) === 'set' && value?.type === 'bulk' && value.value === null;
   const [keyText, valueText] = [key, value].map((part) =>
     escapeBytes(bytesOf(part).subarray(0, SHOWN_BYTES)),
   );
@@ -114,6 +114,6 @@ function rowOf(change: ClientReply): Row {
     String(numberOf(revision)),
     span(textOf(kind), textOf(kind) === 'set' ? 'good' : 'bad'),
     keyText,
-    isVectorSet ? span('vector set', 'accent') : valueText,
+    isCollection ? span('collection', 'accent') : valueText,
   ];
 }

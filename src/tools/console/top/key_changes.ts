@@ -26,7 +26,7 @@ function nameOf({ key, bucket }: Target): string {
 
 export async function editKey(target: Target, ui: Ui): Promise<void> {
   const { ask, key, value } = target;
-  refuseVectorSet(target);
+  requireString(target);
   if (value.sizeBytes > SHOWN_BYTES_MAX) {
     throw new EnvelopeError(
       'LIMIT',
@@ -51,7 +51,7 @@ export async function editKey(target: Target, ui: Ui): Promise<void> {
 
 export async function deleteKey(target: Target, ui: Ui, onDeleted: () => void): Promise<void> {
   const { ask, key, value } = target;
-  refuseVectorSet(target);
+  requireString(target);
   await ui.confirm(`Delete ${nameOf(target)}?`, async () => {
     const [branch] = itemsOf(
       await ask('TXN', 'IF', 'REV', key, '=', String(value.revision), 'THEN', '2', 'DEL', key),
@@ -62,10 +62,13 @@ export async function deleteKey(target: Target, ui: Ui, onDeleted: () => void): 
   });
 }
 
-/** A vector set has no revision to compare, so a change could overwrite a concurrent write. */
-function refuseVectorSet({ value }: Target): void {
-  if (value.isVectorSet)
-    throw new EnvelopeError('INVALID', 'A vector set cannot be edited or deleted here; use envelopedb cli');
+/** A collection has no revision to compare, so a change could overwrite a concurrent write. */
+function requireString({ value }: Target): void {
+  if (value.kind !== undefined)
+    throw new EnvelopeError(
+      'INVALID',
+      `A ${value.kind.name} cannot be edited or deleted here; use envelopedb cli`,
+    );
 }
 
 async function inputHex(bytes: Uint8Array, ui: Ui): Promise<Uint8Array | null> {

@@ -5,7 +5,8 @@ import { reasonOf } from '../../../client/error_reason.ts';
 import { equalBytes, strictUtf8, utf8 } from '../../../codec/bytes.ts';
 import { escapeBytes, fromLatin1, hexOf, toLatin1 } from '../escape.ts';
 import { prettyJson } from '../json.ts';
-import { bytesOf, fieldsOf, itemsOf, numberOf } from '../replies.ts';
+import { bytesOf, fieldsOf, itemsOf, numberOf, textOf } from '../replies.ts';
+import { previewCollection } from './collection_preview.ts';
 import { formatBytes, formatMs } from './figures.ts';
 import { type Line, paragraph, type Size, span, wrap } from './layout.ts';
 import type { Ask } from './link.ts';
@@ -21,8 +22,8 @@ export interface Value {
   readonly revision: number | null;
   /** Negative if the key does not expire. */
   readonly ttlMs: number;
-  /** For a vector set, `head` holds the fields of VINFO, and the revision is unknown. */
-  readonly isVectorSet?: true;
+  /** Set for anything but a string. `head` then holds its first members or the fields of VINFO, and the revision is unknown. */
+  readonly kind?: { readonly name: string; readonly summary: string };
 }
 
 /** Returns null if there is no such key. */
@@ -37,10 +38,21 @@ export async function readValue(
   } catch (error) {
     if (reasonOf(toError(error).message) !== 'wrong-type') throw error;
   }
+  const preview = await previewCollection(ask, key, textOf(await ask('TYPE', key)));
+  if (preview !== null) {
+    const head = utf8(preview.text);
+    return { head, sizeBytes: head.length, revision: null, ttlMs, kind: preview };
+  }
   const fields = fieldsOf(await ask('VINFO', key));
   if (fields.size === 0) return null;
   const head = utf8(Array.from(fields, ([name, value]) => `${name}: ${value}\n`).join(''));
-  return { head, sizeBytes: head.length, revision: null, ttlMs, isVectorSet: true };
+  return {
+    head,
+    sizeBytes: head.length,
+    revision: null,
+    ttlMs,
+    kind: { name: 'vector set', summary: 'vector set' },
+  };
 }
 
 async function readString(
@@ -95,7 +107,8 @@ export class ValuePane {
           value.head.findLastIndex((byte) => byte >> 6 !== 2),
         )
       : value.head;
-    if (prettyJson(value.head) !== null) this.#formats = ['JSON', 'text', 'hex'];
+    if (value.kind !== undefined) this.#formats = ['text'];
+    else if (prettyJson(value.head) !== null) this.#formats = ['JSON', 'text', 'hex'];
     else this.#formats = strictUtf8(whole) === null ? ['hex', 'text'] : ['text', 'hex'];
   }
 
@@ -115,9 +128,8 @@ export class ValuePane {
     if (typeof value === 'string') return [...lines, [span(value)]];
     const format = this.#formats[this.#formatIndex % this.#formats.length];
     const expiry = value.ttlMs < 0 ? 'no expiry' : `expires in ${formatMs(value.ttlMs)}`;
-    const summary = value.isVectorSet
-      ? 'vector set'
-      : `${formatBytes(value.sizeBytes)}, revision ${value.revision ?? '-'}`;
+    const summary =
+      value.kind?.summary ?? `${formatBytes(value.sizeBytes)}, revision ${value.revision ?? '-'}`;
     lines.push(
       [span(`${summary}, ${expiry}`)],
       [
