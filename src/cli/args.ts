@@ -84,8 +84,13 @@ export function parse(argv: readonly string[], specs: readonly CommandSpec[], pr
     return parseCommand(argv.slice(1), spec);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    return usageError(program, error.message, `${program.name} ${spec.name} --help`);
+    return usageError(program, withoutPasswords(error.message), `${program.name} ${spec.name} --help`);
   }
+}
+
+/** A message may quote a misplaced argument, and that may be a URL. */
+function withoutPasswords(message: string): string {
+  return message.replace(/:\/\/.*@/s, '://***@');
 }
 
 /** An error lists the valid options only if there are at most this many. */

@@ -2,11 +2,11 @@
 
 import { parseAddresses } from '../base/address.ts';
 import type { TransferOptions } from '../tools/exchange/transfer.ts';
-import type { Subcommand, Values } from './args.ts';
+import { type Subcommand, UsageError, type Values } from './args.ts';
 import { given, givenPath } from './given.ts';
 import { choiceOption, seconds, textOption } from './options.ts';
 import { describeBytes, Progress } from './progress.ts';
-import { accessOf, LOGIN_FLAGS, TLS_FLAGS } from './security_flags.ts';
+import { accessOf, FROM_FLAGS, LOGIN_FLAGS, TLS_FLAGS } from './security_flags.ts';
 
 /** How often a progress line is printed when the total size is unknown, so that no progress bar can be drawn. */
 const LINE_MS = 5000;
@@ -50,14 +50,21 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
   },
   {
     name: 'import',
-    summary: 'Read JSON lines, a JSON array or Redis commands into a bucket',
-    usage: 'envelopedb import FILE|- [options]',
+    summary: 'Read JSON or Redis commands into a bucket, or copy a running Redis',
+    usage: 'envelopedb import FILE|-|--from URL [options]',
     positionals: [
-      { name: 'FILE', description: 'The file to read, whose format is detected; -: standard input' },
+      {
+        name: 'FILE',
+        description: 'The file to read, whose format is detected; -: standard input',
+        optional: true,
+      },
     ],
     options: {
       key: textOption('FIELD', 'Store each JSON object whole, with this field as its key'),
+      from: textOption('URL', 'Copy this Redis: redis[s]://[user:password@]host[:port][/database]'),
+      ...FROM_FLAGS,
       ...LINK_FLAGS,
+      bucket: textOption('NAME', "The bucket (default; with --from, the database's own)"),
     },
     run: runImport,
   },
@@ -75,6 +82,13 @@ async function runExport(values: Values, [file = '-']: readonly string[]): Promi
 }
 
 async function runImport(values: Values, [file]: readonly string[]): Promise<void> {
+  if (/^\s*rediss?:/i.test(file ?? '')) throw new UsageError('give the URL of a Redis with --from');
+  if (values.from !== '') {
+    if (file !== undefined || values.key !== '') throw new UsageError('--from takes neither FILE nor --key');
+    const { importRedis } = await import('./import_redis.ts');
+    return await importRedis(values, optionsOf(values, '-'));
+  }
+  if (file === undefined) throw new UsageError('FILE is missing');
   const { importBucket } = await import('../tools/exchange/transfer.ts');
   const options = optionsOf(values, file);
   const keyField = String(values.key) || null;
@@ -88,7 +102,7 @@ function optionsOf(values: Values, file: string): Omit<TransferOptions, 'onProgr
   return {
     path: STANDARD_STREAMS.includes(file) ? null : givenPath(file),
     addresses: given('--node', parseAddresses(String(values.node))),
-    bucket: String(values.bucket).trim(),
+    bucket: String(values.bucket).trim() || 'default',
     access: accessOf(values),
     timeoutMs: 1000 * Number(values.timeout),
   };

@@ -22,6 +22,14 @@ export const LOGIN_FLAGS = {
   'password-file': textOption('FILE', 'Holds the password of that user'),
 };
 
+/** How `import --from` connects to Redis. */
+export const FROM_FLAGS = {
+  'from-password-file': textOption('FILE', "Holds Redis' password, which then need not be in the URL"),
+  'from-tls-ca': textOption('FILE', "The authorities that sign Redis' certificate, in PEM"),
+  'from-tls-cert': textOption('FILE', 'The certificate to present to Redis, in PEM'),
+  'from-tls-key': textOption('FILE', 'Its private key, in PEM'),
+};
+
 export const SERVING_FLAGS = {
   ...TLS_FLAGS,
   'tls-clients': choiceOption(
@@ -50,6 +58,7 @@ type Name =
   | keyof typeof SERVING_FLAGS
   | keyof typeof PORT_FLAGS
   | keyof typeof PEER_FLAGS
+  | keyof typeof FROM_FLAGS
   | keyof typeof LOGIN_FLAGS;
 export type SecurityFlags = Readonly<Partial<Record<Name, string | number | boolean>>>;
 
@@ -74,8 +83,7 @@ export function readOptionFile(flags: SecurityFlags, name: Name): string | undef
   if (!flags[name]) return undefined;
   try {
     const content = decodeText(readFileSync(givenPath(String(flags[name]))))?.trim();
-    if (name.startsWith('tls-') && !content?.includes('-----BEGIN '))
-      throw new Error('it is not in PEM form');
+    if (name.includes('tls-') && !content?.includes('-----BEGIN ')) throw new Error('it is not in PEM form');
     if (!content) throw new Error('it is empty, or not text in UTF-8 or UTF-16');
     return content;
   } catch (error) {

@@ -19,12 +19,16 @@ export interface ExportRecord {
   /** The command that restores the part. */
   readonly words: Words;
   /** The fields of its JSON object, without the key. */
-  readonly fields: Readonly<Record<string, Uint8Array | Float32Array | string | number>>;
+  readonly fields: Readonly<
+    Record<string, Uint8Array | readonly Uint8Array[] | Float32Array | string | number>
+  >;
+  /** What a comparison of two servers checks, if not `words`. It ignores the order of a key's records. */
+  readonly compared?: Words;
 }
 
 /**
- * `ask` and `send` both run commands and resume the generator with the replies. An error reply ends the export after `ask`,
- * but is passed to the generator after `send`.
+ * `ask` and `send` both run commands and resume the generator with the replies. An error reply is thrown into the generator after
+ * `ask`, but is passed to it after `send`.
  */
 export type ExportStep =
   | { readonly ask: readonly Words[] }
@@ -39,6 +43,8 @@ export interface ImportedObject {
   readonly fields: ReadonlyMap<string, string>;
   /** The field `name`, or `name_base64`. */
   bytes(name: string): Uint8Array;
+  /** Like `bytes`, for a field that is an array of strings. */
+  list(name: string): Uint8Array[];
   expiresAtMs(): number | null;
   refuse(why: string): never;
 }

@@ -3,6 +3,7 @@
 import type { Kind } from '../../protocol/entry.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { HASH_COUNTERS } from './counters.ts';
+import { HASH_EXCHANGE } from './exchange.ts';
 import { HASH_LISTINGS } from './listings.ts';
 import { HASH_READS } from './reads.ts';
 import { HASH_WRITES } from './writes.ts';
@@ -10,4 +11,5 @@ import { HASH_WRITES } from './writes.ts';
 export const HASH: Kind = {
   value: collectionKind('hash', ['listpack', 'hashtable']),
   entries: [...HASH_WRITES, ...HASH_COUNTERS, ...HASH_READS, ...HASH_LISTINGS],
+  exchange: HASH_EXCHANGE,
 };

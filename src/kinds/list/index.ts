@@ -4,6 +4,7 @@ import type { Kind } from '../../protocol/entry.ts';
 import { FIRST_EXISTING } from '../collection/pop_first.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { EDITS } from './edits.ts';
+import { LIST_EXCHANGE } from './exchange.ts';
 import { LOOKUPS } from './lookups.ts';
 import { MOVES } from './moves.ts';
 import { PUSH_AND_POP } from './push_and_pop.ts';
@@ -11,4 +12,5 @@ import { PUSH_AND_POP } from './push_and_pop.ts';
 export const LIST: Kind = {
   value: collectionKind('list', ['listpack', 'quicklist']),
   entries: [...PUSH_AND_POP, FIRST_EXISTING, MOVES, ...LOOKUPS, ...EDITS],
+  exchange: LIST_EXCHANGE,
 };

@@ -4,6 +4,7 @@ import type { Kind } from '../../protocol/entry.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { ADD_AND_REMOVE } from './add_and_remove.ts';
 import { COMBINE_COMMANDS } from './combine_commands.ts';
+import { SORTED_SET_EXCHANGE } from './exchange.ts';
 import { LOOKUPS } from './lookups.ts';
 import { POPS } from './pops.ts';
 import { RANGE_COMMANDS } from './range_commands.ts';
@@ -11,4 +12,5 @@ import { RANGE_COMMANDS } from './range_commands.ts';
 export const SORTED_SET: Kind = {
   value: collectionKind('zset', ['listpack', 'skiplist']),
   entries: [...ADD_AND_REMOVE, ...LOOKUPS, ...RANGE_COMMANDS, ...POPS, ...COMBINE_COMMANDS],
+  exchange: SORTED_SET_EXCHANGE,
 };

@@ -5,6 +5,7 @@ import { collectionKind } from '../collection/whole_value.ts';
 import { ADDING } from './adding.ts';
 import { CLAIMING } from './claiming.ts';
 import { EDITING } from './editing.ts';
+import { STREAM_EXCHANGE } from './exchange.ts';
 import { GROUP_COMMANDS } from './group_commands.ts';
 import { INFO_COMMANDS } from './info.ts';
 import { PENDING } from './pending.ts';
@@ -23,4 +24,5 @@ export const STREAM: Kind = {
     ...CLAIMING,
     ...INFO_COMMANDS,
   ],
+  exchange: STREAM_EXCHANGE,
 };

@@ -14,6 +14,8 @@ export interface LinkOptions {
   readonly access: AccessOptions;
   /** Timeout for one pipeline, including all retries. */
   readonly timeoutMs: number;
+  /** Set it for a Redis server, which has no such command. */
+  readonly errorCodes?: 'off';
 }
 
 /** An attempt gets this share of the timeout, so that a hung node leaves time for the others. */
@@ -25,16 +27,14 @@ export class BucketLink {
   readonly #link: Link;
   /** A mistyped address should fail at once, so the first connection gets only one dial per address. */
   #dialsLeft: number;
+  #isClosed = false;
 
   constructor(options: LinkOptions, seams = seamsFor(options.access)) {
-    const { addresses, timeoutMs } = options;
+    const { addresses, timeoutMs, errorCodes = 'required' } = options;
     const attemptMs = timeoutMs * ATTEMPT_SHARE;
     this.#options = options;
     this.#clock = seams.clock;
-    this.#link = new Link(
-      { addresses, dialMs: attemptMs, replyMs: attemptMs, errorCodes: 'required' },
-      seams,
-    );
+    this.#link = new Link({ addresses, dialMs: attemptMs, replyMs: attemptMs, errorCodes }, seams);
     this.#dialsLeft = addresses.length;
   }
 
@@ -51,6 +51,7 @@ export class BucketLink {
     const link = this.#link;
     const pipeline = { commands, bucket };
     return new Promise((resolve, reject) => {
+      if (this.#isClosed) return reject(new ClientError('CLOSED', 'not sent: the link is closed'));
       link.retry(pipeline, {
         deadlineMs: this.#clock.monotonicMs() + timeoutMs,
         isFinal: (attempt) => {
@@ -58,9 +59,9 @@ export class BucketLink {
           return this.#isFinal(attempt);
         },
         done: (attempt) => {
-          if (attempt.ok) return resolve(attempt.replies);
-          link.close();
-          reject(attempt.error);
+          if (!attempt.ok || this.#isClosed) link.close();
+          if (attempt.ok) resolve(attempt.replies);
+          else reject(attempt.error);
         },
         onDeadline: (why) => {
           const what = `gave up on ${formatAddress(link.address)} after ${timeoutMs / 1000} s: ${why}`;
@@ -81,13 +82,15 @@ export class BucketLink {
       await new Promise((resolve) => this.#link.attempt({ commands: [command] }, resolve));
   }
 
+  /** Also ends the retries of a pipeline in flight. */
   close(): void {
+    this.#isClosed = true;
     this.#link.close();
   }
 
   #isFinal(attempt: Attempt): boolean {
     if (attempt.ok || attempt.stage !== 'dial') this.#dialsLeft = Number.POSITIVE_INFINITY;
-    if (attempt.ok) return true;
+    if (attempt.ok || this.#isClosed) return true;
     this.#dialsLeft--;
     return attempt.error.code === 'REPLY' ? !isTransient(attempt.error.message) : this.#dialsLeft <= 0;
   }

@@ -11,7 +11,8 @@ import type { CommandParts } from '../../client/command_connection.ts';
 import { integerOf } from '../../protocol/kind_exchange.ts';
 import { TRANSACTION_COMMANDS_MAX } from '../../protocol/transaction_commands.ts';
 import type { BucketLink } from './bucket_link.ts';
-import { outcomeOf, type Warn } from './read_kinds.ts';
+import type { Warn } from './export_run.ts';
+import { outcomeOf } from './read_kinds.ts';
 import { RecordError, type Write } from './record.ts';
 
 const BATCH_BYTES = 1024 * 1024;
@@ -26,13 +27,16 @@ export class Importer {
   imported = 0;
   readonly #link: BucketLink;
   readonly #warn: Warn;
+  readonly #onRefused: (write: Write, refusal: string) => void;
   #lastLine = 0;
   /** The writes that were sent but neither acknowledged nor refused. */
   #inDoubt: readonly Write[] = [];
   #session: string | null = null;
   #number = 0;
 
-  constructor(link: BucketLink, warn: Warn) {
+  /** @param onRefused Unless it throws, the import goes on without the write. */
+  constructor(link: BucketLink, warn: Warn, onRefused = stopAt) {
+    this.#onRefused = onRefused;
     this.#link = link;
     this.#warn = warn;
   }
@@ -79,7 +83,7 @@ export class Importer {
       this.#lastLine = batch[batch.length - 1].line;
       return;
     }
-    if (batch.length === 1) throw new RecordError(batch[0].line, refusal.replace(/^ERR /, ''));
+    if (batch.length === 1) return this.#onRefused(batch[0], refusal.replace(/^ERR /, ''));
     const half = batch.length >> 1;
     await this.#apply(batch.slice(0, half));
     await this.#apply(batch.slice(half));
@@ -109,6 +113,10 @@ export class Importer {
       if (!isInDoubt) this.#inDoubt = [];
     }
   }
+}
+
+function stopAt({ line }: Write, refusal: string): void {
+  throw new RecordError(line, refusal);
 }
 
 function commandOf(batch: readonly Write[]): CommandParts {

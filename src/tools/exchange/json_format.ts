@@ -38,10 +38,19 @@ function shorten(component: number): number {
 function formatField(name: string, value: ExportRecord['fields'][string]): string {
   if (typeof value !== 'object') return `"${name}":${JSON.stringify(value)}`;
   if (value instanceof Float32Array) return `"${name}":[${Array.from(value, shorten).join()}]`;
+  if (!(value instanceof Uint8Array)) {
+    const items = value.map(toBuffer);
+    const [suffix, encoding] = items.every(isText) ? ['', 'utf8' as const] : ['_base64', 'base64' as const];
+    return `"${name}${suffix}":${JSON.stringify(items.map((item) => item.toString(encoding)))}`;
+  }
   const bytes = toBuffer(value);
-  return isUtf8(bytes) && !bytes.includes(0)
+  return isText(bytes)
     ? `"${name}":${JSON.stringify(bytes.toString())}`
     : `"${name}_base64":"${bytes.toString('base64')}"`;
+}
+
+function isText(bytes: Buffer): boolean {
+  return isUtf8(bytes) && !bytes.includes(0);
 }
 
 /**
@@ -76,6 +85,7 @@ export function importedObject(object: JsonObject): ImportedObject {
   return {
     fields: object.fields,
     bytes: (name) => readField(object, name),
+    list: (name) => readList(object, name),
     expiresAtMs: () => readExpiry(object),
     refuse: (why) => {
       throw new RecordError(object.line, why);
@@ -97,6 +107,17 @@ function readField(object: JsonObject, name: string): Buffer {
   const bytes = Buffer.from(typeof text === 'string' ? text : '', 'base64');
   if (bytes.toString('base64') !== text) throw new RecordError(line, `"${name}_base64" is not padded base64`);
   return bytes;
+}
+
+function readList(object: JsonObject, name: string): Buffer[] {
+  const { line, fields } = object;
+  const given = [name, `${name}_base64`].filter((field) => fields.has(field));
+  const items: unknown = given.length === 1 ? JSON.parse(fields.get(given[0]) ?? '') : null;
+  if (!Array.isArray(items) || items.some((item) => typeof item !== 'string'))
+    throw new RecordError(line, `either "${name}" or "${name}_base64" must be an array of strings`);
+  return items.map((item) =>
+    readField({ ...object, fields: new Map([[given[0], JSON.stringify(item)]]) }, name),
+  );
 }
 
 /** The bytes to store for a JSON value: the contents of a string, or the source text of anything else. */

@@ -9,8 +9,8 @@ import type { CommandParts } from '../../client/command_connection.ts';
 import type { ClientReply } from '../../client/reply_reader.ts';
 import { integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
 import { requireSuccess } from './bucket_link.ts';
-import type { Link, Warn } from './read_kinds.ts';
-import { isWrongType, readKind } from './read_kinds.ts';
+import type { Link, Warn } from './export_run.ts';
+import { isWrongType, readKinds } from './read_kinds.ts';
 import type { Entry, KindRecord } from './record.ts';
 import { bulkOf } from './record.ts';
 
@@ -43,10 +43,15 @@ async function* readEntries(link: Link, keys: readonly Buffer[], warn: Warn): Pa
   if (keys.length === 0) return;
   const replies = await link.send(keys.flatMap(readsOf));
   const entries: Entry[] = [];
+  const others = readKinds(
+    link,
+    keys.filter((_key, at) => isWrongType(replies[3 * at + 2])),
+    warn,
+  );
   for (const [at, key] of keys.entries()) {
     if (isWrongType(replies[3 * at + 2])) {
       yield entries.splice(0);
-      yield* readKind(link, key, warn);
+      yield* (await others.next()).value ?? [];
       continue;
     }
     const read = unchangedEntry(key, requireSuccess(replies.slice(3 * at, 3 * at + 3)));

@@ -10,11 +10,11 @@ import type {
   KindExchange,
   ReadReply,
 } from '../../protocol/kind_exchange.ts';
-import type { BucketLink } from './bucket_link.ts';
+import { ExportRun, type Link, startTogether, type Warn } from './export_run.ts';
 import type { KindRecord } from './record.ts';
 
-export type Link = Pick<BucketLink, 'ask' | 'send'>;
-export type Warn = (message: string) => void;
+/** So many keys share their round trips. The first page of each is in memory at once. */
+const KEYS_TOGETHER = 64;
 
 export function exchanges(): KindExchange[] {
   return KINDS.flatMap(({ exchange }) => exchange ?? []);
@@ -28,20 +28,44 @@ export function isWrongType(reply: ReadReply): boolean {
   return reply.type === 'error' && reply.text.startsWith('WRONGTYPE ');
 }
 
-/** Exports a key that holds no string. It tries the kinds in turn, because TYPE would need a further permission. */
-export async function* readKind(link: Link, key: Buffer, warn: Warn): AsyncGenerator<KindRecord[]> {
+export function isWrongTypeError(error: unknown): boolean {
+  return isWrongType({ type: 'error', text: toError(error).message });
+}
+
+/** Exports keys that hold no strings. Yields the pages of each key in turn. */
+export async function* readKinds(
+  link: Link,
+  keys: readonly Buffer[],
+  warn: Warn,
+): AsyncGenerator<AsyncGenerator<KindRecord[]>, void> {
+  for (let start = 0; start < keys.length; start += KEYS_TOGETHER) {
+    const some = keys.slice(start, start + KEYS_TOGETHER);
+    const runs = some.map((key) => new ExportRun(exportAnyKind(key), warn));
+    await startTogether(runs, link);
+    for (const [at, key] of some.entries()) yield withKey(runs[at].pages(link), key);
+  }
+}
+
+/** Tries the kinds in turn, because TYPE would need a further permission. */
+function* exportAnyKind(key: Buffer): Exporting {
   const all = exchanges();
   for (const [at, exchange] of all.entries()) {
-    let count = 0;
     try {
-      for await (const records of drive(exchange.exportKey(key), link, warn))
-        yield records.map((record) => ({ ...record, key, isFirst: count++ === 0 }));
-      return;
+      return yield* exchange.exportKey(key);
     } catch (error) {
-      const isOtherKind = count === 0 && isWrongType({ type: 'error', text: toError(error).message });
-      if (!isOtherKind || at === all.length - 1) throw error;
+      // If the key has changed its type halfway, the first record of the next kind deletes what came before.
+      if (!isWrongTypeError(error) || at === all.length - 1) throw error;
     }
   }
+}
+
+async function* withKey(
+  pages: AsyncIterable<readonly ExportRecord[]>,
+  key: Buffer,
+): AsyncGenerator<KindRecord[]> {
+  let count = 0;
+  for await (const records of pages)
+    yield records.map((record) => ({ ...record, key, isFirst: count++ === 0 }));
 }
 
 export async function* readDefinitions(
@@ -51,30 +75,12 @@ export async function* readDefinitions(
   warn: Warn,
 ): AsyncGenerator<readonly ExportRecord[]> {
   for (const definitions of definitionExchanges())
-    yield* drive(definitions.exportAll(bucket, prefix), link, warn);
+    yield* new ExportRun(definitions.exportAll(bucket, prefix), warn).pages(link);
 }
 
 /** Runs an exporter that makes no records. */
 export async function outcomeOf<T>(exporting: Exporting<T>, link: Link, warn: Warn): Promise<T> {
-  const { done, value } = await drive(exporting, link, warn).next();
+  const { done, value } = await new ExportRun(exporting, warn).pages(link).next();
   assert(done === true, 'the exporter makes no records');
   return value;
-}
-
-async function* drive<T>(
-  exporting: Exporting<T>,
-  link: Link,
-  warn: Warn,
-): AsyncGenerator<readonly ExportRecord[], T> {
-  let next = exporting.next([]);
-  while (next.done !== true) {
-    const step = next.value;
-    let replies: readonly ReadReply[] = [];
-    if ('ask' in step) replies = await link.ask(step.ask);
-    else if ('send' in step) replies = await link.send(step.send);
-    else if ('warning' in step) warn(step.warning);
-    else yield step.records;
-    next = exporting.next(replies);
-  }
-  return next.value;
 }

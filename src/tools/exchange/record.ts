@@ -25,6 +25,8 @@ export interface Write {
   /** The line on which the record starts. */
   readonly line: number;
   readonly words: readonly Buffer[];
+  /** For messages about a record that has no line. */
+  readonly key?: Buffer;
   /** Set if the record is a definition, which a transaction cannot hold. */
   readonly definitions?: DefinitionExchange;
 }

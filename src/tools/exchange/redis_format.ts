@@ -108,17 +108,20 @@ function refusalOf(words: readonly Buffer[]): string | null {
     const start = printable(words[0]);
     if (start.startsWith('```')) return 'this is a Markdown fence; remove it';
     if (/^\/[/*]/.test(start)) return 'this is a comment, which JSON does not allow; remove it';
-    return `unknown command '${start}'; import reads JSON, or Redis commands that write strings`;
+    return `unknown command '${start}'; import reads JSON, or Redis commands that write keys`;
   }
-  const { verb, access, keys } = command;
+  const { verb } = command;
+  const { access, keys } = (words.length > 1 && command.subcommands?.find(words[1])) || command;
   if (
     verb === 'SELECT' ||
     verb === 'USE' ||
+    verb === 'MOVE' ||
     (verb === 'COPY' && words.slice(3).some((word) => isWord(word, 'DB')))
   ) {
     return namesBucket(verb);
   }
-  const writesKeys = access === 'write' && ['first', 'two', 'pairs', 'all'].includes(keys);
+  const writesKeys =
+    access === 'write' && ['first', 'second', 'two', 'pairs', 'all', 'all-but-first'].includes(keys);
   return writesKeys ? null : `import takes only writes of named keys, not ${verb}`;
 }
 

@@ -98,7 +98,7 @@ function warn(message: string): void {
 }
 
 /** @returns a function that removes the handlers. */
-function exitOnSignal(describe: () => string): () => void {
+export function exitOnSignal(describe: () => string): () => void {
   const exit = (signal: NodeJS.Signals): void => {
     process.stderr.write(`\nenvelopedb: ${describe()}\n`);
     process.exit(128 + constants.signals[signal]);

@@ -1,0 +1,96 @@
+/** Reads keys with commands that Redis and EnvelopeDB both have, so that one reader serves the copy and the comparison. */
+
+import { fromUtf8 } from '../../../codec/bytes.ts';
+import { MISSING } from '../../../kinds/collection/exchange.ts';
+import { LAYOUTS } from '../../../kinds/collection/stored_collection.ts';
+import { KINDS } from '../../../kinds/index.ts';
+import { printable } from '../../../protocol/arguments.ts';
+import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
+import {
+  EXPIRY_FIELD,
+  type Exporting,
+  type ExportRecord,
+  integerOf,
+  itemsOf,
+} from '../../../protocol/kind_exchange.ts';
+import { requireSuccess } from '../bucket_link.ts';
+import { ExportRun, type Link, startTogether, type Warn } from '../export_run.ts';
+import { isWrongTypeError } from '../read_kinds.ts';
+import { bulkOf, setCommand } from '../record.ts';
+
+export interface ReadKey {
+  readonly key: Buffer;
+  /** The answer of TYPE. */
+  readonly type: string;
+  /** None for a key that is missing, or whose type is not supported. */
+  readonly pages: AsyncIterable<readonly ExportRecord[]>;
+}
+
+const SCAN_KEYS = 500;
+/** Keys are read together until their estimated sizes reach this. */
+const TOGETHER_BYTES = 8 * 1024 * 1024;
+/** The estimate for a key, if MEMORY USAGE is refused. */
+const ASSUMED_BYTES = 256 * 1024;
+
+export function isSupported(type: string): boolean {
+  return type === 'none' || type === 'string' || Object.hasOwn(LAYOUTS, type);
+}
+
+/** A key may come more than once. */
+export async function* scanKeys(link: Link): AsyncGenerator<Buffer[]> {
+  let cursor = '0';
+  do {
+    const [next, page] = itemsOf((await link.ask([['SCAN', cursor, 'COUNT', String(SCAN_KEYS)]]))[0]);
+    const keys = itemsOf(page).flatMap((key) => bulkOf(key) ?? []);
+    if (keys.length > 0) yield keys;
+    cursor = String(bulkOf(next));
+  } while (cursor !== '0');
+}
+
+/** Yields the keys in their order. Read the pages of each before asking for the next. */
+export async function* readKeys(link: Link, keys: readonly Buffer[], warn: Warn): AsyncGenerator<ReadKey> {
+  if (keys.length === 0) return;
+  const replies = await link.send(
+    keys.flatMap((key) => [
+      ['TYPE', key],
+      ['MEMORY', 'USAGE', key],
+    ]),
+  );
+  const types = requireSuccess(replies.filter((_reply, at) => at % 2 === 0)).map((reply) =>
+    'text' in reply ? reply.text : fromUtf8(bulkOf(reply) ?? Buffer.alloc(0)),
+  );
+  for (let start = 0; start < keys.length; ) {
+    const runs: ExportRun[] = [];
+    for (let at = start, bytes = 0; at < keys.length && bytes < TOGETHER_BYTES; at++) {
+      const size = replies[2 * at + 1];
+      bytes += size.type === 'integer' ? size.value : size.type === 'error' ? ASSUMED_BYTES : 0;
+      runs.push(new ExportRun(exportKey(keys[at], types[at]), warn));
+    }
+    await startTogether(runs, link);
+    for (const run of runs) yield { key: keys[start], type: types[start++], pages: run.pages(link) };
+  }
+}
+
+function* exportKey(key: Buffer, type: string): Exporting {
+  if (!isSupported(type)) return;
+  try {
+    if (type === 'string') yield* exportString(key);
+    else yield* KINDS.find(({ value }) => value?.name === type)?.exchange?.exportKey(key) ?? [];
+  } catch (error) {
+    if (!isWrongTypeError(error)) throw error;
+    yield { warning: `the key '${printable(key)}' changed its type while it was read` };
+  }
+}
+
+function* exportString(key: Buffer): Exporting {
+  const length = integerOf((yield { ask: [['STRLEN', key]] })[0]);
+  if (length > DEFAULT_LIMITS.valueBytes) {
+    yield { warning: `the key '${printable(key)}' is left out: it has ${length} bytes (max value bytes)` };
+    return;
+  }
+  const [read, expiry] = yield { ask: ['GET', 'PEXPIRETIME'].map((verb) => [verb, key]) };
+  const [value, ms] = [bulkOf(read), integerOf(expiry)];
+  if (value === null || ms === MISSING) return;
+  const words = setCommand({ key, value, expiresAtMs: ms < 0 ? null : ms });
+  yield { records: [{ words, fields: ms < 0 ? {} : { [EXPIRY_FIELD]: ms }, compared: [value] }] };
+}
