@@ -14,6 +14,7 @@ import { nested } from '../../kv/request_codec.ts';
 import type { Result } from '../../kv/result.ts';
 import { bytesOf, type Division, type Grouping } from '../../kv/shard/division.ts';
 import { isWork } from '../../kv/slices.ts';
+import { NEVER } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
 import { entry } from '../../protocol/entry.ts';
 import { COLLECTIONS_REVISION } from './stored_collection.ts';
@@ -101,7 +102,8 @@ function* runWithCopies(keys: LiveKeys, { bucket, others, dumps, point }: WithCo
     const dump = dumps[at];
     // The store may still hold the key from before a split.
     if (dump === null) drafted.delete(bucket, key);
-    else yield* restoreValue(drafted, { bucket, key }, dump);
+    // The key's own shard has found it alive, and this shard's time may be ahead.
+    else yield* restoreValue(drafted, { bucket, key }, dump, NEVER);
     yield 1;
   }
   const started = runPoint(drafted, point);

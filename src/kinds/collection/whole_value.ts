@@ -72,12 +72,18 @@ export function* dumpValue(keys: LiveKeys, { bucket, key }: OfKey): Work<Uint8Ar
   return concatBytes([head, ...(yield* packRecords(keys, found.collection))]);
 }
 
-export function* restoreValue(keys: LiveKeys, { bucket, key }: OfKey, dump: Uint8Array): Work<void> {
+/** @param expiry Replaces the dump's own. */
+export function* restoreValue(
+  keys: LiveKeys,
+  { bucket, key }: OfKey,
+  dump: Uint8Array,
+  expiry?: number,
+): Work<void> {
   const reader = new VarintReader(dump);
   const [tag, expiresAtMs, length, hasId] = [reader.read(), reader.read(), reader.read(), reader.read()];
   const headEnd = reader.offset + length;
   const collection = yield* restoreRecords(keys, [dump.subarray(headEnd)], hasId === 1);
-  keys.put(bucket, key, dump.subarray(reader.offset, headEnd), expiresAtMs, { tag, collection });
+  keys.put(bucket, key, dump.subarray(reader.offset, headEnd), expiry ?? expiresAtMs, { tag, collection });
 }
 
 function* packRecords({ cells }: LiveKeys, id: number): Work<Uint8Array[]> {
