@@ -322,6 +322,7 @@ export class World implements WorldState {
     if (!this.failed) actor?.finish?.();
     if (!this.failed) this.#phases.blackout();
     if (!this.failed) actor?.afterBlackout?.();
+    this.#finalCheck.isUndecided ||= actor?.isUndecided === true;
     if (!this.failed && profile === undefined) this.#phases.steady();
     if (!this.failed) this.#finalCheck.run(this.#phases.mustServe);
     if (!this.failed && profile === undefined && this.#phases.mustServe) checkIdleActivity(this);

@@ -11,6 +11,8 @@ export class LineClient {
   readonly answers: ClientReply[] = [];
   /** True once the node has closed the connection. */
   isClosed = false;
+  /** Called when bytes have arrived, after their complete replies were added to `answers`. */
+  onData = (): void => {};
   readonly #connection: Connection;
 
   constructor(network: Network, host: string, text: string) {
@@ -24,6 +26,7 @@ export class LineClient {
       onData: (bytes) => {
         reader.push(bytes);
         for (let reply = reader.next(); reply !== null; reply = reader.next()) this.answers.push(reply);
+        this.onData();
       },
       onEnd: close,
       onClose: close,

@@ -1,6 +1,7 @@
 /** The list of profiles. */
 
 import type { SimRandom } from '../../env/random.ts';
+import { COLLECTION_SHARDS, COLLECTIONS } from '../collections/profile.ts';
 import { DIRECTED_PROFILES } from '../directed/all.ts';
 import { DRIVER_SHARDS, DRIVERS } from '../drivers/profile.ts';
 import type { WorldOptions } from '../options.ts';
@@ -25,6 +26,8 @@ export const PROFILES: readonly Profile[] = [
   SHARDS,
   DRIVERS,
   DRIVER_SHARDS,
+  COLLECTIONS,
+  COLLECTION_SHARDS,
   ...DIRECTED_PROFILES,
 ];
 

@@ -26,6 +26,8 @@ export interface Profile {
 }
 
 export interface Actor {
+  /** True if a history of its own was too hard to check. */
+  readonly isUndecided?: boolean;
   /** Called when the storm ends. */
   onCalm(): void;
   /** Called once the cluster has recovered. Makes the last checks and closes the actor's connections. */
