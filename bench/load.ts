@@ -8,14 +8,16 @@ import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 
 /** One socket write of requests, and the replies that it must get. */
-export interface Exchange {
+export interface Exchange<Reply = Buffer> {
   readonly request: Buffer;
-  readonly reply: Buffer;
+  /** A pattern suits only a reply that is short enough to arrive in one piece. */
+  readonly reply: Reply;
   readonly operations: number;
 }
 
 /** Gives a connection's next request, or null when it is done. @param step How many exchanges it has completed. */
-export type Script = (step: number) => Exchange | null;
+export type Script<Reply = Buffer> = (step: number) => Exchange<Reply> | null;
+export type AnyScript = Script<Buffer | RegExp>;
 
 export interface LoadResult {
   readonly operations: number;
@@ -56,7 +58,7 @@ export class Load {
   }
 
   /** Rejects at the first wrong answer. */
-  async run(script: Script, seconds = Number.POSITIVE_INFINITY): Promise<LoadResult> {
+  async run(script: AnyScript, seconds = Number.POSITIVE_INFINITY): Promise<LoadResult> {
     const startMs = performance.now();
     const tally = { operations: 0, latenciesMs: [] };
     await Promise.all(this.#clients.map((client) => drive(client, script, startMs + seconds * 1000, tally)));
@@ -84,13 +86,13 @@ export async function withLoad<T>(
 
 function drive(
   client: Client,
-  script: Script,
+  script: AnyScript,
   endMs: number,
   tally: { operations: number; latenciesMs: number[] },
 ): Promise<void> {
   const { socket } = client;
   return new Promise((resolve, reject) => {
-    let exchange: Exchange | null = null;
+    let exchange: ReturnType<AnyScript> = null;
     let step = 0;
     let received = 0;
     let sentAtMs = 0;
@@ -106,17 +108,12 @@ function drive(
       }
     };
     client.onBytes = (length) => {
-      const end = received + length;
-      if (
-        exchange === null ||
-        end > exchange.reply.length ||
-        exchange.reply.compare(incoming, 0, length, received, end) !== 0
-      ) {
+      if (exchange === null || !fits(exchange.reply, received, length)) {
         reject(new Error(`unexpected answer: ${incoming.toString('latin1', 0, Math.min(length, 200))}`));
         return;
       }
-      received = end;
-      if (received < exchange.reply.length) return;
+      received += length;
+      if (!(exchange.reply instanceof RegExp) && received < exchange.reply.length) return;
       const nowMs = performance.now();
       tally.operations += exchange.operations;
       tally.latenciesMs.push(nowMs - sentAtMs);
@@ -125,4 +122,12 @@ function drive(
     socket.once('close', onClose);
     send(performance.now());
   });
+}
+
+/** Whether the bytes that have just arrived continue the reply. */
+function fits(reply: Buffer | RegExp, received: number, length: number): boolean {
+  if (reply instanceof RegExp) return reply.test(incoming.toString('latin1', 0, length));
+  return (
+    received + length <= reply.length && reply.compare(incoming, 0, length, received, received + length) === 0
+  );
 }

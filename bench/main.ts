@@ -17,6 +17,7 @@ import { benchRebuild } from './rebuild.ts';
 import { benchRig } from './rig.ts';
 import { benchScale } from './scale.ts';
 import { benchShards } from './shards/main.ts';
+import { benchTypes } from './types/main.ts';
 import { benchVectors } from './vectors/main.ts';
 
 const BENCHES: Readonly<
@@ -25,6 +26,7 @@ const BENCHES: Readonly<
   engine: { what: 'the embedded store against classic-level and lmdb', run: benchEngine },
   cluster: { what: 'SET and GET on a 3-node cluster, against etcd, Redis and the floor', run: benchCluster },
   app: { what: 'one shared ioredis connection with mixed commands, against Redis', run: benchApp },
+  types: { what: "Redis' collections, blocking and BullMQ, beside Redis", run: benchTypes },
   drivers: { what: 'each driver against the Redis client of its language', run: benchDrivers },
   paired: { what: 'this checkout against another, in many short turns', run: benchPaired },
   counts: { what: 'system calls, hand-offs, messages and bytes per operation', run: benchCounts },

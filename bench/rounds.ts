@@ -1,5 +1,5 @@
 /** Measures a server under load, interleaves the rows of a benchmark, and takes medians. */
-import { type LoadResult, type Script, withLoad } from './load.ts';
+import { type AnyScript, type LoadResult, withLoad } from './load.ts';
 import { memoryBytes, processorUs, type Server } from './servers.ts';
 
 /** Title and decimals of each figure. */
@@ -47,7 +47,7 @@ export async function measure({ pids }: Server, run: () => Promise<LoadResult>):
 
 export function measureScript(
   server: Server,
-  script: Script,
+  script: AnyScript,
   options: { readonly connections: number; readonly seconds: number; readonly to?: 'leader' | 'all' },
 ): Promise<Figures> {
   const ports = options.to === 'all' ? server.ports : [server.ports[0]];
@@ -87,7 +87,7 @@ export function cellsOf(figures: Figures): string[] {
   );
 }
 
-function percentile(values: readonly number[], share: number): number {
+export function percentile(values: readonly number[], share: number): number {
   return Float64Array.from(values).sort()[Math.min(values.length - 1, Math.floor(values.length * share))];
 }
 

@@ -138,7 +138,7 @@ export class Rights {
     const keys = keysOf(point);
     const { isBlind, onlyReadsFirstKey, onlyWritesFirstKey, readsUnnamedKeys } = operationOf(point);
     if (!this.#readable.isAll && readsUnnamedKeys(point)) return { reason: 'key', object: '*' };
-    const read = isBlind(point) ? [] : keys;
+    const read = isBlind(point) ? keys.slice(onlyWritesFirstKey ? 1 : keys.length) : keys;
     const written = isPointWrite(point)
       ? keys.slice(onlyReadsFirstKey ? 1 : 0, onlyWritesFirstKey ? 1 : undefined)
       : [];
