@@ -24,8 +24,11 @@ export interface ValueKind {
   size(keys: LiveKeys, key: OfKey, found: StoredValue): number;
   /** The answer of OBJECT ENCODING. */
   encoding(found: StoredValue): string;
-  /** For COPY: copies the value's members, if any, and returns the new value's header. A string is an error to reply. */
-  readonly copy: ((keys: LiveKeys, found: StoredValue) => Head) | string;
+  /**
+   * For COPY: copies the value's members, if any, and returns the new value's header. A string is an error to reply.
+   * A kind that came after `MEMBERS_REVISION` needs only `members`.
+   */
+  readonly copy?: ((keys: LiveKeys, found: StoredValue) => Head) | string;
   /** Takes the place of `size` and `copy` in the requests of `MEMBERS_REVISION`. Those two remain for earlier log entries. */
   readonly members?: Members;
   /** The initial values of the fields that the kind adds to `Catalogue`. */

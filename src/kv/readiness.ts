@@ -4,12 +4,23 @@
  * other than the named one may belong to other shards.
  */
 
+import { hasKey } from '../codec/slots.ts';
 import { Draft } from './draft.ts';
 import * as field from './field_codecs.ts';
 import { LiveKeys } from './live_keys.ts';
-import { highestRevision, isPoint, type Operation, operation, runPoint } from './operation.ts';
+import {
+  highestRevision,
+  isPoint,
+  keysOf,
+  type Operation,
+  operation,
+  operationOf,
+  runPoint,
+} from './operation.ts';
+import type { Point } from './request.ts';
 import { nested } from './request_codec.ts';
 import type { Result } from './result.ts';
+import type { ShardState } from './shard/shard_state.ts';
 import { isWork } from './slices.ts';
 import type { Work } from './work.ts';
 
@@ -32,8 +43,11 @@ export const READINESS: Operation = operation('readiness', {
     drafted.revision = Number.MAX_SAFE_INTEGER;
     const items: Result[] = [];
     for (const point of points) {
-      const started = runPoint(drafted, point);
-      const isReady = !isEmptyAnswer(isWork(started) ? yield* started : started);
+      let isReady = false;
+      for (const part of partsIn(keys.state.shard, point)) {
+        const started = runPoint(drafted, part);
+        if (!isEmptyAnswer(isWork(started) ? yield* started : started)) isReady = true;
+      }
       items.push({ type: 'flag', value: isReady });
       if (!isReady && drafted.find(bucket, key) === null) break;
       yield POINT_COST;
@@ -41,6 +55,14 @@ export const READINESS: Operation = operation('readiness', {
     return { type: 'list', items };
   },
 });
+
+/** Leaves out the keys of other shards, if the command's parts are independent. XREADGROUP would fail on them. */
+function partsIn(shard: ShardState | null, point: Point): readonly Point[] {
+  const isHere = (part: Point): boolean => keysOf(part).every(({ key }) => hasKey(shard, key));
+  if (isHere(point)) return [point];
+  const division = operationOf(point).divide?.(point, (keys) => keys.map((_key, at) => [at]));
+  return division !== undefined && 'join' in division ? division.parts.filter(isHere) : [point];
+}
 
 /** Whether a blocking command has found nothing, and goes on waiting. */
 export function isEmptyAnswer(result: Result): boolean {

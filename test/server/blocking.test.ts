@@ -133,6 +133,30 @@ describe('a blocked client', () => {
     expect(waiter.next()).toMatch(/no leader/);
   });
 
+  it('writes nothing while it waits for streams in two shards', () => {
+    const rig = new ShardRig(3);
+    rig.operate('SHARD SPLIT INTO 2');
+    const writer = rig.client();
+    writer.pipeline('XGROUP CREATE a g $ MKSTREAM', 'XGROUP CREATE b g $ MKSTREAM');
+    const waiter = block(rig, 1, 'XREADGROUP GROUP g c BLOCK 0 STREAMS a b > >');
+    const indexes = () => rig.shardsOf(1).map.all.map(({ hosted }) => hosted?.log.lastIndex);
+    rig.run(5000);
+    const before = indexes();
+    rig.run(3000);
+    expect(indexes()).toEqual(before);
+    writer.ask('XADD b 1-1 f v');
+    expect(soon(rig, waiter)).toEqual([['b', [['1-1', ['f', 'v']]]]]);
+  });
+
+  it('reads all that is added to a stream after it began to wait', () => {
+    const rig = new ShardRig(3);
+    const writer = rig.client();
+    writer.ask('XADD s 1-1 f old');
+    const readers = [1, 2, 3].map((node) => block(rig, node, 'XREAD BLOCK 0 STREAMS s $'));
+    writer.ask('XADD s 2-1 f new');
+    for (const reader of readers) expect(soon(rig, reader)).toEqual([['s', [['2-1', ['f', 'new']]]]]);
+  });
+
   it('survives splits, and is woken at a node without a replica of its keys', () => {
     const rig = new ShardRig(5);
     const nodes = [1, 2, 3, 4, 5];

@@ -97,7 +97,9 @@ export function divideByCopying(point: Point, group: Grouping): Division {
 function* runWithCopies(keys: LiveKeys, { bucket, others, dumps, point }: WithCopies): Work<Result> {
   const draft = new Draft(keys.cells);
   const drafted = new LiveKeys(draft, { ...keys.state });
-  drafted.revision = keys.revision;
+  // A read has no revision, and a copy with an earlier one could be hidden by a pending drop of its bucket.
+  drafted.revision = isPointWrite(point) ? keys.revision : Number.MAX_SAFE_INTEGER;
+  drafted.asOfMs = keys.asOfMs;
   for (const [at, key] of others.entries()) {
     const dump = dumps[at];
     // The store may still hold the key from before a split.
@@ -109,6 +111,7 @@ function* runWithCopies(keys: LiveKeys, { bucket, others, dumps, point }: WithCo
   const started = runPoint(drafted, point);
   const result = isWork(started) ? yield* started : started;
   keys.touchedBytes += drafted.touchedBytes;
+  keys.metDue ||= drafted.metDue;
   if (result.type === 'error' || !isPointWrite(point)) return result;
   for (const key of others) drafted.delete(bucket, key);
   yield* draft.commit();

@@ -36,8 +36,6 @@ export function collectionKind(name: keyof typeof LAYOUTS, encodings: readonly [
     revision: COLLECTIONS_REVISION,
     size: (_keys, _key, found) => storedBytes(found),
     encoding: (found) => encodings[storedBytes(found) === found.length ? 0 : 1],
-    // A node asks this way only until it has heard every member's revision.
-    copy: `a ${name} cannot be copied before all members are known to be upgraded`,
     members: {
       *size(keys, key) {
         yield 0;

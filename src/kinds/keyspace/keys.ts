@@ -150,8 +150,12 @@ export const KEYS = [
     },
     ...COPIES,
     revision: 4,
-    wholeValueBytes: valueLength,
-    run: copy,
+    wholeValueBytes: (keys, write) =>
+      laterMembersOf(keys, write)?.copiedBytes(keys, write) ?? valueLength(keys, write),
+    run(keys, write) {
+      const members = laterMembersOf(keys, write);
+      return members === undefined ? copy(keys, write) : copyMembers(keys, write, members);
+    },
   }),
   entry('copy-any', {
     ...COPIES,
@@ -251,7 +255,8 @@ function copy(keys: LiveKeys, write: Copy): Result {
   const found = keys.find(write.bucket, write.key);
   if (found === null) return ZERO;
   const kind = kindOfValue(found);
-  if (typeof kind.copy === 'string') return errorResult('invalid', kind.copy);
+  if (typeof kind.copy !== 'function')
+    return errorResult('invalid', kind.copy ?? `a ${kind.name} cannot be copied`);
   const value = found.copy();
   if (write.target === 'absent' && keys.find(write.toBucket, write.to) !== null) return ZERO;
   keys.put(write.toBucket, write.to, value, found.expiresAtMs, kind.copy(keys, found));
@@ -276,6 +281,16 @@ function* countBytes(keys: LiveKeys, read: OfKey, members: Members): Work<Result
 function membersOf(keys: LiveKeys, { bucket, key }: OfKey): Members | undefined {
   const found = keys.find(bucket, key);
   return found === null ? undefined : kindOfValue(found).members;
+}
+
+/** A value of a later kind proves that all replicas can copy it, even to a node that has not heard from them yet. */
+function laterMembersOf(keys: LiveKeys, { bucket, key }: OfKey): Members | undefined {
+  const touchedBytes = keys.touchedBytes;
+  const found = keys.find(bucket, key);
+  // Earlier versions did not make this lookup, and all must abort the same transactions.
+  keys.touchedBytes = touchedBytes;
+  const kind = found && kindOfValue(found);
+  return kind !== null && kind.revision > MEMBERS_REVISION ? kind.members : undefined;
 }
 
 function knowsMembers({ commonRevision }: CommandContext): boolean {

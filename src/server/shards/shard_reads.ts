@@ -4,6 +4,7 @@
  * A `shard-mark` follows each shard's read. It tells how far that shard's slots reached afterwards, which exposes a split
  * that this node's map lacks, and gives the index for positions.
  */
+
 import { maybe } from '../../base/rare.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { SLOTS } from '../../codec/slots.ts';
@@ -13,7 +14,7 @@ import type { LongRead, PointRead, Read, ReadTerms, RequestOf } from '../../kv/r
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { answerBytes } from '../../kv/run.ts';
-import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
+import { bytesOf, countOf, type Division, itemsOf } from '../../kv/shard/division.ts';
 import { footprintOf, WRONG_SHARD } from '../../kv/shard/footprint.ts';
 import { formatPosition, indexIn, type Mark, type Position } from '../../kv/shard/position.ts';
 import type { Requester } from '../routing/router_job.ts';
@@ -92,19 +93,28 @@ export class ShardReads {
 
   *#readKeys(read: Read, marks: Mark[], requester: Requester): Task<Result> {
     const shardOf = (key: Uint8Array): Shard => this.#map.ofKey(key);
-    const division = isPoint(read)
+    let division: Division = isPoint(read)
       ? divide(read, shardOf)
-      : { parts: [read], join: ([one]: readonly Result[]) => one };
-    const parts = division.parts.map((part) =>
-      partOf(shardOf(keysOf(part as PointRead)[0].key), part as Read),
-    );
-    const results: Result[] = [];
-    const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
-      results.push(result);
-      marks.push(mark);
-      return answerBytes({ type: 'list', items: results }) > ANSWER_BYTES_MAX ? answerTooLong() : null;
-    });
-    return failure ?? ('join' in division ? division.join(results) : WRONG_SHARD);
+      : { parts: [read as Read as PointRead], join: ([one]) => one };
+    for (;;) {
+      const parts = division.parts.map((part) =>
+        partOf(shardOf(keysOf(part)[0].key), { ...part, ...(read.terms && { terms: read.terms }) } as Read),
+      );
+      const results: Result[] = [];
+      let bytes = 0;
+      const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
+        results.push(result);
+        // A shard may be read more than once. The position must cover its latest read.
+        const at = marks.findIndex(({ first }) => first === mark.first);
+        if (at < 0) marks.push(mark);
+        else if (mark.index > marks[at].index) marks[at] = mark;
+        bytes += answerBytes(result);
+        return bytes > ANSWER_BYTES_MAX ? answerTooLong() : null;
+      });
+      if (failure !== null) return failure;
+      if ('join' in division) return division.join(results);
+      division = division.next(results);
+    }
   }
 
   *#scan(read: LongRead & Read, marks: Mark[], requester: Requester): Task<Result> {
