@@ -8,7 +8,7 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { COMMAND_TABLE, HELP_GROUPS } from '../../src/kinds/index.ts';
 import { quote } from '../../src/tools/console/escape.ts';
 import { prettyJson } from '../../src/tools/console/json.ts';
-import { help, overview } from '../../src/tools/console/prompt/help.ts';
+import { FOLDED_GROUPS, help, overview } from '../../src/tools/console/prompt/help.ts';
 import { History } from '../../src/tools/console/prompt/history.ts';
 import { pipedLines } from '../../src/tools/console/prompt/piped_lines.ts';
 import { splitLine } from '../../src/tools/console/prompt/split_line.ts';
@@ -76,7 +76,7 @@ describe('the prompt', () => {
     fc.assert(property, SEEDED);
   });
 
-  it('lists every command in a group, on one screen', () => {
+  it('lists every command or its group, on one screen', () => {
     const lines = overview(80);
     expect(lines.length).toBeLessThan(23);
     expect(Math.max(...lines.map(({ length }) => length))).toBeLessThanOrEqual(80);
@@ -84,7 +84,9 @@ describe('the prompt', () => {
       .slice(0, -1)
       .join(' ')
       .match(/[A-Z_]+/g);
-    expect(listed?.sort()).toEqual(COMMAND_TABLE.all.map(({ verb }) => verb).sort());
+    const folded = FOLDED_GROUPS.flatMap((group) => Object.keys(HELP_GROUPS[group]));
+    expect(lines.at(-2)?.split(/ +/).slice(2)).toEqual(FOLDED_GROUPS);
+    expect([...(listed ?? []), ...folded].sort()).toEqual(COMMAND_TABLE.all.map(({ verb }) => verb).sort());
     for (const group of Object.keys(HELP_GROUPS)) expect(listed).not.toContain(group.toUpperCase());
     expect(help('@JSON')?.map((line) => line.split(' ')[0])).toEqual(['JGET', 'JSET', 'JDEL', 'JINCR']);
   });

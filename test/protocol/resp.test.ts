@@ -42,7 +42,7 @@ const table: readonly (readonly [readonly string[], unknown])[] = [
   [['DBSIZE'], { type: 'count' }],
   [['JGET', 'k', 'a b'], { type: 'json-get', key: 'k', path: 'a b' }],
   [['LIST', 'BUCKETS'], { type: 'list-buckets' }],
-  [['HGET'], invalid("unknown command 'HGET'")],
+  [['GEOADD'], invalid("unknown command 'GEOADD'")],
 ];
 
 describe('RESP', () => {

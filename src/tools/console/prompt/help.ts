@@ -7,10 +7,23 @@ import { ENTRIES, hint, VERBS } from './suggestions.ts';
 const GROUPS = new Map(Object.entries(HELP_GROUPS).map(([name, entries]) => [name, Object.keys(entries)]));
 const GROUP_CELLS = 14;
 
-/** Lists all commands by group. The list fits an 80x24 terminal. */
+/** The overview names these groups without their commands, so that it fits an 80x24 terminal. */
+export const FOLDED_GROUPS = [
+  'hashes',
+  'lists',
+  'sets',
+  'sortedsets',
+  'streams',
+  'bits',
+  'hyperloglog',
+  'channels',
+];
+
+/** Lists the commands by group. */
 export function overview(width: number): string[] {
+  const listed = [...GROUPS].filter(([name]) => !FOLDED_GROUPS.includes(name));
   return [
-    ...[...GROUPS].flatMap(([name, verbs]) =>
+    ...[...listed, ['more groups', FOLDED_GROUPS] as const].flatMap(([name, verbs]) =>
       labelled(name.padEnd(GROUP_CELLS), fill(verbs, width - GROUP_CELLS)),
     ),
     'HELP SET explains a command, HELP vectors a group. EXIT leaves.',
