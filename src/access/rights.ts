@@ -27,6 +27,7 @@ export class Rights {
   readonly user: User;
   /** No key and no bucket is hidden. */
   readonly seesAll: boolean;
+  /** Only channels may be forbidden. */
   readonly #mayAll: boolean;
   /** The patterns of the readable keys; undefined means all keys. */
   readonly #visible: readonly Uint8Array[] | undefined;
@@ -48,13 +49,13 @@ export class Rights {
     this.#buckets = new Visibility(this.#bucketPatterns);
     this.#channels = new Visibility(user.channels.includes('*') ? undefined : user.channels.map(utf8));
     this.seesAll = this.#readable.isAll && this.#buckets.isAll;
-    this.#mayAll =
-      this.seesAll && this.#writable.isAll && this.#channels.isAll && user.commands.join() === '+@all';
+    this.#mayAll = this.seesAll && this.#writable.isAll && user.commands.join() === '+@all';
   }
 
   /** Returns null if the user may run the command. @param used Its command-table entry, and those of nested commands. */
   check(command: ClientCommand, used: readonly FoundCommand[]): Denial | null {
-    if (this.#mayAll || command.verb === 'invalid') return null;
+    if (command.verb === 'invalid') return null;
+    if (this.#mayAll && command.verb !== 'publish' && command.verb !== 'task') return null;
     for (const found of used)
       if (!this.#mayRun(found, namedArgument(command))) return { reason: 'command', object: found.name };
     if (command.verb === 'use') return this.#checkBucket(command.bucket);
@@ -81,7 +82,7 @@ export class Rights {
     const { type } = request;
     if (type === 'session-open' || type === 'session-write' || type === 'session-close')
       return this.user.name === DEFAULT_USER ? request : { owner: this.user.name, ...request };
-    if (this.#mayAll) return request;
+    if (this.#mayAll && (type !== 'script' || this.#channels.isAll)) return request;
     if (type === 'script') return { ...request, rules: rightsRules(this.user) };
     if (!isLongRead(request)) return request;
     const [visible, buckets] = [this.#visible, this.#bucketPatterns];

@@ -31,6 +31,8 @@ export interface ValueKind {
   readonly copy?: ((keys: LiveKeys, found: StoredValue) => Head) | string;
   /** Takes the place of `size` and `copy` in the requests of `MEMBERS_REVISION`. Those two remain for earlier log entries. */
   readonly members?: Members;
+  /** How many keys the sweep counts for a value with members, if that is not `COLLECTION_KEYS`. It must never change. */
+  readonly sweptKeys?: (found: StoredValue) => number;
   /** The initial values of the fields that the kind adds to `Catalogue`. */
   readonly catalogue?: Partial<Catalogue>;
   /** Creates hooks, once per state machine, for a type that needs more than deleting its members with their key. */

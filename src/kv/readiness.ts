@@ -31,7 +31,7 @@ declare module './request.ts' {
   }
 }
 
-const POINT_COST = 10;
+const KEY_COST = 3;
 
 export const READINESS: Operation = operation('readiness', {
   is: 'point-read',
@@ -42,15 +42,20 @@ export const READINESS: Operation = operation('readiness', {
     // A write at an earlier revision would be hidden by a pending drop of its bucket.
     drafted.revision = Number.MAX_SAFE_INTEGER;
     const items: Result[] = [];
-    for (const point of points) {
+    for (const [at, point] of points.entries()) {
       let isReady = false;
       for (const part of partsIn(keys.state.shard, point)) {
+        // The store may still hold another shard's key from before a split.
+        for (const other of keysOf(part))
+          if (!hasKey(keys.state.shard, other.key)) drafted.delete(other.bucket, other.key);
         const started = runPoint(drafted, part);
         if (!isEmptyAnswer(isWork(started) ? yield* started : started)) isReady = true;
       }
       items.push({ type: 'flag', value: isReady });
-      if (!isReady && drafted.find(bucket, key) === null) break;
-      yield POINT_COST;
+      // Another type of command may answer a missing key with an error.
+      const isAlike = (other: Point): boolean => other.type === point.type;
+      if (!isReady && drafted.find(bucket, key) === null && points.slice(at).every(isAlike)) break;
+      yield KEY_COST * keysOf(point).length;
     }
     return { type: 'list', items };
   },

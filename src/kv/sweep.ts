@@ -24,6 +24,7 @@ import {
   userRange,
 } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
+import { kindOfValue } from './kind.ts';
 import type { LiveKeys, MachineState } from './live_keys.ts';
 import { SYSTEM_BUCKET } from './request.ts';
 import { forgetSession } from './sessions.ts';
@@ -32,12 +33,19 @@ import { decodeStored, encodeStored, hasCollection, NEVER } from './stored_value
 
 const SWEPT_KEYS_MAX = 256;
 /** A value with members counts as this many keys, because its members are freed in the same entry. */
-export const COLLECTION_KEYS = 64;
+const COLLECTION_KEYS = 64;
 /** Under the newer rules the sweep charges one extra key per this many bytes of a value, since it may have to read them. */
 export const SWEPT_BYTES_PER_KEY = 16 * 1024;
 
 /** An expired key that a transaction has locked is checked again after this long. */
 const LOCKED_PAUSE_MS = 1000;
+
+/** How many keys the sweep counts for freeing a value's members; 0 if it has none. */
+export function memberWeight(record: ValueOrLarge): number {
+  if (!hasCollection(record)) return 0;
+  const found = decodeStored(record);
+  return Math.min(COLLECTION_KEYS, kindOfValue(found).sweptKeys?.(found) ?? COLLECTION_KEYS);
+}
 
 /** Loads the in-memory state from the store. */
 export function loadState(store: KeyValueStore): MachineState {
@@ -117,7 +125,7 @@ function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
     if (left <= 0) break;
     const { key } = parseExpiryKey(entry);
     const bytes = store.peek(key);
-    left -= bytes !== null && hasCollection(bytes) ? COLLECTION_KEYS : 1;
+    left -= bytes === null ? 1 : Math.max(1, memberWeight(bytes));
     left -= Math.floor((bytes?.length ?? 0) / bytesPerKey);
     keys.touchedBytes += bytes?.length ?? 0;
     store.delete(entry);
@@ -169,7 +177,7 @@ function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
       seen += 1 + Math.floor(iterator.peek().length / bytesPerKey);
       last = iterator.key().slice();
       if (decodeStored(iterator.peek()).revision <= dropped) gone.push(last);
-      if (gone.at(-1) === last && hasCollection(iterator.peek())) seen += COLLECTION_KEYS - 1;
+      if (gone.at(-1) === last) seen += Math.max(0, memberWeight(iterator.peek()) - 1);
     }
   } finally {
     iterator.close();

@@ -30,6 +30,9 @@ import type { Head } from './stored_value.ts';
 import { decodeStored, hasCollection, PLAIN } from './stored_value.ts';
 import type { Work } from './work.ts';
 
+/** Freeing a collection may pass a thousand tombstones, or add a range tombstone. */
+const ERASE_COST = 200;
+
 export class Upkeep implements FollowerHost {
   indexes: DerivedIndexes | null = null;
   state: MachineState;
@@ -113,7 +116,11 @@ export class Upkeep implements FollowerHost {
   *settle(): Work<void> {
     const held = yield* this.#updateOwners();
     for (const follower of this.followers) yield* follower.settle(this.#keys, held);
-    for (const id of this.#loose) if (!held.has(id)) yield* eraseCollection(this.unwatched, id);
+    for (const id of this.#loose) {
+      if (held.has(id)) continue;
+      yield* eraseCollection(this.unwatched, id);
+      yield ERASE_COST;
+    }
   }
 
   #matters(key: Uint8Array): boolean {

@@ -157,6 +157,15 @@ describe('a blocked client', () => {
     for (const reader of readers) expect(soon(rig, reader)).toEqual([['s', [['2-1', ['f', 'new']]]]]);
   });
 
+  it('learns of a missing group although a reader of the missing stream waits before it', () => {
+    const rig = new ShardRig(1);
+    block(rig, 1, 'XREAD BLOCK 0 STREAMS s $');
+    const member = rig.client();
+    member.send('XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
+    expect(soon(rig, member)).toMatch(/^-NOGROUP/);
+    expect(member.ask('READ STALE REV XREAD BLOCK 0 STREAMS s $')).toMatch(/^-ERR/);
+  });
+
   it('survives splits, and is woken at a node without a replica of its keys', () => {
     const rig = new ShardRig(5);
     const nodes = [1, 2, 3, 4, 5];

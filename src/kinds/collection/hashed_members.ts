@@ -8,6 +8,7 @@ import { copyRange, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import * as field from '../../kv/field_codecs.ts';
 import { GLOB_REST_BYTES_MAX, Glob, splitGlob } from '../../kv/glob.ts';
+import { Refused } from '../../kv/live_keys.ts';
 import type { OfKey } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
@@ -24,6 +25,9 @@ const SCAN_COUNT_MAX = 100_000;
 export const SMALL_MEMBERS_MAX = 128;
 /** A page ends once it has passed this many bytes. */
 const PAGE_BYTES = 1024 * 1024;
+/** Matching one member cannot pause, and takes time in proportion to both lengths. */
+const MATCHED_PRODUCT_MAX = 2 ** 27;
+const PATTERN_TOO_LONG = `the lengths of the pattern and of a member have a product above ${MATCHED_PRODUCT_MAX}: use a shorter pattern`;
 
 export function hashedKey(member: Uint8Array): Uint8Array {
   const key = slabBytes(HASH_BYTES + member.length);
@@ -105,6 +109,7 @@ export function* scanMembers(
   writeHash(start, cursor);
   const at = tree.cursor(cursor === HASH_END ? tree.size : tree.rankOf(start));
   const glob = match && new Glob(match);
+  const wildBytes = match === null ? 0 : splitGlob(match).rest.length;
   const page = new AnswerList();
   let left = tree.size <= SMALL_MEMBERS_MAX ? tree.size : count;
   let next = 0;
@@ -117,6 +122,7 @@ export function* scanMembers(
     }
     previous = readHash(key);
     bytes += key.length + at.valueLength;
+    if (key.length * wildBytes > MATCHED_PRODUCT_MAX) throw new Refused(PATTERN_TOO_LONG);
     if (glob === null || glob.matches(memberOf(key))) {
       page.add(memberOf(key));
       addValue(page, at);

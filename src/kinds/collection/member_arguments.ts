@@ -8,7 +8,7 @@ import { type Invalid, invalid } from '../../protocol/arguments.ts';
 export const MEMBER_BYTES_MAX = 1024 * 1024;
 export const SYNTAX_ERROR = invalid('syntax error');
 
-const FLOAT = /^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d+)?$/i;
+const FLOAT = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
 const INFINITE = /^([+-]?)inf(inity)?$/i;
 const FLOAT_BYTES_MAX = 1024;
 /** A longer timeout is none: a timer could not hold it. */

@@ -168,6 +168,7 @@ export class Tree {
       node = this.#records.node(target);
       nodes.push(node);
     }
+    this.#records.touch();
     const index = node.find(key);
     indexes.push(index);
     this.#records.cost += (NODE_COST + (8 * key.length) / BYTES_PER_COST) * nodes.length;
@@ -293,6 +294,7 @@ export class Cursor {
     if (this.rank < 0 || this.rank >= this.#tree.size) return false;
     if (!(this.#index >= 0 && this.#index < this.#leaf.count))
       ({ leaf: this.#leaf, index: this.#index } = this.#tree.pathToRank(this.rank));
+    this.#records.touch();
     this.#records.cost += MEMBER_COST + this.#leaf.length / this.#leaf.count / BYTES_PER_COST;
     return true;
   }

@@ -5,6 +5,7 @@
 
 import { CorruptionError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
+import { tooManyBytesRead } from '../../kv/answers.ts';
 import {
   blankMemberKey,
   markLarge,
@@ -13,13 +14,20 @@ import {
   RANGE_RECORDS,
   writeNumber,
 } from '../../kv/collections.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
+import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
+import { MET_BYTES_MAX } from '../../kv/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { TreeNode } from './tree_node.ts';
 
 const CACHED_NODES = size('tree-cached-nodes', 256, 1);
 const NUMBER_KEY_BYTES = 8;
+/** A log entry holds all that it rewrites in memory. Removing scattered members rewrites a leaf for each. */
+const REWRITTEN_BYTES_MAX = 128 * 1024 * 1024;
+/** What a command writes beyond one path through its trees counts towards the limit of its transaction. */
+const UNCOUNTED_WRITE_BYTES = 16 * 1024;
+/** Visiting a member counts as reading this many bytes, which bounds a command or transaction to about 20 million visits. */
+const VISIT_BYTES = 12;
 
 export class TreeRecords {
   /** The collection's id; 0 until it has its first record. */
@@ -37,6 +45,8 @@ export class TreeRecords {
   /** Null until needed, since most collections have no records. A record that was freed maps to null. */
   #changed: Map<number, TreeNode | Uint8Array | null> | null = null;
   #cached: Map<number, TreeNode> | null = null;
+  /** The stored length of the nodes in `#changed`. */
+  #rewrittenBytes = 0;
 
   constructor(keys: LiveKeys, id: number, last: number, bytes: number) {
     this.#keys = keys;
@@ -64,8 +74,14 @@ export class TreeRecords {
   value(number: number): Uint8Array {
     const added = this.#changed?.get(number);
     const bytes = added instanceof Uint8Array ? added : this.#read(number);
-    this.#keys.touchedBytes += bytes.length;
+    this.touch(bytes.length);
     return new Uint8Array(bytes);
+  }
+
+  /** Counts a visit of one member, or the bytes of a long value. @throws Refused if the command has read too much. */
+  touch(bytes = VISIT_BYTES): void {
+    this.#keys.touchedBytes += bytes;
+    if (this.#keys.touchedBytes > MET_BYTES_MAX) throw new Refused(tooManyBytesRead());
   }
 
   /** Returns the number of the new record. A value is not copied. */
@@ -79,9 +95,15 @@ export class TreeRecords {
     return number;
   }
 
-  /** Call it for each node that is changed. Roots are saved with the key. */
+  /** Call it for each node that is changed. Roots are saved with the key. @throws Refused if they are too many. */
   noteChanged(node: TreeNode): void {
-    if (node.number !== 0) this.#change(node.number, node);
+    if (node.number === 0 || this.#changed?.has(node.number) === true) return;
+    this.#change(node.number, node);
+    this.#rewrittenBytes += node.storedLength;
+    if (this.#rewrittenBytes <= REWRITTEN_BYTES_MAX) return;
+    throw new Refused(
+      `the command would rewrite more than ${REWRITTEN_BYTES_MAX} bytes of the collection (max rewritten bytes): do it in parts`,
+    );
   }
 
   free(number: number, length: number): void {
@@ -89,6 +111,7 @@ export class TreeRecords {
     if (number > this.#storedLast) this.#changed?.delete(number);
     else {
       this.bytes -= length;
+      if (this.#changed?.has(number) === true) this.#rewrittenBytes -= length;
       this.#change(number, null);
     }
   }
@@ -99,7 +122,9 @@ export class TreeRecords {
     const { cells } = this.#keys;
     this.id ||= newCollectionId(cells);
     if (this.#storedLast < RANGE_RECORDS && this.last >= RANGE_RECORDS) markLarge(cells, this.id);
+    let written = 0;
     for (const [number, record] of this.#changed) {
+      written += record?.length ?? VISIT_BYTES;
       if (record === null) cells.delete(this.#keyOf(number));
       else {
         const isNode = record instanceof TreeNode;
@@ -108,6 +133,7 @@ export class TreeRecords {
       }
       yield 2 * recordCost(NUMBER_KEY_BYTES, record?.length ?? 0);
     }
+    this.#keys.touchedBytes += Math.max(0, written - UNCOUNTED_WRITE_BYTES);
   }
 
   #change(number: number, record: TreeNode | Uint8Array | null): void {

@@ -9,7 +9,7 @@
 import { assert } from '../../base/assert.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { memberKey, memberRange, newCollectionId, pack } from '../../kv/collections.ts';
+import { leadingVarint, memberKey, memberRange, newCollectionId, pack } from '../../kv/collections.ts';
 import type { ValueKind } from '../../kv/kind.ts';
 import { type LiveKeys, Refused, WrongType } from '../../kv/live_keys.ts';
 import { type OfKey, VALUE_BYTES_MAX } from '../../kv/request.ts';
@@ -36,6 +36,8 @@ export function collectionKind(name: keyof typeof LAYOUTS, encodings: readonly [
     revision: COLLECTIONS_REVISION,
     size: (_keys, _key, found) => storedBytes(found),
     encoding: (found) => encodings[storedBytes(found) === found.length ? 0 : 1],
+    // The head begins with the number of records that it has had. A drop leaves an empty one.
+    sweptKeys: ({ value }) => (value.length === 0 ? 4 : 1 + Math.floor(leadingVarint(value) / 16)),
     members: {
       *size(keys, key) {
         yield 0;

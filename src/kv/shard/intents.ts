@@ -235,8 +235,9 @@ function* draftPoints(
 ): Work<Result> {
   const drafted = new LiveKeys(new Draft(keys.cells), { ...keys.state, nowMs: intent.timeMs });
   drafted.revision = intent.revision;
-  yield* runPoints(drafted, earlier);
-  const results = yield* runPoints(drafted, points);
+  // All rounds together may pass a limit that none did alone. The points would then miss some of the earlier writes.
+  const replayed = (yield* runPoints(drafted, earlier)).at(-1);
+  const results = replayed?.type === 'error' ? [replayed] : yield* runPoints(drafted, points);
   keys.touchedBytes += drafted.touchedBytes;
   saveWrites(keys, txn, [...earlier, ...points.filter(isPointWrite)]);
   return { type: 'transaction', branch: 'success', results };

@@ -18,8 +18,7 @@ import type { LiveKeys } from '../live_keys.ts';
 import { type ApplyContext, type Operation, operation } from '../operation.ts';
 import { SYSTEM_BUCKET } from '../request.ts';
 import type { Result } from '../result.ts';
-import { hasCollection } from '../stored_value.ts';
-import { COLLECTION_KEYS } from '../sweep.ts';
+import { memberWeight } from '../sweep.ts';
 import { SHARDS_REVISION, type ShardRecord, type ShardState, saveShardRecord } from './shard_state.ts';
 
 declare module '../request.ts' {
@@ -115,7 +114,7 @@ export function sweepForeignKeys({ keys, store }: ApplyContext): void {
       seen += 1 + (last.length >> 8);
       if (hasKey(shard, keyInStoreKey(last))) continue;
       foreign.push(last);
-      if (hasCollection(iterator.peek())) seen += COLLECTION_KEYS;
+      seen += memberWeight(iterator.peek());
     }
   } finally {
     iterator.close();

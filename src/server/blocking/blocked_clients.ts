@@ -15,7 +15,7 @@ import type { Clock, Timer } from '../../io/clock.ts';
 import { storeKey } from '../../kv/key_space.ts';
 import { isWrite, keysOf, operationOf } from '../../kv/operation.ts';
 import { isEmptyAnswer } from '../../kv/readiness.ts';
-import { bytesOfFields, type Point, type RequestOf } from '../../kv/request.ts';
+import { bytesOfFields, type Point, type Read, type RequestOf } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { itemsOf } from '../../kv/shard/division.ts';
 import type { NodeId } from '../../raft/message.ts';
@@ -23,6 +23,7 @@ import type { ClientState } from '../front/client_state.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP } from '../node_options.ts';
 import { type Done, type Requester, STOPPING } from '../routing/router_job.ts';
+import { reportsRevision } from '../session/pending_run.ts';
 import type { Shard } from '../shards/shard.ts';
 import { ShardPipeline } from '../shards/shard_pipeline.ts';
 import type { Shards } from '../shards/shards.ts';
@@ -36,10 +37,13 @@ const UNCONFIRMED_MS_MAX = 10_000;
 /** One check tries at most this many waiters, and about this many bytes of their requests. */
 const CHECKED_WAITERS = size('checked-waiters', 128, 2);
 const CHECKED_BYTES = 256 * 1024;
-/** The most waiters that are tried in one turn, and confirmed in each `CONFIRM_STEP_MS`. */
-const TURN_WAITERS = 512;
+/** A turn begins no further check after this long. */
+const TURN_MS = 8;
+/** Waiters with about this many keys are confirmed in each `CONFIRM_STEP_MS`. */
+const CONFIRMED_KEYS = 1024;
 const CONFIRM_STEP_MS = 100;
 const TIMED_OUT: Result = { type: 'nothing' };
+const NO_REVISION = errorResult('invalid', 'a command that waits cannot answer a revision: leave out REV');
 const TOO_MANY_KEYS = errorResult(
   'invalid',
   `a command waits for at most ${BLOCKED_KEYS_MAX} keys (max blocked keys)`,
@@ -88,8 +92,9 @@ export class BlockedClients {
   start(request: Point, waitMs: number, from: BlockedClient): void {
     const { clock } = this.#options;
     const keys = keysOf(request);
-    if (keys.length > BLOCKED_KEYS_MAX) {
-      from.done(TOO_MANY_KEYS, clock.monotonicMs());
+    const isWrapped = !isWrite(request) && reportsRevision((request as Read).terms);
+    if (keys.length > BLOCKED_KEYS_MAX || isWrapped) {
+      from.done(isWrapped ? NO_REVISION : TOO_MANY_KEYS, clock.monotonicMs());
       return;
     }
     const waiter: Waiter = {
@@ -248,23 +253,24 @@ export class BlockedClients {
   readonly #runChecks = (): void => {
     this.#isTurnPlanned = false;
     this.#turns++;
-    let left = TURN_WAITERS;
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + TURN_MS;
     for (const check of [...this.#checks.values()]) {
-      if (left <= 0) {
+      if (clock.monotonicMs() > endMs) {
         this.#plan(check);
         break;
       }
       this.#checks.delete(check.queue);
-      left -= 1 + this.#check(check);
+      this.#check(check);
     }
   };
 
-  /** Tries the next waiters of a key. Returns how many. */
-  #check(check: Check): number {
+  /** Tries the next waiters of a key. */
+  #check(check: Check): void {
     const { queue } = check;
     queue.isStale =
       (check.next > 0 && queue.isStale) || queue.isChecking || queue.sleepers < queue.waiters.size;
-    if (queue.isChecking || queue.sleepers === 0) return 0;
+    if (queue.isChecking || queue.sleepers === 0) return;
     check.waiters ??= [...queue.waiters];
     const { client } = check.waiters[0].from;
     const replica = this.#replicaOf(client.group, queue.key);
@@ -274,7 +280,7 @@ export class BlockedClients {
     const tried = nextWaiters(check);
     if (hosted !== null && tried.every((waiter) => waiter.checkedIn === mark)) {
       this.#goOn(check);
-      return 0;
+      return;
     }
     const request = readinessOf(queue, tried);
     const result = hosted?.stateMachine.readAt(request, 0) ?? null;
@@ -289,7 +295,6 @@ export class BlockedClients {
         this.#onChecked(check, tried, answer, '');
       });
     }
-    return tried.length;
   }
 
   #onChecked(check: Check, tried: readonly Waiter[], result: Result, mark: string): void {
@@ -315,10 +320,13 @@ export class BlockedClients {
     const { clock } = this.#options;
     const nowMs = clock.monotonicMs();
     const due: Waiter[] = [];
+    let keys = 0;
     for (const waiter of this.#waiters.values()) {
       if (waiter.isAttempting || this.#confirming.has(waiter) || nowMs < waiter.confirmedAtMs + CONFIRM_MS)
         continue;
-      if (due.push(waiter) === TURN_WAITERS) break;
+      due.push(waiter);
+      keys += waiter.queues.length;
+      if (keys >= CONFIRMED_KEYS) break;
     }
     this.#watchRemotely(due);
     for (const waiter of due) this.#confirmOne(waiter, nowMs);

@@ -32,6 +32,7 @@ import { Publisher, withStamp } from '../pubsub/publisher.ts';
 import { replyWhileSubscribed } from '../pubsub/subscribed_mode.ts';
 import { type CommandClass, classOf } from './command_class.ts';
 import { reportsRevision } from './pending_run.ts';
+import { withSeeds } from './seeds.ts';
 import { TransactionQueue } from './transaction_queue.ts';
 
 type Asking = Extract<ClientCommand, { request: unknown }>;
@@ -249,10 +250,8 @@ export class Conversation {
       case 'eval':
         scripts.add(command.request.source);
         return withCursors(command.request, this.#client.userName, cursors);
-      default: {
-        const { request } = command;
-        return 'seed' in request ? { ...request, seed: node.options.random.below(2 ** 32) } : request;
-      }
+      default:
+        return withSeeds(command.request, node.options.random);
     }
   }
 
