@@ -79,6 +79,14 @@ describe('a blocked client', () => {
     expect([soon(rig, next), rig.client().ask('LRANGE q 0 -1')]).toEqual([['q', 'a'], ['b']]);
   });
 
+  it('gets no reply in RESP when it closes its side, as from Redis', () => {
+    const rig = new ShardRig(3);
+    const { raw } = block(rig, 1, 'BLPOP q 0');
+    raw.endSending();
+    rig.run(20);
+    expect([raw.take(), raw.isClosed]).toEqual(['', true]);
+  });
+
   it('is woken by MULTI, a script, RENAME and another waiter', () => {
     const rig = new ShardRig(3);
     const writer = rig.client();

@@ -326,7 +326,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #block(command: Ask, request: Point): void {
     const client = this.#client;
     if (this.#reader.input === 'ended' || this.#ending !== 'no') {
-      this.#onResults([INPUT_ENDED]);
+      this.#onUnblocked(INPUT_ENDED);
       return;
     }
     this.#door.blocked.start(request, command.waitMs, {
@@ -335,9 +335,15 @@ export class Session implements ConnectionHandler, MemoryHolder {
       refusal: () => (client.rights?.check(command, client.parser.used) === null ? null : RIGHTS_CHANGED),
       done: (result, attemptMs) => {
         this.#startedAtMs = attemptMs;
-        this.#onResults([result]);
+        this.#onUnblocked(result);
       },
     });
+  }
+
+  /** Redis does not answer a blocked client that leaves. BullMQ leaves that way, and would report an answer as an error. */
+  #onUnblocked(result: Result): void {
+    if (result === INPUT_ENDED && this.#run.slots[0].dialect === 'resp') this.#close();
+    this.#onResults([result]);
   }
 
   #yieldTurn(): void {
