@@ -1,0 +1,90 @@
+// Command jobs uses asynq: `features URL URL` checks its features, and `produce URL` and `work URL` are its side of
+// failover_run.ts.
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/hibiken/asynq"
+)
+
+const (
+	producers = 20
+	// A server dequeues one task at a time, so several are needed to keep the cluster busy.
+	servers = 8
+)
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func check(err error) {
+	if err != nil {
+		log.Panic(err)
+	}
+}
+
+func produce(redis asynq.RedisConnOpt) {
+	client := asynq.NewClient(redis)
+	numbers := make(chan int)
+	var group sync.WaitGroup
+	for range producers {
+		group.Go(func() {
+			for number := range numbers {
+				if _, err := client.Enqueue(asynq.NewTask("count", []byte(strconv.Itoa(number)))); err != nil {
+					log.Print(err)
+					fmt.Println("refused", number)
+				} else {
+					fmt.Println("added", number)
+				}
+			}
+		})
+	}
+	for {
+		var first, end int
+		if _, err := fmt.Scanln(&first, &end); err != nil {
+			break
+		}
+		for number := first; number < end; number++ {
+			numbers <- number
+		}
+	}
+	close(numbers)
+	group.Wait()
+}
+
+func work(redis asynq.RedisConnOpt) {
+	config := asynq.Config{
+		// By default a recovered task waits 15 s or more, and a server looks for work every 1 s and for retries every 5 s.
+		RetryDelayFunc:           func(int, error, *asynq.Task) time.Duration { return 0 },
+		TaskCheckInterval:        200 * time.Millisecond,
+		DelayedTaskCheckInterval: 500 * time.Millisecond,
+	}
+	count := func(_ context.Context, task *asynq.Task) error {
+		fmt.Printf("done %s\n", task.Payload())
+		return nil
+	}
+	for range servers {
+		check(asynq.NewServer(redis, config).Start(asynq.HandlerFunc(count)))
+	}
+	select {}
+}
+
+func main() {
+	redis := must(asynq.ParseRedisURI(os.Args[2]))
+	switch os.Args[1] {
+	case "features":
+		checkFeatures(redis, must(asynq.ParseRedisURI(os.Args[3])))
+	case "produce":
+		produce(redis)
+	case "work":
+		work(redis)
+	}
+}
