@@ -2,7 +2,7 @@
 import type { SimRandom } from '../../env/random.ts';
 import { ArgumentSource, type Command, type Commands } from './arguments.ts';
 import { HASHES } from './hashes.ts';
-import { KEYSPACE, OVERWRITE } from './keyspace.ts';
+import { KEYSPACE, moveWithExpiry, OVERWRITE } from './keyspace.ts';
 import { LISTS } from './lists.ts';
 import type { Kind, Request, Step } from './model.ts';
 import { SETS } from './sets.ts';
@@ -47,6 +47,7 @@ export class Family {
   draw(): Request {
     const random = this.#random;
     const choice = random.below(100);
+    if (choice < 2) return { form: 'transaction', steps: moveWithExpiry(this.#arguments.next()) };
     if (choice < 72) return { form: 'command', steps: [this.#step()] };
     const form = choice < 86 ? 'transaction' : choice < 96 ? 'script' : 'failing script';
     const steps: Step[] = [];

@@ -1,6 +1,9 @@
 /** The model of the commands that take a key of any kind. */
-import type { Command } from './arguments.ts';
+import type { Arguments, Command } from './arguments.ts';
 import { Failure, read, type Step, write } from './model.ts';
+
+/** Outlasts a run, so that the last reads show whether the expiry was kept. */
+const LONG_MS = 3_600_000;
 
 export const KEYSPACE: readonly Command[] = [
   ({ key, other, pick }) => {
@@ -11,27 +14,9 @@ export const KEYSPACE: readonly Command[] = [
       return found.length;
     });
   },
-  ({ key, other }) =>
-    write(['RENAME', other, key], (keys) => {
-      const stored = keys.stored(other);
-      if (stored === null) throw new Failure('no such key');
-      keys.store(other, null);
-      keys.store(key, stored);
-      return 'OK';
-    }),
-  ({ key, other }) =>
-    write(['COPY', key, other, 'REPLACE'], (keys) => {
-      if (key === other) throw new Failure('objects are the same');
-      const stored = keys.stored(key);
-      if (stored !== null) keys.store(other, structuredClone(stored));
-      return Number(stored !== null);
-    }),
-  ({ key, waitMs }) =>
-    write(['PEXPIRE', key, waitMs], (keys) => {
-      const stored = keys.stored(key);
-      if (stored !== null) stored.expires = true;
-      return Number(stored !== null);
-    }),
+  ({ key, other }) => rename(other, key),
+  ({ key, other }) => copy(key, other),
+  ({ other, waitMs, pick }) => expire(other, pick([waitMs, LONG_MS])),
   ({ key, pick }) =>
     pick([
       write(['PERSIST', key], (keys) => {
@@ -51,6 +36,38 @@ export const OVERWRITE: Command = ({ other }) =>
     keys.store(other, { kind: 'bits', value: [0, 1, 0, 0, 0, 0, 0, 1], expires: true });
     return 'OK';
   });
+
+/** Shows whether an expiry follows its value. Drawn commands seldom come in this order. */
+export function moveWithExpiry({ key, other, pick }: Arguments): Step[] {
+  return [expire(key, LONG_MS), pick([rename, copy])(key, other), timeToLive(other)];
+}
+
+function rename(from: string, to: string): Step {
+  return write(['RENAME', from, to], (keys) => {
+    const stored = keys.stored(from);
+    if (stored === null) throw new Failure('no such key');
+    keys.store(from, null);
+    keys.store(to, stored);
+    return 'OK';
+  });
+}
+
+function copy(from: string, to: string): Step {
+  return write(['COPY', from, to, 'REPLACE'], (keys) => {
+    if (from === to) throw new Failure('objects are the same');
+    const stored = keys.stored(from);
+    if (stored !== null) keys.store(to, structuredClone(stored));
+    return Number(stored !== null);
+  });
+}
+
+function expire(key: string, ms: number): Step {
+  return write(['PEXPIRE', key, ms], (keys) => {
+    const stored = keys.stored(key);
+    if (stored !== null) stored.expires = true;
+    return Number(stored !== null);
+  });
+}
 
 export function typeOf(key: string): Step {
   return read(['TYPE', key], (keys) => {

@@ -9,7 +9,7 @@ import { Failure, type Group, type Keys, read, removeFrom, type Step, type Strea
 const SEQUENCES = 1000;
 /** This many commands in a row use the same first part. */
 const SERIALS_PER_MS = 8;
-const GROUPS = ['g', 'g', 'g', 'h'];
+const GROUPS = ['g', 'g', 'g', 'g', 'g', 'h'];
 const CONSUMERS = ['ann', 'bob'];
 
 export const STREAMS: Commands = {
@@ -17,7 +17,7 @@ export const STREAMS: Commands = {
     add,
     add,
     ({ key, pick }) => {
-      const [name, start] = [pick(GROUPS), pick(['0', '$'])];
+      const [name, start] = [pick(GROUPS), pick(['0', '0', '$'])];
       return write(['XGROUP', 'CREATE', key, name, start, 'MKSTREAM'], (keys) => {
         const stream = keys.open(key, 'stream');
         if (name in stream.groups) throw new Failure('BUSYGROUP');
@@ -38,12 +38,8 @@ export const STREAMS: Commands = {
         return [[key, ids.map((id) => entryAnswer(keys.read(key, 'stream'), id))]];
       });
     },
-    (drawn) => {
-      const [{ key }, name, ids] = [drawn, drawn.pick(GROUPS), recentIds(drawn)];
-      return write(['XACK', key, name, ...ids.map(textOf)], (keys) =>
-        removeFrom(keys.read(key, 'stream').groups[name]?.pending ?? {}, ids),
-      );
-    },
+    acknowledge,
+    acknowledge,
     ({ key, pick }) => {
       const [name, consumer] = [pick(GROUPS), pick(CONSUMERS)];
       return write(['XAUTOCLAIM', key, name, consumer, 0, 0, 'COUNT', 1000, 'JUSTID'], (keys) => {
@@ -96,6 +92,15 @@ function readGroup({ key, count, pick }: Arguments, options: readonly (string | 
       group.lastId = ids.at(-1) ?? group.lastId;
       return ids.length === 0 ? null : [[key, ids.map((id) => entryAnswer(stream, id))]];
     },
+  );
+}
+
+/** Names an id in each of several recent milliseconds, since the client does not know which are pending. */
+function acknowledge({ key, serial, pick }: Arguments): Step {
+  const [name, sequence] = [pick(GROUPS), pick([0, 0, 1])];
+  const ids = [0, 1, 2, 3, 4, 5].map((back) => Math.max(1, msOf(serial) - back) * SEQUENCES + sequence);
+  return write(['XACK', key, name, ...ids.map(textOf)], (keys) =>
+    removeFrom(keys.read(key, 'stream').groups[name]?.pending ?? {}, ids),
   );
 }
 

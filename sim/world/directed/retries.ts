@@ -21,6 +21,7 @@ export function testRetries(run: DirectedRun): void {
   sendWithoutLeader(run);
   leaveWhileWaiting(run);
   failOverInPipeline(run);
+  loseAnswerOfPop(run);
 }
 
 /** Commands arrive in two parts. Each part is answered in time, and only writes of unknown outcome may take effect. */
@@ -80,6 +81,19 @@ function failOverInPipeline(run: DirectedRun): void {
   // The write that was in flight may be lost with the leader.
   if (client.answers.length < 2 * LONG_PIPELINE_PAIRS || errors.length > 1 || !errors.every(isUnknown))
     throw new Error(`a failover breaks a long pipeline: ${JSON.stringify(errors.slice(0, 2))}`);
+}
+
+/** A follower forwards a blocking pop, and does not hear the result. It must neither pop again nor report a refusal. */
+function loseAnswerOfPop(run: DirectedRun): void {
+  const leader = run.start();
+  const follower = run.machines[leader.id % 3];
+  const [producer, consumer] = [run.call(leader), run.call(follower)];
+  producer.expect(['RPUSH', 'jobs', 'first', 'second'], 2);
+  consumer.expect(['LLEN', 'jobs'], 2);
+  run.cutOff(follower, 'inbound');
+  consumer.expectError(['BLPOP', 'jobs', '0'], 'unknown outcome');
+  recover(run);
+  producer.expect(['LRANGE', 'jobs', '0', '-1'], ['second']);
 }
 
 function recover(run: DirectedRun): void {
