@@ -322,7 +322,7 @@ const CONNECTION_COMMANDS = {
         [],
         ['MATCH', 't*'],
         ['MATCH', draws.pattern()],
-        ['TYPE', draws.pick(['string', 'STRING', 'hash'])],
+        ['TYPE', draws.pick(['string', 'STRING', 'tree'])],
       ]),
       ...draws.pick([['COUNT', '1'], ['COUNT', '2'], ['COUNT', '3'], []]),
     ],
