@@ -1,6 +1,7 @@
 /** All planted bugs. They test the simulator: if it misses these, it will miss real ones. */
 
 import type { Mutant } from './mutant.ts';
+import { COLLECTION_MUTANTS } from './planted/collections.ts';
 import { DRIVER_MUTANTS } from './planted/drivers.ts';
 import { EMBEDDED_MUTANTS } from './planted/embedded.ts';
 import { KV_MUTANTS } from './planted/kv.ts';
@@ -24,6 +25,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...KV_MUTANTS,
   ...SERVER_MUTANTS,
   ...SHARD_MUTANTS,
+  ...COLLECTION_MUTANTS,
   ...DRIVER_MUTANTS,
   ...EMBEDDED_MUTANTS,
   ...VECTOR_MUTANTS,

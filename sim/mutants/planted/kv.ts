@@ -343,8 +343,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'effects-of-failed-script',
     what: 'a failed script keeps its writes',
     file: 'src/kv/evaluation.ts',
-    find: "end === 'returned' ? this.#writes : []",
-    replace: 'this.#writes',
+    find: "if (end === 'failed') return this.#effects([], result);",
+    replace: "if (end === 'failed') return this.#effects(this.#writes, result);",
   },
   {
     name: 'flushall-drops-users',
