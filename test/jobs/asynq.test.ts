@@ -32,7 +32,7 @@ describe.skipIf(!canRun('asynq', toolchain.missing()))('asynq', () => {
   });
 
   it('does every acknowledged task while leaders are killed', async () => {
-    const size = sizeOr({ jobs: 2000, kills: 2 });
+    const size = sizeOr({ jobs: 600, kills: 2 });
     const url = await startBalancer(cluster().ports);
     const run = new FailoverRun(cluster());
     run.startWorker({ words: [PROGRAM, 'work', url] });

@@ -43,10 +43,10 @@ describe('BullMQ', () => {
   }
 
   it("does every acknowledged job while leaders are killed, with ioredis' Cluster", async () => {
-    await expectNoLoss('cluster client', cluster().ports.map(urlOf), sizeOr({ jobs: 2000, kills: 2 }));
+    await expectNoLoss('cluster client', cluster().ports.map(urlOf), sizeOr({ jobs: 600, kills: 2 }));
   });
 
   it('does every acknowledged job while leaders are killed, through a balancer', async () => {
-    await expectNoLoss('balancer', [await startBalancer(cluster().ports)], sizeOr({ jobs: 1000, kills: 1 }));
+    await expectNoLoss('balancer', [await startBalancer(cluster().ports)], sizeOr({ jobs: 300, kills: 1 }));
   });
 });

@@ -10,21 +10,26 @@ export interface Command {
 }
 
 const SHOWN_CHARACTERS = 4000;
+/** Kills a process group when its own input ends. That also happens when the tests are interrupted. */
+const REAPER = 'read -r _; kill -s KILL -- "-$0"';
 
 /** It ends with the current test. If that fails, the end of its standard error is shown. */
 export class Program {
   readonly exitCode: Promise<number | null>;
-  errors = '';
   readonly #child: ChildProcessWithoutNullStreams;
+  readonly #reaper: ChildProcessWithoutNullStreams;
 
   constructor({ words, env }: Command, onLine: (line: string) => void = () => {}) {
     this.#child = spawn(words[0], words.slice(1), { env: { ...process.env, ...env }, detached: true });
+    this.#reaper = spawn('sh', ['-c', REAPER, String(this.pid)], { detached: true });
+    this.#child.on('exit', () => this.#reaper.stdin.end());
     this.exitCode = once(this.#child, 'close').then(([code]) => code);
     createInterface(this.#child.stdout).on('line', onLine);
+    let errors = '';
     this.#child.stderr.on('data', (bytes) => {
-      this.errors += bytes;
+      errors += bytes;
     });
-    onTestFailed(() => console.error(`${words.join(' ')}\n${this.errors.slice(-SHOWN_CHARACTERS)}`));
+    onTestFailed(() => console.error(`${words.join(' ')}\n${errors.slice(-SHOWN_CHARACTERS)}`));
     onTestFinished(() => this.kill());
   }
 
@@ -32,20 +37,12 @@ export class Program {
     return this.#child.pid;
   }
 
-  get isRunning(): boolean {
-    return this.#child.exitCode === null && this.#child.signalCode === null;
-  }
-
   send(line: string): void {
     this.#child.stdin.write(`${line}\n`);
   }
 
   async kill(): Promise<void> {
-    try {
-      if (this.pid !== undefined) process.kill(-this.pid, 'SIGKILL');
-    } catch {
-      // All its processes have ended already.
-    }
+    this.#reaper.stdin.end();
     await this.exitCode;
   }
 }

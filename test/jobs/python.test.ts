@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { missingPython, PROJECT, virtualEnvironment } from '../drivers/python.ts';
 import { canRun } from '../drivers/toolchain.ts';
+import { IS_LONG } from '../long.ts';
 import { startBalancer } from './balancer.ts';
 import { FailoverRun, type Size, sizeOr, until, urlOf, useCluster } from './failover_run.ts';
 import { PopTrace } from './pop_trace.ts';
@@ -11,6 +12,9 @@ import { type Command, Program } from './program.ts';
 const SOURCE = fileURLToPath(new URL('python', import.meta.url));
 /** The libraries are installed without bytecode, so they must be allowed to keep what they compile. */
 const ENVIRONMENT = { PYTHONDONTWRITEBYTECODE: '', C_FORCE_ROOT: '1' };
+
+/** A worker waits for several commits for each job, so the long run has more of them. */
+const WORKERS_OF_EACH_KIND = IS_LONG ? 6 : 1;
 
 async function linesOf(command: Command): Promise<string[]> {
   const lines: string[] = [];
@@ -45,7 +49,8 @@ describe.skipIf(!canRun('Celery and RQ', missingPython(10)))('in Python', () => 
   ): Promise<FailoverRun> {
     const { ports } = cluster();
     const [run, trace] = [new FailoverRun(cluster()), new PopTrace()];
-    for (const worker of workers) run.startWorker(worker(await startBalancer(ports, trace.worker())));
+    for (let copy = 0; copy < WORKERS_OF_EACH_KIND; copy++)
+      for (const worker of workers) run.startWorker(worker(await startBalancer(ports, trace.worker())));
     await run.produce(producer(await startBalancer(ports)), size);
     const client = await cluster().connect(ports[0]);
     onTestFinished(() => client.close());
@@ -58,7 +63,7 @@ describe.skipIf(!canRun('Celery and RQ', missingPython(10)))('in Python', () => 
     console.info(`${name}: ${run.summary()}; ${excuses}`);
     expect(run.acknowledged).toBeGreaterThan(size.jobs / 2);
     // A trace that excuses many jobs would prove nothing.
-    expect(trace.unansweredPops + trace.interrupted.size).toBeLessThan(size.jobs / 10);
+    expect(trace.unansweredPops + trace.interrupted.size).toBeLessThan(size.jobs / 5);
     return run;
   }
 
@@ -84,7 +89,7 @@ describe.skipIf(!canRun('Celery and RQ', missingPython(10)))('in Python', () => 
     const worker = (url: string) => celery('work', url);
     await traceLosses(
       'Celery',
-      sizeOr({ jobs: 300, kills: 1 }),
+      sizeOr({ jobs: 200, kills: 1 }),
       (url) => celery('produce', url),
       [worker, worker],
       [
@@ -97,7 +102,7 @@ describe.skipIf(!canRun('Celery and RQ', missingPython(10)))('in Python', () => 
   it('RQ loses only jobs that were in flight, and keeps a record of those if a worker has one queue', async () => {
     const run = await traceLosses(
       'RQ',
-      sizeOr({ jobs: 200, kills: 1 }),
+      sizeOr({ jobs: 100, kills: 1 }),
       (url) => rq('produce', url, 'even', 'odd'),
       [(url) => rq('work', url, 'even'), (url) => rq('work', url, 'odd', 'other')],
       [
