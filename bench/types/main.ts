@@ -1,4 +1,5 @@
 /** `npm run bench -- types`: hashes, lists, sets, sorted sets and streams on three nodes, beside one Redis that syncs every write. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import { parseArgs } from 'node:util';
 import { count } from '../../sim/cli/arguments.ts';
 import { isInstalled, type Server, startCluster, startRedis } from '../servers.ts';
 import { formatTable } from '../table.ts';
+import { measureBullMq } from './bullmq.ts';
 import { measureQueues, measureRanks, measureWakes, measureWrites, type Part } from './parts.ts';
 
 const PARTS: Readonly<Record<string, Part>> = {
@@ -13,6 +15,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   queues: measureQueues,
   ranks: measureRanks,
   wakes: measureWakes,
+  bullmq: measureBullMq,
 };
 const USAGE = `Usage: npm run bench -- types [--parts ${Object.keys(PARTS).join()}] [--rounds 5] [--pops 5000000]
 `;

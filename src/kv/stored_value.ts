@@ -141,7 +141,7 @@ export function encodeWithHead(
   expiresAtMs: number,
 ): Uint8Array {
   if (head.tag === PLAIN.tag) return encodeStored(value, revision, expiresAtMs);
-  const rest = new Uint8Array(varintSize(head.collection) + value.length);
+  const rest = slabBytes(varintSize(head.collection) + value.length);
   rest.set(value, writeVarint(rest, 0, head.collection));
   const bytes = encodeStored(rest, revision, expiresAtMs);
   bytes[0] |= head.tag << TAG_SHIFT;

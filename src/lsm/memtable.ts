@@ -65,6 +65,8 @@ const LOOP_BYTES_MAX = 32;
 /** V8 copies into shared memory byte by byte, ten times slower, unless source and target are aligned alike. */
 const ALIGNED_BYTES_MIN = 64;
 const ALIGNMENT = 8;
+const REALIGNED_BYTES_MIN = 256;
+const realigned = new Uint8Array(16 * 1024);
 
 /** An immutable memtable in a form that can be sent to another thread without copying its bytes. */
 export interface SharedMemtable {
@@ -422,7 +424,7 @@ export class Memtable implements NodeKeys {
   #put(source: Uint8Array, start: number): void {
     const { length } = source;
     if (length > LOOP_BYTES_MAX) {
-      this.#bytes.set(source, start);
+      this.#bytes.set(start % ALIGNMENT === 0 ? aligned(source) : source, start);
       return;
     }
     const bytes = this.#bytes;
@@ -441,6 +443,18 @@ export class Memtable implements NodeKeys {
     this.#bytes = bytes;
     this.#words = new Int32Array(buffer);
   }
+}
+
+/** Two fast copies cost less than one slow one, unless the bytes are few or no longer fit into the processor's cache. */
+function aligned(bytes: Uint8Array): Uint8Array {
+  if (
+    bytes.length < REALIGNED_BYTES_MIN ||
+    bytes.length > realigned.length ||
+    bytes.byteOffset % ALIGNMENT === 0
+  )
+    return bytes;
+  realigned.set(bytes);
+  return realigned.subarray(0, bytes.length);
 }
 
 function nodeWords(keyBytes: number, valueBytes: number): number {

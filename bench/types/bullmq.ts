@@ -1,0 +1,69 @@
+/** BullMQ with its defaults: 50 producers on one queue, and one worker with a concurrency of 50 whose jobs do nothing. */
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { nodeLibraries } from '../../test/jobs/node_libraries.ts';
+import type { LoadResult } from '../load.ts';
+import { measure, measureInTurns } from '../rounds.ts';
+import type { Part } from './parts.ts';
+
+interface Closable {
+  waitUntilReady(): Promise<unknown>;
+  close(): Promise<void>;
+}
+
+/** The parts of BullMQ that are used. */
+interface BullMq {
+  Queue: new (
+    name: string,
+    options: object,
+  ) => Closable & { add(name: string, data: object): Promise<unknown> };
+  Worker: new (
+    name: string,
+    process: () => Promise<void>,
+    options: object,
+  ) => Closable & { on(event: string, listener: (cause: unknown) => void): void };
+}
+
+const CONCURRENCY = 50;
+const JOBS = 5000;
+let queues = 0;
+
+export const measureBullMq: Part = async (servers, { rounds }) => {
+  const library: BullMq = createRequire(join(await nodeLibraries(), 'bench.js'))('bullmq');
+  const targets = servers.flatMap((server) => server.ports.slice(0, 2).map((port) => ({ server, port })));
+  const names = ['leader', 'follower', 'Redis'];
+  const rows = targets.map(({ server, port }, at) => ({
+    name: `BullMQ: ${names[at]}`,
+    run: () => measure(server, () => runJobs(library, port)),
+  }));
+  const figures = await measureInTurns(rows, rounds);
+  const lines = figures.map(({ rate, leaderUs, followerUs }, at) => [
+    names[at],
+    rate.toFixed(0),
+    figures[2] === undefined ? '' : (rate / figures[2].rate).toFixed(2),
+    ...[leaderUs, followerUs].map((us) => (Number.isNaN(us) ? '' : us.toFixed(0))),
+  ]);
+  return [['BullMQ', 'jobs added and done/s', 'x Redis', 'leader us', 'follower us'], ...lines];
+};
+
+async function runJobs({ Queue, Worker }: BullMq, port: number): Promise<LoadResult> {
+  const [name, connection] = [`bench${queues++}`, { host: '127.0.0.1', port }];
+  const queue = new Queue(name, { connection });
+  const worker = new Worker(name, async () => {}, { connection, concurrency: CONCURRENCY });
+  let [added, done] = [0, 0];
+  const finished = new Promise<void>((resolve, reject) => {
+    worker.on('completed', () => ++done === JOBS && resolve());
+    worker.on('error', reject);
+  });
+  try {
+    await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
+    const startMs = performance.now();
+    const produce = async (): Promise<void> => {
+      while (added++ < JOBS) await queue.add('job', { number: added });
+    };
+    await Promise.all([finished, ...Array.from({ length: CONCURRENCY }, produce)]);
+    return { operations: JOBS, seconds: (performance.now() - startMs) / 1000, latenciesMs: [] };
+  } finally {
+    await Promise.all([queue.close(), worker.close()]);
+  }
+}
