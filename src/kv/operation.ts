@@ -161,7 +161,7 @@ export type Operation = Readonly<
 /** Builds an operation with defaults for omitted traits. All get the same object shape, which keeps V8's lookups fast. */
 export function operation<Type extends Request['type']>(
   type: Type,
-  spec: OperationSpec<RequestOf<Type>>,
+  spec: NoInfer<OperationSpec<RequestOf<Type>>>,
 ): Operation {
   const traits: object = spec;
   return { type, label: type, ...DEFAULTS, ...traits, fields: fieldList(spec.fields) };

@@ -239,7 +239,10 @@ export type Administration =
 
 export type Request = Write | Read | Administration | Evaluated;
 
-export type RequestOf<Type extends Request['type']> = Extract<Request, { readonly type: Type }>;
+/** A lookup, because filtering the union at each use makes the type check several times slower. */
+type RequestsByType = { [Some in Request as Some['type']]: Some };
+
+export type RequestOf<Type extends Request['type']> = RequestsByType[Type];
 
 export function isMembershipChange({ type }: Administration): boolean {
   return type !== 'member-list' && type !== 'member-transfer';

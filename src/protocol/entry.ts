@@ -36,7 +36,10 @@ export type VerbOf<Some extends Kind> = Some['entries'][number]['commands'][numb
 
 export function entry<Type extends Request['type'], Verb extends string = never>(
   type: Type,
-  { commands, ...spec }: OperationSpec<RequestOf<Type>> & { readonly commands?: Record<Verb, Documented> },
+  {
+    commands,
+    ...spec
+  }: NoInfer<OperationSpec<RequestOf<Type>>> & { readonly commands?: Record<Verb, Documented> },
 ): Entry<NoInfer<Verb>> {
   return {
     operation: operation(type, spec as unknown as OperationSpec<RequestOf<Type>>),

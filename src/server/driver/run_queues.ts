@@ -27,7 +27,9 @@ const FIRST_ANSWER_BYTES = ANSWER_BYTES / 4;
 const ANSWER_DECAY = 0.75;
 
 /** An admitted call. */
-export type Routed = Call & { readonly request: Request };
+export interface Routed extends Call {
+  readonly request: Request;
+}
 /** `waiting`: a stale read that may wait for a revision. `long-write`: one that may be slow or return values. */
 type Kind = 'write' | 'long-write' | 'read' | 'stale' | 'waiting' | 'scan';
 
