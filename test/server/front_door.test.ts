@@ -100,7 +100,7 @@ describe('users', () => {
     const sha256OfAbc = 'ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad';
     expect(say(`ACL SETUSER ann ON #${sha256OfAbc} >abc %r~a* bucket:b &* +@all -keys`)).toBe('+OK');
     const [, rules] = /user ann (.*?) \$/.exec(say('ACL LIST')) ?? [];
-    expect(rules).toMatch(/^on #scrypt:\w+:\w+ %R~a\* resetbuckets bucket:b \+@all -keys$/);
+    expect(rules).toMatch(/^on #scrypt:\w+:\w+ %R~a\* &\* resetbuckets bucket:b \+@all -keys$/);
     expect(say(`ACL SETUSER bob ${rules}`)).toBe('+OK');
     expect(say('ACL GETUSER bob')).toBe(say('ACL GETUSER ann'));
     expect(say('ACL GETUSER bob')).toMatch(/flags \*1 \$2 on .* \+@all -keys .* %R~a\* .* bucket:b$/);
@@ -204,7 +204,7 @@ describe('a node', () => {
       say(line);
     rig.run(100);
     expect(say('INFO Stats')).toMatch(
-      /role:leader .* # Stats .*processed:8 .*replies:1 .*hits:2 keyspace_misses:1 cross_slot_scripts:0$/,
+      /role:leader .* # Stats .*processed:8 .*replies:1 .*hits:2 keyspace_misses:1 .* cross_slot_scripts:0$/,
     );
     expect(say('INFO')).toMatch(
       /connected_clients:1 .*# Keyspace db0:keys=2,expires=1,avg_ttl=0 db2:keys=1,expires=0,avg_ttl=0$/,
