@@ -12,6 +12,7 @@ import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { open } from '../../src/index.ts';
 import { contents } from '../fixtures/contents.ts';
 import { allowedTo } from '../fixtures/rights.ts';
+import { HELD as COLLECTIONS } from '../fixtures/with_collections.ts';
 import { HELD as COPIES } from '../fixtures/with_copies.ts';
 import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
@@ -98,6 +99,7 @@ it.each([
   ['with-shards', '7675c81', SHARDS],
   ['with-shards', '4ddefc5', SHARDS],
   ['with-copies', 'ad68abd', COPIES],
+  ['with-collections', '84055c5', COLLECTIONS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
