@@ -1,4 +1,5 @@
 /** Scripts get the replies that Redis gives. Where `redis-server` 8 is installed, the table is also checked against it. */
+
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -7,11 +8,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { format } from '../../sim/world/clients/dialect.ts';
+import { IN_PLACE_SOURCE_BYTES } from '../../src/script/interpreter.ts';
 import { ServerRig } from '../server/rig.ts';
 import { replay, scriptSections } from './script_table.ts';
 
 /** A source this long runs through the node's `LuaRunner`, without pauses. */
-const PADDING = ` --${'x'.repeat(9000)}`;
+const PADDING = ` --${'x'.repeat(IN_PLACE_SOURCE_BYTES)}`;
 const REDIS = spawnSync('redis-server', ['--version'], { encoding: 'utf8' }).stdout ?? '';
 /** Earlier versions have no vector sets, and other globals. */
 const HAS_REDIS = Number(/v=(\d+)/.exec(REDIS)?.[1]) >= 8;

@@ -142,7 +142,7 @@ function pending(key: string, name: string): Step {
 }
 
 function groupOf(keys: Keys, key: string, name: string): Group {
-  // A waiting reader is told that its stream is gone, also if another type has replaced it.
+  // A blocked reader may get either error if its stream was deleted or replaced by another type.
   if ((keys.stored(key)?.kind ?? 'stream') !== 'stream') throw new Failure('WRONGTYPE|no longer exists');
   const group = keys.read(key, 'stream').groups[name];
   if (group === undefined) throw new Failure('NOGROUP|no longer exists');

@@ -232,13 +232,7 @@ export class BlockedClients {
       queue.isStale = true;
       return;
     }
-    const check = this.#checks.get(queue) ?? {
-      queue,
-      waiters: null,
-      next: 0,
-
-      repeats: false,
-    };
+    const check = this.#checks.get(queue) ?? { queue, waiters: null, next: 0, repeats: false };
     check.repeats = check.next > 0;
     this.#plan(check);
   }
