@@ -19,6 +19,8 @@ const KEY = 'k'.repeat(65_536);
 const OTHER_KEY = 'o'.repeat(65_536);
 /** Each queued command counts about 150 bytes towards a transaction's limit of 17 MiB. */
 const QUEUED_MAX = 110_000;
+/** A command over this many members takes about a second, so it must pause. */
+const MEMBERS = 100_000;
 
 const times = <T>(count: number, make: (at: number) => T): T[] =>
   Array.from({ length: count }, (_, at) => make(at));
@@ -176,6 +178,20 @@ export const LIMIT_CASES: readonly LimitCase[] = [
     ],
     /max script steps/,
   ),
+  oneByOne('commands over whole collections', () => [
+    ['SADD', 'set', ...keys(MEMBERS)],
+    ['SADD', 'other', ...keys(MEMBERS, MEMBERS / 2)],
+    ['RPUSH', 'list', ...keys(MEMBERS)],
+    ['SUNIONSTORE', 'union', 'set', 'other'],
+    ['ZUNIONSTORE', 'zset', '2', 'set', 'other'],
+    ['SDIFF', 'union', 'other'],
+    ['ZRANGE', 'zset', '0', '-1', 'WITHSCORES'],
+    ['SORT', 'list', 'ALPHA', 'STORE', 'sorted'],
+    ['LREM', 'list', '0', 'missing'],
+    ['SPOP', 'union', String(MEMBERS / 2)],
+    ['ZREMRANGEBYRANK', 'zset', '1', String(MEMBERS)],
+    ['DEL', 'set', 'other', 'list', 'union', 'zset', 'sorted'],
+  ]),
   {
     name: 'many buckets',
     pipelines: () => [

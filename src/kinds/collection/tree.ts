@@ -39,7 +39,6 @@ interface Path {
   readonly indexes: number[];
   readonly leaf: TreeNode;
   readonly index: number;
-  readonly rank: number;
 }
 
 export class Tree {
@@ -64,7 +63,10 @@ export class Tree {
 
   /** The number of members whose key is below `key`. */
   rankOf(key: Uint8Array): number {
-    return this.#pathToKey(key).rank;
+    const { nodes, indexes, index } = this.#pathToKey(key);
+    let rank = index;
+    for (let level = 0; level < nodes.length - 1; level++) rank += nodes[level].countMembers(indexes[level]);
+    return rank;
   }
 
   /** Returns whether the key is new. `value` must not change until the collection is saved. */
@@ -140,49 +142,49 @@ export class Tree {
     const [nodes, indexes] = [[this.root], [] as number[]];
     let node = this.root;
     let left = rank;
+    let members = this.size;
     while (node.height > 0) {
       const last = node.count - 1;
-      for (node.seek(0); node.index < last && left >= node.targetSize; node.seek(node.index + 1))
-        left -= node.targetSize;
+      // A queue works at the end, which needs no counting.
+      if (2 * left >= members && left >= members - node.seek(last).targetSize)
+        left -= members - node.targetSize;
+      else
+        for (node.seek(0); node.index < last && left >= node.targetSize; node.seek(node.index + 1))
+          left -= node.targetSize;
+      members = node.targetSize;
       indexes.push(node.index);
       node = this.#records.node(node.target);
       nodes.push(node);
     }
     indexes.push(left);
     this.#records.cost += NODE_COST * nodes.length;
-    return { nodes, indexes, leaf: node, index: left, rank };
+    return { nodes, indexes, leaf: node, index: left };
   }
 
   #pathToKey(key: Uint8Array): Path {
     const [nodes, indexes] = [[this.root], [] as number[]];
     let node = this.root;
-    let rank = 0;
     while (node.height > 0) {
-      let { target, targetSize } = node.seek(0);
-      let index = 0;
-      while (index + 1 < node.count && node.seek(index + 1).compare(key) <= 0) {
-        rank += targetSize;
-        ({ index, target, targetSize } = node);
-      }
-      indexes.push(index);
-      node = this.#records.node(target);
+      indexes.push(node.findChild(key).index);
+      node = this.#records.node(node.target);
       nodes.push(node);
     }
     this.#records.touch();
     const index = node.find(key);
     indexes.push(index);
     this.#records.cost += (NODE_COST + (8 * key.length) / BYTES_PER_COST) * nodes.length;
-    return { nodes, indexes, leaf: node, index, rank: rank + index };
+    return { nodes, indexes, leaf: node, index };
   }
 
   #insert(path: Path, key: Uint8Array, value: Uint8Array, added: 0 | 1): void {
-    const { nodes, indexes, leaf, index, rank } = path;
+    const { nodes, indexes, leaf, index } = path;
     const records = this.#records;
     if (value.length <= INLINE_VALUE_BYTES.value) leaf.insert(index, key, value, 0);
     else leaf.insert(index, key, reference(records.add(value), value.length), 1);
     records.addedBytes += MEMBER_OVERHEAD_BYTES + key.length + value.length;
-    const edge = rank === this.size ? 'last' : rank === 0 ? 'first' : null;
     this.#count(path, added);
+    if (!isOverfull(leaf)) return;
+    const edge = edgeOf(path, added);
     for (let level = nodes.length - 1; level >= 0 && isOverfull(nodes[level]); level--) {
       if (level === 0) this.#split(this.#addRoot(), 0, nodes[0], edge);
       else this.#split(nodes[level - 1], indexes[level - 1], nodes[level], edge);
@@ -324,6 +326,12 @@ export function checkRemoved(count: number): void {
 
 function holds({ leaf, index }: Path, key: Uint8Array): boolean {
   return index < leaf.count && leaf.seek(index).compare(key) === 0;
+}
+
+/** The edge of the tree at which the path's member lies. A replaced member never counts as the last. */
+function edgeOf({ nodes, indexes }: Path, added: 0 | 1): 'first' | 'last' | null {
+  if (added === 1 && indexes.every((index, level) => index === nodes[level].count - 1)) return 'last';
+  return indexes.every((index) => index === 0) ? 'first' : null;
 }
 
 /** The value of the leaf's current entry. */

@@ -75,7 +75,8 @@ export class TreeNode {
 
   seek(index: number): this {
     if (index < this.index) this.#rewind();
-    while (this.index < index) this.#step();
+    if (index > this.index + 1) this.#skip(index - this.index - 1);
+    if (index > this.index) this.#step();
     return this;
   }
 
@@ -87,6 +88,21 @@ export class TreeNode {
       if (this.compare(key) >= 0) return this.index;
     }
     return count;
+  }
+
+  /** Moves to the child of an inner node that holds the place of `key`. */
+  findChild(key: Uint8Array): this {
+    const { count } = this;
+    for (this.seek(0); this.index + 1 < count; ) {
+      const start = this.#start;
+      this.#step();
+      if (this.compare(key) <= 0) continue;
+      this.#end = start;
+      this.index -= 2;
+      this.#step();
+      break;
+    }
+    return this;
   }
 
   /** Compares the current entry's key with `key`. */
@@ -127,11 +143,11 @@ export class TreeNode {
     writeNumber(this.#bytes, this.#valueStart + NUMBER_BYTES, size);
   }
 
-  /** The members in and below this node. */
-  countMembers(): number {
-    if (this.height === 0) return this.count;
+  /** The members in and below the node's first `entries` entries. */
+  countMembers(entries = this.count): number {
+    if (this.height === 0) return entries;
     let members = 0;
-    for (let at = 0; at < this.count; at++) members += this.seek(at).targetSize;
+    for (let at = 0; at < entries; at++) members += this.seek(at).targetSize;
     return members;
   }
 
@@ -186,16 +202,36 @@ export class TreeNode {
     this.#end = HEADER_BYTES;
   }
 
+  /** Passes entries without making one the current entry, so `#step` must follow. */
+  #skip(entries: number): void {
+    const bytes = this.#bytes;
+    for (let left = entries; left > 0; left--) {
+      const at = this.#end;
+      if ((bytes[at] | bytes[at + 1]) >= 0x80) this.#step();
+      else {
+        this.#end = at + 2 + bytes[at] + (bytes[at + 1] >>> 1);
+        this.index++;
+      }
+    }
+  }
+
   #step(): void {
-    this.#start = this.#end;
-    const keyLength = this.#readLength();
-    const mark = this.#readLength();
+    const start = this.#end;
+    this.#start = start;
+    let keyLength = this.#bytes[start];
+    let mark = this.#bytes[start + 1];
+    if ((keyLength | mark) < 0x80) this.#end = start + 2;
+    else {
+      keyLength = this.#readLength();
+      mark = this.#readLength();
+    }
     this.form = (mark & 1) as ValueForm;
     this.#keyStart = this.#end;
     this.#valueStart = this.#keyStart + keyLength;
     this.#end = this.#valueStart + (mark >>> 1);
     this.index++;
-    if (this.#end > this.length) throw damaged();
+    // Negated, since a read past the end of the bytes gives NaN.
+    if (!(this.#end <= this.length)) throw damaged();
   }
 
   #readLength(): number {

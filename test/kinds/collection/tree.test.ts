@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { afterEach, describe, expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
@@ -57,6 +58,33 @@ function drawValue(random: SimRandom): string {
 }
 
 describe('a member tree', () => {
+  it('writes the same records as peer revision 11, since replicas of different versions compare them', () => {
+    const random = new SimRandom('shapes');
+    const { keys, records } = memoryKeys();
+    const collection = StoredCollection.open(keys, KEY, LAYOUTS.stream);
+    const [keyed, ranked] = collection.trees;
+    const digest = createHash('sha256');
+    for (let step = 0; step < 60_000; step++) {
+      const key = utf8(String(random.pick([100_000 + random.below(9000), 200_000 + step, 99_999 - step])));
+      const rank = random.pick([0, ranked.size, random.below(ranked.size + 1)]);
+      const value = utf8(drawValue(random));
+      if (random.chance(step < 40_000 ? 800 : 100)) {
+        keyed.set(key, value);
+        ranked.insertAt(rank, value);
+      } else {
+        keyed.delete(key);
+        const last = keyed.size > 0 ? keyed.at(keyed.size - 1).key() : key;
+        if (step % 50 === 0) keyed.set(last, utf8('v'.repeat(500)));
+        if (rank < ranked.size && step % 3 === 0) ranked.replaceAt(rank, value);
+        else if (rank < ranked.size) ranked.removeAt(rank);
+      }
+      keys.touchedBytes = 0;
+    }
+    finish(collection.save());
+    for (const { key, value } of records.values()) digest.update(key).update(value);
+    expect(digest.digest('hex').slice(0, 16)).toBe('e57c304610347fdd');
+  });
+
   it.each([1, 2, 3, 4, 5, 6])('agrees with a sorted array, and frees its records (seed %i)', (seed) => {
     exercise(seed, (tree, model, random, grows) => {
       const known = model.length > 0 && random.chance(grows ? 200 : 900);
