@@ -5,7 +5,7 @@ import { run as runGo, toolchain } from '../drivers/go.ts';
 import { canRun } from '../drivers/toolchain.ts';
 import { IS_LONG } from '../long.ts';
 import { startBalancer } from './balancer.ts';
-import { FailoverRun, sizeOr, until, urlOf, useCluster } from './failover_run.ts';
+import { FailoverRun, FULL_SIZE, until, urlOf, useCluster } from './failover_run.ts';
 
 const SOURCE = fileURLToPath(new URL('asynq', import.meta.url));
 const PROGRAM = fileURLToPath(new URL('../../node_modules/.cache/jobs/asynq', import.meta.url));
@@ -32,11 +32,10 @@ describe.skipIf(!canRun('asynq', toolchain.missing()))('asynq', () => {
   });
 
   it('does every acknowledged task while leaders are killed', async () => {
-    const size = sizeOr({ jobs: 600, kills: 2 });
     const url = await startBalancer(cluster().ports);
     const run = new FailoverRun(cluster());
     run.startWorker({ words: [PROGRAM, 'work', url] });
-    await run.produce({ words: [PROGRAM, 'produce', url] }, size);
+    await run.produce({ words: [PROGRAM, 'produce', url] }, FULL_SIZE);
     const client = await cluster().connect(cluster().ports[0]);
     onTestFinished(() => client.close());
     const expectEmpty = async (verb: string, name: string) =>
@@ -52,7 +51,7 @@ describe.skipIf(!canRun('asynq', toolchain.missing()))('asynq', () => {
       expect(run.undone()).toEqual([]);
       await expectEmpty('LLEN', 'active');
     });
-    expect(run.acknowledged).toBeGreaterThan(size.jobs / 2);
+    expect(run.acknowledged).toBeGreaterThan(FULL_SIZE.jobs / 2);
     console.info(`asynq: ${run.summary()}`);
   });
 });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { startBalancer } from './balancer.ts';
-import { FailoverRun, type Size, sizeOr, until, urlOf, useCluster } from './failover_run.ts';
+import { FailoverRun, FULL_SIZE, type Size, sizeOr, until, urlOf, useCluster } from './failover_run.ts';
 import { BULLMQ_CASES, openQueue } from './node/bullmq_cases.mjs';
 import { nodeLibraries } from './node_libraries.ts';
 
@@ -43,10 +43,10 @@ describe('BullMQ', () => {
   }
 
   it("does every acknowledged job while leaders are killed, with ioredis' Cluster", async () => {
-    await expectNoLoss('cluster client', cluster().ports.map(urlOf), sizeOr({ jobs: 600, kills: 2 }));
+    await expectNoLoss('cluster client', cluster().ports.map(urlOf), sizeOr({ jobs: 300, kills: 1 }));
   });
 
   it('does every acknowledged job while leaders are killed, through a balancer', async () => {
-    await expectNoLoss('balancer', [await startBalancer(cluster().ports)], sizeOr({ jobs: 300, kills: 1 }));
+    await expectNoLoss('balancer', [await startBalancer(cluster().ports)], FULL_SIZE);
   });
 });
