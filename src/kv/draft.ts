@@ -14,7 +14,7 @@ import { LargeValue, type ValueOrLarge, wholeOf } from '../lsm/large_value.ts';
 import { type Change, type ChangeTree, withItem } from './change_tree.ts';
 import { DraftIterator } from './draft_iterator.ts';
 import { type DeletedRanges, isHidden, rangeContaining, withRange } from './draft_ranges.ts';
-import { nameOf } from './key_name.ts';
+import { KeyMap } from './key_map.ts';
 import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 import { recordCost } from './slices.ts';
 import { finish, type Work } from './work.ts';
@@ -26,7 +26,7 @@ export class Draft implements KeyValueStore {
   appliedIndex: Index = 0;
   readonly #base: Cells;
   /** The latest change of each key, in the order of the keys' first writes. */
-  readonly #changes = new Map<string, Change>();
+  readonly #changes = new KeyMap<Change>();
   /** The same changes in key order. Undefined until an iterator needs them, since most transactions use none. */
   #sorted: ChangeTree | undefined;
   /** The changes that `#sorted` lacks, oldest first. Sorting them can cost more than the writes, so it waits for an iterator. */
@@ -57,7 +57,7 @@ export class Draft implements KeyValueStore {
   }
 
   peek(key: Uint8Array): ValueOrLarge | null {
-    const change = this.#changes.get(nameOf(key));
+    const change = this.#changes.get(key);
     if (change !== undefined) return this.#valueOf(change);
     return rangeContaining(this.#deleted, key) === null ? this.#base.peek(key) : null;
   }
@@ -117,7 +117,7 @@ export class Draft implements KeyValueStore {
       this.#base.deleteRange(gte, lt);
       yield recordCost(gte.length, lt.length);
     }
-    for (const change of this.#changes.values()) {
+    for (const change of this.#changes.items) {
       const { key } = change;
       const value = this.#valueOf(change);
       if (value === null) this.#base.delete(key);
@@ -131,9 +131,9 @@ export class Draft implements KeyValueStore {
   }
 
   #write(key: Uint8Array, value: ValueOrLarge | null): void {
-    const change = { key: key.slice(), value, sequence: ++this.#sequence };
-    this.#changes.set(nameOf(key), change);
-    const unsorted = this.#sorted === undefined ? this.#changes.size : this.#unsorted.push(change);
+    const change = { key: slabCopy(key), value, sequence: ++this.#sequence };
+    this.#changes.set(change);
+    const unsorted = this.#sorted === undefined ? this.#changes.items.length : this.#unsorted.push(change);
     if (unsorted > this.#unsortedMax) this.#sort();
   }
 
@@ -143,6 +143,6 @@ export class Draft implements KeyValueStore {
   }
 
   #toSort(): Iterable<Change> {
-    return this.#sorted === undefined ? this.#changes.values() : this.#unsorted;
+    return this.#sorted === undefined ? this.#changes.items : this.#unsorted;
   }
 }

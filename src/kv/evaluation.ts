@@ -74,12 +74,21 @@ export interface EvaluationOptions {
   readonly clock: ScriptStore['clock'];
 }
 
+/** A fork of the state machine that holds the writes of one evaluation. */
+export interface Attempt {
+  readonly machine: StateMachine;
+  /** Roughly what the fork holds. */
+  readonly bytes: number;
+}
+
 export interface Effects {
   readonly write: Transaction;
   /** The client's answer, if the guards of the write hold. */
   readonly result: Result;
   /** It touched several slots, or one that it had not declared. A cluster with shards might refuse it. */
   readonly crossesSlots?: boolean;
+  /** The fork on which the write was attempted. Absent unless the write is so small that applying it can meet no limit. */
+  readonly attempt?: Attempt;
 }
 
 /**
@@ -93,6 +102,8 @@ const SCANNED_RECORDS_MAX = 500_000;
 const SCANNED_WITHOUT_PAUSE_MAX = 200_000;
 const EFFECT_BYTES_MAX = VALUE_BYTES_MAX + 2 * MIB;
 const TOUCHED_BYTES_MAX = 8 * VALUE_BYTES_MAX;
+/** Far below the limits of a transaction, which counts its commands together where an evaluation counts each alone. */
+const ADOPTED_BYTES_MAX = 256 * 1024;
 /**
  * Only this many keys get a guard, because the entry is encoded in one turn. That is safe, since guards are only a second
  * check: the entry can commit only after exactly the entries that the fork has applied (`replica/forecast.ts`).
@@ -186,6 +197,8 @@ class Evaluation implements ScriptStore {
   #effectBytes = 0;
   #touchedBytes = 0;
   #changedBytes = 0;
+  /** The length of the writes' results. */
+  #answerBytes = 0;
   #records = 0;
   #steps = 0;
   /** The slot of the first declared key. */
@@ -279,7 +292,10 @@ class Evaluation implements ScriptStore {
     const started = this.#machine.attempt(this.#index, this.#timeMs, step);
     const result = this.#metered(isWork(started) ? yield* started : started);
     const bytes = bytesOfFields(step);
-    if (isPointWrite(step) && result.type !== 'error') this.#record(step, bytes);
+    if (isPointWrite(step) && result.type !== 'error') {
+      this.#record(step, bytes);
+      this.#answerBytes += answerBytes(result);
+    }
     yield steps + KEY_STEPS + (this.#machine.touchedBytes + bytes) / BYTES_PER_STEP;
     return result;
   }
@@ -311,11 +327,10 @@ class Evaluation implements ScriptStore {
   }
 
   #effects(success: readonly Point[], result: Result): Effects {
-    return {
-      write: { ...NO_EFFECTS, guards: this.#guards, success },
-      result,
-      crossesSlots: this.#crossesSlots,
-    };
+    const write = { ...NO_EFFECTS, guards: this.#guards, success };
+    const effects = { write, result, crossesSlots: this.#crossesSlots };
+    const bytes = this.#touchedBytes + this.#effectBytes + this.#answerBytes;
+    return bytes > ADOPTED_BYTES_MAX ? effects : { ...effects, attempt: { machine: this.#machine, bytes } };
   }
 
   /** Counts the bytes that the last command has read against the limit. */

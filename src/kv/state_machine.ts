@@ -13,6 +13,7 @@ import type { Index } from '../log/entry.ts';
 import { OK } from './answers.ts';
 import { expires } from './batch.ts';
 import { emptyCatalogue } from './collections.ts';
+import { deleteKeys } from './delete_keys.ts';
 import { Draft } from './draft.ts';
 import { isWorthPruning } from './expiry_index.ts';
 import { readFeed } from './feed.ts';
@@ -39,7 +40,7 @@ import { errorResult, type Result } from './result.ts';
 import { loadSession, type SessionRecord } from './sessions.ts';
 import { shardRefusal } from './shard/footprint.ts';
 import type { ShardState } from './shard/shard_state.ts';
-import { eachKey, firstSlice, isWork, type ResultOrWork } from './slices.ts';
+import { firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
 import type { DamageGuard } from './stepped_reads.ts';
 import { GuardedRead, PinnedRead, scanCollection } from './stepped_reads.ts';
@@ -141,6 +142,18 @@ export class StateMachine {
     const fork = new StateMachine(Draft.fork(this.#store), NO_JOURNAL, 'throw', null, state);
     fork.#indexes = this.#indexes;
     return fork;
+  }
+
+  /** Applies entry `index` to this fork by taking over the writes that `ahead`, a fork of it, has attempted for that entry. */
+  *adopt(index: Index, ahead: StateMachine): Work<null> {
+    assert(ahead.#base instanceof Draft, 'only a fork is adopted');
+    this.#store.beginEntry(index);
+    this.#state.nowMs = ahead.#state.nowMs;
+    this.#state.nextDueMs = ahead.#state.nextDueMs;
+    this.#keys.touchedBytes = 0;
+    yield* ahead.#base.commit();
+    if (this.#store.needsSettling) yield* this.#store.settle();
+    return null;
   }
 
   /** Without indexes, a search reads the whole collection. */
@@ -282,7 +295,8 @@ export class StateMachine {
 
   *#finishEntry(write: Write, result: Wanted): Work<Result | null> {
     let answer = OK;
-    if (write.type === 'delete') answer = yield* this.#delete(write, result);
+    if (write.type === 'delete')
+      answer = yield* deleteKeys(this.#keys, write, result === 'wanted' ? this.#guarded : null);
     else if (write.type !== 'set') answer = yield* this.#write(write);
     if (this.#store.needsSettling) yield* this.#store.settle();
     if (write.type === 'set-if' && write.bucket === SYSTEM_BUCKET) this.onSystemChange();
@@ -468,27 +482,4 @@ export class StateMachine {
       throw error;
     }
   };
-
-  /** Damaged keys cannot be counted, but they are deleted all the same: every replica must write the same. */
-  *#delete({ bucket, keys: names }: Extract<Write, { type: 'delete' }>, result: Wanted): Work<Result> {
-    const keys = this.#keys;
-    let count = 0;
-    let failure: Result | null = null;
-    yield* eachKey(keys, names, (key) => {
-      if (result === 'wanted') {
-        failure ??= this.#guarded(() => {
-          if (keys.find(bucket, key) !== null) count++;
-          return null;
-        });
-      }
-      keys.delete(bucket, key);
-      return null;
-    });
-    return failure === null ? { type: 'count', count } : deletedButNotCountedError(failure);
-  }
-}
-
-/** The message must say that the keys were deleted, because other errors mean that nothing changed. */
-function deletedButNotCountedError({ code, message }: Result & { type: 'error' }): Result {
-  return errorResult(code, `deleted, but how many keys there were cannot be told: ${message}`);
 }

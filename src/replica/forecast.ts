@@ -1,7 +1,8 @@
 /**
  * Predicts the leader's state after its whole log is applied, by applying the pending entries to a fork of the state
  * machine. Scripts and the reads of mixed runs use that fork. An entry can commit only after the same predecessors, so a script's guards still hold
- * when it is applied. Scripts on one key therefore neither wait for each other nor run twice.
+ * when it is applied. Scripts on one key therefore neither wait for each other nor run twice. The fork takes over the writes of a script's
+ * evaluation, so it need not execute that script's entry.
  *
  * The fork reads through to the store, which keeps applying entries while an evaluation pauses. That is invisible as long as
  * the store applies only entries that the fork has. Otherwise `run_queue.ts` aborts the evaluation.
@@ -10,8 +11,8 @@
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import { maybe, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
-import { evaluate } from '../kv/evaluation.ts';
-import type { Evaluated, PointRead, Transaction } from '../kv/request.ts';
+import { type Attempt, evaluate } from '../kv/evaluation.ts';
+import type { Evaluated, PointRead, Transaction, Write } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
 import { hasReason } from '../kv/shard/footprint.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
@@ -24,6 +25,8 @@ import type { ReplicaOptions } from './replica_options.ts';
 
 /** Roughly how many bytes a fork of the state machine may hold. Beyond that, scripts wait for the store to catch up. */
 const FORK_BYTES = size('forecast-fork-bytes', 32 * 1024 * 1024, 1024);
+/** A new fork must apply the pending entries again. So a busy leader keeps one for this many entries, or an eighth of its bytes. */
+const KEPT_ENTRIES = size('forecast-kept-entries', 256, 1);
 /**
  * The largest entry that is applied to the fork. If an entry is larger, or too slow to apply without pausing, scripts wait
  * until the store has applied it.
@@ -54,10 +57,12 @@ export interface Prediction {
 interface Fork {
   readonly machine: StateMachine;
   readonly term: Term;
-  /** The fork is dropped once the store has applied this index, so that a fork never grows large. */
-  readonly keptUntil: Index;
+  /** The first entry that was proposed after the fork was made. */
+  readonly firstNewIndex: Index;
   index: Index;
   bytes: number;
+  /** The latest evaluation on this fork, and the index of its entry once that is appended. */
+  latest: { readonly write: Transaction; readonly attempt: Attempt; index: Index | null } | null;
 }
 
 export class Forecast {
@@ -83,13 +88,20 @@ export class Forecast {
       if ('type' in fork) return fork;
       const needsTime = fork.machine.mayMeetDue(timeMs);
       const options = { index: fork.index + 1, timeMs, interpret, clock };
-      const { write, result, crossesSlots } = yield* evaluate(fork.machine, request, options);
+      const { write, result, crossesSlots, attempt } = yield* evaluate(fork.machine, request, options);
+      fork.latest = attempt === undefined ? null : { write, attempt, index: null };
       if (crossesSlots === true) this.#options.onCrossSlot?.();
       if (hasReason(result, 'wrong-shard') || hasReason(result, 'locked')) return result;
       return { result, write: write.success.length > 0 ? write : null, needsTime };
     } catch (error) {
       return this.#failureOf(error);
     }
+  }
+
+  /** Call it when the effects of an evaluation have entered the log. Other writes are ignored. */
+  onAppended(write: Write, index: Index): void {
+    const fork = this.#fork;
+    if (fork?.latest?.write === write && index === fork.index + 1) fork.latest.index = index;
   }
 
   /** Evaluates a read after the whole log, without a pause. Returns null if that would take long, or meets damage. */
@@ -135,12 +147,16 @@ export class Forecast {
     return errorResult('corruption', error.message);
   }
 
-  /** Drops the fork if the term has changed or the store has overtaken it. */
+  /** Drops the fork if the term has changed, the store has caught up with it, or it has grown large. */
   dropIfStale(term: Term): void {
     const fork = this.#fork;
     if (fork === null) return;
     const { appliedIndex } = this.#options.store;
-    if (fork.term !== term || appliedIndex > fork.index || appliedIndex >= fork.keptUntil) this.#fork = null;
+    if (fork.term !== term || appliedIndex > fork.index) this.#fork = null;
+    if (appliedIndex < fork.firstNewIndex) return;
+    const isLarge =
+      fork.index - fork.firstNewIndex >= KEPT_ENTRIES.value || fork.bytes > FORK_BYTES.value / 8;
+    if (isLarge || appliedIndex === fork.index) this.#fork = null;
   }
 
   /** Returns a fork with the whole log applied. */
@@ -182,9 +198,10 @@ export class Forecast {
     this.#fork ??= {
       machine: stateMachine.fork(),
       term,
-      keptUntil: log.lastIndex + 1,
+      firstNewIndex: log.lastIndex + 1,
       index: store.appliedIndex,
       bytes: 0,
+      latest: null,
     };
     return this.#fork;
   }
@@ -195,8 +212,13 @@ function applyToFork(fork: Fork, entries: readonly Entry[]): number | 'left-to-s
   let steps = 0;
   for (const { kind, index, payload } of entries) {
     if (fork.bytes > FORK_BYTES.value || payload.length > ENTRY_BYTES_MAX) return 'left-to-store';
-    const started =
-      kind === EntryKind.Command ? fork.machine.begin(index, decodeWrite(payload), 'not-wanted') : null;
+    const attempt = fork.latest?.index === index ? fork.latest.attempt : null;
+    let started: Result | null | Work<Result | null> = null;
+    if (attempt !== null) {
+      sometimes('a forecast adopts the writes of a script');
+      started = fork.machine.adopt(index, attempt.machine);
+    } else if (kind === EntryKind.Command)
+      started = fork.machine.begin(index, decodeWrite(payload), 'not-wanted');
     if (isWork(started)) {
       const slices = new Slices(started);
       if (slices.next() === 'unfinished') {
@@ -205,7 +227,7 @@ function applyToFork(fork: Fork, entries: readonly Entry[]): number | 'left-to-s
       }
       steps += slices.cost;
     }
-    const bytes = payload.length + fork.machine.touchedBytes;
+    const bytes = attempt?.bytes ?? payload.length + fork.machine.touchedBytes;
     fork.index = index;
     fork.bytes += bytes;
     steps += ENTRY_STEPS + bytes / BYTES_PER_STEP;

@@ -358,6 +358,7 @@ export class RunQueue {
       job.answers.settle(entry.after, outcome, 'at the end');
     });
     if (log.lastIndex < entry.index) return false;
+    this.#forecast.onAppended(write, entry.index);
     entry[write === TICK ? 'after' : 'before'] = job.unconfirmed;
     job.unconfirmed = [];
     job.needsTime = false;

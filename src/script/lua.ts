@@ -48,6 +48,7 @@ export interface Slicing {
 }
 
 const ERROR_CHARACTERS_MAX = 4096;
+const RECENT_SOURCES = 4;
 const SHEBANG = /^#!lua\b.*/;
 const COMPILED: LuaEnding = { end: 'returned', result: { type: 'ok' }, steps: 0 };
 
@@ -56,7 +57,8 @@ let idle: Lua51Sandbox | null = null;
 /** Cached, because V8 runs several full collections before it refuses a WebAssembly memory. */
 let webAssembly: 'untried' | 'works' | 'lacking' = 'WebAssembly' in globalThis ? 'untried' : 'lacking';
 let lua53: Lua53Sandbox | null = null;
-let lastSource = { bytes: new Uint8Array(0), text: '' };
+/** The latest sources, newest first. */
+const recentSources: { readonly bytes: Uint8Array; readonly text: string }[] = [];
 
 /** Loads Lua 5.1 in two turns of some tens of milliseconds each. It yields twice even if already loaded. */
 export function* loadLua(): Work<void> {
@@ -186,11 +188,13 @@ class Attempt {
   }
 }
 
-/** An application sends few scripts, often one many times in a row. The same string keeps its hash for the cache. */
+/** An application sends a few scripts again and again. The same string keeps its hash for the cache. */
 function sourceText(source: Uint8Array): string {
-  if (Buffer.compare(source, lastSource.bytes) !== 0)
-    lastSource = { bytes: new Uint8Array(source), text: textOf(source).replace(SHEBANG, '') };
-  return lastSource.text;
+  for (const { bytes, text } of recentSources)
+    if (bytes.length === source.length && Buffer.compare(source, bytes) === 0) return text;
+  const text = textOf(source).replace(SHEBANG, '');
+  if (recentSources.unshift({ bytes: new Uint8Array(source), text }) > RECENT_SOURCES) recentSources.pop();
+  return text;
 }
 
 function returned(value: Value, { protocol, budget: { steps } }: RunningScript): LuaEnding {

@@ -2,12 +2,16 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import '../../src/kinds/index.ts';
+import { evaluate } from '../../src/kv/evaluation.ts';
+import { keysOf } from '../../src/kv/operation.ts';
+import type { Point } from '../../src/kv/request.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
+import { finish } from '../../src/kv/work.ts';
 import { decodeWrite, encodeWrite } from '../../src/kv/write_codec.ts';
 import type { Store } from '../../src/lsm/store.ts';
 import { runs } from '../long.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
-import { type LogEntry, log } from './arbitrary_writes.ts';
+import { type LogEntry, log, pointRead, pointWrite } from './arbitrary_writes.ts';
 
 function contents(store: Store): string[] {
   const rows: string[] = [];
@@ -98,4 +102,40 @@ describe('the same log', () => {
       }),
     );
   });
+});
+
+it('a fork that adopts an evaluation equals one that applies its entry', () => {
+  const program = fc.array(fc.oneof(pointWrite, pointRead), { minLength: 1, maxLength: 4 });
+  const options = { interpret: () => expect.unreachable(), clock: { monotonicMs: () => 0 } };
+  const stateOf = (machine: StateMachine, steps: readonly Point[]) => [
+    machine.nowMs,
+    machine.isTickDue(machine.nowMs + 20),
+    ...steps
+      .flatMap(keysOf)
+      .flatMap(({ bucket, key }) => [
+        machine.read({ type: 'revisions', bucket, keys: [key] }, 0),
+        machine.read({ type: 'get', bucket, key }, 0),
+      ]),
+  ];
+  let adoptions = 0;
+  fc.assert(
+    fc.property(log, fc.array(program, { minLength: 5 }), (entries, programs) => {
+      const machine = new StateMachine(new Rig('adopting').open({ ...TINY, memtableBytes: 1024 * 1024 }));
+      for (const [at, entry] of entries.entries()) apply(machine, at + 1, entry, 'not-wanted');
+      const [adopting, applying] = [machine.fork(), machine.fork()];
+      for (const steps of programs) {
+        const index = adopting.appliedIndex + 1;
+        const timeMs = entries[0].timeMs + 7 * index;
+        const request = { type: 'program', guards: [], steps } as const;
+        const { write, attempt } = finish(evaluate(adopting, request, { ...options, index, timeMs }));
+        if (attempt === undefined || write.success.length === 0) continue;
+        finish(adopting.adopt(index, attempt.machine));
+        applying.apply(index, encodeWrite(write, timeMs), 'not-wanted');
+        expect(stateOf(adopting, programs.flat())).toEqual(stateOf(applying, programs.flat()));
+        adoptions++;
+      }
+    }),
+    { numRuns: runs(30) },
+  );
+  expect(adoptions).toBeGreaterThan(10);
 });

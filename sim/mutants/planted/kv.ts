@@ -222,9 +222,9 @@ export const KV_MUTANTS: readonly Mutant[] = [
   {
     name: 'deleted-only-where-asked',
     what: 'a delete is applied only on the replica that replies to the client',
-    file: 'src/kv/state_machine.ts',
-    find: '      keys.delete(bucket, key);\n',
-    replace: "      if (result === 'wanted') keys.delete(bucket, key);\n",
+    file: 'src/kv/delete_keys.ts',
+    find: '    keys.delete(bucket, key);\n',
+    replace: '    if (guarded !== null) keys.delete(bucket, key);\n',
   },
   {
     name: 'counted-only-where-asked',

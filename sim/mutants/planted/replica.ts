@@ -299,8 +299,15 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'script-misses-pending-writes',
     what: 'scripts run on the applied state, and starve each other',
     file: 'src/replica/forecast.ts',
-    find: 'kind === EntryKind.Command ? fork',
-    replace: 'kind === EntryKind.Command && index < 0 ? fork',
+    find: 'else if (kind === EntryKind.Command)',
+    replace: 'else if (kind === EntryKind.Command && index < 0)',
+  },
+  {
+    name: 'forecast-adopts-nothing',
+    what: 'the forecast lacks the writes of a pending script',
+    file: 'src/kv/state_machine.ts',
+    find: '    yield* ahead.#base.commit();\n',
+    replace: '',
   },
   {
     name: 'rider-of-an-unknown-write',

@@ -1,0 +1,34 @@
+/** A DEL that is a log entry of its own. Damaged keys cannot be counted, but they are deleted all the same: every replica must write the same. */
+
+import type { LiveKeys } from './live_keys.ts';
+import type { RequestOf } from './request.ts';
+import { errorResult, type Result } from './result.ts';
+import { eachKey } from './slices.ts';
+import type { DamageGuard } from './stepped_reads.ts';
+import type { Work } from './work.ts';
+
+/** @param guarded Null if nobody wants the count, which spares the lookups. */
+export function* deleteKeys(
+  keys: LiveKeys,
+  { bucket, keys: names }: RequestOf<'delete'>,
+  guarded: DamageGuard | null,
+): Work<Result> {
+  let count = 0;
+  let failure: Result | null = null;
+  yield* eachKey(keys, names, (key) => {
+    if (guarded !== null) {
+      failure ??= guarded(() => {
+        if (keys.find(bucket, key) !== null) count++;
+        return null;
+      });
+    }
+    keys.delete(bucket, key);
+    return null;
+  });
+  return failure === null ? { type: 'count', count } : deletedButNotCountedError(failure);
+}
+
+/** The message must say that the keys were deleted, because other errors mean that nothing changed. */
+function deletedButNotCountedError({ code, message }: Result & { type: 'error' }): Result {
+  return errorResult(code, `deleted, but how many keys there were cannot be told: ${message}`);
+}
