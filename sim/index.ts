@@ -10,11 +10,20 @@ export {
   checkCalls,
   type Verdict as CallsVerdict,
 } from './check/check_calls.ts';
+export { EmptyHistoryError } from './check/empty_history.ts';
 export { explain } from './check/explain.ts';
 export { History, type Operation } from './check/history.ts';
 export { formatHistory, HistoryFileError, parseHistory } from './check/history_file.ts';
 export { checkLinearizability, formatOperations, type Verdict } from './check/linearizability.ts';
 export type { Call, Op, Result } from './check/model.ts';
+export {
+  checkModel,
+  type Model,
+  type ModelCall,
+  ModelError,
+  type ModelOptions,
+  type ModelVerdict,
+} from './check/own_model.ts';
 export type { Order } from './check/problem.ts';
 export { HistoryStream, type StreamVerdict } from './check/stream.ts';
 export type { PartOptions as StreamOptions } from './check/stream_part.ts';
