@@ -90,27 +90,34 @@ export class MessageLog {
 
   /** All messages, including those in flight, sorted by send time. */
   finish(nowUs: number): MessageRecord[] {
+    return this.since(0, nowUs);
+  }
+
+  /** Like `finish`, without the messages that ended before `fromUs`. */
+  since(fromUs: number, nowUs: number): MessageRecord[] {
+    const messages = this.#messages.slice(this.#messages.findLastIndex(({ endUs }) => endUs < fromUs) + 1);
     for (const [key, direction] of this.#directions) {
-      const connection = Number(key.split(' ')[0]);
-      for (const flight of direction.flights.splice(0))
-        this.#end(nowUs, connection, direction, flight, 'flight');
+      for (const flight of direction.flights)
+        messages.push(recordOf(nowUs, Number.parseInt(key, 10), direction, flight, 'flight'));
     }
-    return this.#messages.sort((a, b) => a.sentUs - b.sentUs || a.endUs - b.endUs);
+    return messages.sort((a, b) => a.sentUs - b.sentUs || a.endUs - b.endUs);
   }
 
   #end(nowUs: number, connection: number, direction: Direction, flight: Flight, fate: Fate): void {
-    const { end: _end, raw: _raw, ...label } = flight.message;
-    assert(flight.sentUs <= nowUs, 'a message is sent before its fate is decided', { flight, nowUs });
-    this.#messages.push({
-      from: direction.from,
-      to: direction.to,
-      sentUs: flight.sentUs,
-      endUs: nowUs,
-      fate,
-      ...label,
-      connection,
-    });
+    this.#messages.push(recordOf(nowUs, connection, direction, flight, fate));
   }
+}
+
+function recordOf(
+  nowUs: number,
+  connection: number,
+  { from, to }: Direction,
+  flight: Flight,
+  fate: Fate,
+): MessageRecord {
+  const { end: _end, raw: _raw, ...label } = flight.message;
+  assert(flight.sentUs <= nowUs, 'a message is sent before its fate is decided', { flight, nowUs });
+  return { from, to, sentUs: flight.sentUs, endUs: nowUs, fate, ...label, connection };
 }
 
 function keyOf(connection: number, route: string): string {

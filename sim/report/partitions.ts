@@ -35,13 +35,15 @@ export class PartitionLog {
     if (fromUs < nowUs) this.#cuts.push({ from, to, fromUs, toUs: nowUs });
   }
 
+  /** All cuts so far. Open ones end now, but stay open in the log. */
   finish(nowUs: number): SpanRecord[] {
-    for (const way of [...this.#open.keys()]) {
+    const all = [...this.#cuts];
+    for (const [way, fromUs] of this.#open) {
       const [from, to] = way.split('>');
-      this.onUnblock(nowUs, from, to);
+      if (fromUs < nowUs) all.push({ from, to, fromUs, toUs: nowUs });
     }
     const together = new Map<string, Cut[]>();
-    for (const cut of this.#cuts) {
+    for (const cut of all) {
       const key = `${cut.fromUs} ${cut.toUs}`;
       const cuts = together.get(key);
       if (cuts === undefined) together.set(key, [cut]);

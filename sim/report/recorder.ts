@@ -171,6 +171,20 @@ export class Recorder implements Probe {
     for (const { id } of operations) this.#offending.add(id);
   }
 
+  /** The record from `fromUs` until now, without its header. The recording goes on. */
+  since(fromUs: number, operations: readonly Operation[]): Omit<RunRecord, 'format' | 'header'> {
+    const nowUs = this.#nowUs();
+    const messages = this.#messages.since(fromUs, nowUs);
+    const cuts = this.#partitions.finish(nowUs).filter(({ toUs }) => toUs >= fromUs);
+    return {
+      lanes: this.#lanes,
+      messages,
+      spans: [...this.#spans.since(fromUs, nowUs), ...cuts].sort((a, b) => a.fromUs - b.fromUs),
+      marks: this.#marks.slice(this.#marks.findLastIndex(({ atUs }) => atUs < fromUs) + 1),
+      operations: this.#operations(operations, messages, nowUs).filter(({ endUs }) => endUs >= fromUs),
+    };
+  }
+
   /** Ends the record; the recorder must not be used any more. */
   finish(ending: Ending): RunRecord {
     const endUs = this.#nowUs();

@@ -40,7 +40,15 @@ export class SpanLog {
 
   /** All spans sorted by start. Open ones end now. */
   finish(nowUs: number): SpanRecord[] {
-    this.closeAll(nowUs, () => true);
-    return this.#spans.sort((a, b) => a.fromUs - b.fromUs || a.toUs - b.toUs);
+    return this.since(0, nowUs);
+  }
+
+  /** Like `finish`, without the spans that ended before `sinceUs`. */
+  since(sinceUs: number, nowUs: number): SpanRecord[] {
+    const spans = this.#spans.slice(this.#spans.findLastIndex(({ toUs }) => toUs < sinceUs) + 1);
+    for (const { lane, kind, fromUs, term, text } of this.#open.values()) {
+      if (fromUs < nowUs) spans.push({ lane, kind, fromUs, toUs: nowUs, term, text });
+    }
+    return spans.sort((a, b) => a.fromUs - b.fromUs || a.toUs - b.toUs);
   }
 }

@@ -6,6 +6,7 @@ import type { Address } from '../../src/io/network.ts';
 import { DEFAULTS } from '../../src/lsm/store_options.ts';
 import { DEFAULT_FLOW } from '../../src/raft/flow.ts';
 import { Node } from '../../src/server/node.ts';
+import type { CrashShapes } from '../env/disk.ts';
 import { SimCrash } from '../env/process.ts';
 import { simSecrets } from '../env/secrets.ts';
 import type { Probe } from '../report/probe.ts';
@@ -58,12 +59,12 @@ export class Lifecycle implements NodeControl {
   }
 
   /** Cuts a machine's power. Unsynced data may be lost. */
-  crash(machine: Machine): void {
+  crash(machine: Machine, shapes: CrashShapes = {}): void {
     this.#world.note('crash', machine.id);
     this.#world.crashes++;
     machine.node = null;
     machine.process.crash();
-    machine.disk.crash();
+    machine.disk.crash(shapes);
     this.#world.atlas.onEnded(machine.id);
   }
 
