@@ -15,6 +15,7 @@ export const {
   HistoryStream,
   ModelError,
   parseHistory,
+  parseModelHistory,
   runLab,
   runScenario,
   runSeed,

@@ -13,7 +13,7 @@ export {
 export { EmptyHistoryError } from './check/empty_history.ts';
 export { explain } from './check/explain.ts';
 export { History, type Operation } from './check/history.ts';
-export { formatHistory, HistoryFileError, parseHistory } from './check/history_file.ts';
+export { formatHistory, HistoryFileError, parseHistory, parseModelHistory } from './check/history_file.ts';
 export { checkLinearizability, formatOperations, type Verdict } from './check/linearizability.ts';
 export type { Call, Op, Result } from './check/model.ts';
 export {

@@ -1,5 +1,6 @@
 /** Checks a whole history for linearizability, one partition at a time, and finds the shortest failing prefix. */
 import { AliveValues } from './alive.ts';
+import { EmptyHistoryError } from './empty_history.ts';
 import { Machine } from './machine.ts';
 import { type Call, canFail } from './model.ts';
 import { type Partition, partition } from './partition.ts';
@@ -36,8 +37,18 @@ export const CHECK_DEFAULTS: CheckOptions = {
   isOver: () => false,
 };
 
-/** Checks a history. Two calls are concurrent even if one starts at the very time that the other returns. */
+/**
+ * Checks a history. Two calls are concurrent even if one starts at the very time that the other returns.
+ *
+ * @throws EmptyHistoryError if no call was answered.
+ */
 export function checkCalls(history: readonly Call[], options: CheckOptions = CHECK_DEFAULTS): Verdict {
+  if (!history.some(wasAnswered)) throw new EmptyHistoryError(history.length);
+  return checkPiece(history, options);
+}
+
+/** Like `checkCalls`, for callers that make sure in another way that something was tested. */
+export function checkPiece(history: readonly Call[], options: CheckOptions = CHECK_DEFAULTS): Verdict {
   let statesVisited = 0;
   let unfinished: readonly string[] | null = null;
   for (const part of partition(history.filter(tookEffect))) {
@@ -54,6 +65,11 @@ export function checkCalls(history: readonly Call[], options: CheckOptions = CHE
 /** False if the operation was refused. A failure counts as a refusal if the model cannot fail that kind of operation. */
 export function tookEffect({ op, result }: Call): boolean {
   return result.type !== 'fail' || canFail(op);
+}
+
+/** Whether the call succeeded, or failed in a way that says something about the store, as a cas does. */
+export function wasAnswered(call: Call): boolean {
+  return call.result.type !== 'unknown' && tookEffect(call);
 }
 
 function searchPart(

@@ -1,22 +1,28 @@
 /** `npm run sim -- check FILE`: is the history in a file linearizable? */
+import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
-import { EnvelopeError } from '../../src/base/errors.ts';
+import { EnvelopeError, toError } from '../../src/base/errors.ts';
 import { readBytes, UsageError } from '../cli/arguments.ts';
-import { checkCalls } from './check_calls.ts';
+import { checkCalls, wasAnswered } from './check_calls.ts';
+import { EmptyHistoryError } from './empty_history.ts';
 import { explain } from './explain.ts';
-import { parseHistory } from './history_file.ts';
-import type { Call } from './model.ts';
+import { parseModelHistory, readHistory } from './history_file.ts';
+import { checkModel, expectModel, type Model, ModelError } from './own_model.ts';
+import { formatModelCalls } from './own_model_explain.ts';
+import type { Order } from './problem.ts';
 
 const HELP = `Usage: npm run sim -- check FILE [options]
 
-Checks whether the history in a file is linearizable: JSON lines, one operation a line, as docs/histories.md says.
-With - for a file it reads standard input.
+Checks whether the history in a file is linearizable: JSON lines with one operation a line, or Jepsen's EDN or
+JSON, plain or gzip, as docs/histories.md says. With - for a file it reads standard input.
 
+  --model FILE       a module whose default export is your own model  (default: keys that hold strings)
   --timeout SECONDS  stop after so long      (default: none)
   --order ORDER      real-time, or program: operations of one process on what transactions and scans join take
                      effect in the order of their calls also where they overlap  (default real-time)
 
-Exit code: 0 linearizable, 1 not, 2 bad input or wrong usage, 3 not decided in time.
+Exit code: 0 linearizable, 1 not, 2 bad input, no operation that succeeded, or wrong usage, 3 not decided in time.
 `;
 
 /** The command's input, output and clock. */
@@ -32,8 +38,8 @@ export interface CheckSurroundings {
 const STATES_MAX = 20_000_000;
 const CELLS_MAX = 50_000_000;
 
-/** Error codes that mean the file cannot be read. */
-const FILE_ERRORS: readonly string[] = ['HISTORY', 'ENCODING'];
+/** Error codes that mean the file cannot be checked. */
+const FILE_ERRORS: readonly string[] = ['HISTORY', 'ENCODING', 'EMPTY_HISTORY'];
 
 const SURROUNDINGS: CheckSurroundings = {
   read: readBytes,
@@ -42,19 +48,24 @@ const SURROUNDINGS: CheckSurroundings = {
   nowMs: () => performance.now(),
 };
 
-export function checkCommand(args: readonly string[]): number {
+export function checkCommand(args: readonly string[]): number | Promise<number> {
   return checkWith(args, SURROUNDINGS);
 }
 
-/** @throws UsageError, or an error from reading the file. */
+/** Returns a promise only if it has to import a model. @throws UsageError, or an error from reading the file. */
 export function checkWith(
   args: readonly string[],
   { read, write, writeError, nowMs }: CheckSurroundings,
-): number {
+): number | Promise<number> {
   const { values, positionals } = parseArgs({
     args: [...args],
     allowPositionals: true,
-    options: { timeout: { type: 'string' }, order: { type: 'string' }, help: { type: 'boolean' } },
+    options: {
+      model: { type: 'string' },
+      timeout: { type: 'string' },
+      order: { type: 'string' },
+      help: { type: 'boolean' },
+    },
   });
   if (values.help === true) {
     write(HELP);
@@ -66,34 +77,86 @@ export function checkWith(
   if (order !== 'real-time' && order !== 'program')
     throw new UsageError('--order takes real-time or program');
   const until = nowMs() + seconds(values.timeout) * 1000;
-  let calls: readonly Call[];
-  try {
-    calls = parseHistory(read(file));
-  } catch (error) {
-    if (!(error instanceof EnvelopeError) || !FILE_ERRORS.includes(error.code)) throw error;
-    writeError(`${file}: ${error.message}\n`);
-    return 2;
-  }
-  // An empty history proves nothing, so it must not pass.
-  if (calls.length === 0) {
-    writeError(`${file}: holds no operation: there is nothing to check\n`);
-    return 2;
-  }
   const isOver = (): boolean => nowMs() > until;
+  const { model } = values;
+  const report = ({ code, text }: Outcome): number => {
+    write(text);
+    return code;
+  };
+  const refuse = (error: unknown): number => {
+    const isOfFile = error instanceof EnvelopeError && FILE_ERRORS.includes(error.code);
+    if (!isOfFile && !(error instanceof ModelError)) throw error;
+    writeError(`${isOfFile ? file : model}: ${error.message}\n`);
+    return 2;
+  };
+  if (model !== undefined) {
+    if (order === 'program') throw new UsageError('--order program works only with the built-in model');
+    return importModel(model)
+      .then((own) => report(checkOwn(own, read(file), isOver)))
+      .catch(refuse);
+  }
+  try {
+    return report(checkBuiltIn(read(file), order, isOver));
+  } catch (error) {
+    return refuse(error);
+  }
+}
+
+interface Outcome {
+  readonly code: number;
+  readonly text: string;
+}
+
+function checkBuiltIn(source: string | Uint8Array, order: Order, isOver: () => boolean): Outcome {
+  const { calls, count } = readHistory(source);
+  if (!calls.some(wasAnswered)) throw new EmptyHistoryError(count);
   const verdict = checkCalls(calls, { order, statesMax: STATES_MAX, cellsMax: CELLS_MAX, isOver });
   switch (verdict.type) {
     case 'linearizable':
-      write(`linearizable: ${calls.length} operations, ${verdict.statesVisited} states\n`);
-      return 0;
+      return { code: 0, text: `linearizable: ${count} operations, ${verdict.statesVisited} states\n` };
     case 'not linearizable': {
       const { reason, table } = explain(verdict, order);
-      write(`not linearizable\n${reason}\n\n${table}\n`);
-      return 1;
+      return { code: 1, text: `not linearizable\n${reason}\n\n${table}\n` };
     }
     case 'gave up':
-      write(`not decided: gave up on ${verdict.keys.join(', ')} after ${verdict.statesVisited} states\n`);
-      return 3;
+      return {
+        code: 3,
+        text: `not decided: gave up on ${verdict.keys.join(', ')} after ${verdict.statesVisited} states\n`,
+      };
   }
+}
+
+function checkOwn(model: Model, source: string | Uint8Array, isOver: () => boolean): Outcome {
+  const calls = parseModelHistory(source);
+  const verdict = checkModel(model, calls, { stepsMax: Number.POSITIVE_INFINITY, isOver });
+  switch (verdict.type) {
+    case 'linearizable':
+      return { code: 0, text: `linearizable: ${calls.length} operations\n` };
+    case 'not-linearizable':
+      return {
+        code: 1,
+        text: `not linearizable\n${verdict.message}\n\n${formatModelCalls(verdict.evidence, verdict.culprit)}\n`,
+      };
+    case 'undecided':
+      return { code: 3, text: `not decided: ${verdict.why}\n` };
+  }
+}
+
+/** @throws ModelError */
+async function importModel(file: string): Promise<Model> {
+  let exported: { default?: unknown };
+  try {
+    exported = await import(pathToFileURL(resolve(file)).href);
+  } catch (error) {
+    throw new ModelError(
+      `cannot be imported: ${toError(error).message.replace(/ imported from .*/, '')}`,
+      error,
+    );
+  }
+  if (exported.default === undefined)
+    throw new ModelError('has no default export: write export default { initial, step }');
+  expectModel(exported.default);
+  return exported.default;
 }
 
 /** @throws UsageError */

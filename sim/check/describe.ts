@@ -60,9 +60,9 @@ export function formatCalls(calls: readonly Call[], marked: Call | null): string
   const rows = [...calls]
     .sort((a, b) => a.call - b.call || a.id - b.id)
     .map((call) => [
-      String(call.call),
-      call.return === null ? 'unknown' : String(call.return),
-      String(call.process),
+      String((call.written ?? call).call),
+      call.return === null ? 'unknown' : String((call.written ?? call).return),
+      String((call.written ?? call).process),
       describeOp(call.op),
       [describeAnswer(call), call.id === marked?.id ? '<- cannot be placed' : ''].join(' ').trim(),
     ]);

@@ -52,7 +52,7 @@ export function duplicateField(json: string): string | null {
 }
 
 /** The position after the closing quote of the string that starts at `start`. */
-function endOfString(json: string, start: number): number {
+export function endOfString(json: string, start: number): number {
   let at = start + 1;
   while (json[at] !== '"') at += json[at] === '\\' ? 2 : 1;
   return at + 1;

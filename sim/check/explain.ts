@@ -31,8 +31,9 @@ const LIMITS: Limits = { statesMax: 20_000, cellsMax: 1_000_000, isOver: () => f
 
 export function explain({ keys, calls, offender }: Refutation, order: Order): Explanation {
   const name = keys.length === 1 ? `key ${keys[0]}` : `keys ${head(keys, KEYS_SHOWN_MAX).join(', ')}`;
-  const asked = `${describeOp(offender.op)} of process ${offender.process}`;
-  const when = `called at ${offender.call}, returned at ${offender.return}`;
+  const shown = offender.written ?? offender;
+  const asked = `${describeOp(offender.op)} of process ${shown.process}`;
+  const when = `called at ${shown.call}, returned at ${shown.return}`;
   const reason = `${name}: ${asked} (${when}) ${whyNot(keys, calls, offender, order)}`;
   return { reason, table: table(keys, calls, offender, order) };
 }

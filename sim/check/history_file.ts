@@ -1,31 +1,93 @@
 /**
- * Histories as text: JSON lines, one operation a line, in any order. `docs/histories.md` describes them.
+ * Reads history files, which `docs/histories.md` describes. Our own format is JSON lines, one operation a line, in any order:
  *
  *     {"process":0,"call":12,"return":15,"op":{"type":"write","key":"k","value":"1"},"result":{"type":"ok"}}
+ *
+ * The content alone tells the variants apart: gzip or not, UTF-8 or UTF-16, JSON or EDN, our operations or Jepsen's events.
  */
 import { utf8 } from '../../src/codec/bytes.ts';
 import { utf8Of } from '../../src/codec/text_encoding.ts';
-import { duplicateField } from './duplicate_field.ts';
+import { ednRecords, isEdn } from './edn.ts';
+import { parseExactJson } from './exact_json.ts';
 import { HistoryField, HistoryFileError } from './history_field.ts';
+import { unpacked } from './history_gzip.ts';
+import { parseOp, parseResult } from './history_ops.ts';
 import { recordsOf } from './history_records.ts';
-import type { Call, Guard, KeyOp, Op, Result, Value } from './model.ts';
+import { type Placed, placeSpans, type Span, writtenOf } from './history_times.ts';
+import { isJepsenEvent, jepsenOperations } from './jepsen_events.ts';
+import { translateJepsen } from './jepsen_registers.ts';
+import { compareExactly } from './long_number.ts';
+import type { Call, Op, Result } from './model.ts';
+import type { ModelCall } from './own_model_types.ts';
 
 export { HistoryFileError } from './history_field.ts';
+export { formatHistory } from './history_format.ts';
+
+/** An operation as it was read, for the built-in model or a user's. */
+type Entry<Body> = Placed & Body & { readonly process: number | string };
 
 /**
- * Also accepts unambiguous variants that other tools write: one JSON list instead of lines, UTF-16, numbers as strings, and
- * names in any letter case. Calls are numbered in file order.
+ * Reads a history for `checkCalls`. Calls are numbered in file order.
  *
- * @param source Pass bytes for a file that is too large for a string.
- * @throws HistoryFileError, or EnvelopeError `ENCODING` if the bytes are not valid text.
+ * @param source Pass bytes for a file that is packed, or too large for a string.
+ * @throws HistoryFileError, or EnvelopeError `ENCODING` if the bytes are not valid text or gzip.
  */
 export function parseHistory(source: string | Uint8Array): Call[] {
-  const calls: Call[] = [];
-  const bytes = typeof source === 'string' ? encode(source) : source;
-  for (const { line, text } of recordsOf(utf8Of(bytes))) {
-    calls.push(parseRecord(text, line, calls.length));
+  return readHistory(source).calls;
+}
+
+/** Like `parseHistory`. The count includes Jepsen's failed operations, which are not among the calls. */
+export function readHistory(source: string | Uint8Array): { calls: Call[]; count: number } {
+  const { isJepsen, records } = openHistory(source);
+  if (!isJepsen) {
+    const calls = callsOf(builtInEntries(records));
+    return { calls, count: calls.length };
   }
-  return calls;
+  const operations = jepsenOperations(records);
+  const entries = translateJepsen(operations).map(({ from, op, result }) => ({
+    process: from.process,
+    ...from.placed,
+    op,
+    result,
+  }));
+  return { calls: callsOf(entries), count: operations.length };
+}
+
+/**
+ * Reads a history for `checkModel`: operations and answers may be any values. One of Jepsen's becomes `{ type, value }`, with
+ * its `:f` and the `:value` of its invocation, and with `key` if it has a `:key`. The `:value` of its completion is the answer.
+ *
+ * @throws As `parseHistory`.
+ */
+export function parseModelHistory(source: string | Uint8Array): ModelCall[] {
+  const { isJepsen, records } = openHistory(source);
+  if (!isJepsen)
+    return entriesOf(records, (at) => ({ op: at.get('op').data(), result: anyResult(at.get('result')) }));
+  return jepsenOperations(records).map(({ process, f, outcome, invocation, completion, placed }) => {
+    const key = invocation.has('key') ? { key: invocation.get('key').data() } : {};
+    const op = { type: f, ...key, value: invocation.orNull('value').data() };
+    const result =
+      outcome === 'ok' ? { type: outcome, value: completion?.orNull('value').data() } : { type: outcome };
+    return { process, ...placed, op, result };
+  });
+}
+
+function anyResult(at: HistoryField): ModelCall['result'] {
+  const type = at.get('type').oneOf(['ok', 'fail', 'unknown'] as const);
+  return type === 'ok' && at.has('value') ? { type, value: at.get('value').data() } : { type };
+}
+
+function openHistory(source: string | Uint8Array): { isJepsen: boolean; records: Iterable<HistoryField> } {
+  const bytes = utf8Of(typeof source === 'string' ? encode(source) : unpacked(source));
+  const [first] = fieldsOf(bytes);
+  return { isJepsen: first !== undefined && isJepsenEvent(first), records: fieldsOf(bytes) };
+}
+
+function* fieldsOf(bytes: Uint8Array): Generator<HistoryField> {
+  if (isEdn(bytes)) for (const { line, value } of ednRecords(bytes)) yield new HistoryField(line, '', value);
+  else
+    for (const { line, text } of recordsOf(bytes))
+      yield new HistoryField(line, '', parseExactJson(text, line));
 }
 
 /** A lone surrogate has no UTF-8 encoding, so replacing it could merge two keys. */
@@ -36,162 +98,65 @@ function encode(text: string): Uint8Array {
   throw new HistoryFileError(line, '', 'holds half of a surrogate pair: write it as \\u and four digits');
 }
 
-/** One line a call, by time of invocation. */
-export function formatHistory(calls: readonly Call[]): string {
-  return [...calls]
-    .sort((a, b) => a.call - b.call || a.id - b.id)
-    .map((call) => `${formatCall(call)}\n`)
-    .join('');
-}
-
-function formatCall({ process, call, return: returned, op, result }: Call): string {
-  return JSON.stringify({ process, call, return: returned, op: withoutDefaults(op), result });
-}
-
-/** Omits fields that have their default value. */
-function withoutDefaults(op: Op): object {
-  if (op.type !== 'scan') return op;
-  const entries = Object.entries(op).filter(([name, value]) => name === 'prefix' || value !== null);
-  return Object.fromEntries(entries);
-}
-
-function parseRecord(text: string, line: number, id: number): Call {
-  let json: unknown;
-  try {
-    json = JSON.parse(text);
-  } catch (error) {
-    // V8's line numbers count within this record, not within the file.
-    const why = error instanceof Error ? error.message.replace(/ \(line .*\)$/, '') : String(error);
-    throw new HistoryFileError(line, '', `is not JSON: ${why}`);
+function builtInEntries(records: Iterable<HistoryField>): Entry<{ op: Op; result: Result }>[] {
+  const listsRead = new Map<string, HistoryField>();
+  const entries = entriesOf(records, (at) => {
+    const op = parseOp(at.get('op'));
+    const result = parseResult(at.get('result'), op);
+    const answer = op.type === 'read' && result.type === 'ok' ? at.get('result').get('value') : null;
+    if (op.type === 'read' && answer?.isList) listsRead.set(op.key, answer);
+    return { op, result };
+  });
+  for (const { op } of entries) {
+    if (op.type === 'append')
+      listsRead.get(op.key)?.fail('is a list, but append joins strings: give a model with --model');
   }
-  const twice = duplicateField(text);
-  if (twice !== null) throw new HistoryFileError(line, twice, 'is there twice');
-  const at = new HistoryField(line, '', json);
-  const process = at.get('process').integer();
-  const call = at.get('call').time();
-  const returned = at.get('return').timeOrNull();
-  if (returned !== null && returned < call) at.get('return').fail('is before the call');
-  const op = parseOp(at.get('op'));
-  const result = parseResult(at.get('result'), op);
-  if (returned === null && result.type !== 'unknown') {
-    at.get('return').fail(`is null, but the result is '${result.type}'`);
+  return entries;
+}
+
+/** Reads our own format. `parseBody` reads the operation and its result. */
+function entriesOf<Body extends { result: { type: string } }>(
+  records: Iterable<HistoryField>,
+  parseBody: (at: HistoryField) => Body,
+): Entry<Body>[] {
+  const read: (Span & { process: number | string; body: Body })[] = [];
+  for (const at of records) {
+    const process = at.get('process').process();
+    const call = at.get('call').time();
+    const returned = at.get('return').timeOrNull();
+    if (returned !== null && compareExactly(returned, call) < 0) at.get('return').fail('is before the call');
+    const body = parseBody(at);
+    const { type } = body.result;
+    if (returned === null && type !== 'unknown')
+      at.get('return').fail(`is null, but the result is '${type}'`);
+    // An operation of unknown outcome may take effect even after its error arrived, so drop its return time.
+    read.push({ process, call, return: type === 'unknown' ? null : returned, body });
   }
-  // An operation of unknown outcome may take effect even after its error arrived, so drop its return time.
-  return { id, process, call, return: result.type === 'unknown' ? null : returned, op, result };
+  return placeSpans(read).map((placed, at) => ({ process: read[at].process, ...placed, ...read[at].body }));
 }
 
-const KEY_OPS = [
-  'read',
-  'write',
-  'cas',
-  'append',
-  'delete',
-  'exists',
-  'increment',
-  'getset',
-  'set-if',
-] as const;
-const OPS = [...KEY_OPS, 'mget', 'scan', 'transaction'] as const;
-
-function parseOp(at: HistoryField): Op {
-  const type = at.get('type').oneOf(OPS);
-  switch (type) {
-    case 'mget':
-      return { type, keys: at.get('keys').list((one) => one.text()) };
-    case 'scan':
-      return {
-        type,
-        prefix: at.optional('prefix')?.text() ?? '',
-        from: at.optional('from')?.text() ?? null,
-        to: at.optional('to')?.text() ?? null,
-        limit: at.optional('limit')?.count() ?? null,
-      };
-    case 'transaction':
-      return {
-        type,
-        guards: at.optional('guards')?.list(parseGuard) ?? [],
-        steps: at.get('steps').list(parseKeyOp),
-      };
-    default:
-      return parseKeyOp(at);
-  }
-}
-
-function parseGuard(at: HistoryField): Guard {
-  return { key: at.get('key').text(), expected: at.get('expected').textOrNull() };
-}
-
-function parseKeyOp(at: HistoryField): KeyOp {
-  const type = at.get('type').oneOf(KEY_OPS);
-  const key = at.get('key').text();
-  switch (type) {
-    case 'read':
-    case 'delete':
-    case 'exists':
-      return { type, key };
-    case 'write':
-    case 'append':
-    case 'getset':
-      return { type, key, value: at.get('value').text() };
-    case 'cas':
-      return { type, key, expected: at.get('expected').textOrNull(), value: at.get('value').text() };
-    case 'increment':
-      return { type, key, by: at.optional('by')?.integer() ?? 1 };
-    case 'set-if': {
-      const when = at.get('when').oneOf(['absent', 'present'] as const);
-      return { type, key, value: at.get('value').text(), when };
-    }
-  }
-}
-
-function parseResult(at: HistoryField, op: Op): Result {
-  const type = at.get('type').oneOf(['ok', 'fail', 'unknown'] as const);
-  return type === 'ok' ? parseAnswer(at, op) : { type };
-}
-
-function parseAnswer(at: HistoryField, op: Op): Result {
-  const type = 'ok';
-  switch (op.type) {
-    case 'write':
-    case 'append':
-    case 'cas':
-    case 'set-if':
-      return { type };
-    case 'delete': {
-      const existed = at.optional('value');
-      return existed === null ? { type } : { type, value: existed.flag() };
-    }
-    case 'exists':
-      return { type, value: at.get('value').flag() };
-    case 'increment':
-      return { type, value: at.get('value').integer() };
-    case 'read':
-    case 'getset':
-      return { type, value: at.get('value').textOrNull() };
-    case 'mget': {
-      const value = at.get('value').list((one) => one.textOrNull());
-      if (value.length !== op.keys.length) at.get('value').fail('is not as long as the keys');
-      return { type, value };
-    }
-    case 'scan':
-      return { type, value: at.get('value').list(parseEntry) };
-    case 'transaction': {
-      // An MSET reports only that it was executed, without a result per step.
-      const answers = at.optional('value');
-      return answers === null ? { type } : { type, value: parseAnswers(answers, op.steps) };
-    }
-  }
-}
-
-function parseEntry(at: HistoryField): readonly [string, string] {
-  const [key, value, ...rest] = at.list((one) => one.text());
-  if (key === undefined || value === undefined || rest.length > 0)
-    return at.fail('is no pair of key and value');
-  return [key, value];
-}
-
-function parseAnswers(at: HistoryField, steps: readonly KeyOp[]): Value {
-  const answers = at.list((one) => one);
-  if (answers.length !== steps.length) at.fail('is not as long as the steps');
-  return answers.map((answer, step) => parseResult(answer, steps[step]));
+/** Gives each named process a number that no other process has. */
+function callsOf(entries: readonly Entry<{ op: Op; result: Result }>[]): Call[] {
+  const taken = new Set(entries.map(({ process }) => process));
+  const numbers = new Map<string, number>();
+  let free = 0;
+  const numberOf = (name: string): number => {
+    while (taken.has(free)) free++;
+    const number = numbers.get(name) ?? free++;
+    numbers.set(name, number);
+    return number;
+  };
+  return entries.map((entry, id) => {
+    const { process, written, op, result } = entry;
+    const call = {
+      id,
+      process: typeof process === 'number' ? process : numberOf(process),
+      call: entry.call,
+      return: entry.return,
+      op,
+      result,
+    };
+    if (written === undefined && typeof process === 'number') return call;
+    return { ...call, written: { process, ...(written ?? writtenOf(entry)) } };
+  });
 }

@@ -7,7 +7,8 @@
  * One client's operations on one key take effect in the order of their calls, even in a pipeline. The server promises that,
  * and it keeps the search small.
  */
-import { CHECK_DEFAULTS, checkCalls } from './check_calls.ts';
+import { CHECK_DEFAULTS, checkPiece, wasAnswered } from './check_calls.ts';
+import { EmptyHistoryError } from './empty_history.ts';
 import { explain } from './explain.ts';
 import type { Operation, OperationKind, Part } from './history.ts';
 import type { Call, KeyOp, Op, Result } from './model.ts';
@@ -31,17 +32,19 @@ export interface CheckOptions {
   readonly statesMax: number;
 }
 
-/** Operations that happen at equal times are concurrent. */
+/** Operations that happen at equal times are concurrent. @throws EmptyHistoryError if no operation was answered. */
 export function checkLinearizability(
   history: readonly Operation[],
   { statesMax }: CheckOptions = CHECK_DEFAULTS,
 ): Verdict {
+  if (!history.some((operation) => wasAnswered(toCall(operation))))
+    throw new EmptyHistoryError(history.length);
   return checkWithin(history, { statesMax });
 }
 
-/** Like `checkLinearizability`, with any of the search's limits. */
+/** Like `checkLinearizability`, with any of the search's limits. Accepts an empty history. */
 export function checkWithin(history: readonly Operation[], limits: Partial<Limits>): Verdict {
-  const verdict = checkCalls(history.flatMap(toCalls), { ...CHECK_DEFAULTS, ...limits, order: 'program' });
+  const verdict = checkPiece(history.flatMap(toCalls), { ...CHECK_DEFAULTS, ...limits, order: 'program' });
   switch (verdict.type) {
     case 'linearizable':
       return { ok: true, statesVisited: verdict.statesVisited };

@@ -74,6 +74,12 @@ export interface Call {
   readonly op: Op;
   /** `unknown` with a return time means that the call took effect, but its answer is unknown. */
   readonly result: Result;
+  /** What messages show, if `process` stands for a name, or if the times only keep their order. */
+  readonly written?: {
+    readonly process: number | string;
+    readonly call: string;
+    readonly return: string | null;
+  };
 }
 
 /** The store that operations run against. */

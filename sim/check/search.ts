@@ -65,6 +65,8 @@ const EXHAUSTED = -2;
 export const STEPS_PER_POLL = 1024;
 /** Limits how many operations of unknown outcome the search tries, as a multiple of `statesMax`. */
 const LINKS_PER_STATE = 32;
+/** Beyond so many states, `statesBefore` adds none that only operations of unknown outcome lead to. */
+const WATCHED_MAX = 100;
 
 export class Search {
   statesVisited = 0;
@@ -196,7 +198,20 @@ export class Search {
 
   #watch(state: number): void {
     if (this.#isTaken(this.#watched)) return;
-    if (this.#problem.steps[this.#watched].call <= this.#firstReturn()) this.#watchedStates.add(state);
+    const { steps, classes, machine } = this.#problem;
+    const bound = this.#firstReturn();
+    if (steps[this.#watched].call > bound) return;
+    this.#watchedStates.add(state);
+    // The search skips operations of unknown outcome that do not help the step, but a reader expects their states too.
+    for (const at of steps[this.#watched].heeds) {
+      const { calls, action } = classes[at];
+      if (this.#used[at] >= calls.length || calls[this.#used[at]] > bound) continue;
+      const next = machine.step(state, action);
+      if (this.#watchedStates.has(next) || this.#watchedStates.size >= WATCHED_MAX) continue;
+      this.#used[at]++;
+      this.#watch(next);
+      this.#used[at]--;
+    }
   }
 
   /** Backtracks from the current configuration, which has no choices left. */

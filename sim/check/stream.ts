@@ -8,7 +8,8 @@
  * Program order across keys is checked only from the moment that an operation joins them. Use `declare` to join them
  * earlier.
  */
-import { tookEffect } from './check_calls.ts';
+import { tookEffect, wasAnswered } from './check_calls.ts';
+import { EmptyHistoryError } from './empty_history.ts';
 import { type Call, isInRange, isObserver, keysAnswered, keysOf, type Op } from './model.ts';
 import { type PartOptions, StreamPart } from './stream_part.ts';
 
@@ -35,6 +36,8 @@ export class HistoryStream {
   readonly #parts = new Map<string, StreamPart>();
   /** The scanned ranges, by name. */
   readonly #ranges = new Map<string, Scan>();
+  #addedCount = 0;
+  #isAnyAnswered = false;
 
   constructor(options: PartOptions) {
     this.#options = options;
@@ -54,6 +57,8 @@ export class HistoryStream {
 
   /** Adds an operation that returned or was abandoned. It must not have returned before the last `advance`. */
   add(call: Call): void {
+    this.#addedCount++;
+    this.#isAnyAnswered ||= wasAnswered(call);
     if (!tookEffect(call)) return;
     const part = this.#partOf(this.#namesOf(call.op, keysAnswered(call.op, call.result)));
     // A read of unknown outcome constrains nothing.
@@ -104,8 +109,14 @@ export class HistoryStream {
     return LINEARIZABLE;
   }
 
-  /** Checks the remaining operations at the end of the history. */
+  /** Checks the remaining operations at the end of the history. @throws EmptyHistoryError if none was ever answered. */
   finish(): StreamVerdict {
+    if (!this.#isAnyAnswered) throw new EmptyHistoryError(this.#addedCount);
+    return this.finishPiece();
+  }
+
+  /** Like `finish`, for callers that make sure in another way that something was tested. */
+  finishPiece(): StreamVerdict {
     for (const part of this.#distinct()) {
       const outcome = part.finish(this.#options);
       if (outcome !== 'found') return verdictOf(part, outcome);

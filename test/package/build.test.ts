@@ -100,6 +100,13 @@ describe('the installed package', () => {
     expect(consumer.run('history.js', told)).toBe('linearizable\n');
   });
 
+  it('checks against an own model as docs/models.md says', () => {
+    const page = readFileSync(join(ROOT, 'docs/models.md'), 'utf8');
+    consumer.run('queue.mjs', /```js\n(\/\/ queue\.mjs.*?)```/s.exec(page)?.[1] ?? '');
+    const program = /```js\n(import .*?)```/s.exec(page)?.[1] ?? '';
+    expect(consumer.run('own_model.mjs', program)).toBe('not-linearizable\n');
+  });
+
   it('works as a Level database when abstract-level is installed', () => {
     consumer.install('abstract-level');
     const printed = consumer.run(

@@ -156,7 +156,7 @@ export class HistoryWatch {
       else if (fate !== null) this.#stream.settle(openCall(operation), Math.max(fate, operation.invokedAt));
     }
     this.#open.clear();
-    return this.#stream.finish();
+    return this.#stream.finishPiece();
   }
 
   /** Describes a write that took effect although it was refused or assumed lost, or returns null. */

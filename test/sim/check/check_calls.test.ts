@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { CHECK_DEFAULTS, checkCalls, type Verdict } from '../../../sim/check/check_calls.ts';
+import { CHECK_DEFAULTS, checkCalls, checkPiece, type Verdict } from '../../../sim/check/check_calls.ts';
 import type { Call, Op } from '../../../sim/check/model.ts';
 import type { Order } from '../../../sim/check/problem.ts';
 import { runs } from '../../long.ts';
@@ -17,7 +17,7 @@ function agreesWithEveryOrder(histories: fc.Arbitrary<Call[]>, order: Order): vo
       const expected = someOrderExplains(calls, order);
       if (expected) confirmed++;
       else refuted++;
-      const verdict = checkCalls(calls, { ...CHECK_DEFAULTS, order });
+      const verdict = checkPiece(calls, { ...CHECK_DEFAULTS, order });
       expect(verdict.type).toBe(expected ? 'linearizable' : 'not linearizable');
       if (verdict.type === 'not linearizable') expectSmallest(verdict, order);
     }),

@@ -28,7 +28,7 @@ function check(
   args: readonly string[],
   text: string,
   clock: () => number = () => 0,
-): [number, string, string] {
+): [unknown, string, string] {
   let output = '';
   let errors = '';
   const code = checkWith(args, {

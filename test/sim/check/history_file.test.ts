@@ -72,20 +72,16 @@ describe('history files', () => {
   it('are refused with an error that names the line and the field', () => {
     expect(refusal(`${line()}\n{"process":0,`)).toMatch(/^line 2: is not JSON: ./);
     expect(refusal('5')).toBe('line 1: is not an object: 5');
-    expect(refusal(line({ process: 'p' }))).toBe(
-      'line 1: process is not a whole number within +-(2^53 - 1): "p"',
-    );
+    expect(refusal(line({ process: 1.5 }))).toBe('line 1: process is neither a whole number nor a name: 1.5');
     expect(refusal(line({ call: undefined }))).toBe('line 1: call is missing');
-    expect(refusal(line({ call: 2 ** 60 }))).toBe(
-      'line 1: call is not a number within +-(2^53 - 1): 1152921504606847000',
-    );
+    expect(refusal(line().replace('12', '1e999'))).toBe('line 1: call has too many digits: Infinity');
     expect(refusal(line({ return: undefined }))).toBe('line 1: return is missing');
     expect(refusal(line({ return: 11 }))).toBe('line 1: return is before the call');
     expect(refusal(line({ return: null }))).toBe("line 1: return is null, but the result is 'ok'");
     expect(refusal(line({ op: { type: 'wriet', key: 'k' } }))).toMatch(
       /^line 1: op.type is not one of read, write,/,
     );
-    expect(refusal(line({ op: { type: 'write', key: 'k', value: 1 } }))).toBe(
+    expect(refusal(line({ op: { type: 'append', key: 'k', value: 1 } }))).toBe(
       'line 1: op.value is not a string: 1',
     );
     expect(refusal(line({ op: { type: 'cas', key: 'k', value: '1' } }))).toBe(
@@ -95,7 +91,6 @@ describe('history files', () => {
       'line 1: result.type is not one of ok, fail, unknown: "done"',
     );
     expect(refusal(readLine(undefined))).toBe('line 1: result.value is missing');
-    expect(refusal(readLine(7))).toBe('line 1: result.value is neither a string nor null: 7');
   });
 
   it('may start with one byte order mark, but not two', () => {
@@ -144,20 +139,16 @@ describe('history files', () => {
   });
 
   it('are refused with the name of the invalid field, for every field', () => {
-    const junk = [undefined, null, true, 1.5, 'x', [], {}, 2 ** 60];
+    const junk = [undefined, null, true, 1.5, 'x', [], {}];
     const wrong: [string, (value: unknown) => string, unknown[]][] = [
-      ['process', (process) => line({ process }), junk],
+      ['process', (process) => line({ process }), [...junk.filter((one) => one !== 'x'), ' ']],
       ['call', (call) => line({ call }), junk.filter((one) => one !== 1.5)],
       ['return', (value) => line({ return: value }), junk.filter((one) => one !== 1.5)],
       ['op', (op) => line({ op }), junk],
       ['result', (result) => line({ result }), junk],
       ['op.type', (type) => line({ op: { type, key: 'k', value: '' } }), junk],
-      ['op.key', (key) => line({ op: { type: 'write', key, value: '' } }), junk.filter((one) => one !== 'x')],
-      [
-        'op.value',
-        (value) => line({ op: { type: 'write', key: 'k', value } }),
-        junk.filter((one) => one !== 'x'),
-      ],
+      ['op.key', (key) => line({ op: { type: 'write', key, value: '' } }), [undefined, null]],
+      ['op.value', (value) => line({ op: { type: 'write', key: 'k', value } }), [undefined, null]],
       ['result.type', (type) => line({ result: { type } }), junk],
     ];
     for (const [field, make, values] of wrong) {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Operation } from '../../../sim/check/history.ts';
-import { checkLinearizability, formatOperations } from '../../../sim/check/linearizability.ts';
+import { checkLinearizability, checkWithin, formatOperations } from '../../../sim/check/linearizability.ts';
 import { runs } from '../../long.ts';
 
 /** `[client, kind, argument or result, invoked, returned]`. `returned` is null if the outcome is unknown. */
@@ -21,7 +21,6 @@ function history(rows: readonly Row[]): Operation[] {
 }
 
 const accepted: Readonly<Record<string, readonly Row[]>> = {
-  'nothing at all': [],
   'a read of what was written': [
     [1, 'set', 'a', 0, 1],
     [2, 'get', 'a', 2, 3],
@@ -121,7 +120,7 @@ describe('linearizability', () => {
         const expected = someOrderExplains(operations, null, new Set());
         if (expected) confirmed++;
         else refuted++;
-        expect(checkLinearizability(operations).ok).toBe(expected);
+        expect(checkWithin(operations, {}).ok).toBe(expected);
       }),
       { numRuns: runs(3000) },
     );
@@ -133,7 +132,7 @@ describe('linearizability', () => {
     fc.assert(
       fc.property(fc.array(fc.nat(1000), { minLength: 60, maxLength: 200 }), (draws) => {
         const { operations, values } = atomicRun(draws);
-        expect(checkLinearizability(operations).ok).toBe(true);
+        expect(checkWithin(operations, {}).ok).toBe(true);
         const reads = operations.filter(({ kind, returnedAt }) => kind === 'get' && returnedAt !== null);
         const victim = reads[reads.length - 1];
         if (victim === undefined) return;

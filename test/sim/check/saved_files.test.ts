@@ -5,9 +5,11 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { checkCommand, checkWith } from '../../../sim/check/command.ts';
 import { parseHistory } from '../../../sim/check/history_file.ts';
+import { unpacked } from '../../../sim/check/history_gzip.ts';
 import { readInput } from '../../../sim/cli/arguments.ts';
 
 const WRITE = { process: 0, call: 0, return: 4, op: { type: 'write', key: 'k', value: '1 é ☃ 🗝' } };
@@ -28,7 +30,7 @@ function utf16(text: string, order: 'little' | 'big'): Uint8Array {
 }
 
 /** The exit code, and the first line of what was written. */
-function check(source: string | Uint8Array): [number, string] {
+function check(source: string | Uint8Array): [unknown, string] {
   let output = '';
   const write = (text: string): void => {
     output += text;
@@ -44,6 +46,9 @@ describe('sim check of a saved history', () => {
     ['as UTF-16, little endian', (calls) => utf16(`\ufeff${lines(calls)}`, 'little')],
     ['as UTF-16, big endian', (calls) => utf16(`\ufeff${lines(calls)}`, 'big')],
     ['as UTF-16 without a mark', (calls) => utf16(lines(calls), 'little')],
+    ['as gzip', (calls) => gzipSync(lines(calls))],
+    ['as gzip of UTF-16', (calls) => gzipSync(utf16(lines(calls), 'big'))],
+    ['as several members of gzip', (calls) => Buffer.concat(calls.map((call) => gzipSync(lines([call]))))],
     ['with CRLF', (calls) => lines(calls, '\r\n')],
     ['with CR alone', (calls) => lines(calls, '\r')],
     ['with blank lines', (calls) => `\n  \r\n${lines(calls, '\n\t\n')}\n`],
@@ -70,7 +75,7 @@ describe('sim check of a saved history', () => {
 
   it('rejects a file without operations', () => {
     for (const empty of ['', '\n \r\n', '\ufeff', '[]', utf16('\ufeff\r\n', 'little')]) {
-      expect(check(empty)).toEqual([2, 'f: holds no operation: there is nothing to check']);
+      expect(check(empty)).toEqual([2, 'f: the history holds no operation: there is nothing to check']);
     }
   });
 
@@ -79,19 +84,13 @@ describe('sim check of a saved history', () => {
     const list = JSON.stringify(GOOD, null, 1);
     const cases: readonly (readonly [string | Uint8Array, string | RegExp])[] = [
       [changed('"call":5', '"call":"1.234"'), 'f: line 2: call is text that may mean 1234 or 1.234: "1.234"'],
-      [changed('"call":5', '"call":"5 ms"'), 'f: line 2: call is not a number within +-(2^53 - 1): "5 ms"'],
-      [
-        changed('"call":5', '"call":"12345678901234567890"'),
-        /^f: line 2: call is not a number within .*: "12345678901234567890"$/,
-      ],
+      [changed('"call":5', '"call":"5 ms"'), 'f: line 2: call is not a number: "5 ms"'],
+      [changed('"call":5', '"call":"12345678901234567890"'), 'f: line 2: return is before the call'],
       [changed('"call":5', '"Call":5,"CALL":6'), 'f: line 2: call is there twice'],
       [changed('"read"', '"raed"'), /^f: line 2: op.type is not one of read, write, .*: "raed"$/],
       [changed('"call":5', "'call':5"), /^f: line 2: is not JSON: .*position 13/],
       ['```json\n', /^f: line 1: is not JSON: .*`/],
-      [
-        list.replace('"call": 5', '"call": true'),
-        'f: line 15: call is not a number within +-(2^53 - 1): true',
-      ],
+      [list.replace('"call": 5', '"call": true'), 'f: line 15: call is not a number: true'],
       [list.slice(0, -20), 'f: line 15: the list has no end'],
       [`${list} 5`, /^f: line \d+: something stands behind the end of the list$/],
       [
@@ -106,6 +105,26 @@ describe('sim check of a saved history', () => {
       else expect(output).toMatch(message);
       expect(code).toBe(2);
     }
+  });
+
+  it('names what is wrong with a packed file', () => {
+    const packed = gzipSync(lines(GOOD));
+    for (let length = 2; length < packed.length; length++) {
+      expect(check(packed.subarray(0, length))).toEqual([
+        2,
+        'f: is gzip, but is cut off: copy or pack it again',
+      ]);
+    }
+    const flipped = packed.map((byte, at) => (at === packed.length - 6 ? byte ^ 1 : byte));
+    expect(check(flipped)).toEqual([2, 'f: is gzip, but is damaged: incorrect data check']);
+    expect(check(Buffer.concat([packed, Buffer.alloc(9)]))[0]).toBe(0);
+    expect(check(Buffer.concat([packed, Buffer.from(`\0${lines(BAD)}`)]))[1]).toMatch(
+      'other data after its gzip',
+    );
+    expect(check(Buffer.concat([packed, Buffer.from(lines(BAD))]))[0]).toBe(2);
+    expect(check(Buffer.from('PK\x03\x04'))).toEqual([2, 'f: is packed with zip: unpack it, or use gzip']);
+    expect(unpacked(gzipSync(Buffer.alloc(2 ** 20)), 1)).toHaveLength(2 ** 20);
+    expect(() => unpacked(gzipSync(Buffer.alloc(2 ** 20 + 1)), 1)).toThrow('more than the limit of 1 MiB');
   });
 
   it('does not confuse two different lone surrogates', () => {

@@ -1,7 +1,7 @@
 /** Checking a history piece by piece gives the same verdict as checking it whole. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { CHECK_DEFAULTS, checkCalls } from '../../../sim/check/check_calls.ts';
+import { CHECK_DEFAULTS, checkPiece } from '../../../sim/check/check_calls.ts';
 import { type Call, keysOf, type Op, type Result } from '../../../sim/check/model.ts';
 import { HistoryStream, type StreamVerdict } from '../../../sim/check/stream.ts';
 import { runs } from '../../long.ts';
@@ -30,7 +30,7 @@ function inPieces(
     if (verdict.type !== 'linearizable') return { verdict, peak };
     peak = Math.max(peak, stream.size);
   }
-  return { verdict: stream.finish(), peak };
+  return { verdict: stream.finishPiece(), peak };
 }
 
 function at(id: number, process: number, call: number, end: number, op: Op, result: Result): Call {
@@ -49,7 +49,7 @@ describe('the incremental check', () => {
           fc.oneof(smallHistories(12), smallHistories(10, DOUBTFUL)),
           fc.integer({ min: 1, max: 4 }),
           (history, pieceMin) => {
-            const whole = checkCalls(history, { ...CHECK_DEFAULTS, order });
+            const whole = checkPiece(history, { ...CHECK_DEFAULTS, order });
             const pieces = inPieces(history, order, pieceMin, order === 'program');
             expect(pieces.verdict.type).toBe(whole.type);
           },
@@ -86,7 +86,7 @@ describe('the incremental check', () => {
       at(3, 2, 0, 1, mget, { type: 'ok', value: ['1'] }),
       at(4, 2, 0, 0, scanOf('z'), { type: 'ok', value: [] }),
     ];
-    expect(checkCalls(history, { ...CHECK_DEFAULTS, order: 'program' }).type).toBe('linearizable');
+    expect(checkPiece(history, { ...CHECK_DEFAULTS, order: 'program' }).type).toBe('linearizable');
     expect(inPieces(history, 'program', 1, true).verdict.type).toBe('linearizable');
   });
 

@@ -1,0 +1,139 @@
+/**
+ * Pairs the events of a Jepsen history into operations. A process has one operation in flight: its `:invoke` is followed by
+ * `:ok`, by `:fail` (no effect), by `:info` (unknown outcome), or by nothing.
+ *
+ * As in Knossos, the order of the events is the order of the file, and `:time` is only shown. But if the times run backwards
+ * and no `:index` confirms the file's order, as in the joined logs of several clients, the times decide.
+ */
+import type { HistoryField } from './history_field.ts';
+import { type Placed, placeSpans, type Span, type Time, writtenOf } from './history_times.ts';
+import { compareExactly, nearestDouble } from './long_number.ts';
+
+export interface JepsenOperation {
+  readonly process: number | string;
+  /** The name of the function, without its colon. */
+  readonly f: string;
+  readonly outcome: 'ok' | 'fail' | 'unknown';
+  readonly invocation: HistoryField;
+  /** Null unless the outcome is `ok`. */
+  readonly completion: HistoryField | null;
+  readonly placed: Placed;
+}
+
+interface JepsenEvent {
+  readonly at: HistoryField;
+  readonly type: 'invoke' | 'ok' | 'fail' | 'info';
+  readonly process: number | string;
+  /** Its `:index`, or else its position in the file. */
+  readonly index: number;
+  readonly isIndexed: boolean;
+  readonly time: Time | null;
+}
+
+interface Pair {
+  readonly start: JepsenEvent;
+  end: JepsenEvent | null;
+}
+
+/** Whether a file's first record is an event of Jepsen's, rather than an operation of our own format. */
+export function isJepsenEvent(record: HistoryField): boolean {
+  return !record.has('op') && !record.has('call') && record.has('type');
+}
+
+/** In the order of their invocations. @throws HistoryFileError */
+export function jepsenOperations(records: Iterable<HistoryField>): JepsenOperation[] {
+  const events = clientEvents(records);
+  const pairs = pairsOf(events);
+  const placed = placePairs(events, pairs);
+  return pairs.map(({ start, end }, at) => ({
+    process: start.process,
+    f: functionOf(start),
+    outcome: end?.type === 'ok' || end?.type === 'fail' ? end.type : 'unknown',
+    invocation: start.at,
+    completion: end?.type === 'ok' ? end.at : null,
+    placed: placed[at],
+  }));
+}
+
+function clientEvents(records: Iterable<HistoryField>): JepsenEvent[] {
+  const events: JepsenEvent[] = [];
+  let position = -1;
+  let lastIndex = -1;
+  for (const at of records) {
+    position++;
+    const process = at.get('process').process();
+    if (typeof process === 'string' && /^\s*:?nemesis\s*$/i.test(process)) continue;
+    const type = at.get('type').oneOf(['invoke', 'ok', 'fail', 'info'] as const);
+    // Jepsen writes -1 for an index or a time that it does not know.
+    const index = at.optional('index')?.integer() ?? -1;
+    const time = at.optional('time')?.time() ?? -1;
+    if (index >= 0 && index <= lastIndex) {
+      at.get('index').fail(`is ${index} after ${lastIndex}: the file must hold one history, in its order`);
+    }
+    lastIndex = Math.max(lastIndex, index);
+    const isIndexed = index >= 0;
+    events.push({
+      at,
+      type,
+      process,
+      index: isIndexed ? index : position,
+      isIndexed,
+      time: nearestDouble(time) === -1 ? null : time,
+    });
+  }
+  // Indexes and positions must not be mixed.
+  if (events.every(({ isIndexed }) => isIndexed) || lastIndex < 0) return events;
+  return events.map((event, index) => ({ ...event, index }));
+}
+
+function pairsOf(events: readonly JepsenEvent[]): Pair[] {
+  const pairs: Pair[] = [];
+  const inFlight = new Map<number | string, Pair>();
+  for (const event of events) {
+    const { at, type, process } = event;
+    const pair = inFlight.get(process);
+    if (type === 'invoke') {
+      if (pair !== undefined)
+        at.fail(`process ${process} invokes while its operation of line ${pair.start.at.line} is in flight`);
+      const started = { start: event, end: null };
+      pairs.push(started);
+      inFlight.set(process, started);
+    } else if (pair !== undefined) {
+      if (at.has('f') && functionOf(event) !== functionOf(pair.start)) {
+        at.fail(
+          `process ${process} completes :${functionOf(event)}, but invoked :${functionOf(pair.start)} in line ${pair.start.at.line}`,
+        );
+      }
+      pair.end = event;
+      inFlight.delete(process);
+    } else if (type !== 'info') at.fail(`process ${process} completes an operation that it did not invoke`);
+  }
+  return pairs;
+}
+
+/** Elle's histories of transactions may leave out `:f`. */
+function functionOf({ at }: JepsenEvent): string {
+  return at.optional('f')?.text() ?? 'txn';
+}
+
+function placePairs(events: readonly JepsenEvent[], pairs: readonly Pair[]): Placed[] {
+  const spansBy = <T extends Time>(timeOf: (event: JepsenEvent) => T): { call: T; return: T | null }[] =>
+    pairs.map(({ start, end }) => ({
+      call: timeOf(start),
+      return: end === null || end.type === 'info' ? null : timeOf(end),
+    }));
+  const byIndex = spansBy(({ index }) => index);
+  const times = events.flatMap(({ time }) => time ?? []);
+  if (times.length < events.length) return byIndex;
+  const byTime: Span[] = spansBy(({ time }) => time ?? 0);
+  const steps = times.slice(1).map((time, at) => compareExactly(time, times[at]));
+  // Messages show the times only if these say the same as the order of the file.
+  if (steps.every((step) => step > 0))
+    return byIndex.map((span, at) => ({ ...span, written: writtenOf(byTime[at]) }));
+  if (steps.every((step) => step >= 0) || events.every(({ isIndexed }) => isIndexed)) return byIndex;
+  for (const [at, span] of byTime.entries()) {
+    if (span.return !== null && compareExactly(span.return, span.call) < 0)
+      pairs[at].end?.at.get('time').fail('is before the invocation');
+  }
+  return placeSpans(byTime);
+}

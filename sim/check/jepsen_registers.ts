@@ -1,0 +1,159 @@
+/**
+ * Translates Jepsen's operations for the built-in model: `:read`, `:write` and `:cas` on one register or on independent ones,
+ * and `:txn` with the micro-operations `:r`, `:w` and `:append`.
+ *
+ * A list that is appended to becomes a text in which a comma ends each element, so equal texts mean equal lists.
+ */
+import type { HistoryField } from './history_field.ts';
+import type { JepsenOperation } from './jepsen_events.ts';
+import type { KeyOp, Op, Result } from './model.ts';
+
+export interface Translated {
+  readonly from: JepsenOperation;
+  readonly op: Op;
+  readonly result: Result;
+}
+
+/** The key of a history with a single register. */
+const ONLY_KEY = 'register';
+const FUNCTIONS: readonly string[] = ['read', 'write', 'cas', 'txn'];
+const OK: Result = { type: 'ok' };
+const UNKNOWN: Result = { type: 'unknown' };
+
+/**
+ * Leaves out failed operations. Jepsen's `:fail` says only that nothing happened, while our failed cas also says that the
+ * value differed.
+ *
+ * @throws HistoryFileError
+ */
+export function translateJepsen(operations: readonly JepsenOperation[]): Translated[] {
+  const other = operations.find(({ f }) => !FUNCTIONS.includes(f));
+  other?.invocation.fail(
+    `the built-in model has :read, :write, :cas and :txn, but no :${other.f}: give a model with --model`,
+  );
+  const isIndependent = hasTuples(
+    operations.filter(({ f, invocation }) => f !== 'txn' && !invocation.has('key')),
+  );
+  const isList = listKeys(operations.filter(({ f }) => f === 'txn'));
+  return operations
+    .filter(({ outcome }) => outcome !== 'fail')
+    .map((from) => (from.f === 'txn' ? transactionOf(from, isList) : registerOf(from, isIndependent)));
+}
+
+/** Whether values are the `[key value]` tuples of jepsen.independent. They are printed like any other pair. */
+function hasTuples(operations: readonly JepsenOperation[]): boolean {
+  const showsKey = ({ f, invocation }: JepsenOperation): boolean => {
+    const [first, second] = invocation.orNull('value').pair() ?? [];
+    if (first === undefined || second === undefined) return false;
+    return f === 'read'
+      ? second.isNull
+      : f === 'cas' && !first.isNull && !first.isList && second.pair() !== null;
+  };
+  if (operations.some(showsKey)) return true;
+  const writes = operations.filter(({ f }) => f === 'write');
+  const read = operations.find(({ f, completion }) => f === 'read' && completion?.orNull('value').pair());
+  if (
+    read !== undefined &&
+    writes.length > 0 &&
+    writes.every(({ invocation }) => invocation.orNull('value').pair())
+  ) {
+    read.invocation.fail(
+      'pairs may be [key value] tuples or the values of one register: invoke reads with [key nil], or give each operation a :key',
+    );
+  }
+  return false;
+}
+
+function registerOf(from: JepsenOperation, isIndependent: boolean): Translated {
+  const { f, invocation, completion } = from;
+  const ownKey = invocation.optional('key')?.stored();
+  const split = (value: HistoryField): [key: string, value: HistoryField] => {
+    if (ownKey !== undefined || !isIndependent) return [ownKey ?? ONLY_KEY, value];
+    const [key, inner] = value.pair() ?? value.refuse('is no [key value] tuple, as the other values are');
+    return [key.stored(), inner];
+  };
+  const [key, asked] = split(invocation.orNull('value'));
+  const echo = f === 'read' ? completion?.get('value') : completion?.optional('value');
+  const [answeredKey, answered] = echo === undefined || echo === null ? [key, asked] : split(echo);
+  if (answeredKey !== key) echo?.refuse(`has another key than its invocation in line ${invocation.line}`);
+  if (f === 'read') {
+    return {
+      from,
+      op: { type: 'read', key },
+      result: completion === null ? UNKNOWN : { type: 'ok', value: answered.storedOrNull() },
+    };
+  }
+  if (!asked.isNull && !answered.isNull && asked.stored() !== answered.stored()) {
+    answered.refuse(`differs from that of its invocation in line ${invocation.line}`);
+  }
+  const value = asked.isNull ? answered : asked;
+  return {
+    from,
+    op: f === 'write' ? writeOf(key, value) : casOf(key, value),
+    result: completion === null ? UNKNOWN : OK,
+  };
+}
+
+function writeOf(key: string, value: HistoryField): KeyOp {
+  return value.isNull ? { type: 'delete', key } : { type: 'write', key, value: value.stored() };
+}
+
+function casOf(key: string, values: HistoryField): Op {
+  const [old, value] = values.pair() ?? values.refuse('is no pair of the old and the new value');
+  const expected = old.storedOrNull();
+  if (!value.isNull) return { type: 'cas', key, expected, value: value.stored() };
+  return { type: 'transaction', guards: [{ key, expected }], steps: [{ type: 'delete', key }] };
+}
+
+interface MicroOperation {
+  readonly type: 'read' | 'write' | 'append';
+  readonly key: string;
+  readonly value: HistoryField;
+}
+
+const MICRO_TYPES = { r: 'read', read: 'read', w: 'write', write: 'write', append: 'append' } as const;
+
+function microOperationsOf({ invocation, completion }: JepsenOperation): MicroOperation[] {
+  return (completion ?? invocation).get('value').list((at) => {
+    const parts = at.isList ? at.list((one) => one) : [];
+    if (parts.length !== 3) at.refuse('is no micro-operation [f key value]');
+    const [f, key, value] = parts;
+    return {
+      type: MICRO_TYPES[f.oneOf(['r', 'w', 'append', 'read', 'write'] as const)],
+      key: key.stored(),
+      value,
+    };
+  });
+}
+
+/** In a history with appends, every key that is never written holds a list. */
+function listKeys(transactions: readonly JepsenOperation[]): (key: string) => boolean {
+  const steps = transactions.flatMap(microOperationsOf);
+  const written = new Set(steps.filter(({ type }) => type === 'write').map(({ key }) => key));
+  const appends = steps.filter(({ type }) => type === 'append');
+  const mixed = appends.find(({ key }) => written.has(key));
+  mixed?.value.fail(`is appended to the key ${mixed.key}, which is also written: give a model with --model`);
+  return (key) => appends.length > 0 && !written.has(key);
+}
+
+function transactionOf(from: JepsenOperation, isList: (key: string) => boolean): Translated {
+  const micro = microOperationsOf(from);
+  const steps = micro.map(({ type, key, value }): KeyOp => {
+    if (type === 'read') return { type, key };
+    return type === 'write' ? writeOf(key, value) : { type, key, value: elementOf(value) };
+  });
+  const op: Op = { type: 'transaction', guards: [], steps };
+  if (from.completion === null) return { from, op, result: UNKNOWN };
+  const answers = micro.map(({ type, key, value }): Result => {
+    if (type !== 'read') return OK;
+    if (value.isNull || !isList(key)) return { type: 'ok', value: value.storedOrNull() };
+    // An empty list is a key that nothing was appended to.
+    return { type: 'ok', value: value.list(elementOf).join('') || null };
+  });
+  return { from, op, result: { type: 'ok', value: answers } };
+}
+
+function elementOf(at: HistoryField): string {
+  const text = at.stored();
+  return `${/^[\w.-]+$/.test(text) ? text : JSON.stringify(text)},`;
+}
