@@ -28,6 +28,10 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
     what: 'play a saved scenario',
     load: async () => (await import('./replay.ts')).replayCommand,
   },
+  play: {
+    what: 'replay a link of the playground',
+    load: async () => (await import('../playground/play_command.ts')).playCommand,
+  },
   model: {
     what: 'check the consensus core in every order of events, within bounds',
     load: async () => (await import('./model.ts')).modelCommand,

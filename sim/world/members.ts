@@ -283,10 +283,10 @@ function describeConfiguration({ voters, outgoing, learners }: Configuration): s
   return `{${voters.join(' ')}${from}${learning}}`;
 }
 
-function addressOf(id: number): string {
+export function addressOf(id: number): string {
   return `${hostOf(id)}:${PORT}`;
 }
 
-function identityOf(id: number): number {
+export function identityOf(id: number): number {
   return 1000 + id;
 }

@@ -203,6 +203,10 @@ export class World implements WorldState {
     return this.#failure !== null;
   }
 
+  get failure(): Failure | null {
+    return this.#failure;
+  }
+
   machine(id: number): Machine {
     return this.machines[id - 1];
   }

@@ -168,8 +168,11 @@ function drawLabel(context, scene, palette, item, room) {
  * @param {import('../record.ts').MessageRecord} message
  */
 export function arrowText({ kind, name, term, text }) {
-  if (kind === 'client') return text.length > ARROW_TEXT_MAX ? `${text.slice(0, ARROW_TEXT_MAX)}…` : text;
-  return term > 0 ? `${name} · t${term}` : name;
+  if (kind !== 'client') return term > 0 ? `${name} · t${term}` : name;
+  // The lengths in Redis' protocol would leave no room for the words.
+  const words = text.replaceAll(/(?<=^|⏎ )[*$]\d+ ⏎ /g, '');
+  const plain = words === text ? text : words.replaceAll(' ⏎', '');
+  return plain.length > ARROW_TEXT_MAX ? `${plain.slice(0, ARROW_TEXT_MAX)}…` : plain;
 }
 
 /**
@@ -180,10 +183,20 @@ export function arrowText({ kind, name, term, text }) {
 export function drawOperations(context, scene, palette) {
   const { items, index } = scene.groups.operation;
   context.textBaseline = 'middle';
+  /** @type {OperationItem[]} */
+  const visible = [];
   index.query(scene.view.fromUs, scene.view.toUs, (at) => {
     const item = items[at];
-    if (item.type === 'operation' && scene.mask[item.id] === 1) drawOperation(context, scene, palette, item);
+    if (item.type === 'operation' && scene.mask[item.id] === 1) visible.push(item);
   });
+  /** @type {Map<number, number>} For each row, by its y position, the x at which its next operation starts. */
+  const starts = new Map();
+  for (const item of visible.reverse()) {
+    const rect = rectOf(scene, item);
+    if (rect === null) continue;
+    drawOperation(context, scene, palette, item, rect, starts.get(rect.y) ?? scene.width);
+    starts.set(rect.y, rect.x);
+  }
 }
 
 /**
@@ -191,10 +204,10 @@ export function drawOperations(context, scene, palette) {
  * @param {Scene} scene
  * @param {Palette} palette
  * @param {OperationItem} item
+ * @param {import('./geometry.js').Rect} rect
+ * @param {number} freeToX A label that is longer than its bar may reach this far.
  */
-function drawOperation(context, scene, palette, item) {
-  const rect = rectOf(scene, item);
-  if (rect === null) return;
+function drawOperation(context, scene, palette, item, rect, freeToX) {
   const { outcome, isWrite, isOffending, text } = item.record;
   const { operations } = palette;
   const isOpen = outcome === 'unknown';
@@ -227,7 +240,10 @@ function drawOperation(context, scene, palette, item) {
   context.fillStyle = palette.ink;
   context.font = isOffending ? FONT_BOLD : FONT;
   const answer = outcome === 'ok' && isWrite ? '' : ` → ${outcomeText(item.record)}`;
-  textInBar(context, `${text}${answer}`, rect, scene.gutter, scene.width);
+  const label = `${text}${answer}`;
+  const width = widthOf(context, label) + 8;
+  const reachesOut = width > rect.width && rect.x >= scene.gutter && rect.x + width < freeToX;
+  textInBar(context, label, reachesOut ? { ...rect, width } : rect, scene.gutter, scene.width);
 }
 
 /**

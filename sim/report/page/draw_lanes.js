@@ -81,7 +81,7 @@ export function drawRoleNames(context, scene, palette) {
     const room = Math.min(rect.x + rect.width, scene.width) - Math.max(rect.x, scene.gutter) - 7;
     const names = isLeader
       ? [`leader · term ${term}`, `term ${term}`, `${term}`]
-      : [`${kind} · ${term}`, `${term}`];
+      : [`${kind} · term ${term}`, `${kind} · ${term}`, `${term}`];
     const name = names.find((text) => widthOf(context, text) <= room);
     if (name !== undefined) textInBar(context, name, rect, scene.gutter, scene.width);
   }

@@ -11,7 +11,7 @@ import { timeOf, xOf } from './viewport.js';
  * @typedef {{ x: number, y: number, width: number, height: number }} Rect
  * @typedef {{ x1: number, y1: number, x2: number, y2: number }} Segment
  * @typedef {object} Scene What is to be drawn, and how it is looked at.
- * @property {import('../record.ts').RunRecord} record
+ * @property {Pick<import('../record.ts').RunRecord, 'lanes'>} record
  * @property {readonly Item[]} items
  * @property {Readonly<Record<Item['type'], Group>>} groups
  * @property {import('./layout.js').Layout} layout

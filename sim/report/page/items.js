@@ -5,7 +5,7 @@
  */
 
 /**
- * @typedef {import('../record.ts').RunRecord} RunRecord
+ * @typedef {Omit<import('../record.ts').RunRecord, 'format' | 'header'>} RunRecord
  * @typedef {import('../record.ts').MessageRecord} MessageRecord
  * @typedef {import('../record.ts').SpanRecord} SpanRecord
  * @typedef {import('../record.ts').MarkRecord} MarkRecord

@@ -79,7 +79,7 @@ export function currentPalette() {
  * @param {'full' | 'soft' | 'wash'} strength
  */
 export function termColour(palette, term, strength) {
-  const hue = Math.round((term * 137.508 + 190) % 360);
+  const hue = Math.round((term * 137.508 + 40) % 360);
   if (palette.isDark) {
     const lightness = { full: 42, soft: 24, wash: 16 }[strength];
     return `hsl(${hue} ${strength === 'full' ? 55 : 35}% ${lightness}%)`;

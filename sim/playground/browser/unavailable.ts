@@ -1,0 +1,20 @@
+/**
+ * Stands in for what the page imports but never calls: the files of the Lua interpreters, and the simulator's profiles and
+ * trials, which would double its size.
+ */
+
+export function unavailable(): never {
+  throw new Error('this is not available in a browser');
+}
+
+export const PROFILES = [];
+
+export {
+  unavailable as createRequire,
+  unavailable as dirname,
+  unavailable as drawProfiles,
+  unavailable as isDirected,
+  unavailable as profileOfSeed,
+  unavailable as readFileSync,
+  unavailable as runTrials,
+};

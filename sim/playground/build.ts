@@ -1,0 +1,55 @@
+/** Builds the playground's static files. The production code is bundled unchanged, with `browser/` in place of Node. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { build, type Plugin } from 'esbuild';
+import { ROOT } from '../root.ts';
+import { SWITCHED_BUG } from './planted_bug.ts';
+
+const HERE = join(ROOT, 'sim', 'playground');
+
+const STAND_INS: readonly (readonly [imported: RegExp, file: string])[] = [
+  [/^node:zlib$/, 'zlib.ts'],
+  [/^node:crypto$/, 'crypto.ts'],
+  [/^node:(fs|module|path)$/, 'unavailable.ts'],
+  [/\/(trials|profiles)\/all\.ts$/, 'unavailable.ts'],
+];
+
+const FOR_BROWSER: Plugin = {
+  name: 'for browser',
+  setup: ({ onResolve, onLoad }) => {
+    for (const [filter, file] of STAND_INS)
+      onResolve({ filter }, () => ({ path: join(HERE, 'browser', file) }));
+    onLoad({ filter: SWITCHED_BUG.filter }, ({ path }) => ({
+      contents: SWITCHED_BUG.change(path, readFileSync(path, 'utf8')),
+      loader: 'ts',
+    }));
+  },
+};
+
+/** The contents of each file, by its name. */
+export async function buildPlayground(): Promise<Map<string, string>> {
+  const { outputFiles } = await build({
+    entryPoints: [
+      { in: join(HERE, 'page', 'main.ts'), out: 'playground' },
+      { in: join(HERE, 'page', 'style.css'), out: 'playground' },
+    ],
+    outdir: HERE,
+    write: false,
+    bundle: true,
+    // Names stay, because an error takes its name from its class.
+    minifyWhitespace: true,
+    minifySyntax: true,
+    // Unlike a module, a plain script also loads from a file: address.
+    format: 'iife',
+    target: 'es2022',
+    inject: [join(HERE, 'browser', 'globals.ts')],
+    define: { 'import.meta.url': '""' },
+    banner: { js: `"use strict"; ${SWITCHED_BUG.before}` },
+    logLevel: 'silent',
+    plugins: [FOR_BROWSER],
+  });
+  return new Map([
+    ['index.html', readFileSync(join(HERE, 'page', 'index.html'), 'utf8')],
+    ...outputFiles.map(({ path, text }) => [path.slice(HERE.length + 1), text] as const),
+  ]);
+}

@@ -1,0 +1,118 @@
+/**
+ * Checks that what the clients and the visitor saw is linearizable. It models GET, SET and DEL of one key. After any other
+ * command that may change a key, that key is no longer checked: its later values would prove nothing.
+ *
+ * Keys are checked when the verdict is asked for, so a replay checks each only once.
+ */
+import { History, type Operation } from '../check/history.ts';
+import { checkWithin } from '../check/linearizability.ts';
+import type { Failure } from '../world/result.ts';
+import { VISITOR } from './world_options.ts';
+
+export interface Violation extends Failure {
+  /** The wrong answer, and the last write that was acknowledged before it was asked for. */
+  readonly operations: readonly Operation[];
+  readonly atUs: number;
+}
+
+/** Keeps one check within some tens of milliseconds. */
+const STATES_MAX = 50_000;
+
+export class Checker {
+  readonly history = new History();
+  /** For each key, the time from which it is not checked. */
+  readonly #uncheckedSinceUs = new Map<string, number>();
+  #allUncheckedSinceUs = Number.POSITIVE_INFINITY;
+  readonly #changedKeys = new Set<string>();
+  readonly #undecidedKeys = new Set<string>();
+  #violation: Violation | null = null;
+
+  invoke(
+    client: number,
+    kind: 'get' | 'set' | 'delete',
+    key: string,
+    value: string | null,
+    nowUs: number,
+  ): Operation {
+    const operation = this.history.invoke(client, key, kind, value, nowUs);
+    // A client's requests may go to different nodes, so only real time orders them.
+    operation.isRepeated = true;
+    return operation;
+  }
+
+  ok(operation: Operation, result: string | null, nowUs: number): void {
+    this.history.ok(operation, result, nowUs);
+    if (operation.kind === 'get') this.#changedKeys.add(operation.key);
+  }
+
+  /** The operation did not take effect and never will. */
+  refused(operation: Operation): void {
+    this.history.fail(operation);
+    if (operation.kind !== 'get') this.#changedKeys.add(operation.key);
+  }
+
+  stopChecking(keys: readonly string[] | 'all', nowUs: number): void {
+    if (keys === 'all') this.#allUncheckedSinceUs = Math.min(this.#allUncheckedSinceUs, nowUs);
+    else for (const key of keys) if (!this.#uncheckedSinceUs.has(key)) this.#uncheckedSinceUs.set(key, nowUs);
+  }
+
+  /** The keys that were used, but that the verdict does not cover. */
+  uncheckedKeys(): string[] {
+    const isUnchecked = (key: string): boolean =>
+      Number.isFinite(this.#endUs(key)) || this.#undecidedKeys.has(key);
+    return this.history.keys().filter(isUnchecked);
+  }
+
+  /** The earliest wrong answer, or null. */
+  violation(): Violation | null {
+    if (this.#violation !== null) return this.#violation;
+    const found = [...this.#changedKeys].flatMap((key) => this.#check(key) ?? []);
+    this.#changedKeys.clear();
+    this.#violation = found.sort((a, b) => a.atUs - b.atUs)[0] ?? null;
+    return this.#violation;
+  }
+
+  #endUs(key: string): number {
+    return Math.min(this.#allUncheckedSinceUs, this.#uncheckedSinceUs.get(key) ?? Number.POSITIVE_INFINITY);
+  }
+
+  #check(key: string): Violation | null {
+    const endUs = this.#endUs(key);
+    const isEvidence = ({ kind, invokedAt, returnedAt }: Operation): boolean =>
+      kind === 'get' ? returnedAt !== null && returnedAt <= endUs : invokedAt <= endUs;
+    const operations = this.history.operations().filter((one) => one.key === key && isEvidence(one));
+    const verdict = checkWithin(operations, { statesMax: STATES_MAX });
+    if (verdict.ok === null) this.#undecidedKeys.add(key);
+    else this.#undecidedKeys.delete(key);
+    return verdict.ok === false ? explain(verdict.operations) : null;
+  }
+}
+
+/** @param prefix The shortest history that is not linearizable. It ends with the wrong answer. */
+function explain(prefix: readonly Operation[]): Violation {
+  const returned = prefix
+    .flatMap((one) => (one.returnedAt === null ? [] : [{ ...one, returnedAt: one.returnedAt }]))
+    .sort((a, b) => a.returnedAt - b.returnedAt);
+  const read = returned[returned.length - 1];
+  const write = returned.findLast(({ kind, returnedAt }) => kind !== 'get' && returnedAt < read.invokedAt);
+  const who = read.client === VISITOR ? 'You' : `Client ${read.client}`;
+  const answer = `${who} read ${read.key} = ${show(read.result)} at ${seconds(read.returnedAt)}`;
+  const why =
+    write === undefined || write.argument === read.result
+      ? 'which no order of the operations explains'
+      : `but ${show(write.argument)} was acknowledged at ${seconds(write.returnedAt)}, before the read began`;
+  return {
+    check: 'linearizability',
+    message: `${answer}, ${why}.`,
+    operations: write === undefined ? [read] : [write, read],
+    atUs: read.returnedAt,
+  };
+}
+
+function show(value: string | null): string {
+  return value === null ? 'nothing' : JSON.stringify(value);
+}
+
+function seconds(us: number): string {
+  return `${(us / 1e6).toFixed(3)} s`;
+}
