@@ -46,7 +46,7 @@ export function checkModel<State, Op>(
       const end = searchModel(runner, part);
       if (end === null) continue;
       const unlimited = new ModelRunner(model, Number.POSITIVE_INFINITY, () => false);
-      const message = name + describeDeadEnd(unlimited, end);
+      const message = name + describeDeadEnd(unlimited, part, end);
       // The search returns one of the calls that it was given.
       const culprit = end.culprit as ModelCall<Op>;
       return { type: 'not-linearizable', culprit, evidence: evidenceOf(part, end), message };

@@ -38,7 +38,7 @@ export type ModelVerdict<Op = unknown> =
       type: 'not-linearizable';
       /** The first call, by return time, that no order can include. */
       culprit: ModelCall<Op>;
-      /** The culprit, the calls that overlap it, and the last ones that changed the state; by time of call. */
+      /** The culprit, the calls that overlap it, and the last ones that returned or changed the state; by time of call. */
       evidence: readonly ModelCall<Op>[];
       message: string;
     };

@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { canonical } from '../../../sim/check/canonical.ts';
+import { describeModelOp } from '../../../sim/check/describe_model_op.ts';
 import { EmptyHistoryError } from '../../../sim/check/empty_history.ts';
 import { checkModel, type Model, type ModelCall, ModelError } from '../../../sim/check/own_model.ts';
 import { SimRandom } from '../../../sim/env/random.ts';
@@ -114,9 +115,9 @@ describe('checkModel', () => {
     const verdict = checkModel(REGISTER, calls);
     if (verdict.type !== 'not-linearizable') return expect.fail(verdict.type);
     expect(verdict.culprit).toBe(calls[3]);
-    expect(verdict.evidence.map((call) => calls.indexOf(call))).toEqual([0, 2, 3]);
+    expect(verdict.evidence.map((call) => calls.indexOf(call))).toEqual([0, 1, 2, 3]);
     expect(verdict.message).toBe(
-      '0 of process b (called at 6, returned at 7) answered 7, but the model answers 8 in the state 8',
+      '0 of process b (called at 6, returned at 7) answered 7, but the model answers 8 in the state 8. Before it, 8 of process a (called at 4, returned at 5) succeeded',
     );
   });
 
@@ -125,6 +126,23 @@ describe('checkModel', () => {
       message:
         '1 of process a (called at 0, returned at 9) succeeded, but the model does not allow it in the state "b". It fits earlier, but then another answer does not',
     });
+  });
+
+  it('shows the read that saw a write in flight, and not the old writes', () => {
+    const writes = [1, 2, 3, 4, 5].map((value) => ok(0, 2 * value, 2 * value + 1, value));
+    const calls = [...writes, ok(0, 20, 30, 6), ok(1, 21, 22, 0, 6), ok(2, 23, 24, 0, 5)];
+    expect(checkModel(REGISTER, calls)).toMatchObject({ evidence: calls.slice(3) });
+  });
+
+  it('writes operations in words', () => {
+    expect(describeModelOp({ key: 'k', type: 'cas', from: 1, to: '1', note: 'a\nb' })).toBe(
+      'cas key=k from=1 to="1" note="a\\nb"',
+    );
+    expect([['add', 1], 'null', new Set([1])].map(describeModelOp)).toEqual([
+      '["add",1]',
+      '"null"',
+      'Set{1}',
+    ]);
   });
 
   it('checks keys apart', () => {
