@@ -105,5 +105,9 @@ function scalar(value: unknown): string | null {
 function shorten(text: string): string {
   const line = JSON.stringify(text).slice(1, -1);
   const quoted = text === '' || text === 'none' ? `'${line}'` : line;
-  return quoted.length > TEXT_SHOWN_MAX ? `${quoted.slice(0, TEXT_SHOWN_MAX)}...` : quoted;
+  if (quoted.length <= TEXT_SHOWN_MAX) return quoted;
+  // Lists grow at their end, so that is where they differ.
+  return quoted.startsWith('[')
+    ? `...${quoted.slice(-TEXT_SHOWN_MAX)}`
+    : `${quoted.slice(0, TEXT_SHOWN_MAX)}...`;
 }

@@ -1,29 +1,29 @@
 /** Parses one record of a history as JSON, without rounding its numbers and without dropping a duplicate field. */
 import { duplicateField, endOfString } from './duplicate_field.ts';
-import { HistoryFileError } from './history_field.ts';
+import { HistoryFileError, type Place } from './history_field.ts';
 import { DIGITS_SAFE, numberOf } from './long_number.ts';
 
 const MANY_DIGITS = new RegExp(`[\\d.]{${DIGITS_SAFE + 1}}`);
 
 /** A number that a double may not hold becomes a `LongNumber`. @throws HistoryFileError */
-export function parseExactJson(text: string, line: number): unknown {
+export function parseExactJson(text: string, place: number | Place): unknown {
   let json: unknown;
   try {
     json = JSON.parse(text);
   } catch (error) {
     if (/^[^{]*\s:(invoke|ok|fail|info)\s/.test(text)) {
       throw new HistoryFileError(
-        line,
+        place,
         '',
         "looks like Jepsen's log or history.txt: check its history.edn instead",
       );
     }
     // V8's line numbers count within this record, not within the file.
     const why = error instanceof Error ? error.message.replace(/ \(line .*\)$/, '') : String(error);
-    throw new HistoryFileError(line, '', `is not JSON: ${why}`);
+    throw new HistoryFileError(place, '', `is not JSON: ${why}`);
   }
   const twice = duplicateField(text);
-  if (twice !== null) throw new HistoryFileError(line, twice, 'is there twice');
+  if (twice !== null) throw new HistoryFileError(place, twice, 'is there twice');
   // In Node 20, JSON.parse does not show a number's source. A second parse, with the numbers in quotes, does.
   if (MANY_DIGITS.test(text)) restoreNumbers(json, JSON.parse(quoteNumbers(text)));
   return json;

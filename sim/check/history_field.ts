@@ -3,6 +3,16 @@ import { EnvelopeError } from '../../src/base/errors.ts';
 import { canonical } from './canonical.ts';
 import { LongNumber, nearestDouble, numberOf } from './long_number.ts';
 
+/** Where a record is that does not start its line, as in a list on one line. Both count from 1. */
+export interface Place {
+  readonly line: number;
+  readonly record: number;
+}
+
+function describePlace(place: number | Place): string {
+  return typeof place === 'number' ? `line ${place}` : `line ${place.line}, record ${place.record}`;
+}
+
 /** The file is not a valid history. The message names the line, and the field if one is at fault. */
 export class HistoryFileError extends EnvelopeError {
   /** Counted from 1. */
@@ -10,9 +20,9 @@ export class HistoryFileError extends EnvelopeError {
   /** A path such as `op.key`, or empty if the whole line is at fault. */
   readonly field: string;
 
-  constructor(line: number, field: string, problem: string) {
-    super('HISTORY', `line ${line}: ${field === '' ? problem : `${field} ${problem}`}`);
-    this.line = line;
+  constructor(place: number | Place, field: string, problem: string) {
+    super('HISTORY', `${describePlace(place)}: ${field === '' ? problem : `${field} ${problem}`}`);
+    this.line = typeof place === 'number' ? place : place.line;
     this.field = field;
   }
 }
@@ -25,14 +35,19 @@ const DEPTH_MAX = 200;
 
 /** A value in a record of a history file, with its path for error messages. */
 export class HistoryField {
-  readonly line: number;
+  readonly #place: number | Place;
   readonly #name: string;
   readonly #value: unknown;
 
-  constructor(line: number, name: string, value: unknown) {
-    this.line = line;
+  constructor(place: number | Place, name: string, value: unknown) {
+    this.#place = place;
     this.#name = name;
     this.#value = value;
+  }
+
+  /** Such as `line 7`. */
+  get where(): string {
+    return describePlace(this.#place);
   }
 
   get isNull(): boolean {
@@ -44,7 +59,7 @@ export class HistoryField {
   }
 
   fail(problem: string): never {
-    throw new HistoryFileError(this.line, this.#name, problem);
+    throw new HistoryFileError(this.#place, this.#name, problem);
   }
 
   /** Like `fail`, but the message also shows the value. */
@@ -70,7 +85,7 @@ export class HistoryField {
   /** A missing field counts as null. */
   orNull(name: string): HistoryField {
     const field = this.#find(name);
-    return field.#value === undefined ? new HistoryField(this.line, field.#name, null) : field;
+    return field.#value === undefined ? new HistoryField(this.#place, field.#name, null) : field;
   }
 
   has(name: string): boolean {
@@ -148,7 +163,7 @@ export class HistoryField {
   list<T>(parse: (element: HistoryField) => T): T[] {
     if (!Array.isArray(this.#value)) return this.refuse('is not a list');
     return this.#value.map((element: unknown, at) =>
-      parse(new HistoryField(this.line, `${this.#name}[${at}]`, element)),
+      parse(new HistoryField(this.#place, `${this.#name}[${at}]`, element)),
     );
   }
 
@@ -196,11 +211,11 @@ export class HistoryField {
       object instanceof LongNumber
     )
       return this.refuse('is not an object');
-    if (Object.hasOwn(object, name)) return new HistoryField(this.line, path, Reflect.get(object, name));
+    if (Object.hasOwn(object, name)) return new HistoryField(this.#place, path, Reflect.get(object, name));
     const [other, ...more] = Object.keys(object).filter((one) => one.trim().toLowerCase() === name);
-    if (more.length > 0) throw new HistoryFileError(this.line, path, 'is there twice');
+    if (more.length > 0) throw new HistoryFileError(this.#place, path, 'is there twice');
     const value: unknown = other === undefined ? undefined : Reflect.get(object, other);
-    return new HistoryField(this.line, path, value);
+    return new HistoryField(this.#place, path, value);
   }
 }
 

@@ -13,7 +13,7 @@ import { HistoryField, HistoryFileError } from './history_field.ts';
 import { unpacked } from './history_gzip.ts';
 import { parseOp, parseResult } from './history_ops.ts';
 import { recordsOf } from './history_records.ts';
-import { type Placed, placeSpans, type Span, writtenOf } from './history_times.ts';
+import { type Placed, placerOf, type Span, writtenOf } from './history_times.ts';
 import { isJepsenEvent, jepsenOperations } from './jepsen_events.ts';
 import { translateJepsen } from './jepsen_registers.ts';
 import { compareExactly } from './long_number.ts';
@@ -23,8 +23,12 @@ import type { ModelCall } from './own_model_types.ts';
 export { HistoryFileError } from './history_field.ts';
 export { formatHistory } from './history_format.ts';
 
-/** An operation as it was read, for the built-in model or a user's. */
-type Entry<Body> = Placed & Body & { readonly process: number | string };
+/** An operation of our own format as it was read, for the built-in model or a user's. */
+interface Entry<O, R> extends Span {
+  readonly process: number | string;
+  readonly op: O;
+  readonly result: R;
+}
 
 /**
  * Reads a history for `checkCalls`. Calls are numbered in file order.
@@ -40,17 +44,17 @@ export function parseHistory(source: string | Uint8Array): Call[] {
 export function readHistory(source: string | Uint8Array): { calls: Call[]; count: number } {
   const { isJepsen, records } = openHistory(source);
   if (!isJepsen) {
-    const calls = callsOf(builtInEntries(records));
-    return { calls, count: calls.length };
+    const entries = builtInEntries(records);
+    return { calls: callsOf(entries, placerOf(entries)), count: entries.length };
   }
   const operations = jepsenOperations(records);
-  const entries = translateJepsen(operations).map(({ from, op, result }) => ({
-    process: from.process,
-    ...from.placed,
+  const entries = translateJepsen(operations).map(({ from: { process, placed }, op, result }) => ({
+    process,
+    placed,
     op,
     result,
   }));
-  return { calls: callsOf(entries), count: operations.length };
+  return { calls: callsOf(entries, ({ placed }) => placed), count: operations.length };
 }
 
 /**
@@ -61,11 +65,22 @@ export function readHistory(source: string | Uint8Array): { calls: Call[]; count
  */
 export function parseModelHistory(source: string | Uint8Array): ModelCall[] {
   const { isJepsen, records } = openHistory(source);
-  if (!isJepsen)
-    return entriesOf(records, (at) => ({ op: at.get('op').data(), result: anyResult(at.get('result')) }));
-  return jepsenOperations(records).map(({ process, f, outcome, invocation, completion, placed }) => {
+  if (!isJepsen) {
+    const entries = entriesOf(records, (at) => ({
+      op: at.get('op').data(),
+      result: anyResult(at.get('result')),
+    }));
+    const place = placerOf(entries);
+    return entries.map((entry) => ({
+      process: entry.process,
+      ...place(entry),
+      op: entry.op,
+      result: entry.result,
+    }));
+  }
+  return jepsenOperations(records).map(({ process, writtenF, outcome, invocation, completion, placed }) => {
     const key = invocation.has('key') ? { key: invocation.get('key').data() } : {};
-    const op = { type: f, ...key, value: invocation.orNull('value').data() };
+    const op = { type: writtenF, ...key, value: invocation.orNull('value').data() };
     const result =
       outcome === 'ok' ? { type: outcome, value: completion?.orNull('value').data() } : { type: outcome };
     return { process, ...placed, op, result };
@@ -84,10 +99,15 @@ function openHistory(source: string | Uint8Array): { isJepsen: boolean; records:
 }
 
 function* fieldsOf(bytes: Uint8Array): Generator<HistoryField> {
-  if (isEdn(bytes)) for (const { line, value } of ednRecords(bytes)) yield new HistoryField(line, '', value);
-  else
-    for (const { line, text } of recordsOf(bytes))
-      yield new HistoryField(line, '', parseExactJson(text, line));
+  let record = 0;
+  let lastLine = 0;
+  for (const one of isEdn(bytes) ? ednRecords(bytes) : recordsOf(bytes)) {
+    const { line } = one;
+    record++;
+    const place = line === lastLine ? { line, record } : line;
+    lastLine = line;
+    yield new HistoryField(place, '', 'text' in one ? parseExactJson(one.text, place) : one.value);
+  }
 }
 
 /** A lone surrogate has no UTF-8 encoding, so replacing it could merge two keys. */
@@ -98,7 +118,7 @@ function encode(text: string): Uint8Array {
   throw new HistoryFileError(line, '', 'holds half of a surrogate pair: write it as \\u and four digits');
 }
 
-function builtInEntries(records: Iterable<HistoryField>): Entry<{ op: Op; result: Result }>[] {
+function builtInEntries(records: Iterable<HistoryField>): Entry<Op, Result>[] {
   const listsRead = new Map<string, HistoryField>();
   const entries = entriesOf(records, (at) => {
     const op = parseOp(at.get('op'));
@@ -115,28 +135,31 @@ function builtInEntries(records: Iterable<HistoryField>): Entry<{ op: Op; result
 }
 
 /** Reads our own format. `parseBody` reads the operation and its result. */
-function entriesOf<Body extends { result: { type: string } }>(
+function entriesOf<O, R extends { type: string }>(
   records: Iterable<HistoryField>,
-  parseBody: (at: HistoryField) => Body,
-): Entry<Body>[] {
-  const read: (Span & { process: number | string; body: Body })[] = [];
+  parseBody: (at: HistoryField) => { op: O; result: R },
+): Entry<O, R>[] {
+  const entries: Entry<O, R>[] = [];
   for (const at of records) {
     const process = at.get('process').process();
     const call = at.get('call').time();
     const returned = at.get('return').timeOrNull();
     if (returned !== null && compareExactly(returned, call) < 0) at.get('return').fail('is before the call');
-    const body = parseBody(at);
-    const { type } = body.result;
+    const { op, result } = parseBody(at);
+    const { type } = result;
     if (returned === null && type !== 'unknown')
       at.get('return').fail(`is null, but the result is '${type}'`);
     // An operation of unknown outcome may take effect even after its error arrived, so drop its return time.
-    read.push({ process, call, return: type === 'unknown' ? null : returned, body });
+    entries.push({ process, call, return: type === 'unknown' ? null : returned, op, result });
   }
-  return placeSpans(read).map((placed, at) => ({ process: read[at].process, ...placed, ...read[at].body }));
+  return entries;
 }
 
 /** Gives each named process a number that no other process has. */
-function callsOf(entries: readonly Entry<{ op: Op; result: Result }>[]): Call[] {
+function callsOf<E extends Omit<Entry<Op, Result>, keyof Span>>(
+  entries: readonly E[],
+  place: (entry: E) => Placed,
+): Call[] {
   const taken = new Set(entries.map(({ process }) => process));
   const numbers = new Map<string, number>();
   let free = 0;
@@ -146,17 +169,16 @@ function callsOf(entries: readonly Entry<{ op: Op; result: Result }>[]): Call[] 
     numbers.set(name, number);
     return number;
   };
+  // Objects are written out, because those made by spreading take several times the memory.
   return entries.map((entry, id) => {
-    const { process, written, op, result } = entry;
-    const call = {
-      id,
-      process: typeof process === 'number' ? process : numberOf(process),
-      call: entry.call,
-      return: entry.return,
-      op,
-      result,
-    };
-    if (written === undefined && typeof process === 'number') return call;
-    return { ...call, written: { process, ...(written ?? writtenOf(entry)) } };
+    const { process: name, op, result } = entry;
+    const process = typeof name === 'number' ? name : numberOf(name);
+    const placed = place(entry);
+    const { call, return: returned } = placed;
+    if (placed.written === undefined && process === name)
+      return { id, process, call, return: returned, op, result };
+    const times = placed.written ?? writtenOf(placed);
+    const written = { process: name, call: times.call, return: times.return };
+    return { id, process, call, return: returned, op, result, written };
   });
 }

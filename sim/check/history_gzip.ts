@@ -2,8 +2,8 @@
 import { gunzipSync, type Zlib } from 'node:zlib';
 import { EnvelopeError, toError } from '../../src/base/errors.ts';
 
-/** About five million operations, which is what Node's default heap holds. */
-const UNPACKED_MIB_MAX = 512;
+/** About two million operations. Reading them takes up to ten times the text's size in memory. */
+const UNPACKED_MIB_MAX = 256;
 
 const GZIP_START = [0x1f, 0x8b];
 const OTHER_STARTS: Readonly<Record<string, readonly number[]>> = {

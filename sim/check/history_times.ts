@@ -19,15 +19,17 @@ export interface Placed {
   readonly written?: { readonly call: string; readonly return: string | null };
 }
 
-export function placeSpans(spans: readonly Span[]): Placed[] {
+/** Returns a function that places any one of these spans. */
+export function placerOf(spans: readonly Span[]): (span: Span) => Placed {
   const ranks = ranksOf(
     spans.flatMap((span) => (span.return === null ? [span.call] : [span.call, span.return])),
   );
   const place = (time: Time): number => ranks?.get(time) ?? nearestDouble(time);
-  return spans.map((span) => {
-    const placed = { call: place(span.call), return: span.return === null ? null : place(span.return) };
-    return ranks === null ? placed : { ...placed, written: writtenOf(span) };
-  });
+  return (span) => {
+    const call = place(span.call);
+    const returned = span.return === null ? null : place(span.return);
+    return ranks === null ? { call, return: returned } : { call, return: returned, written: writtenOf(span) };
+  };
 }
 
 export function writtenOf(span: Span): NonNullable<Placed['written']> {

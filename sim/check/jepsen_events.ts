@@ -6,13 +6,14 @@
  * and no `:index` confirms the file's order, as in the joined logs of several clients, the times decide.
  */
 import type { HistoryField } from './history_field.ts';
-import { type Placed, placeSpans, type Span, type Time, writtenOf } from './history_times.ts';
+import { type Placed, placerOf, type Span, type Time, writtenOf } from './history_times.ts';
 import { compareExactly, nearestDouble } from './long_number.ts';
 
 export interface JepsenOperation {
   readonly process: number | string;
-  /** The name of the function, without its colon. */
+  /** The name of the function, without its colon: in lower case, and as it was written. */
   readonly f: string;
+  readonly writtenF: string;
   readonly outcome: 'ok' | 'fail' | 'unknown';
   readonly invocation: HistoryField;
   /** Null unless the outcome is `ok`. */
@@ -47,7 +48,8 @@ export function jepsenOperations(records: Iterable<HistoryField>): JepsenOperati
   const placed = placePairs(events, pairs);
   return pairs.map(({ start, end }, at) => ({
     process: start.process,
-    f: functionOf(start),
+    f: plain(functionOf(start)),
+    writtenF: functionOf(start),
     outcome: end?.type === 'ok' || end?.type === 'fail' ? end.type : 'unknown',
     invocation: start.at,
     completion: end?.type === 'ok' ? end.at : null,
@@ -94,14 +96,14 @@ function pairsOf(events: readonly JepsenEvent[]): Pair[] {
     const pair = inFlight.get(process);
     if (type === 'invoke') {
       if (pair !== undefined)
-        at.fail(`process ${process} invokes while its operation of line ${pair.start.at.line} is in flight`);
+        at.fail(`process ${process} invokes while its operation of ${pair.start.at.where} is in flight`);
       const started = { start: event, end: null };
       pairs.push(started);
       inFlight.set(process, started);
     } else if (pair !== undefined) {
-      if (at.has('f') && functionOf(event) !== functionOf(pair.start)) {
+      if (at.has('f') && plain(functionOf(event)) !== plain(functionOf(pair.start))) {
         at.fail(
-          `process ${process} completes :${functionOf(event)}, but invoked :${functionOf(pair.start)} in line ${pair.start.at.line}`,
+          `process ${process} completes :${functionOf(event)}, but invoked :${functionOf(pair.start)} in ${pair.start.at.where}`,
         );
       }
       pair.end = event;
@@ -114,6 +116,10 @@ function pairsOf(events: readonly JepsenEvent[]): Pair[] {
 /** Elle's histories of transactions may leave out `:f`. */
 function functionOf({ at }: JepsenEvent): string {
   return at.optional('f')?.text() ?? 'txn';
+}
+
+function plain(name: string): string {
+  return name.trim().toLowerCase();
 }
 
 function placePairs(events: readonly JepsenEvent[], pairs: readonly Pair[]): Placed[] {
@@ -129,11 +135,15 @@ function placePairs(events: readonly JepsenEvent[], pairs: readonly Pair[]): Pla
   const steps = times.slice(1).map((time, at) => compareExactly(time, times[at]));
   // Messages show the times only if these say the same as the order of the file.
   if (steps.every((step) => step > 0))
-    return byIndex.map((span, at) => ({ ...span, written: writtenOf(byTime[at]) }));
+    return byIndex.map((span, at) => ({
+      call: span.call,
+      return: span.return,
+      written: writtenOf(byTime[at]),
+    }));
   if (steps.every((step) => step >= 0) || events.every(({ isIndexed }) => isIndexed)) return byIndex;
   for (const [at, span] of byTime.entries()) {
     if (span.return !== null && compareExactly(span.return, span.call) < 0)
       pairs[at].end?.at.get('time').fail('is before the invocation');
   }
-  return placeSpans(byTime);
+  return byTime.map(placerOf(byTime));
 }

@@ -2,7 +2,7 @@
  * Translates Jepsen's operations for the built-in model: `:read`, `:write` and `:cas` on one register or on independent ones,
  * and `:txn` with the micro-operations `:r`, `:w` and `:append`.
  *
- * A list that is appended to becomes a text in which a comma ends each element, so equal texts mean equal lists.
+ * A list that is appended to becomes a text with each element in brackets, such as `[1][2]`, so equal texts mean equal lists.
  */
 import type { HistoryField } from './history_field.ts';
 import type { JepsenOperation } from './jepsen_events.ts';
@@ -75,7 +75,7 @@ function registerOf(from: JepsenOperation, isIndependent: boolean): Translated {
   const [key, asked] = split(invocation.orNull('value'));
   const echo = f === 'read' ? completion?.get('value') : completion?.optional('value');
   const [answeredKey, answered] = echo === undefined || echo === null ? [key, asked] : split(echo);
-  if (answeredKey !== key) echo?.refuse(`has another key than its invocation in line ${invocation.line}`);
+  if (answeredKey !== key) echo?.refuse(`has another key than its invocation in ${invocation.where}`);
   if (f === 'read') {
     return {
       from,
@@ -84,7 +84,7 @@ function registerOf(from: JepsenOperation, isIndependent: boolean): Translated {
     };
   }
   if (!asked.isNull && !answered.isNull && asked.stored() !== answered.stored()) {
-    answered.refuse(`differs from that of its invocation in line ${invocation.line}`);
+    answered.refuse(`differs from that of its invocation in ${invocation.where}`);
   }
   const value = asked.isNull ? answered : asked;
   return {
@@ -155,5 +155,5 @@ function transactionOf(from: JepsenOperation, isList: (key: string) => boolean):
 
 function elementOf(at: HistoryField): string {
   const text = at.stored();
-  return `${/^[\w.-]+$/.test(text) ? text : JSON.stringify(text)},`;
+  return `[${/^[\w.-]+$/.test(text) ? text : JSON.stringify(text)}]`;
 }

@@ -6,15 +6,16 @@ export const DIGITS_SAFE = 15;
 /** A decimal number, kept as it was written. */
 export class LongNumber {
   readonly text: string;
+  readonly nearest: number;
 
   /** @param text A number in JSON's syntax. */
   constructor(text: string) {
     this.text = text;
+    this.nearest = Number(text);
   }
 
-  /** The nearest double. */
   toJSON(): number {
-    return Number(this.text);
+    return this.nearest;
   }
 }
 
@@ -26,7 +27,7 @@ export function numberOf(text: string): number | LongNumber {
 }
 
 export function nearestDouble(number: number | LongNumber): number {
-  return typeof number === 'number' ? number : number.toJSON();
+  return typeof number === 'number' ? number : number.nearest;
 }
 
 export function textOfNumber(number: number | LongNumber): string {
@@ -37,6 +38,10 @@ export function textOfNumber(number: number | LongNumber): string {
 export function compareExactly(a: number | LongNumber, b: number | LongNumber): number {
   const difference = nearestDouble(a) - nearestDouble(b);
   if (difference !== 0 || a === b) return difference;
+  const [first, second] = [textOfNumber(a), textOfNumber(b)];
+  // The common case, positive integers of the same length, needs no arithmetic.
+  if (first.length === second.length && /^\d+$/.test(first + second))
+    return first < second ? -1 : Number(first > second);
   const [left, right] = [decimalOf(a), decimalOf(b)];
   const exponent = Math.min(left.exponent, right.exponent);
   const scaled = (one: typeof left): bigint => one.digits * 10n ** BigInt(one.exponent - exponent);

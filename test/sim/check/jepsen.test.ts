@@ -29,6 +29,7 @@ describe("Jepsen's histories", () => {
     ['one list', (text) => `(${text})`],
     ['tagged records', (text) => text.replaceAll('{', '#jepsen.history.Op{:index -1, :time -1, ')],
     ['named processes', (text) => text.replaceAll(':process 0', ':process :n1')],
+    ['names in other letters', (text) => text.replace(':write', ':WRITE').replace(':type', ':Type')],
     ['equal times', (text) => text.replaceAll('{', '{:time 0, ')],
     [
       'JSON',
@@ -84,7 +85,7 @@ describe("Jepsen's histories", () => {
     [
       'elements do not run together',
       1,
-      [...done('txn', '[[:append 1 1] [:append 1 2]]'), ...done('txn', '[[:r 1 nil]]', '[[:r 1 ["1,2"]]]')],
+      [...done('txn', '[[:append 1 1] [:append 1 2]]'), ...done('txn', '[[:r 1 nil]]', '[[:r 1 ["1][2"]]]')],
     ],
     [
       'a transaction is atomic',
@@ -138,6 +139,17 @@ describe("Jepsen's histories", () => {
       code: 2,
       output: expect.stringContaining(`f: ${message}`),
     });
+  });
+
+  it('are refused with the number of the record if they are on one line', async () => {
+    const text = edn(...WRITE, WRITE[1]).replaceAll('\n', '');
+    expect((await runCheck(`[${text}]`)).output).toMatch(/^f: line 1, record 3: process 0 completes/);
+  });
+
+  it('show the end of a long list', async () => {
+    const appends = Array.from({ length: 20 }, (_none, at) => done('txn', `[[:append :x ${at}]]`));
+    const { output } = await runCheck(edn(...appends.flat(), ...done('txn', '[[:r :x nil]]')));
+    expect(output).toMatch(/could only have been: x = \.\.\..*\[18\]\[19\]\n/);
   });
 
   it('are told from the log that Jepsen writes beside them', async () => {

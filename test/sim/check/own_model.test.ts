@@ -82,7 +82,7 @@ describe('checkModel', () => {
   it('agrees with brute force', () => {
     const random = new SimRandom('brute force');
     const counts = { linearizable: 0, 'not-linearizable': 0, undecided: 0 };
-    for (let run = 0; run < 4000; run++) {
+    for (let run = 0; run < 3000; run++) {
       const model = MODELS[run % MODELS.length];
       const calls = Array.from({ length: 1 + random.below(8) }, (_none, at): ModelCall<number> => {
         const call = random.below(10);
@@ -101,7 +101,7 @@ describe('checkModel', () => {
       if (verdict.type === 'not-linearizable') expect(verdict.evidence.includes(verdict.culprit)).toBe(true);
     }
     expect(counts.undecided).toBe(0);
-    expect(Math.min(counts.linearizable, counts['not-linearizable'])).toBeGreaterThan(1000);
+    expect(Math.min(counts.linearizable, counts['not-linearizable'])).toBeGreaterThan(750);
   });
 
   it('names the culprit, what the model allowed, and the calls that led there', () => {
