@@ -1,8 +1,9 @@
 /** The recent past as a space-time diagram. The report's code draws it, in lower lanes. */
 import { groupItems } from '../../report/page/culling.js';
 import { fitCanvas } from '../../report/page/dom.js';
-import { drawMarks, drawMessages, drawOperations, visibleMessages } from '../../report/page/draw_events.js';
+import { drawMarks, drawMessages, visibleMessages } from '../../report/page/draw_events.js';
 import { drawFrame, drawGround, drawRoleNames, drawSpans } from '../../report/page/draw_lanes.js';
+import { drawOperations } from '../../report/page/draw_operations.js';
 import { AXIS_HEIGHT, hit, type Scene, sceneTime, sceneX } from '../../report/page/geometry.js';
 import { buildItems, type Item } from '../../report/page/items.js';
 import { type LaneBox, type Layout, stack } from '../../report/page/layout.js';

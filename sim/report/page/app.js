@@ -7,11 +7,11 @@ import {
   drawHighlight,
   drawMarks,
   drawMessages,
-  drawOperations,
   drawSameKey,
   visibleMessages,
 } from './draw_events.js';
 import { drawFrame, drawGround, drawRoleNames, drawSpans } from './draw_lanes.js';
+import { drawOperations } from './draw_operations.js';
 import { makeFilter, maskOf, search } from './filter.js';
 import { firstLineAt, firstView, lastFinding } from './findings.js';
 import { AXIS_HEIGHT, hit, sceneTime } from './geometry.js';
@@ -99,7 +99,7 @@ export class App {
     const names = record.lanes.map(({ name }) => name);
     this.#table = new Table(byId('transcript'), names, (line) => this.#select(line.item, 'from table'));
     fillHeader(record.header);
-    makeSwitches(this.#filter, record.lanes, () => this.#applyFilter());
+    makeSwitches(this.#filter, record.lanes, items, () => this.#applyFilter());
     this.#listen();
     this.#applyFilter();
     this.#revealFinding();
@@ -208,7 +208,6 @@ export class App {
     this.#selected = item;
     const scene = this.#scene;
     const panel = byId('details');
-    byId('legend').hidden = item !== null;
     if (item === null) {
       panel.replaceChildren();
     } else {

@@ -47,13 +47,13 @@ export function detailsOf(item, lanes) {
       const rows = [
         ['operation', text],
         ['client', lane],
-        ['asked', node === null ? 'nobody' : lanes[node].name],
         ['invoked', formatInstant(item.fromUs)],
         [outcome === 'ok' ? 'answered' : 'ended', formatInstant(item.toUs)],
         ['took', formatDuration(item.toUs - item.fromUs)],
         ['answer', outcomeText(item.record)],
       ];
-      if (isOffending) rows.push(['check', 'part of the smallest history that contradicts itself']);
+      if (node !== null) rows.splice(2, 0, ['asked', lanes[node].name]);
+      if (isOffending) rows.push(['check', 'one of the operations, outlined in red, that show the failure']);
       return rows;
     }
     case 'span':

@@ -1,7 +1,6 @@
-/** Draws the events: messages as arrows, operations as bars, and marks. */
-import { FONT, FONT_BOLD, FONT_SMALL, textInBar, widthOf } from './draw_text.js';
+/** Draws the events: messages as arrows, and marks. */
+import { FONT, FONT_SMALL, widthOf } from './draw_text.js';
 import { AXIS_HEIGHT, pointOf, rectOf, sceneX, sceneY, segmentOf } from './geometry.js';
-import { outcomeText } from './items.js';
 import { LabelRoom } from './labels.js';
 import { termColour } from './palette.js';
 
@@ -12,7 +11,6 @@ import { termColour } from './palette.js';
  * @typedef {import('./items.js').Item} Item
  * @typedef {import('./items.js').MessageItem} MessageItem
  * @typedef {import('./items.js').MarkItem} MarkItem
- * @typedef {import('./items.js').OperationItem} OperationItem
  */
 
 /** With more messages in view, only a sample is drawn: all of them would be slow and unreadable. */
@@ -173,77 +171,6 @@ export function arrowText({ kind, name, term, text }) {
   const words = text.replaceAll(/(?<=^|⏎ )[*$]\d+ ⏎ /g, '');
   const plain = words === text ? text : words.replaceAll(' ⏎', '');
   return plain.length > ARROW_TEXT_MAX ? `${plain.slice(0, ARROW_TEXT_MAX)}…` : plain;
-}
-
-/**
- * @param {CanvasRenderingContext2D} context
- * @param {Scene} scene
- * @param {Palette} palette
- */
-export function drawOperations(context, scene, palette) {
-  const { items, index } = scene.groups.operation;
-  context.textBaseline = 'middle';
-  /** @type {OperationItem[]} */
-  const visible = [];
-  index.query(scene.view.fromUs, scene.view.toUs, (at) => {
-    const item = items[at];
-    if (item.type === 'operation' && scene.mask[item.id] === 1) visible.push(item);
-  });
-  /** @type {Map<number, number>} For each row, by its y position, the x at which its next operation starts. */
-  const starts = new Map();
-  for (const item of visible.reverse()) {
-    const rect = rectOf(scene, item);
-    if (rect === null) continue;
-    drawOperation(context, scene, palette, item, rect, starts.get(rect.y) ?? scene.width);
-    starts.set(rect.y, rect.x);
-  }
-}
-
-/**
- * @param {CanvasRenderingContext2D} context
- * @param {Scene} scene
- * @param {Palette} palette
- * @param {OperationItem} item
- * @param {import('./geometry.js').Rect} rect
- * @param {number} freeToX A label that is longer than its bar may reach this far.
- */
-function drawOperation(context, scene, palette, item, rect, freeToX) {
-  const { outcome, isWrite, isOffending, text } = item.record;
-  const { operations } = palette;
-  const isOpen = outcome === 'unknown';
-  context.fillStyle =
-    outcome === 'refused'
-      ? operations.refused
-      : isOpen
-        ? operations.unknown
-        : isWrite
-          ? operations.write
-          : operations.read;
-  context.fillRect(rect.x, rect.y, rect.width, rect.height);
-  if (isOpen) {
-    // A dashed line shows that the operation may take effect at any later time.
-    context.strokeStyle = operations.unknown;
-    context.setLineDash([2, 3]);
-    context.lineWidth = 2;
-    context.beginPath();
-    context.moveTo(rect.x + rect.width, rect.y + rect.height / 2);
-    context.lineTo(rect.x + rect.width + 26, rect.y + rect.height / 2);
-    context.stroke();
-    context.setLineDash([]);
-  }
-  if (isOffending) {
-    context.strokeStyle = palette.bad;
-    context.lineWidth = 2;
-    context.strokeRect(rect.x - 1, rect.y - 1, rect.width + 2, rect.height + 2);
-  }
-  if (rect.height < 9) return;
-  context.fillStyle = palette.ink;
-  context.font = isOffending ? FONT_BOLD : FONT;
-  const answer = outcome === 'ok' && isWrite ? '' : ` → ${outcomeText(item.record)}`;
-  const label = `${text}${answer}`;
-  const width = widthOf(context, label) + 8;
-  const reachesOut = width > rect.width && rect.x >= scene.gutter && rect.x + width < freeToX;
-  textInBar(context, label, reachesOut ? { ...rect, width } : rect, scene.gutter, scene.width);
 }
 
 /**

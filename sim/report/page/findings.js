@@ -11,6 +11,8 @@ import { viewAround, wholeRun } from './viewport.js';
 /** The time shown before a failure that has no offending operation. */
 const BEFORE_FAILURE_US = 400_000;
 const FINDINGS_IN_VIEW = 4;
+/** Room for the label of the last operation, as a share of the view. */
+const LABEL_SHARE = 0.2;
 
 /**
  * Shows the offending operations, or else the end of a failed run, or else the whole run.
@@ -26,7 +28,8 @@ export function firstView(record, items) {
       .filter((item) => item.type === 'operation' && isFinding(item) && item.record.outcome === 'ok')
       .sort((a, b) => a.toUs - b.toUs)
       .slice(-FINDINGS_IN_VIEW);
-    return viewAround(Math.min(last.fromUs, ...latest.map(({ fromUs }) => fromUs)), last.toUs, endUs);
+    const firstUs = Math.min(last.fromUs, ...latest.map(({ fromUs }) => fromUs));
+    return viewAround(firstUs, last.toUs + LABEL_SHARE * (last.toUs - firstUs), endUs);
   }
   return check === null ? wholeRun(endUs) : viewAround(endUs - BEFORE_FAILURE_US, endUs, endUs);
 }

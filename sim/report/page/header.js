@@ -1,10 +1,13 @@
 /** The head of the page: which run this is, how it ended, and how to replay it. */
 import { byId, element } from './dom.js';
+import { countOf } from './units.js';
 
 /** @typedef {import('../record.ts').Header} Header */
 
 /** The window height, in pixels, from which the finding starts expanded. */
 const FINDING_HEIGHT_MIN = 850;
+/** A longer first line may not fit in the summary, so the expanded finding repeats it. */
+const REASON_LENGTH_MAX = 240;
 
 /** @param {Header} header */
 export function fillHeader(header) {
@@ -15,18 +18,23 @@ export function fillHeader(header) {
   verdict.className = check === null ? 'held' : 'failed';
   const facts = [
     `${(endUs / 1e6).toFixed(1)} s simulated`,
-    ...Object.entries(figures).map(([name, value]) => `${value.toLocaleString('en')} ${name}`),
+    ...Object.entries(figures).map(([name, value]) => countOf(value, name)),
   ];
   byId('figures').textContent = facts.join(' · ');
   const identity = [`commit ${commit === null ? 'unknown' : shortCommit(commit)}`, `hash ${hash}`];
   byId('identity').textContent = identity.join(' · ');
   byId('identity').title = commit ?? '';
   byId('replay').textContent = replay;
+  byId('replay').title = replay;
   byId('copy').addEventListener('click', () => copy(replay));
   if (message !== null) {
-    byId('message').textContent = message;
+    const [reason, ...rest] = message.trim().split('\n');
+    const more = reason.length > REASON_LENGTH_MAX ? message : rest.join('\n');
+    byId('reason').textContent = reason;
+    byId('message').textContent = more;
+    byId('finding').classList.toggle('whole', more === '');
     byId('finding').hidden = false;
-    // In a short window the failure's details start collapsed, to leave room for the diagram.
+    // In a short window only the first line shows, to leave room for the diagram.
     byId('finding').toggleAttribute('open', innerHeight >= FINDING_HEIGHT_MIN);
   }
   byId('options').replaceChildren(...optionRows(header.options));

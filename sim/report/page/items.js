@@ -66,6 +66,15 @@ const MARK_CLASSES = {
 };
 
 /**
+ * The classes of which there is an item. A run without Raft has no votes or heartbeats, for example.
+ * @param {readonly Item[]} items
+ */
+export function classesIn(items) {
+  const names = new Set(items.map(({ className }) => className));
+  return CLASSES.filter(({ name }) => names.has(name));
+}
+
+/**
  * Every item of a record, by time; `id` is the position.
  * @param {RunRecord} record
  * @returns {Item[]}
@@ -160,7 +169,8 @@ function operationItem(operation) {
  * @param {OperationRecord} operation
  */
 export function outcomeText(operation) {
-  if (operation.outcome === 'unknown') return 'outcome unknown';
-  if (operation.outcome === 'refused') return 'refused, without effect';
-  return operation.answer === null ? 'OK' : operation.answer;
+  const { outcome, answer } = operation;
+  if (outcome === 'ok') return answer ?? 'OK';
+  const ending = outcome === 'unknown' ? 'outcome unknown' : 'refused, without effect';
+  return answer === null ? ending : `${ending}: ${answer}`;
 }

@@ -50,7 +50,7 @@ function beginning(item, lanes) {
       return `${item.record.name} → ${lanes[item.toLane].name}${colon(item.record.text)}`;
     case 'operation': {
       const { node, text } = item.record;
-      return `asks ${node === null ? 'nobody' : lanes[node].name}: ${text}`;
+      return node === null ? `starts: ${text}` : `asks ${lanes[node].name}: ${text}`;
     }
     default:
       return item.record.text;

@@ -1,15 +1,20 @@
 /** The switches that show and hide classes of events, replies and lanes. */
 import { byId, element } from './dom.js';
-import { CLASSES } from './items.js';
+import { classesIn } from './items.js';
 
 /**
  * @param {import('./filter.js').Filter} filter Is changed by the switches.
  * @param {readonly import('../record.ts').Lane[]} lanes
+ * @param {readonly import('./items.js').Item[]} items Only their classes get a switch, and a line in the legend.
  * @param {() => void} onChange
  */
-export function makeSwitches(filter, lanes, onChange) {
+export function makeSwitches(filter, lanes, items, onChange) {
+  const present = classesIn(items);
+  for (const line of document.querySelectorAll('#legend [data-class]')) {
+    if (!present.some(({ name }) => name === line.getAttribute('data-class'))) line.remove();
+  }
   const classes = byId('classes');
-  for (const { name, title, isOn } of CLASSES) {
+  for (const { name, title, isOn } of present) {
     classes.append(
       makeSwitch(title, isOn, `kind-${name}`, (isChecked) => {
         if (isChecked) filter.classes.add(name);

@@ -2,6 +2,7 @@
  * The transcript as a virtualised table, since it may have 100,000 rows. An empty block provides the scroll height.
  */
 import { element } from './dom.js';
+import { formatInstant } from './units.js';
 
 export const ROW_HEIGHT = 21;
 const ROWS_BEYOND = 6;
@@ -112,7 +113,7 @@ export class Table {
       'aria-selected': String(at === this.#current),
     });
     row.append(
-      element('span', { class: 'time' }, [`${(line.atUs / 1000).toFixed(3)}`]),
+      element('span', { class: 'time' }, [formatInstant(line.atUs)]),
       element('span', { class: 'lane' }, [this.#laneNames[line.lane]]),
       element('span', { class: `kind kind-${kind}` }, [kind]),
       element('span', { class: 'text', title: line.text }, [line.text]),

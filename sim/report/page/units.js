@@ -59,3 +59,13 @@ export function ticks(fromUs, toUs, stepUs) {
 export function clamp(value, low, high) {
   return Math.max(low, Math.min(high, value));
 }
+
+/**
+ * `1 crash`, `1 entry committed`, `2,000 events`.
+ * @param {number} count
+ * @param {string} plural Its first word is the noun.
+ */
+export function countOf(count, plural) {
+  if (count !== 1) return `${count.toLocaleString('en')} ${plural}`;
+  return `1 ${plural.replace(/^\w+/, (noun) => noun.replace(/ies$/, 'y').replace(/(?<=sh|ch|ss)es$|s$/, ''))}`;
+}

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { rowWindow } from '../../../../sim/report/page/table.js';
 import {
+  countOf,
   formatDuration,
   formatInstant,
   formatTick,
@@ -45,4 +46,14 @@ describe('the rows in view', () => {
       }),
     );
   });
+});
+
+it('counts one thing in the singular', () => {
+  const counts = [
+    countOf(1, 'crashes'),
+    countOf(1, 'entries committed'),
+    countOf(1, 'faults'),
+    countOf(2000, 'events'),
+  ];
+  expect(counts).toEqual(['1 crash', '1 entry committed', '1 fault', '2,000 events']);
 });

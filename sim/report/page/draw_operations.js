@@ -1,0 +1,106 @@
+/** Draws the clients' operations as labelled bars. */
+import { FONT, FONT_BOLD, textInBar, widthOf } from './draw_text.js';
+import { rectOf } from './geometry.js';
+import { outcomeText } from './items.js';
+
+/**
+ * @typedef {import('./geometry.js').Scene} Scene
+ * @typedef {import('./palette.js').Palette} Palette
+ * @typedef {import('./items.js').OperationItem} OperationItem
+ * @typedef {{ item: OperationItem, rect: import('./geometry.js').Rect }} Bar
+ */
+
+/** The label of a narrower bar starts after it. */
+const NARROW_BAR = 24;
+
+/**
+ * @param {CanvasRenderingContext2D} context
+ * @param {Scene} scene
+ * @param {Palette} palette
+ */
+export function drawOperations(context, scene, palette) {
+  const { items, index } = scene.groups.operation;
+  context.textBaseline = 'middle';
+  /** @type {OperationItem[]} */
+  const visible = [];
+  index.query(scene.view.fromUs, scene.view.toUs, (at) => {
+    const item = items[at];
+    if (item.type === 'operation' && scene.mask[item.id] === 1) visible.push(item);
+  });
+  /** @type {Map<number, Bar[]>} By the y position of their row. */
+  const rows = new Map();
+  for (const item of visible) {
+    const rect = rectOf(scene, item);
+    if (rect === null) continue;
+    drawOperation(context, palette, item, rect);
+    const row = rows.get(rect.y) ?? [];
+    row.push({ item, rect });
+    rows.set(rect.y, row);
+  }
+  for (const row of rows.values()) labelOperations(context, scene, palette, row);
+}
+
+/**
+ * A label that is too long for its bar reaches out to the right if there is room. That of an offending operation may also
+ * stand on its left.
+ * @param {CanvasRenderingContext2D} context
+ * @param {Scene} scene
+ * @param {Palette} palette
+ * @param {readonly Bar[]} row
+ */
+function labelOperations(context, scene, palette, row) {
+  let takenToX = scene.gutter;
+  context.fillStyle = palette.ink;
+  for (const [at, { item, rect }] of row.entries()) {
+    if (rect.height < 9) return;
+    const { outcome, isWrite, isOffending, text } = item.record;
+    const label = outcome === 'ok' && isWrite ? text : `${text} → ${outcomeText(item.record)}`;
+    context.font = isOffending ? FONT_BOLD : FONT;
+    const width = widthOf(context, label) + 8;
+    const startX = rect.width < NARROW_BAR ? rect.x + rect.width : rect.x;
+    let place = rect;
+    if (width > rect.width && rect.x >= scene.gutter) {
+      if (startX + width < (row[at + 1]?.rect.x ?? scene.width)) place = { ...rect, x: startX, width };
+      else if (isOffending && rect.x - width > takenToX) place = { ...rect, x: rect.x - width, width };
+    }
+    textInBar(context, label, place, scene.gutter, scene.width);
+    takenToX = Math.max(rect.x + rect.width, place.x + place.width);
+  }
+}
+
+/**
+ * @param {CanvasRenderingContext2D} context
+ * @param {Palette} palette
+ * @param {OperationItem} item
+ * @param {Bar['rect']} rect
+ */
+function drawOperation(context, palette, item, rect) {
+  const { outcome, isWrite, isOffending } = item.record;
+  const { operations } = palette;
+  const isOpen = outcome === 'unknown';
+  context.fillStyle =
+    outcome === 'refused'
+      ? operations.refused
+      : isOpen
+        ? operations.unknown
+        : isWrite
+          ? operations.write
+          : operations.read;
+  context.fillRect(rect.x, rect.y, rect.width, rect.height);
+  if (isOpen) {
+    // A dashed line shows that the operation may take effect at any later time.
+    context.strokeStyle = operations.unknown;
+    context.setLineDash([2, 3]);
+    context.lineWidth = 2;
+    context.beginPath();
+    context.moveTo(rect.x + rect.width, rect.y + rect.height / 2);
+    context.lineTo(rect.x + rect.width + 26, rect.y + rect.height / 2);
+    context.stroke();
+    context.setLineDash([]);
+  }
+  if (isOffending) {
+    context.strokeStyle = palette.bad;
+    context.lineWidth = 2;
+    context.strokeRect(rect.x - 1, rect.y - 1, rect.width + 2, rect.height + 2);
+  }
+}
