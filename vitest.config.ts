@@ -19,6 +19,7 @@ const SLOW = [
   'test/{script/long_scripts,script/limits,inspect/repair,cli/backup,cli/repair,lsm/every_failure}.test.ts',
   'test/server/{table_repair,divergence,sick_disk,log_damage}.test.ts',
   'test/io/tls.test.ts',
+  'test/playground/{browser,build,storms}.test.ts',
   'test/kinds/**/*redis.test.ts',
   'test/shards/backup.test.ts',
   'test/vector/recall.test.ts',
@@ -34,7 +35,7 @@ const LONG = /small_draw|profiles\.test|test\/package\/|clients\.test|sim\/(comm
 
 /** Slow tests that spend their time in simulated worlds. Each runs as one bundle, so it cannot mock modules. */
 const BUNDLED =
-  /test\/sim\/(profiles|world|nemesis|scenarios|faults|lab|report\/recorder|trials\/trials)\.test\.ts$/;
+  /test\/(sim\/(profiles|world|nemesis|scenarios|faults|lab|report\/recorder|trials\/trials)|playground\/(session|storms))\.test\.ts$/;
 
 const bundling: Plugin = {
   name: 'bundling',

@@ -75,13 +75,22 @@ export class Caller {
   #connect(node: number): Line {
     const reader = new ReplyReader();
     const close = (): void => this.#close(node, line);
+    const next = (): ClientReply | null => {
+      try {
+        return reader.next();
+      } catch {
+        // The reader does not know the pushed messages of RESP3, which follow HELLO 3 and SUBSCRIBE.
+        close();
+        return null;
+      }
+    };
     const connection = this.#network.connect(this.#options.world.addresses[node - 1], {
       onOpen: () => {
         line.isOpen = true;
       },
       onData: (bytes) => {
         reader.push(bytes);
-        for (let reply = reader.next(); reply !== null; reply = reader.next()) {
+        for (let reply = next(); reply !== null; reply = next()) {
           const request = line.waiting.shift();
           if (request === undefined) this.#options.onPush?.(node, reply);
           else this.#end(request, reply);

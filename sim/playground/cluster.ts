@@ -256,7 +256,7 @@ export class Cluster {
       if (machine.node !== node) return;
       this.journal.add('fault', `Node ${id} loses power in the middle of a write`);
       this.#rememberLog(machine, 'torn');
-      this.world.lifecycle.crash(machine, { content: 'tear-all', names: 'keep-all' });
+      this.world.lifecycle.crash(machine, { content: 'tear-half', names: 'keep-all' });
     });
   }
 

@@ -227,7 +227,9 @@ export class SimFile {
     for (let i = 0; i < sectors.length; i++) {
       if (fates[i] === 'lost') continue;
       const { start, end: wholeEnd } = sectors[i];
-      const end = fates[i] === 'torn' ? random.between(start, wholeEnd) : wholeEnd;
+      let end = wholeEnd;
+      if (shape === 'tear-half') end -= (end - start) >> 1;
+      else if (fates[i] === 'torn') end = random.between(start, wholeEnd);
       this.#durable.set(this.#data.subarray(start, end), start);
       if (end > keptEnd) keptEnd = end;
     }

@@ -1,0 +1,219 @@
+/** Chromium plays the page that `npm run playground` serves, and the command line replays its links. */
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { type Browser, chromium, type Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+
+const CHROMIUM = (process.env.PATH ?? '')
+  .split(delimiter)
+  .flatMap((folder) => ['chromium', 'chromium-browser'].map((name) => join(folder, name)))
+  .find(existsSync);
+const FLAGS = [
+  '--disable-gpu',
+  '--disable-quic',
+  '--disable-background-networking',
+  '--disable-component-update',
+];
+/** Only catches hangs. */
+const PATIENCE_MS = 120_000;
+
+let server: ChildProcess;
+let browser: Browser;
+let page: Page;
+let address: string;
+/** Errors of the page, violations of its security policy, and requests to anywhere else. */
+const problems: string[] = [];
+
+/** `npm run sim -- play`. */
+function play(...args: string[]): Promise<{ code: unknown; output: string }> {
+  return new Promise((resolve) => {
+    execFile(process.execPath, ['--import', 'tsx', 'sim/main.ts', 'play', ...args], (error, stdout, stderr) =>
+      resolve({ code: error?.code ?? 0, output: stdout + stderr }),
+    );
+  });
+}
+
+async function open(fragment: string): Promise<void> {
+  await page.goto('about:blank');
+  await page.goto(`${address}#${fragment}`);
+  await page.waitForSelector('body[aria-busy=false]');
+}
+
+/** Waits until time stands still and the address shows it. */
+async function rest(): Promise<{ link: string; hash: string }> {
+  await page.evaluate('new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))');
+  await page.waitForSelector('body[aria-busy=false] #play:has-text("Play")');
+  await page.click('#show-help');
+  const fragment = (await page.innerText('#replay')).replace('npm run sim -- play ', '');
+  await page.keyboard.press('Escape');
+  await page.waitForURL((url) => url.hash === `#${fragment}`);
+  return { link: page.url(), hash: await page.innerText('#hash') };
+}
+
+async function type(command: string): Promise<void> {
+  await page.fill('#command', command);
+  await page.keyboard.press('Enter');
+  await page
+    .locator('#events .typed', { hasText: command })
+    .locator('samp:not(:has-text("waiting"))')
+    .waitFor();
+}
+
+function see(text: string): Promise<void> {
+  return page.locator('#events', { hasText: text }).waitFor();
+}
+
+/** Names the parts that overlap, leave the window, or need scrolling. */
+function layoutProblems(): Promise<string[]> {
+  return page.evaluate(`(() => {
+    const parts = [...document.querySelectorAll('header > *, .bar > *, .card, #scissors button, #clients span, #hint, #legend, #strip, aside > *')]
+      .filter((part) => part.checkVisibility()).map((part) => [part.id || part.textContent, part.getBoundingClientRect()]);
+    const overlap = (a, b) => a.left + 1 < b.right && b.left + 1 < a.right && a.top + 1 < b.bottom && b.top + 1 < a.bottom;
+    return [
+      ...parts.flatMap(([name, a], at) => parts.slice(at + 1).filter(([, b]) => overlap(a, b)).map(([other]) => name + ' overlaps ' + other)),
+      ...parts.filter(([, { right, bottom }]) => right > innerWidth + 1 || bottom > innerHeight + 1).map(([name]) => name + ' is outside'),
+      ...[...document.querySelectorAll('html, #story, #verdict')]
+        .filter((part) => part.scrollHeight > part.clientHeight || part.scrollWidth > part.clientWidth).map((part) => (part.id || 'the page') + ' scrolls'),
+    ];
+  })()`);
+}
+
+if (CHROMIUM === undefined)
+  console.warn('Chromium is not on the PATH: the tests of the playground’s page are left out');
+
+it.runIf(process.env.ENVELOPEDB_ALL_DRIVERS === '1')('has Chromium', () => {
+  expect(CHROMIUM).toBeDefined();
+});
+
+describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
+  beforeAll(async () => {
+    const child = spawn(process.execPath, ['--import', 'tsx', 'sim/playground/main.ts', '--port', '0'], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
+    server = child;
+    const greeting = Promise.race([once(child.stdout, 'data'), once(child, 'exit')]);
+    browser = await chromium.launch({ executablePath: CHROMIUM ?? '', args: FLAGS });
+    address = /http:\/\/127\.0\.0\.1:\d+\//.exec(String(await greeting))?.[0] ?? '';
+    expect(address).not.toBe('');
+    page = await browser.newPage({ viewport: { width: 1280, height: 720 } });
+    page.setDefaultTimeout(PATIENCE_MS);
+    page.on('pageerror', (error) => problems.push(error.message));
+    page.on('console', (message) => message.type() === 'error' && problems.push(message.text()));
+    page.on('request', (request) => {
+      if (!request.url().startsWith(address) && !request.url().startsWith('file:'))
+        problems.push(request.url());
+    });
+  });
+
+  afterEach(() => {
+    expect(problems.splice(0)).toEqual([]);
+  });
+
+  afterAll(async () => {
+    server?.kill();
+    await browser?.close();
+  });
+
+  it.each([
+    ['election', 'Node 1 leads in term 2'],
+    ['partition', 'Node 3 reaches nodes 1, 2 again'],
+    ['torn-log', 'torn bytes off its log'],
+    ['bit-rot', 'Node 2 repairs its table from node 3'],
+    ['stale-read', 'GET door'],
+  ])('plays %s to its end, with the hash and verdict of the command line', async (story, event) => {
+    if (page.url() === 'about:blank') await open('v1/free/t=0');
+    await page.selectOption('#speed', 'real time');
+    await page.click(`#story-${story}`);
+    await see(event);
+    const { link, hash } = await rest();
+    expect(await page.locator('#steps .coming').count()).toBe(0);
+    expect(await layoutProblems()).toEqual([]);
+    const { code, output } = await play(link);
+    expect(output).toContain(`hash ${hash}\n`);
+    if (story === 'stale-read') {
+      const verdict = await page.innerText('#verdict.failed #verdict-text');
+      expect(verdict).toMatch(/^You read door = "open" at .*, but "locked" was acknowledged/);
+      expect(output).toContain(`failed: linearizability: ${verdict}`);
+    } else expect(await page.innerText('#verdict')).toContain('all is correct');
+    expect(code).toBe(story === 'stale-read' ? 1 : 0);
+  });
+
+  it('lets a visitor break everything, go back, and replay it with a report', async () => {
+    const markup = '<img src=x onerror=alert(1)></script>';
+    await open('v1/free/seed=7/t=3.5');
+    await page.selectOption('#speed', 'real time');
+    await page.click('#node-2');
+    await page.click('#flip');
+    await type(`SET k "${markup} é"`);
+    await type('GET k');
+    await type('VADD v VALUES 2 0.1 0.7 a');
+    await type('VSIM v VALUES 2 0.3 0.2 WITHSCORES');
+    await type('ACL SETUSER ann on >secret');
+    await type('INFO');
+    await see('Node 2 repairs its table');
+    await page.click('#tear');
+    await see('Node 2 loses power');
+    await page.click('#kill:has-text("Restart")');
+    await page.click('#add');
+    await see('Node 4 has caught up');
+    await page.click('#add[aria-disabled=false]');
+    await page.click('#split');
+    await see('leads shard 8192');
+    await page.click('#play');
+    await page.getByLabel('cut the link between nodes 1 and 3').click();
+    await page.click('#freeze');
+    await page.click('#node-4');
+    await page.click('#kill');
+    await page.click('#step');
+    const { link, hash } = await rest();
+    for (const kind of ['flip,2', 'tear,2', 'start,2', 'add', 'split', 'cut,1,3', 'freeze,2', 'kill,4'])
+      expect(link).toContain(`,${kind}`);
+    expect(await page.innerText('#events')).toContain(`"${markup} é"`);
+    expect(await page.locator('img').count()).toBe(0);
+    expect(await page.innerText('#verdict')).toContain('all is correct');
+    expect(await layoutProblems()).toEqual([]);
+
+    const folder = mkdtempSync(join(tmpdir(), 'envelopedb-playground-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const report = join(folder, 'run.html');
+    const replayed = play(link, '--report', report);
+    await page.click('#step');
+    await page.click('#back');
+    expect(await rest()).toEqual({ link, hash });
+    expect((await replayed).output).toContain(`hash ${hash}\nevery check held`);
+    await page.goto(pathToFileURL(report).href);
+    expect(await page.innerText('#identity')).toContain(hash);
+    expect(await page.locator('img').count()).toBe(0);
+  });
+
+  it('works by keyboard, in the dark, and does not start by itself if motion is unwanted', async () => {
+    await page.emulateMedia({ colorScheme: 'dark', reducedMotion: 'reduce' });
+    await open('v1/free');
+    expect(await page.evaluate('getComputedStyle(document.body).backgroundColor')).toBe('rgb(16, 21, 28)');
+    for (const key of ['2', 'k', '1', 'c', 'Tab']) await page.keyboard.press(key);
+    expect(await page.evaluate('getComputedStyle(document.activeElement).outlineStyle')).toBe('solid');
+    expect((await rest()).link).toBe(`${address}#v1/free/seed=1/t=4/4,kill,2/4,isolate,1`);
+    await page.locator('#time').press('ArrowLeft');
+    expect((await rest()).link).toContain('/t=3.9/');
+    expect(await page.getAttribute('#node-2', 'aria-label')).toMatch(/^node 2, follower in term 1/);
+  });
+
+  it('says what is wrong with a link, as the command line does', async () => {
+    await open('v1/free/4,kil');
+    const why = "'4,kil' is not an action; was the link cut short?";
+    expect(await page.innerText('#notice')).toContain(why);
+    expect(await play(page.url())).toEqual({ code: 2, output: `sim: ${why}\n` });
+  });
+
+  it('prints what the manual shows', async () => {
+    const manual = readFileSync('docs/playground.md', 'utf8');
+    const [, link, shown] = /```sh\nnpm run sim -- play (\S+)\n```\n\n```\n(.*?)```/s.exec(manual) ?? [];
+    // The hash changes with any byte that a node sends.
+    const withoutHash = (text: string): string => text.replace(/hash \w{16}/, 'hash');
+    expect(withoutHash((await play(link)).output)).toBe(withoutHash(shown));
+  });
+});

@@ -1,0 +1,30 @@
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { gzipSync } from 'node:zlib';
+import { expect, it, onTestFinished } from 'vitest';
+
+const run = promisify(execFile);
+const PLAYGROUND = ['--import', 'tsx', 'sim/playground/main.ts'];
+
+it('writes a static folder of under 1 MB compressed', async () => {
+  const parent = mkdtempSync(join(tmpdir(), 'envelopedb-playground-'));
+  onTestFinished(() => rmSync(parent, { recursive: true }));
+  const folder = join(parent, 'site');
+  await run(process.execPath, [...PLAYGROUND, '--out', folder]);
+  const names = readdirSync(folder).sort();
+  expect(names).toEqual(['index.html', 'playground.css', 'playground.js']);
+  const bytes = names.reduce((sum, name) => sum + gzipSync(readFileSync(join(folder, name))).length, 0);
+  expect(bytes).toBeLessThan(1_000_000);
+});
+
+// The page has a project of its own, so that the DOM's types stay out of the rest.
+it('has a page without type errors', async () => {
+  const tsc = ['node_modules/typescript/bin/tsc', '--project', 'sim/playground/page'];
+  expect(await run(process.execPath, tsc).catch((error: unknown) => error)).toEqual({
+    stdout: '',
+    stderr: '',
+  });
+});
