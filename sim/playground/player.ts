@@ -13,7 +13,7 @@ const STEP_US_MAX = 200_000;
 /** Steps end at whole milliseconds. */
 const STEP_US = 1000;
 /** After a story's last step, time goes on for this long and then pauses. */
-export const EPILOGUE_US = 200_000;
+const EPILOGUE_US = 200_000;
 /** A tab that was hidden does not catch up. */
 const TICK_MS_MAX = 100;
 
@@ -28,6 +28,8 @@ export class Player {
   #seeking: { readonly session: Session; readonly toUs: number } | null = null;
   /** What the visitor did during a seek. */
   #deferred: Action[] = [];
+  /** Where the end of the story paused the session. An action there plays on, since the visitor did not ask for a pause. */
+  #toldUs: number | null = null;
 
   constructor(link: Link) {
     this.session = new Session(link);
@@ -61,8 +63,12 @@ export class Player {
       return;
     }
     const refusal = this.session.act(action);
-    if (refusal === null) this.reachedUs = this.session.nowUs;
-    else this.onRefused(refusal);
+    if (refusal !== null) {
+      this.onRefused(refusal);
+      return;
+    }
+    this.reachedUs = this.session.nowUs;
+    if (this.session.nowUs === this.#toldUs) this.isPlaying = true;
   }
 
   stepForward(): void {
@@ -109,6 +115,7 @@ export class Player {
     const isFailing = !hadFailed && session.verdict().failure !== null;
     // A failure is often the story's last step, which is noticed a moment later.
     if (isFailing) session.advanceTo(session.nowUs + SLICE_US);
+    if (isTold) this.#toldUs = session.nowUs;
     if (isTold || isFailing || session.ending !== null) this.isPlaying = false;
   }
 

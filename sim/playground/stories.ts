@@ -79,7 +79,7 @@ const PARTITION: Story = {
     },
     {
       text: 'The links are mended.',
-      afterMs: 700,
+      afterMs: 900,
       act: (cluster, { leader }) => cluster.apply({ kind: 'rejoin', node: leader }),
     },
     {
@@ -108,7 +108,7 @@ const TORN_LOG: Story = {
       act: (cluster, { follower }) => cluster.apply({ kind: 'start', node: follower }),
     },
     {
-      text: 'A checksum exposes the torn entry, and the node cuts it off. It had never acknowledged it.',
+      text: 'A checksum exposes the torn entry, which was never acknowledged. It is cut off.',
       when: (cluster, { follower }) => cluster.journal.hasLogged(follower, 'log-torn-tail-cut'),
     },
     {
@@ -149,7 +149,7 @@ const STALE_READ: Story = {
       act: (cluster, { leader }) => cluster.apply({ kind: 'type', node: leader, text: 'SET door open' }),
     },
     {
-      text: 'A follower is cut off. You set “door” to “locked”, and get OK.',
+      text: 'A follower is cut off, and misses your next write: “door” is now “locked”.',
       afterMs: 400,
       when: (cluster) => cluster.prompt.isIdle,
       act: (cluster, { leader, follower }) => {

@@ -7,7 +7,7 @@ import type { Checker } from './checker.ts';
 const KEYS = ['x', 'y', 'z'];
 const START_MS = 900;
 const THINK_MS = { min: 120, max: 320 };
-const PATIENCE_MS = 1200;
+const PATIENCE_MS = 600;
 const WRITE_PERMILLE = 700;
 
 /** @param members The nodes that the client may turn to. */

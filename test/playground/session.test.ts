@@ -211,6 +211,16 @@ describe('the player', () => {
     expect(formatLink(player.link)).toBe('v1/free/seed=1/t=1/1,freeze,2');
   });
 
+  it('pauses at the end of a story, and plays on when the visitor acts', () => {
+    const player = new Player(parseLink('v1/bit-rot'));
+    player.isPlaying = true;
+    while (player.isPlaying && player.session.nowUs < 6_000_000) player.tick(100, () => false);
+    expect(player.isPlaying).toBe(false);
+    expect(player.session.stepTimesUs).toHaveLength(3);
+    player.act({ kind: 'kill', node: 1 });
+    expect(player.isPlaying).toBe(true);
+  });
+
   it('steps from one message to the next, and back', () => {
     const player = new Player(parseLink('v1/free/t=1'));
     settle(player);

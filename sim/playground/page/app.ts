@@ -52,6 +52,11 @@ export class App {
     this.#listenToHeader();
     this.#listenToControls();
     addEventListener('keydown', (event) => this.#onKey(event));
+    addEventListener('click', ({ detail }) => {
+      // After a click with the mouse, the space bar should pause, and not press the button again.
+      const focused = document.activeElement;
+      if (detail > 0 && focused instanceof HTMLButtonElement && !this.#help.open) focused.blur();
+    });
     addEventListener('hashchange', () => this.#readAddress());
     for (const event of ['click', 'pointerdown', 'keydown', 'input', 'submit', 'resize'])
       addEventListener(event, () => this.#invalidate());

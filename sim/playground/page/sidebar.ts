@@ -61,7 +61,11 @@ function drawEvents({ cluster: { journal, prompt } }: Session): void {
         element('small', {}, [`node ${event.node}> `]),
         event.command ?? '',
       ]);
-      const reply = element('samp', { class: event.isError ? 'error' : '' }, [event.reply ?? 'waiting …']);
+      const reply = element(
+        'samp',
+        { class: event.isError ? 'error' : event.reply === null ? 'waiting' : '' },
+        [event.reply ?? 'waiting …'],
+      );
       return element('li', { class: 'typed' }, [time, element('span', {}, [asked, reply])]);
     }),
   );

@@ -9,7 +9,7 @@ import { buildItems, type Item } from '../../report/page/items.js';
 import { type LaneBox, type Layout, stack } from '../../report/page/layout.js';
 import type { Palette } from '../../report/page/palette.js';
 import { hideTip, showTip } from '../../report/page/tip.js';
-import type { Lane } from '../../report/record.ts';
+import type { Lane, MessageRecord } from '../../report/record.ts';
 import { NODES_MAX } from '../limits.ts';
 import type { Recent, Session } from '../session.ts';
 import { typedById } from './elements.ts';
@@ -21,7 +21,16 @@ const GUTTER = 72;
 /** The height of the other lanes shrinks when there are many nodes. */
 const THIN_LANE = { normal: 19, crowded: 16 };
 const NODE_LIFELINE = 26;
-const CLASSES_SHOWN = new Set(['operation', 'role', 'process', 'fault', 'vote', 'append', 'forward']);
+const CLASSES_SHOWN = new Set([
+  'operation',
+  'role',
+  'process',
+  'fault',
+  'vote',
+  'append',
+  'heartbeat',
+  'forward',
+]);
 
 export class Strip {
   readonly #canvas = typedById('strip', HTMLCanvasElement);
@@ -43,7 +52,8 @@ export class Strip {
     const record = {
       ...recent,
       lanes: recent.lanes.map((lane) => (lane.kind === 'world' ? { ...lane, name: 'cut links' } : lane)),
-      messages: recent.messages.filter(({ fate, from, to }) => fate !== 'flight' && from !== 0 && to !== 0),
+      messages: recent.messages.filter(isDrawn),
+      marks: recent.marks.filter(({ lane }) => lane !== 0),
       spans: recent.spans.filter(({ kind }) => kind !== 'phase'),
       // A request that waits for its reply is not yet of unknown outcome.
       operations: recent.operations.map((one) =>
@@ -85,6 +95,11 @@ export class Strip {
     context.fillRect(x, 0, 1.5, height);
     context.fillText('now', x + 6, 11);
   }
+}
+
+/** Messages in flight are on the stage. Lane 0 is the operator's. Replies to heartbeats would crowd the picture. */
+function isDrawn({ fate, from, to, kind, isReply }: MessageRecord): boolean {
+  return fate !== 'flight' && from !== 0 && to !== 0 && !(kind === 'heartbeat' && isReply);
 }
 
 /** Fits the lanes into the height. Nodes that have not been added have none. */

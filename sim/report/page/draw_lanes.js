@@ -1,6 +1,7 @@
 /** Draws the background: lanes, roles and terms, spans, the axis and the lane names. */
 import { FONT, FONT_BOLD, FONT_SMALL, fitText, textInBar, widthOf } from './draw_text.js';
 import { AXIS_HEIGHT, rectOf, sceneX, sceneY } from './geometry.js';
+import { spanLabel } from './items.js';
 import { hatching, termColour } from './palette.js';
 import { formatTick, niceStep, ticks } from './units.js';
 
@@ -301,7 +302,7 @@ function drawPhase(context, scene, palette, item) {
   context.fillStyle = palette.faint;
   context.fillRect(rect.x, rect.y, 2, rect.height);
   context.font = FONT;
-  textInBar(context, item.record.text, { ...rect, x: rect.x + 2 }, scene.gutter, scene.width);
+  textInBar(context, spanLabel(item.record), { ...rect, x: rect.x + 2 }, scene.gutter, scene.width);
 }
 
 /**
@@ -320,5 +321,5 @@ function drawFault(context, scene, palette, item) {
   context.fillRect(rect.x, rect.y, 2, rect.height);
   context.fillStyle = palette.ink;
   context.font = FONT_SMALL;
-  textInBar(context, item.record.text, rect, scene.gutter, scene.width);
+  textInBar(context, spanLabel(item.record), rect, scene.gutter, scene.width);
 }

@@ -53,8 +53,9 @@ function labelOperations(context, scene, palette, row) {
   context.fillStyle = palette.ink;
   for (const [at, { item, rect }] of row.entries()) {
     if (rect.height < 9) return;
-    const { outcome, isWrite, isOffending, text } = item.record;
-    const label = outcome === 'ok' && isWrite ? text : `${text} → ${outcomeText(item.record)}`;
+    const { isWrite, isOffending, text } = item.record;
+    const outcome = outcomeText(item.record);
+    const label = isWrite && outcome === 'OK' ? text : `${text} → ${outcome}`;
     context.font = isOffending ? FONT_BOLD : FONT;
     const width = widthOf(context, label) + 8;
     const startX = rect.width < NARROW_BAR ? rect.x + rect.width : rect.x;

@@ -174,3 +174,19 @@ export function outcomeText(operation) {
   const ending = outcome === 'unknown' ? 'outcome unknown' : 'refused, without effect';
   return answer === null ? ending : `${ending}: ${answer}`;
 }
+
+/** @type {Readonly<Record<string, string>>} */
+const PHASES = {
+  storm: 'storm: faults may strike',
+  calm: 'calm: all faults are healed',
+  blackout: 'blackout: all machines lose power and restart',
+};
+
+/**
+ * The label of a span's bar. It spells out the record's signs and phase names.
+ * @param {SpanRecord} span
+ */
+export function spanLabel({ kind, text }) {
+  if (kind === 'phase') return PHASES[text] ?? text;
+  return kind === 'partition' ? text.replaceAll('╳', 'cut off from').replaceAll('↛', 'cannot reach') : text;
+}

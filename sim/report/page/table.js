@@ -77,7 +77,7 @@ export class Table {
       const { scrollTop, clientHeight } = this.#scroller;
       const top = at * ROW_HEIGHT;
       if (top < scrollTop || top + ROW_HEIGHT > scrollTop + clientHeight) {
-        this.#scroller.scrollTop = Math.max(0, top - clientHeight / 2);
+        this.#scroller.scrollTop = ROW_HEIGHT * Math.max(0, at - Math.floor(clientHeight / ROW_HEIGHT / 2));
       }
     }
     this.#fill();

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { detailsOf } from '../../../../sim/report/page/details.js';
 import { arrowText } from '../../../../sim/report/page/draw_events.js';
-import { buildItems, classesIn } from '../../../../sim/report/page/items.js';
+import { buildItems, classesIn, spanLabel } from '../../../../sim/report/page/items.js';
 import { buildLines } from '../../../../sim/report/page/lines.js';
 import { READ, SAMPLE } from '../sample.ts';
 
@@ -30,4 +30,9 @@ it('describes an operation that has no single receiver, and why it was refused',
 it('labels a RESP command by its words', () => {
   const text = '*2 ⏎ $3 ⏎ GET ⏎ $1 ⏎ x';
   expect(arrowText({ ...SAMPLE.messages[0], kind: 'client', text })).toBe('GET x');
+});
+
+it('spells out a partition', () => {
+  const span = { lane: 0, kind: 'partition', fromUs: 0, toUs: 1, term: 0, text: '3 ╳ 1 2, 2 ↛ 1' } as const;
+  expect(spanLabel(span)).toBe('3 cut off from 1 2, 2 cannot reach 1');
 });
