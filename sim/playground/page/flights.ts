@@ -53,7 +53,8 @@ function isLabelled({ kind }: MessageRecord): boolean {
 function labelOf(message: MessageRecord): string {
   const { kind, name, text, isReply } = message;
   if (kind === 'client') return arrowText(message);
-  if (kind === 'vote' && isReply) return text.endsWith('granted') ? 'yes' : 'no';
+  if (kind === 'vote' && isReply)
+    return `${name.replace('-reply', '')}: ${text.endsWith('granted') ? 'yes' : 'no'}`;
   if (name.endsWith('vote')) return `${name}?`;
   return name.startsWith('range-') ? (isReply ? 'the keys' : 'send me these keys') : name;
 }

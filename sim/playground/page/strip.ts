@@ -49,10 +49,11 @@ export class Strip {
 
   draw({ cluster, nowUs }: Session, recent: Recent, palette: Palette): void {
     const { context, width, height } = fitCanvas(this.#canvas);
+    const isSplit = cluster.shards > 1;
     const record = {
       ...recent,
       lanes: recent.lanes.map((lane) => (lane.kind === 'world' ? { ...lane, name: 'cut links' } : lane)),
-      messages: recent.messages.filter(isDrawn),
+      messages: recent.messages.filter((message) => isDrawn(message, isSplit)),
       marks: recent.marks.filter(({ lane }) => lane !== 0),
       spans: recent.spans.filter(({ kind }) => kind !== 'phase'),
       // A request that waits for its reply is not yet of unknown outcome.
@@ -97,9 +98,12 @@ export class Strip {
   }
 }
 
-/** Messages in flight are on the stage. Lane 0 is the operator's. Replies to heartbeats would crowd the picture. */
-function isDrawn({ fate, from, to, kind, isReply }: MessageRecord): boolean {
-  return fate !== 'flight' && from !== 0 && to !== 0 && !(kind === 'heartbeat' && isReply);
+/**
+ * Messages in flight are on the stage. Lane 0 is the operator's. The replies to heartbeats would crowd the picture, and so
+ * would the heartbeats of shards.
+ */
+function isDrawn({ fate, from, to, kind, isReply }: MessageRecord, isSplit: boolean): boolean {
+  return fate !== 'flight' && from !== 0 && to !== 0 && !(kind === 'heartbeat' && (isReply || isSplit));
 }
 
 /** Fits the lanes into the height. Nodes that have not been added have none. */

@@ -89,13 +89,13 @@ function drawOperation(context, palette, item, rect) {
           : operations.read;
   context.fillRect(rect.x, rect.y, rect.width, rect.height);
   if (isOpen) {
-    // A dashed line shows that the operation may take effect at any later time.
+    // A dashed line shows that the operation may take effect at any later time. It runs below the label.
     context.strokeStyle = operations.unknown;
     context.setLineDash([2, 3]);
     context.lineWidth = 2;
     context.beginPath();
-    context.moveTo(rect.x + rect.width, rect.y + rect.height / 2);
-    context.lineTo(rect.x + rect.width + 26, rect.y + rect.height / 2);
+    context.moveTo(rect.x + rect.width, rect.y + rect.height - 1);
+    context.lineTo(rect.x + rect.width + 26, rect.y + rect.height - 1);
     context.stroke();
     context.setLineDash([]);
   }
