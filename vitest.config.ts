@@ -14,7 +14,7 @@ const SLOW = [
   'test/{process,package,deploy,bench,threads,drivers,jobs}/**/*.test.ts',
   'test/sim/{mutants,trials,model_check}/**/*.test.ts',
   'test/sim/{commands,world,campaign,shrink,scenarios,memory,comparison,compile}.test.ts',
-  'test/sim/{nemesis,profiles,history_watch,faults,disk_crash,lab,members,report/recorder}.test.ts',
+  'test/sim/{nemesis,profiles,history_watch,faults,disk_crash,lab/commands,lab/run_lab,members,report/recorder}.test.ts',
   'test/{embedded/vectors,embedded/database,embedded/idle_space,level/suite,backup/live_copy}.test.ts',
   'test/{script/long_scripts,script/limits,inspect/repair,cli/backup,cli/repair,lsm/every_failure}.test.ts',
   'test/server/{table_repair,divergence,sick_disk,log_damage}.test.ts',
@@ -35,7 +35,7 @@ const LONG = /small_draw|profiles\.test|test\/package\/|clients\.test|sim\/(comm
 
 /** Slow tests that spend their time in simulated worlds. Each runs as one bundle, so it cannot mock modules. */
 const BUNDLED =
-  /test\/(sim\/(profiles|world|nemesis|scenarios|faults|lab|report\/recorder|trials\/trials)|playground\/(session|storms))\.test\.ts$/;
+  /test\/(sim\/(profiles|world|nemesis|scenarios|faults|report\/recorder|trials\/trials)|playground\/(session|storms))\.test\.ts$/;
 
 const bundling: Plugin = {
   name: 'bundling',

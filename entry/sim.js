@@ -16,6 +16,7 @@ export const {
   ModelError,
   parseHistory,
   parseModelHistory,
+  playLab,
   runLab,
   runScenario,
   runSeed,
@@ -26,4 +27,5 @@ export const {
   SimProcess,
   SimRandom,
   Trace,
+  testLab,
 } = await built('sim/index.js');

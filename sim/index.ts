@@ -34,14 +34,22 @@ export { SimProcess } from './env/process.ts';
 export { SimRandom } from './env/random.ts';
 export { Scheduler } from './env/scheduler.ts';
 export { Trace } from './env/trace.ts';
-export {
-  type ClientEnvironment,
-  type LabEnvironment,
-  type LabFaults,
-  type LabOptions,
-  type LabResult,
-  type MachineEnvironment,
-  runLab,
-} from './lab.ts';
+export type {
+  AsyncServices,
+  CheckContext,
+  ClientContext,
+  ClientEnvironment,
+  DrawContext,
+  Lab,
+  LabEnvironment,
+  LabFaults,
+  LabRandom,
+  LabSource,
+  MachineContext,
+  MachineEnvironment,
+} from './lab/lab.ts';
+export { playLab } from './lab/play.ts';
+export { type LabOptions, type LabResult, runLab } from './lab/run_lab.ts';
+export { type LabTestOptions, testLab } from './lab/test_lab.ts';
 export type { RunResult } from './world/result.ts';
 export { runScenario, runSeed } from './world/world.ts';

@@ -1,9 +1,11 @@
 /** `npm run sim -- check FILE`: is the history in a file linearizable? */
+
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { EnvelopeError, toError } from '../../src/base/errors.ts';
 import { readBytes, UsageError } from '../cli/arguments.ts';
+import { SIM } from '../root.ts';
 import { checkCalls, wasAnswered } from './check_calls.ts';
 import { EmptyHistoryError } from './empty_history.ts';
 import { explain } from './explain.ts';
@@ -12,7 +14,7 @@ import { checkModel, expectModel, type Model, ModelError } from './own_model.ts'
 import { formatModelCalls } from './own_model_explain.ts';
 import type { Order } from './problem.ts';
 
-const HELP = `Usage: npm run sim -- check FILE [options]
+const HELP = `Usage: ${SIM} check FILE [options]
 
 Checks whether the history in a file is linearizable: JSON lines with one operation a line, or Jepsen's EDN or
 JSON, plain or gzip, as docs/histories.md says. With - for a file it reads standard input.

@@ -63,6 +63,11 @@ export function expectWritable(file: string | undefined): void {
   }
 }
 
+/** A word for a command that the user may paste into a POSIX shell. */
+export function quoted(word: string): string {
+  return /^[\w./:@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }

@@ -1,9 +1,12 @@
 /** Runs many seeds on worker threads, shows progress and sums up the results. */
 import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { Trace } from '../env/trace.ts';
+import { IS_BUILT, ROOT, SIM } from '../root.ts';
 import { explorerMarks } from '../spec/outcomes.ts';
 import { type Failure, isTrialOrProfileFailure, type RunOptions, type RunResult } from '../world/result.ts';
+import { quoted } from './arguments.ts';
 import { compiled, THREAD_OPTIONS } from './compile.ts';
 import { FailureStore } from './failure_store.ts';
 import { declaredMarks } from './marks.ts';
@@ -11,12 +14,15 @@ import { ProgressLine } from './progress_line.ts';
 import type { SeedOrder, WorkerAnswer, WorkerOrder } from './worker.ts';
 
 export interface CampaignOptions {
+  /** The file of a user's lab. Without it the seeds run EnvelopeDB's world. */
+  readonly lab?: string;
   readonly first: number;
   /** Null runs seeds until the time limit. */
   readonly seeds: number | null;
   /** No new seed starts after this wall time. Null means no limit. */
   readonly seconds: number | null;
-  readonly stormMs: number;
+  /** Null for the lab's own length. */
+  readonly stormMs: number | null;
   /** Whether seeds also run the trials, which test single components. With `none` they run only whole clusters. */
   readonly trials: NonNullable<RunOptions['trials']>;
   /** Worker threads. Null means one per core. */
@@ -28,10 +34,14 @@ export interface CampaignOptions {
   readonly requireMarks: boolean;
 }
 
+interface FailedSeed extends Failure {
+  readonly seed: string;
+}
+
 export interface CampaignSummary {
   readonly ok: boolean;
   readonly seeds: number;
-  readonly failed: readonly { readonly seed: string; readonly check: string; readonly message: string }[];
+  readonly failed: readonly FailedSeed[];
   readonly seconds: number;
   readonly threads: number;
   readonly simulatedSeconds: number;
@@ -60,6 +70,8 @@ export interface CampaignSummary {
   readonly rareMarksNotReached: readonly string[];
   /** A hash of all runs' hashes, in seed order. */
   readonly hash: string;
+  /** Only for a user's lab. `commands` replay and shrink the first failed seed. */
+  readonly lab?: { readonly successes: number; readonly commands: string };
 }
 
 /** Figures of a run that a campaign adds up. */
@@ -93,7 +105,9 @@ export class Campaign {
   // Only sums are kept, since a campaign may have any length.
   #seeds = 0;
   readonly #hashes = new Map<string, string>();
-  readonly #failed: { seed: string; check: string; message: string }[] = [];
+  #successes = 0;
+  readonly #failed: FailedSeed[] = [];
+  readonly #commands = new Map<FailedSeed, string>();
   readonly #undecided: string[] = [];
   readonly #marks = new Map<string, number>();
   readonly #total: Record<(typeof SUMMED)[number], number> = {
@@ -123,7 +137,7 @@ export class Campaign {
   async run(): Promise<CampaignSummary> {
     const { seeds, jobs } = this.#options;
     const threads = Math.max(1, Math.min(jobs ?? availableParallelism(), seeds ?? Number.MAX_SAFE_INTEGER));
-    const worker = await compiled('sim/cli/worker.ts');
+    const worker = IS_BUILT ? join(ROOT, 'sim/cli/worker.js') : await compiled('sim/cli/worker.ts');
     await Promise.all(Array.from({ length: threads }, () => this.#work(worker)));
     this.#progress.end();
     return this.#summarize(threads);
@@ -143,8 +157,8 @@ export class Campaign {
         order = this.#takeOrder();
         if (order === null) worker.terminate().then(() => resolve(), reject);
         else {
-          const { trials } = this.#options;
-          worker.postMessage({ ...order, trials } satisfies WorkerOrder);
+          const { trials, lab } = this.#options;
+          worker.postMessage({ ...order, trials, lab } satisfies WorkerOrder);
         }
       };
       worker.on('message', (answer: WorkerAnswer) => {
@@ -153,7 +167,17 @@ export class Campaign {
       });
       // The worker died, for example out of memory. Only its seed is known.
       worker.on('error', (cause) => {
-        reject(new Error(`the thread that ran seed ${order?.seed} has died: ${cause.message}`, { cause }));
+        this.#isStopped = true;
+        const isMistake = 'code' in cause && cause.code === 'USAGE';
+        reject(
+          isMistake
+            ? cause
+            : new Error(`the thread that ran seed ${order?.seed} has died: ${cause.message}`, { cause }),
+        );
+      });
+      worker.on('exit', () => {
+        if (order !== null)
+          reject(new Error(`seed ${order.seed} has ended its thread, as process.exit does`));
       });
       handOut();
     });
@@ -175,6 +199,7 @@ export class Campaign {
     // A seed whose fault phase has another length is a different run, so its hash is left out.
     if (order.stormMs === this.#options.stormMs) this.#hashes.set(result.seed, result.hash);
     for (const name of SUMMED) this.#total[name] += result[name];
+    this.#successes += result.lab?.successes ?? 0;
     for (const mark of result.marks) this.#marks.set(mark, (this.#marks.get(mark) ?? 0) + 1);
     if (result.undecided > 0) this.#undecided.push(result.seed);
     if (result.failure === null) this.#store?.held(order);
@@ -183,22 +208,34 @@ export class Campaign {
   }
 
   #takeFailure({ seed, stormMs }: SeedOrder, failure: Failure): void {
-    this.#failed.push({ seed, ...failure });
+    const { lab } = this.#options;
+    const run = [
+      quoted(seed),
+      ...(stormMs === null ? [] : ['--storm-ms', stormMs]),
+      ...(lab === undefined ? [] : ['--lab', quoted(lab)]),
+    ].join(' ');
+    const shrink = isTrialOrProfileFailure(failure) ? '' : `shrink: ${SIM} shrink ${run}\n`;
+    const commands = `replay: ${SIM} --seed ${run}\n${shrink}`;
+    const failed = { seed, ...failure };
+    this.#failed.push(failed);
+    this.#commands.set(failed, commands);
     this.#store?.failed({ seed, stormMs, check: failure.check });
-    if (this.#failed.length > FAILURES_SHOWN_MAX) return;
+    // A lab with a bug fails many seeds alike, so its summary shows only the first.
+    if (lab !== undefined || this.#failed.length > FAILURES_SHOWN_MAX) return;
     this.#progress.end();
-    const run = `${seed} --storm-ms ${stormMs}`;
-    const shrink = isTrialOrProfileFailure(failure) ? '' : `shrink: npm run sim -- shrink ${run}\n`;
-    process.stderr.write(
-      `\nseed ${seed} FAILED: ${failure.check}\n${failure.message}\nreplay: npm run sim -- --seed ${run}\n${shrink}`,
-    );
+    process.stderr.write(`\nseed ${seed} FAILED: ${failure.check}\n${failure.message}\n${commands}`);
+  }
+
+  get #hasMarks(): boolean {
+    return this.#options.lab === undefined && !IS_BUILT;
   }
 
   #describe(): string {
     const seconds = (performance.now() - this.#startedAt) / 1000;
     const { simulatedSeconds, events } = this.#total;
     const of = this.#options.seeds === null ? '' : `/${this.#options.seeds}`;
-    return `${this.#seeds}${of} seeds, ${events} events, ${simulatedSeconds.toFixed(0)} s simulated (${(simulatedSeconds / seconds).toFixed(0)} s/s), ${this.#marks.size} marks, ${this.#failed.length} failed`;
+    const marks = this.#hasMarks ? ` ${this.#marks.size} marks,` : '';
+    return `${this.#seeds}${of} seeds, ${events} events, ${simulatedSeconds.toFixed(0)} s simulated (${(simulatedSeconds / seconds).toFixed(0)} s/s),${marks} ${this.#failed.length} failed`;
   }
 
   #summarize(threads: number): CampaignSummary {
@@ -208,12 +245,17 @@ export class Campaign {
     const trace = new Trace();
     for (const seed of [...this.#hashes.keys()].sort(bySeed)) trace.event(this.#hashes.get(seed) ?? '');
     const isDark = (mark: string): boolean => !this.#marks.has(mark);
-    const marksNeverReached = [...declaredMarks('sometimes'), ...explorerMarks()].filter(isDark);
-    const rareMarksNotReached = declaredMarks('rarely').filter(isDark);
+    const marksNeverReached = this.#hasMarks
+      ? [...declaredMarks('sometimes'), ...explorerMarks()].filter(isDark)
+      : [];
+    const rareMarksNotReached = this.#hasMarks ? declaredMarks('rarely').filter(isDark) : [];
+    const failed = this.#failed.sort((a, b) => bySeed(a.seed, b.seed));
+    const { lab, requireMarks } = this.#options;
+    const hasCheckedNothing = lab !== undefined && this.#total.undecided === this.#seeds;
     return {
-      ok: this.#failed.length === 0 && (!this.#options.requireMarks || marksNeverReached.length === 0),
+      ok: failed.length === 0 && !hasCheckedNothing && (!requireMarks || marksNeverReached.length === 0),
       seeds: this.#seeds,
-      failed: this.#failed.sort((a, b) => bySeed(a.seed, b.seed)),
+      failed,
       seconds,
       threads,
       ...this.#total,
@@ -224,6 +266,9 @@ export class Campaign {
       marksNeverReached,
       rareMarksNotReached,
       hash: trace.hash(),
+      ...(lab !== undefined && {
+        lab: { successes: this.#successes, commands: this.#commands.get(failed[0]) ?? '' },
+      }),
     };
   }
 }
@@ -233,31 +278,4 @@ function bySeed(a: string, b: string): number {
   const difference = Number(a) - Number(b);
   if (!Number.isNaN(difference) && difference !== 0) return difference;
   return a < b ? -1 : a === b ? 0 : 1;
-}
-
-export function formatSummary(summary: CampaignSummary): string {
-  const { seeds, failed, seconds, threads, marks, marksNeverReached, rareMarksNotReached } = summary;
-  const rate = summary.simulatedSecondsPerSecond;
-  const declared = Object.keys(marks).length + marksNeverReached.length + rareMarksNotReached.length;
-  const lines = [
-    `${seeds} seeds: ${seeds - failed.length - summary.undecided} held, ${failed.length} failed`,
-    `  ${summary.simulatedSeconds.toFixed(0)} s simulated in ${seconds.toFixed(1)} s: ${rate.toFixed(0)} simulated seconds per second on ${threads} threads (${(rate / threads).toFixed(0)} each)`,
-    `  ${summary.events} events (${summary.eventsPerSecondPerThread.toFixed(0)} a second and thread), ${summary.operations} operations, ${summary.entries} entries committed`,
-    `  ${summary.faults} faults, ${summary.crashes} crashes, ${summary.elections} elections, ${Object.keys(marks).length} of ${declared} marks reached`,
-  ];
-  lines.push(
-    `  ${summary.injuries} injuries of disks, ${summary.machinesLost} machines lost by them, ${summary.waited} clusters rightly waiting`,
-  );
-  if (summary.wholeChecks > 0)
-    lines.push(`  ${summary.wholeChecks} histories checked as a whole: their pieces were too hard`);
-  if (summary.undecided > 0) {
-    const which = summary.undecidedSeeds.join(' ');
-    lines.push(
-      `  ${summary.undecided} histories NOT DECIDED, too hard as a whole, too: those of seeds ${which}`,
-    );
-  }
-  for (const mark of marksNeverReached) lines.push(`  never reached: ${mark}`);
-  for (const mark of rareMarksNotReached) lines.push(`  not reached, but rare: ${mark}`);
-  for (const { seed, check } of failed) lines.push(`seed ${seed} FAILED: ${check}`);
-  return `${lines.join('\n')}\nhash ${summary.hash}\n`;
 }

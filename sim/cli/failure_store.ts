@@ -61,7 +61,7 @@ function parse(text: string, path: string): readonly StoredFailure[] {
   for (const [at, one] of (stored as (Partial<StoredFailure> | null)[]).entries()) {
     if (typeof one?.seed !== 'string' || one.seed === '')
       throw new UsageError(`${path}: [${at}].seed is not a text`);
-    if (!Number.isSafeInteger(one.stormMs) || (one.stormMs ?? 0) < 0)
+    if (one.stormMs !== null && (!Number.isSafeInteger(one.stormMs) || (one.stormMs ?? 0) < 0))
       throw new UsageError(`${path}: [${at}].stormMs is not a whole number`);
   }
   return stored as StoredFailure[];

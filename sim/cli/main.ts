@@ -1,10 +1,13 @@
 /** Dispatches the simulator's commands, and turns their errors into exit codes. */
+import { IS_BUILT } from '../root.ts';
 import { UsageError } from './arguments.ts';
 
 type Command = (args: readonly string[]) => number | Promise<number>;
 
 interface Entry {
   readonly what: string;
+  /** It changes or compiles EnvelopeDB's sources. */
+  readonly needsClone?: true;
   /** Imports the command on demand. */
   readonly load: () => Promise<Command>;
 }
@@ -34,10 +37,12 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
   },
   model: {
     what: 'check the consensus core in every order of events, within bounds',
+    needsClone: true,
     load: async () => (await import('./model.ts')).modelCommand,
   },
   mutants: {
     what: 'plant known bugs and count the seeds that find them',
+    needsClone: true,
     load: async () => (await import('./mutants.ts')).mutantsCommand,
   },
 };
@@ -51,8 +56,12 @@ async function main(): Promise<number> {
   }
   // The default command is `run`.
   if (name === '' || name.startsWith('-')) return (await RUN.load())(process.argv.slice(2));
+  if (/\.[cm]?[jt]s$/.test(name))
+    throw new UsageError(`to run a lab, put --lab before its file: --lab ${name}`);
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined) throw new UsageError(`unknown command '${name}'; there are:\n${listCommands()}`);
+  if (IS_BUILT && command.needsClone)
+    throw new UsageError(`${name} works on EnvelopeDB's sources, so it needs a clone of the project`);
   return (await command.load())(rest);
 }
 
@@ -61,6 +70,7 @@ const BROKEN_PIPE_EXIT_CODE = 141;
 
 function listCommands(): string {
   return Object.entries(COMMANDS)
+    .filter(([, { needsClone }]) => !(IS_BUILT && needsClone))
     .map(([name, { what }]) => `  ${name.padEnd(8)}  ${what}\n`)
     .join('');
 }

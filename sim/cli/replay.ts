@@ -1,11 +1,12 @@
 /** `npm run sim -- replay FILE`: plays a saved scenario. */
 import { parseArgs } from 'node:util';
-import { REPORT_OPTIONS, runWithReport } from '../report/command.ts';
-import { describeScenario, parseScenario } from '../world/scenario.ts';
-import { readInput, UsageError } from './arguments.ts';
+import { SIM } from '../root.ts';
+import { quoted, UsageError } from './arguments.ts';
+import { REPORT_OPTIONS, runWithReport } from './outputs.ts';
 import { describeRun } from './run.ts';
+import { openScenario, SUBJECT_HELP, SUBJECT_OPTIONS } from './subject.ts';
 
-const HELP = `Usage: npm run sim -- replay FILE [options]
+const HELP = `Usage: ${SIM} replay FILE [options]
 
 Plays a scenario that \`shrink\` has saved.
 
@@ -14,19 +15,18 @@ Plays a scenario that \`shrink\` has saved.
   --report FILE    draw the run, as one HTML page
   --transcript FILE  write one line for each thing that happened
   --history FILE   write what the clients saw, for \`sim check --order program\`
-  --mutant NAME    with a known bug planted; npm run mutants -- --list names them
-
+${SUBJECT_HELP}
 Exit code: 0 when every check held, 1 when one did not, 2 for wrong usage.
 `;
 
-export function replayCommand(args: readonly string[]): number {
+export async function replayCommand(args: readonly string[]): Promise<number> {
   const { values, positionals } = parseArgs({
     args: [...args],
     allowPositionals: true,
     options: {
       show: { type: 'boolean' },
       trace: { type: 'boolean' },
-      mutant: { type: 'string' },
+      ...SUBJECT_OPTIONS,
       ...REPORT_OPTIONS,
       help: { type: 'boolean' },
     },
@@ -37,14 +37,21 @@ export function replayCommand(args: readonly string[]): number {
   }
   const [file, ...rest] = positionals;
   if (file === undefined || rest.length > 0) throw new UsageError('replay takes one file');
-  const scenario = parseScenario(readInput(file), file);
-  if (values.show === true) process.stdout.write(`${describeScenario(scenario)}\n\n`);
+  const { subject, scenario } = await openScenario(file, values);
+  if (values.show === true) process.stdout.write(`${subject.describe(scenario)}\n\n`);
   const startedAt = performance.now();
   const onLine = values.trace === true ? (line: string) => process.stdout.write(`${line}\n`) : null;
   const { report, transcript, history } = values;
-  const { stormMs } = scenario;
-  const replay = `replay ${file}${values.mutant === undefined ? '' : ` --mutant ${values.mutant}`}`;
-  const result = runWithReport(scenario, { stormMs, replay, report, transcript, history, onLine });
+  const { stormMs } = subject;
+  const replay = `replay ${quoted(file)}${values.lab === undefined ? subject.replayFlags : subject.flags}`;
+  const result = await runWithReport(subject, scenario, {
+    stormMs,
+    replay,
+    report,
+    transcript,
+    history,
+    onLine,
+  });
   process.stdout.write(describeRun(result, (performance.now() - startedAt) / 1000, replay));
   return result.failure === null ? 0 : 1;
 }

@@ -1,21 +1,23 @@
 /** `npm run sim -- [run]`: runs one seed, or a campaign of many. */
 import { parseArgs } from 'node:util';
-import { REPORT_OPTIONS, type ReportOptions, runWithReport } from '../report/command.ts';
+import { SIM } from '../root.ts';
 import type { RunResult } from '../world/result.ts';
-import { runSeed } from '../world/world.ts';
-import { count, refuse, UsageError } from './arguments.ts';
-import { Campaign, formatSummary } from './campaign.ts';
+import { count, quoted, refuse, UsageError } from './arguments.ts';
+import { Campaign } from './campaign.ts';
 import { Comparison } from './comparison.ts';
+import { REPORT_OPTIONS, type ReportOptions, runWithReport } from './outputs.ts';
+import { SUBJECT_HELP, SUBJECT_OPTIONS, type Subject, subjectOf } from './subject.ts';
+import { formatSummary } from './summary.ts';
 
-export const RUN_HELP = `Usage: npm run sim -- [run] [options]
+export const RUN_HELP = `Usage: ${SIM} [run] [options]
 
-Runs EnvelopeDB's server code in a simulated world, deterministically from a seed.
+Runs EnvelopeDB's server code, or your own lab, in a simulated world, deterministically from a seed.
 
-  --seed S         run this one seed (any text) and print what it did
+${SUBJECT_HELP}  --seed S         run this one seed (any text) and print what it did
   --seeds N        run N seeds, named by numbers                (default 200); Ctrl-C ends with the summary
   --minutes M      run seeds for so long instead                (also: --seconds)
   --first N        the number of the first seed                 (default 1)
-  --storm-ms MS    simulated time in which faults are injected  (default 20000)
+  --storm-ms MS    simulated time in which faults are injected  (default 20000, or the lab's)
   --no-trials      only the general world, without profiles and trials
   --jobs J         worker threads                               (default: cores)
   --until-failure  stop at the first failing seed
@@ -29,7 +31,6 @@ With --seed:
   --report FILE    draw the run, as one HTML page
   --transcript FILE  write one line for each thing that happened
   --history FILE   write what the clients saw, for \`sim check --order program\`
-  --mutant NAME    with a known bug planted; npm run mutants -- --list names them
 
 Exit code: 0 when every check held, 1 when one did not, 2 for wrong usage.
 `;
@@ -54,7 +55,6 @@ const OF_A_RECORD = ['trace', 'report', 'transcript', 'history'] as const;
  */
 const NEEDS_TRIALS = ['failures', 'require-marks'] as const;
 const DEFAULT_SEEDS = 200;
-const DEFAULT_STORM_MS = 20_000;
 
 export async function runCommand(args: readonly string[]): Promise<number> {
   const { values } = parseArgs({
@@ -74,7 +74,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
       json: { type: 'boolean' },
       twice: { type: 'boolean' },
       trace: { type: 'boolean' },
-      mutant: { type: 'string' },
+      ...SUBJECT_OPTIONS,
       ...REPORT_OPTIONS,
       help: { type: 'boolean' },
     },
@@ -83,18 +83,20 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     process.stdout.write(RUN_HELP);
     return 0;
   }
-  const stormMs = count(values['storm-ms'], 'storm-ms', DEFAULT_STORM_MS);
+  const subject = await subjectOf(values);
+  const stormMs = count(values['storm-ms'], 'storm-ms', subject.stormMs);
+  const isUsualStorm = stormMs === subject.stormMs;
   if (values.seed !== undefined) {
     if (values.seed === '') throw new UsageError('--seed takes a text that is not empty');
     refuse(values, OF_A_CAMPAIGN, 'is for many seeds, not for the one of --seed');
-    const replay = replayArguments(values.seed, stormMs, values.mutant);
+    const replay = `--seed ${quoted(values.seed)}${isUsualStorm ? '' : ` --storm-ms ${stormMs}`}${subject.flags}`;
     if (values.twice === true) {
       refuse(values, OF_A_RECORD, 'does not go with --twice');
-      return runTwice(values.seed, stormMs, replay);
+      return runTwice(subject, values.seed, stormMs, replay);
     }
     const { report, transcript, history } = values;
     const onLine = values.trace === true ? printLine : null;
-    return runOne(values.seed, {
+    return runOne(subject, values.seed, {
       stormMs,
       replay,
       report,
@@ -104,6 +106,8 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     });
   }
   refuse(values, ['twice', 'mutant', ...OF_A_RECORD], 'is for one run: name its seed with --seed');
+  if (values.lab !== undefined)
+    refuse(values, ['no-trials', 'require-marks'], "is for EnvelopeDB's world, not for a lab");
   if (values['no-trials'] === true)
     refuse(values, NEEDS_TRIALS, 'needs the trials, which --no-trials leaves out');
   const minutes = count(values.minutes, 'minutes', 0, 1);
@@ -112,7 +116,8 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     first: count(values.first, 'first', 1),
     seeds: values.seeds === undefined && seconds > 0 ? null : count(values.seeds, 'seeds', DEFAULT_SEEDS, 1),
     seconds: seconds > 0 ? seconds : null,
-    stormMs,
+    ...(values.lab !== undefined && { lab: values.lab }),
+    stormMs: values.lab !== undefined && isUsualStorm ? null : stormMs,
     trials: values['no-trials'] === true ? 'none' : 'all',
     jobs: values.jobs === undefined ? null : count(values.jobs, 'jobs', 1, 1),
     untilFailure: values['until-failure'] === true,
@@ -132,25 +137,20 @@ function printLine(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-function replayArguments(seed: string, stormMs: number, mutant: string | undefined): string {
-  const storm = stormMs === DEFAULT_STORM_MS ? '' : ` --storm-ms ${stormMs}`;
-  return `--seed ${seed}${storm}${mutant === undefined ? '' : ` --mutant ${mutant}`}`;
-}
-
-function runOne(seed: string, options: ReportOptions): number {
+async function runOne(subject: Subject, seed: string, options: ReportOptions): Promise<number> {
   const startedAt = performance.now();
-  const result = runWithReport(seed, options);
+  const result = await runWithReport(subject, seed, options);
   process.stdout.write(describeRun(result, (performance.now() - startedAt) / 1000, options.replay));
   return result.failure === null ? 0 : 1;
 }
 
 /** Compares two runs of a seed event by event. */
-function runTwice(seed: string, stormMs: number, replay: string): number {
+async function runTwice(subject: Subject, seed: string, stormMs: number, replay: string): Promise<number> {
   const comparison = new Comparison();
   const startedAt = performance.now();
-  const result = runSeed(seed, { stormMs, onLine: comparison.first });
+  const result = await subject.play(seed, stormMs, comparison.first);
   process.stdout.write(describeRun(result, (performance.now() - startedAt) / 1000, replay));
-  const again = runSeed(seed, { stormMs, onLine: comparison.second });
+  const again = await subject.play(seed, stormMs, comparison.second);
   const { difference } = comparison;
   if (difference === null && again.hash === result.hash) {
     process.stdout.write('the second run has the same hash\n');
@@ -169,13 +169,17 @@ function verdictOf({ failure, undecided }: RunResult): string {
 
 /** @param replay The arguments that repeat the run. */
 export function describeRun(result: RunResult, seconds: number, replay: string): string {
+  const { events, operations, faults, crashes, lab } = result;
   const lines = [
     `seed ${result.seed}: ${verdictOf(result)}`,
     `  ${result.simulatedSeconds.toFixed(1)} s simulated in ${seconds.toFixed(2)} s: ${(result.simulatedSeconds / seconds).toFixed(0)} simulated seconds per second`,
-    `  ${result.events} events, ${result.operations} operations, ${result.entries} entries committed, ${result.faults} faults, ${result.crashes} crashes, ${result.elections} elections`,
+    lab === undefined
+      ? `  ${events} events, ${operations} operations, ${result.entries} entries committed, ${faults} faults, ${crashes} crashes, ${result.elections} elections`
+      : `  ${events} events, ${operations} operations (${lab.successes} succeeded), ${faults} faults, ${crashes} crashes`,
   ];
   if (result.undecided > 0)
     lines.push('  NOT DECIDED whether the history is linearizable: it was too hard to search');
-  if (result.failure !== null) lines.push('', result.failure.message, '', `replay: npm run sim -- ${replay}`);
+  if (lab?.timeline) lines.push('', lab.timeline);
+  if (result.failure !== null) lines.push('', result.failure.message, '', `replay: ${SIM} ${replay}`);
   return `${lines.join('\n')}\nhash ${result.hash}\n`;
 }

@@ -1,22 +1,15 @@
 /** `npm run sim -- shrink SEED`: minimises a failing run, and saves it as a scenario. */
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { type Failure, isTrialOrProfileFailure } from '../world/result.ts';
-import {
-  describeScenario,
-  encodeScenario,
-  eventCount,
-  parseScenario,
-  type Scenario,
-} from '../world/scenario.ts';
-import { Shrinker } from '../world/shrink.ts';
-import { recordSeed, runScenario } from '../world/world.ts';
-import { count, expectWritable, readInput, UsageError } from './arguments.ts';
+import { SIM } from '../root.ts';
+import { isTrialOrProfileFailure } from '../world/result.ts';
+import { count, expectWritable, quoted, UsageError } from './arguments.ts';
 import { ProgressLine } from './progress_line.ts';
+import { openScenario, SUBJECT_HELP, SUBJECT_OPTIONS, subjectOf } from './subject.ts';
 
 const LINES_SHOWN_MAX = 60;
 
-const HELP = `Usage: npm run sim -- shrink SEED|FILE [options]
+const HELP = `Usage: ${SIM} shrink SEED|FILE [options]
 
 Finds a short schedule that fails as the run of the seed, or the scenario in the file, does: leaves out faults, requests,
 nodes and options as long as the same check still fails. Prints what is left, and saves it.
@@ -24,13 +17,12 @@ nodes and options as long as the same check still fails. Prints what is left, an
   --out FILE       where to save it          (default failure-SEED.json)
   --seconds S      stop after so long        (default 120)
   --noises N       runs per candidate, each with other latencies  (default 6)
-  --storm-ms MS    as in a run               (default 20000)
-  --mutant NAME    with a known bug planted; npm run mutants -- --list names them
-
+  --storm-ms MS    as in a run
+${SUBJECT_HELP}
 Exit code: 0 when a schedule was saved, 1 when the run does not fail, 2 for wrong usage.
 `;
 
-export function shrinkCommand(args: readonly string[]): number {
+export async function shrinkCommand(args: readonly string[]): Promise<number> {
   const { values, positionals } = parseArgs({
     args: [...args],
     allowPositionals: true,
@@ -39,7 +31,7 @@ export function shrinkCommand(args: readonly string[]): number {
       seconds: { type: 'string' },
       noises: { type: 'string' },
       'storm-ms': { type: 'string' },
-      mutant: { type: 'string' },
+      ...SUBJECT_OPTIONS,
       help: { type: 'boolean' },
     },
   });
@@ -47,57 +39,59 @@ export function shrinkCommand(args: readonly string[]): number {
     process.stdout.write(HELP);
     return 0;
   }
-  const [subject, ...rest] = positionals;
-  if (subject === undefined || rest.length > 0) throw new UsageError('shrink takes one seed or file');
-  if (subject === '') throw new UsageError('a seed is a text that is not empty');
-  const mutant = values.mutant === undefined ? '' : ` --mutant ${values.mutant}`;
-  const stormMs = count(values['storm-ms'], 'storm-ms', 20_000);
+  const [name, ...rest] = positionals;
+  if (name === undefined || rest.length > 0) throw new UsageError('shrink takes one seed or file');
+  if (name === '') throw new UsageError('a seed is a text that is not empty');
+  if (/\.[cm]?[jt]s$/.test(name))
+    throw new UsageError(`shrink takes a seed: shrink SEED --lab ${quoted(name)}`);
   const seconds = count(values.seconds, 'seconds', 120);
   const noises = count(values.noises, 'noises', 6, 1);
-  const { scenario, failure } = load(subject, stormMs);
+  const saved = name.endsWith('.json') ? await openScenario(name, values) : null;
+  const subject = saved?.subject ?? (await subjectOf(values));
+  const stormMs = count(values['storm-ms'], 'storm-ms', subject.stormMs);
+  const { scenario, result } =
+    saved === null
+      ? await subject.scenarioOf(name, stormMs)
+      : { scenario: saved.scenario, result: await subject.play(saved.scenario, stormMs, null) };
+  const { failure } = result;
   if (failure === null) {
-    process.stdout.write(`${subject}: every check held, there is nothing to shrink\n`);
+    process.stdout.write(`${name}: every check held, there is nothing to shrink\n`);
     return 1;
   }
   if (isTrialOrProfileFailure(failure)) {
     process.stdout.write(
-      `${subject} fails: ${failure.check}\n${failure.message}\nthis failure is outside the seed's own schedule, and runs again with its seed alone: npm run sim -- --seed ${subject} --storm-ms ${stormMs}${mutant}\n`,
+      `${name} fails: ${failure.check}\n${failure.message}\nthis failure is outside the seed's own schedule, and runs again with its seed alone: ${SIM} --seed ${quoted(name)} --storm-ms ${stormMs}${subject.flags}\n`,
     );
     return 1;
   }
-  const out = values.out ?? `failure-${subject.replaceAll(/[^\w.-]/g, '_')}.json`;
+  const out = values.out ?? `failure-${name.replaceAll(/[^\w.-]/g, '_')}.json`;
   expectWritable(out);
   const until = performance.now() + seconds * 1000;
   const progress = new ProgressLine();
-  const shrinker = new Shrinker(scenario, {
+  process.stdout.write(`${name} fails: ${failure.check}; ${subject.eventCount(scenario)} events\n`);
+  const shrunk = await subject.shrink(scenario, {
     check: failure.check,
     runsMax: Number.MAX_SAFE_INTEGER,
     noises,
     isOver: () => performance.now() > until,
-    onProgress: (best, runs) => progress.show(() => `${runs} runs, ${eventCount(best)} events`),
+    onProgress: (best, runs) => progress.show(() => `${runs} runs, ${subject.eventCount(best)} events`),
   });
-  process.stdout.write(`${subject} fails: ${failure.check}; ${eventCount(scenario)} events\n`);
-  const shrunk = shrinker.run();
   progress.end();
   if (shrunk === null) {
-    process.stdout.write('its schedule alone does not fail: the race hangs on what only the seed draws\n');
+    const why =
+      result.lab === undefined
+        ? 'the race hangs on what only the seed draws'
+        : 'runs of this lab differ, see --twice';
+    process.stdout.write(`its schedule alone does not fail: ${why}\n`);
     return 1;
   }
-  writeFileSync(out, encodeScenario(shrunk.scenario));
-  const { nodes } = shrunk.scenario.options;
+  const small = shrunk.scenario;
+  writeFileSync(out, subject.encode(small, out));
+  const events = shrunk.result.lab?.timeline ?? head(subject.describe(small));
   process.stdout.write(
-    `${eventCount(shrunk.scenario)} events on ${nodes} nodes after ${shrunk.runs} runs:\n\n${head(describeScenario(shrunk.scenario))}\n\n${shrunk.result.failure?.check}: ${shrunk.result.failure?.message}\n\nsaved; replay: npm run sim -- replay ${out}${mutant}\n`,
+    `${subject.eventCount(small)} events on ${subject.hostsOf(small)} after ${shrunk.runs} runs:\n\n${events}\n\n${shrunk.result.failure?.check}: ${shrunk.result.failure?.message}\n\nsaved; replay: ${SIM} replay ${quoted(out)}${subject.replayFlags}\n`,
   );
   return 0;
-}
-
-function load(subject: string, stormMs: number): { scenario: Scenario; failure: Failure | null } {
-  if (!subject.endsWith('.json')) {
-    const { scenario, result } = recordSeed(subject, stormMs);
-    return { scenario, failure: result.failure };
-  }
-  const scenario = parseScenario(readInput(subject), subject);
-  return { scenario, failure: runScenario(scenario).failure };
 }
 
 /** Prints only the start of a long schedule. The file has all of it. */

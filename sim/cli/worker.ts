@@ -1,21 +1,52 @@
 /** The worker thread of a campaign. It runs the seeds that it receives. */
 import { parentPort } from 'node:worker_threads';
+import type { LabSource } from '../lab/lab.ts';
+import { loadLab } from '../lab/load.ts';
+import { play } from '../lab/play.ts';
 import type { RunOptions, RunResult } from '../world/result.ts';
 import { runSeed } from '../world/world.ts';
 
 export interface SeedOrder {
   readonly seed: string;
-  readonly stormMs: number;
+  /** Null for the lab's own length. */
+  readonly stormMs: number | null;
 }
 
 export interface WorkerOrder extends SeedOrder {
   readonly trials: NonNullable<RunOptions['trials']>;
+  /** The file of a user's lab. */
+  readonly lab?: string | undefined;
 }
 
 export interface WorkerAnswer {
   readonly result: RunResult;
 }
 
-parentPort?.on('message', ({ seed, stormMs, trials }: WorkerOrder) => {
-  parentPort?.postMessage({ result: runSeed(seed, { stormMs, trials }) } satisfies WorkerAnswer);
+/** Of a lab's seeds, the failing ones and one in this many run twice. */
+const TWICE_EVERY = 16;
+const RUNS_DIFFER = {
+  check: 'determinism',
+  message:
+    'two runs of this seed differ. Does the lab keep state between runs, as in a variable of a module? Then export a function that returns the lab, and keep the state inside it. Add --twice to the command below to see the first difference.',
+};
+
+let source: LabSource | null = null;
+let labRuns = 0;
+
+async function runLabSeed(file: string, { seed, stormMs }: SeedOrder): Promise<RunResult> {
+  source ??= await loadLab(file);
+  const options = { stormMs: stormMs ?? undefined };
+  const { result } = await play(source, seed, options);
+  const isChecked = labRuns++ % TWICE_EVERY === 0 || result.failure !== null;
+  if (!isChecked || result.failure?.check === RUNS_DIFFER.check) return result;
+  const again = (await play(source, seed, options)).result;
+  const isSame = again.hash === result.hash && again.failure?.check === result.failure?.check;
+  return isSame ? result : { ...result, failure: RUNS_DIFFER };
+}
+
+parentPort?.on('message', async (order: WorkerOrder) => {
+  const { seed, stormMs, trials, lab } = order;
+  const result =
+    lab === undefined ? runSeed(seed, { stormMs: stormMs ?? 0, trials }) : await runLabSeed(lab, order);
+  parentPort?.postMessage({ result } satisfies WorkerAnswer);
 });

@@ -2,7 +2,7 @@
 import { parentPort } from 'node:worker_threads';
 import { runPart } from '../world/parts.ts';
 import { eventCount } from '../world/scenario.ts';
-import { Shrinker } from '../world/shrink.ts';
+import { shrinkScenario } from '../world/shrink.ts';
 import { recordSeed } from '../world/world.ts';
 
 export interface HuntOrder {
@@ -37,11 +37,11 @@ const NOISES = 6;
 
 const enteredAtLoad = takeEntered();
 
-parentPort?.on('message', (order: HuntOrder) => {
+parentPort?.on('message', async (order: HuntOrder) => {
   const { seed, stormMs, bug, part, shrinkSeconds } = order;
   Object.assign(globalThis, { $bug: bug });
   const check = shrinkSeconds === null ? runPart(seed, part, stormMs) : '';
-  const shrunk = shrinkSeconds === null ? null : shrink(seed, stormMs, shrinkSeconds);
+  const shrunk = shrinkSeconds === null ? null : await shrink(seed, stormMs, shrinkSeconds);
   parentPort?.postMessage({ check, shrunk, entered: takeEntered(), enteredAtLoad } satisfies HuntAnswer);
 });
 
@@ -52,15 +52,15 @@ function takeEntered(): number[] {
   return entered;
 }
 
-function shrink(seed: string, stormMs: number, seconds: number): Shrunk | null {
+async function shrink(seed: string, stormMs: number, seconds: number): Promise<Shrunk | null> {
   const { result, scenario } = recordSeed(seed, stormMs, 'none');
   const until = performance.now() + seconds * 1000;
-  const small = new Shrinker(scenario, {
+  const small = await shrinkScenario(scenario, {
     check: result.failure?.check ?? '',
     runsMax: Number.MAX_SAFE_INTEGER,
     noises: NOISES,
     isOver: () => performance.now() > until,
     onProgress: () => {},
-  }).run();
+  });
   return small === null ? null : { from: eventCount(scenario), to: eventCount(small.scenario) };
 }

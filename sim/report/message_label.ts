@@ -210,7 +210,7 @@ export function labelRaftMessage(message: Message): MessageLabel {
 
 /** @param text Bytes of either client protocol. */
 export function labelClientBytes(text: string, kind: 'request' | 'answer'): MessageLabel {
-  const oneLine = printable(text.replaceAll('\r\n', ' ⏎ ').replace(/ ⏎ $/, ''));
+  const oneLine = printable(text.replace(/\r?\n$/, '').replaceAll('\r\n', ' ⏎ '));
   return { kind: 'client', isReply: kind === 'answer', term: 0, name: kind, text: shorten(oneLine) };
 }
 

@@ -125,6 +125,8 @@ function keyOf(connection: number, route: string): string {
 }
 
 function streamKind(from: string, to: string, side: 'dialled' | 'answering'): StreamKind {
+  if (!from.startsWith('node') && !to.startsWith('node'))
+    return side === 'dialled' ? 'own-request' : 'own-answer';
   if (!from.startsWith('node')) return 'request';
   if (!to.startsWith('node')) return 'answer';
   return side === 'dialled' ? 'peer-dialled' : 'peer-answering';

@@ -26,10 +26,15 @@ export type StreamKind =
   /** The side that answers on a peer connection. */
   | 'peer-answering'
   | 'request'
-  | 'answer';
+  | 'answer'
+  /** The protocol of a user's lab. */
+  | 'own-request'
+  | 'own-answer';
 
 export class PeerStream {
   readonly #kind: StreamKind;
+  /** Null on a peer connection. */
+  readonly #side: 'request' | 'answer' | null;
   readonly #reader = new FrameReader(FRAME_BYTES_MAX);
   /** Bytes of the preamble still to come. */
   #preambleLeft: number;
@@ -42,22 +47,23 @@ export class PeerStream {
 
   constructor(kind: StreamKind) {
     this.#kind = kind;
+    this.#side = kind.startsWith('peer') ? null : kind.endsWith('request') ? 'request' : 'answer';
     this.#preambleLeft = kind === 'peer-dialled' ? PREAMBLE.length : 0;
   }
 
   /** Joins two consecutive messages. */
   join(first: LabelledMessage, second: LabelledMessage): LabelledMessage {
-    assert(this.#kind === 'request' || this.#kind === 'answer', 'frames are whole messages');
-    return this.#textMessage(first.raw + second.raw, this.#kind);
+    assert(this.#side !== null, 'frames are whole messages');
+    return this.#textMessage(first.raw + second.raw, this.#side);
   }
 
   /** The messages that these bytes complete, oldest first. */
   push(bytes: Uint8Array): LabelledMessage[] {
     this.#pushed += bytes.length;
-    if (this.#kind === 'request' || this.#kind === 'answer') {
-      const isFirst = this.#pushed === bytes.length;
-      if (isFirst && bytes[0] === DRIVER_PREAMBLE[0]) this.#driver = new DriverStream(this.#kind);
-      return [this.#textMessage(this.#driver?.push(bytes) ?? fromUtf8(bytes), this.#kind)];
+    if (this.#side !== null) {
+      const mayBeDriver = this.#pushed === bytes.length && !this.#kind.startsWith('own');
+      if (mayBeDriver && bytes[0] === DRIVER_PREAMBLE[0]) this.#driver = new DriverStream(this.#side);
+      return [this.#textMessage(this.#driver?.push(bytes) ?? fromUtf8(bytes), this.#side)];
     }
     if (this.#isDamaged) return [this.#damaged('follows damaged bytes')];
     const skipped = Math.min(this.#preambleLeft, bytes.length);

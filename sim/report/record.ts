@@ -4,7 +4,6 @@
  * Times are whole virtual microseconds since the start. Lanes are identified by their position in `lanes`. Each list is
  * sorted by start time.
  */
-import type { WorldOptions } from '../world/options.ts';
 
 export const RECORD_FORMAT = 1;
 
@@ -33,7 +32,8 @@ export interface Header {
   readonly endUs: number;
   /** Counts, by name, in the order to be shown. */
   readonly figures: Readonly<Record<string, number>>;
-  readonly options: WorldOptions;
+  /** Those of the world, or of a user's lab. */
+  readonly options: object;
 }
 
 /** The `world` lane shows partitions and the phases of the run. */

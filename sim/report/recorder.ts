@@ -1,7 +1,6 @@
 /** A `Probe` that builds the record of a run. It works on copies and never influences the world. */
 import type { Operation } from '../check/history.ts';
 import { describeFault, type FaultAction } from '../world/faults/faults.ts';
-import type { WorldOptions } from '../world/options.ts';
 import { DiskLog } from './disk_log.ts';
 import { MessageLog } from './message_log.ts';
 import { NodeLog } from './node_log.ts';
@@ -23,6 +22,8 @@ import { SpanLog } from './span_log.ts';
 
 export interface RecorderTopology {
   readonly nodes: number;
+  /** The servers of a user's lab. Their lanes follow those of the nodes. */
+  readonly machines?: number;
   readonly clients: number;
 }
 
@@ -35,7 +36,7 @@ export interface Ending {
   readonly message: string | null;
   readonly hash: string;
   readonly figures: Readonly<Record<string, number>>;
-  readonly options: WorldOptions;
+  readonly options: object;
   /** The clients' operations, except refused ones. */
   readonly operations: readonly Operation[];
 }
@@ -53,6 +54,7 @@ const NODE_ENDS: ReadonlySet<string> = new Set(['crash', 'kill', 'exit']);
 export class Recorder implements Probe {
   readonly #lanes: readonly Lane[];
   readonly #nodes: number;
+  readonly #servers: number;
   readonly #marks: MarkRecord[] = [];
   readonly #spans = new SpanLog();
   readonly #messages: MessageLog;
@@ -63,11 +65,13 @@ export class Recorder implements Probe {
   readonly #partitions = new PartitionLog(WORLD);
   #nowUs: () => number = () => 0;
 
-  constructor({ nodes, clients }: RecorderTopology) {
+  constructor({ nodes, machines = 0, clients }: RecorderTopology) {
     this.#nodes = nodes;
+    this.#servers = nodes + machines;
     this.#lanes = [
       { kind: 'world', number: 0, name: 'world' },
       ...oneTo(nodes).map((number) => ({ kind: 'node' as const, number, name: `node ${number}` })),
+      ...oneTo(machines).map((number) => ({ kind: 'node' as const, number, name: `machine ${number}` })),
       ...oneTo(clients).map((number) => ({ kind: 'client' as const, number, name: `client ${number}` })),
     ];
     this.#messages = new MessageLog((host) => this.#laneOf(host));
@@ -99,16 +103,15 @@ export class Recorder implements Probe {
     const first = space === -1 ? label : label.slice(0, space);
     if (space === -1) {
       this.#onNote(first, name, a);
-    } else if (first.startsWith('node')) {
+    } else if (/^(node|machine)\d/.test(first)) {
       this.#diskLog.onEvent(this.#nowUs(), this.#laneOf(first), label.slice(space + 1), name, a, b);
     } else {
       this.#onNetworkEvent(first, label.slice(space + 1), a);
     }
   }
 
-  onFault(fault: FaultAction): void {
+  onFault(fault: FaultAction, text = describeFault(fault)): void {
     const lane = 'node' in fault ? fault.node : WORLD;
-    const text = describeFault(fault);
     const isShownOtherwise = ['crash', 'kill', 'boot'].includes(fault.kind);
     if (!isShownOtherwise) this.#mark(lane, 'fault', text);
     switch (fault.kind) {
@@ -218,6 +221,8 @@ export class Recorder implements Probe {
       // All faults end when this phase begins.
       this.#spans.closeAll(nowUs, ({ kind }) => isFaultKind(kind));
       this.#phase(label);
+    } else if (label === 'phase') {
+      this.#phase(name ?? '');
     } else if (label === 'disk-crash') {
       const lane = this.#nodeLog.lastEnded;
       if (lane !== null) this.#mark(lane, 'disk', `what was not synced: ${name ?? 'lost'}`);
@@ -261,11 +266,10 @@ export class Recorder implements Probe {
   }
 
   #laneOf(host: string): number {
-    const node = /^node(\d+)$/.exec(host);
-    if (node !== null) return Number(node[1]);
-    const client = /^client(\d+)$/.exec(host);
+    const [, role, number] = /^(node|machine|client)(\d+)$/.exec(host) ?? [];
     // Any other host is an operator.
-    return client === null ? WORLD : this.#nodes + Number(client[1]);
+    if (role === undefined) return WORLD;
+    return Number(number) + (role === 'node' ? 0 : role === 'machine' ? this.#nodes : this.#servers);
   }
 
   #operations(
@@ -278,7 +282,7 @@ export class Recorder implements Probe {
     return [...operations, ...refused.map(({ operation }) => operation)]
       .sort((a, b) => a.invokedAt - b.invokedAt || a.id - b.id)
       .map((operation) => {
-        const lane = this.#nodes + operation.client;
+        const lane = this.#servers + operation.client;
         const givenUp = this.#givenUp.get(operation.id);
         const { invokedAt, returnedAt } = operation;
         const until = returnedAt ?? givenUp?.atUs ?? endUs;

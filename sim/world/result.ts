@@ -27,6 +27,8 @@ export interface RunResult {
   /** 1 if too many machines were damaged and the cluster did not recover; else 0. */
   readonly waited: number;
   readonly hash: string;
+  /** Only for a user's lab. The timeline of faults and operations is empty unless the run failed. */
+  readonly lab?: { readonly successes: number; readonly timeline: string };
 }
 
 export interface Failure {

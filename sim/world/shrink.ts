@@ -1,10 +1,4 @@
-/**
- * Shrinks a failing scenario. It drops faults, requests, nodes and unusual options while the same check still fails, until
- * nothing more can go or the budget ends. Lists use delta debugging (Zeller and Hildebrandt, TSE 2002).
- *
- * Dropping an event shifts the latencies that a race may depend on. Each candidate therefore runs with several values of
- * `noise`, and keeps the one that fails.
- */
+/** Shrinks a failing scenario of the world: it drops faults, requests, nodes and unusual options. `reducer.ts` has the search. */
 
 import type { OperatorCommand, TimedFault } from './faults/faults.ts';
 import {
@@ -16,209 +10,119 @@ import {
   type WorldOptions,
 } from './options.ts';
 import { isDirected } from './profiles/all.ts';
+import { Reducer, type ShrinkOptions, type Shrunk } from './reducer.ts';
 import type { RunResult } from './result.ts';
 import { eventCount, type Scenario } from './scenario.ts';
 import { runScenario } from './world.ts';
 
-export interface ShrinkOptions {
-  /** The check that must keep failing. */
-  readonly check: string;
-  /** The limit on candidate runs. */
-  readonly runsMax: number;
-  /** How many runs to try per candidate, each with different random latencies (`Scenario.noise`). */
-  readonly noises: number;
-  /** Polled before each run; true ends the shrinking. */
-  readonly isOver: () => boolean;
-  readonly onProgress: (scenario: Scenario, runs: number) => void;
-  /** Runs a candidate. Default: `runScenario`. */
-  readonly run?: (scenario: Scenario) => RunResult;
-}
-
-export interface Shrunk {
-  readonly scenario: Scenario;
-  readonly result: RunResult;
-  readonly runs: number;
-}
+type Search = Reducer<Scenario>;
 
 /** The candidate lengths of the storm after its last event. */
 const AFTERMATH_MS = [200, 1000, 3000] as const;
-/** The original scenario gets this many times as many tries to reproduce its failure as a candidate does. */
-const FIRST_EFFORT = 10;
-const LONG_EVENTS = 300;
 
-export class Shrinker {
-  readonly #options: ShrinkOptions;
-  #best: Scenario;
-  #result: RunResult | null = null;
-  #runs = 0;
-
-  constructor(scenario: Scenario, options: ShrinkOptions) {
-    this.#best = scenario;
-    this.#options = options;
-  }
-
-  /** Returns null if the original scenario fails with none of the noise values tried. */
-  run(): Shrunk | null {
-    if (!this.#attempt(this.#best, FIRST_EFFORT * this.#options.noises)) return null;
+/** Returns null if the scenario does not fail. */
+export function shrinkScenario(
+  scenario: Scenario,
+  options: ShrinkOptions<Scenario>,
+  run: (candidate: Scenario) => RunResult = runScenario,
+): Promise<Shrunk<Scenario> | null> {
+  const search = new Reducer(scenario, options, { run, eventCount, size, untilFailure });
+  const steps = [shortenStorm, dropClients, dropFaults, dropRequests, dropNodes, simplifyOptions, pairUp];
+  return search.run(async () => {
     // Each step of a directed profile depends on the earlier ones, so none can be dropped.
-    if (!isDirected(this.#best.options)) this.#shrink();
-    const result = this.#result;
-    return result === null ? null : { scenario: this.#best, result, runs: this.#runs };
-  }
+    if (!isDirected(scenario.options)) for (const step of steps) await step(search);
+  });
+}
 
-  #shrink(): void {
-    for (let before = Number.POSITIVE_INFINITY; this.#size() < before && !this.#isOver(); ) {
-      before = this.#size();
-      this.#shortenStorm();
-      this.#dropClients();
-      this.#dropFaults();
-      this.#dropRequests();
-      this.#dropNodes();
-      this.#simplifyOptions();
-      this.#pairUp();
+/** Counts events and nodes, plus a little for the options. */
+function size(scenario: Scenario): number {
+  const { options } = scenario;
+  return eventCount(scenario) + options.nodes + options.spares + JSON.stringify(options).length / 1000;
+}
+
+async function shortenStorm(search: Search): Promise<void> {
+  const { strokes, batches, stormMs } = search.best;
+  const lastUs = Math.max(strokes.at(-1)?.atUs ?? 0, batches.at(-1)?.atUs ?? 0);
+  for (const aftermathMs of AFTERMATH_MS) {
+    const shorter = Math.ceil(lastUs / 1000) + aftermathMs;
+    if (shorter < stormMs && (await search.change({ stormMs: shorter }))) return;
+  }
+}
+
+async function dropClients(search: Search): Promise<void> {
+  for (const client of new Set(search.best.batches.map((batch) => batch.client)))
+    await search.change({ batches: search.best.batches.filter((batch) => batch.client !== client) });
+  for (let fewer = 0; fewer < (search.best.options.profileClients ?? 0); fewer++)
+    await changeOptions(search, { profileClients: fewer });
+}
+
+function dropFaults(search: Search): Promise<void> {
+  return search.minimize(
+    ({ strokes }) => strokes,
+    (strokes) => ({ strokes }),
+  );
+}
+
+async function dropRequests(search: Search): Promise<void> {
+  await search.minimize(
+    ({ batches }) => batches,
+    (batches) => ({ batches }),
+  );
+  // Drop single requests from pipelines.
+  for (let at = search.best.batches.length - 1; at >= 0; at--) {
+    for (let i = (search.best.batches[at]?.requests.length ?? 0) - 1; i >= 0; i--) {
+      const batch = search.best.batches[at];
+      if (batch === undefined || batch.requests.length < 2) break;
+      const requests = batch.requests.toSpliced(i, 1);
+      await search.change({ batches: search.best.batches.with(at, { ...batch, requests }) });
     }
   }
+}
 
-  #isOver(): boolean {
-    return this.#runs >= this.#options.runsMax || this.#options.isOver();
-  }
-
-  /** Counts events and nodes, plus a little for the options. */
-  #size(): number {
-    const { options } = this.#best;
-    return eventCount(this.#best) + options.nodes + options.spares + JSON.stringify(options).length / 1000;
-  }
-
-  /** Runs the candidate; one that fails in the same way becomes the best. */
-  #attempt(candidate: Scenario, noises = this.#noisesFor(candidate)): boolean {
-    for (let i = 0; i < noises && !this.#isOver(); i++) {
-      // Try the `noise` seed of the last failure first, because it is the likeliest to fail again.
-      const noise = i === 0 ? candidate.noise : candidate.noise + i;
-      const tried = { ...candidate, noise };
-      this.#runs++;
-      const result = (this.#options.run ?? runScenario)(tried);
-      if (result.failure?.check !== this.#options.check) continue;
-      this.#best = untilFailure(tried, result);
-      this.#result = result;
-      this.#options.onProgress(this.#best, this.#runs);
-      return true;
-    }
-    return false;
-  }
-
-  /** Long schedules are slow and have many ways to fail, so they get fewer tries. */
-  #noisesFor(candidate: Scenario): number {
-    const { noises } = this.#options;
-    return eventCount(candidate) > LONG_EVENTS ? Math.ceil(noises / 2) : noises;
-  }
-
-  #shortenStorm(): void {
-    const { strokes, batches, stormMs } = this.#best;
-    const lastUs = Math.max(strokes.at(-1)?.atUs ?? 0, batches.at(-1)?.atUs ?? 0);
-    for (const aftermathMs of AFTERMATH_MS) {
-      const shorter = Math.ceil(lastUs / 1000) + aftermathMs;
-      if (shorter < stormMs && this.#attempt({ ...this.#best, stormMs: shorter })) return;
+/** Drops pairs such as a crash and its restart, which often can only be removed together. */
+async function pairUp(search: Search): Promise<void> {
+  for (let first = search.best.strokes.length - 1; first >= 0; first--) {
+    for (let second = search.best.strokes.length - 1; second > first; second--) {
+      const { strokes } = search.best;
+      if (!haveSameTarget(strokes[first], strokes[second])) continue;
+      if (await search.change({ strokes: strokes.toSpliced(second, 1).toSpliced(first, 1) })) break;
     }
   }
+}
 
-  #dropClients(): void {
-    const clients = [...new Set(this.#best.batches.map(({ client }) => client))];
-    for (const client of clients) {
-      const batches = this.#best.batches.filter((batch) => batch.client !== client);
-      this.#attempt({ ...this.#best, batches });
-    }
-    for (let fewer = 0; fewer < (this.#best.options.profileClients ?? 0); fewer++)
-      this.#attemptOptions({ profileClients: fewer });
+async function dropNodes(search: Search): Promise<void> {
+  const { nodes, spares } = search.best.options;
+  for (let node = nodes + spares; node >= 1; node--) {
+    const isSpare = node > search.best.options.nodes;
+    if (isSpare || search.best.options.nodes > 1) await search.change(withoutNode(search.best, node));
   }
+}
 
-  #dropFaults(): void {
-    this.#minimize(
-      () => this.#best.strokes,
-      (strokes) => ({ ...this.#best, strokes }),
-    );
+async function simplifyOptions(search: Search): Promise<void> {
+  const now = (): WorldOptions => search.best.options;
+  const attempt = (changed: Partial<WorldOptions>): Promise<boolean> => changeOptions(search, changed);
+  await attempt({ faults: NO_FAULTS });
+  await attempt({ maybes: {} });
+  await attempt({ tinySizes: [] });
+  for (const name of now().tinySizes)
+    await attempt({ tinySizes: now().tinySizes.filter((other) => other !== name) });
+  await attempt({ watchers: 0 });
+  await attempt({ explorers: 0 });
+  for (const name of Object.keys(now().maybes)) {
+    const { [name]: _left, ...maybes } = now().maybes;
+    await attempt({ maybes });
   }
+  await attempt({ surroundings: PLAIN_SURROUNDINGS });
+  for (const name of Object.keys(PLAIN_SURROUNDINGS) as (keyof Surroundings)[])
+    await attempt({ surroundings: { ...now().surroundings, [name]: PLAIN_SURROUNDINGS[name] } });
+  await attempt({ tuning: PLAIN_TUNING });
+  for (const name of Object.keys(PLAIN_TUNING) as (keyof Tuning)[])
+    await attempt({ tuning: { ...now().tuning, [name]: PLAIN_TUNING[name] } });
+  await attempt({ workload: { ...now().workload, respPermille: 0 } });
+}
 
-  #dropRequests(): void {
-    this.#minimize(
-      () => this.#best.batches,
-      (batches) => ({ ...this.#best, batches }),
-    );
-    // Drop single requests from pipelines.
-    for (let at = this.#best.batches.length - 1; at >= 0; at--) {
-      for (let i = this.#best.batches[at].requests.length - 1; i >= 0; i--) {
-        const batch = this.#best.batches[at];
-        if (batch.requests.length < 2) break;
-        const requests = batch.requests.toSpliced(i, 1);
-        this.#attempt({ ...this.#best, batches: this.#best.batches.with(at, { ...batch, requests }) });
-      }
-    }
-  }
-
-  /** ddmin: leaves out ever smaller parts of the list, the later ones first. */
-  #minimize<T>(list: () => readonly T[], without: (kept: readonly T[]) => Scenario): void {
-    for (let part = Math.ceil(list().length / 2); part >= 1 && !this.#isOver(); ) {
-      let hasShrunk = false;
-      for (let end = list().length; end > 0 && !this.#isOver(); end -= part) {
-        const items = list();
-        const start = Math.max(0, end - part);
-        if (this.#attempt(without([...items.slice(0, start), ...items.slice(end)]))) hasShrunk = true;
-      }
-      if (part === 1 && !hasShrunk) return;
-      part = part === 1 ? 1 : Math.ceil(part / 2);
-    }
-  }
-
-  /** Drops pairs such as a crash and its restart, which often can only be removed together. */
-  #pairUp(): void {
-    for (let first = this.#best.strokes.length - 1; first >= 0; first--) {
-      for (let second = this.#best.strokes.length - 1; second > first; second--) {
-        const { strokes } = this.#best;
-        if (!haveSameTarget(strokes[first], strokes[second])) continue;
-        if (this.#attempt({ ...this.#best, strokes: strokes.toSpliced(second, 1).toSpliced(first, 1) }))
-          break;
-      }
-    }
-  }
-
-  #dropNodes(): void {
-    const { nodes, spares } = this.#best.options;
-    for (let node = nodes + spares; node >= 1; node--) {
-      const isSpare = node > this.#best.options.nodes;
-      if (isSpare || this.#best.options.nodes > 1) this.#attempt(withoutNode(this.#best, node));
-    }
-  }
-
-  #simplifyOptions(): void {
-    this.#attemptOptions({ faults: NO_FAULTS });
-    this.#attemptOptions({ maybes: {} });
-    this.#attemptOptions({ tinySizes: [] });
-    for (const name of this.#best.options.tinySizes) {
-      this.#attemptOptions({ tinySizes: this.#best.options.tinySizes.filter((other) => other !== name) });
-    }
-    this.#attemptOptions({ watchers: 0 });
-    this.#attemptOptions({ explorers: 0 });
-    for (const name of Object.keys(this.#best.options.maybes)) {
-      const { [name]: _left, ...maybes } = this.#best.options.maybes;
-      this.#attemptOptions({ maybes });
-    }
-    this.#attemptOptions({ surroundings: PLAIN_SURROUNDINGS });
-    for (const name of Object.keys(PLAIN_SURROUNDINGS) as (keyof Surroundings)[]) {
-      this.#attemptOptions({
-        surroundings: { ...this.#best.options.surroundings, [name]: PLAIN_SURROUNDINGS[name] },
-      });
-    }
-    this.#attemptOptions({ tuning: PLAIN_TUNING });
-    for (const name of Object.keys(PLAIN_TUNING) as (keyof Tuning)[]) {
-      this.#attemptOptions({ tuning: { ...this.#best.options.tuning, [name]: PLAIN_TUNING[name] } });
-    }
-    this.#attemptOptions({ workload: { ...this.#best.options.workload, respPermille: 0 } });
-  }
-
-  #attemptOptions(changed: Partial<WorldOptions>): void {
-    const options = { ...this.#best.options, ...changed };
-    if (JSON.stringify(options) === JSON.stringify(this.#best.options)) return;
-    this.#attempt({ ...this.#best, options });
-  }
+function changeOptions(search: Search, changed: Partial<WorldOptions>): Promise<boolean> {
+  return search.change({ options: { ...search.best.options, ...changed } });
 }
 
 /** Drops the events after the failure. */

@@ -22,11 +22,28 @@ const CONFIG: CommandSpec = {
   options: {},
 };
 
+/** Used only for the list of commands. The simulator parses its own arguments. */
+const SIM: CommandSpec = {
+  name: 'sim',
+  summary: 'Test your own code, or EnvelopeDB, under simulated faults; check histories',
+  usage: 'envelopedb sim --help',
+  positionals: [],
+  options: {},
+};
+
+/** The simulator lies above this layer, so it is started as a program of its own, in this process. */
+async function runSimulator(): Promise<void> {
+  process.argv.splice(2, 1);
+  const program = import.meta.url.endsWith('.ts') ? 'main.ts' : 'cli/main.js';
+  await import(new URL(`../../sim/${program}`, import.meta.url).href);
+}
+
 async function main(argv: readonly string[]): Promise<void> {
+  if (argv[0] === 'sim') return await runSimulator();
   const isDry = argv[0] === 'config' && !['-h', '--help'].includes(argv[1]);
   const words = argv.slice(isDry ? 1 : 0);
   if (isDry && !NODE_COMMANDS.some(({ name }) => name === words[0])) words.unshift('node');
-  const parsed = parse(words, [...COMMANDS, CONFIG], { name: 'envelopedb', version: version() });
+  const parsed = parse(words, [...COMMANDS, CONFIG, SIM], { name: 'envelopedb', version: version() });
   if (parsed.kind === 'print') {
     (parsed.exitCode === 0 ? process.stdout : process.stderr).write(parsed.text);
     process.exitCode = parsed.exitCode;

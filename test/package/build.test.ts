@@ -5,6 +5,7 @@ import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Consumer, ROOT } from './consumer.ts';
 import { DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
+import { followLabPage, followTutorial } from './lab_pages.ts';
 
 function run(...args: string[]): void {
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });
@@ -13,6 +14,7 @@ function run(...args: string[]): void {
 
 beforeAll(() => {
   run('node_modules/typescript/bin/tsc', '--project', 'tsconfig.build.json');
+  run('scripts/copy_pages.mjs');
   run('scripts/strip_marks.mjs');
 });
 
@@ -84,11 +86,18 @@ describe('the installed package', () => {
     expect(printed).toBe('null true\n');
   });
 
-  it('runs the counter service of docs/simulation.md and prints the documented output', () => {
-    const page = readFileSync(join(ROOT, 'docs/simulation.md'), 'utf8');
-    const program = /```js\n(import \{ runLab \}.*?)```\n/s.exec(page)?.[1] ?? '';
-    const printed = /\$ node counter\.mjs\n([^`]*)```/.exec(page)?.[1] ?? 'nothing is said to be printed';
-    expect(consumer.run('counter.mjs', program)).toBe(printed);
+  it('finds, shrinks, draws and fixes the bug of docs/tutorial.md', () => followTutorial(consumer));
+
+  it('shrinks the register of docs/lab.md, which holds once it is fixed', () => followLabPage(consumer));
+
+  it('says which commands of the simulator need a clone', () => {
+    expect(consumer.shell('npx envelopedb sim mutants')).toMatchObject({
+      status: 2,
+      output: expect.stringContaining('needs a clone'),
+    });
+    expect(consumer.shell('npx envelopedb sim --seeds 1 --no-trials --storm-ms 500')).toMatchObject({
+      status: 0,
+    });
   });
 
   it('checks histories as docs/histories.md says', () => {

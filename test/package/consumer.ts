@@ -1,6 +1,15 @@
 /** A project with the built package installed: packed, then unpacked into its `node_modules`. Nothing is downloaded. */
 import { spawnSync } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  cpSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -25,11 +34,13 @@ export class Consumer {
     const [{ filename }] = JSON.parse(packed) as { filename: string }[];
     mkdirSync(join(this.#directory, 'node_modules/envelopedb'), { recursive: true });
     this.#run('tar', ['-xzf', filename, '-C', 'node_modules/envelopedb', '--strip-components=1']);
-    const { dependencies, optionalDependencies } = JSON.parse(manifest) as {
+    const { bin, dependencies, optionalDependencies } = JSON.parse(manifest) as {
+      bin: { envelopedb: string };
       dependencies: object;
       optionalDependencies: object;
     };
     for (const name of Object.keys({ ...dependencies, ...optionalDependencies })) this.install(name);
+    this.link('envelopedb', `envelopedb/${bin.envelopedb}`);
     writeFileSync(join(this.#directory, 'package.json'), '{ "type": "module" }');
   }
 
@@ -38,6 +49,30 @@ export class Consumer {
     const place = join(this.#directory, 'node_modules', name);
     mkdirSync(dirname(place), { recursive: true });
     symlinkSync(join(ROOT, 'node_modules', name), place);
+  }
+
+  /** Makes a package's command available to `npx`. */
+  link(command: string, program: string): void {
+    mkdirSync(this.pathOf('node_modules/.bin'), { recursive: true });
+    chmodSync(this.pathOf(`node_modules/${program}`), 0o755);
+    symlinkSync(`../${program}`, this.pathOf(`node_modules/.bin/${command}`));
+  }
+
+  pathOf(name: string): string {
+    return join(this.#directory, name);
+  }
+
+  /** Runs a command line as a user would. `npx` may download nothing. */
+  shell(line: string): { status: number | null; output: string } {
+    const inherited = Object.entries(process.env).filter(([name]) => !/^(VITEST|npm_)/.test(name));
+    const env = { ...Object.fromEntries(inherited), npm_config_offline: 'true', NO_COLOR: '1' };
+    const { status, stdout, stderr } = spawnSync(line, {
+      cwd: this.#directory,
+      shell: true,
+      env,
+      encoding: 'utf8',
+    });
+    return { status, output: stdout + stderr };
   }
 
   /** Runs a program and returns its output. @throws Error with the whole output when it fails. */

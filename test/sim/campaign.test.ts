@@ -1,8 +1,9 @@
 /** Tests what a campaign does besides running seeds. */
 import { describe, expect, it } from 'vitest';
-import { Campaign, type CampaignSummary, formatSummary } from '../../sim/cli/campaign.ts';
+import { Campaign, type CampaignSummary } from '../../sim/cli/campaign.ts';
 import { ProgressLine } from '../../sim/cli/progress_line.ts';
 import { describeRun } from '../../sim/cli/run.ts';
+import { formatSummary } from '../../sim/cli/summary.ts';
 import type { RunResult } from '../../sim/world/result.ts';
 import { runSeed } from '../../sim/world/world.ts';
 
@@ -35,7 +36,7 @@ describe('a campaign', () => {
       crashes: 0,
       elections: 1,
     };
-    const result: RunResult = {
+    const result: Omit<RunResult, 'lab'> = {
       ...figures,
       seed: '1',
       failure: null,

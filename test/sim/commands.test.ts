@@ -119,10 +119,10 @@ describe('files that a command reads', () => {
     expect(await refusal(() => shrinkCommand([missing]))).toMatch(`cannot read ${missing}: ENOENT`);
   });
 
-  it('are named in the error when they are not a scenario', () => {
+  it('are named in the error when they are not a scenario', async () => {
     const file = join(directory, 'odd.json');
     writeFileSync(file, '{"format":2}');
-    expect(() => replayCommand([file])).toThrow(
+    await expect(replayCommand([file])).rejects.toThrow(
       `${file} is not a scenario: its format is 2, this version reads 1`,
     );
   });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { OperatorCommand } from '../../sim/world/faults/faults.ts';
 import type { RunResult } from '../../sim/world/result.ts';
 import { eventCount, type Scenario } from '../../sim/world/scenario.ts';
-import { Shrinker, withoutNode } from '../../sim/world/shrink.ts';
+import { shrinkScenario, withoutNode } from '../../sim/world/shrink.ts';
 import { recordSeed } from '../../sim/world/world.ts';
 
 const { scenario, result } = recordSeed('7', 3000, 'none');
@@ -12,16 +12,16 @@ function failingWhen(isCause: (scenario: Scenario) => boolean): (tried: Scenario
   return (tried) => ({ ...result, failure: isCause(tried) ? { check: 'planted', message: '' } : null });
 }
 
-function shrink(run: (tried: Scenario) => RunResult, runsMax = 5000): Scenario | null {
-  const options = { check: 'planted', runsMax, noises: 2, isOver: () => false, onProgress: () => {}, run };
-  return new Shrinker(scenario, options).run()?.scenario ?? null;
+async function shrink(run: (tried: Scenario) => RunResult, runsMax = 5000): Promise<Scenario | null> {
+  const options = { check: 'planted', runsMax, noises: 2, isOver: () => false, onProgress: () => {} };
+  return (await shrinkScenario(scenario, options, run))?.scenario ?? null;
 }
 
 describe('the shrinker', () => {
-  it('keeps only the events that the failure needs', () => {
+  it('keeps only the events that the failure needs', async () => {
     const fault = scenario.strokes[scenario.strokes.length >> 1];
     const request = scenario.batches[scenario.batches.length >> 1].requests[0];
-    const small = shrink(
+    const small = await shrink(
       failingWhen(
         ({ strokes, batches }) =>
           strokes.some((one) => JSON.stringify(one) === JSON.stringify(fault)) &&
@@ -31,20 +31,20 @@ describe('the shrinker', () => {
     expect(small === null ? 0 : eventCount(small)).toBe(2);
   });
 
-  it('keeps the random latencies that reproduce a race', () => {
-    const small = shrink(failingWhen(({ noise }) => noise % 2 === 1));
+  it('keeps the random latencies that reproduce a race', async () => {
+    const small = await shrink(failingWhen(({ noise }) => noise % 2 === 1));
     expect(small?.noise ?? 0).toBe(1);
     expect(small === null ? -1 : eventCount(small)).toBe(0);
   });
 
-  it('returns null if the scenario does not fail', () => {
-    expect(shrink(failingWhen(() => false))).toBeNull();
+  it('returns null if the scenario does not fail', async () => {
+    expect(await shrink(failingWhen(() => false))).toBeNull();
   });
 
-  it('stops after the allowed number of simulation runs', () => {
+  it('stops after the allowed number of simulation runs', async () => {
     let runs = 0;
     const run = failingWhen(() => true);
-    shrink((tried) => {
+    await shrink((tried) => {
       runs++;
       return run(tried);
     }, 10);

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { RunRecord } from '../../../sim/report/record.ts';
 import { type RecordedRun, recordRun } from '../../../sim/report/record_run.ts';
 import { formatTranscript } from '../../../sim/report/transcript.ts';
+import type { WorldOptions } from '../../../sim/world/options.ts';
 import { recordSeed, runScenario, runSeed } from '../../../sim/world/world.ts';
 
 const STORM_MS = 4000;
@@ -108,7 +109,7 @@ describe('Recorder', () => {
 
   it('decodes every message between nodes when no bits flip', () => {
     const undisturbed = [...SEEDS, '2', '3', '4', '5', '6'].find((seed) => {
-      const { nodes, surroundings } = recordOf(seed).header.options;
+      const { nodes, surroundings } = recordOf(seed).header.options as WorldOptions;
       return nodes > 1 && surroundings.bitFlipPerMillion === 0;
     });
     const { messages } = recordOf(undisturbed ?? '1');
@@ -127,6 +128,6 @@ it('a run with shards shows its clients, and names the shard of each message', (
 it('a run with drivers shows their frames, and the lanes of their writes', () => {
   const scenario = { ...recordSeed('9/drivers', 20_000).scenario, stormMs: 2000 };
   const transcript = formatTranscript(recordRun(scenario, RECORDING).record);
-  for (const shown of [/#1 hello/, /#\d+ NO_SESSION/, /#\d+ put as \d+ in lane \d+/])
+  for (const shown of [/#1 hello/, /#\d+ NO_SESSION/, /#\d+ put \S+ .* as \d+ in lane \d+/])
     expect(shown.test(transcript), `${shown}`).toBe(true);
 });

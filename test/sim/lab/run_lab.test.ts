@@ -1,14 +1,10 @@
-import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { type LabOptions, runLab } from '../../sim/index.ts';
-import { runCounter } from './examples/counter.ts';
+import { type LabOptions, runLab } from '../../../sim/index.ts';
+import { runCounter } from '../examples/counter.ts';
 
 const SEEDS = Array.from({ length: 30 }, (_none, at) => String(at + 1));
 
-describe('the simulation lab for user-written services', () => {
+describe('runLab', () => {
   it('finds the counter service that acknowledges too early, and says what was lost', () => {
     const failures = SEEDS.map((seed) => runCounter(seed, 'when-written').failure).filter(
       (one) => one !== null,
@@ -53,40 +49,14 @@ describe('the simulation lab for user-written services', () => {
       expect(() => runLab({ ...options, ...change } as LabOptions)).toThrow(message);
     }
     expect(runLab(options).failure).toBeNull();
-  });
-});
-
-/** The program in docs/simulation.md, and what it prints there. */
-describe('the counter of the documentation', () => {
-  const text = readFileSync('docs/simulation.md', 'utf8');
-  const program = /```js\n(import \{ runLab \}[^`]*(?:`[^`]+`[^`]*)*?)```\n/.exec(text)?.[1] ?? '';
-  const printed = /\$ node counter\.mjs\n([^`]*)```/.exec(text)?.[1] ?? '';
-
-  /** Runs the example as a separate program, and returns its output. */
-  function run(source: string): string {
-    const directory = mkdtempSync(join(tmpdir(), 'envelopedb-lab-'));
-    try {
-      const file = join(directory, 'counter.mjs');
-      const sim = new URL('../../sim/index.ts', import.meta.url).href;
-      writeFileSync(file, source.replace("'envelopedb/sim'", `'${sim}'`));
-      const command = ['--import', 'tsx', file];
-      const { stdout, stderr } = spawnSync(process.execPath, command, { encoding: 'utf8' });
-      expect(stderr).toBe('');
-      return stdout;
-    } finally {
-      rmSync(directory, { recursive: true, force: true });
-    }
-  }
-
-  it('prints the documented output', () => {
-    expect(printed).toContain('was answered, and behind it');
-    expect(run(program)).toBe(printed);
-  });
-
-  it('passes when it answers after the sync', () => {
-    const fixed = program
-      .replace(/^ +connection\.write\(answer\);.*\n/m, '')
-      .replace('file.sync(() => {});', 'file.sync(() => connection.write(answer));');
-    expect(run(fixed)).not.toContain('was answered, and behind it');
+    const nowhere = { host: 'machine1', port: 1 };
+    const startClient: LabOptions['startClient'] = ({ network }) =>
+      network.connect(nowhere, { onData() {}, onClose() {} });
+    expect(runLab({ ...options, clients: 1, startClient }).failure).toMatch(
+      /^no client ever reached a machine/,
+    );
+    expect(() => runLab({ ...options, check: () => expect.fail('thrown by the check') })).toThrow(
+      'thrown by the check',
+    );
   });
 });

@@ -1,0 +1,125 @@
+/** What the commands run: EnvelopeDB's own world, or a user's lab. */
+import { dirname, relative, resolve } from 'node:path';
+import { formatHistory } from '../check/history_file.ts';
+import { toCalls } from '../check/linearizability.ts';
+import { loadLab } from '../lab/load.ts';
+import { play } from '../lab/play.ts';
+import { recordLab } from '../lab/record_lab.ts';
+import * as labScenario from '../lab/scenario.ts';
+import { settingsOf } from '../lab/settings.ts';
+import { shrinkLab } from '../lab/shrink.ts';
+import type { RunRecord } from '../report/record.ts';
+import { type RecordOptions, recordRun } from '../report/record_run.ts';
+import { IS_BUILT } from '../root.ts';
+import type { ShrinkOptions, Shrunk } from '../world/reducer.ts';
+import type { RunResult } from '../world/result.ts';
+import * as worldScenario from '../world/scenario.ts';
+import { shrinkScenario } from '../world/shrink.ts';
+import { recordSeed, runScenario, runSeed } from '../world/world.ts';
+import { quoted, readInput, UsageError } from './arguments.ts';
+
+type OnLine = ((line: string) => void) | null;
+type Chosen = { readonly [Option in keyof typeof SUBJECT_OPTIONS]?: string | undefined };
+
+/** `S` is its kind of scenario. Where `what` is a text, it is a seed. */
+export interface Subject<S = object> {
+  /** The options that choose it, each after a space. */
+  readonly flags: string;
+  /** The same beside a scenario's file, which names its lab by itself. */
+  readonly replayFlags: string;
+  /** The default. */
+  readonly stormMs: number;
+  play(what: string | S, stormMs: number, onLine: OnLine): Promise<RunResult>;
+  /** Like `play`, for a report. */
+  record(
+    what: string | S,
+    options: RecordOptions,
+  ): Promise<{ result: RunResult; record: RunRecord; history: () => string }>;
+  scenarioOf(seed: string, stormMs: number): Promise<{ scenario: S; result: RunResult }>;
+  shrink(scenario: S, options: ShrinkOptions<S>): Promise<Shrunk<S> | null>;
+  /** @throws EnvelopeError `FORMAT` */
+  parse(text: string, file: string): S;
+  encode(scenario: S, file: string): string;
+  /** One line for each event. */
+  describe(scenario: S): string;
+  eventCount(scenario: S): number;
+  /** As in "3 nodes". */
+  hostsOf(scenario: S): string;
+}
+
+/** How `--lab` and `--mutant` are declared, for `parseArgs`. */
+export const SUBJECT_OPTIONS = { lab: { type: 'string' }, mutant: { type: 'string' } } as const;
+export const SUBJECT_HELP = `  --lab FILE       your own lab instead of EnvelopeDB's world; see docs/lab.md
+${IS_BUILT ? '' : '  --mutant NAME    with a known bug planted; npm run mutants -- --list names them\n'}`;
+export const WORLD_STORM_MS = 20_000;
+
+/** `sim/main.ts` has already planted the bug. @throws UsageError, LabError */
+export async function subjectOf(chosen: Chosen): Promise<Subject> {
+  const { lab, mutant } = chosen;
+  if (mutant !== undefined && IS_BUILT)
+    throw new UsageError("--mutant changes EnvelopeDB's sources, so it needs a clone of the project");
+  const flags = mutant === undefined ? '' : ` --mutant ${mutant}`;
+  return (lab === undefined ? worldSubject(flags) : await labSubject(lab, flags)) as Subject;
+}
+
+/** Reads a scenario. One that a lab has saved names that lab, unless `--lab` does. */
+export async function openScenario(
+  file: string,
+  chosen: Chosen,
+): Promise<{ subject: Subject; scenario: object }> {
+  const text = readInput(file);
+  const named = labScenario.labOfScenario(text);
+  const lab = chosen.lab ?? (named === null ? undefined : relative('.', resolve(dirname(file), named)));
+  const subject = await subjectOf({ ...chosen, lab });
+  return { subject, scenario: subject.parse(text, file) };
+}
+
+function worldSubject(flags: string): Subject<worldScenario.Scenario> {
+  return {
+    flags,
+    replayFlags: flags,
+    stormMs: WORLD_STORM_MS,
+    play: async (what, stormMs, onLine) =>
+      typeof what === 'string'
+        ? runSeed(what, { stormMs, ...(onLine && { onLine }) })
+        : runScenario(what, onLine),
+    async record(what, options) {
+      const { result, record, operations } = recordRun(what, options);
+      return { result, record, history: () => formatHistory(operations.flatMap(toCalls)) };
+    },
+    scenarioOf: async (seed, stormMs) => recordSeed(seed, stormMs),
+    shrink: shrinkScenario,
+    parse: worldScenario.parseScenario,
+    encode: worldScenario.encodeScenario,
+    describe: worldScenario.describeScenario,
+    eventCount: worldScenario.eventCount,
+    hostsOf: ({ options }) => counted(options.nodes, 'node'),
+  };
+}
+
+async function labSubject(file: string, replayFlags: string): Promise<Subject<labScenario.LabScenario>> {
+  const lab = await loadLab(file);
+  const settings = settingsOf(lab);
+  return {
+    flags: ` --lab ${quoted(file)}${replayFlags}`,
+    replayFlags,
+    stormMs: settings.stormMs,
+    play: async (what, stormMs, onLine) => (await play(lab, what, { stormMs, onLine })).result,
+    record: (what, options) => recordLab(lab, what, options),
+    scenarioOf: (seed, stormMs) => play(lab, seed, { stormMs }),
+    shrink: (scenario, options) => shrinkLab(lab, scenario, options),
+    parse: (text, name) => labScenario.parseScenario(text, name, settings),
+    encode: (scenario, name) =>
+      labScenario.encodeScenario(scenario, relative(dirname(name), file).replaceAll('\\', '/')),
+    describe: labScenario.describeScenario,
+    eventCount: labScenario.eventCount,
+    hostsOf: ({ nodes, clients }) =>
+      [counted(nodes, 'node'), counted(settings.machines, 'machine'), counted(clients, 'client')]
+        .filter((text) => !text.startsWith('0'))
+        .join(' and '),
+  };
+}
+
+function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+}

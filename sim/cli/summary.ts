@@ -1,0 +1,58 @@
+/** Formats the summary of a campaign. */
+import type { CampaignSummary } from './campaign.ts';
+
+const SEEDS_LISTED_MAX = 20;
+
+export function formatSummary(summary: CampaignSummary): string {
+  const { seeds, failed, seconds, threads, undecided, lab } = summary;
+  const rate = summary.simulatedSecondsPerSecond;
+  const lines = [
+    `${seeds} seeds: ${seeds - failed.length - undecided} held, ${failed.length} failed`,
+    `  ${summary.simulatedSeconds.toFixed(0)} s simulated in ${seconds.toFixed(1)} s: ${rate.toFixed(0)} simulated seconds per second on ${threads} threads (${(rate / threads).toFixed(0)} each)`,
+    ...(lab === undefined ? worldLines(summary) : labLines(summary, lab)),
+  ];
+  return `${lines.join('\n')}\nhash ${summary.hash}\n`;
+}
+
+function labLines(
+  summary: CampaignSummary,
+  { successes, commands }: Required<CampaignSummary>['lab'],
+): string[] {
+  const { operations, faults, crashes, undecidedSeeds, failed } = summary;
+  const lines = [`  ${operations} operations (${successes} succeeded), ${faults} faults, ${crashes} crashes`];
+  if (undecidedSeeds.length > 0)
+    lines.push(`  NOT DECIDED, too hard for the model's search: seeds ${listed(undecidedSeeds)}`);
+  if (failed.length > 1) lines.push(`  failed seeds: ${listed(failed.map(({ seed }) => seed))}`);
+  const [first] = failed;
+  return first === undefined
+    ? lines
+    : [...lines, '', `seed ${first.seed} FAILED: ${first.check}`, first.message, '', commands.trimEnd()];
+}
+
+function listed(seeds: readonly string[]): string {
+  return `${seeds.slice(0, SEEDS_LISTED_MAX).join(' ')}${seeds.length > SEEDS_LISTED_MAX ? ' ...' : ''}`;
+}
+
+function worldLines(summary: CampaignSummary): string[] {
+  const { failed, marks, marksNeverReached, rareMarksNotReached } = summary;
+  const declared = Object.keys(marks).length + marksNeverReached.length + rareMarksNotReached.length;
+  const lines = [
+    `  ${summary.events} events (${summary.eventsPerSecondPerThread.toFixed(0)} a second and thread), ${summary.operations} operations, ${summary.entries} entries committed`,
+    `  ${summary.faults} faults, ${summary.crashes} crashes, ${summary.elections} elections, ${Object.keys(marks).length} of ${declared} marks reached`,
+  ];
+  lines.push(
+    `  ${summary.injuries} injuries of disks, ${summary.machinesLost} machines lost by them, ${summary.waited} clusters rightly waiting`,
+  );
+  if (summary.wholeChecks > 0)
+    lines.push(`  ${summary.wholeChecks} histories checked as a whole: their pieces were too hard`);
+  if (summary.undecided > 0) {
+    const which = summary.undecidedSeeds.join(' ');
+    lines.push(
+      `  ${summary.undecided} histories NOT DECIDED, too hard as a whole, too: those of seeds ${which}`,
+    );
+  }
+  for (const mark of marksNeverReached) lines.push(`  never reached: ${mark}`);
+  for (const mark of rareMarksNotReached) lines.push(`  not reached, but rare: ${mark}`);
+  for (const { seed, check } of failed) lines.push(`seed ${seed} FAILED: ${check}`);
+  return lines;
+}

@@ -1,0 +1,52 @@
+/** Tells the errors that faults explain from bugs. It goes by codes, since a lab may import its own copy of the driver. */
+import { show } from './json.ts';
+
+/** Thrown by `refuse`. */
+export class Refused extends Error {
+  readonly code = 'LAB_REFUSED';
+}
+
+/** Thrown by `ask`. The request may have taken effect. */
+export class NoAnswer extends Error {
+  readonly code = 'NO_ANSWER';
+}
+
+/** Even a driver's call that had no effect leaves its operation in doubt, since earlier calls of that operation may have had one. */
+const IN_DOUBT: ReadonlySet<unknown> = new Set([
+  'CONNECTION',
+  'LOCK_LOST',
+  'NO_ANSWER',
+  'NO_SESSION',
+  'OVERLOADED',
+  'TIMEOUT',
+  'UNAVAILABLE',
+  'UNKNOWN_OUTCOME',
+]);
+const CAUSES_MAX = 8;
+const FRAMES_SHOWN_MAX = 6;
+const OWN_FRAME = /\bnode:|<anonymous>\)$|[/\\]sim[/\\](lab|env|cli)[/\\]\w+([/\\]\w+)?\.[jt]s:/;
+
+/** The outcome of an operation that threw this, or null if it is a bug. An application may wrap an error as its `cause`. */
+export function outcomeOfError(thrown: unknown, depth = 0): 'fail' | 'unknown' | null {
+  if (typeof thrown !== 'object' || thrown === null || depth > CAUSES_MAX) return null;
+  const { code, cause } = thrown as { readonly code?: unknown; readonly cause?: unknown };
+  if (code === 'LAB_REFUSED') return 'fail';
+  if (IN_DOUBT.has(code)) return 'unknown';
+  if (!(thrown instanceof AggregateError)) return outcomeOfError(cause, depth + 1);
+  // As from `Promise.any`.
+  const outcomes = thrown.errors.map((error) => outcomeOfError(error, depth + 1));
+  return outcomes.length === 0 || outcomes.includes(null) ? null : 'unknown';
+}
+
+/** The lines of a stack trace that lie outside Node and the lab's own machinery. */
+export function placesIn(stack: string | undefined): string[] {
+  return (stack ?? '')
+    .split('\n')
+    .filter((line) => /^\s+at /.test(line) && !OWN_FRAME.test(line))
+    .slice(0, FRAMES_SHOWN_MAX);
+}
+
+export function describeError(error: unknown): string {
+  if (!(error instanceof Error)) return show(error);
+  return [`${error.name}: ${error.message.trimEnd()}`, ...placesIn(error.stack)].join('\n');
+}

@@ -1,0 +1,158 @@
+/**
+ * Reports the use of real time, randomness or I/O during a run, with its place. Synchronous sources are wrapped. Timers and
+ * asynchronous I/O are seen by an async hook, whichever module starts them.
+ *
+ * Code that saved a function such as `Date.now` before the run gets past this. Running a seed twice catches that.
+ */
+import asyncHooks from 'node:async_hooks';
+import childProcess from 'node:child_process';
+import crypto from 'node:crypto';
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { placesIn } from './errors.ts';
+import type { Nondeterminism } from './lab.ts';
+
+type Source = readonly [owner: object, prefix: string, names: readonly string[], kind: Nondeterminism];
+
+export interface GuardOptions {
+  readonly tolerate: readonly Nondeterminism[];
+  /** False while code runs that is not the lab's. */
+  readonly isWatched: () => boolean;
+  readonly onUse: (message: string) => void;
+}
+
+const ADVICE: Readonly<Record<Nondeterminism, string>> = {
+  time: 'real time. Use `sleep` or `clock` from the context',
+  randomness: 'real randomness. Use `random` from the context',
+  io: 'real I/O. Use `db`, `ask`, `network` or `disk` from the context, and load modules and files before the run',
+};
+const TIMERS: Readonly<Record<string, string>> = {
+  Timeout: 'setTimeout or setInterval',
+  Immediate: 'setImmediate',
+};
+/** Promises, and the resources behind `console.log`. */
+const HARMLESS = new Set(['PROMISE', 'WRITEWRAP', 'TTYWRAP', 'PIPEWRAP', 'SIGNALWRAP', 'MESSAGEPORT']);
+const STACK_FRAMES = 50;
+
+function sources(): Source[] {
+  const synchronous = (module: object): string[] =>
+    Object.keys(module).filter((name) => name.endsWith('Sync'));
+  return [
+    [Date, 'Date.', ['now'], 'time'],
+    [performance, 'performance.', ['now'], 'time'],
+    [process.hrtime, 'process.hrtime.', ['bigint'], 'time'],
+    [process, 'process.', ['hrtime', 'uptime'], 'time'],
+    [Math, 'Math.', ['random'], 'randomness'],
+    [crypto, 'crypto.', ['randomBytes', 'randomFillSync', 'randomInt', 'randomUUID'], 'randomness'],
+    [globalThis.crypto, 'crypto.', ['getRandomValues', 'randomUUID'], 'randomness'],
+    [globalThis, '', ['fetch'], 'io'],
+    [fs, 'fs.', synchronous(fs), 'io'],
+    [childProcess, 'child_process.', synchronous(childProcess), 'io'],
+  ];
+}
+
+export class Guard {
+  readonly #options: GuardOptions;
+  readonly #undo: (() => void)[] = [];
+  #isReporting = false;
+  /** The calls of `process.nextTick` since `settled` last looked. */
+  #ticks = 0;
+
+  /** Watches until `close`. Nothing else may run in this thread meanwhile. */
+  constructor(options: GuardOptions) {
+    this.#options = options;
+    for (const [owner, prefix, names, kind] of sources())
+      for (const name of names) this.#wrap(owner, name, { apply: this.#onCall(kind, `${prefix}${name}()`) });
+    this.#wrap(globalThis, 'Date', {
+      apply: this.#onCall('time', 'Date()'),
+      construct: (target, args, newTarget) => {
+        if (args.length === 0) this.#report('time', 'new Date()', 'call');
+        return Reflect.construct(target, args, newTarget);
+      },
+    });
+    syncBuiltinESMExports();
+    const hook = asyncHooks.createHook({
+      init: (_id, type, _trigger, resource) => this.#onResource(type, resource),
+    });
+    hook.enable();
+    this.#undo.push(() => hook.disable());
+  }
+
+  /** Resolves when no promise callback and no tick is left. A tick that a microtask queues runs only after all microtasks. */
+  settled(): Promise<void> {
+    return new Promise((resolve) => {
+      const queue = (): void => process.nextTick(look);
+      const look = (): void => {
+        const wasAlone = this.#ticks === 1;
+        this.#ticks = 0;
+        if (wasAlone) resolve();
+        else queueMicrotask(queue);
+      };
+      queueMicrotask(queue);
+    });
+  }
+
+  close(): void {
+    for (const undo of this.#undo.splice(0).reverse()) undo();
+    syncBuiltinESMExports();
+  }
+
+  #wrap(owner: object, name: string, traps: ProxyHandler<() => unknown>): void {
+    const original: unknown = Reflect.get(owner, name);
+    if (typeof original !== 'function') return;
+    const own = Object.getOwnPropertyDescriptor(owner, name);
+    const value = new Proxy(original as () => unknown, traps);
+    Object.defineProperty(owner, name, {
+      value,
+      configurable: true,
+      writable: true,
+      enumerable: own?.enumerable ?? false,
+    });
+    this.#undo.push(() =>
+      own === undefined ? Reflect.deleteProperty(owner, name) : Object.defineProperty(owner, name, own),
+    );
+  }
+
+  #onCall(kind: Nondeterminism, what: string): NonNullable<ProxyHandler<() => unknown>['apply']> {
+    return (target, self, args) => {
+      this.#report(kind, what, 'call');
+      return Reflect.apply(target, self, args);
+    };
+  }
+
+  #onResource(type: string, resource: object): void {
+    if (type === 'TickObject') this.#ticks++;
+    const { asyncWrapProviders } = asyncHooks as unknown as { asyncWrapProviders: object };
+    if (HARMLESS.has(type) || !(type in asyncWrapProviders || type in TIMERS)) return;
+    const isTimer = type in TIMERS;
+    if (
+      !this.#report(
+        isTimer ? 'time' : 'io',
+        TIMERS[type] ?? `a call that makes Node start a ${type}`,
+        'resource',
+      )
+    )
+      return;
+    // The run has failed. What it has started must not keep the process alive.
+    if (type === 'Timeout') this.#undo.push(() => clearTimeout(resource as NodeJS.Timeout));
+    else this.#undo.push(() => (resource as { unref?(): void }).unref?.());
+  }
+
+  /** Returns whether it was reported. */
+  #report(kind: Nondeterminism, what: string, seen: 'call' | 'resource'): boolean {
+    const { tolerate, isWatched, onUse } = this.#options;
+    // Making a stack trace may read source maps.
+    if (this.#isReporting || tolerate.includes(kind) || !isWatched()) return false;
+    this.#isReporting = true;
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = STACK_FRAMES;
+    const { stack = '' } = new Error();
+    Error.stackTraceLimit = stackTraceLimit;
+    this.#isReporting = false;
+    // Node calls some of these itself, as `require` does. The frames are this method, the trap, and the caller.
+    if (seen === 'call' && /\bnode:/.test(stack.split('\n')[3] ?? '')) return false;
+    const wayOut = `If the run cannot depend on it, give the lab \`tolerate: ['${kind}']\`.`;
+    onUse([`${what} uses ${ADVICE[kind]}.`, ...placesIn(stack), wayOut].join('\n'));
+    return true;
+  }
+}

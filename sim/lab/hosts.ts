@@ -1,0 +1,202 @@
+/** The hosts of a lab, and the faults that strike them. A fault that does not fit, such as a crash of a dead process, does nothing. */
+import { SimClock } from '../env/clock.ts';
+import { SimDisk } from '../env/disk.ts';
+import { SimNetwork } from '../env/network.ts';
+import { SimProcess } from '../env/process.ts';
+import { SimRandom } from '../env/random.ts';
+import { Scheduler } from '../env/scheduler.ts';
+import { Trace } from '../env/trace.ts';
+import type { Recorder } from '../report/recorder.ts';
+import type { LabEnvironment } from './lab.ts';
+import { hostNames, type LabFault, type LabScenario, US_PER_MS } from './scenario.ts';
+import type { LabSettings } from './settings.ts';
+
+export interface Host {
+  /** The operator runs the lab's `setup` and `check`. */
+  readonly role: 'operator' | 'node' | 'machine' | 'client';
+  /** From 1, within its role. */
+  readonly number: number;
+  readonly name: string;
+  /** Its lane in a report. */
+  readonly lane: number;
+  readonly process: SimProcess;
+  readonly clock: SimClock;
+  readonly disk: SimDisk | null;
+  lives: number;
+}
+
+export type Environment = LabEnvironment & { readonly random: SimRandom };
+
+/** A fault that took effect, at a time since the start of the run. */
+export interface Struck {
+  readonly atUs: number;
+  readonly text: string;
+}
+
+export interface HostEvents {
+  /** Runs inside the host's new process. */
+  onStart(host: Host, environment: Environment): void;
+  onCrash(host: Host): void;
+  onPanic(host: Host, error: Error): void;
+}
+
+export class Hosts {
+  readonly scheduler = new Scheduler();
+  readonly trace = new Trace();
+  /** In the order of their lanes. */
+  readonly all: Host[] = [];
+  readonly struck: Struck[] = [];
+  faults = 0;
+  crashes = 0;
+  readonly #random: SimRandom;
+  readonly #network: SimNetwork;
+  readonly #events: HostEvents;
+  readonly #recorder: Recorder | null;
+  /** How many faults block each route. */
+  readonly #blocks = new Map<string, number>();
+  /** Each ends one current fault. */
+  readonly #cures = new Set<() => void>();
+
+  constructor(settings: LabSettings, scenario: LabScenario, events: HostEvents, recorder: Recorder | null) {
+    const { scheduler, trace } = this;
+    const { networkDelayMsMax = 5, syncMsMax = 3 } = settings.faults;
+    const random = new SimRandom(scenario.noise === 0 ? scenario.seed : `${scenario.seed}#${scenario.noise}`);
+    this.#random = random;
+    this.#events = events;
+    this.#recorder = recorder;
+    this.#network = new SimNetwork({
+      scheduler,
+      random: random.fork('network'),
+      trace,
+      probe: recorder,
+      faults: { latencyUs: { min: 50, max: Math.max(100, networkDelayMsMax * US_PER_MS) } },
+    });
+    const add = (role: Host['role'], name: string, at: number): void => {
+      const process = new SimProcess(name, scheduler);
+      const clock = new SimClock(scheduler, process, { offsetMs: 0, driftPpm: 0 });
+      const faults = { syncUs: { min: 100, max: Math.max(200, syncMsMax * US_PER_MS) } };
+      const hasDisk = role === 'node' || role === 'machine';
+      const disk = hasDisk
+        ? new SimDisk({ scheduler, random: random.fork(`disk of ${name}`), trace, faults })
+        : null;
+      const host = { role, number: at + 1, name, lane: this.all.length, process, clock, disk, lives: 0 };
+      process.onPanic = (error) => events.onPanic(host, error);
+      this.all.push(host);
+    };
+    add('operator', 'operator', 0);
+    const counts = { node: scenario.nodes, machine: settings.machines, client: scenario.clients };
+    for (const role of ['node', 'machine', 'client'] as const)
+      for (const [at, name] of hostNames(role, counts[role]).entries()) add(role, name, at);
+  }
+
+  note(label: string, name: string, lane = 0): void {
+    this.trace.setTime(this.scheduler.nowUs);
+    this.trace.named(label, name, lane);
+  }
+
+  boot(host: Host): void {
+    const { name, process, clock, lane } = host;
+    if (host.disk !== null || host.lives > 0) this.note('boot', name, lane);
+    if (host.role !== 'node') this.#recorder?.onUp(lane);
+    process.restart();
+    const network = this.#network.attach(process, name);
+    const random = this.#random.fork(`${name}.${++host.lives}`);
+    process.run(() => this.#events.onStart(host, { name, clock, network, random }));
+  }
+
+  inject(fault: LabFault): void {
+    const hosts = fault.hosts.flatMap((name) => this.all.find((host) => host.name === name) ?? []);
+    const undo = this.#apply(fault, hosts);
+    if (undo === null) return;
+    this.faults++;
+    const cure = (): void => {
+      if (this.#cures.delete(cure)) undo();
+    };
+    this.#cures.add(cure);
+    this.scheduler.after(fault.forMs * US_PER_MS, cure);
+  }
+
+  healAll(): void {
+    for (const cure of [...this.#cures]) cure();
+  }
+
+  /** Returns how to end the fault, or null if it does not fit. */
+  #apply({ kind }: LabFault, hosts: readonly Host[]): (() => void) | null {
+    const [host] = hosts;
+    const outside = this.all.filter((other) => other.disk !== null && !hosts.includes(other));
+    if (host === undefined) return null;
+    if (kind === 'crash') return host.process.alive ? this.#crash(host) : null;
+    if (kind === 'pause') return host.process.alive && !host.process.paused ? this.#pause(host) : null;
+    if (kind === 'stall') return this.#stall(host, hosts.slice(1));
+    if (kind === 'disconnect')
+      for (const { name } of outside) this.#network.resetConnections(host.name, name);
+    return outside.length === 0 ? null : this.#cut(hosts, outside);
+  }
+
+  #crash(host: Host): () => void {
+    this.#tell(`${labelOf(host)} crashes`);
+    this.note('crash', host.name, host.lane);
+    this.crashes++;
+    host.process.crash();
+    host.disk?.crash();
+    this.#events.onCrash(host);
+    return () => {
+      this.#tell(`${labelOf(host)} starts again`);
+      this.boot(host);
+    };
+  }
+
+  #pause(host: Host): () => void {
+    const { process, lane, name } = host;
+    const { generation } = process;
+    this.#recorder?.onFault({ kind: 'pause', node: lane }, this.#tell(`${labelOf(host)} pauses`));
+    this.note('pause', name, lane);
+    process.pause();
+    return () => {
+      if (process.generation !== generation) return;
+      this.#recorder?.onFault({ kind: 'resume', node: lane }, this.#tell(`${labelOf(host)} goes on`));
+      process.resume();
+    };
+  }
+
+  #cut(inside: readonly Host[], outside: readonly Host[]): () => void {
+    const [these, those] = [inside, outside].map((side) => side.map(labelOf).join(', '));
+    const change = (by: 1 | -1): void => {
+      this.#tell(`${these} ${by === 1 ? 'cut off from' : 'joined again with'} ${those}`);
+      for (const { name: a } of inside) {
+        for (const { name: b } of outside) {
+          this.#countBlock(a, b, by);
+          this.#countBlock(b, a, by);
+        }
+      }
+    };
+    change(1);
+    return () => change(-1);
+  }
+
+  #stall(from: Host, receivers: readonly Host[]): () => void {
+    const change = (by: 1 | -1): void => {
+      const route = `messages from ${labelOf(from)} to ${receivers.map(labelOf).join(', ')}`;
+      this.#tell(`${route} ${by === 1 ? 'are held up' : 'flow again'}`);
+      for (const { name } of receivers) this.#countBlock(from.name, name, by);
+    };
+    change(1);
+    return () => change(-1);
+  }
+
+  #countBlock(from: string, to: string, by: 1 | -1): void {
+    const count = (this.#blocks.get(`${from}>${to}`) ?? 0) + by;
+    this.#blocks.set(`${from}>${to}`, count);
+    if (count > 0) this.#network.block(from, to);
+    else this.#network.unblock(from, to);
+  }
+
+  #tell(text: string): string {
+    this.struck.push({ atUs: this.scheduler.nowUs, text });
+    return text;
+  }
+}
+
+export function labelOf({ role, number }: Host): string {
+  return role === 'operator' ? 'the operator' : `${role} ${number}`;
+}

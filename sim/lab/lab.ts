@@ -1,0 +1,136 @@
+/**
+ * A lab runs your own code in the simulator: an application against EnvelopeDB nodes, your own servers, or both. This file has
+ * the types that its author sees. docs/lab.md is the manual.
+ */
+import type { Cluster } from '../../src/client/driver/cluster.ts';
+import type { Clock } from '../../src/io/clock.ts';
+import type { Disk } from '../../src/io/disk.ts';
+import type { Network } from '../../src/io/network.ts';
+import type { Random } from '../../src/io/random.ts';
+import type { Model, ModelCall } from '../check/own_model.ts';
+
+/** The services available to a machine or a client. They stop working when its process crashes. */
+export interface LabEnvironment {
+  /** The host name: `machine1`, `machine2` and so on, or `client1` and so on. */
+  readonly name: string;
+  readonly clock: Clock;
+  readonly network: Network;
+  readonly random: Random;
+}
+
+export interface MachineEnvironment extends LabEnvironment {
+  readonly disk: Disk;
+}
+
+export interface ClientEnvironment extends LabEnvironment {
+  /** The global virtual time in microseconds. Use it to record histories. */
+  readonly nowUs: () => number;
+  /** True once the storm is over. Clients should then send no new requests. */
+  readonly isOver: () => boolean;
+}
+
+export interface LabRandom extends Random {
+  /** An integer, low <= n <= high. */
+  between(low: number, high: number): number;
+  pick<T>(items: readonly T[]): T;
+}
+
+/** What `async` code gets, on machines and clients alike. */
+export interface AsyncServices {
+  readonly random: LabRandom;
+  /** Replaces `setTimeout`. */
+  readonly sleep: (ms: number) => Promise<void>;
+  /** Sends JSON to a machine that has called `serve`, and returns its answer. It throws if none comes in time: 1 s by default. */
+  readonly ask: <Answer = unknown>(machine: string, message: unknown, timeoutMs?: number) => Promise<Answer>;
+  /** Throws an error which says that the operation, or the request being served, has had no effect. */
+  readonly refuse: (why?: string) => never;
+  /** The address of the lab's nodes, for `connect(url, { seams: context })`. Reading it throws if there are none. */
+  readonly url: string;
+}
+
+export interface MachineContext extends Omit<MachineEnvironment, 'random'>, AsyncServices {
+  /** Answers the requests of `ask`. */
+  readonly serve: <Message>(handler: (message: Message) => unknown) => void;
+  /** Makes one JSON value durable on the machine's disk. If the machine crashes before it resolves, the old value may remain. */
+  readonly save: (value: unknown) => Promise<void>;
+  /** The value that was saved last, or undefined. */
+  readonly load: <Value = unknown>() => Value | undefined;
+}
+
+export interface ClientContext extends Omit<ClientEnvironment, 'random'>, AsyncServices {
+  /** The TypeScript driver, connected to the lab's nodes. Reading it throws if there are none. */
+  readonly db: Cluster;
+  /** `startClient` calls this after each successful request. A run in which nothing succeeded fails. */
+  readonly succeeded: () => void;
+}
+
+export interface CheckContext<Op> extends ClientContext {
+  /** The operations that were performed, in the order of their start. Times are in milliseconds. */
+  readonly calls: readonly ModelCall<Op>[];
+}
+
+export interface DrawContext {
+  readonly random: LabRandom;
+  /** The client that will perform the operation, from 1. */
+  readonly client: number;
+  /** The number of operations drawn for that client so far. */
+  readonly count: number;
+}
+
+/** The mean time between faults of each kind, in virtual milliseconds. 0 or omitted disables that kind. A fault lasts up to 2 s. */
+export interface LabFaults {
+  /** A machine or node loses power, and may lose unsynced data. */
+  readonly crashEveryMs?: number;
+  /** The process of a machine or node stops. */
+  readonly pauseEveryMs?: number;
+  /** Two groups of machines and nodes cannot reach each other. */
+  readonly partitionEveryMs?: number;
+  /** A client's connections break, and it can reach nobody. */
+  readonly disconnectEveryMs?: number;
+  /** A client's process dies, perhaps in the middle of an operation. */
+  readonly clientCrashEveryMs?: number;
+  /** What one host sends to some others is held up, for at most 300 ms. */
+  readonly stallEveryMs?: number;
+  /** The maximum network latency and sync duration, in milliseconds. The defaults are 5 and 3. */
+  readonly networkDelayMsMax?: number;
+  readonly syncMsMax?: number;
+}
+
+/** What makes two runs of a seed differ. */
+export type Nondeterminism = 'time' | 'randomness' | 'io';
+
+/** Every function may be `async`. An error that faults do not explain fails the run. */
+export interface Lab<Op = unknown> {
+  /** The number of EnvelopeDB nodes. */
+  readonly nodes?: number;
+  /** The number of your own servers. */
+  readonly machines?: number;
+  /** Starts the service on a machine: at the beginning, and again after each crash. */
+  startMachine?(context: MachineContext): unknown;
+  /** Default: 3. */
+  readonly clients?: number;
+  /** Runs once, before any fault or operation. */
+  setup?(context: ClientContext): unknown;
+  /** Returns a random operation, as JSON. Operations are saved with a scenario, and dropped when it is shrunk. */
+  draw?(context: DrawContext): Op;
+  /** Executes one operation, and returns its answer. Each client performs one at a time. */
+  perform?(op: Op, context: ClientContext): unknown;
+  /** Replaces `draw` and `perform` by a client's own loop. Its requests cannot be shrunk. */
+  startClient?(context: ClientContext): unknown;
+  /** The answers of `perform` must be linearizable for this model. */
+  readonly model?: Model<unknown, Op>;
+  /** Runs when all faults are healed and all operations have ended. It fails the run by throwing, or by returning a text or false. */
+  check?(context: CheckContext<Op>): unknown;
+  /** Default: some of every kind. */
+  readonly faults?: LabFaults;
+  /** The virtual time with faults, and then without. Defaults: 5000 and 2000. */
+  readonly stormMs?: number;
+  readonly calmMs?: number;
+  /** The longest time between the starts of two operations of a client. Default: 300. */
+  readonly thinkMsMax?: number;
+  /** These are not reported, as for a logger that reads the time. The run must not depend on them. */
+  readonly tolerate?: readonly Nondeterminism[];
+}
+
+/** The default export of a lab's file. A function is called for each run, so that runs share no state. */
+export type LabSource<Op = unknown> = Lab<Op> | (() => Lab<Op>);

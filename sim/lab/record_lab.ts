@@ -1,0 +1,51 @@
+/** Runs a lab, and records the run for a report. */
+import { assert } from '../../src/base/assert.ts';
+import type { RunRecord } from '../report/record.ts';
+import type { RecordOptions } from '../report/record_run.ts';
+import { Recorder } from '../report/recorder.ts';
+import type { RunResult } from '../world/result.ts';
+import { strictJson } from './json.ts';
+import type { LabSource } from './lab.ts';
+import { play } from './play.ts';
+import type { LabScenario } from './scenario.ts';
+import { operationRecords } from './timeline.ts';
+
+/** @param what A seed, or a scenario. */
+export async function recordLab(
+  lab: LabSource,
+  what: string | LabScenario,
+  { stormMs, onLine, replay, commit }: RecordOptions,
+): Promise<{ result: RunResult; record: RunRecord; history: () => string }> {
+  let recorder: Recorder | undefined;
+  const { result, settings, scenario, world } = await play(lab, what, {
+    stormMs,
+    onLine,
+    makeRecorder: ({ machines }, { nodes, clients }) => {
+      recorder = new Recorder({ nodes, machines, clients });
+      return recorder;
+    },
+  });
+  assert(recorder !== undefined, 'a run makes its recorder');
+  const { seed, failure, hash, events, operations, faults, crashes } = result;
+  const { machines, calmMs } = settings;
+  const record = recorder.finish({
+    seed,
+    commit,
+    replay,
+    check: failure?.check ?? null,
+    message: failure?.message ?? null,
+    hash,
+    figures: { events, operations, faults, crashes },
+    options: {
+      nodes: scenario.nodes,
+      machines,
+      clients: scenario.clients,
+      stormMs: scenario.stormMs,
+      calmMs,
+    },
+    operations: [],
+  });
+  const history = (): string =>
+    world.workload.performed.map(({ call }) => `${strictJson('for a history, an answer', call)}\n`).join('');
+  return { result, record: { ...record, operations: operationRecords(world) }, history };
+}

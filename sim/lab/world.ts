@@ -1,0 +1,290 @@
+/**
+ * One run of a lab: its setup, a storm with faults, a calm in which all are healed, and its checks.
+ *
+ * `run` is a generator that yields after each event that ran the lab's own code. Its caller then lets all promises settle, so
+ * `async` code advances between two events and never races with them.
+ */
+
+import type { Node } from '../../src/server/node.ts';
+import { describeModelOp } from '../check/describe_model_op.ts';
+import { checkModel, type Model, type ModelCall } from '../check/own_model.ts';
+import type { TraceProbe } from '../env/probes.ts';
+import { SimCrash } from '../env/process.ts';
+import type { Recorder } from '../report/recorder.ts';
+import type { Failure } from '../world/result.ts';
+import { connectTo, startNode } from './cluster.ts';
+import { clientContext, machineContext, type Topology } from './contexts.ts';
+import { describeError, placesIn } from './errors.ts';
+import { type Environment, type Host, Hosts, labelOf } from './hosts.ts';
+import { isThenable, show } from './json.ts';
+import type { ClientContext } from './lab.ts';
+import { type LabScenario, US_PER_MS } from './scenario.ts';
+import type { LabSettings } from './settings.ts';
+import { Workload } from './workload.ts';
+
+export interface Observers {
+  readonly onLine?: ((line: string) => void) | null | undefined;
+  readonly recorder?: Recorder | undefined;
+  readonly probe?: TraceProbe | undefined;
+}
+
+type Steps<Result = void> = Generator<void, Result, void>;
+
+/** Without faults, an operation, the setup or the check may take this long. The driver gives up after 30 s. */
+const PATIENCE_MS = 60_000;
+/** More events or calls of `isOver` at one instant mean that the code spins. */
+const SPINS_MAX = 200_000;
+/** The storm starts at a round time. */
+const ROUND_US = 100_000;
+
+export class LabWorld {
+  readonly hosts: Hosts;
+  readonly workload: Workload;
+  failure: Failure | null = null;
+  /** The host and the error, if the failure is an exception. */
+  thrown: { readonly host: Host; readonly error: unknown } | null = null;
+  /** The calls that contradict the model. */
+  evidence: readonly ModelCall[] = [];
+  isUndecided = false;
+  readonly #settings: LabSettings;
+  readonly #scenario: LabScenario;
+  readonly #topology: Topology;
+  readonly #recorder: Recorder | null;
+  readonly #nodes = new Map<Host, Node>();
+  #operator: ClientContext | null = null;
+  #isOver = false;
+  #spins = 0;
+  #spinsAtUs = 0;
+
+  constructor(settings: LabSettings, scenario: LabScenario, { onLine, recorder, probe }: Observers) {
+    this.#settings = settings;
+    this.#scenario = scenario;
+    this.#topology = { nodes: scenario.nodes, machines: settings.machines };
+    this.#recorder = recorder ?? null;
+    this.hosts = new Hosts(
+      settings,
+      scenario,
+      {
+        onStart: (host, environment) => this.#start(host, environment),
+        onCrash: (host) => {
+          this.#nodes.delete(host);
+          if (host.role === 'client') this.workload.onClientCrash(host.number);
+        },
+        onPanic: (host, error) => this.#onThrown(host, error),
+      },
+      this.#recorder,
+    );
+    this.workload = new Workload(settings.lab, scenario.operations, this.hosts);
+    this.hosts.trace.onLine = onLine ?? null;
+    this.hosts.trace.probe = recorder ?? probe ?? null;
+    recorder?.onStart(() => this.nowUs);
+  }
+
+  get nowUs(): number {
+    return this.hosts.scheduler.nowUs;
+  }
+
+  /** True while an EnvelopeDB node runs, and not the lab's own code. */
+  get isInNode(): boolean {
+    return this.hosts.all.some(({ role, process }) => role === 'node' && process.isRunning);
+  }
+
+  fail(check: string, message: string): void {
+    this.failure ??= { check, message };
+  }
+
+  /** The setup, the storm and the calm. */
+  *run(): Steps {
+    const { hosts, workload } = this;
+    const { stormMs, faults } = this.#scenario;
+    yield* this.#setUp();
+    workload.startUs = this.nowUs;
+    hosts.note('phase', 'storm');
+    for (const host of hosts.all) if (host.role === 'client' && this.failure === null) hosts.boot(host);
+    yield;
+    for (const fault of faults)
+      if (fault.atUs < stormMs * US_PER_MS) hosts.scheduler.after(fault.atUs, () => hosts.inject(fault));
+    yield* this.#advance(this.nowUs + stormMs * US_PER_MS);
+    if (this.failure !== null) return;
+    this.#isOver = true;
+    hosts.healAll();
+    hosts.note('phase', 'calm');
+    yield;
+    yield* this.#advance(this.nowUs + this.#settings.calmMs * US_PER_MS);
+    yield* this.#finishOperations();
+  }
+
+  /** Call it after `run`. */
+  *check(): Steps {
+    const { lab } = this.#settings;
+    const calls = this.workload.performed.map(({ call }) => call);
+    if (this.workload.successes === 0) this.fail('nothing succeeded', this.#whyNothingSucceeded());
+    if (this.failure !== null) return;
+    if (lab.model !== undefined) this.#checkModel(lab.model, calls);
+    if (this.failure !== null || lab.check === undefined) return;
+    this.hosts.note('phase', 'check');
+    const found = yield* this.#operate('check', (context) => lab.check?.(Object.assign(context, { calls })));
+    if (found === undefined || found === null || found === true) return;
+    this.fail('check', typeof found === 'string' && found !== '' ? found : `check returned ${show(found)}`);
+  }
+
+  #checkModel(model: Model, calls: readonly ModelCall[]): void {
+    try {
+      const verdict = checkModel(model, calls);
+      this.isUndecided = verdict.type === 'undecided';
+      if (verdict.type !== 'not-linearizable') return;
+      this.evidence = verdict.evidence;
+      this.fail('model', verdict.message);
+    } catch (error) {
+      const { message, cause } = error as Error;
+      this.fail('exception', [message, ...placesIn((cause as Error | undefined)?.stack)].join('\n'));
+    }
+  }
+
+  *#setUp(): Steps {
+    const { lab } = this.#settings;
+    const [operator, ...others] = this.hosts.all;
+    this.hosts.note('phase', 'setup');
+    for (const host of others) if (host.role !== 'client') this.hosts.boot(host);
+    this.hosts.boot(operator);
+    yield;
+    if (this.#scenario.nodes === 0 && lab.setup === undefined) return;
+    yield* this.#advance(PATIENCE_MS * US_PER_MS, () => this.#operator !== null);
+    // A read waits for the first leader.
+    if (this.#scenario.nodes > 0) yield* this.#operate('setup', ({ db }) => db.bucket().get('leader'));
+    yield* this.#operate('setup', (context) => lab.setup?.(context));
+    yield* this.#advance(Math.ceil(this.nowUs / ROUND_US) * ROUND_US);
+  }
+
+  /** Runs a function of the lab on the operator's host, until it has returned. */
+  *#operate(name: 'setup' | 'check', task: (context: ClientContext) => unknown): Steps<unknown> {
+    const context = this.#operator;
+    if (context === null) this.fail('hang', 'the cluster did not start');
+    if (context === null || this.failure !== null) return undefined;
+    let ending: { readonly value: unknown } | null = null;
+    (async () => {
+      ending = { value: await task(context) };
+    })().catch((error: unknown) => this.fail(name, describeError(error)));
+    yield;
+    yield* this.#advance(this.nowUs + PATIENCE_MS * US_PER_MS, () => ending !== null);
+    if (ending === null) this.fail('hang', `${name} did not return within ${PATIENCE_MS / 1000} s`);
+    return (ending as { readonly value: unknown } | null)?.value;
+  }
+
+  *#finishOperations(): Steps {
+    const { workload } = this;
+    const patienceUs = PATIENCE_MS * US_PER_MS;
+    const calmUs = this.nowUs;
+    const lastUs = workload.startUs + (this.#scenario.operations.at(-1)?.atUs ?? 0);
+    while (this.failure === null && !workload.isDone) {
+      yield* this.#advance(this.nowUs + ROUND_US, () => workload.isDone);
+      for (const [client, { call, startUs }] of workload.running) {
+        if (this.nowUs < Math.max(calmUs, startUs) + patienceUs) continue;
+        this.fail(
+          'hang',
+          `client ${client} still waits for ${describeModelOp(call.op)}, after ${PATIENCE_MS / 1000} s without faults`,
+        );
+      }
+      const idleSinceUs = Math.max(calmUs, lastUs, workload.performed.at(-1)?.startUs ?? 0);
+      if (this.nowUs > idleSinceUs + 2 * patienceUs) this.fail('hang', 'a client cannot connect');
+    }
+  }
+
+  *#advance(untilUs: number, isDone = (): boolean => false): Steps {
+    const { scheduler, all } = this.hosts;
+    while (this.failure === null && !isDone() && scheduler.stepUntil(untilUs)) {
+      if (this.#isSpinning()) this.fail('hang', `${SPINS_MAX} events ran at one instant`);
+      let hasLabRun = false;
+      for (const host of all) {
+        if (!host.process.hasRun) continue;
+        host.process.hasRun = false;
+        const node = this.#nodes.get(host);
+        if (node !== undefined) this.#recorder?.onNode(host.lane, node);
+        hasLabRun ||= host.role !== 'node';
+      }
+      if (hasLabRun) yield;
+    }
+  }
+
+  #isSpinning(): boolean {
+    if (this.#spinsAtUs !== this.nowUs) this.#spins = 0;
+    this.#spinsAtUs = this.nowUs;
+    return ++this.#spins > SPINS_MAX;
+  }
+
+  #start(host: Host, environment: Environment): void {
+    const onBug = (error: unknown): void => this.#onThrown(host, error);
+    const watch = (started: unknown): void => {
+      if (isThenable(started)) started.then(undefined, onBug);
+    };
+    const disk = host.disk?.attach(host.process);
+    if (disk === undefined && this.#scenario.nodes > 0)
+      watch(
+        connectTo(this.#scenario.nodes, environment).then((db) => this.#startClient(host, environment, db)),
+      );
+    else if (disk === undefined) watch(this.#startClient(host, environment, null));
+    else if (host.role === 'machine')
+      watch(this.#settings.lab.startMachine?.(machineContext(environment, this.#topology, disk, onBug)));
+    else {
+      startNode(
+        { ...environment, disk },
+        {
+          id: host.number,
+          nodes: this.#scenario.nodes,
+          logger: {
+            log: (level, event, fields = {}) => this.#recorder?.onLog(host.lane, level, event, fields),
+          },
+          onOpen: (node) => {
+            this.#nodes.set(host, node);
+            this.#recorder?.onUp(host.lane);
+          },
+          onFailure: onBug,
+        },
+      );
+    }
+  }
+
+  #startClient(host: Host, environment: Environment, db: ClientContext['db'] | null): unknown {
+    const { lab } = this.#settings;
+    const context = clientContext(environment, this.#topology, db, {
+      nowUs: () => this.nowUs,
+      isOver: () => this.#askIsOver(),
+      succeeded: () => {
+        if (host.role === 'client') this.workload.successes++;
+      },
+    });
+    if (host.role === 'operator') this.#operator = context;
+    else
+      return lab.startClient === undefined
+        ? this.workload.runClient(host.number, context)
+        : lab.startClient(context);
+    return null;
+  }
+
+  /** A loop whose awaits all fail at once would never let time pass. */
+  #askIsOver(): boolean {
+    if (this.#isSpinning())
+      this.fail(
+        'hang',
+        describeError(new Error('this loop never waits, so time stands still: await sleep(ms) in it')),
+      );
+    return this.#isOver || this.failure !== null;
+  }
+
+  #onThrown(host: Host, error: unknown): void {
+    // Code of a crashed process has used that process's disk or network.
+    if (error instanceof SimCrash || this.failure !== null) return;
+    this.thrown = { host, error };
+    const running = host.role === 'client' ? this.workload.running.get(host.number) : undefined;
+    const during = running === undefined ? '' : `, performing ${describeModelOp(running.call.op)}`;
+    this.fail('exception', `${labelOf(host)}${during}: ${describeError(error)}`);
+  }
+
+  #whyNothingSucceeded(): string {
+    const { performed } = this.workload;
+    if (this.#settings.lab.startClient !== undefined)
+      return 'no client called succeeded(), so the run has tested nothing';
+    if (performed.length === 0) return 'there were no operations, so the run has tested nothing';
+    return `none of ${performed.length} operations succeeded, so the run has tested nothing. The last one ended with: ${performed.at(-1)?.text}`;
+  }
+}
