@@ -79,7 +79,7 @@ export class App {
     } catch (error) {
       this.#open(openingOf('free'));
       this.#player.isPlaying = false;
-      this.#notice = `This link cannot be opened: ${toError(error).message}. Here is a fresh cluster instead.`;
+      this.#notice = `This is a fresh cluster, since the link cannot be opened: ${toError(error).message}`;
       this.#isAddressBroken = true;
     }
   }
