@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { MUTANTS } from '../../sim/mutants/index.ts';
 import { type Hunt, huntMutant } from '../../sim/mutants/runner.ts';
 import { runSeed } from '../../sim/world/world.ts';
+import { IS_LONG } from '../long.ts';
 
 const STORM_MS = 5000;
 
@@ -52,7 +53,7 @@ describe('planted bugs', () => {
   });
 
   // These bugs need only a few seeds; `npm run mutants` hunts all of them.
-  for (const name of ['vote-never-synced', 'early-acknowledgement', 'stale-log-vote']) {
+  for (const name of ['early-acknowledgement', ...(IS_LONG ? ['vote-never-synced', 'stale-log-vote'] : [])]) {
     it(`like ${name} are found`, async () => {
       expect(await hunt(name, 'all')).toMatchObject({ found: true });
     });
