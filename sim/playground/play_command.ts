@@ -4,10 +4,11 @@ import { parseArgs } from 'node:util';
 import { expectWritable, UsageError } from '../cli/arguments.ts';
 import { readCommit } from '../report/commit.ts';
 import { renderReport } from '../report/render.ts';
+import { SIM } from '../root.ts';
 import { parseLink } from './link.ts';
 import { Session } from './session.ts';
 
-const HELP = `Usage: npm run sim -- play LINK [options]
+const HELP = `Usage: ${SIM} play LINK [options]
 
 Replays a link of the playground: the whole address, or the part after '#'.
 

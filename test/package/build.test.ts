@@ -90,6 +90,16 @@ describe('the installed package', () => {
 
   it('shrinks the register of docs/lab.md, which holds once it is fixed', () => followLabPage(consumer));
 
+  it('replays a link of the playground with the hash that a clone gives', () => {
+    const link = 'v1/free/seed=2/t=5/4,kill,3';
+    const inClone = spawnSync(process.execPath, ['scripts/run.mjs', 'sim/main.ts', 'play', link], {
+      cwd: ROOT,
+      encoding: 'utf8',
+    });
+    expect(inClone.stdout).toMatch(/hash \w{16}/);
+    expect(consumer.shell(`npx envelopedb sim play ${link}`)).toEqual({ status: 0, output: inClone.stdout });
+  });
+
   it('says which commands of the simulator need a clone', () => {
     expect(consumer.shell('npx envelopedb sim mutants')).toMatchObject({
       status: 2,
