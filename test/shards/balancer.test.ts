@@ -57,3 +57,19 @@ it('splits by size only up to the limit of shards, and only shards with a leader
   });
   expect(oversizedAt(shards, 1000)).toEqual([24, 40]);
 });
+
+it.each([
+  [3, 2, 40],
+  [5, 8, 55],
+])('comes to rest with %i nodes and %i shards when a message takes %i ms', (nodes, shards, ms) => {
+  const rig = new ShardRig(nodes);
+  rig.network.setFaults({ latencyUs: { min: 900 * ms, max: 1100 * ms } });
+  rig.client().send('SHARD SET REPLICAS 3', `SHARD SPLIT INTO ${shards}`);
+  rig.run(8000);
+  const placement = () =>
+    rig.shardsOf(1).map.all.map(({ report }) => [report?.term, report?.leader, report?.voters]);
+  const before = placement();
+  rig.run(2000);
+  expect(before).toHaveLength(shards);
+  expect(placement()).toEqual(before);
+});

@@ -22,11 +22,19 @@ const SHARDS_PER_TIMEOUT = 64;
 /** After a step, its shard is left alone until a report shows the effect, or for this many election timeouts. */
 const REPORT_TIMEOUTS = 4;
 
+/** A step whose effect no report has shown yet. */
+interface AwaitedStep {
+  readonly request: Request;
+  /** The shape of the shard's report when the step was taken. */
+  readonly before: string;
+  readonly untilMs: number;
+}
+
 export class Balancer {
   readonly #shards: ShardContext;
   /** The groups with a step in progress. */
   readonly #acting = new Set<Target>();
-  readonly #awaited = new Map<Shard, { readonly before: string; readonly untilMs: number }>();
+  readonly #awaited = new Map<Shard, AwaitedStep>();
   #isChangingSettings = false;
   #restsUntilMs = 0;
   /** The last term in which this node has read the settings as the leader, and whether it is reading them now. */
@@ -49,7 +57,7 @@ export class Balancer {
     const maySplit = nowMs >= this.#known.sinceMs + electionTimeoutMs;
     if (maySplit) this.#split(nowMs);
     const nodes = this.#shards.nodes();
-    const reports = map.all.flatMap(({ report }) => report ?? []);
+    const reports = map.all.flatMap((shard) => this.#expectedReport(shard, nowMs) ?? []);
     const isComplete = map.isSplit && map.all.every(({ report, end }) => report?.end === end);
     const pending = map.isSplit
       ? settings.current.splits.filter((slot) => map.ofSlot(slot).first !== slot)
@@ -84,13 +92,26 @@ export class Balancer {
     return false;
   }
 
-  #isFree(shard: Shard, nowMs: number): boolean {
+  #awaitedRequest(shard: Shard, nowMs: number): Request | null {
     const awaited = this.#awaited.get(shard);
     const isAwaited =
       awaited !== undefined && nowMs < awaited.untilMs && awaited.before === shapeOf(shard.report);
-    return (
-      !isAwaited && !this.#acting.has(shard) && shard.leader !== null && shard.leader === shard.report?.leader
-    );
+    return isAwaited ? awaited.request : null;
+  }
+
+  /** Counts an awaited step as done. Otherwise other shards would fill the same gap, and on a slow network move back and forth forever. */
+  #expectedReport(shard: Shard, nowMs: number): ShardReport | null {
+    const { report } = shard;
+    const request = this.#awaitedRequest(shard, nowMs);
+    if (report === null || request === null) return report;
+    if (request.type === 'member-transfer') return { ...report, leader: request.id ?? report.leader };
+    if (request.type !== 'member-add' || request.id === undefined) return report;
+    return { ...report, learners: [...report.learners, request.id] };
+  }
+
+  #isFree(shard: Shard, nowMs: number): boolean {
+    const isBusy = this.#awaitedRequest(shard, nowMs) !== null || this.#acting.has(shard);
+    return !isBusy && shard.leader !== null && shard.leader === shard.report?.leader;
   }
 
   #split(nowMs: number): void {
@@ -129,6 +150,7 @@ export class Balancer {
     const { electionTimeoutMs } = options.timing ?? DEFAULT_TIMING;
     if ('report' in target)
       this.#awaited.set(target, {
+        request,
         before: shapeOf(target.report),
         untilMs: nowMs + REPORT_TIMEOUTS * electionTimeoutMs,
       });
