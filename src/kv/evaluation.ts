@@ -199,6 +199,8 @@ class Evaluation implements ScriptStore {
   #changedBytes = 0;
   /** The length of the writes' results. */
   #answerBytes = 0;
+  /** Such a write is not in the entry, so the fork would differ if it had left a trace. */
+  #hasFailedWrite = false;
   #records = 0;
   #steps = 0;
   /** The slot of the first declared key. */
@@ -295,7 +297,7 @@ class Evaluation implements ScriptStore {
     if (isPointWrite(step) && result.type !== 'error') {
       this.#record(step, bytes);
       this.#answerBytes += answerBytes(result);
-    }
+    } else this.#hasFailedWrite ||= isPointWrite(step);
     yield steps + KEY_STEPS + (this.#machine.touchedBytes + bytes) / BYTES_PER_STEP;
     return result;
   }
@@ -330,7 +332,9 @@ class Evaluation implements ScriptStore {
     const write = { ...NO_EFFECTS, guards: this.#guards, success };
     const effects = { write, result, crossesSlots: this.#crossesSlots };
     const bytes = this.#touchedBytes + this.#effectBytes + this.#answerBytes;
-    return bytes > ADOPTED_BYTES_MAX ? effects : { ...effects, attempt: { machine: this.#machine, bytes } };
+    return bytes > ADOPTED_BYTES_MAX || this.#hasFailedWrite
+      ? effects
+      : { ...effects, attempt: { machine: this.#machine, bytes } };
   }
 
   /** Counts the bytes that the last command has read against the limit. */
