@@ -176,8 +176,7 @@ export class Campaign {
         );
       });
       worker.on('exit', () => {
-        if (order !== null)
-          reject(new Error(`seed ${order.seed} has ended its thread, as process.exit does`));
+        if (order !== null) reject(new Error(`seed ${order.seed} has ended its thread`));
       });
       handOut();
     });

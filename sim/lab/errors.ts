@@ -11,6 +11,11 @@ export class NoAnswer extends Error {
   readonly code = 'NO_ANSWER';
 }
 
+/** Thrown by `ask` when the machine has refused. Other requests of the same operation may have taken effect. */
+export class RefusedByMachine extends Error {
+  readonly code = 'REFUSED_BY_MACHINE';
+}
+
 /** Even a driver's call that had no effect leaves its operation in doubt, since earlier calls of that operation may have had one. */
 const IN_DOUBT: ReadonlySet<unknown> = new Set([
   'CONNECTION',
@@ -18,6 +23,7 @@ const IN_DOUBT: ReadonlySet<unknown> = new Set([
   'NO_ANSWER',
   'NO_SESSION',
   'OVERLOADED',
+  'REFUSED_BY_MACHINE',
   'TIMEOUT',
   'UNAVAILABLE',
   'UNKNOWN_OUTCOME',

@@ -33,6 +33,8 @@ const TIMERS: Readonly<Record<string, string>> = {
 /** Promises, and the resources behind `console.log`. */
 const HARMLESS = new Set(['PROMISE', 'WRITEWRAP', 'TTYWRAP', 'PIPEWRAP', 'SIGNALWRAP', 'MESSAGEPORT']);
 const STACK_FRAMES = 50;
+/** More promises than this without a pause mean a loop that never waits. */
+const PROMISES_MAX = 1_000_000;
 
 function sources(): Source[] {
   const synchronous = (module: object): string[] =>
@@ -57,6 +59,7 @@ export class Guard {
   #isReporting = false;
   /** The calls of `process.nextTick` since `settled` last looked. */
   #ticks = 0;
+  #promises = 0;
 
   /** Watches until `close`. Nothing else may run in this thread meanwhile. */
   constructor(options: GuardOptions) {
@@ -85,6 +88,7 @@ export class Guard {
       const look = (): void => {
         const wasAlone = this.#ticks === 1;
         this.#ticks = 0;
+        if (wasAlone) this.#promises = 0;
         if (wasAlone) resolve();
         else queueMicrotask(queue);
       };
@@ -122,6 +126,7 @@ export class Guard {
 
   #onResource(type: string, resource: object): void {
     if (type === 'TickObject') this.#ticks++;
+    if (type === 'PROMISE' && ++this.#promises > PROMISES_MAX) this.#stopSpinning();
     const { asyncWrapProviders } = asyncHooks as unknown as { asyncWrapProviders: object };
     if (HARMLESS.has(type) || !(type in asyncWrapProviders || type in TIMERS)) return;
     const isTimer = type in TIMERS;
@@ -136,6 +141,18 @@ export class Guard {
     // The run has failed. What it has started must not keep the process alive.
     if (type === 'Timeout') this.#undo.push(() => clearTimeout(resource as NodeJS.Timeout));
     else this.#undo.push(() => (resource as { unref?(): void }).unref?.());
+  }
+
+  /** Nothing else can interrupt a loop of promises. The stack of one of the next promises shows its place. */
+  #stopSpinning(): void {
+    const places = placesIn(new Error().stack);
+    if (places.length === 0 && this.#promises < PROMISES_MAX + STACK_FRAMES) return;
+    this.close();
+    fs.writeSync(
+      2,
+      `${['a loop in the lab never waits, so time stands still: await sleep(ms) in it', ...places].join('\n')}\n`,
+    );
+    process.exit(1);
   }
 
   /** Returns whether it was reported. */

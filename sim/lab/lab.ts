@@ -119,13 +119,15 @@ export interface Lab<Op = unknown> {
   startClient?(context: ClientContext): unknown;
   /** The answers of `perform` must be linearizable for this model. */
   readonly model?: Model<unknown, Op>;
-  /** Runs when all faults are healed and all operations have ended. It fails the run by throwing, or by returning a text or false. */
+  /** Runs when all faults are healed and all operations have ended. It fails the run by throwing, or by returning anything but nothing or true. */
   check?(context: CheckContext<Op>): unknown;
   /** Default: some of every kind. */
   readonly faults?: LabFaults;
   /** The virtual time with faults, and then without. Defaults: 5000 and 2000. */
   readonly stormMs?: number;
   readonly calmMs?: number;
+  /** This long after the faults, operations must be answered again. 0 turns that off. Default: 10000. */
+  readonly recoveryMs?: number;
   /** The longest time between the starts of two operations of a client. Default: 300. */
   readonly thinkMsMax?: number;
   /** These are not reported, as for a logger that reads the time. The run must not depend on them. */

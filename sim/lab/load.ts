@@ -7,10 +7,6 @@ import { describeError } from './errors.ts';
 import type { LabSource } from './lab.ts';
 import { LabError, settingsOf } from './settings.ts';
 
-interface Tsx {
-  tsImport(specifier: string, parent: string): Promise<{ default?: unknown }>;
-}
-
 /** @throws LabError that names the file and the cause */
 export async function loadLab(file: string): Promise<LabSource> {
   if (statSync(file, { throwIfNoEntry: false })?.isFile() !== true)
@@ -31,8 +27,13 @@ export async function loadLab(file: string): Promise<LabSource> {
 
 /** TypeScript is compiled by the project's own `tsx`, or else by Node from version 22.18 on. */
 async function importFile(url: string): Promise<{ default?: unknown }> {
-  const api = /\.[cm]?tsx?$/.test(url) ? findTsx(url) : null;
-  return api === null ? await import(url) : await ((await import(api)) as Tsx).tsImport(url, url);
+  const tsx = /\.[cm]?tsx?$/.test(url) ? findTsx(url) : null;
+  if (tsx !== null) {
+    process.setSourceMapsEnabled(true);
+    createRequire(url)('tsx/cjs/api').register();
+    (await import(tsx)).register();
+  }
+  return await import(url);
 }
 
 /** The URL of the ES module of its API. The CommonJS one cannot find its loader on Node 20. */

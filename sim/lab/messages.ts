@@ -3,7 +3,7 @@
  * requests can overtake each other. A request is one line, and so is its answer: JSON, nothing, or `!` and the reason for a refusal.
  */
 import { concatBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { NoAnswer, outcomeOfError, Refused } from './errors.ts';
+import { NoAnswer, outcomeOfError, RefusedByMachine } from './errors.ts';
 import { strictJson } from './json.ts';
 import type { LabEnvironment } from './lab.ts';
 
@@ -25,7 +25,7 @@ export function ask<Answer>(
       timer.cancel();
       connection.destroy();
       if (line === null) reject(noAnswer);
-      else if (line.startsWith('!')) reject(new Refused(JSON.parse(line.slice(1))));
+      else if (line.startsWith('!')) reject(new RefusedByMachine(JSON.parse(line.slice(1))));
       else resolve(line === '' ? (undefined as Answer) : JSON.parse(line));
     };
     const timer = clock.after(timeoutMs, () => end(null));

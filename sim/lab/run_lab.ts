@@ -3,7 +3,7 @@
  * `network` and `random` of its environment, and no promises.
  */
 import { toError } from '../../src/base/errors.ts';
-import type { ClientEnvironment, LabFaults, MachineEnvironment } from './lab.ts';
+import type { ClientEnvironment, Lab, LabFaults, MachineEnvironment } from './lab.ts';
 import { drawScenario } from './scenario.ts';
 import { checkFaults, expectNumber, expectSeed } from './settings.ts';
 import { LabWorld } from './world.ts';
@@ -43,7 +43,22 @@ export function runLab(options: LabOptions): LabResult {
   expectNumber('machines', machines, 1);
   for (const [name, value] of Object.entries({ clients, stormMs, calmMs })) expectNumber(name, value, 0);
   checkFaults(faults);
-  const settings = { lab: options, nodes: 0, machines, clients, stormMs, calmMs, thinkMsMax: 1, faults };
+  // Promises never settle during this run, so it must not wait for one that `startClient` returns.
+  const lab: Lab = {
+    startMachine: (context) => void options.startMachine(context),
+    startClient: (context) => void options.startClient(context),
+  };
+  const settings = {
+    lab,
+    recoveryMs: 0,
+    nodes: 0,
+    machines,
+    clients,
+    stormMs,
+    calmMs,
+    thinkMsMax: 1,
+    faults,
+  };
   let [hasDialled, hasConnected] = [false, false];
   const onEvent = (label: string): void => {
     hasDialled ||= label.startsWith('connect client');

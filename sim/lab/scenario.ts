@@ -142,7 +142,8 @@ export function encodeScenario({ faults, operations, ...head }: LabScenario, lab
   const fields = Object.entries({ format: FORMAT, lab, ...head }).map(
     ([name, value]) => `  "${name}": ${JSON.stringify(value)},\n`,
   );
-  return `{\n${fields.join('')}  "faults": ${rows(faults)},\n  "operations": ${rows(operations)}\n}\n`;
+  const inStorm = faults.filter(({ atUs }) => atUs < head.stormMs * US_PER_MS);
+  return `{\n${fields.join('')}  "faults": ${rows(inStorm)},\n  "operations": ${rows(operations)}\n}\n`;
 }
 
 /** The lab that a scenario's text names; null for any other text. */
@@ -192,6 +193,8 @@ function checkScenario(scenario: LabScenario, settings: LabSettings): void {
   ];
   for (const [at, fault] of (faults as Partial<LabFault>[]).entries()) {
     expect(`faults[${at}].atUs`, fault?.atUs, 0, NUMBER_MAX * US_PER_MS);
+    if (Number(fault.atUs) >= stormMs * US_PER_MS)
+      throw new Error(`\`faults[${at}]\` comes after the storm: raise \`stormMs\``);
     expect(`faults[${at}].forMs`, fault.forMs, 0, NUMBER_MAX);
     if (!FAULT_KINDS.some((kind) => kind === fault.kind))
       throw new Error(`\`faults[${at}].kind\` is not one of ${FAULT_KINDS.join(', ')}`);

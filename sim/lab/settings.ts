@@ -3,7 +3,7 @@ import { closest } from 'fastest-levenshtein';
 import { show } from './json.ts';
 import type { Lab, LabFaults, LabSource, Nondeterminism } from './lab.ts';
 
-type Numbers = 'nodes' | 'machines' | 'clients' | 'stormMs' | 'calmMs' | 'thinkMsMax';
+type Numbers = 'nodes' | 'machines' | 'clients' | 'stormMs' | 'calmMs' | 'recoveryMs' | 'thinkMsMax';
 
 export interface LabSettings extends Readonly<Record<Numbers, number>> {
   /** Call its functions as its methods, since they may use `this`. */
@@ -37,6 +37,7 @@ const NUMBERS: Readonly<Record<Numbers, readonly [fallback: number, min: number,
   clients: [3, 1, HOSTS_MAX],
   stormMs: [5000, 0, NUMBER_MAX],
   calmMs: [2000, 0, NUMBER_MAX],
+  recoveryMs: [10_000, 0, NUMBER_MAX],
   thinkMsMax: [300, 1, 1_000_000],
 };
 const FUNCTIONS = ['startMachine', 'setup', 'draw', 'perform', 'startClient', 'check'] as const;

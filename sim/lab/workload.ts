@@ -3,11 +3,12 @@
 import { utf8 } from '../../src/codec/bytes.ts';
 import { describeModelOp } from '../check/describe_model_op.ts';
 import type { ModelCall } from '../check/own_model.ts';
-import { outcomeOfError } from './errors.ts';
+import { outcomeOfError, RefusedByMachine } from './errors.ts';
 import type { Hosts } from './hosts.ts';
 import { show } from './json.ts';
-import type { ClientContext, Lab } from './lab.ts';
+import type { ClientContext } from './lab.ts';
 import { type PlannedOperation, US_PER_MS } from './scenario.ts';
+import type { LabSettings } from './settings.ts';
 
 /** An operation that has started. Its outcome is unknown until it ends otherwise. */
 export interface Performed {
@@ -18,6 +19,8 @@ export interface Performed {
   endUs: number | null;
   /** The answer, or the reason why there is none. */
   text: string | null;
+  /** The calls of `ask` that it has made. */
+  asks: number;
 }
 
 export class Workload {
@@ -27,14 +30,18 @@ export class Workload {
   successes = 0;
   /** The start of the storm. */
   startUs = 0;
-  readonly #lab: Lab;
+  /** The start of the calm. */
+  calmUs = Number.POSITIVE_INFINITY;
+  readonly #settings: LabSettings;
   readonly #hosts: Hosts;
   /** The operations that each client has yet to start, the next one last. */
   readonly #waiting = new Map<number, PlannedOperation[]>();
   readonly #count: number;
+  /** What became of the operations that started in the calm. */
+  #sinceCalm: 'none ended' | 'none answered' | 'answered' = 'none ended';
 
-  constructor(lab: Lab, operations: readonly PlannedOperation[], hosts: Hosts) {
-    this.#lab = lab;
+  constructor(settings: LabSettings, operations: readonly PlannedOperation[], hosts: Hosts) {
+    this.#settings = settings;
     this.#hosts = hosts;
     this.#count = operations.length;
     for (const planned of operations.toReversed()) {
@@ -47,12 +54,34 @@ export class Workload {
     return this.performed.length === this.#count && this.running.size === 0;
   }
 
+  /** False if no operation of the calm was answered, not even one that had waited `recoveryMs`. */
+  get hasRecovered(): boolean {
+    const lastUs = this.performed.at(-1)?.startUs ?? 0;
+    return (
+      this.#settings.recoveryMs === 0 || this.#sinceCalm !== 'none answered' || lastUs < this.#recoveredUs
+    );
+  }
+
+  get #recoveredUs(): number {
+    return this.calmUs + this.#settings.recoveryMs * US_PER_MS;
+  }
+
   /** Runs during one life of the client. Rejects with an error that faults do not explain. */
   async runClient(client: number, context: ClientContext): Promise<void> {
     const waiting = this.#waiting.get(client) ?? [];
+    const { ask } = context;
+    const countingAsk: typeof ask = (...args) => {
+      const performed = this.running.get(client);
+      if (performed !== undefined) performed.asks++;
+      return ask(...args);
+    };
+    Object.assign(context, { ask: countingAsk });
     for (let next = waiting.at(-1); next !== undefined; next = waiting.at(-1)) {
+      // A client saves its last operation until the service has had time to recover.
+      const isSaved = waiting.length === 1 && this.#sinceCalm === 'none answered';
+      const dueUs = Math.max(this.startUs + next.atUs, isSaved ? this.#recoveredUs : 0);
       // Even an overdue operation waits a little, so that it starts after the end of the one before.
-      const waitUs = Math.max(1, this.startUs + next.atUs - context.nowUs());
+      const waitUs = Math.max(1, dueUs - context.nowUs());
       await context.sleep((waitUs - 0.5) / US_PER_MS);
       waiting.pop();
       await this.#perform(next, context);
@@ -69,12 +98,13 @@ export class Workload {
     const result = { type: 'unknown' } as const;
     const startUs = context.nowUs();
     const call = { process: client, call: startUs / US_PER_MS, return: null, op, result };
-    const performed: Performed = { planned, call, startUs, endUs: null, text: null };
+    const performed: Performed = { planned, call, startUs, endUs: null, text: null, asks: 0 };
     this.performed.push(performed);
     this.running.set(client, performed);
     this.#hosts.note('perform', describeModelOp(op), client);
+    let isAnswered = true;
     try {
-      const answer = await this.#lab.perform?.(structuredClone(op), context);
+      const answer = await this.#settings.lab.perform?.(structuredClone(op), context);
       // The lab may go on changing the object that it has returned.
       const value = structuredClone(answer);
       this.successes++;
@@ -82,8 +112,13 @@ export class Workload {
     } catch (error) {
       const type = outcomeOfError(error);
       if (type === null) throw error;
-      this.#end(performed, { type }, (error as Error).message);
+      const isRefused = error instanceof RefusedByMachine;
+      const wasOnlyRequest = performed.asks === 1 && this.#settings.nodes === 0;
+      this.#end(performed, { type: isRefused && wasOnlyRequest ? 'fail' : type }, (error as Error).message);
+      isAnswered = isRefused || type === 'fail';
     }
+    if (startUs >= this.calmUs && this.#sinceCalm !== 'answered')
+      this.#sinceCalm = isAnswered ? 'answered' : 'none answered';
   }
 
   #end(performed: Performed, result: ModelCall['result'], text: string | null): void {

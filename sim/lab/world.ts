@@ -14,7 +14,7 @@ import type { Recorder } from '../report/recorder.ts';
 import type { Failure } from '../world/result.ts';
 import { connectTo, startNode } from './cluster.ts';
 import { clientContext, machineContext, type Topology } from './contexts.ts';
-import { describeError, placesIn } from './errors.ts';
+import { describeError, outcomeOfError, placesIn } from './errors.ts';
 import { type Environment, type Host, Hosts, labelOf } from './hosts.ts';
 import { isThenable, show } from './json.ts';
 import type { ClientContext } from './lab.ts';
@@ -51,6 +51,8 @@ export class LabWorld {
   readonly #topology: Topology;
   readonly #recorder: Recorder | null;
   readonly #nodes = new Map<Host, Node>();
+  /** The clients whose `async` loop still runs. */
+  readonly #looping = new Set<Host>();
   #operator: ClientContext | null = null;
   #isOver = false;
   #spins = 0;
@@ -68,13 +70,14 @@ export class LabWorld {
         onStart: (host, environment) => this.#start(host, environment),
         onCrash: (host) => {
           this.#nodes.delete(host);
+          this.#looping.delete(host);
           if (host.role === 'client') this.workload.onClientCrash(host.number);
         },
         onPanic: (host, error) => this.#onThrown(host, error),
       },
       this.#recorder,
     );
-    this.workload = new Workload(settings.lab, scenario.operations, this.hosts);
+    this.workload = new Workload(settings, scenario.operations, this.hosts);
     this.hosts.trace.onLine = onLine ?? null;
     this.hosts.trace.probe = recorder ?? probe ?? null;
     recorder?.onStart(() => this.nowUs);
@@ -107,11 +110,13 @@ export class LabWorld {
     yield* this.#advance(this.nowUs + stormMs * US_PER_MS);
     if (this.failure !== null) return;
     this.#isOver = true;
+    workload.calmUs = this.nowUs;
     hosts.healAll();
     hosts.note('phase', 'calm');
     yield;
     yield* this.#advance(this.nowUs + this.#settings.calmMs * US_PER_MS);
     yield* this.#finishOperations();
+    yield* this.#finishLoops();
   }
 
   /** Call it after `run`. */
@@ -119,6 +124,13 @@ export class LabWorld {
     const { lab } = this.#settings;
     const calls = this.workload.performed.map(({ call }) => call);
     if (this.workload.successes === 0) this.fail('nothing succeeded', this.#whyNothingSucceeded());
+    if (!this.workload.hasRecovered) {
+      const { recoveryMs } = this.#settings;
+      this.fail(
+        'no recovery',
+        `no operation was answered after the faults had ended, not even ${recoveryMs} ms later (recoveryMs)`,
+      );
+    }
     if (this.failure !== null) return;
     if (lab.model !== undefined) this.#checkModel(lab.model, calls);
     if (this.failure !== null || lab.check === undefined) return;
@@ -175,7 +187,10 @@ export class LabWorld {
     const { workload } = this;
     const patienceUs = PATIENCE_MS * US_PER_MS;
     const calmUs = this.nowUs;
-    const lastUs = workload.startUs + (this.#scenario.operations.at(-1)?.atUs ?? 0);
+    const lastUs =
+      workload.startUs +
+      (this.#scenario.operations.at(-1)?.atUs ?? 0) +
+      this.#settings.recoveryMs * US_PER_MS;
     while (this.failure === null && !workload.isDone) {
       yield* this.#advance(this.nowUs + ROUND_US, () => workload.isDone);
       for (const [client, { call, startUs }] of workload.running) {
@@ -188,6 +203,15 @@ export class LabWorld {
       const idleSinceUs = Math.max(calmUs, lastUs, workload.performed.at(-1)?.startUs ?? 0);
       if (this.nowUs > idleSinceUs + 2 * patienceUs) this.fail('hang', 'a client cannot connect');
     }
+  }
+
+  *#finishLoops(): Steps {
+    yield* this.#advance(this.nowUs + PATIENCE_MS * US_PER_MS, () => this.#looping.size === 0);
+    for (const host of this.#looping)
+      this.fail(
+        'hang',
+        `startClient of ${labelOf(host)} has not returned, after ${PATIENCE_MS / 1000} s without faults`,
+      );
   }
 
   *#advance(untilUs: number, isDone = (): boolean => false): Steps {
@@ -253,12 +277,15 @@ export class LabWorld {
         if (host.role === 'client') this.workload.successes++;
       },
     });
-    if (host.role === 'operator') this.#operator = context;
-    else
-      return lab.startClient === undefined
-        ? this.workload.runClient(host.number, context)
-        : lab.startClient(context);
-    return null;
+    if (host.role === 'operator') {
+      this.#operator = context;
+      return null;
+    }
+    if (lab.startClient === undefined) return this.workload.runClient(host.number, context);
+    const started = lab.startClient(context);
+    if (!isThenable(started)) return null;
+    this.#looping.add(host);
+    return started.then(() => this.#looping.delete(host));
   }
 
   /** A loop whose awaits all fail at once would never let time pass. */
@@ -277,7 +304,11 @@ export class LabWorld {
     this.thrown = { host, error };
     const running = host.role === 'client' ? this.workload.running.get(host.number) : undefined;
     const during = running === undefined ? '' : `, performing ${describeModelOp(running.call.op)}`;
-    this.fail('exception', `${labelOf(host)}${during}: ${describeError(error)}`);
+    const hint =
+      outcomeOfError(error) === null
+        ? ''
+        : '\nFaults cause such errors. Only `perform` and the handler of `serve` may leave them uncaught.';
+    this.fail('exception', `${labelOf(host)}${during}: ${describeError(error)}${hint}`);
   }
 
   #whyNothingSucceeded(): string {

@@ -1,7 +1,8 @@
 /** Labs in threads, and against EnvelopeDB nodes. `test/package` runs the manual's labs from the installed package. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { type Lab, playLab, testLab } from '../../../sim/index.ts';
 import { loadLab } from '../../../sim/lab/load.ts';
@@ -39,6 +40,31 @@ describe('a lab as a test', () => {
   it('fails if its file is missing', async () => {
     await expect(runAsTest('none.mjs')).rejects.toThrow(/^there is no lab file none\.mjs$/);
   });
+});
+
+it('a loop that never waits ends the command, with its place', () => {
+  const perform = 'async perform() { for (;;) await null; }';
+  const file = saved(
+    'spin.mjs',
+    `export default { machines: 1, startMachine() {}, draw: () => 1,\n${perform}, check() {} };`,
+  );
+  const args = ['--import', 'tsx', 'sim/main.ts', '--lab', file, '--seed', '1'];
+  const { status, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' });
+  expect(stderr).toMatch(/never waits.*\n.*spin\.mjs:2:/);
+  expect(status).toBe(1);
+});
+
+it.each([
+  'commonjs',
+  'module',
+])('a failure in TypeScript has its line, in a project of the type %s', async (type) => {
+  mkdirSync(join(directory, type));
+  symlinkSync(resolve('node_modules'), join(directory, type, 'node_modules'));
+  saved(`${type}/package.json`, JSON.stringify({ type }));
+  saved(`${type}/app.ts`, 'type Id = number;\n\nexport function newId(): Id {\n  return Math.random();\n}\n');
+  const lab = '{ machines: 1, startMachine() {}, draw: () => 1, perform: () => newId(), check() {} }';
+  const file = saved(`${type}/app.lab.ts`, `import { newId } from './app';\nexport default ${lab};`);
+  await expect(runAsTest(file)).rejects.toThrow(/real randomness.*\n +at \S* ?\(?[^\s,]*app\.ts:4:/);
 });
 
 it('a file without a lab is named in the error', async () => {

@@ -82,11 +82,14 @@ describe('a lab', () => {
           serve((op: string) =>
             op === 'refused' ? refuse('no') : op === 'late' ? sleep(50) : answers[op as 'value'],
           ),
-        draw: ({ count }) => ['value', 'nothing', 'refused', 'late'][count % 4],
-        perform: (op, { ask }) =>
-          ask('machine1', op, 40).catch((cause) => Promise.reject(new Error('wrapped', { cause }))),
+        draw: ({ count }) => ['value', 'nothing', 'refused', 'late', 'value refused'][count % 5],
+        async perform(op, { ask }) {
+          if (op === 'late')
+            await ask('machine1', op, 40).catch((cause) => Promise.reject(new Error('wrapped', { cause })));
+          return (await Promise.all(op.split(' ').map((word) => ask('machine1', word))))[0];
+        },
         check({ calls }) {
-          outcomes = calls.slice(0, 4).map(({ result }) => result);
+          outcomes = calls.slice(0, 5).map(({ result }) => result);
         },
       },
       '1',
@@ -95,6 +98,7 @@ describe('a lab', () => {
       { type: 'ok', value: 'é\n' },
       { type: 'ok' },
       { type: 'fail' },
+      { type: 'unknown' },
       { type: 'unknown' },
     ]);
   });
@@ -144,6 +148,57 @@ describe('a run fails', () => {
     expect(await failureOf(change)).toMatch(message);
   });
 
+  it('if the service never comes back, but not if that only takes a while', async () => {
+    const restartingIn = (ms: number): Lab => {
+      let lives = 0;
+      return {
+        ...QUIET,
+        stormMs: 2000,
+        calmMs: 2000,
+        faults: { crashEveryMs: 600 },
+        async startMachine({ serve, sleep }) {
+          if (lives++ > 0) await sleep(ms);
+          serve(() => 'ok');
+        },
+      };
+    };
+    expect(await failureOf({}, restartingIn(60_000))).toMatch(/^no recovery: /);
+    expect(await failureOf({ recoveryMs: 0 }, restartingIn(60_000))).toBe('held');
+    expect(await failureOf({}, restartingIn(8000))).toBe('held');
+  });
+
+  it("if a client's own loop hangs, or leaves a fault's error uncaught, but not if it ends late", async () => {
+    const ending = (last: NonNullable<Lab['startClient']>): Partial<Lab> => {
+      let ended = 0;
+      return {
+        async startClient(context) {
+          context.succeeded();
+          await last(context);
+          ended++;
+        },
+        check: () => ended === 2,
+      };
+    };
+    expect(
+      await failureOf(
+        ending(({ sleep }) => sleep(9000)),
+        WITHOUT_OPERATIONS,
+      ),
+    ).toBe('held');
+    expect(
+      await failureOf(
+        ending(() => new Promise(() => {})),
+        WITHOUT_OPERATIONS,
+      ),
+    ).toMatch(/^hang: startClient of client 1/);
+    expect(
+      await failureOf(
+        ending(({ ask }) => ask('machine1', 1, 0)),
+        WITHOUT_OPERATIONS,
+      ),
+    ).toMatch(/Faults cause such errors/);
+  });
+
   it('if a client with its own loop reports no success, or never waits', async () => {
     const loop = (step: NonNullable<Lab['startClient']>): Partial<Lab> => ({
       async startClient(context) {
@@ -187,6 +242,7 @@ describe('mistakes', () => {
   it.each<[object, string]>([
     [{ format: 2 }, '"format": 1'],
     [{ nodes: 3 }, '`nodes` is not a whole number from 0 to 0'],
+    [{ faults: [{ atUs: 500_000, forMs: 1, kind: 'crash', hosts: ['machine1'] }] }, 'comes after the storm'],
     [{ faults: [null] }, '`faults[0].atUs` is not'],
     [
       { faults: [{ atUs: 1, forMs: 1, kind: 'crash', hosts: ['machine2'] }] },
