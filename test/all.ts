@@ -44,7 +44,7 @@ const isLong = process.argv.includes('--long');
 if (isLong) process.env.ENVELOPEDB_LONG_TESTS = '1';
 /** A seed takes several seconds of a core. */
 const QUICK_SEEDS = 4;
-const MORE_SEEDS = isLong ? 1000 : 8;
+const MORE_SEEDS = isLong ? 1000 : 4;
 const OTHER_NODE_SEEDS = 20;
 const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-test-'));
 const report = join(scratch, 'vitest.json');

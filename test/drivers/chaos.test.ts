@@ -1,6 +1,8 @@
 /** All drivers share one sharded cluster, while its nodes are killed, paused and replaced. */
+
 import { afterAll, beforeAll, describe, expect, it, onTestFailed, onTestFinished } from 'vitest';
 import { Operator } from '../../bench/shards/operator.ts';
+import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from '../process/cluster.ts';
 import { freePorts } from '../process/ports.ts';
 import { Agent, selectedAgents } from './support/agent.ts';
@@ -84,7 +86,8 @@ describe.skipIf(programs.length === 0)('the drivers together', () => {
     await workload.start();
     await workload.progress('at the start');
 
-    for (const port of cluster.ports) {
+    const [{ port: leading }] = await operator.shards();
+    for (const port of IS_LONG ? cluster.ports : [leading]) {
       await cluster.end(port, 'SIGKILL');
       await workload.progress('without a node');
       cluster.start(port);

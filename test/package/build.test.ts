@@ -13,7 +13,8 @@ function run(...args: string[]): void {
 }
 
 beforeAll(() => {
-  run('node_modules/typescript/bin/tsc', '--project', 'tsconfig.build.json');
+  // The step 'types' has checked the sources.
+  run('node_modules/typescript/bin/tsc', '--project', 'tsconfig.build.json', '--noCheck');
   run('scripts/copy_pages.mjs');
   run('scripts/strip_marks.mjs');
 });
@@ -80,7 +81,7 @@ describe('the installed package', () => {
     const printed = consumer.run(
       'sim.js',
       `import { runSeed } from 'envelopedb/sim';
-      const { failure, events } = runSeed('2', { stormMs: 1000 });
+      const { failure, events } = runSeed('2', { stormMs: 1000, trials: 'none' });
       console.log(failure, events > 100);`,
     );
     expect(printed).toBe('null true\n');
@@ -105,9 +106,11 @@ describe('the installed package', () => {
       status: 2,
       output: expect.stringContaining('needs a clone'),
     });
-    expect(consumer.shell('npx envelopedb sim --seeds 1 --no-trials --storm-ms 500')).toMatchObject({
-      status: 0,
-    });
+    expect(consumer.shell('npx envelopedb sim --first 2 --seeds 1 --no-trials --storm-ms 500')).toMatchObject(
+      {
+        status: 0,
+      },
+    );
   });
 
   it('checks histories as docs/histories.md says', () => {

@@ -71,6 +71,9 @@ beforeAll(() => {
   for (const name of [...TRACKED, 'tsconfig.build.json']) {
     cpSync(join(ROOT, name), join(repository, name), { recursive: true });
   }
+  // The step 'types' has checked the sources, and `build.test.ts` checks the declarations.
+  const build = join(repository, 'tsconfig.build.json');
+  writeFileSync(build, readFileSync(build, 'utf8').replace('"noEmit": false', '"noCheck": true, $&'));
   // For a git URL npm would install 200 MB of development tools, although it uses none with scripts blocked.
   const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as object;
   writeFileSync(
@@ -95,6 +98,7 @@ describe('the package with install scripts blocked', () => {
       expect(run(project, 'node_modules/.bin/envelopedb', '--version')).toMatch(/^\d+\.\d+\.\d+\n$/);
       const simulate = "import('envelopedb/sim').then(({ runSeed }) => console.log(typeof runSeed))";
       expect(run(project, 'node', '--eval', simulate)).toBe('function\n');
+      expect(run(project, 'node_modules/.bin/envelopedb', 'sim', '--help')).toContain('npx envelopedb sim');
       await expectDriverToRun(project);
     },
     120_000,

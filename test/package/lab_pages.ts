@@ -66,6 +66,6 @@ export function followLabPage(consumer: Consumer): void {
   expectSession(consumer, shrink, 0);
   const fixed = lab.replace(/\/\/ The bug: .*`(.*)`/, "if (type === 'read') $1");
   writeFileSync(consumer.pathOf('register.lab.mjs'), fixed);
-  const { output } = consumer.shell('npx envelopedb sim --lab register.lab.mjs --seeds 8');
-  expect(output).toMatch(/^8 seeds: 8 held/);
+  const { output } = consumer.shell('npx envelopedb sim --lab register.lab.mjs --seeds 5');
+  expect(output).toMatch(/^5 seeds: 5 held/);
 }

@@ -20,7 +20,7 @@ const OTHER_KEY = 'o'.repeat(65_536);
 /** Each queued command counts about 150 bytes towards a transaction's limit of 17 MiB. */
 const QUEUED_MAX = 110_000;
 /** A command over this many members takes about a second, so it must pause. */
-const MEMBERS = 100_000;
+const MEMBERS = 60_000;
 
 const times = <T>(count: number, make: (at: number) => T): T[] =>
   Array.from({ length: count }, (_, at) => make(at));

@@ -1,6 +1,7 @@
 /** No command within the limits stalls a node. `steady_term.ts` says how long a stall must be to count. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { COMMAND_TABLE } from '../../src/kinds/index.ts';
+import { IS_LONG } from '../long.ts';
 import type { ProcessCluster } from './cluster.ts';
 import { extremesOf, LIMIT_CASES, type LimitCase } from './limit_cases.ts';
 import { RawConnection } from './raw_connection.ts';
@@ -36,7 +37,9 @@ async function run({ pipelines, errors }: LimitCase, role: 'leader' | 'follower'
 }
 
 describe.each(LIMIT_CASES)('$name', (limitCase) => {
-  it('cause no election when sent to the leader', async () => await run(limitCase, 'leader'));
+  // A forwarded command passes the leader too.
+  if (IS_LONG || !limitCase.isForwarded)
+    it('cause no election when sent to the leader', async () => await run(limitCase, 'leader'));
   if (limitCase.isForwarded)
     it('cause no election when sent through a follower', async () => await run(limitCase, 'follower'));
 });

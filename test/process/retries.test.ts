@@ -1,4 +1,5 @@
 /** The leader loses its followers for a while. Clients that time out and retry must not have a write counted twice. */
+
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -10,6 +11,7 @@ import { promisify } from 'node:util';
 import { afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
+import { GOFLAGS } from '../drivers/go.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 /** The pipeline timeout of go-redis. The outage must last longer. */
@@ -103,8 +105,8 @@ it('a leader drops the write of a disconnected client, but keeps that of a half-
 
 describe.runIf(hasGo)('go-redis with its defaults', () => {
   beforeAll(async () => {
-    const flags = ['-buildvcs=false', '-gcflags=all=-N -l'];
-    await promisify(execFile)('go', ['build', ...flags, '-o', GO_CLIENT, './retry'], { cwd: GO_SOURCES });
+    const env = { ...process.env, GOFLAGS };
+    await promisify(execFile)('go', ['build', '-o', GO_CLIENT, './retry'], { cwd: GO_SOURCES, env });
   }, 600_000);
 
   it('applies a pipeline once, or reports an error', { timeout: TEST_MS }, async ({ onTestFinished }) => {

@@ -238,7 +238,7 @@ describe('the store of failing seeds', () => {
     const store = new FailureStore(file);
     store.failed({ seed: QUICK_SEED, stormMs: 200, check: 'liveness' });
     store.failed({ seed: QUICK_SEED, stormMs: 300, check: 'liveness' });
-    const summary = await new Campaign({ ...CAMPAIGN, failures: file }).run();
+    const summary = await new Campaign({ ...CAMPAIGN, trials: 'none', failures: file }).run();
     // The seed runs with both storm lengths, and neither run fails.
     expect(summary).toMatchObject({ ok: true, seeds: 2 });
     expect(JSON.parse(readFileSync(file, 'utf8'))).toEqual([]);

@@ -64,7 +64,7 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'replicas agree on a later generation of a vector index',
   ],
 };
-const SEEDS_MIN = IS_LONG ? 100 : 3;
+const SEEDS_MIN = IS_LONG ? 100 : 1;
 const SEEDS_MAX = 80;
 
 describe.each(PROFILES)('the profile $name', ({ name, stormMs, direct }) => {

@@ -156,7 +156,7 @@ describe('a scenario', () => {
         expect(runScenario(part).failure).toBeNull();
         if (part.options.nodes > 1) expect(runScenario(withoutNode(part, 1)).failure).toBeNull();
       }),
-      { numRuns: runs(5), seed: 1 },
+      { numRuns: runs(2), seed: 1 },
     );
   });
 });

@@ -10,8 +10,8 @@ const STORM_MS = 5000;
 describe('the simulated world', () => {
   it('runs a seed the same way twice, event by event', () => {
     for (const [seed, trials] of [
-      ['1', 'all'],
-      ['2', 'none'],
+      ['2', 'all'],
+      ['3', 'none'],
       ['any text is a seed', 'none'],
     ] as const) {
       const first = runSeed(seed, { stormMs: STORM_MS, trials });

@@ -20,9 +20,9 @@ describe('renderReport', () => {
   });
 
   it('embeds the record of a real run', () => {
-    const { record } = recordRun('7', {
+    const { record } = recordRun('2', {
       stormMs: 1000,
-      replay: 'npm run sim -- --seed 7',
+      replay: 'npm run sim -- --seed 2',
       commit: null,
       trials: 'none',
     });

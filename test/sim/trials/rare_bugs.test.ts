@@ -1,10 +1,12 @@
 /** Each trial or profile must find bugs that need a rare situation. The search covers many seeds, so it survives changes to the draws. */
+
 import { createRequire } from 'node:module';
 import { compileFunction } from 'node:vm';
 import { beforeAll, expect, it } from 'vitest';
 import { bundle } from '../../../sim/cli/compile.ts';
 import { MUTANTS } from '../../../sim/mutants/index.ts';
 import { insertBugSwitches } from '../../../sim/mutants/switches.ts';
+import { IS_LONG } from '../../long.ts';
 import type * as Program from './program.ts';
 
 const SEEDS_MAX = 200;
@@ -41,7 +43,12 @@ beforeAll(async () => {
   compileFunction(body, ['module', 'require'])(program, createRequire(import.meta.url));
 });
 
-it.each(BUGS)('%s finds the planted bug %s, and passes without it', (trial, bug) => {
+/** These need many seeds of a whole cluster. */
+const LATE: readonly string[] = ['vector-failed-index-stays-down', 'backup-of-a-lagging-node'];
+
+it.each(
+  BUGS.filter(([, bug]) => IS_LONG || !LATE.includes(bug)),
+)('%s finds the planted bug %s, and passes without it', (trial, bug) => {
   const { runSeed, switchOn } = program.exports;
   switchOn(numbers.get(bug) ?? 0);
   let seed = 1;
