@@ -59,14 +59,16 @@ export async function benchPaired(args: readonly string[]): Promise<void> {
   for (let pair = 1; pair <= pairs; pair++) {
     const servers: Server[] = [];
     try {
-      for (const program of programs) {
+      // The cluster that starts and warms up first idles meanwhile, so the checkouts take that place in turn.
+      const inTurn = <T>(two: readonly T[]): readonly T[] => (pair % 2 === 0 ? two.toReversed() : two);
+      for (const program of inTurn(programs)) {
         ProcessCluster.program = [program];
         servers.push(await startCluster());
       }
       for (const { ports } of servers) await Promise.all([DATA.fill(ports[0]), fillForApps(ports[0])]);
       for (const [at, workload] of workloads.entries()) {
         process.stderr.write(`pair ${pair}/${pairs}: ${workload.name}\n`);
-        const [here, there] = await measurePair(servers, workload, turns);
+        const [here, there] = inTurn(await measurePair(servers, workload, turns));
         ratios[at].push(here.map((figure, column) => figure / there[column]));
       }
     } finally {
