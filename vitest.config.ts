@@ -21,7 +21,8 @@ const SLOW = [
   'test/io/tls.test.ts',
   'test/playground/{browser,build,storms}.test.ts',
   'test/kinds/**/*redis.test.ts',
-  'test/shards/backup.test.ts',
+  'test/shards/{backup,commands,limits,repair,split}.test.ts',
+  'test/{kinds/collection/limits,kv/long_payloads,lsm/every_operation,redis/scripts,server/vector_load}.test.ts',
   'test/vector/recall.test.ts',
 ];
 
