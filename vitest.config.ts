@@ -32,7 +32,7 @@ const ISOLATED = [
   'test/{embedded/fake_timers,exchange/faults,kinds/new_kind,server/vectors}.test.ts',
 ];
 
-const LONG = /small_draw|profiles\.test|test\/package\/|clients\.test|sim\/(commands|world|trials\/trials)\./;
+const LONG = /profiles\.test|test\/package\/|clients\.test|sim\/(commands|world|trials\/trials)\./;
 
 /** Slow tests that spend their time in simulated worlds. Each runs as one bundle, so it cannot mock modules. */
 const BUNDLED =

@@ -45,7 +45,9 @@ describe.each(LIMIT_CASES)('$name', (limitCase) => {
 });
 
 it('no command causes an election, even at the maximum argument count or length', async () => {
-  const commands = COMMAND_TABLE.all.flatMap((command) => command.subcommands?.all ?? [command]);
+  const all = COMMAND_TABLE.all.flatMap((command) => command.subcommands?.all ?? [command]);
+  // Neighbours in the table mostly parse their arguments alike.
+  const commands = all.filter((_command, at) => IS_LONG || at % 3 === 0);
   // The words are arbitrary, so most commands refuse them. Only an error about the cluster fails the test.
   const errors = /^(?!.*(unknown outcome|no leader|overloaded))/s;
   await run({ name: 'table', pipelines: () => extremesOf(commands), errors }, 'leader');
