@@ -22,7 +22,7 @@ export interface WorkerAnswer {
   readonly result: RunResult;
 }
 
-/** Of a lab's seeds, the failing ones and one in this many run twice. */
+/** A second run exposes state that a lab keeps between runs. It is made for each failing seed, and for every 16th other one. */
 const TWICE_EVERY = 16;
 const RUNS_DIFFER = {
   check: 'determinism',

@@ -87,7 +87,7 @@ export interface Effects {
   readonly result: Result;
   /** It touched several slots, or one that it had not declared. A cluster with shards might refuse it. */
   readonly crossesSlots?: boolean;
-  /** The fork on which the write was attempted. Absent unless the write is so small that applying it can meet no limit. */
+  /** The fork on which the write was attempted. Absent if a command failed, or if applying the write might meet a limit. */
   readonly attempt?: Attempt;
 }
 
@@ -199,7 +199,7 @@ class Evaluation implements ScriptStore {
   #changedBytes = 0;
   /** The length of the writes' results. */
   #answerBytes = 0;
-  /** Such a write is not in the entry, so the fork would differ if it had left a trace. */
+  /** A failed write is left out of the entry. If it had changed the fork, adopting that fork would be wrong. */
   #hasFailedWrite = false;
   #records = 0;
   #steps = 0;

@@ -1,6 +1,6 @@
 /**
- * A map with byte strings as keys, in the order of their first insertion. It finds a key by its hash, which takes a fifth of the time
- * that making a string of it would. Only keys whose hash is taken go by their name, so chosen keys cannot make it slow.
+ * A map with byte strings as keys, in the order of their first insertion. It finds a key by its hash, which is cheaper than
+ * making a string of it. Only keys whose hash is taken go by their name, so chosen keys cannot make it slow.
  */
 
 import { equalBytes } from '../codec/bytes.ts';

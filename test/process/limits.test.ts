@@ -44,7 +44,7 @@ describe.each(LIMIT_CASES)('$name', (limitCase) => {
     it('cause no election when sent through a follower', async () => await run(limitCase, 'follower'));
 });
 
-it('no command causes an election, even at the maximum argument count or length', async () => {
+it('commands cause no election at their maximum argument count or length (every third; all in test:long)', async () => {
   const all = COMMAND_TABLE.all.flatMap((command) => command.subcommands?.all ?? [command]);
   // Neighbours in the table mostly parse their arguments alike.
   const commands = all.filter((_command, at) => IS_LONG || at % 3 === 0);

@@ -97,6 +97,7 @@ export class TreeNode {
       const start = this.#start;
       this.#step();
       if (this.compare(key) <= 0) continue;
+      // One entry too far: read the previous one again.
       this.#end = start;
       this.index -= 2;
       this.#step();
