@@ -93,7 +93,10 @@ function askNode(input: string): string {
   return output;
 }
 
-/** A double becomes its shortest text. Replies must be ASCII, since lengths are counted in characters. */
+/**
+ * A double becomes its shortest text. RESP2's nulls become `_$` and `_*`, which no string can be mistaken for. Replies must be ASCII,
+ * since lengths are counted in characters.
+ */
 export function parseReplies(text: string): Parsed[] {
   let at = 0;
   const next = (): Parsed => {
@@ -101,7 +104,8 @@ export function parseReplies(text: string): Parsed[] {
     const [type, rest] = [text[at], text.slice(at + 1, end)];
     at = end + 2;
     if (type === ',') return `,${/inf/.test(rest) ? rest : Number(rest)}`;
-    if (rest === '-1' || !'$=*~%>'.includes(type)) return type + rest;
+    if (!'$=*~%>'.includes(type)) return type + rest;
+    if (rest === '-1') return `_${type}`;
     if (type !== '$' && type !== '=')
       return [type, ...Array.from({ length: Number(rest) * (type === '%' ? 2 : 1) }, next)];
     at += Number(rest) + 2;

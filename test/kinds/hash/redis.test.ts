@@ -66,7 +66,7 @@ function normalize([verb, key, count]: readonly string[], reply: Parsed): Parsed
 
 /** Leaves out the text of random strings. */
 function shapeOf(reply: Parsed): Parsed {
-  return typeof reply === 'string' ? reply.replace(/^\$(?!-1$).*/, '$') : reply.map(shapeOf);
+  return typeof reply === 'string' ? reply.replace(/^\$.*/, '$') : reply.map(shapeOf);
 }
 
 compareWithRedis('hashes', { draw, normalize, commands: 1500 });

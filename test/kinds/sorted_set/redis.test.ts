@@ -157,7 +157,7 @@ function drawCommands(random: SimRandom): string[][] {
 /** Redis 7.0 writes a score with 17 digits, and keeps the sign of 0. */
 function withShortScores(reply: Parsed): Parsed {
   if (typeof reply !== 'string') return reply.map(withShortScores);
-  return /^\$-?\d[\d.e+-]*$/.test(reply) && reply !== '$-1' ? `$${Number(reply.slice(1))}` : reply;
+  return /^\$-?\d[\d.e+-]*$/.test(reply) ? `$${Number(reply.slice(1))}` : reply;
 }
 
 /** Leaves only the types of a reply. */
