@@ -40,6 +40,7 @@ export function checkAppends(
   const versions = new Map<string, AppendTransaction[]>();
   const ends = new Map<string, number>();
   for (const [key, value] of finals) {
+    if (!isWhole(value)) return `${key} ends in the middle of a word: ${value}`;
     const order: AppendTransaction[] = [];
     let end = 0;
     for (const word of wordsOf(value)) {
@@ -61,6 +62,10 @@ export function checkAppends(
   }
   addEdges(graph, versions);
   return findCycle(graph);
+}
+
+function isWhole(value: string): boolean {
+  return value === '' || value.endsWith(WORD_END);
 }
 
 function wordsOf(value: string): string[] {
@@ -85,7 +90,16 @@ function problemOf(
     if (length !== undefined && length !== end)
       return `was answered ${length} for ${key}, and ends at ${end}`;
   }
-  const wrong = one.reads.find(({ key, value }) => !(finals.get(key) ?? '').startsWith(value));
+  const early = one.reads.find(({ key, value }) =>
+    one.appends.some(
+      (append) =>
+        append.key === key && value.length >= (ends.get(`${key} ${append.word}`) ?? Number.POSITIVE_INFINITY),
+    ),
+  );
+  if (early !== undefined) return `read its own later append in ${early.key}`;
+  const wrong = one.reads.find(
+    ({ key, value }) => !isWhole(value) || !(finals.get(key) ?? '').startsWith(value),
+  );
   return wrong === undefined
     ? null
     : `read '${wrong.value}' in ${wrong.key}, which ends as '${finals.get(wrong.key)}'`;
@@ -102,7 +116,7 @@ function addEdges(graph: Graph, versions: ReadonlyMap<string, readonly AppendTra
   for (const [key, order] of versions)
     for (const [at, writer] of order.entries()) link(order[at - 1], writer, `wrote ${key} before`);
   const byStart = [...graph.keys()].sort((a, b) => a.startUs - b.startUs);
-  for (const one of byStart) {
+  for (const [position, one] of byStart.entries()) {
     for (const { key, value } of one.reads) {
       const [order = [], seen] = [versions.get(key), wordsOf(value).length];
       link(order[seen - 1], one, `was read in ${key} by`);
@@ -112,7 +126,8 @@ function addEdges(graph: Graph, versions: ReadonlyMap<string, readonly AppendTra
     if (one.after?.outcome === 'done') link(one.after, one, 'was pipelined before');
     // Once a successor has ended too, the later ones follow through it.
     let coveredUs = Number.POSITIVE_INFINITY;
-    for (const later of byStart) {
+    for (let at = position + 1; at < byStart.length; at++) {
+      const later = byStart[at];
       if (later.startUs > coveredUs) break;
       if (later.startUs <= one.endUs) continue;
       link(one, later, 'ended before the start of');

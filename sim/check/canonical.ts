@@ -21,8 +21,8 @@ export function showValue(value: unknown): string {
   }
 }
 
-export function cutShort(text: string): string {
-  return text.length > CHARACTERS_SHOWN_MAX ? `${text.slice(0, CHARACTERS_SHOWN_MAX)}...` : text;
+export function cutShort(text: string, charactersMax = CHARACTERS_SHOWN_MAX): string {
+  return text.length > charactersMax ? `${text.slice(0, charactersMax)}...` : text;
 }
 
 function write(value: unknown, depth: number): string {

@@ -21,8 +21,8 @@ JSON, plain or gzip, as docs/histories.md says. With - for a file it reads stand
 
   --model FILE       a module whose default export is your own model  (default: keys that hold strings)
   --timeout SECONDS  stop after so long      (default: none)
-  --order ORDER      real-time, or program: operations of one process on what transactions and scans join take
-                     effect in the order of their calls also where they overlap  (default real-time)
+  --order ORDER      real-time (default), or program: a process's operations on the same or joined keys must
+                     also take effect in the order of their calls, as in a pipeline
 
 Exit code: 0 linearizable, 1 not, 2 bad input, no operation that succeeded, or wrong usage, 3 not decided in time.
 `;
@@ -39,6 +39,7 @@ export interface CheckSurroundings {
 /** Limits per partition. Each corresponds to about a gigabyte of memory. */
 const STATES_MAX = 20_000_000;
 const CELLS_MAX = 50_000_000;
+const KEYS_SHOWN_MAX = 5;
 
 /** Error codes that mean the file cannot be checked. */
 const FILE_ERRORS: readonly string[] = ['HISTORY', 'ENCODING', 'EMPTY_HISTORY'];
@@ -115,16 +116,23 @@ function checkBuiltIn(source: string | Uint8Array, order: Order, isOver: () => b
   const verdict = checkCalls(calls, { order, statesMax: STATES_MAX, cellsMax: CELLS_MAX, isOver });
   switch (verdict.type) {
     case 'linearizable':
+      // Failures can prove a violation. Without one they more likely mean that the store was never reached.
+      if (!calls.some(({ result }) => result.type === 'ok')) throw new EmptyHistoryError(count);
       return { code: 0, text: `linearizable: ${count} operations, ${verdict.statesVisited} states\n` };
     case 'not linearizable': {
       const { reason, table } = explain(verdict, order);
       return { code: 1, text: `not linearizable\n${reason}\n\n${table}\n` };
     }
-    case 'gave up':
+    case 'gave up': {
+      const { keys, statesVisited } = verdict;
+      const more = keys.length > KEYS_SHOWN_MAX ? ` and ${keys.length - KEYS_SHOWN_MAX} joined keys` : '';
+      const named = keys.slice(0, KEYS_SHOWN_MAX).join(', ') + more;
+      const lacking = isOver() ? 'time' : 'memory';
       return {
         code: 3,
-        text: `not decided: gave up on ${verdict.keys.join(', ')} after ${verdict.statesVisited} states\n`,
+        text: `not decided: gave up on ${named} after ${statesVisited} states, out of ${lacking}\n`,
       };
+    }
   }
 }
 

@@ -8,6 +8,7 @@
  */
 import { cutShort } from './canonical.ts';
 import { HistoryFileError } from './history_field.ts';
+import { decode } from './history_records.ts';
 import { LongNumber, numberOf } from './long_number.ts';
 
 export interface EdnRecord {
@@ -49,8 +50,6 @@ const CONSTANTS = new Map<string, unknown>([
 ]);
 const NUMBER = /^[-+]?\d+(\.\d+)?([eE][-+]?\d+)?[NM]?$/;
 const DEPTH_MAX = 1000;
-/** Well below the maximum length of a string. */
-const TOKEN_BYTES_MAX = 1 << 28;
 /** Up to this length, a loop decodes ASCII faster than a TextDecoder. */
 const SHORT_BYTES = 12;
 
@@ -75,13 +74,15 @@ export function* ednRecords(bytes: Uint8Array): Generator<EdnRecord> {
   for (let token = tokens.next(); token !== null; token = tokens.next()) {
     let { line } = tokens;
     let value: unknown;
+    // In files that were joined, a byte order mark may precede any record.
+    if (token === '\ufeff') continue;
     if (token === ']' || token === ')' || token === '}') {
       const form = open.pop();
       if (form === undefined) throw notEdn(line, `${token} closes nothing`);
       if (CLOSERS[form.opener] !== token)
         throw notEdn(line, `${token} does not close the ${form.opener} of line ${form.line}`);
       if (open.length === 0 && isSequence(form)) continue;
-      value = collectionOf(form);
+      value = collectionOf(form, /^#:(.+)/.exec(open.at(-1)?.opener ?? '')?.[1]);
       line = form.line;
     } else if (Object.hasOwn(CLOSERS, token) || /^#[^#"']/.test(token)) {
       if (token.startsWith('#<'))
@@ -110,7 +111,8 @@ function isTag(form: OpenForm | undefined): boolean {
   return form !== undefined && form.opener[0] === '#' && form.opener !== '#_' && form.opener !== '#{';
 }
 
-function collectionOf(form: OpenForm): unknown {
+/** @param namespace That of the keys in `#:namespace{:key value}`. */
+function collectionOf(form: OpenForm, namespace: string | undefined): unknown {
   const { opener, line, items } = form;
   if (isSequence(form)) return items;
   if (opener === '#{') return new Set(items);
@@ -118,7 +120,9 @@ function collectionOf(form: OpenForm): unknown {
   const entries = new Map<unknown, unknown>();
   let isObject = true;
   for (let at = 0; at < items.length; at += 2) {
-    const key = nameOf(items[at]);
+    const written = items[at];
+    const isQualified = namespace !== undefined && typeof written === 'string' && !written.includes('/');
+    const key = isQualified ? `${namespace}/${written}` : nameOf(written);
     if (entries.has(key)) throw new HistoryFileError(line, cutShort(String(key)), 'is there twice');
     entries.set(key, items[at + 1]);
     isObject &&= typeof key === 'string';
@@ -140,7 +144,9 @@ function scalarOf(token: string, line: number): unknown {
     const name = token.slice(1);
     return /^u[\da-f]{4}$/i.test(name) ? unescaped(token, line) : (CHARACTERS.get(name) ?? name);
   }
-  return CONSTANTS.has(token) ? CONSTANTS.get(token) : token;
+  if (CONSTANTS.has(token)) return CONSTANTS.get(token);
+  if (/^(null|nil)$/i.test(token)) throw notEdn(line, `write nil instead of ${token}`);
+  return token;
 }
 
 function unescaped(text: string, line: number): string {
@@ -150,8 +156,6 @@ function unescaped(text: string, line: number): string {
     return ESCAPES[name];
   });
 }
-
-const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 class Tokens {
   readonly #bytes: Uint8Array;
@@ -205,7 +209,6 @@ class Tokens {
     this.#at++;
   }
 
-  /** Refuses invalid UTF-8, because replacement characters could merge two keys. */
   #decode(start: number, end: number): string {
     if (end - start <= SHORT_BYTES) {
       let text = '';
@@ -213,13 +216,7 @@ class Tokens {
         text += String.fromCharCode(this.#bytes[at]);
       if (text.length === end - start) return text;
     }
-    if (end - start > TOKEN_BYTES_MAX)
-      throw new HistoryFileError(this.line, '', `has a value longer than ${TOKEN_BYTES_MAX} bytes`);
-    try {
-      return decoder.decode(this.#bytes.subarray(start, end));
-    } catch {
-      throw new HistoryFileError(this.line, '', 'is not UTF-8: save the file in that encoding');
-    }
+    return decode(this.#bytes.subarray(start, end), this.line);
   }
 }
 

@@ -6,10 +6,11 @@
  */
 import type { Verdict } from './check_calls.ts';
 import { describeOp, describeResult, describeValue, formatCalls } from './describe.ts';
-import { IMPOSSIBLE, type KeyValues, Machine } from './machine.ts';
+import { IMPOSSIBLE, Machine } from './machine.ts';
 import { type Call, keysAnswered, keysOf } from './model.ts';
 import { buildProblem, nothing, type Order, type Problem } from './problem.ts';
 import { type Limits, type Position, Search } from './search.ts';
+import type { KeyValues } from './state_table.ts';
 
 type Refutation = Extract<Verdict, { type: 'not linearizable' }>;
 

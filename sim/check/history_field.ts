@@ -1,6 +1,6 @@
 /** Reads and validates the fields of an operation in a history file. */
 import { EnvelopeError } from '../../src/base/errors.ts';
-import { canonical } from './canonical.ts';
+import { canonical, cutShort } from './canonical.ts';
 import { LongNumber, nearestDouble, numberOf } from './long_number.ts';
 
 /** Where a record is that does not start its line, as in a list on one line. Both count from 1. */
@@ -64,9 +64,7 @@ export class HistoryField {
 
   /** Like `fail`, but the message also shows the value. */
   refuse(problem: string): never {
-    const json = jsonOf(this.#value);
-    const shown = json.length > CHARACTERS_SHOWN_MAX ? `${json.slice(0, CHARACTERS_SHOWN_MAX)}...` : json;
-    return this.fail(`${problem}: ${shown}`);
+    return this.fail(`${problem}: ${cutShort(jsonOf(this.#value), CHARACTERS_SHOWN_MAX)}`);
   }
 
   /** @throws HistoryFileError when it is missing. */

@@ -29,6 +29,7 @@ export function parseOp(at: HistoryField): Op {
         limit: at.optional('limit')?.count() ?? null,
       };
     case 'transaction':
+      at.optional('guard')?.fail('is unknown: write guards, with a list');
       return {
         type,
         guards: at.optional('guards')?.list(parseGuard) ?? [],
@@ -59,6 +60,7 @@ function parseKeyOp(at: HistoryField): KeyOp {
     case 'cas':
       return { type, key, expected: at.get('expected').storedOrNull(), value: at.get('value').stored() };
     case 'increment':
+      if (!at.has('by')) at.optional('value')?.fail('is not the amount: write by');
       return { type, key, by: at.optional('by')?.integer() ?? 1 };
     case 'set-if': {
       const when = at.get('when').oneOf(['absent', 'present'] as const);
@@ -77,8 +79,11 @@ function parseAnswer(at: HistoryField, op: Op): Result {
   switch (op.type) {
     case 'write':
     case 'append':
+      return { type };
     case 'cas':
     case 'set-if':
+      if (at.optional('value')?.data() === false)
+        at.get('value').fail(`is false, but 'ok' means that the ${op.type} wrote: use the type 'fail'`);
       return { type };
     case 'delete': {
       const existed = at.optional('value');

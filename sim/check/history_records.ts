@@ -38,7 +38,8 @@ function* linesOf(bytes: Uint8Array): Generator<HistoryRecord> {
     line++;
     const found = bytes.indexOf(lineEnd, start);
     const end = found < 0 ? bytes.length : found;
-    const text = decode(bytes.subarray(start, end), line);
+    // In files that were joined, any line may start with a byte order mark.
+    const text = decode(bytes.subarray(start, end), line).replace(/^\ufeff/, '');
     if (text.trim() !== '') yield { line, text };
     start = end + 1;
   }
@@ -64,7 +65,7 @@ function* elementsOf(bytes: Uint8Array): Generator<HistoryRecord> {
   cursor.step();
   cursor.skipBlanks();
   if (cursor.byte !== undefined) {
-    throw new HistoryFileError(cursor.line, '', 'something stands behind the end of the list');
+    throw new HistoryFileError(cursor.line, '', 'there is text after the end of the list');
   }
 }
 
@@ -122,7 +123,7 @@ function isBlank(byte: number | undefined): boolean {
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Refuses invalid UTF-8, because replacement characters could merge two keys. */
-function decode(bytes: Uint8Array, line: number): string {
+export function decode(bytes: Uint8Array, line: number): string {
   if (bytes.length > RECORD_BYTES_MAX)
     throw new HistoryFileError(line, '', `is longer than ${RECORD_BYTES_MAX} bytes`);
   try {

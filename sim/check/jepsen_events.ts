@@ -18,6 +18,8 @@ export interface JepsenOperation {
   readonly invocation: HistoryField;
   /** Null unless the outcome is `ok`. */
   readonly completion: HistoryField | null;
+  /** The `:info` that ended it, if any. */
+  readonly info: HistoryField | null;
   readonly placed: Placed;
 }
 
@@ -53,6 +55,7 @@ export function jepsenOperations(records: Iterable<HistoryField>): JepsenOperati
     outcome: end?.type === 'ok' || end?.type === 'fail' ? end.type : 'unknown',
     invocation: start.at,
     completion: end?.type === 'ok' ? end.at : null,
+    info: end?.type === 'info' ? end.at : null,
     placed: placed[at],
   }));
 }
@@ -106,6 +109,9 @@ function pairsOf(events: readonly JepsenEvent[]): Pair[] {
           `process ${process} completes :${functionOf(event)}, but invoked :${functionOf(pair.start)} in ${pair.start.at.where}`,
         );
       }
+      const key = at.optional('key');
+      if (key !== null && key.stored() !== pair.start.at.optional('key')?.stored())
+        key.refuse(`is not that of its invocation in ${pair.start.at.where}`);
       pair.end = event;
       inFlight.delete(process);
     } else if (type !== 'info') at.fail(`process ${process} completes an operation that it did not invoke`);
@@ -130,9 +136,14 @@ function placePairs(events: readonly JepsenEvent[], pairs: readonly Pair[]): Pla
     }));
   const byIndex = spansBy(({ index }) => index);
   const times = events.flatMap(({ time }) => time ?? []);
-  if (times.length < events.length) return byIndex;
-  const byTime: Span[] = spansBy(({ time }) => time ?? 0);
   const steps = times.slice(1).map((time, at) => compareExactly(time, times[at]));
+  const isInOrder = steps.every((step) => step >= 0) || events.every(({ isIndexed }) => isIndexed);
+  const untimed = events.find(({ time }) => time === null);
+  if (untimed !== undefined) {
+    if (isInOrder) return byIndex;
+    untimed.at.fail('has no :time, but the other times run backwards: give every event a :time or an :index');
+  }
+  const byTime: Span[] = spansBy(({ time }) => time ?? 0);
   // Messages show the times only if these say the same as the order of the file.
   if (steps.every((step) => step > 0))
     return byIndex.map((span, at) => ({
@@ -140,10 +151,15 @@ function placePairs(events: readonly JepsenEvent[], pairs: readonly Pair[]): Pla
       return: span.return,
       written: writtenOf(byTime[at]),
     }));
-  if (steps.every((step) => step >= 0) || events.every(({ isIndexed }) => isIndexed)) return byIndex;
-  for (const [at, span] of byTime.entries()) {
-    if (span.return !== null && compareExactly(span.return, span.call) < 0)
-      pairs[at].end?.at.get('time').fail('is before the invocation');
+  if (isInOrder) return byIndex;
+  const latest = new Map<number | string, Time>();
+  for (const { at, type, process, time } of events) {
+    if (time === null || type === 'info') continue;
+    if (compareExactly(time, latest.get(process) ?? time) < 0)
+      at.get('time').fail(
+        type === 'invoke' ? `is before the previous event of process ${process}` : 'is before the invocation',
+      );
+    latest.set(process, time);
   }
   return byTime.map(placerOf(byTime));
 }

@@ -77,6 +77,8 @@ function registerOf(from: JepsenOperation, isIndependent: boolean): Translated {
   const [answeredKey, answered] = echo === undefined || echo === null ? [key, asked] : split(echo);
   if (answeredKey !== key) echo?.refuse(`has another key than its invocation in ${invocation.where}`);
   if (f === 'read') {
+    if (!asked.isNull && typeof asked.data() === 'object' && asked.stored() !== answered.storedOrNull())
+      asked.refuse('may say what to read, which the built-in model cannot know: give a model with --model');
     return {
       from,
       op: { type: 'read', key },
@@ -86,6 +88,9 @@ function registerOf(from: JepsenOperation, isIndependent: boolean): Translated {
   if (!asked.isNull && !answered.isNull && asked.stored() !== answered.stored()) {
     answered.refuse(`differs from that of its invocation in ${invocation.where}`);
   }
+  const noted = from.info?.optional('value') ?? null;
+  if (asked.isNull && noted !== null && noted.stored() !== invocation.orNull('value').storedOrNull())
+    noted.refuse(`may be the value that was written, but its invocation in ${invocation.where} has nil`);
   const value = asked.isNull ? answered : asked;
   return {
     from,
@@ -113,8 +118,23 @@ interface MicroOperation {
 
 const MICRO_TYPES = { r: 'read', read: 'read', w: 'write', write: 'write', append: 'append' } as const;
 
+/** With the answers, if the transaction completed. */
 function microOperationsOf({ invocation, completion }: JepsenOperation): MicroOperation[] {
-  return (completion ?? invocation).get('value').list((at) => {
+  if (completion === null) return parseMicroOperations(invocation.get('value'));
+  const answered = parseMicroOperations(completion.get('value'));
+  const invoked = invocation.optional('value');
+  const asked = invoked === null ? answered : parseMicroOperations(invoked);
+  const isAnswerTo = ({ type, key, value }: MicroOperation, at: number): boolean =>
+    type === answered[at].type &&
+    key === answered[at].key &&
+    (type === 'read' || value.isNull || value.stored() === answered[at].value.storedOrNull());
+  if (asked.length !== answered.length || !asked.every(isAnswerTo))
+    completion.get('value').refuse(`has other micro-operations than its invocation in ${invocation.where}`);
+  return answered;
+}
+
+function parseMicroOperations(list: HistoryField): MicroOperation[] {
+  return list.list((at) => {
     const parts = at.isList ? at.list((one) => one) : [];
     if (parts.length !== 3) at.refuse('is no micro-operation [f key value]');
     const [f, key, value] = parts;

@@ -5,15 +5,10 @@
 import { assert } from '../../src/base/assert.ts';
 import type { AliveValues } from './alive.ts';
 import { agrees, compareKeys, type Op, perform, type Result, type Store } from './model.ts';
+import { type KeyValues, StateTable } from './state_table.ts';
 
 /** The result of a step whose recorded answer is wrong in the given state. */
 export const IMPOSSIBLE = -1;
-
-/** The memory overhead of one cached state, in units ("cells") of about 20 bytes. */
-const STATE_CELLS = 16;
-
-/** The keys' values, in the order of the machine's keys. */
-export type KeyValues = readonly (string | null)[];
 
 interface Action {
   readonly op: Op;
@@ -24,10 +19,7 @@ export class Machine {
   /** In order of code points. */
   readonly keys: readonly string[];
   readonly #alive: AliveValues | null;
-  readonly #states: KeyValues[] = [];
-  readonly #numbers = new Map<string | null, number>();
-  /** Numbers the values, to build short state names for partitions with several keys. */
-  readonly #values = new Map<string | null, number>();
+  readonly states: StateTable;
   readonly #actions: Action[] = [];
   /** The transition cache: `#next[action][state]` is the next state, or undefined if it is not computed yet. */
   readonly #next: (number | undefined)[][] = [];
@@ -38,31 +30,23 @@ export class Machine {
   constructor(keys: readonly string[], alive: AliveValues | null) {
     this.keys = [...keys].sort(compareKeys);
     this.#alive = alive;
-    this.#scratch = new ScratchStore(this.keys);
+    this.states = new StateTable(keys.length);
+    this.#scratch = new ScratchStore(this.keys, this.states);
   }
 
   /** The number of the state in which the keys hold these values. */
   state(values: KeyValues): number {
     assert(values.length === this.keys.length, 'a state has a value for each key');
-    const kept =
-      this.#alive === null ? values : values.map((value, at) => this.#standFor(this.keys[at] ?? '', value));
-    const name = kept.length === 1 ? kept[0] : kept.map((value) => this.#valueNumber(value)).join();
-    let number = this.#numbers.get(name);
-    if (number === undefined) {
-      number = this.#states.length;
-      this.#numbers.set(name, number);
-      this.#states.push(kept);
-    }
-    return number;
+    return this.states.of(values.map((value, slot) => this.#standFor(slot, value)));
   }
 
   /** The size of the cached states and transitions, in cells of about 20 bytes. */
   get cells(): number {
-    return this.#states.length * (this.keys.length + STATE_CELLS) + this.#computed;
+    return this.states.cells + this.#computed;
   }
 
   valuesOf(state: number): KeyValues {
-    return this.#states[state];
+    return this.states.valuesOf(state);
   }
 
   /** The id of an operation together with its answer. */
@@ -98,59 +82,52 @@ export class Machine {
 
   #compute(state: number, action: number): number {
     const { op, result } = this.#actions[action];
-    this.#scratch.load(this.#states[state]);
+    this.#scratch.load(state);
     const given = perform(op, this.#scratch);
     let next = IMPOSSIBLE;
-    if (agrees(given, result)) next = this.#scratch.isChanged ? this.state(this.#scratch.values()) : state;
+    if (agrees(given, result)) {
+      next = state;
+      for (const [slot, value] of this.#scratch.written)
+        next = this.states.with(next, slot, this.#standFor(slot, value));
+    }
     this.#next[action][state] = next;
     this.#computed++;
     return next;
   }
 
-  #standFor(key: string, value: string | null): string | null {
-    return value === null || this.#alive === null ? value : this.#alive.standFor(key, value);
-  }
-
-  #valueNumber(value: string | null): number {
-    let number = this.#values.get(value);
-    if (number === undefined) {
-      number = this.#values.size;
-      this.#values.set(value, number);
-    }
-    return number;
+  #standFor(slot: number, value: string | null): string | null {
+    return value === null || this.#alive === null ? value : this.#alive.standFor(this.keys[slot], value);
   }
 }
 
-/** A store of a fixed set of keys. */
+/** A state, and the writes of one operation to it. */
 class ScratchStore implements Store {
-  isChanged = false;
+  /** By slot. */
+  readonly written = new Map<number, string | null>();
   readonly #keys: readonly string[];
   readonly #slots: ReadonlyMap<string, number>;
-  #values: (string | null)[] = [];
+  readonly #states: StateTable;
+  #state = 0;
 
-  constructor(keys: readonly string[]) {
+  constructor(keys: readonly string[], states: StateTable) {
     this.#keys = keys;
     this.#slots = new Map(keys.map((key, slot) => [key, slot]));
+    this.#states = states;
   }
 
-  load(values: KeyValues): void {
-    this.#values = values.slice();
-    this.isChanged = false;
-  }
-
-  values(): KeyValues {
-    return this.#values;
+  load(state: number): void {
+    this.#state = state;
+    if (this.written.size > 0) this.written.clear();
   }
 
   get(key: string): string | null {
-    return this.#values[this.#slot(key)];
+    const slot = this.#slot(key);
+    const value = this.written.get(slot);
+    return value === undefined ? this.#states.get(this.#state, slot) : value;
   }
 
   set(key: string, value: string | null): void {
-    const slot = this.#slot(key);
-    if (this.#values[slot] === value) return;
-    this.#values[slot] = value;
-    this.isChanged = true;
+    this.written.set(this.#slot(key), value);
   }
 
   keys(): Iterable<string> {

@@ -5,7 +5,6 @@
  *
  * When each value is written once, as in most histories, this fixes the order of most writes.
  */
-import type { KeyValues } from './machine.ts';
 import type { Op, Result } from './model.ts';
 
 /** Marks a key whose current value no operation needs. */
@@ -64,12 +63,9 @@ export class Needs {
     }
   }
 
-  /** For each key, the id of the pair that it forms with its value, or `NO_POINT` if no operation needs that pair. */
-  at(values: KeyValues): Int32Array {
-    return Int32Array.from(
-      values,
-      (value, slot) => this.#points.get(this.#keys[slot])?.get(value) ?? NO_POINT,
-    );
+  /** The point that the key in this slot forms with the value, or `NO_POINT` if no operation needs that pair. */
+  at(slot: number, value: string | null): number {
+    return this.#points.get(this.#keys[slot])?.get(value) ?? NO_POINT;
   }
 
   #add(key: string, value: string | null): void {

@@ -1,10 +1,10 @@
 /** Checks a history for linearizability against a model that the user wrote, one key at a time. */
 import { toError } from '../../src/base/errors.ts';
-import { showValue } from './canonical.ts';
+import { cutShort, showValue } from './canonical.ts';
 import { EmptyHistoryError } from './empty_history.ts';
 import { describeDeadEnd, evidenceOf } from './own_model_explain.ts';
 import { ModelRunner, OutOfBudget } from './own_model_runner.ts';
-import { searchModel } from './own_model_search.ts';
+import { nameOf, searchModel } from './own_model_search.ts';
 import {
   type Model,
   type ModelCall,
@@ -43,7 +43,13 @@ export function checkModel<State, Op>(
   for (const [key, part] of partsOf(model, calls)) {
     const name = key === null ? '' : `key ${showValue(key)}: `;
     try {
+      const before = part.map(({ op }) => nameOf(op));
       const end = searchModel(runner, part);
+      const changed = before.find((text, at) => text !== nameOf(part[at].op));
+      if (changed !== undefined)
+        throw new ModelError(
+          `the model's step changed the operation ${cutShort(changed ?? '')}: change a copy`,
+        );
       if (end === null) continue;
       const unlimited = new ModelRunner(model, Number.POSITIVE_INFINITY, () => false);
       const message = name + describeDeadEnd(unlimited, part, end);

@@ -49,7 +49,8 @@ interface Answered {
 
 /** Equal unknown operations, by time of call. */
 interface UnknownClass {
-  readonly members: { readonly call: ModelCall; readonly bit: bigint }[];
+  /** `place`: the position of the call's bit in `Configuration.used`. */
+  readonly members: { readonly call: ModelCall; readonly place: bigint }[];
   /** The state that follows each state, or null if the operation changes nothing there. */
   readonly effects: Map<KnownState, KnownState | null>;
 }
@@ -214,11 +215,13 @@ class ModelSearch {
   #takeUnknown(from: Configuration, one: UnknownClass): void {
     this.#runner.spend(one.members.length / ENTRIES_PER_STEP);
     const now = this.#answered[from.front].return;
-    const member = one.members.find(({ call, bit }) => call.call > now || (from.used & bit) === 0n);
+    const member = one.members.find(
+      ({ call, place }) => call.call > now || ((from.used >> place) & 1n) === 0n,
+    );
     if (member === undefined || member.call.call > now) return;
     const state = this.#effectOf(one, from.state);
     if (state === null) return;
-    const used = from.used | member.bit;
+    const used = from.used | (1n << member.place);
     const usedCount = from.usedCount + 1;
     this.#enter({ ...from, state, used, usedCount, parent: from, last: member.call, untried: 'front' });
   }
@@ -242,7 +245,8 @@ class ModelSearch {
     this.#runner.spend(1 + (sets.length + next.early.length) / ENTRIES_PER_STEP);
     if (sets.some((used) => (used & next.used) === used)) return;
     this.#seen.set(name, [...sets.filter((used) => (used & next.used) !== next.used), next.used]);
-    this.#runner.keep(BYTES_PER_CONFIGURATION + 16 * next.early.length + this.#unknownCount / 8);
+    const bitBytes = next.used === next.parent?.used ? 0 : this.#unknownCount / 8;
+    this.#runner.keep(BYTES_PER_CONFIGURATION + 16 * next.early.length + bitBytes);
     const furthest = this.#furthest[0]?.front ?? -1;
     if (next.front > furthest) this.#furthest = [next];
     else if (next.front === furthest) this.#furthest.push(next);
@@ -279,14 +283,14 @@ function classesOf(unknown: readonly ModelCall[], classOf: ClassOf): UnknownClas
   for (const [at, call] of unknown.toSorted((a, b) => a.call - b.call).entries()) {
     const name = classOf(call) ?? call;
     const one: UnknownClass = classes.get(name) ?? { members: [], effects: new Map() };
-    one.members.push({ call, bit: 1n << BigInt(at) });
+    one.members.push({ call, place: BigInt(at) });
     classes.set(name, one);
   }
   return [...classes.values()];
 }
 
 /** Null for an operation that cannot be compared, which then equals no other. */
-function nameOf(op: unknown): string | null {
+export function nameOf(op: unknown): string | null {
   try {
     return canonical(op);
   } catch {

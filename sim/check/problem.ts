@@ -1,7 +1,9 @@
 /** Prepares one partition's operations for the search: numbers them and works out which can affect which. */
-import type { KeyValues, Machine } from './machine.ts';
+import { addTo } from '../../src/base/add_to.ts';
+import type { Machine } from './machine.ts';
 import { type Call, isInRange, isObserver, keysOf, type Op } from './model.ts';
 import { Needs } from './needs.ts';
+import type { KeyValues } from './state_table.ts';
 
 /**
  * The order required besides real time. `program`: one process's operations take effect in the order of their calls, even if
@@ -122,11 +124,14 @@ function groupUnknown(calls: readonly Call[], machine: Machine): UnknownGroup[] 
 class Relevance {
   readonly #groups: readonly UnknownGroup[];
   readonly #machine: Machine;
+  /** For each key, the groups that touch it. */
+  readonly #touching = new Map<string, number[]>();
   readonly #known = new Map<string, readonly number[]>();
 
   constructor(groups: readonly UnknownGroup[], machine: Machine) {
     this.#groups = groups;
     this.#machine = machine;
+    for (const [at, { keys }] of groups.entries()) for (const key of keys) addTo(this.#touching, key, at);
   }
 
   of({ op, result }: Call): readonly number[] {
@@ -148,12 +153,11 @@ class Relevance {
   #find(keys: readonly string[]): readonly number[] {
     const touched = new Set(keys);
     const relevant = new Set<number>();
-    for (let before = -1; before !== relevant.size; ) {
-      before = relevant.size;
-      for (const [at, group] of this.#groups.entries()) {
-        if (relevant.has(at) || !group.keys.some((key) => touched.has(key))) continue;
+    // The loop also visits the keys that it adds.
+    for (const key of touched) {
+      for (const at of this.#touching.get(key) ?? []) {
         relevant.add(at);
-        for (const key of group.keys) touched.add(key);
+        for (const other of this.#groups[at].keys) touched.add(other);
       }
     }
     return [...relevant].sort((a, b) => a - b);

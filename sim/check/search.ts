@@ -93,8 +93,6 @@ export class Search {
   /** For each key-value pair: how many remaining steps need it, and how many remaining operations can write it. */
   readonly #needed: Int32Array;
   readonly #reaching: Int32Array;
-  /** Caches the ids of each state's key-value pairs (see `needs.ts`). */
-  readonly #pointsOf: Int32Array[] = [];
   readonly #linksMax: number;
   #links = 0;
   #gaveUp = false;
@@ -268,34 +266,19 @@ export class Search {
 
   /** Whether the transition overwrites a value that a remaining step needs and that nothing can write again. */
   #leavesNeeded(from: number, to: number): boolean {
-    if (from === to) return false;
-    const left = this.#pointsAt(from);
-    const entered = this.#pointsAt(to);
-    for (let slot = 0; slot < left.length; slot++) {
-      const point = left[slot];
-      if (point === NO_POINT || point === entered[slot]) continue;
-      if (this.#needed[point] > 0 && this.#reaching[point] === 0) return true;
-    }
-    return false;
+    return this.#problem.machine.states.someChange(from, to, this.#isLastChance);
   }
+
+  readonly #isLastChance = (slot: number, value: string | null): boolean => {
+    const point = this.#problem.needs.at(slot, value);
+    return point !== NO_POINT && this.#needed[point] > 0 && this.#reaching[point] === 0;
+  };
 
   /** Whether every value that a remaining step needs is either present or can still be written. */
   #needsAreInReach(state: number): boolean {
-    const here = this.#pointsAt(state);
-    for (let point = 0; point < this.#needed.length; point++) {
-      if (this.#needed[point] > 0 && this.#reaching[point] === 0 && !here.includes(point)) return false;
-    }
-    return true;
-  }
-
-  #pointsAt(state: number): Int32Array {
-    let points = this.#pointsOf[state];
-    if (points === undefined) {
-      const { needs, machine } = this.#problem;
-      points = needs.at(machine.valuesOf(state));
-      this.#pointsOf[state] = points;
-    }
-    return points;
+    const { needs, machine } = this.#problem;
+    const here = new Set(machine.valuesOf(state).map((value, slot) => needs.at(slot, value)));
+    return this.#needed.every((count, point) => count === 0 || this.#reaching[point] > 0 || here.has(point));
   }
 
   /** Finds a call that changes nothing, may come next, and has the right answer in this state. Returns 0 if none. */

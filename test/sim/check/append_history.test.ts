@@ -33,6 +33,9 @@ it.each<[string, AppendTransaction[], string, string, RegExp | null]>([
   ['a pipeline out of order', [first, { ...done('2', 0, 10, 'a'), after: first }], '2;1;', '1;', /pipelined/],
   ['a lost write', [first], '', '', /was acknowledged/],
   ['half a transaction', [{ ...first, outcome: 'unknown' }], '1;', '', /in part/],
+  ['a torn read', [first, done('2', 5, 30, '', { a: '1' })], '1;', '1;', /read '1' in a/],
+  ['a torn final value', [first], '1;2', '1;', /middle of a word/],
+  ['a read of its own later append', [done('1', 0, 9, 'a', { a: '1;' })], '1;', '', /own later append/],
   ['a doubled write', [first], '1;1;', '1;', /twice/],
   ['a refused write that happened', [{ ...first, outcome: 'refused' }], '1;', '1;', /refused/],
   [

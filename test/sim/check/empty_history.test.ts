@@ -44,6 +44,7 @@ describe('a history in which nothing succeeded', () => {
     expect(checkCalls([REFUSED, FAILED_CAS]).type).toBe('linearizable');
     expect(streamed([REFUSED, FAILED_CAS])).toBe('linearizable');
     expect((await runCheck(formatHistory([FAILED_CAS]).replace('"7"', 'null'))).code).toBe(1);
+    expect(await runCheck(formatHistory([REFUSED, FAILED_CAS]))).toMatchObject({ code: 2 });
   });
 
   it('is an error in a recorded History', () => {

@@ -93,13 +93,12 @@ describe('history files', () => {
     expect(refusal(readLine(undefined))).toBe('line 1: result.value is missing');
   });
 
-  it('may start with one byte order mark, but not two', () => {
+  it('may have a byte order mark before any line, as joined files do', () => {
     const mark = '\uFEFF';
     const bytes = new TextEncoder().encode(`${mark}${line()}\n${line()}`);
     expect(parseHistory(bytes)).toEqual(parseHistory(`${mark}${line()}\n${line()}`));
     expect(parseHistory(bytes)).toHaveLength(2);
-    expect(refusal(`${mark}${mark}${line()}`)).toMatch(/^line 1: is not JSON/);
-    expect(refusal(`${line()}\n${mark}${line()}`)).toMatch(/^line 2: is not JSON/);
+    expect(parseHistory(`${line()}\n${mark}${line()}`)).toHaveLength(2);
   });
 
   it('parse the same from bytes as from a string', () => {

@@ -94,6 +94,17 @@ describe('values in a history', () => {
   });
 });
 
+describe('a field that would be ignored, but changes the meaning', () => {
+  it.each([
+    ['{"type":"cas","key":"k","expected":1,"value":2}', 'false', "result.value is false, but 'ok' means"],
+    ['{"type":"increment","key":"k","value":5}', '5', 'op.value is not the amount'],
+    ['{"type":"transaction","guard":{},"steps":[]}', '[]', 'op.guard is unknown'],
+  ])('is refused in %s', (op, value, message) => {
+    const line = `{"process":0,"call":0,"return":1,"op":${op},"result":{"type":"ok","value":${value}}}`;
+    expect(() => parseHistory(line)).toThrow(message);
+  });
+});
+
 describe('named processes', () => {
   it('get numbers that no other process has', () => {
     const names = ['"ann"', '0', '"bob"', '"2"', '"ann"', '9007199254740993', '9007199254740992'];

@@ -30,6 +30,7 @@ describe("Jepsen's histories", () => {
     ['tagged records', (text) => text.replaceAll('{', '#jepsen.history.Op{:index -1, :time -1, ')],
     ['named processes', (text) => text.replaceAll(':process 0', ':process :n1')],
     ['names in other letters', (text) => text.replace(':write', ':WRITE').replace(':type', ':Type')],
+    ['joined files with byte order marks', (text) => text.replaceAll('{', '\ufeff{')],
     ['equal times', (text) => text.replaceAll('{', '{:time 0, ')],
     [
       'JSON',
@@ -76,6 +77,8 @@ describe("Jepsen's histories", () => {
       [...done('write', '[1 5]'), ...done('write', '[2 6]'), ...done('read', '[1 nil]', '[1 5]')],
     ],
     ['a cas shows that values are tuples', 1, [...done('write', '[1 5]'), ...done('cas', '[2 [5 6]]')]],
+    ['a namespace belongs to the keys of its map', 1, [...done('write', '#:a{:x 1}'), ...read('#:b{:x 1}')]],
+    ['a namespace can be written out', 0, [...done('write', '#:a{:x 1}'), ...read('{:a/x 1}')]],
     [':key names a register', 0, [...done('write', '1 :key :a'), ...done('read', 'nil :key :b')]],
     [
       'a transaction sees its own appends',
@@ -133,6 +136,26 @@ describe("Jepsen's histories", () => {
     ['line 2: index is 0 after 5', done('write', '1 :index 5', '1 :index 0')],
     ['line 2: time is before the invocation', done('write', '1 :time 5', '1 :time 4')],
     ['no operation succeeded (1 refused', done('cas', '[1 2]', '[1 2]', 'fail')],
+    [
+      'line 3: time is before the previous event of process 0',
+      [...done('write', '1 :time 8', '1 :time 9'), ...done('read', 'nil :time 5', 'nil :time 6')],
+    ],
+    [
+      'line 3: has no :time',
+      [...done('read', 'nil :time 8', 'nil :time 9'), '1 invoke write 1', '1 ok write 1 :time 2'],
+    ],
+    [
+      'line 3: value may say what to read',
+      [...done('write', '[[:w 0 1]]'), ...done('read', '[[:r 0 nil]]', '[[:r 0 1]]')],
+    ],
+    ['line 2: value has other micro-operations than its invocation', done('txn', '[[:w :x 1]]', '[]')],
+    [
+      'line 2: value has other micro-operations than its invocation',
+      done('txn', '[[:w :x 1]]', '[[:w :x 2]]'),
+    ],
+    ['line 2: key is not that of its invocation', done('write', '1', '1 :key :a')],
+    ['line 2: value may be the value that was written', done('write', 'nil', '3', 'info')],
+    ['line 2: is not EDN: write nil instead of null', read('null')],
     ['the history holds no operation', [':nemesis info start nil']],
   ])('are refused: %s', async (message, events) => {
     expect(await runCheck(edn(...events))).toEqual({

@@ -189,6 +189,21 @@ describe('checkModel', () => {
     expect(() => checkModel(QUEUE, [refused, unknown(1, 0, 1)])).toThrow('no operation succeeded (2 refused');
   });
 
+  it('refuses a model that changes an operation', () => {
+    const model: Model<number[], number[]> = { initial: [], step: (all, op) => [[...all, ...op.splice(0)]] };
+    const call: ModelCall<number[]> = { process: 0, call: 0, return: 1, op: [1], result: { type: 'ok' } };
+    expect(() => checkModel(model, [call])).toThrow('changed the operation [1]');
+  });
+
+  it('needs no memory for each pair of a call and an unknown operation', () => {
+    const model: Model<number, number> = { initial: 0, step: (state) => [state, state] };
+    const calls = Array.from({ length: 200_000 }, (_none, at): ModelCall<number> => {
+      const result = at % 2 === 0 ? ({ type: 'ok', value: 0 } as const) : ({ type: 'unknown' } as const);
+      return { process: at, call: 2 * at, return: 2 * at + 1, op: 0, result };
+    });
+    expect(checkModel(model, calls).type).toBe('linearizable');
+  });
+
   const circle: unknown[] = [];
   circle.push(circle);
   const step = (state: unknown): unknown => [state];

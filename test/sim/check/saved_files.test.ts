@@ -92,7 +92,7 @@ describe('sim check of a saved history', () => {
       ['```json\n', /^f: line 1: is not JSON: .*`/],
       [list.replace('"call": 5', '"call": true'), 'f: line 15: call is not a number: true'],
       [list.slice(0, -20), 'f: line 15: the list has no end'],
-      [`${list} 5`, /^f: line \d+: something stands behind the end of the list$/],
+      [`${list} 5`, /^f: line \d+: there is text after the end of the list$/],
       [
         utf16(`\ufeff${lines(GOOD)}`, 'little').subarray(0, -1),
         /^f: begins as UTF-16LE text, but is damaged: save it as UTF-8/,
