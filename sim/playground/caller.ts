@@ -1,26 +1,28 @@
 /** A client's connections, one to each node. It sends commands, and tells the checker what they did. */
+
+import { encodeCommand } from '../../src/client/command_connection.ts';
 import { type ClientReply, ReplyReader } from '../../src/client/reply_reader.ts';
-import { concatBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { fromUtf8 } from '../../src/codec/bytes.ts';
 import type { Connection, Network } from '../../src/io/network.ts';
 import type { Operation } from '../check/history.ts';
 import { isRefused } from '../world/clients/refusals.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
-import { changesConnection, keysAtRisk } from './command_effects.ts';
+import { effectsOf } from './command_effects.ts';
 
 /** `unreachable`: the command was never sent. `lost`: it may have been executed. */
-export type Ending = ClientReply | { readonly type: 'unreachable' | 'lost' };
+export type Outcome = ClientReply | { readonly type: 'unreachable' | 'lost' };
 
 interface Request {
   readonly operation: Operation | null;
-  readonly done: (ending: Ending) => void;
+  readonly done: (outcome: Outcome) => void;
 }
 
-interface Line {
-  readonly connection: Connection;
+interface NodeConnection {
+  readonly socket: Connection;
   readonly waiting: Request[];
   isOpen: boolean;
-  /** False after a command such as USE or MULTI, which changes what GET and SET mean. */
+  /** False after a command such as USE, which changes what GET and SET mean. */
   isPlain: boolean;
 }
 
@@ -37,61 +39,52 @@ export interface CallerOptions {
 export class Caller {
   readonly #options: CallerOptions;
   readonly #network: Network;
-  readonly #lines = new Map<number, Line>();
+  readonly #connections = new Map<number, NodeConnection>();
 
   constructor(options: CallerOptions) {
     this.#options = options;
     this.#network = options.world.attachOutside(`client${options.client}`);
   }
 
-  call(node: number, words: readonly Uint8Array[], done: (ending: Ending) => void): void {
+  call(node: number, words: readonly Uint8Array[], done: (outcome: Outcome) => void): void {
     const { world, patienceMs } = this.#options;
-    const line = this.#lines.get(node) ?? this.#connect(node);
-    const request = { operation: this.#invoke(line, words.map(fromUtf8)), done };
-    line.waiting.push(request);
-    const bulks = words.flatMap((word) => [utf8(`$${word.length}\r\n`), word, utf8('\r\n')]);
-    line.connection.write(concatBytes([utf8(`*${words.length}\r\n`), ...bulks]));
+    const connection = this.#connections.get(node) ?? this.#connect(node);
+    const request = { operation: this.#invoke(connection, words), done };
+    connection.waiting.push(request);
+    connection.socket.write(encodeCommand(words));
     world.scheduler.after(patienceMs * 1000, () => {
-      if (line.waiting.includes(request)) this.#close(node, line);
+      if (connection.waiting.includes(request)) this.#close(node, connection);
     });
   }
 
-  #invoke(line: Line, words: readonly string[]): Operation | null {
+  #invoke(connection: NodeConnection, words: readonly Uint8Array[]): Operation | null {
     const { world, checker, client } = this.#options;
     const { nowUs } = world.scheduler;
-    const [name, key, value] = words;
+    const [name, key, value] = words.map(fromUtf8);
     const verb = name.toUpperCase();
     // Different keys that are not UTF-8 would look alike.
-    if (line.isPlain && words.length > 1 && !key.includes('\ufffd')) {
+    if (connection.isPlain && words.length > 1 && !key.includes('\ufffd')) {
       if (verb === 'GET' && words.length === 2) return checker.invoke(client, 'get', key, null, nowUs);
       if (verb === 'DEL' && words.length === 2) return checker.invoke(client, 'delete', key, null, nowUs);
       if (verb === 'SET' && words.length === 3) return checker.invoke(client, 'set', key, value, nowUs);
     }
-    if (changesConnection(words)) line.isPlain = false;
-    checker.stopChecking(keysAtRisk(words), nowUs);
+    const { keys, changesConnection } = effectsOf(words);
+    if (changesConnection) connection.isPlain = false;
+    checker.stopChecking(keys, nowUs);
     return null;
   }
 
-  #connect(node: number): Line {
+  #connect(node: number): NodeConnection {
     const reader = new ReplyReader();
-    const close = (): void => this.#close(node, line);
-    const next = (): ClientReply | null => {
-      try {
-        return reader.next();
-      } catch {
-        // The reader does not know the pushed messages of RESP3, which follow HELLO 3 and SUBSCRIBE.
-        close();
-        return null;
-      }
-    };
-    const connection = this.#network.connect(this.#options.world.addresses[node - 1], {
+    const close = (): void => this.#close(node, connection);
+    const socket = this.#network.connect(this.#options.world.addresses[node - 1], {
       onOpen: () => {
-        line.isOpen = true;
+        connection.isOpen = true;
       },
       onData: (bytes) => {
         reader.push(bytes);
-        for (let reply = next(); reply !== null; reply = next()) {
-          const request = line.waiting.shift();
+        for (let reply = reader.next(); reply !== null; reply = reader.next()) {
+          const request = connection.waiting.shift();
           if (request === undefined) this.#options.onPush?.(node, reply);
           else this.#end(request, reply);
         }
@@ -99,30 +92,33 @@ export class Caller {
       onEnd: close,
       onClose: close,
     });
-    const line: Line = { connection, waiting: [], isOpen: false, isPlain: true };
-    this.#lines.set(node, line);
-    return line;
+    const connection: NodeConnection = { socket, waiting: [], isOpen: false, isPlain: true };
+    this.#connections.set(node, connection);
+    return connection;
   }
 
-  #close(node: number, line: Line): void {
-    if (this.#lines.get(node) !== line) return;
-    this.#lines.delete(node);
-    line.connection.destroy();
-    for (const request of line.waiting.splice(0))
-      this.#end(request, { type: line.isOpen ? 'lost' : 'unreachable' });
+  #close(node: number, connection: NodeConnection): void {
+    if (this.#connections.get(node) !== connection) return;
+    this.#connections.delete(node);
+    connection.socket.destroy();
+    for (const request of connection.waiting.splice(0))
+      this.#end(request, { type: connection.isOpen ? 'lost' : 'unreachable' });
   }
 
-  #end({ operation, done }: Request, ending: Ending): void {
+  #end({ operation, done }: Request, outcome: Outcome): void {
     const { world, checker } = this.#options;
     if (operation !== null) {
-      if (ending.type === 'unreachable' || (ending.type === 'error' && isRefused(ending.text))) {
+      if (outcome.type === 'unreachable' || (outcome.type === 'error' && isRefused(outcome.text))) {
         checker.refused(operation);
-      } else if (ending.type === 'lost' || ending.type === 'error') checker.history.unknown(operation);
+      } else if (outcome.type === 'simple' && outcome.text === 'QUEUED') {
+        checker.refused(operation);
+        if (operation.kind !== 'get') checker.stopChecking([operation.key], operation.invokedAt);
+      } else if (outcome.type === 'lost' || outcome.type === 'error') checker.history.unknown(operation);
       else {
-        const value = ending.type === 'bulk' ? ending.value : null;
+        const value = outcome.type === 'bulk' ? outcome.value : null;
         checker.ok(operation, value === null ? null : fromUtf8(value), world.scheduler.nowUs);
       }
     }
-    done(ending);
+    done(outcome);
   }
 }

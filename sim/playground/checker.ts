@@ -7,6 +7,7 @@
 import { History, type Operation } from '../check/history.ts';
 import { checkWithin } from '../check/linearizability.ts';
 import type { Failure } from '../world/result.ts';
+import { seconds } from './seconds.ts';
 import { VISITOR } from './world_options.ts';
 
 export interface Violation extends Failure {
@@ -53,7 +54,7 @@ export class Checker {
 
   stopChecking(keys: readonly string[] | 'all', nowUs: number): void {
     if (keys === 'all') this.#allUncheckedSinceUs = Math.min(this.#allUncheckedSinceUs, nowUs);
-    else for (const key of keys) if (!this.#uncheckedSinceUs.has(key)) this.#uncheckedSinceUs.set(key, nowUs);
+    else for (const key of keys) this.#uncheckedSinceUs.set(key, Math.min(this.#endUs(key), nowUs));
   }
 
   /** The keys that were used, but that the verdict does not cover. */
@@ -111,8 +112,4 @@ function explain(prefix: readonly Operation[]): Violation {
 
 function show(value: string | null): string {
   return value === null ? 'nothing' : JSON.stringify(value);
-}
-
-function seconds(us: number): string {
-  return `${(us / 1e6).toFixed(3)} s`;
 }

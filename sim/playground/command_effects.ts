@@ -1,46 +1,56 @@
-/** What a typed command may do that the checker cannot model. When in doubt, the answer is "anything". */
+/** What a command may do that the checker cannot model. The server's own parser tells. */
 
-const READS_AND_ADMINISTRATION = setOf(`
-  GET GETREV GETRANGE STRLEN MGET EXISTS TYPE TTL PTTL EXPIRETIME PEXPIRETIME OBJECT MEMORY JGET READ KEYS SCAN RANGE DBSIZE
-  RANDOMKEY LIST FEED WATCH PING ECHO INFO ROLE TIME COMMAND CLIENT CLUSTER MEMBER SHARD FLUSH MERGE USE PUBLISH SUBSCRIBE`);
+import { encodeCommand } from '../../src/client/command_connection.ts';
+import { fromUtf8 } from '../../src/codec/bytes.ts';
+import { COMMAND_TABLE } from '../../src/kinds/index.ts';
+import { isWrite } from '../../src/kv/operation.ts';
+import { DEFAULT_BUCKET } from '../../src/kv/request.ts';
+import { footprintOf } from '../../src/kv/shard/footprint.ts';
+import { RESP_CODEC } from '../../src/protocol/codecs.ts';
+import { type ClientCommand, DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 
-/** These change keys that they do not name. */
-const WIDE = setOf('FLUSHDB FLUSHALL DROP SWAPDB');
-
-/** After these, a connection has another bucket or read level, queues commands, or gets replies out of turn. */
-const MODES = setOf(`
-  USE SELECT GROUP MULTI CONSISTENCY SUBSCRIBE PSUBSCRIBE SSUBSCRIBE UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE`);
-
-/** These contain other commands. */
-const WRAPPERS = setOf('SESSION TXN READ');
-
-const SCRIPTS = setOf('EVAL EVALSHA EVAL_RO EVALSHA_RO SCRIPT');
-
-export function keysAtRisk(words: readonly string[]): readonly string[] | 'all' {
-  if (READS_AND_ADMINISTRATION.has(words[0].toUpperCase())) return [];
-  return verbsOf(words).some((verb) => WIDE.has(verb)) ? 'all' : words.slice(1);
+export interface Effects {
+  /** Why the playground does not send the command, or null. */
+  readonly refusal: string | null;
+  /** The keys that it may change. */
+  readonly keys: readonly string[] | 'all';
+  /** After it, the connection may have another bucket or read level, or get replies out of turn. */
+  readonly changesConnection: boolean;
 }
 
-export function changesConnection(words: readonly string[]): boolean {
-  return MODES.has(words[0].toUpperCase());
+export function effectsOf(words: readonly Uint8Array[]): Effects {
+  const parser = RESP_CODEC.newParser(DEFAULT_LIMITS, COMMAND_TABLE);
+  parser.push(encodeCommand(words));
+  const command = parser.next();
+  const names = parser.used.map(({ name }) => name);
+  return {
+    refusal: refusalOf(names, words),
+    keys: command === null ? [] : keysChangedBy(command),
+    changesConnection: command !== null && changesConnection(command),
+  };
 }
 
-/** Why the playground does not send this command, or null. */
-export function refusalOf(words: readonly string[]): string | null {
-  const verbs = verbsOf(words);
-  if (verbs.some((verb) => SCRIPTS.has(verb)))
+/** @param names Those of the command and of the commands that it carries. */
+function refusalOf(names: readonly string[], words: readonly Uint8Array[]): string | null {
+  if (names.some((name) => /^(eval|script)/.test(name)))
     return 'the playground has no Lua; npm start runs a cluster that has';
-  if (verbs[0] === 'MEMBER' && words[1]?.toUpperCase() === 'ADD')
+  if (names[0] === 'hello' && words.length > 1 && fromUtf8(words[1]) === '3')
+    return 'this prompt speaks only RESP2';
+  if (names[0]?.startsWith('member') && words.length > 1 && fromUtf8(words[1]).toUpperCase() === 'ADD')
     return 'a new member needs a machine: use the button “Add a member”';
   return null;
 }
 
-/** The words that may be verbs. */
-function verbsOf(words: readonly string[]): string[] {
-  const upper = words.map((word) => word.toUpperCase());
-  return WRAPPERS.has(upper[0]) ? upper : [upper[0]];
+function keysChangedBy(command: ClientCommand): Effects['keys'] {
+  if (command.verb !== 'ask' || !isWrite(command.request)) return [];
+  const { request } = command;
+  if (request.type === 'drop-bucket' && request.bucket !== DEFAULT_BUCKET) return [];
+  const footprint = footprintOf(request);
+  return footprint === 'all' ? 'all' : footprint.map(({ key }) => fromUtf8(key));
 }
 
-function setOf(text: string): ReadonlySet<string> {
-  return new Set(text.trim().split(/\s+/));
+function changesConnection(command: ClientCommand): boolean {
+  if (command.verb === 'task') return command.name.endsWith('subscribe');
+  if (command.verb === 'use') return command.bucket !== DEFAULT_BUCKET;
+  return command.verb === 'group' || (command.verb === 'consistency' && command.terms !== null);
 }

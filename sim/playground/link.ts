@@ -53,11 +53,11 @@ function formatAction(action: TimedAction): string {
   return fields.join(',');
 }
 
-/** Also escapes what a shell would interpret, and the dot, which a chat program drops from the end of a link. */
+/** Also escapes what a shell would interpret, and what a chat program drops from the end of a link. */
 function encode(text: string): string {
   // The round trip through UTF-8 replaces lone surrogates, which have no encoding.
   const whole = new TextDecoder('utf-8', { ignoreBOM: true }).decode(new TextEncoder().encode(text));
-  return encodeURIComponent(whole).replace(/[!'()*~.]/g, (one) => `%${one.charCodeAt(0).toString(16)}`);
+  return encodeURIComponent(whole).replace(/[!'()*~._]/g, (one) => `%${one.charCodeAt(0).toString(16)}`);
 }
 
 /**
@@ -68,7 +68,8 @@ export function parseLink(text: string): Link {
   const fragment = text.slice(text.indexOf('#') + 1).trim();
   if (fragment.length > LINK_CHARACTERS_MAX)
     throw new LinkError(`the link has more than ${LINK_CHARACTERS_MAX} characters`);
-  const [version, name = '', ...parts] = fragment.replace(/\/$/, '').split('/');
+  // No link that we write ends in these, but the sentence around it may.
+  const [version, name = '', ...parts] = fragment.replace(/[/.,;:!?)>'"]{1,4}$/, '').split('/');
   if (!/^v\d+$/.test(version))
     throw new LinkError(`this is not a link of the playground, which has '#${VERSION}/' and a scenario`);
   if (version !== VERSION)

@@ -6,6 +6,7 @@ import { readCommit } from '../report/commit.ts';
 import { renderReport } from '../report/render.ts';
 import { SIM } from '../root.ts';
 import { parseLink } from './link.ts';
+import { seconds } from './seconds.ts';
 import { Session } from './session.ts';
 
 const HELP = `Usage: ${SIM} play LINK [options]
@@ -45,7 +46,7 @@ export function describeSession(session: Session): string {
   }));
   const lines = [...journal.notes, ...typed]
     .sort((a, b) => a.atUs - b.atUs)
-    .map(({ atUs, text }) => `${(atUs / 1e6).toFixed(3).padStart(7)} s  ${text}`);
+    .map(({ atUs, text }) => `${seconds(atUs).padStart(9)}  ${text}`);
   const { failure, operations, uncheckedKeys } = session.verdict();
   if (session.ending !== null) lines.push(`stopped: ${session.ending}`);
   if (uncheckedKeys.length > 0) lines.push(`keys that are no longer checked: ${uncheckedKeys.join(' ')}`);

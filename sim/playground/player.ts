@@ -1,6 +1,6 @@
 /**
- * Moves a session through time: plays, pauses, steps and seeks. All work is done in `tick`, in slices that end on time, so
- * the page never freezes. Seeking backwards replays a new session, and shows the old one until the new one has arrived.
+ * Moves a session through time: plays, pauses, steps and seeks. All work is done in `tick`, in short slices, so
+ * the page stays responsive. Seeking backwards replays a new session, and shows the old one until the new one has arrived.
  */
 import type { Action } from './actions.ts';
 import { SESSION_US_MAX } from './limits.ts';
@@ -29,7 +29,7 @@ export class Player {
   /** What the visitor did during a seek. */
   #deferred: Action[] = [];
   /** Where the end of the story paused the session. An action there plays on, since the visitor did not ask for a pause. */
-  #toldUs: number | null = null;
+  #storyEndUs: number | null = null;
 
   constructor(link: Link) {
     this.session = new Session(link);
@@ -68,7 +68,7 @@ export class Player {
       return;
     }
     this.reachedUs = this.session.nowUs;
-    if (this.session.nowUs === this.#toldUs) this.isPlaying = true;
+    if (this.session.nowUs === this.#storyEndUs) this.isPlaying = true;
   }
 
   stepForward(): void {
@@ -111,12 +111,12 @@ export class Player {
     const hadFailed = session.verdict().failure !== null;
     advance(session, fromUs + Math.ceil(1000 * elapsedMs * this.speed), isOver);
     const lastStepUs = session.stepTimesUs[session.story.steps.length - 1] ?? Number.POSITIVE_INFINITY;
-    const isTold = fromUs < lastStepUs + EPILOGUE_US && lastStepUs + EPILOGUE_US <= session.nowUs;
+    const isStoryOver = fromUs < lastStepUs + EPILOGUE_US && lastStepUs + EPILOGUE_US <= session.nowUs;
     const isFailing = !hadFailed && session.verdict().failure !== null;
     // A failure is often the story's last step, which is noticed a moment later.
     if (isFailing) session.advanceTo(session.nowUs + SLICE_US);
-    if (isTold) this.#toldUs = session.nowUs;
-    if (isTold || isFailing || session.ending !== null) this.isPlaying = false;
+    if (isStoryOver) this.#storyEndUs = session.nowUs;
+    if (isStoryOver || isFailing || session.ending !== null) this.isPlaying = false;
   }
 
   #arrivals(fromUs: number): number[] {

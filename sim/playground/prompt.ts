@@ -1,12 +1,13 @@
 /** The visitor's typed commands and their replies. A line is split and a reply shown as in `envelopedb cli`. */
+import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { escapeText } from '../../src/tools/console/escape.ts';
 import { formatReply } from '../../src/tools/console/prompt/format_reply.ts';
 import { splitLine } from '../../src/tools/console/prompt/split_line.ts';
 import type { World } from '../world/world.ts';
-import { Caller, type Ending } from './caller.ts';
+import { Caller, type Outcome } from './caller.ts';
 import type { Checker } from './checker.ts';
-import { refusalOf } from './command_effects.ts';
+import { effectsOf } from './command_effects.ts';
 import { VISITOR } from './world_options.ts';
 
 export interface Exchange {
@@ -23,6 +24,8 @@ const PATIENCE_MS = 3000;
 const REPLY_COLUMNS = 80;
 const REPLY_LINES_MAX = 100;
 const REPLY_CHARACTERS_MAX = 4000;
+/** Enough for INFO, and for more characters than are shown. */
+const FORMATTED_BYTES_MAX = 8 * REPLY_CHARACTERS_MAX;
 
 export class Prompt {
   readonly exchanges: Exchange[] = [];
@@ -31,13 +34,18 @@ export class Prompt {
 
   constructor(world: World, checker: Checker) {
     this.#world = world;
-    const onPush = (node: number, reply: Ending): void => end(this.#begin(node, null), reply);
+    const onPush = (node: number, reply: Outcome): void => end(this.#begin(node, null), reply);
     this.#caller = new Caller({ world, checker, client: VISITOR, patienceMs: PATIENCE_MS, onPush });
   }
 
   /** True if every command has ended. */
   get isIdle(): boolean {
     return this.exchanges.every(({ reply }) => reply !== null);
+  }
+
+  /** True if the last command was answered with OK. */
+  get isAcknowledged(): boolean {
+    return this.exchanges.at(-1)?.reply === 'OK';
   }
 
   type(node: number, line: string): void {
@@ -47,9 +55,9 @@ export class Prompt {
     if (!words.ok) refuse(words.why);
     else if (words.value.length === 0) refuse('there is no command');
     else {
-      const refusal = refusalOf(words.value.map(fromUtf8));
+      const { refusal } = effectsOf(words.value);
       if (refusal !== null) refuse(refusal);
-      else this.#caller.call(node, words.value, (ending) => end(exchange, ending));
+      else this.#caller.call(node, words.value, (outcome) => end(exchange, outcome));
     }
   }
 
@@ -60,26 +68,43 @@ export class Prompt {
   }
 }
 
-function end(exchange: Exchange, ending: Ending): void {
-  exchange.isError = ['error', 'lost', 'unreachable'].includes(ending.type);
-  exchange.reply = describe(ending);
+function end(exchange: Exchange, outcome: Outcome): void {
+  exchange.isError = ['error', 'lost', 'unreachable'].includes(outcome.type);
+  exchange.reply = describe(outcome);
 }
 
-function describe(ending: Ending): string {
-  switch (ending.type) {
+function describe(outcome: Outcome): string {
+  switch (outcome.type) {
     case 'unreachable':
       return '(error) the node is not running';
     case 'lost':
       return '(error) no reply: the command may or may not take effect';
     default: {
-      const text = ending.type === 'bulk' && ending.value !== null ? fromUtf8(ending.value) : '';
+      const reply = beginningOf(outcome, { bytes: FORMATTED_BYTES_MAX });
+      const text = reply.type === 'bulk' && reply.value !== null ? fromUtf8(reply.value) : '';
       // INFO and the like answer with lines of text.
       const lines = text.endsWith('\r\n')
         ? text.trimEnd().split('\r\n').map(escapeText)
-        : formatReply(ending, REPLY_COLUMNS);
+        : formatReply(reply, REPLY_COLUMNS);
       const whole = lines.join('\n');
       const shown = whole.slice(0, REPLY_CHARACTERS_MAX).split('\n').slice(0, REPLY_LINES_MAX).join('\n');
       return shown === whole ? whole : `${shown}\n(cut short)`;
     }
   }
+}
+
+/** Formatting megabytes would take seconds. Each item of an array costs a byte of the budget. */
+function beginningOf(reply: ClientReply, budget: { bytes: number }): ClientReply {
+  if (reply.type === 'bulk' && reply.value !== null) {
+    const value = reply.value.subarray(0, budget.bytes);
+    budget.bytes -= value.length;
+    return { type: 'bulk', value };
+  }
+  if (reply.type !== 'array' || reply.items === null) return reply;
+  const items: ClientReply[] = [];
+  for (const item of reply.items.slice(0, REPLY_LINES_MAX + 1)) {
+    if (budget.bytes-- <= 0) break;
+    items.push(beginningOf(item, budget));
+  }
+  return { type: 'array', items };
 }

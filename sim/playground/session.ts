@@ -48,7 +48,7 @@ export class Session {
     this.#actions = link.actions;
     this.story = STORIES[link.story];
     this.cluster = new Cluster(link.seed);
-    repeat(this.cluster.world, STORY_TICK_MS, () => this.#tell());
+    repeat(this.cluster.world, STORY_TICK_MS, () => this.#followStory());
   }
 
   get nowUs(): number {
@@ -123,7 +123,7 @@ export class Session {
     const record = recorder.finish({
       seed: this.#start.seed,
       commit,
-      replay: replayCommand(this.link),
+      replay: playCommandLine(this.link),
       check: failure?.check ?? null,
       message: failure?.message ?? null,
       hash: this.hash,
@@ -150,7 +150,7 @@ export class Session {
   }
 
   /** Takes the story's next step if it is due. */
-  #tell(): void {
+  #followStory(): void {
     const { cluster, stepTimesUs } = this;
     const step = this.story.steps[stepTimesUs.length];
     if (step === undefined || this.nowUs < (stepTimesUs.at(-1) ?? OPENING_US) + 1000 * (step.afterMs ?? 0))
@@ -162,7 +162,7 @@ export class Session {
   }
 }
 
-export function replayCommand(link: Link): string {
+export function playCommandLine(link: Link): string {
   return `npm run sim -- play ${formatLink(link)}`;
 }
 

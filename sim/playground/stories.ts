@@ -1,6 +1,6 @@
 /**
  * The guided scenarios. Each is a list of steps with a sentence on what to watch. A step waits until its condition holds,
- * and then acts, so a sentence is ticked off only when it has come true, at any seed.
+ * and then acts, so the sentences hold at any seed. If the visitor interferes, a step may never come.
  */
 import type { Cluster } from './cluster.ts';
 
@@ -100,7 +100,8 @@ const TORN_LOG: Story = {
     },
     {
       text: 'Only a part of the new entry reaches its disk. The other two nodes go on.',
-      when: (cluster, { follower }) => !cluster.isRunning(follower),
+      when: (cluster, { follower }) =>
+        cluster.view(follower).replicas.some(({ entries }) => entries.at(-1)?.state === 'torn'),
     },
     {
       text: 'The follower restarts, and reads its log.',
@@ -149,9 +150,9 @@ const STALE_READ: Story = {
       act: (cluster, { leader }) => cluster.apply({ kind: 'type', node: leader, text: 'SET door open' }),
     },
     {
-      text: 'A follower is cut off, and misses your next write: “door” is now “locked”.',
+      text: 'A follower is cut off, and misses your next write, which sets “door” to “locked”.',
       afterMs: 400,
-      when: (cluster) => cluster.prompt.isIdle,
+      when: (cluster) => cluster.prompt.isAcknowledged,
       act: (cluster, { leader, follower }) => {
         cluster.apply({ kind: 'isolate', node: follower });
         cluster.apply({ kind: 'type', node: leader, text: 'SET door locked' });
@@ -160,7 +161,7 @@ const STALE_READ: Story = {
     {
       text: 'You ask that follower for “door”.',
       afterMs: 150,
-      when: (cluster) => cluster.prompt.isIdle,
+      when: (cluster) => cluster.prompt.isAcknowledged,
       act: (cluster, { follower }) => cluster.apply({ kind: 'type', node: follower, text: 'GET door' }),
     },
     {

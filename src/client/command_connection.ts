@@ -95,7 +95,7 @@ export class CommandConnection {
   }
 }
 
-function encodeCommand(parts: CommandParts): Uint8Array {
+export function encodeCommand(parts: CommandParts): Uint8Array {
   const pieces: Uint8Array[] = [utf8(`*${parts.length}\r\n`)];
   for (const part of parts) {
     const bytes = typeof part === 'string' ? utf8(part) : part;

@@ -200,6 +200,24 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     await page.locator('#time').press('ArrowLeft');
     expect((await rest()).link).toContain('/t=3.9/');
     expect(await page.getAttribute('#node-2', 'aria-label')).toMatch(/^node 2, follower in term 1/);
+    for (let repeat = 0; repeat < 3; repeat++) await page.keyboard.down('f');
+    await page.keyboard.up('f');
+    expect((await rest()).link).toBe(`${address}#v1/free/seed=1/t=3.9/3.9,freeze,1`);
+  });
+
+  it('keeps the range of the slider while it is dragged', async () => {
+    await open('v1/free/t=8');
+    const { x, y, width, height } = (await page.locator('#time').boundingBox()) ?? expect.unreachable();
+    await page.mouse.move(x + 0.8 * width, y + height / 2);
+    await page.mouse.down();
+    for (const beyond of [0, 1, 2]) {
+      await page.mouse.move(x + width + beyond, y + height / 2);
+      await page.evaluate(
+        'new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))',
+      );
+    }
+    await page.mouse.up();
+    expect((await rest()).link).toContain('/t=10');
   });
 
   it('says what is wrong with a link, as the command line does', async () => {

@@ -22,6 +22,7 @@ describe('a link of the playground', () => {
   it.each([
     FRAGMENT,
     `#${FRAGMENT}`,
+    `(see http://127.0.0.1:8038/#${FRAGMENT}).`,
     `http://127.0.0.1:8038/#${FRAGMENT}/\r\n`,
   ])('is read from %j', (text) => {
     expect(parseLink(text)).toEqual(LINK);
@@ -29,7 +30,7 @@ describe('a link of the playground', () => {
 
   it('keeps any text and time, and needs no quotes in a shell', () => {
     const texts = fc.string({
-      unit: fc.constantFrom(...'a1 /,=#%+&;$`"\'\\!*().~<>\n\0é😀\ufeff'),
+      unit: fc.constantFrom(...'a1 /,=#%+&;$`"\'\\!*().~_?:<>\n\0é😀\ufeff'),
       minLength: 1,
     });
     fc.assert(

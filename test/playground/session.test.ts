@@ -91,6 +91,13 @@ describe('the guided scenarios', () => {
     expect(session.verdict().failure).toBeNull();
   });
 
+  it.each([
+    'v1/torn-log/t=5.5/4.201,kill,2',
+    'v1/stale-read/t=5.5/4.1,kill,3',
+  ])('do not claim what the visitor has prevented in %s', (link) => {
+    expect(play(link).stepTimesUs).toHaveLength(1);
+  });
+
   // With the bug, this scenario is in browser.test.ts.
   it('refuse the stale read unless the bug is planted', () => {
     const session = play('v1/stale-read');
@@ -148,6 +155,8 @@ describe('typed commands', () => {
       'eval "return 1" 0',
       'MEMBER ADD h:1',
       ' ',
+      'READ STALE GET script',
+      'HELLO 3',
     );
     expect(repliesOf(session)).toEqual([
       'OK',
@@ -156,8 +165,18 @@ describe('typed commands', () => {
       expect.stringContaining('no Lua'),
       expect.stringContaining('Add a member'),
       '(error) there is no command',
+      '(nil)',
+      expect.stringContaining('only RESP2'),
     ]);
     expect(session.verdict().uncheckedKeys).toEqual([]);
+  });
+
+  it('show only the beginning of a long reply', () => {
+    const [, value, , members] = repliesOf(
+      typing('SETRANGE k 2000000 a', 'GET k', 'SADD s a', 'SRANDMEMBER s -5000'),
+    );
+    expect(value).toMatch(/^"(\\x00){999}.*\n\(cut short\)$/);
+    expect(members).toMatch(/^ {2}1\) "a"\n.*\n100\) "a"\n\(cut short\)$/s);
   });
 
   it.each([
@@ -165,6 +184,10 @@ describe('typed commands', () => {
     [['SET k 1', 'INCR k', 'GET k'], ['k']],
     [['SET k 1 PX 1', 'GET k'], ['k']],
     [['SET k 1', 'USE other', 'GET k'], []],
+    [['SET x hello world', 'GTE y', 'LLEN z', 'DROP BUCKET other'], []],
+    [['MULTI', 'GET x', 'DISCARD', 'CONSISTENCY', 'USE default', 'SET x 1', 'GET x'], []],
+    [['SET k 1', 'MULTI', 'SET k 2', 'EXEC', 'GET k'], ['k']],
+    [['SET k 1', 'SET x k', 'APPEND j x', 'RENAME k j', 'GET k'], ['k']],
     [['SET k 1', 'MULTI', 'SET k 2', 'DISCARD', 'GET k'], ['k']],
     [
       ['SET k 1', 'flushall', 'GET k'],

@@ -5,9 +5,10 @@ import type { Action } from '../actions.ts';
 import { COMMAND_CHARACTERS_MAX, SEED_CHARACTERS_MAX, SESSION_US_MAX } from '../limits.ts';
 import { formatLink, type Link, openingOf, parseLink } from '../link.ts';
 import { Player } from '../player.ts';
-import { replayCommand } from '../session.ts';
+import { seconds } from '../seconds.ts';
+import { playCommandLine } from '../session.ts';
 import { OPENING_US, PLANTED_BUG, STORIES, STORY_NAMES } from '../stories.ts';
-import { fill, seconds, setText, typedById } from './elements.ts';
+import { fill, setText, typedById } from './elements.ts';
 import { FAULT_BUTTONS } from './fault_buttons.ts';
 import { drawSidebar } from './sidebar.ts';
 import { Stage } from './stage.ts';
@@ -37,7 +38,7 @@ export class App {
   #isAddressBroken = false;
   readonly #stage = new Stage({
     onPick: (node) => this.#pick(node),
-    onAction: (action) => this.#act(action),
+    onAction: (action) => this.#inject(action),
   });
   readonly #strip = new Strip((us) => this.#seek(us));
   readonly #time = typedById('time', HTMLInputElement);
@@ -79,7 +80,7 @@ export class App {
     } catch (error) {
       this.#open(openingOf('free'));
       this.#player.isPlaying = false;
-      this.#notice = `This is a fresh cluster, since the link cannot be opened: ${toError(error).message}`;
+      this.#notice = `The link cannot be opened, so this is a new cluster. Cause: ${toError(error).message}`;
       this.#isAddressBroken = true;
     }
   }
@@ -121,7 +122,7 @@ export class App {
     });
     byId('show-help').addEventListener('click', () => this.#showHelp());
     this.#copyOnClick('copy-link', (link) => new URL(`#${formatLink(link)}`, location.href).href);
-    this.#copyOnClick('copy-command', replayCommand);
+    this.#copyOnClick('copy-command', playCommandLine);
   }
 
   /** Starts another session. The browser's Back button returns to this one. */
@@ -149,7 +150,7 @@ export class App {
 
   #showHelp(): void {
     this.#player.isPlaying = false;
-    setText(byId('replay'), replayCommand(this.#player.link));
+    setText(byId('replay'), playCommandLine(this.#player.link));
     this.#help.showModal();
   }
 
@@ -157,7 +158,7 @@ export class App {
     for (const { id, offer } of FAULT_BUTTONS) {
       byId(id).addEventListener('click', () => {
         const { action } = offer(this.#player.session.cluster, this.#picked);
-        if (action !== null) this.#act(action);
+        if (action !== null) this.#inject(action);
       });
     }
     byId('play').addEventListener('click', () => {
@@ -187,8 +188,9 @@ export class App {
     if (text.length > COMMAND_CHARACTERS_MAX) {
       this.#notice = `A command has at most ${COMMAND_CHARACTERS_MAX} characters here.`;
     } else if (text !== '') {
-      this.#command.value = '';
       this.#act({ kind: 'type', node: this.#picked, text });
+      if (this.#notice !== null) return;
+      this.#command.value = '';
       // The reply needs time to come.
       this.#player.isPlaying = true;
     }
@@ -206,7 +208,9 @@ export class App {
     const clicks: Record<string, string> = { p: 'play', ',': 'back', '.': 'step', '?': 'show-help' };
     if (target === document.body) clicks[' '] = 'play';
     const id = clicks[key] ?? FAULT_BUTTONS.find((button) => button.key === key)?.id;
-    if (id !== undefined) byId(id).click();
+    // Only stepping repeats while a key is held.
+    if (id !== undefined && event.repeat && key !== ',' && key !== '.') event.preventDefault();
+    else if (id !== undefined) byId(id).click();
     else if (key === '/') this.#command.focus();
     else if (/^\d$/.test(key)) this.#pick(Number(key));
     else return;
@@ -215,6 +219,11 @@ export class App {
 
   #pick(node: number): void {
     if (this.#player.session.cluster.nodes().includes(node)) this.#picked = node;
+  }
+
+  /** During a seek the buttons still show the state of another time, so they do nothing. */
+  #inject(fault: Action): void {
+    if (!this.#player.isSeeking) this.#act(fault);
   }
 
   #act(action: Action): void {
@@ -271,7 +280,8 @@ export class App {
     const { isPlaying, targetUs, reachedUs } = this.#player;
     setText(byId('play'), isPlaying ? '❚❚ Pause' : '▶\ufe0e Play');
     const endUs = (Math.floor(Math.max(reachedUs, targetUs) / SLIDER_US + 0.1) + 1) * SLIDER_US;
-    this.#time.max = String(Math.min(endUs, SESSION_US_MAX) / 1e6);
+    // A slider that grew while it is dragged would run away from the pointer.
+    if (!this.#time.matches(':active')) this.#time.max = String(Math.min(endUs, SESSION_US_MAX) / 1e6);
     this.#time.value = String(targetUs / 1e6);
     this.#time.ariaValueText = seconds(targetUs);
     setText(byId('clock'), seconds(targetUs));

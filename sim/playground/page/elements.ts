@@ -21,7 +21,3 @@ export function typedById<T extends HTMLElement>(id: string, type: new () => T):
   if (!(found instanceof type)) throw new Error(`#${id} is not a ${type.name}`);
   return found;
 }
-
-export function seconds(us: number): string {
-  return `${(us / 1e6).toFixed(3)} s`;
-}

@@ -1,9 +1,10 @@
 /** The column on the right: the checker's verdict, the story's steps, and the events with the visitor's commands. */
 import { byId, element } from '../../report/page/dom.js';
 import { formatLink, openingOf } from '../link.ts';
+import { seconds } from '../seconds.ts';
 import type { Session } from '../session.ts';
 import { STORIES, STORY_NAMES } from '../stories.ts';
-import { fill, seconds, setText, typedById } from './elements.ts';
+import { fill, setText, typedById } from './elements.ts';
 
 const EVENTS_SHOWN = 200;
 const KEYS_SHOWN = 4;
@@ -19,11 +20,14 @@ function drawVerdict(session: Session): void {
   const { failure, operations, uncheckedKeys } = session.verdict();
   byId('verdict').className = failure === null ? 'held' : 'failed';
   const failed = failure?.check === 'linearizability' ? 'a wrong answer' : failure?.check;
-  setText(byId('verdict-title'), failure === null ? '✓ Checker: all is correct' : `✗ Checker: ${failed}`);
+  const isComplete = uncheckedKeys.length === 0;
+  const passed = isComplete ? 'all is correct' : 'the checked keys are correct';
+  setText(byId('verdict-title'), failure === null ? `✓ Checker: ${passed}` : `✗ Checker: ${failed}`);
   const keys =
     uncheckedKeys.slice(0, KEYS_SHOWN).join(', ') + (uncheckedKeys.length > KEYS_SHOWN ? ' …' : '');
-  const except = keys === '' ? '' : ` It follows only GET, SET and DEL, so it no longer checks ${keys}.`;
-  const held = `Raft’s rules hold, and ${operations} reads and writes are linearizable.${except}`;
+  const held = isComplete
+    ? `Raft’s rules hold, and ${operations} reads and writes are linearizable.`
+    : `Raft’s rules hold. Not checked: ${keys}. The checker follows only GET, SET and DEL, and gives up if too many outcomes are unknown.`;
   setText(byId('verdict-text'), failure?.message ?? held);
 }
 
@@ -41,7 +45,8 @@ function drawStory({ story, stepTimesUs, link }: Session): void {
   typedById('bug', HTMLInputElement).checked = link.bug !== null;
   const next = STORY_NAMES.at(STORY_NAMES.indexOf(link.story) + 1);
   const anchor = typedById('next', HTMLAnchorElement);
-  anchor.hidden = next === undefined || done < story.steps.length;
+  // A visitor who interferes may keep the story from ending.
+  anchor.hidden = next === undefined || (done < story.steps.length && link.actions.length === 0);
   if (next === undefined) return;
   setText(anchor, `Next: ${STORIES[next].title} →`);
   anchor.setAttribute('href', `#${formatLink(openingOf(next, link.seed))}`);
