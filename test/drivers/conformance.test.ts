@@ -2,22 +2,30 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { IS_LONG } from '../long.ts';
 import { Agent, selectedAgents } from './support/agent.ts';
-import { readCases } from './support/cases.ts';
+import { type Case, readCases, type Target } from './support/cases.ts';
 import { Stage } from './support/stage.ts';
 
 // Many cases mostly wait, for an expiry or a silent connection.
 vi.setConfig({ maxConcurrency: 16 });
 
 const agents = await selectedAgents();
-const runs = readCases().flatMap((one) => one.on.map((target) => ({ one, target })));
+const cases = readCases();
 const stage = new Stage();
+
+/** Every agent plays every case. Only `test:long` also has each agent play a case both with and without TLS. */
+function targetsOf({ on }: Case, turn: number): readonly Target[] {
+  if (IS_LONG || !on.includes('plain') || !on.includes('tls')) return on;
+  return on.filter((target) => target !== (turn % 2 === 0 ? 'plain' : 'tls'));
+}
 
 describe.skipIf(agents.length === 0)('the agent', () => {
   beforeAll(() => stage.start());
   afterAll(() => stage.stop());
 
-  for (const [name, program] of agents) {
+  for (const [turn, [name, program]] of agents.entries()) {
+    const runs = cases.flatMap((one, at) => targetsOf(one, turn + at).map((target) => ({ one, target })));
     describe(name, () => {
       let agent: Agent;
       beforeAll(() => {
