@@ -64,7 +64,7 @@ const quick: readonly Step[] = [
   simulation(1, QUICK_SEEDS),
 ];
 const rest: readonly Step[] = [
-  vitest('slow tests', ['--project', 'slow']),
+  vitest('slow tests', ['--project', 'slow', '--project', 'slow-shared']),
   vitest('tests of timing', ['--project', 'timed']),
   // About 200 seeds reach every mark.
   simulation(QUICK_SEEDS + 1, MORE_SEEDS, isLong ? ['--require-marks'] : []),

@@ -19,4 +19,8 @@ await bundle({
   entryPoints: { bundled: join(dist, 'src/cli/main.js') },
   outdir: join(dist, 'src/cli'),
   splitting: true,
+  packages: 'bundle',
+  // These cannot be bundled: they load files at run time, or call `require` for Node's modules.
+  external: ['prom-client', 'terminal-kit', 'tar', 'crc-32'],
+  mainFields: ['module', 'main'],
 });

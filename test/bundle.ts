@@ -1,7 +1,4 @@
-/**
- * Bundles programs for the tests. Hundreds of modules take Node half a second to load. Under Vitest they also run slowly,
- * because it turns each use of an import into the call of a getter. Packages stay outside of a bundle.
- */
+/** Bundles programs for the tests, since hundreds of modules take Node half a second to load. Packages stay outside by default. */
 import { readFile } from 'node:fs/promises';
 import { pathToFileURL } from 'node:url';
 import { type BuildOptions, build, type Plugin, transform } from 'esbuild';
@@ -30,7 +27,7 @@ export async function bundle(options: BuildOptions): Promise<void> {
     platform: 'node',
     format: 'esm',
     target: 'node20',
-    plugins: [OWN_URLS],
     ...options,
+    plugins: [OWN_URLS, ...(options.plugins ?? [])],
   });
 }

@@ -208,12 +208,12 @@ export async function eventually<T>(
   attempt: () => Promise<T | null>,
 ): Promise<T> {
   const end = performance.now() + withinMs;
-  for (;;) {
+  // An attempt can cost the nodes more than what it waits for, so attempts get rarer.
+  for (let pauseMs = 20; ; pauseMs = Math.min(1.2 * pauseMs, 100)) {
     const found = await attempt();
     if (found !== null) return found;
     if (performance.now() > end) throw new Error(`not seen within ${withinMs} ms: ${what}`);
-    // This is only the polling interval: correctness does not depend on it.
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
 }
 

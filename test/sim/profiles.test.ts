@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { PROFILES } from '../../sim/world/profiles/all.ts';
 import { encodeScenario, parseScenario } from '../../sim/world/scenario.ts';
 import { recordSeed, runScenario, runSeed } from '../../sim/world/world.ts';
@@ -68,10 +68,15 @@ const SEEDS_MIN = IS_LONG ? 100 : 1;
 const SEEDS_MAX = 80;
 
 describe.each(PROFILES)('the profile $name', ({ name, stormMs, direct }) => {
+  let first: ReturnType<typeof recordSeed>;
+  beforeAll(() => {
+    first = recordSeed(`1/${name}`, 20_000);
+  });
+
   it('passes all checks and reaches its coverage marks', () => {
     const missing = new Set(MARKS[name]);
     for (let seed = 1; seed <= SEEDS_MIN || (missing.size > 0 && seed <= SEEDS_MAX); seed++) {
-      const { failure, marks } = runSeed(`${seed}/${name}`, { stormMs });
+      const { failure, marks } = seed === 1 ? first.result : runSeed(`${seed}/${name}`, { stormMs });
       expect(failure, `seed ${seed}/${name}`).toBeNull();
       for (const mark of marks) missing.delete(mark);
     }
@@ -79,11 +84,10 @@ describe.each(PROFILES)('the profile $name', ({ name, stormMs, direct }) => {
   });
 
   it('can be saved as a scenario and replayed from it', () => {
-    const recorded = recordSeed(`1/${name}`, 20_000);
-    const scenario = parseScenario(encodeScenario(recorded.scenario));
+    const scenario = parseScenario(encodeScenario(first.scenario));
     expect(scenario).toMatchObject({ stormMs, options: { profile: name } });
     // Only a directed run replays event by event: a storm's requests are sent from the scenario.
-    expect(runScenario(scenario)).toMatchObject(direct === undefined ? { failure: null } : recorded.result);
+    expect(runScenario(scenario)).toMatchObject(direct === undefined ? { failure: null } : first.result);
   });
 });
 
