@@ -27,14 +27,14 @@ it('a readdressed cluster keeps all its data and accepts a new node', async () =
   for (const port of running.ports) running.start(port);
   await running.leader();
   running.join(four, two);
-  await votersAre(running, two, '1 2 3 4');
+  for (const port of [one, two, three, four]) await votersAre(running, port, '1 2 3 4');
   const before = await running.connect(two);
   await before.set('a', '1');
   await eventually('the removal of node 1, after the change under way', 40_000, async () => {
     return (await before.command('MEMBER', 'REMOVE', '1')).type === 'integer' ? true : null;
   });
   before.close();
-  await votersAre(running, four, '2 3 4');
+  for (const port of [one, two, three, four]) await votersAre(running, port, '2 3 4');
   const oldCluster = (await running.info(four))?.get('cluster');
 
   const moves = [newTwo, newThree, newFour].map((port) => `127.0.0.1:${port}`).join(', ');

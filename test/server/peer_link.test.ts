@@ -237,6 +237,20 @@ describe('a link whose peer stops', () => {
     expect(pair.acceptors.length).toBe(2);
   });
 
+  it('redials soon if the dial that it hurried fails, as it does while the peer stores a new identity', () => {
+    const pair = new Pair();
+    pair.network.block('node1', 'node2');
+    pair.network.resetConnections('node1', 'node2');
+    pair.run(20_000);
+    pair.network.unblock('node1', 'node2');
+    pair.link.hurry();
+    pair.network.resetConnections('node1', 'node2');
+    pair.run(20);
+    expect(pair.link.isUp).toBe(false);
+    pair.run(150);
+    expect(pair.link.isAnswering).toBe(true);
+  });
+
   it('skips its back-off at most once a second', () => {
     const pair = new Pair();
     for (let n = 0; n < 100; n++) {

@@ -132,7 +132,7 @@ export class PeerLink {
   }
 
   /**
-   * Redials now, because the peer has just connected to this node and so is alive. This skips the back-off and abandons a
+   * Redials now, because the peer has just connected to this node and so is alive. This resets the back-off and abandons a
    * pending dial. It happens at most once a second, or two nodes that admit and then drop each other would loop without
    * pause.
    */
@@ -141,6 +141,8 @@ export class PeerLink {
     if (this.#closed || this.#isUp || nowMs - this.#hurriedAtMs < REDIAL_MAX_MS) return;
     sometimes('a link redials at once because its peer has connected');
     this.#hurriedAtMs = nowMs;
+    // A peer refuses the first connection from a node that it has never met.
+    this.#redialMs = REDIAL_MIN_MS;
     const hanging = this.#connection;
     // Ignore further events of the old connection.
     this.#connection = null;
@@ -290,7 +292,7 @@ export class PeerLink {
     }
   }
 
-  /** Resets the back-off only after admission, so that a peer that closes every connection is not redialled rapidly. */
+  /** Opening a connection does not reset the back-off, or a peer that closes every connection would be redialled rapidly. */
   #onAnswered(): void {
     if (this.#isAnswered) return;
     this.#isAnswered = true;
