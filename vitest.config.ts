@@ -9,7 +9,7 @@ const TIMED = ['test/process/{large_values,limits,long_scripts,operation_counts,
 const SLOW = [
   'test/{process,package,deploy,bench,threads,drivers,jobs}/**/*.test.ts',
   'test/sim/{mutants,model_check}/**/*.test.ts',
-  'test/sim/{commands,memory,comparison,compile,lab/commands}.test.ts',
+  'test/sim/{commands,memory,comparison,compile}.test.ts',
   'test/{embedded/vectors,embedded/database,embedded/idle_space,level/suite,io/tls}.test.ts',
   'test/playground/{browser,build}.test.ts',
 ];
@@ -26,10 +26,11 @@ const SLOW_SHARED = [
   'test/{kinds/collection/limits,kv/long_payloads,lsm/every_operation,redis/scripts,vector/recall}.test.ts',
 ];
 
-/** Quick tests that change modules or globals, or read stack traces. All others share their processes, and use compiled sources. */
+/** Quick tests that change modules or globals, or need the TypeScript sources. All others share their processes, and use compiled sources. */
 const ISOLATED = [
   'test/io/{directory_lock,late_starter,node_clock,node_network,path_sync,platforms}.test.ts',
-  'test/{embedded/fake_timers,exchange/faults,kinds/new_kind,server/vectors,sim/lab/guard}.test.ts',
+  'test/{embedded/fake_timers,exchange/faults,kinds/new_kind,server/vectors}.test.ts',
+  'test/sim/lab/{commands,guard}.test.ts',
 ];
 
 /** A long file that starts last leaves the other core idle. */
