@@ -132,7 +132,8 @@ describe('a node with a slow or hung disk', () => {
     group.timed(client, `MEMBER TRANSFER ${sick}`, 'cannot lead: its disk');
     group.heal(sick);
     for (let ms = 0; group.status(sick).ready !== 'yes' && ms < 5000; ms += 10) group.rig.run(10);
-    group.rig.run(10);
+    // The leader judges the reports of its peers every 50 ms.
+    group.rig.run(60);
     group.timed(client, `MEMBER TRANSFER ${sick}`, OK);
   });
 
