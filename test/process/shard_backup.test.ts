@@ -152,7 +152,10 @@ it('a backup fetches shards from other nodes with its login and TLS, and a resto
   const login = [...tls, '--user', 'admin', '--password-file', authority.file('password', 'secret')];
   const backup = `${old.directory}/backup`;
   expect(await old.run('backup', '--from', at(old.ports[0]), backup, ...tls)).toContain('NOAUTH');
-  expect((await old.info(old.ports[0]))?.get('shards_hosted')).not.toBe('4');
+  // A node deletes a removed replica about an election timeout after the cluster has settled.
+  await eventually('two shards that the first node must fetch', 40_000, async () =>
+    (await old.info(old.ports[0]))?.get('shards_hosted') === '2' ? true : null,
+  );
   expect(await old.run('backup', '--from', at(old.ports[0]), backup, ...login)).toContain(
     'complete with 4 shards',
   );
