@@ -70,6 +70,8 @@ it('damaged tables are repaired from another node, and all reads stay correct me
   const tables = `${running.directory}/node-${harmed}/tables`;
   const client = await running.connect(harmed);
   await Promise.all(Array.from({ length: KEYS }, (_none, n) => client.set(`key${n}`, textFor(n))));
+  // A follower may acknowledge a write before it has applied it. A linearizable read waits for that.
+  await client.get('key0');
   await client.command('FLUSH');
 
   expect(flipBits(tables, 5000)).toBeGreaterThan(50);

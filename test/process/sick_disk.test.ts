@@ -130,12 +130,12 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
     const metrics = await get(leader, '/metrics');
     expect(metrics).toContain('envelopedb_not_ready{reason="disk hung"} 1');
     expect(Number(/^envelopedb_disk_wait_seconds (.*)/m.exec(metrics)?.[1])).toBeGreaterThanOrEqual(3);
-    expect(cluster.log).toContain('disk-hung');
+    await soon(() => expect(cluster.log).toContain('disk-hung'));
     for (const port of followers) expect(await get(port, '/readyz')).toBe('200 ok\n');
 
     heal(leader);
     await soon(async () => expect(await get(leader, '/readyz')).toBe('200 ok\n'));
-    expect(cluster.log).toContain('disk-recovered');
+    await soon(() => expect(cluster.log).toContain('disk-recovered'));
     await soon(async () => {
       await ask(own, 'MEMBER', 'TRANSFER', id);
       expect(await field(leader, 'role')).toBe('leader');
