@@ -22,7 +22,7 @@ export interface AppendTransaction {
   readonly appends: readonly Append[];
   /** What it read before its own appends. */
   readonly reads: { readonly key: string; readonly value: string }[];
-  /** An earlier transaction of the same pipeline that it must follow, if both are done. */
+  /** An earlier transaction of the same pipeline that it must follow if it is done, unless the earlier one has no effect. */
   readonly after?: AppendTransaction | undefined;
 }
 
@@ -123,7 +123,7 @@ function addEdges(graph: Graph, versions: ReadonlyMap<string, readonly AppendTra
       link(one, order[seen], `read ${key} without the write of`);
     }
     if (one.outcome !== 'done') continue;
-    if (one.after?.outcome === 'done') link(one.after, one, 'was pipelined before');
+    link(one.after, one, 'was pipelined before');
     // Once a successor has ended too, the later ones follow through it.
     let coveredUs = Number.POSITIVE_INFINITY;
     for (let at = position + 1; at < byStart.length; at++) {

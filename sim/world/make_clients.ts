@@ -63,6 +63,7 @@ export function makeClients(
         history: world.history,
         script: scriptOf<WorkloadRequest>(id),
         findCommitted: (...write) => invariants.committedIndexOf(...write),
+        onOvertaken: (write) => historyWatch.forbid(write, 'after a later command of its connection'),
         onAcknowledged: (index) => {
           acknowledgedIndex = Math.max(acknowledgedIndex, index);
         },

@@ -46,6 +46,7 @@ export class DiskPolicy {
   #nextHandOverMs = Number.NEGATIVE_INFINITY;
   /** The node whose heartbeat last arrived while this node was saving its vote. It is probably the real leader. */
   #lastHeard: NodeId | null = null;
+  #lastHeardTerm: Term = 0;
 
   constructor(options: ReplicaOptions, parts: DiskPolicyParts) {
     this.#options = options;
@@ -76,8 +77,15 @@ export class DiskPolicy {
     return this.#parts.raft.leader ?? (this.isSick ? this.#lastHeard : null);
   }
 
-  onMessage(from: NodeId, { type }: Message): void {
-    if (type === 'heartbeat' && this.#parts.outbox.isHoldingBack) this.#lastHeard = from;
+  get leaderTerm(): Term {
+    const { raft } = this.#parts;
+    return raft.leader === null && this.leader !== null ? this.#lastHeardTerm : raft.term;
+  }
+
+  onMessage(from: NodeId, { type, term }: Message): void {
+    if (type !== 'heartbeat' || !this.#parts.outbox.isHoldingBack) return;
+    this.#lastHeard = from;
+    this.#lastHeardTerm = term;
   }
 
   /** Call at the start of a turn, before Raft checks its timers. */

@@ -189,6 +189,11 @@ export class Replica {
     return this.#disks.leader;
   }
 
+  /** The term in which `leader` leads. */
+  get leaderTerm(): Term {
+    return this.#disks.leaderTerm;
+  }
+
   get isLeader(): boolean {
     return this.#raft.role === 'leader';
   }

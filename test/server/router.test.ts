@@ -58,6 +58,7 @@ class Bench {
       get isLeader() {
         return bench.leader === 1;
       },
+      leaderTerm: 1,
       isAlone: false,
       get servesReads() {
         return bench.here !== null;

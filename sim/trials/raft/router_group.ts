@@ -16,6 +16,8 @@ import '../../../src/kinds/index.ts';
 const REFUSED = errorResult('unavailable', 'this node does not lead');
 const ROTTEN = errorResult('corruption', 'a table of this node is damaged');
 const OPEN = errorResult('unknown', 'not decided in time');
+/** Stands for the id of a fence, which no client has sent. */
+const FENCE_ID = 0;
 
 /** A client's identity. A client has one batch ("run") of requests in flight at a time. */
 export type Client = object;
@@ -37,6 +39,7 @@ interface FakeNode {
   /** The pending actions for its accepted requests, oldest first. */
   readonly pending: Set<() => void>;
   believed: number | null;
+  believedTerm: number;
   taken: AcceptedRequest[];
 }
 
@@ -56,6 +59,9 @@ export class FakeRaftGroup {
   /** The number of executed writes. */
   #revision = 0;
   #leader: number | null = null;
+  #term = 0;
+  /** Whether a write of unknown outcome may take effect after later ones, because some node is too old for fences. */
+  allowsLateWrites = false;
 
   constructor(
     nodes: number,
@@ -69,7 +75,12 @@ export class FakeRaftGroup {
     this.#rotPermille = random.fork('rot').pick([0, 0, 100]);
     this.#scheduler = scheduler;
     this.#delayUsMax = delayUsMax;
-    this.#nodes = Array.from({ length: nodes }, () => ({ pending: new Set(), believed: null, taken: [] }));
+    this.#nodes = Array.from({ length: nodes }, () => ({
+      pending: new Set(),
+      believed: null,
+      believedTerm: 0,
+      taken: [],
+    }));
   }
 
   onAsked(id: number, node: number, client: Client, isWrite: boolean): void {
@@ -138,12 +149,13 @@ export class FakeRaftGroup {
   settle(): void {
     this.#depose();
     this.#leader = 1;
-    for (const node of this.#nodes) node.believed = 1;
+    for (let id = 1; id <= this.#nodes.length; id++) this.learn(id);
   }
 
   /** Tells the node who the leader is. */
   learn(id: number): void {
     this.#nodes[id - 1].believed = this.#leader;
+    this.#nodes[id - 1].believedTerm = this.#term;
   }
 
   replicaOf(id: number): RoutedReplica {
@@ -154,6 +166,9 @@ export class FakeRaftGroup {
       },
       get leader() {
         return node.believed;
+      },
+      get leaderTerm() {
+        return node.believedTerm;
       },
       servesReads: false,
       isAlone: false,
@@ -201,13 +216,13 @@ export class FakeRaftGroup {
 
   #take(id: number, request: Request, done: (result: Result) => void): void {
     const node = this.#nodes[id - 1];
-    if (node.believed !== id || request.type !== 'append') {
+    if (node.believed !== id) {
       done(REFUSED);
       return;
     }
     const afterUs = 1 + this.#random.below(2 * this.#delayUsMax);
-    const taken = { id: Number(fromUtf8(request.value)), done };
-    const isReal = this.#leader === id;
+    const taken = { id: request.type === 'append' ? Number(fromUtf8(request.value)) : FENCE_ID, done };
+    const isReal = this.#leader === id && node.believedTerm === this.#term;
     if (isReal) node.taken.push(taken);
     this.#later(node, afterUs, () => {
       // A request that a deposed leader accepted has no effect.
@@ -226,6 +241,7 @@ export class FakeRaftGroup {
   }
 
   #depose(): void {
+    this.#term++;
     if (this.#leader === null) return;
     const node = this.#nodes[this.#leader - 1];
     const { taken } = node;
@@ -242,15 +258,17 @@ export class FakeRaftGroup {
   }
 
   #execute(id: number): void {
+    if (id === FENCE_ID) return;
     const asked = this.#of(id);
     if (asked.isExecuted) throw new Error(`write ${id} is executed twice`);
     if (asked.answer === 'refused') throw new Error(`write ${id} was refused, and is executed`);
     asked.isExecuted = true;
     this.#revision++;
     const before = this.#lastOfClient.get(asked.client) ?? 0;
-    // A write whose outcome was reported as unknown may take effect late.
-    if (before > id && asked.answer !== 'open')
-      throw new Error(`write ${id} is executed behind ${before}, which was asked later`);
+    const lastRead = this.#seenByClient.get(asked.client)?.at(-1)?.id ?? 0;
+    const later = Math.max(before, lastRead);
+    if (later > id && !(asked.answer === 'open' && this.allowsLateWrites))
+      throw new Error(`write ${id} is executed after request ${later}, which its client sent later`);
     this.#lastOfClient.set(asked.client, id);
   }
 

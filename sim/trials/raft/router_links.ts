@@ -1,6 +1,6 @@
 /**
  * The connections of the router trial. Each node sends over its own connection to each peer. A broken connection loses its
- * frames in flight, and the sender notices at once.
+ * frames in flight or delivers them much later, and the sender notices at once.
  *
  * A node that shuts down gracefully stops reading, and tells each sender the last request that it read. Frames sent before
  * that goodbye arrives are lost, but the node's own frames still arrive. An answer returns over its request's connection. If
@@ -36,6 +36,8 @@ class Line {
   isWhole = true;
   /** Whether the connection has broken. Until then answers arrive, even if the receiver has stopped reading. */
   isBroken = false;
+  /** How much later the frames arrive that were in flight when it broke. 0 if they are lost. */
+  lateUs = 0;
   /** The arrival time of the last answer. */
   backUs = 0;
 }
@@ -49,6 +51,8 @@ interface Route {
 }
 
 const NOBODY: Answer = () => {};
+const LATE_PERMILLE = 500;
+const LATE_US_MAX = 500_000;
 
 export class RouterLinks {
   readonly #options: RouterLinksOptions;
@@ -66,11 +70,14 @@ export class RouterLinks {
     const { line } = route;
     if (line.isWhole && !isRunning(to)) return false;
     route.lastUs = Math.max(route.lastUs, scheduler.nowUs) + this.#delayUs();
-    scheduler.at(route.lastUs, () => {
-      if (!line.isWhole) return;
+    const deliver = (): void => {
       if (isQuestion(frame) && !line.requests.note(frame.group, frame.id))
         throw new Error(`node ${from} sends request ${frame.id} behind one of a higher id`);
       this.#options.onFrame(from, to, frame, (response) => this.#answer(line, to, from, response));
+    };
+    scheduler.at(route.lastUs, () => {
+      if (line.isWhole) deliver();
+      else if (line.lateUs > 0) scheduler.after(line.lateUs, deliver);
     });
     return true;
   }
@@ -89,8 +96,9 @@ export class RouterLinks {
 
   /** The connection from one node to another breaks. */
   break(from: number, to: number): void {
-    const { scheduler, onDown } = this.#options;
+    const { scheduler, random, onDown } = this.#options;
     const line = this.#renew(from, to);
+    if (line.isWhole && random.chance(LATE_PERMILLE)) line.lateUs = random.between(1, LATE_US_MAX);
     line.isWhole = false;
     line.isBroken = true;
     scheduler.after(1, () => onDown(from, to, null));

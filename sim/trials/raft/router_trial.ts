@@ -3,7 +3,7 @@
  * connections break, and nodes restart within milliseconds while answers to them are still in flight.
  *
  * Each answer must belong to its request. An acknowledged write takes effect exactly once, a refused write never does, and a
- * client's writes keep their order. A client's reads never go back in time. If all stops are graceful, no write may end with
+ * client's writes keep their order, also those of unknown outcome. A client's reads never go back in time. If all stops are graceful, no write may end with
  * an unknown outcome.
  */
 
@@ -14,7 +14,9 @@ import type { Result } from '../../../src/kv/result.ts';
 import type { Run } from '../../../src/kv/run.ts';
 import { PEER_REVISION } from '../../../src/server/peers/peer_protocol.ts';
 import { Router } from '../../../src/server/routing/router.ts';
+import { type Done, isUnknown } from '../../../src/server/routing/router_job.ts';
 import { isQuestion, isResponse } from '../../../src/server/routing/run_frames.ts';
+import { WriteOrder } from '../../../src/server/routing/write_order.ts';
 import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -54,6 +56,7 @@ const KNOWN_PERMILLE = 700;
 /** A client connection. Like a real one, it has one batch of requests in flight at a time. */
 interface Connection {
   isAsking: boolean;
+  readonly order: WriteOrder;
 }
 
 interface RouterNode {
@@ -141,6 +144,7 @@ class RouterTrial {
       this.#delayUsMax,
       this.#isOrderly ? 1000 : KNOWN_PERMILLE,
     );
+    this.#group.allowsLateWrites = this.#earlier !== 0;
     this.#nodes = Array.from({ length: NODES }, (_none, at) => this.#makeNode(at + 1));
     this.#links = new RouterLinks({
       nodes: NODES,
@@ -205,7 +209,10 @@ class RouterTrial {
       this.#group.learn(id);
       this.#run(id, (router) => router.onLeaderChange());
     });
-    node.connections = Array.from({ length: CONNECTIONS }, () => ({ isAsking: false }));
+    node.connections = Array.from({ length: CONNECTIONS }, () => ({
+      isAsking: false,
+      order: new WriteOrder(),
+    }));
   }
 
   #stir(): void {
@@ -317,16 +324,18 @@ class RouterTrial {
   }
 
   #route(node: RouterNode, connection: Connection, run: Run, ids: readonly number[]): void {
-    this.#run(node.id, (router) =>
-      router.route(run, (results) => {
+    this.#run(node.id, (router) => {
+      const done: Done = (results) => {
+        if (results.some(isUnknown)) connection.order.onUnknown([router]);
         if (results.length === 0 || results.length > run.length)
           throw new Error(`${run.length} requests get ${results.length} answers`);
         this.#open -= results.length;
         for (const [at, result] of results.entries()) this.#judge(ids[at], isWrite(run[0]), result);
         if (results.length === run.length) connection.isAsking = false;
         else this.#route(node, connection, run.slice(results.length), ids.slice(results.length));
-      }),
-    );
+      };
+      connection.order.route(router, run, done, null);
+    });
   }
 
   #judge(id: number, isWrite: boolean, result: Result): void {

@@ -1,7 +1,7 @@
 /**
  * Compares replies to writes with the committed log. An acknowledged write is already committed, the writes of a connection
- * commit in order, and a refused write never commits. The linearizability check finds violations of this only if a client
- * reads at the right moment.
+ * commit in order, and a refused write never commits. A write of unknown outcome commits before its connection's next
+ * command, or never. The linearizability check finds violations of this only if a client reads at the right moment.
  */
 import type { Operation } from '../../check/history.ts';
 import { bucketName } from '../clients/workload.ts';
@@ -39,10 +39,15 @@ function findEntry<T>(
 /** Checks the acknowledged writes of one connection. */
 export class AcknowledgedWrites {
   readonly #find: FindCommitted;
+  readonly #onOvertaken: (write: Operation) => void;
   #lastIndex = 0;
+  /** The writes that were answered `unknown outcome` since the last command that succeeded. */
+  readonly #unknown: Operation[] = [];
 
-  constructor(find: FindCommitted) {
+  /** @param onOvertaken Called for a write of unknown outcome that must never commit, since a later command has succeeded. */
+  constructor(find: FindCommitted, onOvertaken: (write: Operation) => void = () => {}) {
     this.#find = find;
+    this.#onOvertaken = onOvertaken;
   }
 
   /** The log index of the last write acknowledged on this connection. */
@@ -50,8 +55,17 @@ export class AcknowledgedWrites {
     return this.#lastIndex;
   }
 
-  /** Records an acknowledged write. Returns the violation, or null. */
+  addUnknown(write: Operation): void {
+    this.#unknown.push(write);
+  }
+
+  /** Records a command that has succeeded. Returns the violation, or null. */
   add(operation: Operation): string | null {
+    for (const write of this.#unknown.splice(0)) {
+      const index = findWrite(write, this.#find);
+      if (index === null) this.#onOvertaken(write);
+      else this.#lastIndex = Math.max(this.#lastIndex, index);
+    }
     if (valueOfWrite(operation) === null) return null;
     const index = findEntry(operation, this.#find);
     const what = `${operation.kind} ${operation.key} ${valueOfWrite(operation)?.slice(0, 20)}`;

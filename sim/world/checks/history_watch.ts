@@ -37,6 +37,9 @@ interface PendingExpiry {
   readonly write: Operation;
 }
 
+/** A write that must never commit. `when` completes the message if it does. */
+type ForbiddenWrite = Readonly<Record<'bucket' | 'key' | 'value' | 'when', string>>;
+
 const LOOK_EVERY_US = 500_000;
 /** A request abandoned this long ago can no longer be in flight. */
 const LOST_AFTER_US = 40_000_000;
@@ -61,7 +64,7 @@ export class HistoryWatch {
   readonly #vanishing = new Map<number, PendingExpiry>();
   /** Refused writes, kept for a while to check that they are not committed. */
   #refused: { readonly operation: Operation; readonly atUs: number }[] = [];
-  readonly #gone: { readonly bucket: string; readonly key: string; readonly value: string }[] = [];
+  readonly #forbidden: ForbiddenWrite[] = [];
   #failed: StreamVerdict | null = null;
   #wronglyCommitted: string | null = null;
   readonly #expiring = new ExpiringWrites();
@@ -159,12 +162,17 @@ export class HistoryWatch {
     return this.#stream.finishPiece();
   }
 
-  /** Describes a write that took effect although it was refused or assumed lost, or returns null. */
+  /** Fails the run at its end if the write commits. */
+  forbid(write: Operation, when: string): void {
+    findWrite(write, (bucket, key, value) => this.#forbidden.push({ bucket, key, value, when }));
+  }
+
+  /** Describes a write that took effect although it was refused or forbidden, or returns null. */
   findReturned(): string | null {
     if (this.#wronglyCommitted !== null) return this.#wronglyCommitted;
-    for (const { bucket, key, value } of this.#gone) {
+    for (const { bucket, key, value, when } of this.#forbidden) {
       if (this.#invariants.committedIndexOf(bucket, key, value) !== null)
-        return `${bucket}/${key} ${value} was committed long after its client abandoned it`;
+        return `${bucket}/${key} ${value} was committed ${when}`;
     }
     return null;
   }
@@ -204,7 +212,7 @@ export class HistoryWatch {
       else if (nowUs - givenUpUs < LOST_AFTER_US || this.#mayYetCommit(operation)) continue;
       else {
         this.#stream.discard(openCall(operation));
-        findWrite(operation, (bucket, key, value) => this.#gone.push({ bucket, key, value }));
+        this.forbid(operation, 'long after its client abandoned it');
         this.#history.forget(operation.id);
       }
       this.#open.delete(operation);

@@ -55,6 +55,8 @@ export interface SimClientOptions {
   readonly findCommitted: FindCommitted;
   /** Called with the log index of each acknowledged write. */
   readonly onAcknowledged: (index: number) => void;
+  /** See `AcknowledgedWrites`. */
+  readonly onOvertaken: (write: Operation) => void;
   /** Called for a reply that no correct server gives. */
   readonly onWrongAnswer: (what: string) => void;
 }
@@ -106,7 +108,7 @@ export class SimClient {
     this.#options = options;
     const { random, workload, id } = options;
     this.#dialect = random.fork('dialect').chance(workload.respPermille) ? 'resp' : 'text';
-    this.#acknowledged = new AcknowledgedWrites(options.findCommitted);
+    this.#acknowledged = new AcknowledgedWrites(options.findCommitted, options.onOvertaken);
     const hasSession = random.fork('session').chance(workload.sessionPermille);
     this.#session = hasSession ? new ClientSession(workload.sessionIdleMs) : null;
     this.#source = new RequestSource(id, workload, random.fork('requests'));
@@ -134,7 +136,7 @@ export class SimClient {
     const { network, random, addresses } = this.#options;
     this.#reader = new ReplyReader();
     this.#bucket = 0;
-    this.#acknowledged = new AcknowledgedWrites(this.#options.findCommitted);
+    this.#acknowledged = new AcknowledgedWrites(this.#options.findCommitted, this.#options.onOvertaken);
     this.#isOpen = false;
     this.#isTurnedAway = false;
     this.#node = node === 0 ? random.between(1, addresses.length) : node;
@@ -433,6 +435,7 @@ export class SimClient {
     if (isNotExecuted && (once === null || once.attempts === 1)) {
       history.fail(operation);
     } else if (isNotExecuted || isUnknown(text)) {
+      if (once === null) this.#acknowledged.addUnknown(operation);
       if (once === null || isGone) history.unknown(operation);
       else this.#session?.keep(once);
     } else if (this.#options.mayBeDamaged() && isAboutADisk(text)) {

@@ -3,12 +3,11 @@
 import type { Rights } from '../../access/rights.ts';
 import { DEFAULT_USER } from '../../access/user.ts';
 import type { Connection } from '../../io/network.ts';
-import type { ReadTerms } from '../../kv/request.ts';
+import type { ReadTerms, Request } from '../../kv/request.ts';
 import type { Run } from '../../kv/run.ts';
 import type { CommandParser } from '../../protocol/client_codec.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { HostedGroup } from '../hosted_group.ts';
-import { FIRST_GROUP } from '../node_options.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
 import type { Done, Requester } from '../routing/router_job.ts';
 import { ShardPipeline } from '../shards/shard_pipeline.ts';
@@ -30,7 +29,6 @@ export class ClientState<Parser extends Input = Input> {
   readonly connection: Connection;
   readonly parser: Parser;
   readonly wait: LeaderWait;
-  /** Routes the connection's runs while it addresses the first group. */
   readonly #pipeline: ShardPipeline;
   /** When the client connected, on the monotonic clock. */
   readonly connectedAtMs: number;
@@ -90,8 +88,13 @@ export class ClientState<Parser extends Input = Input> {
 
   /** Like `Router.route`, in the group that the connection addresses or its shards. One run at a time. */
   route(run: Run, done: Done, requester: Requester = this.wait): void {
-    if (this.group.group === FIRST_GROUP) this.#pipeline.route(run, done, requester);
-    else this.group.router.route(run, done, 'nearest', requester);
+    this.#pipeline.group = this.group;
+    this.#pipeline.route(run, done, requester);
+  }
+
+  /** See `ShardPipeline.onUnknown`. For a write that did not go through `route`. */
+  onUnknown(write: Request): void {
+    this.#pipeline.onUnknown(write);
   }
 
   /** @param login Null logs the client out. */

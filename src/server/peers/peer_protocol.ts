@@ -35,6 +35,7 @@ export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03
  * - 9: the lanes of drivers' sessions
  * - 10: COPY and MEMORY USAGE that read a collection's members, and VPROJECT
  * - 11: hashes, lists, sets, sorted sets, streams, bit commands and pub/sub
+ * - 12: fences, numbered pub/sub messages, and more requests
  */
 export const PEER_REVISION = 12;
 
@@ -82,6 +83,9 @@ export interface Hello {
 /** An encoded message, request or result. */
 type Fields = readonly unknown[];
 
+/** Run ids, both ends included. */
+export type IdRange = readonly [first: number, last: number];
+
 export type PeerFrame =
   | Hello
   | { readonly kind: 'raft'; readonly group: number; readonly message: Fields }
@@ -93,6 +97,10 @@ export type PeerFrame =
       readonly group: number;
       readonly id: number;
       readonly requests: readonly Fields[];
+      /** The only term in which its writes may be proposed; see `late_runs.ts`. */
+      readonly term?: number | undefined;
+      /** In a fence: the runs that the sender has given up. */
+      readonly abandoned?: IdRange | undefined;
     }
   | {
       readonly kind: 'outcome';
@@ -173,7 +181,14 @@ export function decodePeerFrame(body: Uint8Array): PeerFrame {
       return { kind: 'snapshot', group: unsigned(a), message: array(b) };
     case FrameKind.Run:
       if (array(c).length === 0) throw malformed('a run is empty');
-      return { kind: 'run', group: unsigned(a), id: unsigned(b), requests: array(c).map(array) };
+      return {
+        kind: 'run',
+        group: unsigned(a),
+        id: unsigned(b),
+        requests: array(c).map(array),
+        term: d === undefined ? undefined : unsigned(d),
+        abandoned: e === undefined ? undefined : [unsigned(e), unsigned(f)],
+      };
     case FrameKind.Outcome: {
       const [results, refusal] = [array(c).map(array), d === null ? null : array(d)];
       return { kind: 'outcome', group: unsigned(a), id: unsigned(b), results, refusal, isLast: e === true };
@@ -215,8 +230,12 @@ function fieldsOf(frame: PeerFrame): unknown[] {
       return [FrameKind.Response, frame.group, frame.id, frame.result];
     case 'snapshot':
       return [FrameKind.Snapshot, frame.group, frame.message];
-    case 'run':
-      return [FrameKind.Run, frame.group, frame.id, frame.requests];
+    case 'run': {
+      const { group, id, requests, term, abandoned } = frame;
+      if (term === undefined) return [FrameKind.Run, group, id, requests];
+      if (abandoned === undefined) return [FrameKind.Run, group, id, requests, term];
+      return [FrameKind.Run, group, id, requests, term, ...abandoned];
+    }
     case 'outcome':
       return [FrameKind.Outcome, frame.group, frame.id, frame.results, frame.refusal, frame.isLast];
     case 'pubsub':

@@ -2,12 +2,14 @@
  * The runs that this node has forwarded to a leader, until they are answered, returned or lost.
  *
  * A forwarded write is never sent again unless it certainly did not execute: the leader refused it, or shut down and reported
- * that it had not read it. Otherwise its result is `unknown`. Reads may always be sent again.
+ * that it had not read it. Otherwise its result is `unknown`, and the next fence tells the leader to refuse it if it has not
+ * proposed it yet (`late_runs.ts`). Reads may always be sent again.
  */
 import { sometimes } from '../../base/rare.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import type { Run, RunOutcome } from '../../kv/run.ts';
 import type { NodeId } from '../../raft/message.ts';
+import type { IdRange } from '../peers/peer_protocol.ts';
 import { isWriting, type Job, LOST } from './router_job.ts';
 import type { RouterOptions } from './router_options.ts';
 import { outcomeOf, type Response, RUNS_REVISION, requestFrame, runFrame } from './run_frames.ts';
@@ -37,11 +39,15 @@ export class ForwardedRuns {
   readonly #jobs = new Map<number, Job>();
   /** Starts at a random number below 2^52, so that a response from before a restart cannot match a new run. */
   #nextId: number;
+  readonly #firstId: number;
+  /** The ids up to the last run that was given up without a response. */
+  #abandoned: IdRange | undefined;
 
   constructor(options: RouterOptions, events: ForwardEvents) {
     this.#options = options;
     this.#events = events;
     this.#nextId = options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
+    this.#firstId = this.#nextId;
   }
 
   get size(): number {
@@ -53,10 +59,13 @@ export class ForwardedRuns {
    * @param run The prefix of the job's run that the leader understands.
    */
   send(job: Job, run: Run, leader: NodeId): boolean {
-    const { send, revisionOf, group } = this.#options;
+    const { send, revisionOf, group, replica } = this.#options;
     const id = this.#nextId++;
     const isWhole = revisionOf(leader) >= RUNS_REVISION;
-    if (!send(leader, isWhole ? runFrame(group, id, run) : requestFrame(group, id, run))) return false;
+    const term = isWriting(job) ? replica.leaderTerm : undefined;
+    const abandoned = run[0].type === 'tick' ? this.#abandoned : undefined;
+    const frame = isWhole ? runFrame(group, id, run, term, abandoned) : requestFrame(group, id, run);
+    if (!send(leader, frame)) return false;
     job.peer = leader;
     job.isCutOff = false;
     job.peerDeadlineMs = job.answerDeadlineMs;
@@ -126,6 +135,7 @@ export class ForwardedRuns {
       const hasNoLeader = isStranded(job);
       if (job.peerDeadlineMs > nowMs && !hasNoLeader) continue;
       this.#jobs.delete(id);
+      this.#abandoned = [this.#firstId, Math.max(id, this.#abandoned?.[1] ?? id)];
       const isLost = hasNoLeader || job.peerDeadlineMs < job.answerDeadlineMs;
       if (isLost) sometimes('a write is lost with its leader');
       this.#events.onLost(job, isLost ? LOST : LATE);

@@ -11,7 +11,7 @@
  *
  * Clients time out and retry, so a run that starts late could take effect twice. The wait for a leader therefore counts from
  * the requester's start time, and a run whose requester has given up never starts. A write that is already proposed or
- * forwarded gets the same wait, and then the result `unknown`.
+ * forwarded gets the same wait, and then the result `unknown`. `write_order.ts` keeps later commands from overtaking it.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -29,7 +29,7 @@ import {
   type Done,
   isStaleRead,
   isWriting,
-  type Job,
+  Job,
   LOST,
   NO_LEADER,
   prefixUnderstoodBy,
@@ -123,21 +123,10 @@ export class Router {
   ): void {
     const { clock, timeouts } = this.#options;
     const nowMs = clock.monotonicMs();
-    this.#dispatch({
-      run,
-      results: [],
-      done,
-      requester,
-      leaderDeadlineMs: (sinceMs ?? nowMs) + timeouts.noLeaderMs,
-      answerDeadlineMs: nowMs + timeouts.answerMs,
-      peerDeadlineMs: 0,
-      peer: null,
-      sent: 0,
-      isCutOff: false,
-      isForLeader: reader === 'leader',
-      damage: null,
-      refusal: NO_LEADER,
-    });
+    const leaderDeadlineMs = (sinceMs ?? nowMs) + timeouts.noLeaderMs;
+    const job = new Job(run, done, requester, leaderDeadlineMs, nowMs + timeouts.answerMs);
+    job.isForLeader = reader === 'leader';
+    this.#dispatch(job);
   }
 
   onLeaderChange(): void {
@@ -173,7 +162,7 @@ export class Router {
       for (const response of responsesTo(frame, outcome)) answer(response);
     };
     if (this.#stopped || this.#draining) done({ results: [], refusal: STOPPING });
-    else this.#local.executeForPeer(run, done);
+    else this.#local.executeForPeer(frame, run, done);
   }
 
   /** @throws EnvelopeError `FORMAT` */
@@ -218,7 +207,7 @@ export class Router {
       replica.isLeader ||
       (!isWriting(job) && !job.isForLeader && (isStaleRead(first) || replica.servesReads));
     if (this.#stopped) this.#wait(job);
-    else if (job.requester?.hasGivenUp === true && !isStaleRead(first)) {
+    else if (job.hasGivenUp && !isStaleRead(first)) {
       sometimes('a run is dropped since its client has given up');
       this.#end(job);
     } else if (isForThisNode) this.#executeHere(job);
@@ -232,7 +221,7 @@ export class Router {
       // If the write is no longer in `#proposed`, it has timed out and was already answered with `unknown`.
       if (!isProposal || this.#proposed.delete(job)) this.#onOutcome(job, outcome);
     };
-    this.#local.execute(job.run, done, job.requester);
+    this.#local.execute(job.run, done, job);
   }
 
   /** Returns false if the job was neither sent nor answered. */
@@ -348,6 +337,7 @@ export class Router {
       if (!this.#isStranded(job, nowMs)) continue;
       sometimes('a proposed write is given up for lack of a leader');
       this.#proposed.delete(job);
+      job.isAbandoned = true;
       this.#finish(job, unknownResults(job.run, LOST));
     }
     this.#forwarded.expire(nowMs, (job) => this.#isStranded(job, nowMs));

@@ -3,7 +3,7 @@
 import { isWrite, revisionNeeded } from '../../kv/operation.ts';
 import type { Request } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
-import type { Run } from '../../kv/run.ts';
+import type { Caller, Run } from '../../kv/run.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { PEER_REVISION } from '../peers/peer_protocol.ts';
 
@@ -24,31 +24,55 @@ export interface Requester {
 
 export type Done = (results: readonly Result[]) => void;
 
-export interface Job {
+export class Job implements Caller {
   /** The requests to execute. It may be cut to the prefix that a leader understands. */
   run: Run;
   /** The results received so far, for the first requests of the batch. */
-  readonly results: Result[];
+  readonly results: Result[] = [];
   readonly done: Done;
-  readonly requester: Requester | null;
+  readonly #requester: Requester | null;
   /** A leader must accept the run by this time. */
   readonly leaderDeadlineMs: number;
   /** The results must arrive by this time. */
   readonly answerDeadlineMs: number;
   /** The deadline for `peer`'s response. It moves earlier when that peer is deposed or disconnected. */
-  peerDeadlineMs: number;
+  peerDeadlineMs = 0;
   /** The peer that the job's requests were forwarded to. Null while they wait or execute on this node. */
-  peer: NodeId | null;
+  peer: NodeId | null = null;
   /** Number of requests sent to that peer. */
-  sent: number;
+  sent = 0;
   /** The connection that carried the run has ended. The response may still arrive on another one. */
-  isCutOff: boolean;
+  isCutOff = false;
   /** Send these reads to the leader. It may know more than this node, for example that a key has expired. */
-  isForLeader: boolean;
+  isForLeader = false;
+  /** The job was answered `unknown` while this node's replica still had it. */
+  isAbandoned = false;
   /** The corruption error that the first read hit. It is the result unless a retry succeeds in time. */
-  damage: Result | null;
+  damage: Result | null = null;
   /** The result if no node accepts the run in time. */
-  refusal: Result;
+  refusal = NO_LEADER;
+
+  constructor(
+    run: Run,
+    done: Done,
+    requester: Requester | null,
+    leaderDeadlineMs: number,
+    answerDeadlineMs: number,
+  ) {
+    this.run = run;
+    this.done = done;
+    this.#requester = requester;
+    this.leaderDeadlineMs = leaderDeadlineMs;
+    this.answerDeadlineMs = answerDeadlineMs;
+  }
+
+  get hasGivenUp(): boolean {
+    return this.isAbandoned || this.#requester?.hasGivenUp === true;
+  }
+}
+
+export function isUnknown(result: Result): boolean {
+  return result.type === 'error' && result.code === 'unknown';
 }
 
 /** Returns the batch's requests up to the first one that a node of this protocol revision does not understand. */

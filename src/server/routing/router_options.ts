@@ -7,7 +7,10 @@ import type { Replica } from '../../replica/replica.ts';
 import type { PeerFrame } from '../peers/peer_protocol.ts';
 import type { OutdatedMember } from './run_frames.ts';
 
-export type RoutedReplica = Pick<Replica, 'isLeader' | 'isAlone' | 'leader' | 'servesReads' | 'execute'>;
+export type RoutedReplica = Pick<
+  Replica,
+  'isLeader' | 'isAlone' | 'leader' | 'leaderTerm' | 'servesReads' | 'execute'
+>;
 
 export interface RouterOptions {
   readonly group: GroupId;

@@ -11,8 +11,8 @@ import { decodeRequest, encodeRequest } from '../../kv/request_codec.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { decodeResult, encodeResult } from '../../kv/result_codec.ts';
 import { type Run, type RunOutcome, singleRequestOutcome, valueBytes } from '../../kv/run.ts';
-import type { GroupId } from '../../log/entry.ts';
-import type { PeerFrame } from '../peers/peer_protocol.ts';
+import type { GroupId, Term } from '../../log/entry.ts';
+import type { IdRange, PeerFrame } from '../peers/peer_protocol.ts';
 
 /** The first protocol revision in which one frame can carry several requests. */
 export const RUNS_REVISION = 3;
@@ -51,8 +51,8 @@ export function isResponse(frame: PeerFrame): frame is Response {
   return frame.kind === 'response' || frame.kind === 'outcome';
 }
 
-export function runFrame(group: GroupId, id: number, run: Run): PeerFrame {
-  return { kind: 'run', group, id, requests: run.map(encodeRequest) };
+export function runFrame(group: GroupId, id: number, run: Run, term?: Term, abandoned?: IdRange): PeerFrame {
+  return { kind: 'run', group, id, requests: run.map(encodeRequest), term, abandoned };
 }
 
 /** Encodes only the first request, for a peer too old to accept several in one frame (see `RUNS_REVISION`). */

@@ -28,6 +28,7 @@ import type { FrontDoor } from '../front/front_door.ts';
 import { isFailure, LeaderWait } from '../front/leader_wait.ts';
 import { TASKS } from '../handlers/handlers.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
+import { isUnknown } from '../routing/router_job.ts';
 import { bytesOfCommand, type CommandClass, isBlocking } from './command_class.ts';
 import { CommandReader } from './command_reader.ts';
 import { Conversation, isRequest } from './conversation.ts';
@@ -335,6 +336,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       refusal: () => (client.rights?.check(command, client.parser.used) === null ? null : RIGHTS_CHANGED),
       done: (result, attemptMs) => {
         this.#startedAtMs = attemptMs;
+        if (isUnknown(result)) client.onUnknown(request);
         this.#onUnblocked(result);
       },
     });

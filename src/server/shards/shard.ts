@@ -2,7 +2,7 @@
 import type { Caller, Run, RunDone } from '../../kv/run.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
 import { isShard, type ShardState } from '../../kv/shard/shard_state.ts';
-import type { GroupId } from '../../log/entry.ts';
+import type { GroupId, Term } from '../../log/entry.ts';
 import { isVoter } from '../../raft/configuration.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { NOT_LEADER } from '../../replica/refusal.ts';
@@ -75,6 +75,14 @@ export class Shard implements RoutedReplica {
     const isReported = report !== null && report.state !== 'retired' && peers.isUp(report.leader);
     if (isReported && report.term > (replica?.raft.term ?? 0)) return report.leader;
     return replica?.leader ?? (isReported && !this.isCurrent ? report.leader : null);
+  }
+
+  get leaderTerm(): Term {
+    const replica = this.#hosted?.replica;
+    if (replica?.isLeader === true) return replica.leaderTerm;
+    const { leader, report } = this;
+    const reported = report?.leader === leader ? report.term : 0;
+    return Math.max(reported, replica?.leader === leader ? replica.leaderTerm : 0);
   }
 
   /** This node has a voting replica with the shard's own state. */

@@ -3,7 +3,7 @@
  * shards work in parallel. A request over several shards waits for those before it, and those after it wait for it.
  *
  * As with a router, the caller gets the results of a prefix and sends the rest again. The results that other shards have
- * given beyond that prefix are kept for then.
+ * given beyond that prefix are kept for then. `write_order.ts` keeps the order after a write of unknown outcome.
  */
 import { addTo } from '../../base/add_to.ts';
 import { isOnceWrite, isPoint, isWrite } from '../../kv/operation.ts';
@@ -14,7 +14,9 @@ import { crossSlot } from '../../kv/shard/division.ts';
 import { footprintOf, hasReason } from '../../kv/shard/footprint.ts';
 import type { Once } from '../../kv/shard/shard_sessions.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
-import { type Done, isStaleRead, type Requester } from '../routing/router_job.ts';
+import type { Router } from '../routing/router.ts';
+import { type Done, isStaleRead, isUnknown, type Requester } from '../routing/router_job.ts';
+import { WriteOrder } from '../routing/write_order.ts';
 import { reportsRevision } from '../session/pending_run.ts';
 import { Shard } from './shard.ts';
 import { call, isError, type Target, type Task, withShardName } from './shard_calls.ts';
@@ -32,6 +34,9 @@ const NO_RUN: Run = [];
 
 export class ShardPipeline {
   readonly #shards: Shards;
+  readonly #order = new WriteOrder();
+  /** The group that the connection addresses. Only the first one can be split. */
+  group: Target;
   #run = NO_RUN;
   #done: Done = () => {};
   /** Where the run has gone, if it went whole. */
@@ -44,6 +49,7 @@ export class ShardPipeline {
 
   constructor(shards: Shards) {
     this.#shards = shards;
+    this.group = shards.first;
     this.#target = shards.first;
   }
 
@@ -53,13 +59,33 @@ export class ShardPipeline {
     this.#run = run;
     this.#done = done;
     this.#requester = requester;
-    const { map, first } = this.#shards;
-    const target = map.isSplit ? this.#onlyTarget() : first;
+    const isSplit = this.#isSplit;
+    const target = isSplit ? this.#onlyTarget() : this.group;
     if (target === null) this.#advance();
     else {
       this.#target = target;
-      target.router.route(run, map.isSplit ? this.#onWhole : this.#onUnsplit, 'nearest', requester);
+      this.#order.route(target.router, run, isSplit ? this.#onWhole : this.#onUnsplit, requester);
     }
+  }
+
+  /** Makes later commands wait for this write, whose outcome is unknown. */
+  onUnknown(write: Request): void {
+    this.#order.onUnknown(this.#routersOf(write));
+  }
+
+  get #isSplit(): boolean {
+    return this.#shards.map.isSplit && this.group === this.#shards.first;
+  }
+
+  /** The routers of the groups that the request touches, in slot order. */
+  #routersOf(request: Request): Router[] {
+    const { map, first } = this.#shards;
+    if (!this.#isSplit) return [this.group.router];
+    const footprint = footprintOf(request);
+    if (footprint === 'all') return map.all.map(({ router }) => router);
+    if (footprint.length === 0) return [(targetOf(this.#shards, request) ?? first).router];
+    const shards = new Set(footprint.map(({ key }) => map.ofKey(key)));
+    return [...shards].sort((a, b) => a.first - b.first).map(({ router }) => router);
   }
 
   /** The target that can take the whole run as it is, as with cluster clients. Such a run is not copied. */
@@ -83,7 +109,11 @@ export class ShardPipeline {
   };
 
   readonly #onUnsplit: Done = (results) => {
-    if (!results.some(isMisrouted)) {
+    const hasErrors = results.some(isError);
+    if (hasErrors) {
+      for (const [at, result] of results.entries()) if (isUnknown(result)) this.onUnknown(this.#run[at]);
+    }
+    if (!hasErrors || !results.some(isMisrouted)) {
       this.#run = NO_RUN;
       this.#done(results);
       return;
@@ -100,10 +130,7 @@ export class ShardPipeline {
     }
     const parts = this.#divide();
     if (parts.size === 0) {
-      this.#shards.calls.start(this.#span(this.#run[0]), (result) => {
-        this.#take(0, result);
-        this.#afterRound(result);
-      });
+      this.#startSpan(this.#run[0]);
       return;
     }
     let left = parts.size;
@@ -115,13 +142,21 @@ export class ShardPipeline {
         if (part[0].at === 0) [first] = results;
         if (--left === 0) this.#afterRound(first);
       };
-      target.router.route(
-        part.map(({ request }) => request),
-        onResults,
-        'nearest',
-        this.#requester,
-      );
+      const run = part.map(({ request }) => request);
+      this.#order.route(target.router, run, onResults, this.#requester);
     }
+  }
+
+  #startSpan(request: Request): void {
+    const end = (result: Result): void => {
+      this.#take(0, result);
+      this.#afterRound(result);
+    };
+    const routers = this.#order.isSettled || isStaleRead(request) ? [] : this.#routersOf(request);
+    this.#order.fence(routers, this.#requester, (refusal) => {
+      if (refusal === null) this.#shards.calls.start(this.#span(request), end);
+      else end(refusal);
+    });
   }
 
   /** The unanswered requests of each shard, up to the first request that needs more than one. */
@@ -179,6 +214,7 @@ export class ShardPipeline {
 
   #take(at: number, result: Result): void {
     const request = this.#run[at];
+    if (isUnknown(result)) this.onUnknown(request);
     if (result.type !== 'error') this.#results[at] = result;
     else if (result.reason === 'session-unproven' && request.type === 'session-write')
       this.#shards.sessions.doubt(request.session);
