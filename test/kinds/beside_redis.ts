@@ -1,6 +1,6 @@
 /**
- * Sends the same random commands to Redis 7.0 and to a simulated node, and compares the replies in RESP2 and RESP3. Tests that use it
- * are skipped where Redis 7.0 is missing; `.ci/run` installs it.
+ * Sends the same random commands to Redis 8 and to a simulated node, and compares the replies in RESP2 and RESP3. Tests that use it
+ * are skipped where `redis-server` 8 is missing; `.ci/run` installs it.
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -25,7 +25,10 @@ export interface Comparison {
   readonly commands?: number;
 }
 
-/** Debian's `redis-tools` has the server under this other name. */
+/** Whether `redis-server` on the PATH is of version 8 or later. */
+export const HAS_REDIS_8 =
+  Number(/v=(\d+)/.exec(spawnSync('redis-server', ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1]) >= 8;
+/** An older server to import from. Debian's `redis-tools` has it under the second name. */
 export const REDIS_7 = ['redis-server', 'redis-check-rdb'].find((program) =>
   / v=7\.0\./.test(
     spawnSync(program, ['--version'], { argv0: 'redis-server', encoding: 'utf8' }).stdout ?? '',
@@ -33,14 +36,14 @@ export const REDIS_7 = ['redis-server', 'redis-check-rdb'].find((program) =>
 );
 const SEEDS = process.env.ENVELOPEDB_LONG_TESTS === '1' ? 100 : 4;
 
-/** Starts Redis for the tests of the enclosing block. Returns the path of its socket. */
+/** Starts Redis 8 for the tests of the enclosing block. Returns the path of its socket. */
 export function useRedis(): () => string {
   let directory: string;
   let stop: () => Promise<unknown>;
   beforeAll(async () => {
     directory = mkdtempSync(join(tmpdir(), 'redis-'));
     const args = ['--port', '0', '--unixsocket', join(directory, 'socket'), '--save', ''];
-    const server = spawn(REDIS_7 ?? 'redis-server', args, { cwd: directory, argv0: 'redis-server' });
+    const server = spawn('redis-server', args, { cwd: directory });
     const exit = once(server, 'exit');
     stop = () => (server.kill() ? exit : Promise.resolve());
     await new Promise<void>((resolve, reject) => {
@@ -57,7 +60,7 @@ export function useRedis(): () => string {
 
 /** Odd seeds use RESP3. The second half of each four makes tree nodes tiny, so that short runs build deep trees. */
 export function compareWithRedis(name: string, { draw, normalize, commands = 3000 }: Comparison): void {
-  describe.skipIf(REDIS_7 === undefined)(`${name} answer as in Redis 7.0`, () => {
+  describe.skipIf(!HAS_REDIS_8)(`${name} answer as in Redis 8`, () => {
     const path = useRedis();
     afterEach(() => setTinySizes([]));
     it.each(Array.from({ length: SEEDS }, (_none, seed) => seed))('seed %i', async (seed) => {

@@ -1,4 +1,4 @@
-/** Three connections send the same random commands to Redis 7.0 and to three simulated nodes. Each must get the same bytes. */
+/** Three connections send the same random commands to Redis 8 and to three simulated nodes. Each must get the same bytes. */
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { describe, expect, it } from 'vitest';
@@ -6,7 +6,7 @@ import { SimRandom } from '../../../sim/env/random.ts';
 import { format } from '../../../sim/world/clients/dialect.ts';
 import { IS_LONG } from '../../long.ts';
 import { ShardRig } from '../../shards/rig.ts';
-import { type Parsed, parseReplies, REDIS_7, sorted, useRedis } from '../beside_redis.ts';
+import { type Parsed, parseReplies, HAS_REDIS_8, sorted, useRedis } from '../beside_redis.ts';
 
 const CHANNELS = ['a', 'ab', 'b', 'c.1', 'long'.repeat(20)];
 const PATTERNS = ['*', 'a*', '?', '[ab]*', 'c.1', '[^a]*', 'a\\b'];
@@ -67,7 +67,7 @@ function normalize([verb, second]: string[], text: string): Parsed[] {
   ];
 }
 
-describe.skipIf(REDIS_7 === undefined)('pub/sub answers as in Redis 7.0', () => {
+describe.skipIf(!HAS_REDIS_8)('pub/sub answers as in Redis 8', () => {
   const path = useRedis();
 
   it.each(Array.from({ length: IS_LONG ? 50 : 2 }, (_none, seed) => seed))('seed %i', async (seed) => {
