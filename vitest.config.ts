@@ -28,7 +28,7 @@ const SLOW_SHARED = [
 
 /** Quick tests that change modules or globals, or need the TypeScript sources. All others share their processes, and use compiled sources. */
 const ISOLATED = [
-  'test/io/{directory_lock,late_starter,node_clock,node_network,path_sync,platforms}.test.ts',
+  'test/io/{directory_lock,late_starter,node_clock,node_network,path_sync,platforms,without_links}.test.ts',
   'test/{embedded/fake_timers,exchange/faults,kinds/new_kind,server/vectors}.test.ts',
   'test/sim/lab/{commands,guard}.test.ts',
 ];

@@ -9,6 +9,7 @@ import { fromUtf8 } from '../codec/bytes.ts';
 import type { Secrets } from '../io/secrets.ts';
 import { printable } from '../protocol/arguments.ts';
 import type { Commands } from '../protocol/command.ts';
+import { BLANKS_ADVICE, hasOtherBlank, quotedWord } from '../protocol/quoted_word.ts';
 import { ruleProblem } from './user.ts';
 
 const SALT_BYTES = 16;
@@ -16,6 +17,9 @@ const REMEMBERED_MAX = size('remembered-passwords', 10_000, 1);
 const RULES_MAX = 1024;
 /** Matches the start of an access rule. Any other word may be a password that lacks its `>`. */
 const RULE_LIKE = /^([-+@~%&(]|all|bucket|no(comm|pass)|reset)/i;
+/** A password that runs on into further rules. Taking it whole would leave the user without them, and with another password. */
+const RULE_AFTER_BLANK =
+  /[^\S ](on$|off$|[-+]@|[~&]\*|[~&][\w:]+\*|%[RW]+~|all(keys|channels|commands|buckets)|bucket:)/i;
 
 export class Passwords {
   readonly #secrets: Secrets;
@@ -44,8 +48,10 @@ export class Passwords {
   ): void {
     const rules: string[] = [];
     const refuse = (why: string): void => {
-      const word = printable(words[rules.length]);
-      const which = RULE_LIKE.test(word) ? `'${word}'` : rules.length + 1;
+      const word = words[rules.length];
+      const text = fromUtf8(word);
+      const quoted = /[<>#!]/.test(text) || hasOtherBlank(word) ? quotedWord(word) : `'${printable(word)}'`;
+      const which = RULE_LIKE.test(text) ? quoted : rules.length + 1;
       done({ ok: false, error: new Error(`Error in ACL SETUSER modifier ${which}: ${why}`) });
     };
     const take = (rule: string): void => {
@@ -61,6 +67,8 @@ export class Passwords {
       const word = words[rules.length];
       const digest = word === undefined ? null : this.#digestIn(word);
       if (word === undefined) done({ ok: true, value: rules });
+      else if (digest === null ? hasOtherBlank(word) : RULE_AFTER_BLANK.test(fromUtf8(word)))
+        refuse(BLANKS_ADVICE);
       else if (digest === null) take(fromUtf8(word));
       else {
         const isAdded = /^[>#]/.test(fromUtf8(word));

@@ -104,8 +104,10 @@ function readSettings(file: string): Map<string, string> {
     take(parse(text), '');
     return settings;
   } catch (error) {
+    if (!(error instanceof TomlError)) throw new UsageError(`${file}: ${toError(error).message}`);
+    // The message goes on to quote the file, which may be another program's and hold passwords.
     throw new UsageError(
-      `${file}${error instanceof TomlError ? `, line ${error.line}` : ''}: ${toError(error).message}`,
+      `${file}, line ${error.line}, column ${error.column}: ${error.message.split('\n')[0]}`,
     );
   }
 }

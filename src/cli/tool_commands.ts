@@ -83,7 +83,7 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
     ],
     options: {
       'password-file': textOption('FILE', 'Holds the password; without it one is generated and printed'),
-      rules: textOption('RULES', "Rules to add, as for ACL SETUSER: '~* +@all'"),
+      rules: textOption('RULES', "Rules to add, as for ACL SETUSER: '~* &* +@all'"),
     },
     run: async (values, [directory, name]) => {
       await runUser({

@@ -12,6 +12,7 @@ import type { Logger } from '../io/logger.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
 import { COMMAND_TABLE } from '../kinds/index.ts';
+import { quotedWord } from '../protocol/quoted_word.ts';
 import type { Node } from '../server/node.ts';
 
 /** This file holds one line: the user's name and rules, with hashed passwords. */
@@ -41,7 +42,8 @@ export async function runUser({ directory, name, password, rules }: UserCommand)
       'USAGE',
       `another change waits in ${path}: let the node carry it out, or remove that file`,
     );
-  if (!isOneWord(name)) throw new EnvelopeError('USAGE', `'${name}' is not a name: it is one word`);
+  if (!isOneWord(name))
+    throw new EnvelopeError('USAGE', `${quotedWord(utf8(name))} is not a name: it is one word`);
   const chosen = password ?? nodeSecrets.random(PASSWORD_BYTES);
   const words = [...(rules.match(/\S+/g) ?? []), 'on', 'resetpass', `>${chosen}`].map(utf8);
   const hashed = await new Promise<string[]>((resolve, reject) => {

@@ -50,8 +50,8 @@ export interface Disk {
   rename(from: string, to: string): void;
   remove(path: string): void;
   /**
-   * Creates a hard link to an immutable file. Throws `EEXIST` if the name is taken. Throws `EXDEV`, `EPERM`, `EMLINK`,
-   * `ENOTSUP` or `ENOSYS` if linking is impossible there, and the caller should copy instead.
+   * Creates a hard link to an immutable file. Throws `EEXIST` if the name is taken. Where linking is impossible, the error
+   * depends on the system (`EXDEV`, `EPERM`, `EISDIR` and others), so after any error the caller should copy instead.
    */
   link(from: string, to: string): void;
   /**

@@ -6,8 +6,9 @@
  */
 import { assert } from '../base/assert.ts';
 import { utf8 } from '../codec/bytes.ts';
-import { invalid, printable, unwatched, wrongCount } from './arguments.ts';
+import { invalid, unwatched, wrongCount } from './arguments.ts';
 import type { ClientCommand, CommandContext, Commands, Description, FoundCommand } from './command.ts';
+import { unknownWord } from './quoted_word.ts';
 
 const TO_UPPER = 0xdf;
 
@@ -76,7 +77,7 @@ export function makeCommand(
   context: CommandContext,
 ): ClientCommand {
   const found = context.commands.find(verb);
-  return found === null ? invalid(`unknown command '${printable(verb)}'`) : understand(found, args, context);
+  return found === null ? invalid(unknownWord('command', verb)) : understand(found, args, context);
 }
 
 export function understand(

@@ -8,10 +8,11 @@ import type { LiveKeys } from '../kv/live_keys.ts';
 import type { Operation, OperationSpec } from '../kv/operation.ts';
 import { operation } from '../kv/operation.ts';
 import type { OfKey, Point, Request, RequestOf } from '../kv/request.ts';
-import { checkKeys, invalid, printable } from './arguments.ts';
+import { checkKeys, invalid } from './arguments.ts';
 import type { ClientCommand, Description } from './command.ts';
 import { ask } from './command.ts';
 import type { KindExchange } from './kind_exchange.ts';
+import { unknownWord } from './quoted_word.ts';
 
 /** A command that HELP and COMMAND DOCS describe. */
 export type Documented = Description & Required<Pick<Description, 'group' | 'help'>>;
@@ -82,7 +83,7 @@ export function family(
     keys: 'none',
     args: [1, ANY],
     subcommands,
-    parse: ([word]) => invalid(`unknown subcommand '${printable(word)}'`),
+    parse: ([word]) => invalid(unknownWord('subcommand', word)),
   };
 }
 

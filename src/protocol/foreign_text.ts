@@ -7,18 +7,18 @@
  */
 import { detectUtf16 } from '../codec/text_encoding.ts';
 import { fatal, type Invalid, invalid, isWord, printable } from './arguments.ts';
+import { hasOtherBlank, unknownWord } from './quoted_word.ts';
 
 const SPACE = 0x20;
 const METHODS = ['GET', 'HEAD', 'POST', 'PUT', 'DELETE', 'CONNECT', 'OPTIONS', 'TRACE', 'PATCH'] as const;
 const VERSION_BYTES_MAX = 16;
-/** How many bytes of a line are examined for its first word, including the space after it. */
-const VERB_BYTES_MAX = 16;
 
 /** Returns an error if the line is HTTP or UTF-16, or has a tab or no-break space after its verb. Otherwise null. */
 export function refuseForeignInput(line: Uint8Array): Invalid | null {
   if (isHttp(line)) return { ...fatal('this port does not speak HTTP'), isHttp: true };
   const encoding = detectUtf16(line);
-  if (encoding === null) return hasTabOrNoBreakSpace(verbOf(line)) ? refuseBlanks(verbOf(line)) : null;
+  if (encoding === null)
+    return hasOtherBlank(verbOf(line)) ? invalid(unknownWord('command', verbOf(line))) : null;
   return fatal(
     `this is ${encoding} text, and commands are UTF-8: ` +
       `save the file as UTF-8, or convert it (iconv -f ${encoding} -t UTF-8)`,
@@ -39,17 +39,4 @@ function isHttp(line: Uint8Array): boolean {
 function verbOf(line: Uint8Array): Uint8Array {
   const end = line.indexOf(SPACE);
   return end < 0 ? line : line.subarray(0, end);
-}
-
-/** Whether the start of the word has a tab or a UTF-8 no-break space. */
-function hasTabOrNoBreakSpace(word: Uint8Array): boolean {
-  return word
-    .subarray(0, VERB_BYTES_MAX)
-    .some((byte, at) => byte === 0x09 || (byte === 0xa0 && word[at - 1] === 0xc2));
-}
-
-function refuseBlanks(verb: Uint8Array): Invalid {
-  return invalid(
-    `unknown command '${printable(verb)}': words are separated by spaces, not by tabs or other blanks`,
-  );
 }

@@ -64,10 +64,10 @@ describe('piped text', () => {
     const rig = standalone();
     const refusal = (shown: string): string =>
       `-ERR unknown command '${shown}': words are separated by spaces, not by tabs or other blanks\r\n`;
-    expect(pipe(rig, 'SET\tk\tv\nPING\n')).toBe(`${refusal('SET?k?v')}+PONG\r\n`);
-    expect(pipe(rig, 'GET\u00a0k\nPING\n')).toBe(`${refusal('GET??k')}+PONG\r\n`);
+    expect(pipe(rig, 'SET\tk\tv\nPING\n')).toBe(`${refusal('SET...')}+PONG\r\n`);
+    expect(pipe(rig, 'GET\u00a0k\nPING\n')).toBe(`${refusal('GET...')}+PONG\r\n`);
     // A last line without a line feed is refused once.
-    expect(pipe(rig, 'PING\nSET\tk\tv')).toBe(`+PONG\r\n${refusal('SET?k?v')}`);
+    expect(pipe(rig, 'PING\nSET\tk\tv')).toBe(`+PONG\r\n${refusal('SET...')}`);
   });
 
   it('without a final line feed gets an error that the last line was not executed', () => {

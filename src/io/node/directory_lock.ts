@@ -159,11 +159,9 @@ function tryCreate(path: string): number | null {
     return fd;
   } catch (error) {
     closeSync(fd);
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'EEXIST') return null;
-    // No hard links on this file system.
-    if (code === 'EPERM' || code === 'ENOTSUP' || code === 'ENOSYS') return tryCreateWithoutLink(path);
-    throw toDiskError('lock', path, error);
+    if (error instanceof DiskError) throw error;
+    // File systems without hard links refuse with many different errors. A real fault shows again without the link.
+    return (error as NodeJS.ErrnoException).code === 'EEXIST' ? null : tryCreateWithoutLink(path);
   } finally {
     remove(draft);
   }

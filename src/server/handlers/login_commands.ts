@@ -5,6 +5,7 @@ import { fromUtf8 } from '../../codec/bytes.ts';
 import type { Result } from '../../kv/result.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import { integerIn, isWord, printable } from '../../protocol/arguments.ts';
+import { quotedWord } from '../../protocol/quoted_word.ts';
 import { REDIS_VERSION } from '../../protocol/redis_version.ts';
 import { codedReply, errorReply, OK, type Reply, replyOf } from '../../protocol/reply.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
@@ -131,7 +132,7 @@ function parseHello([version, ...options]: readonly Uint8Array[]): HelloArgument
       const refusal = refuseName(options[++at]);
       if (refusal !== null) return refusal;
       greeting.name = fromUtf8(options[at]);
-    } else return errorReply(`Syntax error in HELLO option '${printable(options[at])}'`);
+    } else return errorReply(`Syntax error in HELLO option ${quotedWord(options[at])}`);
   }
   return greeting;
 }

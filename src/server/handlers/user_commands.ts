@@ -14,6 +14,7 @@ import {
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import { integerIn, isWord, printable } from '../../protocol/arguments.ts';
+import { BLANKS_ADVICE, hasOtherBlank } from '../../protocol/quoted_word.ts';
 import { errorReply, OK, type Plain, type Reply, replyOf } from '../../protocol/reply.ts';
 import type { FrontDoor, Handler, TaskHandler } from '../front/front_door.ts';
 import { secretsOf } from '../node_options.ts';
@@ -29,7 +30,8 @@ export function setUser(
 ): void {
   const name = fromUtf8(word);
   if (!isOneWord(name)) {
-    done(errorReply("Usernames can't be empty, or contain spaces or control characters"));
+    const advice = hasOtherBlank(word) ? `: ${BLANKS_ADVICE}` : '';
+    done(errorReply(`Usernames can't be empty, or contain spaces or control characters${advice}`));
     return;
   }
   passwords.toRules(words, users.table.get(name)?.hashes ?? [], commands, (rules) => {

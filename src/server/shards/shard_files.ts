@@ -8,7 +8,7 @@
 
 import { DiskError, toError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
-import type { Disk } from '../../io/disk.ts';
+import type { AppendFile, Disk } from '../../io/disk.ts';
 import type { HeldTables } from '../../lsm/store.ts';
 import { renewManifest, tablePath } from '../../lsm/store_files.ts';
 import type { TableReader } from '../../lsm/table_reader.ts';
@@ -31,7 +31,6 @@ export interface TableSource {
 }
 
 const NO_TABLES: TableSource = { directory: '', held: { flushedIndex: 0, nextFile: 1, tables: [] } };
-const NO_LINKS = ['EXDEV', 'EPERM', 'EMLINK', 'ENOTSUP', 'ENOSYS'];
 const COPIED_BYTES = 1024 * 1024;
 
 /** The first slots of the shards that have a directory in a node's, with or without a replica. */
@@ -59,9 +58,10 @@ export function stageTables(place: ShardDisk, source: TableSource | null, done: 
         disk.link(tablePath(from, number), tablePath(staged, number));
       } catch (error) {
         source?.readers?.delete(number);
+        if (!(error instanceof DiskError)) throw error;
+        // File systems without hard links refuse with many different errors, and a real fault fails the copy too.
         // A table that is lost here is lost to the parent too. Both repair it from their peers.
-        if (error instanceof DiskError && NO_LINKS.includes(error.errno)) unlinked.push(number);
-        else if (!(error instanceof DiskError) || error.errno !== 'ENOENT') throw error;
+        if (disk.exists(tablePath(from, number))) unlinked.push(number);
       }
     }
     next(null);
@@ -128,14 +128,16 @@ export function removeLeftovers(disk: Disk, directory: string): void {
 /** For file systems without hard links. Copies one piece per turn. */
 function copyFile({ disk, clock }: ShardDisk, from: string, to: string, done: Done): void {
   attempt(done, () => {
-    const [source, target] = [disk.open(from), disk.create(to)];
+    const source = disk.open(from);
+    let target: AppendFile | null = null;
     const end: Done = (error) => {
       source.close();
-      target.close();
+      target?.close();
       done(error);
     };
     const step = (): void =>
       attempt(end, () => {
+        target ??= disk.create(to);
         const bytes = Math.min(COPIED_BYTES, source.size - target.position);
         if (bytes === 0) return target.sync(end);
         target.append(source.view(target.position, bytes));

@@ -8,6 +8,7 @@ import { COMMAND_TABLE } from '../../kinds/index.ts';
 import { isWord, printable, WORDS_MAX } from '../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import type { ExportRecord } from '../../protocol/kind_exchange.ts';
+import { unknownWord } from '../../protocol/quoted_word.ts';
 import type { Input } from './input.ts';
 import { definitionExchanges } from './read_kinds.ts';
 import { type Entry, RecordError, requireUtf8, setCommand, toBuffer, type Write } from './record.ts';
@@ -108,7 +109,7 @@ function refusalOf(words: readonly Buffer[]): string | null {
     const start = printable(words[0]);
     if (start.startsWith('```')) return 'this is a Markdown fence; remove it';
     if (/^\/[/*]/.test(start)) return 'this is a comment, which JSON does not allow; remove it';
-    return `unknown command '${start}'; import reads JSON, or Redis commands that write keys`;
+    return `${unknownWord('command', words[0])}; import reads JSON, or Redis commands that write keys`;
   }
   const { verb } = command;
   const { access, keys } = (words.length > 1 && command.subcommands?.find(words[1])) || command;
