@@ -61,7 +61,7 @@ export class ModelRights {
     const written = isRead(request) ? [] : all.slice(request.type === 'copy' ? 1 : 0);
     return (
       this.mayUse(bucket) &&
-      (revealsNothing(request) || all.every((key) => this.mayRead({ bucket, key }))) &&
+      (revealsNothing(request) || keys.every((key) => this.mayRead({ bucket, key }))) &&
       written.every((key) => matchesAny(this.#writable, fromUtf8(key)))
     );
   }

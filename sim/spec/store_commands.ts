@@ -48,14 +48,12 @@ const WHENS = {
   'NX NX': 'never-expires',
 } as const;
 const VALUE = 'VALUE';
-/** The expected COMMAND INFO reply for one command of each shape. */
-const INFOS: Readonly<Record<string, Answer>> = {
-  get: ['get', 2, ['readonly'], 1, 1, 1, ['@read', '@string', '@fast']],
-  DEL: ['del', -2, ['write'], 1, -1, 1, ['@write', '@keyspace', '@slow']],
-  MSET: ['mset', -3, ['write'], 1, -1, 2, ['@write', '@string', '@slow']],
-  TXN: ['txn', -2, ['write', 'movablekeys'], 0, 0, 0, ['@write', '@transaction', '@slow']],
-  PING: ['ping', -1, [], 0, 0, 0, ['@connection', '@fast']],
-  NONE: null,
+/** What COMMAND GETKEYS answers for one command of each shape. */
+const KEYS_OF: Readonly<Record<string, Answer>> = {
+  'GET a': ['a'],
+  'DEL a b': ['a', 'b'],
+  'MSET a 1 b 2': ['a', 'b'],
+  'TXN THEN 2 GET a': ['a'],
 };
 
 /** A command whose only argument is a key. */
@@ -409,11 +407,13 @@ export const STORE_COMMANDS = {
     draw: (draws) => [draws.pick(['GET', 'GET', 'REWRITE']), 'sav?'],
     means: ([word]) => says(word === 'GET' ? ['save', ''] : refused('unknown subcommand')),
   }),
-  COMMAND: command(['', 'many'], ['an empty list', 'a list', 'a number'], {
+  COMMAND: command(['', 'many'], ['a list', 'a number', 'unknown subcommand'], {
     draw: (draws) =>
-      draws.pick([['LIST'], ['COUNT'], ['INFO', ...draws.some(() => draws.pick(Object.keys(INFOS)))]]),
-    means: ([word, ...names]) =>
-      says(word === 'COUNT' ? Object.keys(COMMANDS).length : names.map((name) => INFOS[name])),
+      draws.pick([['NONE'], ['COUNT'], ['GETKEYS', ...draws.pick(Object.keys(KEYS_OF)).split(' ')]]),
+    means: ([word, ...words]) => {
+      if (word === 'COUNT') return says(Object.keys(COMMANDS).length);
+      return says(word === 'GETKEYS' ? KEYS_OF[words.join(' ')] : refused('unknown subcommand'));
+    },
   }),
 } as const satisfies Partial<Record<Verb, unknown>>;
 

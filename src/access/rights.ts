@@ -19,6 +19,23 @@ import { DEFAULT_USER, rightsRules, type User } from './user.ts';
 /** No rule can forbid these commands. They only change the login or the form of replies. */
 const FREE = new Set(['auth', 'hello', 'quit', 'reset', 'errors']);
 
+/**
+ * The position of the destination among a request's keys. The request never reads its content, so it needs no right to read
+ * it. PFMERGE has none, since it merges what its destination holds.
+ */
+const DESTINATIONS = new Map<Request['type'], number>([
+  ['rename', 1],
+  ['copy', 1],
+  ['copy-any', 1],
+  ['list-move', 1],
+  ['set-move', 1],
+  ['set-store', 0],
+  ['zset-store-combined', 0],
+  ['zset-store-range', 0],
+  ['sort-store', 0],
+  ['bit-combine', 0],
+]);
+
 export function describeDenial({ reason, object }: Denial): string {
   return `this user has no permissions to ${reason === 'command' ? 'run' : 'access'} the '${object}' ${reason}`;
 }
@@ -139,7 +156,8 @@ export class Rights {
     const keys = keysOf(point);
     const { isBlind, onlyReadsFirstKey, onlyWritesFirstKey, readsUnnamedKeys } = operationOf(point);
     if (!this.#readable.isAll && readsUnnamedKeys(point)) return { reason: 'key', object: '*' };
-    const read = isBlind(point) ? keys.slice(onlyWritesFirstKey ? 1 : keys.length) : keys;
+    const destination = DESTINATIONS.get(point.type);
+    const read = isBlind(point) ? [] : keys.filter((_key, at) => at !== destination);
     const written = isPointWrite(point)
       ? keys.slice(onlyReadsFirstKey ? 1 : 0, onlyWritesFirstKey ? 1 : undefined)
       : [];

@@ -4,6 +4,7 @@
  */
 
 import { mkdirSync, statfsSync } from 'node:fs';
+import { machine, release, totalmem, type } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { parseHost } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
@@ -178,6 +179,9 @@ const processUsage: Required<NodeOptions>['processUsage'] = () => {
   return {
     id: process.pid,
     memoryBytes: residentBytes(),
+    peakBytes: 1024 * process.resourceUsage().maxRSS,
+    machineBytes: totalmem(),
+    os: `${type()} ${release()} ${machine()}`,
     userSeconds: user / 1e6,
     systemSeconds: system / 1e6,
   };

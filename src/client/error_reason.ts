@@ -15,6 +15,7 @@ const PREFIXES = [
       'ERR no leader',
       'ERR the leader ',
       'ERR overloaded',
+      'ERR max number of clients reached',
       'ERR too many connections',
       'ERR the node is stopping',
       'ERR this node',

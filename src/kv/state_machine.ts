@@ -162,6 +162,10 @@ export class StateMachine {
     this.#store.indexes = indexes;
   }
 
+  get expiredKeys(): number {
+    return this.#store.expiredKeys;
+  }
+
   /** Pins the current state for a long read. */
   reading(): Reading {
     return new Reading(this.#base, this.#state, this.#indexes);

@@ -30,6 +30,7 @@ import { SYSTEM_BUCKET } from './request.ts';
 import { forgetSession } from './sessions.ts';
 import { isLocked, isShard, loadShardState } from './shard/shard_state.ts';
 import { decodeStored, encodeStored, hasCollection, NEVER } from './stored_value.ts';
+import type { Upkeep } from './upkeep.ts';
 
 const SWEPT_KEYS_MAX = 256;
 /** A value with members counts as this many keys, because its members are freed in the same entry. */
@@ -102,13 +103,13 @@ export function storedBuckets(store: KeyValueStore): string[] {
 }
 
 /** Deletes a bounded number of expired and dropped keys. Each `bytesPerKey` bytes of a value count as one more key. */
-export function sweep(store: KeyValueStore, keys: LiveKeys, bytesPerKey = Number.POSITIVE_INFINITY): void {
+export function sweep(store: Upkeep, keys: LiveKeys, bytesPerKey = Number.POSITIVE_INFINITY): void {
   const left = sweepExpired(store, keys, SWEPT_KEYS_MAX, bytesPerKey);
   if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
 }
 
 /** @returns how many more keys this tick may sweep. */
-function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number, bytesPerKey: number): number {
+function sweepExpired(store: Upkeep, keys: LiveKeys, keysMax: number, bytesPerKey: number): number {
   const { nowMs } = keys.state;
   const due: Uint8Array[] = [];
   const iterator = store.iterator(expiryRange);
@@ -135,7 +136,7 @@ function sweepExpired(store: KeyValueStore, keys: LiveKeys, keysMax: number, byt
   return left;
 }
 
-function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: ValueOrLarge): void {
+function sweepKey(store: Upkeep, keys: LiveKeys, key: Uint8Array, bytes: ValueOrLarge): void {
   const { expiresAtMs } = decodeStored(bytes);
   if (expiresAtMs === NEVER) return;
   const session = sessionOfKey(key);
@@ -152,7 +153,10 @@ function sweepKey(store: KeyValueStore, keys: LiveKeys, key: Uint8Array, bytes: 
     // A key got a new index entry when its expiry changed. A session did not, so add one now.
     if (session !== null) keys.remember(key, expiresAtMs);
   } else if (session !== null) forgetSession(store, session);
-  else keys.cells.delete(key);
+  else {
+    keys.cells.delete(key);
+    store.expiredKeys++;
+  }
 }
 
 /** Deletes some keys of a dropped bucket. The bucket's drop marker stores the key at which to continue. */

@@ -37,6 +37,8 @@ export class Upkeep implements FollowerHost {
   indexes: DerivedIndexes | null = null;
   state: MachineState;
   needsSettling = false;
+  /** How many keys the sweep has deleted for their expiry, since the store was opened. */
+  expiredKeys = 0;
   readonly followers: readonly Follower[];
   /** The wrapped store. A caller that writes user keys to it must free their collections itself. */
   readonly unwatched: KeyValueStore;

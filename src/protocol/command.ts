@@ -70,11 +70,12 @@ export type NodeCommandName =
   | 'role'
   | 'time'
   | 'wait'
+  | 'waitaof'
   | 'shard|list'
   | `slowlog|${'get' | 'len' | 'reset'}`
   | `config|${'get' | 'set'}`
-  | `client|${'id' | 'getname' | 'setname' | 'setinfo' | 'info' | 'list' | 'kill' | 'no-evict'}`
-  | `cluster|${'slots' | 'shards' | 'nodes' | 'info' | 'keyslot' | 'myid'}`
+  | `client|${'id' | 'getname' | 'setname' | 'setinfo' | 'info' | 'list' | 'kill' | 'no-evict' | 'no-touch' | 'unblock'}`
+  | `cluster|${'slots' | 'shards' | 'nodes' | 'info' | 'keyslot' | 'myid' | 'myshardid' | 'replicas'}`
   | `script|${'load' | 'exists' | 'flush'}`
   | `acl|${'log' | 'whoami' | 'cat' | 'genpass'}`;
 
@@ -92,7 +93,7 @@ export type TaskName =
   | 'member|drain'
   | `shard|${'status' | 'split' | 'move' | 'rebalance' | 'set'}`
   | `backup|${'open' | 'shards' | 'hold' | 'lock' | 'unlock' | 'read' | 'digest'}`
-  | `acl|${'setuser' | 'deluser' | 'getuser' | 'list' | 'users'}`;
+  | `acl|${'setuser' | 'deluser' | 'getuser' | 'list' | 'users' | 'dryrun'}`;
 
 /** How to reply with a result. `deleted`: the text dialect replies OK instead of a count. `page`: the reply has a SCAN cursor. */
 export type AnswerForm = 'plain' | 'deleted' | 'page';

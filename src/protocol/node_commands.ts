@@ -2,9 +2,9 @@
 
 import { integerIn, invalid, isWord, printable } from './arguments.ts';
 import type { ClientCommand, Description, NodeCommandName, TaskName } from './command.ts';
-import { commandInfo } from './command_info.ts';
+import { helpReply, parseCommandInfo } from './command_info.ts';
 import { ANY, commandsOnly, family, fast } from './entry.ts';
-import { bulkReply, OK, PONG, type Reply } from './reply.ts';
+import { bulkReply, OK, PONG, type Reply, replyOf } from './reply.ts';
 
 /** Bounds the work of one command, since each pattern is matched against all settings or all clients. */
 const PATTERNS_MAX = 256;
@@ -33,6 +33,21 @@ function immediateCommand(name: NodeCommandName, access: Access, least = 0, most
 
 function task(name: TaskName, access: Access, least = 0, most = least): Description {
   return { ...access, keys: 'none', args: [least, most], parse: (args) => ({ verb: 'task', name, args }) };
+}
+
+/** A family whose subcommand HELP lists the others. */
+function familyWithHelp(
+  verb: string,
+  access: Description['access'],
+  subcommands: Readonly<Record<string, Description>>,
+): Description {
+  const reply = helpReply([...Object.keys(subcommands), 'HELP'].map((word) => `${verb} ${word}`));
+  const HELP = constant(`${verb.toLowerCase()}|help`, verb === 'CLIENT' ? OWN : PLAIN, reply);
+  return family(access, { ...subcommands, HELP });
+}
+
+function constant(name: string, access: Access, reply: Reply): Description {
+  return { ...access, keys: 'none', args: [0, 0], parse: () => say(name, reply) };
 }
 
 export const NODE_COMMANDS = commandsOnly({
@@ -78,7 +93,7 @@ export const NODE_COMMANDS = commandsOnly({
   CLIENT: {
     group: 'connection',
     help: ['subcommand [argument...]', 'The connections of this node'],
-    ...family('connection', {
+    ...familyWithHelp('CLIENT', 'connection', {
       ID: immediateCommand('client|id', OWN),
       GETNAME: immediateCommand('client|getname', OWN),
       SETNAME: immediateCommand('client|setname', OWN, 1),
@@ -87,6 +102,8 @@ export const NODE_COMMANDS = commandsOnly({
       LIST: immediateCommand('client|list', OTHER_CLIENTS, 0, ANY),
       KILL: immediateCommand('client|kill', OTHER_CLIENTS, 1, PATTERNS_MAX),
       'NO-EVICT': immediateCommand('client|no-evict', OTHER_CLIENTS, 1),
+      'NO-TOUCH': immediateCommand('client|no-touch', OWN, 1),
+      UNBLOCK: immediateCommand('client|unblock', OTHER_CLIENTS, 1, 2),
     }),
   },
   RESET: {
@@ -99,13 +116,15 @@ export const NODE_COMMANDS = commandsOnly({
   CLUSTER: {
     group: 'replication',
     help: ['subcommand [argument...]', 'The cluster as a Redis Cluster'],
-    ...family('connection', {
+    ...familyWithHelp('CLUSTER', 'connection', {
       SLOTS: immediateCommand('cluster|slots', PLAIN),
       SHARDS: immediateCommand('cluster|shards', PLAIN),
       NODES: immediateCommand('cluster|nodes', PLAIN),
       INFO: immediateCommand('cluster|info', PLAIN),
       KEYSLOT: immediateCommand('cluster|keyslot', PLAIN, 1),
       MYID: immediateCommand('cluster|myid', PLAIN),
+      MYSHARDID: immediateCommand('cluster|myshardid', PLAIN),
+      REPLICAS: immediateCommand('cluster|replicas', ADMIN, 1),
     }),
   },
   SHARD: {
@@ -125,6 +144,11 @@ export const NODE_COMMANDS = commandsOnly({
     help: ['replicas ms', 'How many followers hold each acknowledged write at least'],
     ...immediateCommand('wait', OWN, 2),
   },
+  WAITAOF: {
+    group: 'replication',
+    help: ['0|1 replicas ms', 'How many nodes have synced each acknowledged write at least'],
+    ...immediateCommand('waitaof', { ...OWN, categories: ['connection', 'blocking'] }, 3),
+  },
   READONLY: { ...NO_EFFECT, help: ['', 'Changes nothing; every node serves reads'] },
   READWRITE: { ...NO_EFFECT, help: ['', 'Changes nothing; every node takes writes'] },
   ASKING: { ...NO_EFFECT, help: ['', 'Changes nothing; no slot moves'] },
@@ -141,7 +165,7 @@ export const NODE_COMMANDS = commandsOnly({
   SLOWLOG: {
     group: 'server',
     help: ['GET|LEN|RESET [count]', 'The latest slow commands of this node'],
-    ...family('admin', {
+    ...familyWithHelp('SLOWLOG', 'admin', {
       GET: immediateCommand('slowlog|get', ADMIN, 0, 1),
       LEN: immediateCommand('slowlog|len', ADMIN),
       RESET: immediateCommand('slowlog|reset', ADMIN),
@@ -150,7 +174,7 @@ export const NODE_COMMANDS = commandsOnly({
   CONFIG: {
     group: 'server',
     help: ['GET|SET argument...', 'Settings of this node'],
-    ...family('admin', {
+    ...familyWithHelp('CONFIG', 'admin', {
       GET: immediateCommand('config|get', ADMIN, 1, PATTERNS_MAX),
       SET: immediateCommand('config|set', ADMIN, 2, ANY),
     }),
@@ -158,17 +182,23 @@ export const NODE_COMMANDS = commandsOnly({
   ACL: {
     group: 'server',
     help: ['subcommand [argument...]', 'Users and their rights'],
-    ...family('admin', {
+    ...familyWithHelp('ACL', 'admin', {
       SETUSER: task('acl|setuser', ADMIN, 1, ANY),
       DELUSER: task('acl|deluser', ADMIN, 1, ANY),
       GETUSER: task('acl|getuser', ADMIN, 1),
       LIST: task('acl|list', ADMIN),
       USERS: task('acl|users', ADMIN),
+      DRYRUN: task('acl|dryrun', ADMIN, 2, ANY),
       LOG: immediateCommand('acl|log', ADMIN, 0, 1),
       WHOAMI: immediateCommand('acl|whoami', PLAIN),
       CAT: immediateCommand('acl|cat', PLAIN, 0, 1),
       GENPASS: immediateCommand('acl|genpass', PLAIN, 0, 1),
     }),
+  },
+  MODULE: {
+    group: 'server',
+    help: ['LIST', 'An empty list; there are no modules'],
+    ...familyWithHelp('MODULE', 'admin', { LIST: constant('module|list', ADMIN, replyOf([])) }),
   },
   MERGE: { group: 'server', help: ['', 'Merges the tables of this node'], ...task('merge', ADMIN) },
   FLUSH: { group: 'server', help: ['', 'Flushes the memtable of this node'], ...task('flush', ADMIN) },
@@ -195,19 +225,11 @@ export const NODE_COMMANDS = commandsOnly({
   },
   COMMAND: {
     group: 'server',
-    help: ['[INFO|COUNT|DOCS|GETKEYS] [argument...]', 'Describes commands'],
+    help: ['[INFO|COUNT|DOCS|LIST|GETKEYS|GETKEYSANDFLAGS] [argument...]', 'Describes commands'],
     ...OWN,
     keys: 'none',
     args: [0, ANY],
-    // The reply is long, so it is built only after the client's rights are checked.
-    parse: (args, context) => ({
-      verb: 'say',
-      name: 'command',
-      subcommand: args.length === 0 ? undefined : printable(args[0]).toLowerCase(),
-      get reply() {
-        return commandInfo(args, context);
-      },
-    }),
+    parse: parseCommandInfo,
   },
 });
 

@@ -63,7 +63,9 @@ export interface NodeOptions {
   readonly version?: string;
   /** Returns the resource usage of the process, which INFO reports. */
   readonly processUsage?: () => Readonly<
-    Record<'id' | 'memoryBytes' | 'userSeconds' | 'systemSeconds', number>
+    Record<'id' | 'memoryBytes' | 'peakBytes' | 'machineBytes' | 'userSeconds' | 'systemSeconds', number> & {
+      os: string;
+    }
   >;
   /** For INFO and metrics. Returns null if the space is unknown. */
   readonly diskSpace?: () => { readonly freeBytes: number; readonly totalBytes: number } | null;

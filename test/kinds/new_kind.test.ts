@@ -86,7 +86,9 @@ describe('a newly registered data type', () => {
     const { say } = start();
     const revision = /:(\d+)/.exec(say('FEED $'))?.[1];
     expect(say(`TPUSH t a\nFEED ${revision}`)).toMatch(/^:1 \*2 :\d+ \*1 \*4 :\d+ \$3 set \$1 t \$-1$/);
-    expect(say('COMMAND INFO tget')).toBe('*1 *7 $4 tget :3 *1 +readonly :1 :1 :1 *3 +@read +@list +@slow');
+    expect(say('COMMAND INFO tget')).toContain(
+      '*1 *10 $4 tget :3 *1 +readonly :1 :1 :1 *3 +@read +@list +@slow *0 *1 *6 $5 flags *2 +RO +access ',
+    );
     expect(say('COMMAND DOCS tpush')).toContain('Appends an item');
     expect(say('COMMAND GETKEYS TPUSH t a')).toBe('*1 $1 t');
   });

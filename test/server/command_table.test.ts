@@ -38,7 +38,7 @@ describe('the command table', () => {
     expect(say(`${once}\n${once}`)).toBe(':60 :60');
     expect(say('DOZEN')).toMatch(/^-ERR wrong number of arguments/);
     expect(say('READ STALE DOZEN n')).toMatch(/^-ERR READ takes a read/);
-    expect(say('COMMAND INFO dozen')).toBe('*1 *7 $5 dozen :2 *1 +write :1 :1 :1 *2 +@write +@slow');
+    expect(say('COMMAND INFO dozen')).toContain('*1 *10 $5 dozen :2 *1 +write :1 :1 :1 *2 +@write +@slow ');
     expect(say('COMMAND')).toContain('$5 dozen');
     expect(say('COMMAND COUNT')).toBe(`:${Object.keys(COMMANDS).length + 1}`);
   });

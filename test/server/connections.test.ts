@@ -16,7 +16,7 @@ it('refuses a client over the connection limit, and keeps serving other clients 
     return client;
   }).filter((_client, at) => at < 2);
   expect(refused.length).toBeGreaterThanOrEqual(CONNECTIONS_MAX);
-  expect(new Set(refused)).toEqual(new Set(['-ERR too many connections: this node takes 8 at a time\r\n']));
+  expect(new Set(refused)).toEqual(new Set(['-ERR max number of clients reached\r\n']));
   // A restarted node connects to the full one.
   rig.crash(3);
   rig.boot(3);

@@ -140,7 +140,7 @@ describe('a node', () => {
     other('SELECT 3');
     rig.run(2000);
     expect(say('CLIENT LIST ID 1')).toMatch(
-      /^\$\d+ id=1 addr=\S+ name=worker age=2 idle=2 .* db=3 .* cmd=select user=default resp=3 lib-name= lib-ver=1.2$/,
+      /^\$\d+ id=1 addr=\S+ laddr=node1:9000 name=worker age=2 idle=2 .* db=3 .* cmd=select user=default redir=-1 resp=3 lib-name= lib-ver=1.2$/,
     );
     expect(other('CLIENT INFO')).toMatch(/^=\d+ txt:id=1 .* idle=0 /);
     expect(say('CLIENT LIST TYPE normal').split('\n')).toHaveLength(2);
@@ -214,7 +214,7 @@ describe('a node', () => {
     expect(say('INFO all')).toMatch(/# Keyspace$/);
     expect(say('CONFIG SET maxclients 1 appendonly no')).toMatch(/^-ERR .* always 'yes'/);
     expect(say('CONFIG SET maxclients 1')).toBe('+OK');
-    expect(talker(rig)('PING')).toMatch(/^-ERR too many connections/);
+    expect(talker(rig)('PING')).toMatch(/^-ERR max number of clients reached/);
   });
 
   it('is a master to clients, whether it leads or follows, with the others as its replicas', () => {
@@ -225,12 +225,17 @@ describe('a node', () => {
     for (const one of [say, talker(rig, leader)]) {
       expect(one('HELLO')).toContain('role $6 master');
       expect(one('INFO Replication')).toMatch(
-        /^\$\d+ # Replication role:master connected_slaves:2 (slave\d:ip=node\d,port=9000,state=online,\S+ ){2}master_repl_offset:\d+$/,
+        /^\$\d+ # Replication role:master connected_slaves:2 (slave\d:ip=node\d,port=9000,state=online,\S+ ){2}master_repl_offset:\d+ /,
       );
       expect(one('INFO')).toMatch(/redis_mode:standalone .* cluster_enabled:1 /);
     }
     for (const line of ['INFO', 'INFO all replication', 'INFO stats', 'INFO envelopedb replication'])
       expect(say(line).match(/ role:\w+/g)).toEqual([' role:follower']);
+    expect(say('INFO replication')).toMatch(
+      new RegExp(
+        ` leader:${leader} .* term:\\d+ commit_index:\\d+ applied_index:\\d+ .* raft_role:follower$`,
+      ),
+    );
     expect(say('INFO server replication').match(/ role:\w+/g)).toEqual([' role:master']);
     expect(say('SET a 1')).toBe('+OK');
     rig.crash(third);

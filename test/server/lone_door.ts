@@ -10,7 +10,7 @@ export function loneDoor(later: (task: () => void) => void, router: object, stor
     stateMachine: { read: () => ({ type: 'nothing' }) },
   };
   const door = new FrontDoor({
-    options: { clock: { monotonicMs: () => 0, later } },
+    options: { clock: { monotonicMs: () => 0, wallMs: () => 0, later } },
     first,
     vectorMemory: { clientBytesMax: 2 ** 30 },
     watches: {},

@@ -16,7 +16,7 @@ import { answerOf, knownMachines, textOf } from './wire.ts';
 const PATIENCE_MS = 3000;
 const IMPATIENT_PERMILLE = 15;
 /** With `ERRORS CODES`, these say that a command was not executed. */
-const NOT_EXECUTED = /^!(UNAVAILABLE|OVERLOADED|CORRUPTION|INTERNAL) |too many connections/;
+const NOT_EXECUTED = /^!(UNAVAILABLE|OVERLOADED|CORRUPTION|INTERNAL) |max number of clients/;
 const DEFECT = /^!(CORRUPTION|INTERNAL) /;
 
 /** Commands whose last answer counts, unless an earlier one is an error. */

@@ -80,6 +80,6 @@ function outcomeOf(reply: ClientReply, isTooLong: boolean): 'written' | 'refused
   const refusal = isTooLong
     ? /^ERR (key|value|line) is \d+ bytes, the limit is \d+ \(max \1 bytes\)$/
     : /^ERR (overloaded: |no leader$)/;
-  if (refusal.test(text) || text.startsWith('ERR too many connections: ')) return 'refused';
+  if (refusal.test(text) || text.startsWith('ERR max number of clients reached')) return 'refused';
   throw new Error(`a write ${isTooLong ? 'that is too long ' : ''}was answered ${JSON.stringify(reply)}`);
 }

@@ -109,7 +109,7 @@ export class ShardClient {
     const { recorded, isRepeatable, commands } = exchange;
     const error = isRefusal(answer) ? answer : '';
     if (/is not open/.test(error)) this.#session = null;
-    else if (NOT_EXECUTED.test(error) || UNKNOWN.test(error) || /too many connections/.test(error)) {
+    else if (NOT_EXECUTED.test(error) || UNKNOWN.test(error) || /max number of clients/.test(error)) {
       if (isRepeatable === true) this.#toRepeat.push(exchange);
       else if (recorded !== undefined && !UNKNOWN.test(error)) recorded.outcome = 'refused';
     } else if (!exchange.take(answer)) {

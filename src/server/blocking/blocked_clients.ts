@@ -127,6 +127,19 @@ export class BlockedClients {
     if (!waiter.isAttempting) this.#finish(waiter, answer);
   }
 
+  isBlocked(client: ClientState): boolean {
+    return this.#waiters.get(client)?.ending === null;
+  }
+
+  /** Ends the client's wait with `answer`, unless an attempt in flight finds something. Returns whether it waited. */
+  unblock(client: ClientState, answer: Result): boolean {
+    const waiter = this.#waiters.get(client);
+    if (waiter?.ending !== null) return false;
+    waiter.ending = answer;
+    if (!waiter.isAttempting) this.#finish(waiter, answer);
+    return true;
+  }
+
   stop(): void {
     this.#confirmTimer?.cancel();
     this.#options.watches.stop();

@@ -43,6 +43,7 @@ export class ClientState<Parser extends Input = Input> {
   libraryVersion = '';
   lastCommand = 'NULL';
   hasAskedInfo = false;
+  isKilled = false;
   /** The client has asked for the map of slots, as Redis' cluster clients do, so it follows MOVED. */
   followsMoved = false;
   /** Null while the client must log in. */
@@ -117,16 +118,17 @@ export class ClientState<Parser extends Input = Input> {
   }
 
   /** The line of CLIENT LIST. */
-  describe(nowMs: number): string {
+  describe(nowMs: number, { localAddress, isBlocked }: { localAddress: string; isBlocked: boolean }): string {
     const { bucket, unreadBytes } = this.parser;
     const secondsSince = (atMs: number): number => Math.floor((nowMs - atMs) / 1000);
     const fields = {
       id: this.id,
       addr: this.connection.remote,
+      laddr: localAddress,
       name: this.name,
       age: secondsSince(this.connectedAtMs),
       idle: secondsSince(Math.max(this.heardAtMs, this.connectedAtMs)),
-      flags: this.isSubscribed ? 'P' : 'N',
+      flags: `${this.isSubscribed ? 'P' : ''}${isBlocked ? 'b' : ''}` || 'N',
       db: /^db(\d+)$/.exec(bucket)?.[1] ?? 0,
       sub: this.subscriber?.names.channel.size ?? 0,
       psub: this.subscriber?.names.pattern.size ?? 0,
@@ -142,6 +144,7 @@ export class ClientState<Parser extends Input = Input> {
       oll: 0,
       cmd: this.lastCommand,
       user: this.userName,
+      redir: -1,
       resp: this.protocol,
       'lib-name': this.libraryName,
       'lib-ver': this.libraryVersion,

@@ -27,6 +27,7 @@ import { CursorTable } from './cursor_table.ts';
 import { FeedWaits } from './feed_wait.ts';
 import { HttpRefusals } from './http_refusals.ts';
 import { KeyCounts } from './key_counts.ts';
+import { RateMeter } from './rate_meter.ts';
 import { ScriptChecks } from './script_checks.ts';
 import { DEFAULT_SLOW_LOG, SlowLog } from './slow_log.ts';
 import { Users } from './users.ts';
@@ -81,6 +82,8 @@ export class FrontDoor {
   /** Each client with its session. `end` closes a session after its pending replies. */
   readonly clients = new Map<ClientState, MemoryHolder & { end(): void }>();
   readonly startedAtMs: number;
+  readonly startedAtWallMs: number;
+  readonly commandRate: RateMeter;
   /** Totals since the node started. */
   readonly counts = {
     clients: 0,
@@ -127,6 +130,8 @@ export class FrontDoor {
     });
     this.scriptChecks = new ScriptChecks({ clock, runner: options.luaRunner, onFailure: node.onFailure });
     this.startedAtMs = clock.monotonicMs();
+    this.startedAtWallMs = clock.wallMs();
+    this.commandRate = new RateMeter(clock);
   }
 
   /**
@@ -134,15 +139,39 @@ export class FrontDoor {
    * client stays connected, and may have to log in. A subscriber that has lost one of its channels is closed.
    */
   reviewClients(): void {
-    for (const [client, session] of this.clients) {
+    for (const client of this.clients.keys()) {
       const { userName, rights } = client;
       client.review(this.users);
       const isLoggedOut = client.rights === null && typeof client.login?.hash === 'string';
       const isRenamed = userName !== DEFAULT_USER && userName !== client.userName;
       if (!isLoggedOut && !isRenamed && (client.rights === rights || client.mayKeepSubscriptions)) continue;
-      this.pubsub.subscriptions.removeAll(client.subscriber);
-      session.end();
+      this.kill(client);
     }
+  }
+
+  /** The clients that CLIENT LIST shows. */
+  get listedClients(): ClientState[] {
+    return [...this.clients.keys()].filter(({ isKilled }) => !isKilled);
+  }
+
+  /** Closes the connection after its pending replies. It is unlisted at once, however long the client keeps its end open. */
+  kill(client: ClientState): void {
+    client.isKilled = true;
+    this.pubsub.subscriptions.removeAll(client.subscriber);
+    this.clients.get(client)?.end();
+  }
+
+  localAddressOf({ connection }: ClientState): string {
+    return `${connection.localHost ?? ''}:${this.node.port()}`;
+  }
+
+  /** The client's line in CLIENT LIST. */
+  describe(client: ClientState): string {
+    const isBlocked = this.blocked.isBlocked(client);
+    return client.describe(this.clock.monotonicMs(), {
+      localAddress: this.localAddressOf(client),
+      isBlocked,
+    });
   }
 
   /** Logs a failed authentication that has no session. */
@@ -151,6 +180,6 @@ export class FrontDoor {
   }
 
   noteRefusal(client: ClientState, refused: Refused): void {
-    this.accessLog.add(refused, client.connection.remote, client.describe(this.clock.monotonicMs()));
+    this.accessLog.add(refused, client.connection.remote, this.describe(client));
   }
 }

@@ -1,11 +1,14 @@
-/** The CLIENT commands: name, list and close connections. */
-import { fromUtf8 } from '../../codec/bytes.ts';
-import { isWord, printable } from '../../protocol/arguments.ts';
+/** The CLIENT commands: name, list, unblock and close connections. */
+import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import { integerIn, isWord, NOT_AN_INTEGER, printable } from '../../protocol/arguments.ts';
 import { errorReply, OK, type Reply, replyOf } from '../../protocol/reply.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
 
 const NAME_BYTES_MAX = 1024;
+const TIMED_OUT: Result = { type: 'nothing' };
+const UNBLOCKED = errorResult('invalid', 'UNBLOCKED client unblocked via CLIENT UNBLOCK');
 export const SYNTAX_ERROR = errorReply('syntax error');
 
 /** Returns an error if the name cannot be shown in CLIENT LIST, otherwise null. */
@@ -26,42 +29,93 @@ function setName(
   return refusal ?? OK;
 }
 
-function lines(clients: readonly ClientState[], { clock }: FrontDoor): Reply {
-  return {
-    type: 'verbatim',
-    text: clients.map((client) => `${client.describe(clock.monotonicMs())}\n`).join(''),
-  };
+function lines(clients: readonly ClientState[], door: FrontDoor): Reply {
+  return { type: 'verbatim', text: clients.map((client) => `${door.describe(client)}\n`).join('') };
 }
 
-const FILTERS = new Map<string, (client: ClientState) => string>([
-  ['ID', ({ id }) => String(id)],
-  ['ADDR', ({ connection }) => connection.remote],
-  ['USER', ({ userName }) => userName],
-]);
+type Filter = (client: ClientState) => boolean;
 
-function ofType(clients: readonly ClientState[], type: string): ClientState[] {
-  return clients.filter(({ isSubscribed }) => type.toLowerCase() === (isSubscribed ? 'pubsub' : 'normal'));
+/** Other nodes are not listed as clients, so no client has one of Redis' last three types. */
+function typeFilter(word: Uint8Array): Filter | Reply {
+  const type = printable(word).toLowerCase();
+  if (!['normal', 'pubsub', 'master', 'replica', 'slave'].includes(type))
+    return errorReply(`Unknown client type '${printable(word)}'`);
+  return ({ isSubscribed }) => type === (isSubscribed ? 'pubsub' : 'normal');
 }
 
-const kill: Handler = (args, self, { clients }) => {
-  const isOldForm = args.length === 1;
-  const words = isOldForm ? ['ADDR', fromUtf8(args[0]), 'SKIPME', 'no'] : args.map(fromUtf8);
-  if (words.length % 2 !== 0) return SYNTAX_ERROR;
-  let chosen = [...clients.keys()];
-  let spared: ClientState | null = self;
-  for (let at = 0; at < words.length; at += 2) {
-    const [name, value] = [words[at].toUpperCase(), words[at + 1]];
-    const fieldOf = FILTERS.get(name);
-    if (fieldOf !== undefined) chosen = chosen.filter((client) => fieldOf(client) === value);
-    else if (name === 'TYPE') chosen = ofType(chosen, value);
-    else if (name === 'SKIPME' && /^(yes|no)$/i.test(value)) spared = /yes/i.test(value) ? self : null;
-    else return SYNTAX_ERROR;
+function killFilter(name: string, word: Uint8Array, door: FrontDoor): Filter | Reply {
+  const [text, number] = [fromUtf8(word), integerIn(word, 1, Number.MAX_SAFE_INTEGER)];
+  switch (name) {
+    case 'ID':
+      return number === null ? errorReply('client-id should be greater than 0') : ({ id }) => id === number;
+    case 'ADDR':
+      return ({ connection }) => connection.remote === text;
+    case 'LADDR':
+      return (client) => door.localAddressOf(client) === text;
+    case 'USER':
+      return ({ userName }) => userName === text;
+    case 'TYPE':
+      return typeFilter(word);
+    case 'MAXAGE':
+      if (number === null) return errorReply('maxage should be greater than 0');
+      return ({ connectedAtMs }) => door.clock.monotonicMs() - connectedAtMs >= 1000 * number;
+    default:
+      return SYNTAX_ERROR;
   }
-  chosen = chosen.filter((client) => client !== spared);
-  for (const client of chosen) clients.get(client)?.end();
+}
+
+const kill: Handler = (args, self, door) => {
+  const isOldForm = args.length === 1;
+  const words = isOldForm ? [utf8('ADDR'), args[0]] : args;
+  if (words.length % 2 !== 0) return SYNTAX_ERROR;
+  let chosen = door.listedClients;
+  let sparesSelf = !isOldForm;
+  for (let at = 0; at < words.length; at += 2) {
+    const [name, value] = [printable(words[at]).toUpperCase(), words[at + 1]];
+    if (name === 'SKIPME' && (isWord(value, 'YES') || isWord(value, 'NO'))) {
+      sparesSelf = isWord(value, 'YES');
+      continue;
+    }
+    const filter = killFilter(name, value, door);
+    if (typeof filter !== 'function') return filter;
+    chosen = chosen.filter(filter);
+  }
+  if (sparesSelf) chosen = chosen.filter((client) => client !== self);
+  for (const client of chosen) door.kill(client);
   if (!isOldForm) return replyOf(chosen.length);
   return chosen.length === 0 ? errorReply('No such client') : OK;
 };
+
+const list: Handler = ([filter, ...values], _client, door) => {
+  const all = door.listedClients;
+  if (filter === undefined) return lines(all, door);
+  if (isWord(filter, 'TYPE') && values.length === 1) {
+    const isOfType = typeFilter(values[0]);
+    return typeof isOfType === 'function' ? lines(all.filter(isOfType), door) : isOfType;
+  }
+  if (!isWord(filter, 'ID') || values.length === 0) return SYNTAX_ERROR;
+  const ids = new Set(values.map(idOf));
+  if (ids.has(null)) return errorReply('Invalid client ID');
+  const named = all.filter(({ id }) => ids.has(id));
+  return lines(named, door);
+};
+
+const unblock: Handler = ([word, how], _client, { clients, blocked }) => {
+  const isError = how !== undefined && isWord(how, 'ERROR');
+  if (how !== undefined && !isError && !isWord(how, 'TIMEOUT'))
+    return errorReply('CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
+  const id = idOf(word);
+  if (id === null) return errorReply(NOT_AN_INTEGER.message);
+  const client = [...clients.keys()].find((one) => one.id === id);
+  return replyOf(Number(client !== undefined && blocked.unblock(client, isError ? UNBLOCKED : TIMED_OUT)));
+};
+
+function idOf(word: Uint8Array): number | null {
+  return integerIn(word, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+}
+
+/** No key is evicted, and keys have no access times, so these switches have no effect. */
+const ignoredSwitch: Handler = ([word]) => (isWord(word, 'ON') || isWord(word, 'OFF') ? OK : SYNTAX_ERROR);
 
 export const CLIENT_HANDLERS = {
   'client|id': (_none, { id }) => replyOf(id),
@@ -74,19 +128,9 @@ export const CLIENT_HANDLERS = {
     return setName(client, word === 'LIB-NAME' ? 'libraryName' : 'libraryVersion', value);
   },
   'client|info': (_none, client, door) => lines([client], door),
-  'client|list': ([filter, ...values], _client, door) => {
-    const all = [...door.clients.keys()];
-    if (filter === undefined) return lines(all, door);
-    if (isWord(filter, 'TYPE') && values.length === 1) return lines(ofType(all, printable(values[0])), door);
-    const ids = new Set(values.map(printable));
-    return isWord(filter, 'ID') && ids.size > 0
-      ? lines(
-          all.filter(({ id }) => ids.has(String(id))),
-          door,
-        )
-      : SYNTAX_ERROR;
-  },
+  'client|list': list,
   'client|kill': kill,
-  // Accepted for compatibility, and has no effect.
-  'client|no-evict': ([word]) => (isWord(word, 'ON') || isWord(word, 'OFF') ? OK : SYNTAX_ERROR),
+  'client|unblock': unblock,
+  'client|no-evict': ignoredSwitch,
+  'client|no-touch': ignoredSwitch,
 } satisfies Record<string, Handler>;

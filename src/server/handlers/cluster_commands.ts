@@ -1,7 +1,8 @@
 /** The CLUSTER commands. They present an unsplit group as a Redis Cluster with one shard, whose master is the leader. */
 
 import { SLOTS, slotOf } from '../../codec/slots.ts';
-import { codedReply, replyOf } from '../../protocol/reply.ts';
+import { printable } from '../../protocol/arguments.ts';
+import { codedReply, errorReply, replyOf } from '../../protocol/reply.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
 import { type ClusterNode, clusterNodesOf, nameOf } from './cluster_nodes.ts';
@@ -68,9 +69,30 @@ const ONE_SHARD = {
   },
 } satisfies Record<string, Handler>;
 
+/** The lines of CLUSTER NODES that name this master. */
+const replicas: Handler = ([word], client, door) => {
+  const nodes = mapHandler('cluster|nodes')([], client, door);
+  if (nodes.type !== 'verbatim') return nodes;
+  const [name, rows] = [
+    printable(word),
+    String(nodes.text)
+      .trim()
+      .split('\n')
+      .map((line) => line.split(' ')),
+  ];
+  const master = rows.find((row) => row[0] === name);
+  if (master === undefined) return errorReply(`Unknown node ${name}`);
+  if (master[3] !== '-') return errorReply('The specified node is not a master');
+  return replyOf(rows.filter((row) => row[3] === name).map((row) => row.join(' ')));
+};
+
 export const CLUSTER_HANDLERS = {
   'cluster|keyslot': ([key]) => replyOf(slotOf(key)),
   'cluster|myid': (_none, _client, { node }) => replyOf(nameOf(node.options.id)),
+  // After a split each node appears as a shard of its own.
+  'cluster|myshardid': (_none, _client, { node }) =>
+    replyOf(nameOf(node.shards.map.isSplit ? node.options.id : 0)),
+  'cluster|replicas': replicas,
   'cluster|slots': mapHandler('cluster|slots'),
   'cluster|shards': mapHandler('cluster|shards'),
   'cluster|nodes': mapHandler('cluster|nodes'),

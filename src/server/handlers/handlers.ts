@@ -1,7 +1,7 @@
 /** The handlers of the commands that the node answers itself, without its group. */
 
 import { plainAnswer } from '../../protocol/answer.ts';
-import { integerIn, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import { integerIn, isWord } from '../../protocol/arguments.ts';
 import type { NodeCommandName, TaskName } from '../../protocol/command.ts';
 import { errorReply, failureReply, OK, replyOf, timeReply } from '../../protocol/reply.ts';
 import { checkScript } from '../../protocol/script_commands.ts';
@@ -12,7 +12,7 @@ import { CLUSTER_HANDLERS } from './cluster_commands.ts';
 import { configGet, configSet } from './config_commands.ts';
 import { info } from './info.ts';
 import { auth, hello } from './login_commands.ts';
-import { role } from './replication.ts';
+import { role, wait, waitAof } from './replication.ts';
 import { SHARD_HANDLERS, SHARD_TASKS } from './shard_commands.ts';
 import { USER_HANDLERS, USER_TASKS } from './user_commands.ts';
 
@@ -23,6 +23,8 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
   ...USER_HANDLERS,
   info,
   role,
+  wait,
+  waitaof: waitAof,
   'config|get': configGet,
   'config|set': configSet,
   'slowlog|get': ([word], _client, { slowLog }) => {
@@ -36,17 +38,6 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
     return OK;
   },
   time: (_none, _client, { clock }) => timeReply(clock.wallMs()),
-  // A write is acknowledged only after a majority has it, so WAIT returns at once.
-  wait: (args, { group }, { node }) => {
-    if (args.some((word) => integerIn(word, 0, Number.MAX_SAFE_INTEGER) === null))
-      return errorReply(NOT_AN_INTEGER.message);
-    const { map, first } = node.shards;
-    const voters =
-      map.isSplit && group === first
-        ? map.all.map(({ report }) => report?.voters.length ?? 0)
-        : [group.replica.raft.configuration.voters.length];
-    return replyOf(Math.floor(Math.min(...voters) / 2));
-  },
   // This synchronous version runs only inside MULTI. Elsewhere SCRIPT LOAD has an asynchronous handler.
   'script|load': ([source], _client, { scripts, scriptChecks }) => {
     const refusal = checkScript(source);

@@ -5,6 +5,7 @@ import { bucketOfDatabase, DATABASES } from '../../protocol/databases.ts';
 import { REDIS_VERSION } from '../../protocol/redis_version.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
+import { hostedGroups } from '../shards/shard_status.ts';
 import { ROLE, replicationFields } from './replication.ts';
 
 type Fields = Readonly<Record<string, string | number>>;
@@ -15,16 +16,17 @@ export const info: Handler = (args, client, door) => {
   // Many clients send one plain INFO when they connect, so the first one does not start a key count.
   if (asked.size === 0 ? client.hasAskedInfo : isAll || asked.has('keyspace')) door.keyCounts.refresh();
   client.hasAskedInfo = true;
-  const sections = Object.entries(redisSections(client, door)).filter(
-    ([name]) => isAll || asked.has(name.toLowerCase()),
-  );
+  const [own, redis] = [door.node.status(), redisSections(client, door)];
   // Our section and the Replication section both define `role`. A reply contains only one of the two.
-  const all =
-    !isAll && asked.has('replication') && !asked.has('envelopedb')
-      ? sections.map(
-          ([name, fields]) => [name, name === 'Replication' ? { role: ROLE, ...fields } : fields] as const,
-        )
-      : [['EnvelopeDB', door.node.status()] as const, ...sections];
+  const hasRedisRole = !isAll && asked.has('replication') && !asked.has('envelopedb');
+  if (hasRedisRole) redis.Replication = { role: ROLE, ...redis.Replication };
+  const { role, ...withoutRole } = own;
+  const all = [
+    ['EnvelopeDB', hasRedisRole ? { ...withoutRole, raft_role: role } : own] as const,
+    ...Object.entries(redis).filter(([name]) => isAll || asked.has(name.toLowerCase())),
+  ];
+  // Some clients take the first field of this reply for the role.
+  if (hasRedisRole) all.push(...all.splice(0, 1));
   const texts = all.map(([name, fields]) => `# ${name}\r\n${formatFields(fields)}`);
   return { type: 'verbatim', text: texts.join('\r\n') };
 };
@@ -45,33 +47,55 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       redis_version: REDIS_VERSION,
       redis_mode: 'standalone',
       ...(node.options.version && { envelopedb_version: node.options.version }),
-      ...(usage && { process_id: usage.id }),
+      ...(usage && { os: usage.os, process_id: usage.id }),
+      arch_bits: 64,
+      run_id: hexId(node.options.id, door.startedAtWallMs),
       tcp_port: node.port(),
+      server_time_usec: Math.floor(1000 * door.clock.wallMs()),
       uptime_in_seconds: seconds,
       uptime_in_days: Math.floor(seconds / 86_400),
     },
     Clients: {
-      connected_clients: door.clients.size,
+      connected_clients: door.listedClients.length,
       maxclients: node.connections.limit,
       blocked_clients: door.blocked.count,
+      tracking_clients: 0,
       pubsub_clients: subscriptions.subscribers,
     },
     Memory: {
-      ...(usage && { used_memory: usage.memoryBytes, used_memory_rss: usage.memoryBytes }),
+      ...(usage && {
+        ...sizeFields('used_memory', usage.memoryBytes),
+        ...sizeFields('used_memory_rss', usage.memoryBytes),
+        ...sizeFields('used_memory_peak', Math.max(usage.peakBytes, usage.memoryBytes)),
+        ...sizeFields('total_system_memory', usage.machineBytes),
+        mem_fragmentation_ratio: '1.00',
+      }),
       number_of_cached_scripts: door.scripts.size,
-      maxmemory: 0,
+      ...sizeFields('maxmemory', 0),
       maxmemory_policy: 'noeviction',
     },
-    Persistence: { loading: 0, rdb_bgsave_in_progress: 0, aof_enabled: 1, aof_rewrite_in_progress: 0 },
+    Persistence: {
+      loading: 0,
+      async_loading: 0,
+      rdb_bgsave_in_progress: 0,
+      aof_enabled: 1,
+      aof_rewrite_in_progress: 0,
+      aof_last_write_status: node.first.log.outOfSpace === null ? 'ok' : 'err',
+    },
     Stats: {
       total_connections_received: counts.clients,
       total_commands_processed: counts.commands,
+      instantaneous_ops_per_sec: door.commandRate.measure(counts.commands),
       total_net_input_bytes: counts.bytesIn,
       total_net_output_bytes: counts.bytesOut,
       total_error_replies: counts.errors,
       rejected_connections: counts.rejected,
       request_latency_ms: requestLatency(door),
       evicted_clients: door.memory.evicted,
+      expired_keys: hostedGroups(node.shards).reduce(
+        (sum, { stateMachine }) => sum + stateMachine.expiredKeys,
+        0,
+      ),
       evicted_keys: 0,
       keyspace_hits: counts.hits,
       keyspace_misses: counts.misses,
@@ -80,13 +104,25 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       pubsubshard_channels: subscriptions.sizeOf('shard'),
       cross_slot_scripts: counts.crossSlotScripts,
     },
-    Replication: replicationFields(door),
+    Replication: { ...replicationFields(door), master_replid: hexId(0, node.shards.peers.cluster) },
     CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },
     Commandstats: commandStatistics(door),
     // `redis_mode` stays standalone, as in HELLO. Otherwise clients would stop using SELECT and keys of several slots.
     Cluster: { cluster_enabled: 1 },
     Keyspace: client.rights?.seesAll === true ? keyspace(door) : {},
   };
+}
+
+/** Forty hexadecimal digits, as Redis' ids have. */
+function hexId(...numbers: readonly [number, number]): string {
+  return numbers.map((number) => Math.floor(number).toString(16).padStart(20, '0')).join('');
+}
+
+/** A size in bytes, and as Redis prints it for people: `1.50M`. */
+function sizeFields(name: string, bytes: number): Fields {
+  const power = Math.floor(Math.log2(Math.max(1, bytes)) / 10);
+  const human = power === 0 ? `${bytes}B` : `${(bytes / 1024 ** power).toFixed(2)}${'KMGTP'[power - 1]}`;
+  return { [name]: bytes, [`${name}_human`]: human };
 }
 
 /** Cumulative counts of reads and writes by latency bound: `0.1=12,0.25=40,...,inf=97`. */

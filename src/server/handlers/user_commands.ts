@@ -2,6 +2,7 @@
 import type { AccessEntry } from '../../access/access_log.ts';
 import { leafCommands } from '../../access/command_rules.ts';
 import { CATEGORIES } from '../../access/redis_names.ts';
+import { describeDenial, Rights } from '../../access/rights.ts';
 import {
   bucketRules,
   changeUser,
@@ -14,8 +15,11 @@ import {
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import { integerIn, isWord, printable } from '../../protocol/arguments.ts';
+import type { FoundCommand } from '../../protocol/command.ts';
+import { makeCommand } from '../../protocol/command_table.ts';
 import { BLANKS_ADVICE, hasOtherBlank } from '../../protocol/quoted_word.ts';
 import { errorReply, OK, type Plain, type Reply, replyOf } from '../../protocol/reply.ts';
+import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler, TaskHandler } from '../front/front_door.ts';
 import { secretsOf } from '../node_options.ts';
 
@@ -66,6 +70,7 @@ export const USER_TASKS = {
   },
   'acl|list': (_none, _client, { users, commands }, done) =>
     done(replyOf([...users.table.values()].map((user) => formatUser(shownUser(user, commands))).sort())),
+  'acl|dryrun': (args, client, door, done) => done(dryRun(args, client, door)),
   'acl|users': (_none, _client, { users }, done) => done(replyOf([...users.table.keys()])),
 } satisfies Record<string, TaskHandler>;
 
@@ -101,6 +106,23 @@ export const USER_HANDLERS = {
     };
   },
 } satisfies Record<string, Handler>;
+
+/** Checks a command against a user's rights, without executing it. */
+function dryRun(
+  [name, verb, ...args]: readonly Uint8Array[],
+  { parser }: ClientState,
+  door: FrontDoor,
+): Reply {
+  const { users, commands, limits } = door;
+  const user = users.table.get(fromUtf8(name));
+  if (user === undefined) return errorReply(`User '${printable(name)}' not found`);
+  if (commands.find(verb) === null) return errorReply(`Command '${printable(verb)}' not found`);
+  const used: FoundCommand[] = [];
+  const command = makeCommand(verb, args, { ...limits, commands, bucket: parser.bucket, used });
+  if (command.verb === 'invalid') return errorReply(command.message);
+  const denial = new Rights(user).check(command, used);
+  return denial === null ? OK : replyOf(describeDenial(denial));
+}
 
 function describeUser(user: User): Plain {
   return {

@@ -22,6 +22,9 @@ import { StrangerWatch } from './stranger_watch.ts';
 /** At shutdown, a client that was active this recently is expected to send another request. */
 const BUSY_MS = 500;
 
+/** Redis' words. redis-py retries only if the message has nothing else. */
+const CLIENTS_MAX_REACHED = 'max number of clients reached';
+
 export interface ListenersOptions extends Recipients {
   readonly door: FrontDoor;
   readonly peers: Peers;
@@ -170,7 +173,10 @@ export class Listeners {
       door.logDenied(connection.remote, refusal);
       code = ErrorCode.UNAUTHENTICATED;
       why = refusal;
-    } else door.counts.rejected++;
+    } else {
+      door.counts.rejected++;
+      if (!isDriver) why = CLIENTS_MAX_REACHED;
+    }
     connection.write(
       isDriver
         ? refusalBytes({ code, message: why })
