@@ -173,6 +173,7 @@ export class Node {
     });
     const { pubsub } = this.#door;
     peers.onTally = (peer, tally) => pubsub.onTally(peer, tally);
+    peers.onLinkAdmitted = (peer) => pubsub.onPeerUp(peer);
     peers.onLinkDown = (peer) => pubsub.onPeerDown(peer);
     this.#listeners = new Listeners({
       pubsub,

@@ -90,14 +90,16 @@ describe('a plain PUBLISH', () => {
     rig.network.resetConnections(`node${follower}`, `node${other}`);
     rig.network.healAll();
     rig.run(5000);
-    expect(client.ask('PUBLISH c 3')).toBe(3);
-    expect([heard([leader, follower]), heard([other])]).toEqual([['1', '2', '3'], ['3']]);
+    expect(client.ask('PUBLISH c 3')).toBe(2);
+    expect([heard([leader, follower]), heard([other])]).toEqual([['1', '2', '3'], []]);
   });
 
   it('needs no leader, but is withheld after a pipelined write that failed', () => {
-    const { rig, client, heard, timed, leader, follower, other } = cluster();
+    const { rig, client, subscribers, heard, timed, leader, follower, other } = cluster();
     for (const id of [leader, other]) rig.crash(id);
     rig.run(8000);
+    subscribers[follower - 1] = rig.client(follower);
+    subscribers[follower - 1].ask('SUBSCRIBE c');
     client.send(
       'PUBLISH c before',
       'SET k 1',
@@ -140,6 +142,86 @@ describe('a plain PUBLISH', () => {
     for (const text of ['1', '2']) client.ask(`PUBLISH c ${text}`);
     internals(other).door.pubsub.onQuestions(follower, received.mock.calls[0][1], () => {});
     expect(heard()).toEqual(['1', '2']);
+  });
+});
+
+describe('a subscriber', () => {
+  const closedOf = (subscribers: ShardClient[]): number[] =>
+    subscribers.flatMap(({ raw }, at) => (raw.isClosed ? [at + 1] : []));
+
+  it('is closed when its node was frozen, and gets no message from after the gap', () => {
+    const { rig, client, subscribers, other } = cluster();
+    rig.machine(other).process.pause();
+    for (let count = 0; count < 40; count++) {
+      client.send(`PUBLISH c ${count}`);
+      rig.run(200);
+    }
+    rig.machine(other).process.resume();
+    rig.run(3000);
+    client.send('PUBLISH c after');
+    rig.run(100);
+    expect(closedOf(subscribers)).toEqual([other]);
+    expect(payloadsOf(subscribers[other - 1])).not.toContain('after');
+  });
+
+  it('is closed when a broken connection has lost the last message, although no further one follows', () => {
+    const { rig, client, subscribers, cut, follower, other } = cluster();
+    cut(follower, other);
+    client.ask('PUBLISH c lost');
+    rig.network.resetConnections(`node${follower}`, `node${other}`);
+    rig.network.healAll();
+    rig.run(1000);
+    expect(closedOf(subscribers)).toEqual([other]);
+  });
+
+  it('is closed while its node is cut off, also if it subscribes anew', () => {
+    const { rig, subscribers, cut, leader, follower, other } = cluster();
+    for (const id of [leader, follower]) cut(id, other);
+    rig.run(4100);
+    expect(closedOf(subscribers)).toEqual([other]);
+    const again = rig.client(other);
+    again.ask('SUBSCRIBE c');
+    rig.run(4100);
+    expect(again.raw.isClosed).toBe(true);
+  });
+
+  it('is closed when a node that only the others reach publishes, and not before', () => {
+    const { rig, client, subscribers, cut, follower, other } = cluster();
+    client.ask('PUBLISH c before');
+    cut(follower, other);
+    rig.run(10_000);
+    expect(closedOf(subscribers)).toEqual([]);
+    client.ask('PUBLISH c lost');
+    rig.run(1100);
+    expect(closedOf(subscribers)).toEqual([other]);
+  });
+
+  it('stays through the death and return of another node, and through a reset that loses nothing', () => {
+    const { rig, client, subscribers, heard, leader, follower, other } = cluster();
+    rig.client(leader).ask('PUBLISH c 1');
+    rig.network.resetConnections(`node${leader}`, `node${other}`);
+    rig.run(1000);
+    rig.crash(leader);
+    rig.run(10_000);
+    client.ask('PUBLISH c 2');
+    rig.boot(leader);
+    rig.run(3000);
+    rig.client(leader).ask('PUBLISH c 3');
+    expect(heard([follower, other])).toEqual(['1', '2', '3']);
+    expect(closedOf([subscribers[follower - 1], subscribers[other - 1]])).toEqual([]);
+  });
+
+  it('stays if its node has missed only messages from before it subscribed', () => {
+    const { rig, client, follower, other } = cluster();
+    client.ask('PUBLISH c early');
+    for (const id of [follower, other]) rig.crash(id);
+    rig.run(100);
+    rig.boot(other);
+    rig.run(1000);
+    const late = rig.client(other);
+    late.ask('SUBSCRIBE c');
+    rig.run(10_000);
+    expect(late.raw.isClosed).toBe(false);
   });
 });
 

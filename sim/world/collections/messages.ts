@@ -1,6 +1,7 @@
 /**
  * Pub/sub in the collections profiles. Requests publish unique messages, alone or beside their writes, and subscribers come and go
  * at any node. A message proves that its request has taken effect. So it ends that call in the history, and a read follows at once.
+ * A subscriber that gets a message has got the earlier ones of its connection.
  */
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -33,6 +34,8 @@ export interface Subscriber {
   readonly line: LineClient;
   readonly received: Published[];
   isSubscribed: boolean;
+  /** The serial of the first message that was sent after the subscription was confirmed. */
+  firstSerial: number;
 }
 
 export class Messages {
@@ -88,7 +91,7 @@ export class Messages {
 
   subscribe({ host }: Machine): Subscriber {
     const line = new LineClient(this.#network, host, textOf([this.#random.pick(SUBSCRIPTIONS)]));
-    const subscriber = { line, received: [], isSubscribed: false };
+    const subscriber = { line, received: [], isSubscribed: false, firstSerial: 0 };
     line.onData = () => {
       for (const reply of line.answers.splice(0)) this.#take(subscriber, answerOf(reply));
     };
@@ -120,6 +123,7 @@ export class Messages {
     const items: readonly Answer[] = Array.isArray(answer) ? answer : [];
     if (String(items[0]).endsWith('subscribe')) {
       subscriber.isSubscribed = true;
+      subscriber.firstSerial = this.#published.size;
       return;
     }
     const message = this.#published.get(String(items.at(-1)));
@@ -131,6 +135,12 @@ export class Messages {
     if (subscriber.received.includes(message)) this.#fail('was delivered twice', call);
     const later = subscriber.received.find((other) => mustPrecede(message, other));
     if (later !== undefined) this.#fail(`was delivered after one of ${describeCall(later.call)}`, call);
+    for (const earlier of this.#published.values()) {
+      const isDue =
+        earlier.isDelivered && earlier.serial >= subscriber.firstSerial && mustPrecede(earlier, message);
+      if (isDue && !subscriber.received.includes(earlier))
+        this.#fail('was missed by a subscriber that stayed connected', earlier.call);
+    }
     subscriber.received.push(message);
     message.isDelivered = true;
     if (Number.isFinite(call.endUs)) return;

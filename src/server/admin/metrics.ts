@@ -96,7 +96,11 @@ function clients(out: Families, door: FrontDoor): void {
   out.gauge('backups', 'Backups being read', door.backups.size);
   const { subscriptions, delivery, counts: messages } = door.pubsub;
   out.gauge('subscribers', 'Clients with a subscription', subscriptions.subscribers);
-  out.counter('subscribers_cut_off_total', 'Subscribers closed for not reading', delivery.counts.cutOff);
+  out.counter(
+    'subscribers_cut_off_total',
+    'Subscribers closed for not reading, or for a missed message',
+    delivery.counts.cutOff,
+  );
   out.counter(
     'messages_total',
     'Pub/sub messages: published here, delivered to a subscriber here, dropped for a slow or lost peer',

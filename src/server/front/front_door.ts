@@ -116,6 +116,7 @@ export class FrontDoor {
     this.pubsub = new PubSub({
       ...options,
       peers: node.peers,
+      voters: () => node.first.replica.raft.configuration.voters,
       memory: this.memory,
       onFailure: node.onFailure,
       onTraffic: () => this.users.keepFresh(),

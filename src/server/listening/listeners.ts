@@ -214,7 +214,7 @@ export class Listeners {
       onGreeted: (from) => {
         if (!this.#isStopped) peers.onGreeted(from);
       },
-      onHeard: (from) => peers.watch.onHeard(from),
+      onHeard: (from) => peers.watch.onHeardInbound(from),
       onFrame: (from, frame, answer) => this.#onPeerFrame(connection, from, frame, answer),
       answerByLink: (to, response) => peers.send(to, response),
       onClose: (closed, from) => {

@@ -118,6 +118,8 @@ export type PeerFrame =
       readonly sender: number;
       readonly id: number;
       readonly questions: readonly Fields[];
+      /** The number of the sender's last message up to here. Earlier versions send none. */
+      readonly last?: number | undefined;
     }
   | { readonly kind: 'tally'; readonly id: number; readonly answers: readonly Fields[] }
   /** Refuses a hello permanently. */
@@ -194,7 +196,13 @@ export function decodePeerFrame(body: Uint8Array): PeerFrame {
       return { kind: 'outcome', group: unsigned(a), id: unsigned(b), results, refusal, isLast: e === true };
     }
     case FrameKind.PubSub:
-      return { kind: 'pubsub', sender: unsigned(a), id: unsigned(b), questions: array(c).map(array) };
+      return {
+        kind: 'pubsub',
+        sender: unsigned(a),
+        id: unsigned(b),
+        questions: array(c).map(array),
+        last: d === undefined || d === null ? undefined : unsigned(d),
+      };
     case FrameKind.Tally:
       return { kind: 'tally', id: unsigned(a), answers: array(b).map(array) };
     case FrameKind.Refused:
@@ -239,7 +247,7 @@ function fieldsOf(frame: PeerFrame): unknown[] {
     case 'outcome':
       return [FrameKind.Outcome, frame.group, frame.id, frame.results, frame.refusal, frame.isLast];
     case 'pubsub':
-      return [FrameKind.PubSub, frame.sender, frame.id, frame.questions];
+      return [FrameKind.PubSub, frame.sender, frame.id, frame.questions, frame.last ?? null];
     case 'tally':
       return [FrameKind.Tally, frame.id, frame.answers];
     case 'refused':

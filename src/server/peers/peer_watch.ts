@@ -17,6 +17,8 @@ interface Peer {
   readonly address: string;
   /** When data last arrived from the peer, on any connection. */
   heardAtMs: number;
+  /** The same, on the connections that the peer has opened. */
+  inboundAtMs: number;
   /** The peer answers on this node's outbound link. */
   isAnswering: boolean;
 }
@@ -45,7 +47,7 @@ export class PeerWatch {
 
   add(peer: NodeId, address: string): void {
     const heardAtMs = Number.NEGATIVE_INFINITY;
-    this.#peers.set(peer, { address, heardAtMs, isAnswering: false });
+    this.#peers.set(peer, { address, heardAtMs, inboundAtMs: heardAtMs, isAnswering: false });
   }
 
   remove(peer: NodeId): void {
@@ -57,6 +59,17 @@ export class PeerWatch {
   onHeard(peer: NodeId): void {
     const known = this.#peers.get(peer);
     if (known !== undefined) known.heardAtMs = this.#clock.monotonicMs();
+  }
+
+  onHeardInbound(peer: NodeId): void {
+    const known = this.#peers.get(peer);
+    if (known === undefined) return;
+    known.heardAtMs = this.#clock.monotonicMs();
+    known.inboundAtMs = known.heardAtMs;
+  }
+
+  inboundAtMs(peer: NodeId): number {
+    return this.#peers.get(peer)?.inboundAtMs ?? Number.NEGATIVE_INFINITY;
   }
 
   /** Time since data last arrived from the peer. */

@@ -38,6 +38,8 @@ export class Peers {
   readonly watch: PeerWatch;
   /** Called when the link to a peer is new, so that earlier frames may have been lost. */
   onLinkUp: (peer: NodeId) => void = () => {};
+  /** Called when the peer has admitted that link. */
+  onLinkAdmitted: (peer: NodeId) => void = () => {};
   onLinkDown: (peer: NodeId) => void = () => {};
   onTally: (peer: NodeId, tally: Tally) => void = () => {};
   readonly #options: NodeOptions;
@@ -109,6 +111,11 @@ export class Peers {
 
   isUp(peer: NodeId): boolean {
     return this.#links.get(peer)?.main.isAnswering === true;
+  }
+
+  /** When data last arrived on a connection that the peer has opened. */
+  inboundAtMs(peer: NodeId): number {
+    return this.watch.inboundAtMs(peer);
   }
 
   /** The revision that every member is known to understand. A member that has not stated its own counts as 0. */
@@ -335,7 +342,10 @@ export class Peers {
       onRefused: (why) =>
         this.#onFailure(new EnvelopeError('REFUSED', `the group refuses this node: ${why}`)),
       onHeard: () => this.watch.onHeard(peer),
-      onAnswered: () => this.watch.onAnswered(peer),
+      onAnswered: () => {
+        this.watch.onAnswered(peer);
+        this.onLinkAdmitted(peer);
+      },
       onFailed: (why) => this.#onLinkFailed(peer, why),
       onAnswer: (response) => this.#onAnswer(peer, response),
       onUp: () => {

@@ -15,6 +15,7 @@ import type { Work } from '../../kv/work.ts';
 import { bulkReply } from '../../protocol/reply.ts';
 import { writePushHead, writeReply } from '../../protocol/reply_writer.ts';
 import type { ClientMemory } from '../front/client_memory.ts';
+import type { Gaps } from './gaps.ts';
 import { bytesOfQuestion, type Question } from './question.ts';
 import { SHARED_BYTES, type Subscriber } from './subscriber.ts';
 import type { Subscriptions } from './subscriptions.ts';
@@ -44,6 +45,7 @@ export class Delivery {
   /** The bytes of the questions that are not answered yet. */
   waitingBytes = 0;
   readonly #subscriptions: Subscriptions;
+  readonly #gaps: Gaps;
   readonly #options: DeliveryOptions;
   readonly #jobs = new Queue<Job>();
   /** The work of the first job, once it has begun. */
@@ -52,8 +54,9 @@ export class Delivery {
   #isPlanned = false;
   #pause: Timer | null = null;
 
-  constructor(subscriptions: Subscriptions, options: DeliveryOptions) {
+  constructor(subscriptions: Subscriptions, gaps: Gaps, options: DeliveryOptions) {
     this.#subscriptions = subscriptions;
+    this.#gaps = gaps;
     this.#options = options;
   }
 
@@ -63,6 +66,19 @@ export class Delivery {
     this.waitingBytes += bytesOfQuestion(question);
     if (!this.#isPlanned) this.#options.clock.later(this.#onTurn);
     this.#isPlanned = true;
+  }
+
+  /** Closes all subscribers, because they may have missed a message. */
+  closeAll(why: string): void {
+    const { logger, memory } = this.#options;
+    const subscribers = [...this.#subscriptions.all];
+    if (subscribers.length === 0) return;
+    this.counts.cutOff += subscribers.length;
+    logger.log('warn', 'subscribers-closed', { subscribers: subscribers.length, why });
+    for (const { holder } of subscribers) {
+      holder.evict();
+      memory.update(holder);
+    }
   }
 
   /** Runs a last slice, and drops the jobs that are left. */
@@ -104,9 +120,15 @@ export class Delivery {
 
   #begin(question: Question): Work<Result> {
     if (question.type === 'publish') return this.#deliver(question);
+    if (question.type === 'last') return this.#lastMessageOf(question.node);
     return question.type === 'count'
       ? this.#subscriptions.count(question.scope, question.names)
       : this.#subscriptions.list(question.scope, question.pattern);
+  }
+
+  *#lastMessageOf(node: number): Work<Result> {
+    yield 1;
+    return this.#gaps.lastMessageOf(node);
   }
 
   *#deliver(message: Message): Work<Result> {

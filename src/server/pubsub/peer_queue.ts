@@ -1,6 +1,7 @@
 /**
  * The questions on their way to one peer. They share the link with Raft, so only a window of them is unanswered at a time, and
- * an append never waits behind more than that and one message. The rest waits here, up to a limit. Nothing is sent twice.
+ * an append never waits behind more than that and one message. The rest waits here, up to a limit. Nothing is sent twice:
+ * the peer learns from the messages' numbers that it has missed some (`gaps.ts`).
  */
 import { Queue } from '../../base/queue.ts';
 import type { Result } from '../../kv/result.ts';
@@ -15,8 +16,13 @@ export type OnAnswer = (answer: Result | null) => void;
 
 interface Item {
   readonly question: Question;
+  /** The number of this message, or of the last one before this question. */
+  readonly number: number;
   readonly done: OnAnswer | null;
 }
+
+/** Asks nothing, and only carries a number. */
+const EMPTY: Question = { type: 'count', scope: 'channel', names: [] };
 
 interface SentFrame {
   readonly id: number;
@@ -30,6 +36,8 @@ export class PeerQueue {
   readonly #waiting = new Queue<Item>();
   readonly #sent = new Queue<SentFrame>();
   #sentBytes = 0;
+  /** The number of the last item that was added. */
+  #number = 0;
 
   /** Whether a frame that was sent before `ms` is still unanswered. */
   isSilentSince(ms: number): boolean {
@@ -37,16 +45,22 @@ export class PeerQueue {
   }
 
   /** Returns false if the queue is full. */
-  add(question: Question, done: OnAnswer | null): boolean {
+  add(question: Question, number: number, done: OnAnswer | null): boolean {
     const bytes = bytesOfQuestion(question);
     if (this.waitingBytes + bytes > QUEUED_BYTES_MAX) return false;
     this.waitingBytes += bytes;
-    this.#waiting.push({ question, done });
+    this.#waiting.push({ question, number, done });
+    this.#number = number;
     return true;
   }
 
-  /** The questions of the next frame, which then counts as sent. Null if none wait, or the window is full. */
-  takeFrame(id: number, nowMs: number): Question[] | null {
+  /** Makes sure that the peer learns of the messages up to `number`, even if they were dropped and no further one follows. */
+  announce(number: number): void {
+    if (number > this.#number) this.add(EMPTY, number, null);
+  }
+
+  /** The next frame, which then counts as sent. Null if no question waits, or the window is full. */
+  takeFrame(id: number, nowMs: number): { readonly questions: Question[]; readonly last: number } | null {
     if (this.#waiting.size === 0 || this.#sentBytes >= WINDOW_BYTES) return null;
     const items: Item[] = [];
     let bytes = 0;
@@ -61,7 +75,7 @@ export class PeerQueue {
     }
     this.#sent.push({ id, dones: items.map(({ done }) => done), bytes, atMs: nowMs });
     this.#sentBytes += bytes;
-    return items.map(({ question }) => question);
+    return { questions: items.map(({ question }) => question), last: items[items.length - 1].number };
   }
 
   onAnswers(id: number, answers: readonly Result[]): void {

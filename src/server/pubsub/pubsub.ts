@@ -3,7 +3,7 @@
  * to every connected peer, and collects their answers. So a subscription needs no announcement, and nothing needs a leader.
  *
  * All of a node's questions take one path to each peer, in order, and none is repeated. A message thus arrives at most once,
- * and after the earlier messages of its connection.
+ * and after the earlier messages of its connection. Subscribers that may have missed one are closed (`gaps.ts`).
  */
 import { Queue } from '../../base/queue.ts';
 import type { Timer } from '../../io/clock.ts';
@@ -18,8 +18,9 @@ import type { Answer } from '../peers/peer_acceptor.ts';
 import type { PeerFrame, Tally } from '../peers/peer_protocol.ts';
 import type { Peers } from '../peers/peers.ts';
 import { Delivery, type DeliveryOptions } from './delivery.ts';
+import { Gaps } from './gaps.ts';
 import { PeerQueue } from './peer_queue.ts';
-import { QUESTION_CODEC, type Question } from './question.ts';
+import { NUMBERED_REVISION, QUESTION_CODEC, type Question } from './question.ts';
 import { Subscriptions } from './subscriptions.ts';
 
 /** The longest wait for a peer's answer. A peer that has been silent for this long is not waited for. */
@@ -29,7 +30,9 @@ const BACKLOG_BYTES = 1024 * 1024;
 const LOG_PAUSE_MS = 10_000;
 
 export interface PubSubOptions extends DeliveryOptions {
-  readonly peers: Pick<Peers, 'linked' | 'isUp' | 'revisionOf' | 'send'>;
+  readonly id: NodeId;
+  readonly peers: Pick<Peers, 'linked' | 'isUp' | 'revisionOf' | 'send' | 'inboundAtMs'>;
+  readonly voters: () => readonly NodeId[];
   readonly random: Random;
   /** Called when a peer's messages arrive for this node's subscribers. */
   readonly onTraffic: () => void;
@@ -51,13 +54,14 @@ export class PubSub {
   /** Totals since the node started. A message is dropped once for each peer whose queue was full or abandoned. */
   readonly counts = { published: 0, dropped: 0 };
   readonly #options: PubSubOptions;
+  readonly #gaps: Gaps;
   readonly #queues = new Map<NodeId, PeerQueue>();
   /** Oldest first. */
   readonly #polls = new Queue<Poll>();
   /** The last frame from each peer. */
   readonly #received = new Map<NodeId, { readonly sender: number; readonly id: number }>();
-  /** Tells this process from earlier ones of the node, whose frame ids began at 0 too. */
-  #sender: number | null = null;
+  /** Tells this process from earlier ones of the node, whose frame ids and message numbers began at 0 too. */
+  #senderOrNull: number | null = null;
   #nextId = 0;
   #isSendPlanned = false;
   #timer: Timer | null = null;
@@ -66,7 +70,27 @@ export class PubSub {
 
   constructor(options: PubSubOptions) {
     this.#options = options;
-    this.delivery = new Delivery(this.subscriptions, options);
+    const { id, clock, peers, voters } = options;
+    const gaps = new Gaps({
+      id,
+      clock,
+      voters,
+      peers: () => peers.linked(),
+      heardAtMs: (peer) => peers.inboundAtMs(peer),
+      askAbout: (node, done) => this.ask({ type: 'last', node }, done),
+      onGap: (why) => this.delivery.closeAll(why),
+    });
+    this.#gaps = gaps;
+    this.delivery = new Delivery(this.subscriptions, gaps, options);
+    this.subscriptions.onFirstSubscriber = () => {
+      if (!this.#isStopped) gaps.start();
+    };
+    this.subscriptions.onNoSubscriber = () => gaps.stop();
+  }
+
+  get #sender(): number {
+    this.#senderOrNull ??= this.#options.random.below(2 ** 32);
+    return this.#senderOrNull;
   }
 
   get isBacklogged(): boolean {
@@ -87,8 +111,11 @@ export class PubSub {
       done?.([]);
       return;
     }
-    const { peers, clock } = this.#options;
+    const { id, peers, clock } = this.#options;
     const nowMs = clock.monotonicMs();
+    const { published } = this.counts;
+    if (question.type === 'publish') this.#gaps.onMessages(id, this.#sender, published, 1, nowMs);
+    const revision = question.type === 'last' ? NUMBERED_REVISION : PUBSUB_REVISION;
     const poll: Poll | null = done && {
       answers: [],
       deadlineMs: nowMs + WAIT_MS,
@@ -98,11 +125,10 @@ export class PubSub {
     };
     this.delivery.add(question, poll && ((answer) => this.#onOwnAnswer(poll, answer)));
     for (const peer of peers.linked()) {
-      if (!peers.isUp(peer) || peers.revisionOf(peer) < PUBSUB_REVISION) continue;
-      const queue = this.#queues.get(peer) ?? new PeerQueue();
-      this.#queues.set(peer, queue);
+      if (!peers.isUp(peer) || peers.revisionOf(peer) < revision) continue;
+      const queue = this.#queueOf(peer);
       const waiting = queue.isSilentSince(nowMs - WAIT_MS) ? null : poll;
-      if (!queue.add(question, waiting && ((answer) => this.#onPeerAnswer(waiting, answer)))) {
+      if (!queue.add(question, published, waiting && ((answer) => this.#onPeerAnswer(waiting, answer)))) {
         if (question.type === 'publish') this.#onDropped(peer, 1);
       } else if (waiting !== null) waiting.peersLeft++;
       this.#planSend();
@@ -120,6 +146,10 @@ export class PubSub {
     // The frame is from a connection that the peer has given up, and later messages have overtaken it.
     if (last?.sender === sender && id <= last.id) return;
     this.#received.set(from, { sender, id });
+    if (frame.last !== undefined) {
+      const count = questions.reduce((sum, { type }) => sum + Number(type === 'publish'), 0);
+      this.#gaps.onMessages(from, sender, frame.last, count, this.#options.clock.monotonicMs());
+    }
     if (this.subscriptions.subscribers > 0) this.#options.onTraffic();
     const answers: unknown[][] = [];
     const onAnswer = (result: Result): void => {
@@ -131,6 +161,13 @@ export class PubSub {
   /** @throws EnvelopeError `FORMAT` */
   onTally(from: NodeId, { id, answers }: Tally): void {
     this.#queues.get(from)?.onAnswers(id, answers.map(decodeResult));
+    this.#planSend();
+  }
+
+  /** The peer has admitted a new connection. It may have missed messages, and learns that from the first frame. */
+  onPeerUp(peer: NodeId): void {
+    if (this.counts.published === 0) return;
+    this.#queueOf(peer);
     this.#planSend();
   }
 
@@ -146,8 +183,15 @@ export class PubSub {
     this.#send();
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#gaps.stop();
     this.delivery.stop();
     for (let poll = this.#polls.shift(); poll !== null; poll = this.#polls.shift()) this.#end(poll);
+  }
+
+  #queueOf(peer: NodeId): PeerQueue {
+    const queue = this.#queues.get(peer) ?? new PeerQueue();
+    this.#queues.set(peer, queue);
+    return queue;
   }
 
   #onOwnAnswer(poll: Poll, answer: Result): void {
@@ -194,16 +238,17 @@ export class PubSub {
   }
 
   readonly #send = (): void => {
-    const { peers, clock, random } = this.#options;
+    const { peers, clock } = this.#options;
     this.#isSendPlanned = false;
     if (this.#isStopped) return;
     for (const [peer, queue] of this.#queues) {
+      if (peers.revisionOf(peer) >= NUMBERED_REVISION) queue.announce(this.counts.published);
       for (;;) {
         const id = this.#nextId++;
-        const questions = queue.takeFrame(id, clock.monotonicMs())?.map((one) => QUESTION_CODEC.encode(one));
-        if (questions === undefined) break;
-        this.#sender ??= random.below(2 ** 32);
-        peers.send(peer, { kind: 'pubsub', sender: this.#sender, id, questions });
+        const frame = queue.takeFrame(id, clock.monotonicMs());
+        if (frame === null) break;
+        const questions = frame.questions.map((one) => QUESTION_CODEC.encode(one));
+        peers.send(peer, { kind: 'pubsub', sender: this.#sender, id, questions, last: frame.last });
       }
     }
   };

@@ -10,7 +10,12 @@ export type Question =
   /** Answers the number of subscribers of each name. */
   | { readonly type: 'count'; readonly scope: Scope; readonly names: readonly Uint8Array[] }
   /** Answers the names that have subscribers and match the pattern, if there is one. */
-  | { readonly type: 'list'; readonly scope: Scope; readonly pattern: Uint8Array | null };
+  | { readonly type: 'list'; readonly scope: Scope; readonly pattern: Uint8Array | null }
+  /** Answers `Gaps.lastMessageOf`. */
+  | { readonly type: 'last'; readonly node: number };
+
+/** The first peer revision that numbers its messages, and knows the question `last`. */
+export const NUMBERED_REVISION = 12;
 
 const scope = field.oneOf('channel', 'shard', 'pattern');
 
@@ -19,6 +24,7 @@ export const QUESTION_CODEC = field.union<Question>(
     publish: { scope: field.oneOf('channel', 'shard'), channel: field.bytes, payload: field.bytes },
     count: { scope, names: field.list(field.bytes) },
     list: { scope, pattern: field.bytesOrNull },
+    last: { node: field.number },
   },
   'pub/sub question',
 );

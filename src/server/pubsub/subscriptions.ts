@@ -42,12 +42,18 @@ export class Subscriptions {
   /** Grows with each subscription. */
   version = 0;
   /** The connections that have a subscription. */
-  subscribers = 0;
+  readonly all = new Set<Subscriber>();
+  onFirstSubscriber: () => void = () => {};
+  onNoSubscriber: () => void = () => {};
   readonly #topics: Readonly<Record<Scope, Map<string, Topic>>> = {
     channel: new Map(),
     pattern: new Map(),
     shard: new Map(),
   };
+
+  get subscribers(): number {
+    return this.all.size;
+  }
 
   /** The number of different names. */
   sizeOf(scope: Scope): number {
@@ -61,7 +67,8 @@ export class Subscriptions {
     const topic = topics.get(name) ?? { scope, bytes: bytes.slice(), subscribers: new Map(), glob: null };
     topics.set(name, topic);
     topic.subscribers.set(subscriber, ++this.version);
-    if (!subscriber.isSubscribed) this.subscribers++;
+    if (this.all.size === 0) this.onFirstSubscriber();
+    this.all.add(subscriber);
     subscriber.names[scope].set(name, topic.bytes);
     subscriber.bytes += bytesOfSubscription(scope, bytes);
   }
@@ -72,7 +79,9 @@ export class Subscriptions {
     if (topic.subscribers.size === 0) this.#topics[scope].delete(name);
     subscriber.names[scope].delete(name);
     subscriber.bytes -= bytesOfSubscription(scope, topic.bytes);
-    if (!subscriber.isSubscribed) this.subscribers--;
+    if (subscriber.isSubscribed) return;
+    this.all.delete(subscriber);
+    if (this.all.size === 0) this.onNoSubscriber();
   }
 
   removeAll(subscriber: Subscriber | null): void {
