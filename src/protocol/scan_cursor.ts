@@ -41,19 +41,34 @@ export function formatCursor(
   return BigInt(`0x${hex}`).toString();
 }
 
-/** Returns the key, or the number under which a node remembers it. Null: the text is no cursor. */
-export function parseCursor(text: Uint8Array, context: CommandContext): Uint8Array | bigint | null {
-  const digitsMax = (context.keyBytes + 1) * DIGITS_PER_BYTE;
-  if (text.length === 0 || text.length > digitsMax) return null;
+/** Whether a node may remember a key under this number. */
+export function isShortCursor(number: bigint): boolean {
+  return number / REMEMBERED_CURSORS === 1n || number / SCRIPT_CURSORS === 1n;
+}
+
+/** Returns the number if the word could be a short cursor, which has 14 or 16 digits. */
+export function shortCursorIn(word: Uint8Array): bigint | null {
+  const number = word.length === 14 || word.length === 16 ? decimalIn(word) : null;
+  return number !== null && isShortCursor(number) ? number : null;
+}
+
+function decimalIn(text: Uint8Array): bigint | null {
   let digits = '';
   for (const byte of text) {
     if (byte < 0x30 || byte > 0x39) return null;
     digits += String.fromCharCode(byte);
   }
-  if (digits === '0') return EMPTY;
-  const number = BigInt(digits);
-  if ([REMEMBERED_CURSORS, SCRIPT_CURSORS, EARLIER_CURSORS].some((first) => number / first === 1n))
-    return number;
+  return BigInt(digits);
+}
+
+/** Returns the key, or the number under which a node remembers it. Null: the text is no cursor. */
+export function parseCursor(text: Uint8Array, context: CommandContext): Uint8Array | bigint | null {
+  const digitsMax = (context.keyBytes + 1) * DIGITS_PER_BYTE;
+  if (text.length === 0 || text.length > digitsMax) return null;
+  const number = decimalIn(text);
+  if (number === null) return null;
+  if (number === 0n && text.length === 1) return EMPTY;
+  if (isShortCursor(number) || number / EARLIER_CURSORS === 1n) return number;
   const hex = number.toString(16);
   if (hex.length % 2 === 0 || hex[0] !== '1') return null;
   return Uint8Array.from({ length: (hex.length - 1) / 2 }, (_none, at) =>

@@ -153,7 +153,10 @@ export class Node {
     });
     this.#shards = shards;
     this.#shardReadiness = new ShardReadiness(shards);
-    peers.onLinkUp = (peer) => shards.gossip.onPeerReset(peer);
+    peers.onLinkUp = (peer) => {
+      shards.gossip.onPeerReset(peer);
+      this.#door.onLinkUp(peer);
+    };
     this.#door = new FrontDoor({
       options,
       vectorMemory,
@@ -371,6 +374,7 @@ export class Node {
     for (const router of this.#routers.values()) router.stop();
     for (const { replica } of this.#groups.values()) replica.stop();
     this.#shards.stop();
+    this.#door.cursorExchange.stop();
     this.#door.feedWaits.stop();
     this.#door.blocked.stop();
     this.#door.pubsub.stop();

@@ -3,7 +3,7 @@ import { SimRandom } from '../../sim/env/random.ts';
 import { CursorTable } from '../../src/server/front/cursor_table.ts';
 
 describe('remembered cursors', () => {
-  it('map to their keys, and are invalid after a restart', () => {
+  it('map to their keys, and do not repeat after a restart', () => {
     const random = new SimRandom('cursors');
     const table = new CursorTable(random);
     const key = new Uint8Array(9);
@@ -15,6 +15,22 @@ describe('remembered cursors', () => {
     const later = new CursorTable(random);
     later.remember(key, 'ann');
     expect(later.find(cursor, 'ann')).toBeNull();
+  });
+
+  it('outlast any number of pages of other scans, whose latest cursors can be retried', () => {
+    const table = new CursorTable(new SimRandom('cursors'));
+    const key = new Uint8Array(9);
+    const slow = table.remember(key, 'ann');
+    const fast = Array.from({ length: 30_000 }, () => {
+      const cursor = table.remember(key, 'bob');
+      table.find(cursor, 'bob');
+      return cursor;
+    });
+    expect([table.find(slow, 'ann'), table.find(fast[0], 'bob'), table.find(fast[25_000], 'bob')]).toEqual([
+      key,
+      null,
+      key,
+    ]);
   });
 
   it('are evicted oldest first when their keys take too much memory', () => {

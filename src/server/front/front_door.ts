@@ -9,6 +9,7 @@ import { COMMAND_TABLE } from '../../kinds/index.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { type Commands, DEFAULT_LIMITS, type ProtocolLimits } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
+import type { NodeId } from '../../raft/message.ts';
 import { ScriptCache } from '../../script/script_cache.ts';
 import { BlockedClients } from '../blocking/blocked_clients.ts';
 import type { KeyWatches } from '../blocking/key_watches.ts';
@@ -23,6 +24,7 @@ import { BackupSource } from './backup_source.ts';
 import { ClientMemory, type MemoryHolder } from './client_memory.ts';
 import type { ClientState } from './client_state.ts';
 import { CommandStatistics } from './command_statistics.ts';
+import { CursorExchange } from './cursor_exchange.ts';
 import { CursorTable } from './cursor_table.ts';
 import { FeedWaits } from './feed_wait.ts';
 import { HttpRefusals } from './http_refusals.ts';
@@ -69,6 +71,7 @@ export class FrontDoor {
   readonly accessLog: AccessLog;
   readonly httpRefusals: HttpRefusals;
   readonly cursors: CursorTable;
+  readonly cursorExchange: CursorExchange;
   readonly keyCounts: KeyCounts;
   readonly statistics = new CommandStatistics();
   readonly slowLog: SlowLog;
@@ -110,6 +113,7 @@ export class FrontDoor {
     this.accessLog = new AccessLog(clock, options.logger);
     this.httpRefusals = new HttpRefusals(options);
     this.cursors = new CursorTable(options.random);
+    this.cursorExchange = new CursorExchange(this.cursors, { clock, peers: node.peers });
     this.keyCounts = new KeyCounts(() => replicasWithKeys(node.shards), clock);
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
     this.memory = new ClientMemory(node.vectorMemory, () => this.clients.values(), options);
@@ -148,6 +152,16 @@ export class FrontDoor {
       if (!isLoggedOut && !isRenamed && (client.rights === rights || client.mayKeepSubscriptions)) continue;
       this.kill(client);
     }
+  }
+
+  /** A new link to the peer is open. Earlier messages to it may have been lost. */
+  onLinkUp(peer: NodeId): void {
+    this.cursorExchange.onLinkUp(peer);
+  }
+
+  /** Takes a message of a `snapshot` frame, and ignores unknown types. @throws EnvelopeError `FORMAT` */
+  onPeerMessage(from: NodeId, message: readonly unknown[]): void {
+    this.cursorExchange.onMessage(from, message);
   }
 
   /** The clients that CLIENT LIST shows. */

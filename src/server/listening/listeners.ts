@@ -227,6 +227,7 @@ export class Listeners {
   #onPeerFrame(connection: Connection, from: NodeId, frame: PeerFrame, answer: Answer): void {
     if (this.#isStopped) return;
     try {
+      if (frame.kind === 'snapshot') this.#parts.door.onPeerMessage(from, frame.message);
       deliverFrame(this.#parts, from, frame, answer);
     } catch (error) {
       if (!isFormatError(error)) {

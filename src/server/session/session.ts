@@ -24,6 +24,7 @@ import type { Ask, ClientCommand } from '../../protocol/command.ts';
 import { failureReply, type Reply } from '../../protocol/reply.ts';
 import { ALLOWANCE_BYTES, type MemoryHolder } from '../front/client_memory.ts';
 import { ClientState } from '../front/client_state.ts';
+import { CursorLookup } from '../front/cursor_lookup.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { isFailure, LeaderWait } from '../front/leader_wait.ts';
 import { TASKS } from '../handlers/handlers.ts';
@@ -57,6 +58,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   readonly #conversation: Conversation;
   readonly #reader: CommandReader;
   readonly #responder: Responder;
+  readonly #cursorLookup: CursorLookup;
   readonly #run = new PendingRun();
   /** A parsed command that could not join the current batch. It will start the next one. */
   #blocked: ClientCommand | null = null;
@@ -93,6 +95,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#conversation = new Conversation(client, door);
     this.#reader = new CommandReader(client, this.#conversation);
     this.#responder = new Responder(codec, client, this.#conversation, door);
+    this.#cursorLookup = new CursorLookup(client, door);
     door.clients.set(client, this);
   }
 
@@ -207,7 +210,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       while (!this.#mustWait && this.#ending !== 'closed') {
         if (this.#run.slots.length === 0) this.#collect();
         if (this.#run.slots.length > 0) this.#execute();
-        else if (this.#blocked !== null && this.#ending === 'no') this.#confirmUsers();
+        else if (this.#blocked !== null && this.#ending === 'no') this.#prepare(this.#blocked);
         else {
           this.#conversation.publisher.refusal = null;
           if (this.#reader.input !== 'open' || this.#ending === 'after-answers') this.#close();
@@ -241,7 +244,8 @@ export class Session implements ConnectionHandler, MemoryHolder {
       if (command === null) return;
       if (run.slots.length === 0) this.#client.wait.onRun(this.#client.parser.unreadBytes);
       const kind = this.#conversation.classOf(command);
-      this.#blocked = kind === 'local' || this.#mayJoin(command, kind) ? null : command;
+      const mayJoin = kind === 'local' || this.#mayJoin(command, kind);
+      this.#blocked = mayJoin && !this.#cursorLookup.isNeeded(command) ? null : command;
       if (this.#blocked !== null) {
         sometimes('a command waits for the next run');
         return;
@@ -284,13 +288,16 @@ export class Session implements ConnectionHandler, MemoryHolder {
       this.#ending = 'after-answers';
   }
 
-  #confirmUsers(): void {
+  /** Fetches what the command needs from other nodes before it can begin a run: its cursors, or the users. */
+  #prepare(command: ClientCommand): void {
     this.#inFlight = 'request';
-    this.#door.users.confirm((result) => {
+    const done = (confirmation: Result | null): void => {
       this.#inFlight = 'nothing';
-      this.#confirmation = result;
+      this.#confirmation = confirmation;
       if (!this.#isProceeding) this.#door.clock.later(this.#proceed);
-    }, this.#client.wait);
+    };
+    if (this.#cursorLookup.isNeeded(command)) this.#cursorLookup.start(command, () => done(null));
+    else this.#door.users.confirm(done, this.#client.wait);
   }
 
   #execute(): void {
