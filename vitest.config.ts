@@ -22,7 +22,7 @@ const SLOW_SHARED = [
   'test/{script/long_scripts,script/limits,inspect/repair,cli/backup,cli/repair,lsm/every_failure}.test.ts',
   'test/server/{table_repair,divergence,sick_disk,log_damage,vector_load}.test.ts',
   'test/kinds/**/*redis.test.ts',
-  'test/shards/{backup,commands,limits,repair,split}.test.ts',
+  'test/shards/{backup,commands,degraded,limits,repair,split}.test.ts',
   'test/{kinds/collection/limits,kv/long_payloads,lsm/every_operation,redis/scripts,vector/recall}.test.ts',
 ];
 

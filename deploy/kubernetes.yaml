@@ -75,7 +75,7 @@ spec:
       automountServiceAccountToken: false
       # The variables of a service named envelopedb would look like settings.
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 30
+      terminationGracePeriodSeconds: 100
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -154,10 +154,17 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           lifecycle:
-            # The service drops the pod meanwhile, so new connections go elsewhere before SIGTERM comes.
+            # The service drops the pod during the sleep, so new connections go elsewhere before SIGTERM comes.
+            # Then the pod waits until the others can do without it. A hook cannot prevent the stop, only delay it.
             preStop:
               exec:
-                command: [sleep, "5"]
+                command:
+                  - sh
+                  - -c
+                  - >-
+                    sleep 5;
+                    envelopedb member can-stop --wait-ms 1min --node "$ENVELOPEDB_HOST:9001"
+                    --tls-ca "$ENVELOPEDB_TLS_CA" --tls-cert "$ENVELOPEDB_TLS_CERT" --tls-key "$ENVELOPEDB_TLS_KEY"
           # No limit on the processor: a throttled leader misses heartbeats.
           resources:
             requests:

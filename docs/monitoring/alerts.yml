@@ -17,6 +17,11 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.instance }} knows no leader for {{ $value }} shards' }
+      - alert: EnvelopeDBShardDegraded
+        expr: envelopedb_shards{state="degraded"} > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: '{{ $labels.instance }} sees {{ $value }} shards with an unreachable or missing voter' }
       - alert: EnvelopeDBNotReady
         expr: envelopedb_not_ready{reason!~"no leader|disk full|disk hung|disk slow"} == 1
         for: 10m

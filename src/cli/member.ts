@@ -30,7 +30,7 @@ const ACTIONS: Readonly<
 export async function runMember({ action, which, node, access }: MemberCommand): Promise<string> {
   const spec = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
   if (spec === undefined) {
-    const known = [...Object.keys(ACTIONS), 'drain'].join(', ');
+    const known = [...Object.keys(ACTIONS), 'drain', 'can-stop'].join(', ');
     throw new EnvelopeError('USAGE', `member: unknown action '${action}'; there are: ${known}`);
   }
   if (spec.takes === 'nothing' && which !== null) {

@@ -2,10 +2,11 @@
 
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { runBackup } from './backup.ts';
+import { runCanStop } from './can_stop.ts';
 import { givenPath } from './given.ts';
 import { runInspect } from './inspect.ts';
 import { runMember } from './member.ts';
-import { bytes, choiceOption, count, textOption } from './options.ts';
+import { bytes, choiceOption, count, ms, textOption } from './options.ts';
 import { runReaddress } from './readdress.ts';
 import { runRepair } from './repair.ts';
 import { accessOf, LOGIN_FLAGS, readOptionFile, TLS_FLAGS } from './security_flags.ts';
@@ -13,6 +14,7 @@ import { runDrain, runShard, type ShardOptions } from './shard.ts';
 import { runUser } from './user.ts';
 import { runVerify } from './verify.ts';
 
+const DAY_MS = 86_400_000;
 const CLUSTER_FLAGS = {
   node: textOption('HOST:PORT', 'Any node of the cluster', '127.0.0.1:9001'),
   ...TLS_FLAGS,
@@ -27,12 +29,13 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
   {
     name: 'member',
     summary: 'List or change the members of a running cluster',
-    usage: 'envelopedb member list|add HOST:PORT|remove ID|promote ID|transfer ID|drain ID [options]',
+    usage:
+      'envelopedb member list|add HOST:PORT|remove ID|promote ID|transfer ID|drain ID|can-stop [ID] [options]',
     positionals: [
       {
         name: 'ACTION',
         description:
-          'list, add, remove, promote (a learner, at once), transfer (leadership), drain (move its shards to other nodes)',
+          'list, add, remove, promote (a learner, at once), transfer (leadership), drain (move its shards to other nodes), can-stop (exits with 0 if the node may be stopped now, else with 3)',
       },
       { name: 'WHICH', description: 'The address of a new node, or the number of a member', optional: true },
     ],
@@ -40,14 +43,18 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       ...CLUSTER_FLAGS,
       cancel: { type: 'flag', description: 'With drain: let the node have replicas again' },
       'no-wait': { type: 'flag', description: 'With drain: return once the cluster has recorded the change' },
+      'wait-ms': ms(0, 0, DAY_MS, 'With can-stop: how long to wait until the node may be stopped'),
     },
     run: async (values, [action, which = null]) => {
       const options = { ...shardOptionsOf(values), cancels: values.cancel === true };
+      const waitMs = Number(values['wait-ms']);
+      if (waitMs > 0 && action !== 'can-stop') throw new UsageError('only can-stop takes --wait-ms');
       if (action === 'drain') {
         if (which === null) throw new UsageError('member drain: ID is missing');
         process.stdout.write(await runDrain(which, options));
       } else if (options.cancels || !options.waits)
         throw new UsageError('only drain takes --cancel and --no-wait');
+      else if (action === 'can-stop') await runCanStop(which, { ...options, waitMs });
       else process.stdout.write(await runMember({ action, which, ...options }));
     },
   },

@@ -90,7 +90,7 @@ export type TaskName =
   | 'auth'
   | 'merge'
   | 'flush'
-  | 'member|drain'
+  | `member|${'drain' | 'canstop'}`
   | `shard|${'status' | 'split' | 'move' | 'rebalance' | 'set'}`
   | `backup|${'open' | 'shards' | 'hold' | 'lock' | 'unlock' | 'read' | 'digest'}`
   | `acl|${'setuser' | 'deluser' | 'getuser' | 'list' | 'users' | 'dryrun'}`;

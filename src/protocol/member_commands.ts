@@ -5,6 +5,7 @@
  * - `MEMBER ADD host:port [identity]`: adds a node as a learner; `identity` identifies its data directory
  * - `MEMBER REMOVE id`, `MEMBER PROMOTE id`, `MEMBER TRANSFER id`
  * - `MEMBER DRAIN id [CANCEL]`: moves all replicas of shards off the node
+ * - `MEMBER CANSTOP [id]`: tells whether the node may be stopped now
  */
 
 import { parseAddress, storedAddress } from '../base/address.ts';
@@ -18,7 +19,7 @@ const ADDRESS_BYTES_MAX = 255 + 6;
 export const MEMBER_COMMAND = commandsOnly({
   MEMBER: {
     group: 'replication',
-    help: ['LIST|ADD|REMOVE|PROMOTE|TRANSFER|DRAIN [argument...]', 'The members of the cluster'],
+    help: ['LIST|ADD|REMOVE|PROMOTE|TRANSFER|DRAIN|CANSTOP [argument...]', 'The members of the cluster'],
     access: 'admin',
     keys: 'none',
     categories: ['admin', 'dangerous'],
@@ -39,6 +40,10 @@ function member(args: readonly Uint8Array[]): ClientCommand {
     return args.length === 1
       ? wrongCount('MEMBER DRAIN')
       : { verb: 'task', name: 'member|drain', args: args.slice(1) };
+  if (isWord(subcommand, 'CANSTOP'))
+    return args.length > 2
+      ? wrongCount('MEMBER CANSTOP')
+      : { verb: 'task', name: 'member|canstop', args: args.slice(1) };
   for (const [word, type] of OF_ID) {
     if (!isWord(subcommand, word)) continue;
     if (args.length !== 2) return wrongCount(`MEMBER ${word}`);

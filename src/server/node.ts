@@ -36,7 +36,7 @@ import { type NotReady, nodeStatus, whyNotReady } from './node_status.ts';
 import { Peers } from './peers/peers.ts';
 import type { Router } from './routing/router.ts';
 import { ShardReadiness } from './shard_readiness.ts';
-import { shardsWithoutLeader } from './shards/shard_status.ts';
+import { degradedShards, shardsWithoutLeader } from './shards/shard_status.ts';
 import { Shards } from './shards/shards.ts';
 import { Shutdown } from './shutdown.ts';
 import { VectorMemory } from './vector_memory.ts';
@@ -251,12 +251,14 @@ export class Node {
     return [...reasons];
   }
 
-  /** The answer of /readyz. A shard without a leader is down on every node alike, so it is named but is no reason. */
+  /** The answer of /readyz. A degraded or leaderless shard is so on every node alike, so it is named but is no reason. */
   readiness(): { readonly isReady: boolean; readonly text: string } {
     const reasons = this.whyNotReady();
     const down = shardsWithoutLeader(this.#shards);
     const lines: string[] = reasons.length === 0 ? ['ok'] : [...reasons];
+    const degraded = degradedShards(this.#shards);
     if (down.length > 0) lines.push(`shards without a leader: ${down.join(' ')}`);
+    if (degraded.length > 0) lines.push(`degraded shards: ${degraded.join(' ')}`);
     return { isReady: reasons.length === 0, text: lines.join('\n') };
   }
 

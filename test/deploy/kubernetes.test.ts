@@ -8,13 +8,23 @@ import { expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { LOADER } from '../loader.ts';
 import { asUser, deployFile, documented, inImage, labOfTest, until } from './files.ts';
-import { HAS_LAB, type Host, type Lab, LEFT_OUT, type Mount, ROOT, type Running } from './lab.ts';
+import {
+  HAS_LAB,
+  type Host,
+  type Lab,
+  LEFT_OUT,
+  type Mount,
+  type Program,
+  ROOT,
+  type Running,
+} from './lab.ts';
 
 type Labels = Record<string, string>;
 type Probe = { httpGet?: { path: string; port: string }; tcpSocket?: { port: string } };
 
 interface Container extends Record<'startupProbe' | 'readinessProbe' | 'livenessProbe', Probe> {
   args: string[];
+  lifecycle: { preStop: { exec: { command: string[] } } };
   env: { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[];
   ports: { name: string; containerPort: number }[];
   volumeMounts: { name: string; mountPath: string; readOnly?: boolean }[];
@@ -54,7 +64,7 @@ class Pod {
   readonly dnsName: string;
   readonly #lab: Lab;
   readonly #kubelet: Host;
-  #life: { host: Host; running: Running } | null = null;
+  #life: { host: Host; running: Running; program: Program } | null = null;
 
   constructor(lab: Lab, kubelet: Host, ordinal: number) {
     this.name = `envelopedb-${ordinal}`;
@@ -63,7 +73,7 @@ class Pod {
     this.#kubelet = kubelet;
   }
 
-  get life(): { host: Host; running: Running } {
+  get life(): { host: Host; running: Running; program: Program } {
     return this.#life ?? expect.fail(`${this.name} does not run`);
   }
 
@@ -93,7 +103,7 @@ class Pod {
       mounts,
       user: securityContext.runAsUser,
     });
-    this.#life = { host, running: this.#lab.start(host, program) };
+    this.#life = { host, running: this.#lab.start(host, program), program };
   }
 
   async probe(kind: 'startupProbe' | 'readinessProbe' | 'livenessProbe'): Promise<void> {
@@ -115,6 +125,13 @@ class Pod {
     await until(() => this.probe('startupProbe'));
     await this.publish();
     await until(() => this.probe('readinessProbe'));
+  }
+
+  /** Runs the hook as in the pod's container, without its sleep. */
+  async preStop(): Promise<string> {
+    const { host, program } = this.life;
+    const command = container.lifecycle.preStop.exec.command.map((word) => word.replace(/^sleep \d+;/, ''));
+    return await this.#lab.run(host, { ...program, command });
   }
 
   async delete(): Promise<void> {
@@ -169,6 +186,7 @@ it.skipIf(!HAS_LAB)(
     );
     await until(() => expect(writer.output()).toContain('writing'));
     for (const pod of pods.toReversed()) {
+      expect(await pod.preStop()).toContain('may be stopped');
       await pod.delete();
       await pod.create();
       await pod.becomeReady();

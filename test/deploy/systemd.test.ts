@@ -53,6 +53,7 @@ it.skipIf(!HAS_LAB)(
       lab.shell(hosts[0], `echo SET key value | envelopedb cli db2.example:9001 ${asUser('admin')}`),
     );
     await until(() => lab.shell(hosts[0], documented('systemd', 'users.txt')));
+    expect(await lab.shell(hosts[0], documented('systemd', 'can-stop'))).toContain('may be stopped');
 
     const backups = lab.makeDirectory(`${machines[0]}/envelopedb-backups`);
     for (const [name, days] of [

@@ -17,6 +17,8 @@ tests:
       - { series: 'envelopedb_not_ready{instance="ill", reason="disk slow"}', values: 0x10 1x3 0x5 }
       - { series: 'envelopedb_shards{instance="well", state="no-leader"}', values: 0x20 }
       - { series: 'envelopedb_shards{instance="ill", state="no-leader"}', values: 0 2x19 }
+      - { series: 'envelopedb_shards{instance="well", state="degraded"}', values: 0x12 8x2 0x5 }
+      - { series: 'envelopedb_shards{instance="ill", state="degraded"}', values: 0 8x19 }
       - { series: 'envelopedb_shards_hosted{instance="well"}', values: 16x20 }
       - { series: 'envelopedb_shards_hosted{instance="ill"}', values: 0x20 }
       - { series: 'envelopedb_leader_changes_total{instance="well"}', values: 0+1x20 }
@@ -26,6 +28,7 @@ tests:
         eval_time: 15m
         exp_samples:
           - { labels: '{alertname="EnvelopeDBShardWithoutLeader", instance="ill"}', value: 1 }
+          - { labels: '{alertname="EnvelopeDBShardDegraded", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBFrequentElections", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBNoLeader", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBDiskFilling", instance="ill"}', value: 1 }

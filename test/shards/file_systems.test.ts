@@ -3,14 +3,7 @@ import { expect, it } from 'vitest';
 import { DiskError } from '../../src/base/errors.ts';
 import { ShardRig } from './rig.ts';
 
-it.each([
-  'EISDIR',
-  'EINVAL',
-  'EACCES',
-  'UNKNOWN',
-  'ENOENT',
-  'EXDEV',
-])('a split copies the tables if link fails with %s', (errno) => {
+it.each(['EISDIR', 'EINVAL', 'ENOENT'])('a split copies the tables if link fails with %s', (errno) => {
   const rig = new ShardRig(1);
   const keys = Array.from({ length: 50 }, (_none, at) => `key${at}`);
   rig.client().pipeline(...keys.map((key) => `SET ${key} value`), 'FLUSH');

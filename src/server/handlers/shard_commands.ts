@@ -1,5 +1,5 @@
 /**
- * The SHARD commands and MEMBER DRAIN. Those that change something record the wish in the settings and answer at once. The
+ * The SHARD commands, MEMBER DRAIN and CANSTOP. Those that change something record the wish in the settings and answer at once. The
  * cluster then does the work, and SHARD STATUS shows what is left of it.
  */
 
@@ -61,6 +61,11 @@ export const SHARD_TASKS = {
   ),
   'shard|set': editing(set),
   'member|drain': editing(drain),
+  'member|canstop': ([word], _client, { node: { shards, options } }, done) => {
+    const id = word === undefined ? options.id : integerIn(word, 1, Number.MAX_SAFE_INTEGER);
+    if (id === null) done(errorReply(`'${printable(word)}' is not the number of a node`));
+    else shards.calls.start(shards.stopCheck.run(id), (result) => done(plainAnswer(result)));
+  },
 } satisfies Record<string, TaskHandler>;
 
 function editing(edit: Edit): TaskHandler {

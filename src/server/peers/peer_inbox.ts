@@ -44,6 +44,7 @@ export function deliverFrame(
       if (report !== null) diskMonitor.onReport(from, report);
       const pulse = decodePulse(frame.message);
       if (pulse !== null) shards.gossip.onPulse(from, pulse);
+      shards.stopCheck.onMessage(from, frame.message);
       watches.onMessage(from, frame.message);
       const message = decodeSnapshotMessage(frame.message);
       if (message !== null) groups.get(frame.group)?.replica.stepSnapshot(from, message);

@@ -1,4 +1,5 @@
 /** What the background parts of sharding see of their node. `shards.ts` provides it. */
+import type { NodeId } from '../../raft/message.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { NodeOptions } from '../node_options.ts';
 import type { Peers } from '../peers/peers.ts';
@@ -16,6 +17,8 @@ export interface ShardContext {
   readonly calls: ShardCalls;
   readonly settings: ShardSettings;
   readonly sessions: SessionProofs;
+  /** The zone of each node that has sent a pulse. */
+  readonly gossip: { readonly zones: ReadonlyMap<NodeId, string> };
   /** The members of the cluster. */
   nodes(): NodeState[];
 }

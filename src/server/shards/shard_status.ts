@@ -2,11 +2,11 @@
 import type { NodeId } from '../../raft/message.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { HostedGroup } from '../hosted_group.ts';
-import { planPlacement } from './placement.ts';
+import { type NodeState, planPlacement } from './placement.ts';
 import type { Shard } from './shard.ts';
 import type { ShardContext } from './shard_context.ts';
 
-export const SHARD_STATES = ['no-leader', 'moving', 'degraded', 'sweeping', 'idle', 'active'] as const;
+export const SHARD_STATES = ['no-leader', 'degraded', 'moving', 'sweeping', 'idle', 'active'] as const;
 
 export interface ShardRow {
   readonly shard: Shard;
@@ -14,19 +14,29 @@ export interface ShardRow {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
   readonly bytes: number;
-  /** The first that applies. `degraded`: a voter is unreachable. `sweeping`: it still deletes the other half of a split. */
+  /**
+   * The first that applies. `degraded`: a voter is unreachable, or there are fewer voters than the setting `replicas`.
+   * `sweeping`: it still deletes the other half of a split.
+   */
   readonly state: (typeof SHARD_STATES)[number];
 }
 
+/** Placement waits for a node's first pulse, which names its zone. Nodes send none before a split, but they are not down. */
+function healthOf({ id, health }: NodeState, { peers, gossip }: ShardContext): NodeState['health'] {
+  return !gossip.zones.has(id) && peers.isUp(id) ? 'up' : health;
+}
+
 export function shardRows(shards: ShardContext): ShardRow[] {
-  const up = shards.nodes().flatMap(({ id, health }) => (health === 'up' ? [id] : []));
+  const up = shards.nodes().flatMap((node) => (healthOf(node, shards) === 'up' ? [node.id] : []));
+  const { replicas } = shards.settings.current;
   return shards.map.all.map((shard) => {
     const { report, leader, hosted } = shard;
     const { voters = [], learners = [] } = report ?? hosted?.replica.raft.configuration ?? {};
     const conditions = {
       'no-leader': leader === null,
+      // No voters are known while a new shard's first report is on its way.
+      degraded: voters.length > 0 && (voters.length < replicas || !voters.every((id) => up.includes(id))),
       moving: learners.length > 0 || report?.isChanging === true,
-      degraded: !voters.every((id) => up.includes(id)),
       sweeping: report?.isSweeping === true,
       idle: report?.state === 'asleep',
       active: true,
@@ -57,14 +67,20 @@ export function shardsWithoutLeader({ map }: Pick<ShardContext, 'map'>): number[
   return map.all.flatMap(({ first, leader }) => (leader === null ? [first] : []));
 }
 
+export function degradedShards(shards: ShardContext): number[] {
+  return shardRows(shards).flatMap(({ shard, state }) => (state === 'degraded' ? [shard.first] : []));
+}
+
 /** The fields of INFO. A cluster that was never split has none. */
-export function shardInfo({ map }: ShardContext): Record<string, string | number> {
+export function shardInfo(shards: ShardContext): Record<string, string | number> {
+  const { map } = shards;
   if (!map.isSplit) return {};
   return {
     shards: map.all.length,
     shards_hosted: map.all.filter(({ hosted }) => hosted !== null).length,
     shards_led: map.all.filter(({ isLeader }) => isLeader).length,
     shards_without_leader: shardsWithoutLeader({ map }).join(' ') || 'none',
+    shards_degraded: degradedShards(shards).join(' ') || 'none',
   };
 }
 
@@ -81,7 +97,8 @@ export function shardStatus(shards: ShardContext): Record<string, string | numbe
     plan.isSettled &&
     plan.steps.length === 0 &&
     rows.every(({ shard, leader }) => leader !== null && shard.report?.end === shard.end);
-  const lines = nodes.map(({ id, zone, health }) => {
+  const lines = nodes.map((node) => {
+    const [{ id, zone }, health] = [node, healthOf(node, shards)];
     const held = rows.filter(({ voters, learners }) => voters.includes(id) || learners.includes(id)).length;
     const state = health === 'up' && draining.includes(id) ? (held === 0 ? 'drained' : 'draining') : health;
     return [
@@ -98,6 +115,7 @@ export function shardStatus(shards: ShardContext): Record<string, string | numbe
     moves_left: moves.length,
     rebalancing: isRebalancing ? 'yes' : 'no',
     settled: isSettled ? 'yes' : 'no',
+    degraded: rows.filter(({ state }) => state === 'degraded').length,
     ...Object.fromEntries(lines),
   };
 }

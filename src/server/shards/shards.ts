@@ -32,6 +32,7 @@ import { ShardReplicas } from './shard_replicas.ts';
 import { membersIn } from './shard_report.ts';
 import { ShardSettings } from './shard_settings.ts';
 import { ShardUpkeep } from './shard_upkeep.ts';
+import { StopCheck } from './stop_check.ts';
 
 export interface ShardsOptions {
   readonly shared: SharedParts;
@@ -53,6 +54,7 @@ export class Shards implements ShardContext {
   readonly transactions: CrossShard;
   readonly reads: ShardReads;
   readonly gossip: ShardGossip;
+  readonly stopCheck: StopCheck;
   readonly #parts: ShardsOptions;
   readonly #replicas: ShardReplicas;
   readonly #upkeep: ShardUpkeep;
@@ -83,6 +85,7 @@ export class Shards implements ShardContext {
     this.transactions = new CrossShard(options, this.map, this.calls);
     this.reads = new ShardReads(this.map);
     this.gossip = new ShardGossip(this);
+    this.stopCheck = new StopCheck(this, groups);
     this.#upkeep = new ShardUpkeep(this);
     this.#schedule = new ReviewSchedule(this);
     this.#balancer = new Balancer(this);
@@ -156,6 +159,7 @@ export class Shards implements ShardContext {
   /** The node is shutting down: it takes no more replicas or steps. */
   drain(): void {
     this.#isDraining = true;
+    this.stopCheck.isStopping = true;
   }
 
   /** Call it after the routers and replicas have stopped. */

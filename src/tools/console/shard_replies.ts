@@ -29,6 +29,7 @@ export interface ShardStatus {
   readonly movesLeft: number;
   readonly isRebalancing: boolean;
   readonly isSettled: boolean;
+  readonly degraded: number;
   readonly nodes: readonly NodeShare[];
 }
 
@@ -52,6 +53,7 @@ export function parseShardStatus(text: string): ShardStatus {
     movesLeft: number('moves_left'),
     isRebalancing: fields.get('rebalancing') === 'yes',
     isSettled: fields.get('settled') === 'yes',
+    degraded: number('degraded') || 0,
     nodes: [...nodes].map(([, id, state, replicas, leaders, zone]) => ({
       id,
       state,
@@ -63,8 +65,10 @@ export function parseShardStatus(text: string): ShardStatus {
 }
 
 /** What the cluster is working on, in a few words. */
-export function describeWork({ shards, splitsLeft, movesLeft, isSettled, nodes }: ShardStatus): string {
-  if (isSettled) return 'settled';
+export function describeWork(status: ShardStatus): string {
+  const { shards, splitsLeft, movesLeft, isSettled, degraded, nodes } = status;
+  const warning = degraded === 0 ? [] : [`${degraded} degraded`];
+  if (isSettled) return ['settled', ...warning].join('; ');
   const draining = nodes.filter(({ state }) => state === 'draining');
   const absent = nodes.filter(({ state }) => state === 'down' || state === 'dead');
   const counts = nodes.map(({ replicas }) => replicas);
@@ -73,5 +77,5 @@ export function describeWork({ shards, splitsLeft, movesLeft, isSettled, nodes }
   else if (draining.length > 0)
     work = `draining: ${draining.map(({ id, replicas }) => `${replicas} left on node ${id}`).join(', ')}`;
   else if (movesLeft > 0) work = `moving: ${movesLeft} left`;
-  return [work, ...absent.map(({ id, state }) => `node ${id} is ${state}`)].join('; ');
+  return [work, ...warning, ...absent.map(({ id, state }) => `node ${id} is ${state}`)].join('; ');
 }

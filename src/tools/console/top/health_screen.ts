@@ -50,6 +50,7 @@ const HEALTHY = {
   diverged_with: 'none',
   odd_one_out: 'none',
   shards_without_leader: 'none',
+  shards_degraded: 'none',
 };
 
 export class HealthScreen implements Screen {

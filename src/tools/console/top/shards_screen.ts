@@ -33,8 +33,8 @@ export class ShardsScreen implements Screen {
     ['n', 'List the nodes with their replicas, or the shards again'],
     ['SIZE', "Estimated size of the shard's tables"],
     ['no-leader', 'Its keys are unavailable'],
+    ['degraded', 'A voter is unreachable or missing'],
     ['moving', 'A replica is being added or removed'],
-    ['degraded', 'A voter is unreachable'],
     ['sweeping', 'It still deletes the other half of a split'],
     ['idle', 'It sleeps until the next request'],
   ];
