@@ -23,7 +23,7 @@ const SLOW_SHARED = [
   'test/server/{table_repair,divergence,sick_disk,log_damage,vector_load}.test.ts',
   'test/kinds/**/*redis.test.ts',
   'test/shards/{backup,commands,degraded,limits,repair,split}.test.ts',
-  'test/{kinds/collection/limits,kv/long_payloads,lsm/every_operation,redis/scripts,vector/recall}.test.ts',
+  'test/{kinds/collection/{limits,what_fits,long_answers},kv/long_payloads,lsm/every_operation,redis/scripts,vector/recall}.test.ts',
 ];
 
 /** Quick tests that change modules or globals, or need the TypeScript sources. All others share their processes, and use compiled sources. */

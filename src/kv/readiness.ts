@@ -66,7 +66,9 @@ function partsIn(shard: ShardState | null, point: Point): readonly Point[] {
   const isHere = (part: Point): boolean => keysOf(part).every(({ key }) => hasKey(shard, key));
   if (isHere(point)) return [point];
   const division = operationOf(point).divide?.(point, (keys) => keys.map((_key, at) => [at]));
-  return division !== undefined && 'join' in division ? division.parts.filter(isHere) : [point];
+  return division !== undefined && ('join' in division || division.areIndependent)
+    ? division.parts.filter(isHere)
+    : [point];
 }
 
 /** Whether a blocking command has found nothing, and goes on waiting. */

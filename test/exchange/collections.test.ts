@@ -19,6 +19,11 @@ it.each([
   ['{"key":7,"sorted_set":"member","member_base64":"YQ==","score":1.50}', 'ZADD 7 1.50 a'],
   ['{"key":"x","stream":"entry","id":"1-1","fields":["a","b"]}', 'XADD x 1-1 a b'],
   ['{"key":"x","stream":"group","group":"g","last_id":"0"}', 'XGROUP CREATE x g 0'],
+  ['{"key":"x","stream":"consumer","group":"g","consumer":"c"}', 'XGROUP CREATECONSUMER x g c'],
+  [
+    '{"key":"x","stream":"consumer","group":"g","consumer":"c","idle_ms":5,"inactive_ms":-1}',
+    'XGROUP SETCONSUMER x g c 5 -1',
+  ],
 ])('imports %s', async (json, command) => expect(await commandOf(json)).toBe(command));
 
 it.each([

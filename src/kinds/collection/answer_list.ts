@@ -27,6 +27,32 @@ export function listResult(items: readonly Result[], form?: ListForm): Result {
   return form === undefined ? list : inForm([form], list);
 }
 
+/** The most that a command answers if it may return fewer items. The rest is for what encloses them, such as a key or a transaction. */
+export const FITTING_BYTES_MAX = ANSWER_BYTES_MAX - 128 * 1024;
+
+/** The space in the answer of a command that may return fewer items than were asked for. */
+export class AnswerSpace {
+  /** An item was turned away. */
+  isFull = false;
+  #left: number;
+  #takesAnyItem: boolean;
+
+  /** @param share Limits a part of an answer. A whole answer takes its first item however long it is, or a consumer would be stuck. */
+  constructor(share?: number) {
+    this.#left = share ?? FITTING_BYTES_MAX;
+    this.#takesAnyItem = share === undefined;
+  }
+
+  /** Whether an item of that many bytes fits, as `answerBytes` counts them. If so, it takes its space. */
+  take(bytes: number): boolean {
+    this.isFull ||= bytes > this.#left && !this.#takesAnyItem;
+    if (this.isFull) return false;
+    this.#left -= bytes;
+    this.#takesAnyItem = false;
+    return true;
+  }
+}
+
 /** A list that refuses to grow beyond the longest answer. */
 export class AnswerList {
   readonly items: Result[] = [];
@@ -38,6 +64,19 @@ export class AnswerList {
     this.#bytes += answerBytes(result);
     if (this.#bytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
     this.items.push(result);
+  }
+
+  /**
+   * Adds the item if it fits into the space, and returns whether it did.
+   * @param space Null for requests of the first version, which fail instead.
+   * @param overheadBytes What the item needs besides itself.
+   * @throws Refused
+   */
+  addIfFits(item: Result, space: AnswerSpace | null, overheadBytes = 0): boolean {
+    if (space === null) this.add(item);
+    else if (space.take(overheadBytes + answerBytes(item))) this.items.push(item);
+    else return false;
+    return true;
   }
 
   result(form?: ListForm): Result {

@@ -75,17 +75,27 @@ export const memberScanFields = {
   match: field.bytesOrNull,
 };
 
-/** Parses `key cursor [MATCH pattern] [COUNT n]`. */
-export function parseMemberScan(args: readonly Uint8Array[], bucket: string): MemberScan | Invalid {
+/** Parses `key cursor [MATCH pattern] [COUNT n]`. @param onNoValues Only HSCAN has it, and takes the option NOVALUES. */
+export function parseMemberScan(
+  args: readonly Uint8Array[],
+  bucket: string,
+  onNoValues?: () => void,
+): MemberScan | Invalid {
   const [key, word] = args;
   if (word.length > 20 || !/^\d+$/.test(fromUtf8(word))) return invalid('invalid cursor');
   let count = SCAN_COUNT;
   let match: Uint8Array | null = null;
-  for (let at = 2; at < args.length; at += 2) {
-    const argument = args[at + 1];
+  for (let at = 2; at < args.length; at++) {
+    const option = args[at];
+    if (isWord(option, 'NOVALUES')) {
+      if (onNoValues === undefined) return invalid('NOVALUES option can only be used in HSCAN');
+      onNoValues();
+      continue;
+    }
+    const argument = args[++at];
     if (argument === undefined) return SYNTAX_ERROR;
-    if (isWord(args[at], 'MATCH')) match = argument;
-    else if (isWord(args[at], 'COUNT')) {
+    if (isWord(option, 'MATCH')) match = argument;
+    else if (isWord(option, 'COUNT')) {
       const parsed = parseIndex(argument);
       if (parsed === null) return NOT_AN_INTEGER;
       if (parsed < 1) return SYNTAX_ERROR;

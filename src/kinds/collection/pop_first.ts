@@ -12,6 +12,7 @@ import { entry } from '../../protocol/entry.ts';
 import { countResult, NOTHING } from './answer_list.ts';
 import { parseIndex, parseTimeout, SYNTAX_ERROR } from './member_arguments.ts';
 import { COLLECTIONS_REVISION } from './stored_collection.ts';
+import { latest } from './version_2.ts';
 
 declare module '../../kv/request.ts' {
   interface PointReads {
@@ -34,7 +35,7 @@ export const FIRST_EXISTING = entry('first-existing', {
 export interface Popper<End extends string> {
   readonly ends: readonly End[];
   /** `count` is null for the commands that answer one member without a list around it. */
-  request(bucket: string, keys: readonly Uint8Array[], end: End, count: number | null): Point;
+  request(context: CommandContext, keys: readonly Uint8Array[], end: End, count: number | null): Point;
 }
 
 /** The parser of `key [key ...] timeout`. */
@@ -43,7 +44,7 @@ export function blockingPopParser<End extends string>({ request }: Popper<End>, 
     const waitMs = parseTimeout(args[args.length - 1]);
     if (typeof waitMs !== 'number') return waitMs;
     const keys = args.slice(0, -1);
-    return checkKeys(keys, context) ?? ask(request(context.bucket, keys, end, null), 'plain', waitMs);
+    return checkKeys(keys, context) ?? ask(request(context, keys, end, null), 'plain', waitMs);
   };
 }
 
@@ -60,7 +61,7 @@ export function multiPopParser<End extends string>({ ends, request }: Popper<End
     if (count < 1) return invalid('count should be greater than 0');
     if (surplus !== undefined) return SYNTAX_ERROR;
     const keys = args.slice(1, 1 + keyCount);
-    return checkKeys(keys, context) ?? ask(request(context.bucket, keys, end, count));
+    return checkKeys(keys, context) ?? ask(request(context, keys, end, count));
   };
 }
 
@@ -84,6 +85,11 @@ export function parseChoice<Choice extends string>(
   choices: readonly Choice[],
 ): Choice | undefined {
   return choices.find((choice) => isWord(word, choice.toUpperCase()));
+}
+
+/** The request type of a pop. Only one of several members can be too long for an answer, and needs the second version. */
+export function popType<Type extends string>(type: Type, count: number | null, context: CommandContext) {
+  return (count ?? 1) > 1 ? latest(type, context) : type;
 }
 
 /** The optional count of LPOP and ZPOPMIN. */

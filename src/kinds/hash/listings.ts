@@ -25,6 +25,7 @@ import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { parseRandomCount } from '../collection/random_count.ts';
 import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';
+import { VERSION_2_REVISION } from '../collection/version_2.ts';
 import { openHash, ordinalOf, READS, withoutOrdinal } from './stored_hash.ts';
 
 type Part = 'fields' | 'values' | 'pairs';
@@ -33,6 +34,7 @@ declare module '../../kv/request.ts' {
   interface PointReads {
     'hash-all': OfKey & { readonly part: Part };
     'hash-scan': MemberScan;
+    'hash-scan-names': MemberScan;
     /** Without a count, the answer is one field instead of a list. */
     'hash-random': OfKey & {
       readonly count: number | null;
@@ -64,15 +66,29 @@ export const HASH_LISTINGS = [
     commands: {
       HSCAN: {
         ...READS,
-        help: ['key cursor [MATCH pattern] [COUNT n]', 'A page of the fields and values of a hash'],
+        help: [
+          'key cursor [MATCH pattern] [COUNT n] [NOVALUES]',
+          'A page of the fields and values of a hash',
+        ],
         args: [2, ANY],
         parse(args, context) {
-          const scan = checkKeys([args[0]], context) ?? parseMemberScan(args, context.bucket);
-          return isInvalid(scan) ? scan : ask({ type: 'hash-scan', ...scan });
+          let type: 'hash-scan' | 'hash-scan-names' = 'hash-scan';
+          const scan =
+            checkKeys([args[0]], context) ??
+            parseMemberScan(args, context.bucket, () => {
+              type = 'hash-scan-names';
+            });
+          return isInvalid(scan) ? scan : ask({ type, ...scan });
         },
       },
     },
     ...LISTS,
+    fields: memberScanFields,
+    run: scanFields,
+  }),
+  entry('hash-scan-names', {
+    ...LISTS,
+    revision: VERSION_2_REVISION,
     fields: memberScanFields,
     run: scanFields,
   }),
@@ -126,13 +142,13 @@ function inOrder(items: readonly Result[], ordinals: readonly number[]): Result[
   return sorted;
 }
 
-function* scanFields(keys: LiveKeys, read: MemberScan): Work<Result> {
+function* scanFields(keys: LiveKeys, read: RequestOf<'hash-scan' | 'hash-scan-names'>): Work<Result> {
   const { members } = openHash(keys, read);
   const ordinals: number[] = [];
   const result = yield* scanMembers(members, read, (page, at) => {
     const stored = at.value();
     ordinals.push(ordinalOf(stored));
-    page.add(withoutOrdinal(stored));
+    if (read.type === 'hash-scan') page.add(withoutOrdinal(stored));
   });
   if (members.size > SMALL_MEMBERS_MAX) return result;
   const [cursor, page] = itemsOf(result);

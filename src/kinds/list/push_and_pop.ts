@@ -17,8 +17,10 @@ import {
   multiPopParser,
   type Popper,
   parsePopCount,
+  popType,
 } from '../collection/pop_first.ts';
 import { COLLECTIONS_REVISION, type StoredCollection } from '../collection/stored_collection.ts';
+import { inTwoVersions, spaceFor } from '../collection/version_2.ts';
 import {
   BLOCKS,
   cursorFrom,
@@ -42,6 +44,8 @@ declare module '../../kv/request.ts' {
     'list-pop': OfKey & Taking;
     /** Pops from the first key that exists, and answers that key too. */
     'list-pop-first': Taking & OfKeys;
+    'list-pop-v2': PointWrites['list-pop'];
+    'list-pop-first-v2': PointWrites['list-pop-first'];
   }
 }
 
@@ -56,7 +60,13 @@ const POPS = { ...fast(WRITES), args: [1, 2], parse: parsePop } as const;
 const BLOCKING_POPS = { ...BLOCKS, keys: 'all-but-last', args: [2, ANY] } as const;
 const POPPER: Popper<End> = {
   ends: ENDS,
-  request: (bucket, keys, end, count) => ({ type: 'list-pop-first', bucket, keys, end, count }),
+  request: (context, keys, end, count) => ({
+    type: popType('list-pop-first', count, context),
+    bucket: context.bucket,
+    keys,
+    end,
+    count,
+  }),
 };
 const takingFields = { end: endField, count: field.numberOrNull };
 
@@ -79,55 +89,59 @@ export const PUSH_AND_POP = [
     isBlind: () => true,
     run: push,
   }),
-  entry('list-pop', {
-    commands: {
-      LPOP: { ...POPS, help: ['key [count]', 'Takes elements from the left'] },
-      RPOP: { ...POPS, help: ['key [count]', 'Takes elements from the right'] },
-    },
-    is: 'point-write',
-    fields: { ...field.ofKey, ...takingFields },
-    revision: COLLECTIONS_REVISION,
-    answersValues: true,
-    run(keys, write) {
-      const list = findList(keys, write);
-      if (list !== null) return take(list, write);
-      return write.count === null ? valueResult(null) : NOTHING;
-    },
-  }),
-  entry('list-pop-first', {
-    commands: {
-      BLPOP: {
-        ...BLOCKING_POPS,
-        help: ['key ... seconds', 'Takes the left element of the first list that has one, or waits'],
-        parse: blockingPopParser(POPPER, 'left'),
+  ...inTwoVersions(
+    entry('list-pop', {
+      commands: {
+        LPOP: { ...POPS, help: ['key [count]', 'Takes elements from the left'] },
+        RPOP: { ...POPS, help: ['key [count]', 'Takes elements from the right'] },
       },
-      BRPOP: {
-        ...BLOCKING_POPS,
-        help: ['key ... seconds', 'Takes the right element of the first list that has one, or waits'],
-        parse: blockingPopParser(POPPER, 'right'),
+      is: 'point-write',
+      fields: { ...field.ofKey, ...takingFields },
+      revision: COLLECTIONS_REVISION,
+      answersValues: true,
+      run(keys, write) {
+        const list = findList(keys, write);
+        if (list !== null) return take(list, write);
+        return write.count === null ? valueResult(null) : NOTHING;
       },
-      LMPOP: {
-        ...WRITES,
-        keys: 'carried',
-        help: ['numkeys key ... LEFT|RIGHT [COUNT n]', 'Takes elements from the first list that has any'],
-        args: [3, ANY],
-        parse: multiPopParser(POPPER),
+    }),
+  ),
+  ...inTwoVersions(
+    entry('list-pop-first', {
+      commands: {
+        BLPOP: {
+          ...BLOCKING_POPS,
+          help: ['key ... seconds', 'Takes the left element of the first list that has one, or waits'],
+          parse: blockingPopParser(POPPER, 'left'),
+        },
+        BRPOP: {
+          ...BLOCKING_POPS,
+          help: ['key ... seconds', 'Takes the right element of the first list that has one, or waits'],
+          parse: blockingPopParser(POPPER, 'right'),
+        },
+        LMPOP: {
+          ...WRITES,
+          keys: 'carried',
+          help: ['numkeys key ... LEFT|RIGHT [COUNT n]', 'Takes elements from the first list that has any'],
+          args: [3, ANY],
+          parse: multiPopParser(POPPER),
+        },
+        BLMPOP: {
+          ...BLOCKS,
+          keys: 'carried',
+          help: ['seconds numkeys key ... LEFT|RIGHT [COUNT n]', 'LMPOP that waits for an element'],
+          args: [4, ANY],
+          parse: blockingMultiPopParser(POPPER),
+        },
       },
-      BLMPOP: {
-        ...BLOCKS,
-        keys: 'carried',
-        help: ['seconds numkeys key ... LEFT|RIGHT [COUNT n]', 'LMPOP that waits for an element'],
-        args: [4, ANY],
-        parse: blockingMultiPopParser(POPPER),
-      },
-    },
-    is: 'point-write',
-    fields: { ...field.ofKeys, ...takingFields },
-    revision: COLLECTIONS_REVISION,
-    answersValues: true,
-    divide: dividePopFirst,
-    run: popFirst,
-  }),
+      is: 'point-write',
+      fields: { ...field.ofKeys, ...takingFields },
+      revision: COLLECTIONS_REVISION,
+      answersValues: true,
+      divide: dividePopFirst,
+      run: popFirst,
+    }),
+  ),
 ];
 
 function endOf(verb: string): End {
@@ -161,7 +175,10 @@ function parsePop([key, word]: readonly Uint8Array[], context: CommandContext, v
   const count = parsePopCount(word);
   if (count !== null && typeof count !== 'number') return count;
   const { bucket } = context;
-  return checkKeys([key], context) ?? ask({ type: 'list-pop', bucket, key, end: endOf(verb), count });
+  return (
+    checkKeys([key], context) ??
+    ask({ type: popType('list-pop', count, context), bucket, key, end: endOf(verb), count })
+  );
 }
 
 function* popFirst(keys: LiveKeys, write: RequestOf<'list-pop-first'>): Work<Result> {
@@ -174,22 +191,24 @@ function* popFirst(keys: LiveKeys, write: RequestOf<'list-pop-first'>): Work<Res
   return NOTHING;
 }
 
-function* take(list: StoredCollection, { end, count }: Taking): Work<Result> {
+function* take(list: StoredCollection, write: RequestOf<'list-pop' | 'list-pop-first'>): Work<Result> {
+  const { end, count } = write;
   const { members } = list;
   if (count === null) {
     const element = popElement(members, end);
     yield* list.save();
     return valueResult(element);
   }
-  const answer = new AnswerList();
+  const [answer, space] = [new AnswerList(), spaceFor(write)];
   for (const at = cursorFrom(members, end); answer.items.length < count && at.next(); ) {
-    answer.add(at.value());
+    if (!answer.addIfFits(valueResult(at.value()), space)) break;
     yield members.takeCost();
   }
-  if (count >= members.size) list.remove();
-  else if (count > 0) {
-    const from = end === 'left' ? 0 : members.size - count;
-    yield* members.removeRange(from, from + count);
+  const taken = answer.items.length;
+  if (taken === members.size) list.remove();
+  else if (taken > 0) {
+    const from = end === 'left' ? 0 : members.size - taken;
+    yield* members.removeRange(from, from + taken);
     yield* list.save();
   }
   return answer.result();

@@ -4,17 +4,20 @@ import { equalBytes } from '../../codec/bytes.ts';
 import { NO_VALUE, ONE, ZERO } from '../../kv/answers.ts';
 import * as field from '../../kv/field_codecs.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
+import { ITEM_BYTES, type RequestOf } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { countOf, type Division, settled } from '../../kv/shard/division.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, entry, fast } from '../../protocol/entry.ts';
-import { AnswerList, countResult, listResult } from '../collection/answer_list.ts';
+import { AnswerList, AnswerSpace, countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { drawRanks, hashedKey, memberOf } from '../collection/hashed_members.ts';
 import { checkMembers, parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { popType } from '../collection/pop_first.ts';
 import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
+import type { Tree } from '../collection/tree.ts';
+import { inTwoVersions, spaceFor } from '../collection/version_2.ts';
 import { listMembers, openSet, WRITES } from './stored_set.ts';
 
 declare module '../../kv/request.ts' {
@@ -24,6 +27,7 @@ declare module '../../kv/request.ts' {
     /** Without a count, the answer is one member instead of a list. */
     'set-pop': OfKey & { readonly count: number | null; readonly seed: number };
     'set-move': OfKey & { readonly to: Uint8Array; readonly member: Uint8Array };
+    'set-pop-v2': PointWrites['set-pop'];
   }
 }
 
@@ -63,21 +67,23 @@ export const SET_WRITES = [
     },
     ...CHANGES_MEMBERS,
   }),
-  entry('set-pop', {
-    commands: {
-      SPOP: {
-        ...fast(WRITES),
-        help: ['key [count]', 'Removes random members from a set, and answers them'],
-        args: [1, ANY],
-        parse: parsePop,
+  ...inTwoVersions(
+    entry('set-pop', {
+      commands: {
+        SPOP: {
+          ...fast(WRITES),
+          help: ['key [count]', 'Removes random members from a set, and answers them'],
+          args: [1, ANY],
+          parse: parsePop,
+        },
       },
-    },
-    is: 'point-write',
-    fields: { ...field.ofKey, count: field.numberOrNull, seed: field.number },
-    revision: COLLECTIONS_REVISION,
-    answersValues: true,
-    run: pop,
-  }),
+      is: 'point-write',
+      fields: { ...field.ofKey, count: field.numberOrNull, seed: field.number },
+      revision: COLLECTIONS_REVISION,
+      answersValues: true,
+      run: pop,
+    }),
+  ),
   entry('set-move', {
     commands: {
       SMOVE: {
@@ -119,14 +125,18 @@ function parsePop(args: readonly Uint8Array[], context: CommandContext): ClientC
   if (args.length > 2) return SYNTAX_ERROR;
   const count = amount === undefined ? null : (parseIndex(amount) ?? -1);
   if (count !== null && count < 0) return invalid('value is out of range, must be positive');
-  return checkKeys([key], context) ?? ask({ type: 'set-pop', bucket: context.bucket, key, count, seed: 0 });
+  return (
+    checkKeys([key], context) ??
+    ask({ type: popType('set-pop', count, context), bucket: context.bucket, key, count, seed: 0 })
+  );
 }
 
 function* pop(keys: LiveKeys, write: RequestOf<'set-pop'>): Work<Result> {
   const { count, seed } = write;
   const set = openSet(keys, write);
   const tree = set.members;
-  if (count !== null && count >= tree.size) {
+  const space = spaceFor(write);
+  if (count !== null && count >= tree.size && (space === null || (yield* fitsIntoAnswer(tree)))) {
     const all = yield* listMembers(tree);
     if (all.length > 0) set.remove();
     return listResult(all, 'set');
@@ -135,7 +145,7 @@ function* pop(keys: LiveKeys, write: RequestOf<'set-pop'>): Work<Result> {
   const drawn: Uint8Array[] = [];
   for (const rank of drawRanks(seed, tree.size, count ?? 1)) {
     const key = tree.at(rank).key();
-    answer.add(memberOf(key));
+    if (!answer.addIfFits(valueResult(memberOf(key)), space)) break;
     drawn.push(key);
     yield tree.takeCost();
   }
@@ -145,6 +155,13 @@ function* pop(keys: LiveKeys, write: RequestOf<'set-pop'>): Work<Result> {
   }
   if (drawn.length > 0) yield* set.save();
   return count === null ? (answer.items[0] ?? NO_VALUE) : answer.result('set');
+}
+
+function* fitsIntoAnswer(tree: Tree): Work<boolean> {
+  const space = new AnswerSpace();
+  for (const at = tree.cursor(); at.next() && space.take(ITEM_BYTES + memberOf(at.key()).length); )
+    yield tree.takeCost();
+  return !space.isFull;
 }
 
 function* move(keys: LiveKeys, { bucket, key, to, member }: RequestOf<'set-move'>): Work<Result> {

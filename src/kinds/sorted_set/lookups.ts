@@ -11,7 +11,14 @@ import { checkKeys, invalid, isInvalid, isWord, NOT_AN_INTEGER } from '../../pro
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { formatDouble } from '../../protocol/double_text.ts';
 import { ANY, entry, fast, oneKey } from '../../protocol/entry.ts';
-import { AnswerList, countResult, doubleResult, valueResult } from '../collection/answer_list.ts';
+import {
+  AnswerList,
+  countResult,
+  doubleResult,
+  listResult,
+  NOTHING,
+  valueResult,
+} from '../collection/answer_list.ts';
 import {
   drawRanks,
   type MemberScan,
@@ -20,6 +27,7 @@ import {
   scanMembers,
 } from '../collection/hashed_members.ts';
 import { checkMembers, parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { VERSION_2_REVISION } from '../collection/version_2.ts';
 import { membersParser } from './add_and_remove.ts';
 import { POINT_READ, READS } from './categories.ts';
 import { readScore, scoreKey } from './score.ts';
@@ -31,6 +39,7 @@ declare module '../../kv/request.ts' {
     'zset-score': OfKey & { readonly member: Uint8Array };
     'zset-scores': OfKey & { readonly members: readonly Uint8Array[] };
     'zset-rank': OfKey & { readonly member: Uint8Array; readonly order: Order };
+    'zset-rank-and-score': PointReads['zset-rank'];
     'zset-random': OfKey & {
       /** Null: one member, without a list around it. A negative count allows repetitions. */
       readonly count: number | null;
@@ -41,7 +50,8 @@ declare module '../../kv/request.ts' {
   }
 }
 
-const OF_MEMBER = { ...fast(READS), args: [2, 2], parse: parseOfMember } as const;
+const RANKS = { ...fast(READS), args: [2, 3], parse: parseOfMember } as const;
+const RANK_FIELDS = { ...field.ofKey, member: field.bytes, order: field.oneOf(...ORDERS) };
 
 export const LOOKUPS = [
   entry('zset-size', {
@@ -58,7 +68,14 @@ export const LOOKUPS = [
     run: (keys, read) => countResult(SortedSet.open(keys, read).size),
   }),
   entry('zset-score', {
-    commands: { ZSCORE: { ...OF_MEMBER, help: ['key member', "A member's score"] } },
+    commands: {
+      ZSCORE: {
+        ...fast(READS),
+        args: [2, 2],
+        parse: parseOfMember,
+        help: ['key member', "A member's score"],
+      },
+    },
     ...POINT_READ,
     fields: { ...field.ofKey, member: field.bytes },
     run: (keys, read) => scoreResult(SortedSet.open(keys, read), read.member),
@@ -79,11 +96,17 @@ export const LOOKUPS = [
   }),
   entry('zset-rank', {
     commands: {
-      ZRANK: { ...OF_MEMBER, help: ['key member', "A member's rank, from the lowest score"] },
-      ZREVRANK: { ...OF_MEMBER, help: ['key member', "A member's rank, from the highest score"] },
+      ZRANK: { ...RANKS, help: ['key member [WITHSCORE]', "A member's rank, from the lowest score"] },
+      ZREVRANK: { ...RANKS, help: ['key member [WITHSCORE]', "A member's rank, from the highest score"] },
     },
     ...POINT_READ,
-    fields: { ...field.ofKey, member: field.bytes, order: field.oneOf(...ORDERS) },
+    fields: RANK_FIELDS,
+    run: rank,
+  }),
+  entry('zset-rank-and-score', {
+    ...POINT_READ,
+    revision: VERSION_2_REVISION,
+    fields: RANK_FIELDS,
     run: rank,
   }),
   entry('zset-random', {
@@ -121,12 +144,16 @@ export const LOOKUPS = [
 ];
 
 function parseOfMember(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
-  const [key, member] = args;
+  const [key, member, option] = args;
   const { bucket } = context;
   const refusal = checkKeys([key], context) ?? checkMembers(args, 1);
   if (verb === 'ZSCORE') return refusal ?? ask({ type: 'zset-score', bucket, key, member });
   const order = verb === 'ZRANK' ? 'ascending' : 'descending';
-  return refusal ?? ask({ type: 'zset-rank', bucket, key, member, order });
+  if (option !== undefined && !isWord(option, 'WITHSCORE')) return SYNTAX_ERROR;
+  return (
+    refusal ??
+    ask({ type: option === undefined ? 'zset-rank' : 'zset-rank-and-score', bucket, key, member, order })
+  );
 }
 
 function scoreResult(set: SortedSet, member: Uint8Array): Result {
@@ -144,12 +171,13 @@ function* scores(keys: LiveKeys, read: RequestOf<'zset-scores'>): Work<Result> {
   return answer.result();
 }
 
-function rank(keys: LiveKeys, read: RequestOf<'zset-rank'>): Result {
+function rank(keys: LiveKeys, read: RequestOf<'zset-rank' | 'zset-rank-and-score'>): Result {
   const set = SortedSet.open(keys, read);
   const score = set.scoreOf(read.member);
-  if (score === null) return valueResult(null);
+  if (score === null) return read.type === 'zset-rank' ? valueResult(null) : NOTHING;
   const below = set.byScore.rankOf(scoreKey(score, read.member));
-  return countResult(read.order === 'ascending' ? below : set.size - 1 - below);
+  const place = countResult(read.order === 'ascending' ? below : set.size - 1 - below);
+  return read.type === 'zset-rank' ? place : listResult([place, doubleResult(score)]);
 }
 
 function parseRandom(args: readonly Uint8Array[], context: CommandContext): ClientCommand {

@@ -2,7 +2,7 @@
 
 import * as field from '../../kv/field_codecs.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
+import { ITEM_BYTES, type RequestOf } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
@@ -18,16 +18,20 @@ import {
   multiPopParser,
   type Popper,
   parsePopCount,
+  popType,
 } from '../collection/pop_first.ts';
+import { inTwoVersions, spaceFor } from '../collection/version_2.ts';
 import { BLOCKS, POINT_WRITE, WRITES } from './categories.ts';
 import { memberAfterScore, readScore } from './score.ts';
-import { addMember, type Ranks, SortedSet } from './sorted_set.ts';
+import { addMember, SortedSet } from './sorted_set.ts';
 
 declare module '../../kv/request.ts' {
   interface PointWrites {
     'zset-pop': OfKey & Taking;
     /** Pops from the first key that exists, and answers that key too. */
     'zset-pop-first': Taking & OfKeys;
+    'zset-pop-v2': PointWrites['zset-pop'];
+    'zset-pop-first-v2': PointWrites['zset-pop-first'];
   }
 }
 
@@ -44,58 +48,68 @@ const PLAIN_POPS = { ...fast(WRITES), args: [1, ANY], parse: parsePop } as const
 const BLOCKING_POPS = { ...fast(BLOCKS), keys: 'all-but-last', args: [2, ANY] } as const;
 const POPPER: Popper<End> = {
   ends: ENDS,
-  request: (bucket, keys, end, count) => ({ type: 'zset-pop-first', bucket, keys, end, count }),
+  request: (context, keys, end, count) => ({
+    type: popType('zset-pop-first', count, context),
+    bucket: context.bucket,
+    keys,
+    end,
+    count,
+  }),
 };
 const takingFields = { end: field.oneOf(...ENDS), count: field.numberOrNull };
 
 export const POPS = [
-  entry('zset-pop', {
-    commands: {
-      ZPOPMIN: { ...PLAIN_POPS, help: ['key [count]', 'Takes the members with the lowest scores'] },
-      ZPOPMAX: { ...PLAIN_POPS, help: ['key [count]', 'Takes the members with the highest scores'] },
-    },
-    ...POINT_WRITE,
-    fields: { ...field.ofKey, ...takingFields },
-    answersValues: true,
-    *run(keys, write) {
-      const answer = new AnswerList();
-      yield* take(SortedSet.open(keys, write), write, (key) => addMember(answer, key, 'with-scores'));
-      return write.count === null ? answer.result() : answer.result('pairs');
-    },
-  }),
-  entry('zset-pop-first', {
-    commands: {
-      BZPOPMIN: {
-        ...BLOCKING_POPS,
-        help: ['key ... seconds', 'Takes the lowest member of the first set that has one, or waits'],
-        parse: blockingPopParser(POPPER, 'min'),
+  ...inTwoVersions(
+    entry('zset-pop', {
+      commands: {
+        ZPOPMIN: { ...PLAIN_POPS, help: ['key [count]', 'Takes the members with the lowest scores'] },
+        ZPOPMAX: { ...PLAIN_POPS, help: ['key [count]', 'Takes the members with the highest scores'] },
       },
-      BZPOPMAX: {
-        ...BLOCKING_POPS,
-        help: ['key ... seconds', 'Takes the highest member of the first set that has one, or waits'],
-        parse: blockingPopParser(POPPER, 'max'),
+      ...POINT_WRITE,
+      fields: { ...field.ofKey, ...takingFields },
+      answersValues: true,
+      *run(keys, write) {
+        const answer = new AnswerList();
+        yield* take(SortedSet.open(keys, write), write, (key) => addMember(answer, key, 'with-scores'));
+        return write.count === null ? answer.result() : answer.result('pairs');
       },
-      ZMPOP: {
-        ...WRITES,
-        keys: 'carried',
-        help: ['numkeys key ... MIN|MAX [COUNT n]', 'Takes members from the first set that has any'],
-        args: [3, ANY],
-        parse: multiPopParser(POPPER),
+    }),
+  ),
+  ...inTwoVersions(
+    entry('zset-pop-first', {
+      commands: {
+        BZPOPMIN: {
+          ...BLOCKING_POPS,
+          help: ['key ... seconds', 'Takes the lowest member of the first set that has one, or waits'],
+          parse: blockingPopParser(POPPER, 'min'),
+        },
+        BZPOPMAX: {
+          ...BLOCKING_POPS,
+          help: ['key ... seconds', 'Takes the highest member of the first set that has one, or waits'],
+          parse: blockingPopParser(POPPER, 'max'),
+        },
+        ZMPOP: {
+          ...WRITES,
+          keys: 'carried',
+          help: ['numkeys key ... MIN|MAX [COUNT n]', 'Takes members from the first set that has any'],
+          args: [3, ANY],
+          parse: multiPopParser(POPPER),
+        },
+        BZMPOP: {
+          ...BLOCKS,
+          keys: 'carried',
+          help: ['seconds numkeys key ... MIN|MAX [COUNT n]', 'ZMPOP that waits for a member'],
+          args: [4, ANY],
+          parse: blockingMultiPopParser(POPPER),
+        },
       },
-      BZMPOP: {
-        ...BLOCKS,
-        keys: 'carried',
-        help: ['seconds numkeys key ... MIN|MAX [COUNT n]', 'ZMPOP that waits for a member'],
-        args: [4, ANY],
-        parse: blockingMultiPopParser(POPPER),
-      },
-    },
-    ...POINT_WRITE,
-    fields: { ...field.ofKeys, ...takingFields },
-    answersValues: true,
-    divide: dividePopFirst,
-    run: popFirst,
-  }),
+      ...POINT_WRITE,
+      fields: { ...field.ofKeys, ...takingFields },
+      answersValues: true,
+      divide: dividePopFirst,
+      run: popFirst,
+    }),
+  ),
 ];
 
 function parsePop(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
@@ -104,7 +118,10 @@ function parsePop(args: readonly Uint8Array[], context: CommandContext, verb: st
   const count = parsePopCount(word);
   if (count !== null && typeof count !== 'number') return count;
   const end = verb === 'ZPOPMIN' ? 'min' : 'max';
-  return checkKeys([key], context) ?? ask({ type: 'zset-pop', bucket: context.bucket, key, end, count });
+  return (
+    checkKeys([key], context) ??
+    ask({ type: popType('zset-pop', count, context), bucket: context.bucket, key, end, count })
+  );
 }
 
 function* popFirst(keys: LiveKeys, write: RequestOf<'zset-pop-first'>): Work<Result> {
@@ -126,13 +143,22 @@ function* popFirst(keys: LiveKeys, write: RequestOf<'zset-pop-first'>): Work<Res
 }
 
 /** @param onTaken Gets each member's key in `byScore`, before anything is removed. It may throw `Refused`. */
-function* take(set: SortedSet, { end, count }: Taking, onTaken: (key: Uint8Array) => void): Work<void> {
-  const taken = Math.min(count ?? 1, set.size);
-  const ranks: Ranks = end === 'min' ? [0, taken] : [set.size - taken, set.size];
-  const at = set.cursor(ranks, end === 'min' ? 'ascending' : 'descending');
-  for (let left = taken; left > 0 && at.next(); left--) {
-    onTaken(at.key());
+function* take(
+  set: SortedSet,
+  write: RequestOf<'zset-pop' | 'zset-pop-first'>,
+  onTaken: (key: Uint8Array) => void,
+): Work<void> {
+  const { end, count } = write;
+  const space = spaceFor(write);
+  // ZMPOP puts a list around each member and its score.
+  const overheadBytes = ('keys' in write ? 3 : 2) * ITEM_BYTES;
+  const at = set.cursor([0, set.size], end === 'min' ? 'ascending' : 'descending');
+  let taken = 0;
+  for (; taken < (count ?? 1) && at.next(); taken++) {
+    const key = at.key();
+    if (space?.take(overheadBytes + memberAfterScore(key).length) === false) break;
+    onTaken(key);
     yield set.takeCost();
   }
-  yield* set.removeAndSave(ranks);
+  yield* set.removeAndSave(end === 'min' ? [0, taken] : [set.size - taken, set.size]);
 }

@@ -22,6 +22,7 @@ import { ANY, entry, fast } from '../../protocol/entry.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import type { Tree } from '../collection/tree.ts';
+import { inTwoVersions, isVersion2, latest } from '../collection/version_2.ts';
 import { ALL, BLIND_WRITE, WRITES } from './command_parts.ts';
 import { packFields } from './entry_fields.ts';
 import { increased, Stream, timeOf } from './stream.ts';
@@ -51,6 +52,8 @@ declare module '../../kv/request.ts' {
         readonly createsStream: boolean;
       };
     'stream-trim': OfKey & Trimming;
+    'stream-add-v2': PointWrites['stream-add'];
+    'stream-trim-v2': PointWrites['stream-trim'];
   }
 }
 
@@ -68,9 +71,11 @@ interface Options extends Trimming {
   end: number;
 }
 
-/** Approximate trimming removes a multiple of this, as Redis does with full nodes. It decides what a log entry does: never change it. */
-const TRIM_STEP = 100;
-const DEFAULT_TRIM_LIMIT = 100 * TRIM_STEP;
+// Approximate trimming removes about as many entries at a time as a node of Redis holds. These decide what a log entry does: never change them.
+const NODE_ENTRIES = 100;
+const NODE_BYTES = 4096;
+const ENTRY_OVERHEAD_BYTES = 8;
+const DEFAULT_TRIM_LIMIT = 100 * NODE_ENTRIES;
 const TRIMMING = {
   maxLength: field.numberOrNull,
   minId: idOrNullField,
@@ -79,46 +84,50 @@ const TRIMMING = {
 const TRIM_USAGE = 'MAXLEN|MINID [=|~] threshold [LIMIT count]';
 
 export const ADDING = [
-  entry('stream-add', {
-    commands: {
-      XADD: {
-        ...fast(WRITES),
-        help: [`key [NOMKSTREAM] [${TRIM_USAGE}] *|id field value...`, 'Appends an entry to a stream'],
-        args: [4, ANY],
-        parse: parseAdd,
+  ...inTwoVersions(
+    entry('stream-add', {
+      commands: {
+        XADD: {
+          ...fast(WRITES),
+          help: [`key [NOMKSTREAM] [${TRIM_USAGE}] *|id field value...`, 'Appends an entry to a stream'],
+          args: [4, ANY],
+          parse: parseAdd,
+        },
       },
-    },
-    ...BLIND_WRITE,
-    fields: {
-      ...field.ofKey,
-      id: idOrNullField,
-      generatesSequence: field.flag,
-      fields: field.bytes,
-      createsStream: field.flag,
-      ...TRIMMING,
-    },
-    run: add,
-  }),
-  entry('stream-trim', {
-    commands: {
-      XTRIM: {
-        ...WRITES,
-        help: [`key ${TRIM_USAGE}`, "Removes a stream's oldest entries"],
-        args: [3, ANY],
-        parse: parseTrim,
+      ...BLIND_WRITE,
+      fields: {
+        ...field.ofKey,
+        id: idOrNullField,
+        generatesSequence: field.flag,
+        fields: field.bytes,
+        createsStream: field.flag,
+        ...TRIMMING,
       },
-    },
-    ...BLIND_WRITE,
-    fields: { ...field.ofKey, ...TRIMMING },
-    *run(keys, write) {
-      const stream = Stream.open(keys, write);
-      const count = countTrimmed(stream.entries, write);
-      if (count === 0) return ZERO;
-      yield* stream.entries.removeRange(0, count);
-      yield* stream.save();
-      return countResult(count);
-    },
-  }),
+      run: add,
+    }),
+  ),
+  ...inTwoVersions(
+    entry('stream-trim', {
+      commands: {
+        XTRIM: {
+          ...WRITES,
+          help: [`key ${TRIM_USAGE}`, "Removes a stream's oldest entries"],
+          args: [3, ANY],
+          parse: parseTrim,
+        },
+      },
+      ...BLIND_WRITE,
+      fields: { ...field.ofKey, ...TRIMMING },
+      *run(keys, write) {
+        const stream = Stream.open(keys, write);
+        const count = countTrimmed(stream.entries, write);
+        if (count === 0) return ZERO;
+        yield* stream.entries.removeRange(0, count);
+        yield* stream.save();
+        return countResult(count);
+      },
+    }),
+  ),
 ];
 
 function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
@@ -138,7 +147,7 @@ function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: st
     checkKeys([key], context) ??
     checkValue(fields, context) ??
     ask({
-      type: 'stream-add',
+      type: approximateLimit === null ? 'stream-add' : latest('stream-add', context),
       bucket: context.bucket,
       key,
       id,
@@ -169,9 +178,10 @@ function parseTrim(args: readonly Uint8Array[], context: CommandContext, verb: s
   if (isInvalid(options)) return options;
   const { maxLength, minId, approximateLimit } = options;
   const [key] = args;
+  const type = approximateLimit === null ? 'stream-trim' : latest('stream-trim', context);
   return (
     checkKeys([key], context) ??
-    ask({ type: 'stream-trim', bucket: context.bucket, key, maxLength, minId, approximateLimit })
+    ask({ type, bucket: context.bucket, key, maxLength, minId, approximateLimit })
   );
 }
 
@@ -256,10 +266,16 @@ function chooseId(lastId: Id, { id, generatesSequence }: RequestOf<'stream-add'>
   throw new Refused('The ID specified in XADD is equal or smaller than the target stream top item');
 }
 
-/** How many of the oldest entries go. It depends on counts alone, never on the tree's shape. */
-function countTrimmed(entries: Tree, { maxLength, minId, approximateLimit }: Trimming): number {
+/** How many of the oldest entries go. It never depends on the tree's shape. */
+function countTrimmed(entries: Tree, write: RequestOf<'stream-add' | 'stream-trim'>): number {
+  const { maxLength, minId, approximateLimit } = write;
   const excess = minId === null ? Math.max(0, entries.size - (maxLength ?? ALL)) : entries.rankOf(minId);
-  if (approximateLimit === null) return excess;
+  if (approximateLimit === null || excess === 0) return excess;
   const allowed = Math.min(excess, approximateLimit);
-  return allowed - (allowed % TRIM_STEP);
+  if (!isVersion2(write)) return allowed - (allowed % NODE_ENTRIES);
+  if (allowed === entries.size) return allowed;
+  // XADD takes its own entry as typical, which saves a lookup.
+  const entryBytes = 'fields' in write ? write.fields.length : entries.at(0).valueLength;
+  const step = Math.min(NODE_ENTRIES, Math.floor(NODE_BYTES / (ENTRY_OVERHEAD_BYTES + entryBytes)) || 1);
+  return allowed - (allowed % step);
 }

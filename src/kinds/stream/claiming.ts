@@ -10,8 +10,9 @@ import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid, isInvalid, isWord, printable } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, entry, fast } from '../../protocol/entry.ts';
-import { AnswerList } from '../collection/answer_list.ts';
+import { AnswerList, type AnswerSpace, listResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { inTwoVersions, isVersion2, latest, spaceFor } from '../collection/version_2.ts';
 import { ALL, checkGroup, checkName, OF_GROUP, type OfGroup, WRITE, WRITES } from './command_parts.ts';
 import { entryResult } from './entry_fields.ts';
 import { Group, idleMs, type Pending } from './group.ts';
@@ -22,6 +23,8 @@ declare module '../../kv/request.ts' {
   interface PointWrites {
     'stream-claim': Claim & ClaimOptions & { readonly ids: readonly Id[] };
     'stream-auto-claim': Claim & { readonly start: Id; readonly count: number };
+    'stream-claim-v2': PointWrites['stream-claim'];
+    'stream-auto-claim-v2': PointWrites['stream-auto-claim'];
   }
 }
 
@@ -56,46 +59,50 @@ const CLAIM = { ...OF_GROUP, consumer: field.bytes, minIdleMs: field.number, ans
 const TRAITS = { ...WRITE, answersValues: true, isBlind: ({ answersIds }: Claim) => answersIds } as const;
 
 export const CLAIMING = [
-  entry('stream-claim', {
-    commands: {
-      XCLAIM: {
-        ...fast(WRITES),
-        help: [
-          'key group consumer min-idle-ms id... [IDLE ms] [TIME ms] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]',
-          'Gives pending entries to a consumer',
-        ],
-        args: [5, ANY],
-        parse: parseClaim,
+  ...inTwoVersions(
+    entry('stream-claim', {
+      commands: {
+        XCLAIM: {
+          ...fast(WRITES),
+          help: [
+            'key group consumer min-idle-ms id... [IDLE ms] [TIME ms] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]',
+            'Gives pending entries to a consumer',
+          ],
+          args: [5, ANY],
+          parse: parseClaim,
+        },
       },
-    },
-    ...TRAITS,
-    fields: {
-      ...CLAIM,
-      ids: field.list(idField),
-      isForced: field.flag,
-      deliveredAtMs: field.numberOrNull,
-      idleMs: field.number,
-      deliveries: field.numberOrNull,
-      lastId: idField,
-    },
-    run: claim,
-  }),
-  entry('stream-auto-claim', {
-    commands: {
-      XAUTOCLAIM: {
-        ...fast(WRITES),
-        help: [
-          'key group consumer min-idle-ms start [COUNT count] [JUSTID]',
-          'Finds idle pending entries, and gives them to a consumer',
-        ],
-        args: [5, ANY],
-        parse: parseAutoClaim,
+      ...TRAITS,
+      fields: {
+        ...CLAIM,
+        ids: field.list(idField),
+        isForced: field.flag,
+        deliveredAtMs: field.numberOrNull,
+        idleMs: field.number,
+        deliveries: field.numberOrNull,
+        lastId: idField,
       },
-    },
-    ...TRAITS,
-    fields: { ...CLAIM, start: idField, count: field.number },
-    run: autoClaim,
-  }),
+      run: claim,
+    }),
+  ),
+  ...inTwoVersions(
+    entry('stream-auto-claim', {
+      commands: {
+        XAUTOCLAIM: {
+          ...fast(WRITES),
+          help: [
+            'key group consumer min-idle-ms start [COUNT count] [JUSTID]',
+            'Finds idle pending entries, and gives them to a consumer',
+          ],
+          args: [5, ANY],
+          parse: parseAutoClaim,
+        },
+      },
+      ...TRAITS,
+      fields: { ...CLAIM, start: idField, count: field.number },
+      run: autoClaim,
+    }),
+  ),
 ];
 
 function parseClaim(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -113,7 +120,16 @@ function parseClaim(args: readonly Uint8Array[], context: CommandContext): Clien
   return (
     checkGroup(key, group, context) ??
     checkName(consumer) ??
-    ask({ type: 'stream-claim', bucket: context.bucket, key, group, consumer, minIdleMs, ids, ...options })
+    ask({
+      type: latest('stream-claim', context),
+      bucket: context.bucket,
+      key,
+      group,
+      consumer,
+      minIdleMs,
+      ids,
+      ...options,
+    })
   );
 }
 
@@ -167,7 +183,17 @@ function parseAutoClaim(args: readonly Uint8Array[], context: CommandContext): C
   return (
     checkGroup(key, group, context) ??
     checkName(consumer) ??
-    ask({ type: 'stream-auto-claim', bucket, key, group, consumer, minIdleMs, answersIds, start, count })
+    ask({
+      type: latest('stream-auto-claim', context),
+      bucket,
+      key,
+      group,
+      consumer,
+      minIdleMs,
+      answersIds,
+      start,
+      count,
+    })
   );
 }
 
@@ -184,31 +210,35 @@ function* claim(keys: LiveKeys, write: RequestOf<'stream-claim'>): Work<Result> 
       if (pending !== null) group.removePending(pending);
     } else if (pending === null ? write.isForced : idleMs(pending, nowMs) >= write.minIdleMs)
       yield* claims.take(id, pending, deliveredAtMs, write.deliveries);
+    if (claims.space?.isFull === true) break;
     yield group.takeCost();
   }
-  yield* group.save();
+  yield* claims.save();
   return claims.answer.result();
 }
 
 function* autoClaim(keys: LiveKeys, write: RequestOf<'stream-auto-claim'>): Work<Result> {
   const claims = new Claims(keys, write);
-  const { group, nowMs, answer } = claims;
+  const { group, nowMs, answer, space } = claims;
   const dropped = new AnswerList();
   let pending = group.firstPending(write.start, null);
   for (let left = ATTEMPTS_PER_CLAIM * write.count; pending !== null && left > 0; left--) {
     if (answer.items.length + dropped.items.length === write.count) break;
     if (!group.stream.entries.has(pending.id)) {
-      group.removePending(pending);
-      dropped.add(idResult(pending.id));
+      if (dropped.addIfFits(idResult(pending.id), space)) group.removePending(pending);
     } else if (idleMs(pending, nowMs) >= write.minIdleMs)
       yield* claims.take(pending.id, pending, nowMs, null);
+    if (space?.isFull === true) break;
     pending = group.firstPending(adjacentId(pending.id, 1), null);
     yield group.takeCost();
   }
-  const whole = new AnswerList();
-  for (const part of [idResult(pending?.id ?? ZERO_ID), answer.result(), dropped.result()]) whole.add(part);
-  yield* group.save();
-  return whole.result();
+  const parts = [idResult(pending?.id ?? ZERO_ID), answer.result(), dropped.result()];
+  if (space === null) {
+    const whole = new AnswerList();
+    for (const part of parts) whole.add(part);
+  }
+  yield* claims.save();
+  return listResult(parts);
 }
 
 /** The entries that one command claims. */
@@ -216,25 +246,33 @@ class Claims {
   readonly group: Group;
   readonly nowMs: number;
   readonly answer = new AnswerList();
-  readonly #claim: Claim;
-  /** The consumer is created or seen only once it gets an entry. */
+  readonly space: AnswerSpace | null;
+  readonly #claim: RequestOf<'stream-claim' | 'stream-auto-claim'>;
   #owner = NOBODY;
 
-  constructor(keys: LiveKeys, claim: Claim) {
+  constructor(keys: LiveKeys, claim: RequestOf<'stream-claim' | 'stream-auto-claim'>) {
     this.group = Group.require(keys, claim);
     this.nowMs = timeOf(keys);
+    this.space = spaceFor(claim);
     this.#claim = claim;
   }
 
-  /** @param deliveries Null: they are counted. */
+  /** Claims the entry if it fits into the answer. @param deliveries Null: they are counted. */
   *take(id: Id, before: Pending | null, deliveredAtMs: number, deliveries: number | null): Work<void> {
     const { group } = this;
     const { consumer, answersIds } = this.#claim;
-    if (this.#owner === NOBODY) this.#owner = group.seeConsumer(consumer, this.nowMs).number;
+    const fields = answersIds ? null : group.stream.entries.get(id);
+    const item = fields === null ? idResult(id) : yield* entryResult(id, fields);
+    if (!this.answer.addIfFits(item, this.space)) return;
+    if (this.#owner === NOBODY) this.#owner = group.activateConsumer(consumer, this.nowMs).number;
     const earlier = before?.deliveries ?? 1;
     const counted = deliveries ?? (answersIds ? earlier : increased(earlier));
     group.setPending({ id, owner: this.#owner, deliveredAtMs, deliveries: counted }, before);
-    const fields = answersIds ? null : group.stream.entries.get(id);
-    this.answer.add(fields === null ? idResult(id) : yield* entryResult(id, fields));
+  }
+
+  save(): Work<void> {
+    if (this.#owner === NOBODY && isVersion2(this.#claim))
+      this.group.notePoll(this.#claim.consumer, this.nowMs);
+    return this.group.save();
   }
 }

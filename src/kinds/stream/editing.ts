@@ -12,6 +12,7 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { ANY, entry, fast } from '../../protocol/entry.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { inTwoVersions, isVersion2, latest } from '../collection/version_2.ts';
 import { BLIND_WRITE, WRITES } from './command_parts.ts';
 import { Stream } from './stream.ts';
 import { type Id, idField, idOrNullField, isZero, parseId, parseIds } from './stream_id.ts';
@@ -25,6 +26,7 @@ declare module '../../kv/request.ts' {
       readonly entriesAdded: number | null;
       readonly maxDeletedId: Id | null;
     };
+    'stream-set-id-v2': PointWrites['stream-set-id'];
   }
 }
 
@@ -49,24 +51,26 @@ export const EDITING = [
     fields: { ...field.ofKey, ids: field.list(idField) },
     run: deleteEntries,
   }),
-  entry('stream-set-id', {
-    commands: {
-      XSETID: {
-        ...fast(WRITES),
-        help: ['key id [ENTRIESADDED count] [MAXDELETEDID id]', "Sets a stream's last id"],
-        args: [2, ANY],
-        parse: parseSetId,
+  ...inTwoVersions(
+    entry('stream-set-id', {
+      commands: {
+        XSETID: {
+          ...fast(WRITES),
+          help: ['key id [ENTRIESADDED count] [MAXDELETEDID id]', "Sets a stream's last id"],
+          args: [2, ANY],
+          parse: parseSetId,
+        },
       },
-    },
-    ...BLIND_WRITE,
-    fields: {
-      ...field.ofKey,
-      lastId: idField,
-      entriesAdded: field.numberOrNull,
-      maxDeletedId: idOrNullField,
-    },
-    run: setId,
-  }),
+      ...BLIND_WRITE,
+      fields: {
+        ...field.ofKey,
+        lastId: idField,
+        entriesAdded: field.numberOrNull,
+        maxDeletedId: idOrNullField,
+      },
+      run: setId,
+    }),
+  ),
 ];
 
 function* deleteEntries(keys: LiveKeys, write: RequestOf<'stream-delete'>): Work<Result> {
@@ -104,7 +108,7 @@ function parseSetId(args: readonly Uint8Array[], context: CommandContext): Clien
   const { bucket } = context;
   return (
     checkKeys([key], context) ??
-    ask({ type: 'stream-set-id', bucket, key, lastId, entriesAdded, maxDeletedId })
+    ask({ type: latest('stream-set-id', context), bucket, key, lastId, entriesAdded, maxDeletedId })
   );
 }
 
@@ -114,6 +118,8 @@ function* setId(keys: LiveKeys, write: RequestOf<'stream-set-id'>): Work<Result>
   const { lastId } = write;
   const entriesAdded = write.entriesAdded ?? stream.entriesAdded;
   const maxDeletedId = write.maxDeletedId ?? stream.maxDeletedId;
+  if (isVersion2(write) && compareBytes(lastId, stream.maxDeletedId) < 0)
+    throw new Refused('The ID specified in XSETID is smaller than current max_deleted_entry_id');
   if (stream.rankAfter(lastId) < size)
     throw new Refused('The ID specified in XSETID is smaller than the target stream top item');
   if (entriesAdded < size)

@@ -36,7 +36,13 @@ const PARTS = {
     word('last_id'),
     ...option('ENTRIESREAD', 'entries_read'),
   ],
-  consumer: (key, { word }) => ['XGROUP', 'CREATECONSUMER', key, word('group'), word('consumer')],
+  consumer(key, { word, option }) {
+    const named = [key, word('group'), word('consumer')];
+    // Files of earlier versions have no times.
+    return option('IDLE', 'idle_ms').length === 0
+      ? ['XGROUP', 'CREATECONSUMER', ...named]
+      : ['XGROUP', 'SETCONSUMER', ...named, word('idle_ms'), word('inactive_ms')];
+  },
   pending: (key, { word, option }) => [
     'XCLAIM',
     key,
@@ -109,11 +115,17 @@ function* exportGroup(key: Uint8Array, info: Info, lastId: string, record: Make)
     ...optional('entries_read', info['entries-read']),
   });
   const [listed] = yield { send: [['XINFO', 'CONSUMERS', key, group]] };
-  const consumers = itemsUnlessGone(listed).map((one) =>
-    record('consumer', { group, consumer: bytesOfReply(infoOf(one).name) }),
-  );
-  yield { records: [{ ...created, compared: [group, deliveredId] }, ...consumers] };
+  const consumers = itemsUnlessGone(listed).map((one) => {
+    // Before version 7.2, `idle` counts from the last delivery.
+    const { name, idle, inactive = idle } = infoOf(one);
+    const consumer = bytesOfReply(name);
+    const times = { idle_ms: Math.max(0, integerOf(idle)), inactive_ms: Math.max(-1, integerOf(inactive)) };
+    return { ...record('consumer', { group, consumer, ...times }), compared: [group, consumer] };
+  });
+  yield { records: [{ ...created, compared: [group, deliveredId] }] };
   const dropped = yield* exportPending(key, group, lastId, record);
+  // Restoring a pending entry makes its consumer active, so the times come last.
+  yield { records: consumers };
   if (dropped === 0) return;
   const place = `the group '${printable(group)}' of the stream '${printable(key)}'`;
   yield { warning: `${place} has ${dropped} pending ids whose entries were deleted: they are left out` };

@@ -5,7 +5,7 @@
  *
  *     key            value
  *     0 name         g, 1 if `entriesRead` is known, `entriesRead`, the last delivered id
- *     g 0 name       consumer c, the time it was last seen
+ *     g 0 name       consumer c, the time it was last seen, and unless it was active then: 1 + that time, or 0
  *     g 1 id         pending entry: c, the time of its last delivery, its deliveries
  *     g 2 c          the consumer's name
  *     g 3 c id       nothing: the consumer's own pending list
@@ -20,7 +20,7 @@ import type { Work } from '../../kv/work.ts';
 import { printable } from '../../protocol/arguments.ts';
 import { type Cursor, checkRemoved, type Tree } from '../collection/tree.ts';
 import type { OfGroup } from './command_parts.ts';
-import { increased, Stream } from './stream.ts';
+import { Stream } from './stream.ts';
 import { ID_BYTES, type Id, ZERO_ID } from './stream_id.ts';
 
 /** How far a group has read. */
@@ -33,7 +33,10 @@ export interface Position {
 export interface Consumer {
   readonly name: Uint8Array;
   readonly number: number;
+  /** When it last tried to read or claim. */
   readonly seenAtMs: number;
+  /** When an entry last became pending for it. Null: never. */
+  readonly activeAtMs: number | null;
 }
 
 /** An entry that was delivered and is not yet acknowledged. The stream may no longer have it. */
@@ -45,6 +48,8 @@ export interface Pending {
   readonly deliveries: number;
 }
 
+/** A consumer that gets nothing is noted as seen only this often, so that polling seldom writes. It decides what a log entry does. */
+const SEEN_STEP_MS = 1000;
 const GROUPS = 0;
 const Section = { Consumers: 0, Pending: 1, Names: 2, Owned: 3 } as const;
 
@@ -122,16 +127,6 @@ export class Group {
     this.#writePosition();
   }
 
-  /** The number of entries that are still to be delivered. Null where Redis cannot tell. */
-  get lag(): number | null {
-    const { stream } = this;
-    const { lastId, entriesRead } = this.#position;
-    if (stream.entriesAdded === 0) return 0;
-    const read =
-      entriesRead === null || stream.hasGapFrom(lastId) ? stream.countAddedThrough(lastId) : entriesRead;
-    return read === null ? null : stream.entriesAdded - read;
-  }
-
   /** @throws Refused if it has too many pending entries. */
   *destroy(): Work<void> {
     const tree = this.#tree;
@@ -146,13 +141,36 @@ export class Group {
   }
 
   /** Records that the consumer is active now, and creates it if it is new. */
+  activateConsumer(name: Uint8Array, nowMs: number): Consumer {
+    return this.setConsumer(name, this.findConsumer(name), nowMs, nowMs);
+  }
+
+  /** Records that the consumer has got entries that need no acknowledgement. Creates it if it is new. */
   seeConsumer(name: Uint8Array, nowMs: number): Consumer {
     const known = this.findConsumer(name);
-    if (known?.seenAtMs === nowMs) return known;
+    return this.setConsumer(name, known, nowMs, known?.activeAtMs ?? null);
+  }
+
+  /** Like `seeConsumer`, for one that has got nothing new. */
+  notePoll(name: Uint8Array, nowMs: number): Consumer {
+    const known = this.findConsumer(name);
+    if (known !== null && nowMs - known.seenAtMs < SEEN_STEP_MS) return known;
+    return this.setConsumer(name, known, nowMs, known?.activeAtMs ?? null);
+  }
+
+  /** @param known What `findConsumer` says of the name. */
+  setConsumer(
+    name: Uint8Array,
+    known: Consumer | null,
+    seenAtMs: number,
+    activeAtMs: number | null,
+  ): Consumer {
+    if (known?.seenAtMs === seenAtMs && known.activeAtMs === activeAtMs) return known;
     const number = known?.number ?? this.stream.takeNumber();
     if (known === null) this.#set(pack([this.#number, Section.Names, number]), name);
-    this.#set(pack([this.#number, Section.Consumers], name), pack([number, nowMs]));
-    return { name, number, seenAtMs: nowMs };
+    const times = activeAtMs === seenAtMs ? [seenAtMs] : [seenAtMs, (activeAtMs ?? -1) + 1];
+    this.#set(pack([this.#number, Section.Consumers], name), pack([number, ...times]));
+    return { name, number, seenAtMs, activeAtMs };
   }
 
   /** Also removes its pending entries, and returns their number. @throws Refused if they are too many. */
@@ -269,20 +287,15 @@ export class Group {
   }
 }
 
-/** The position of a group that was at `before`, and has delivered the next entry. */
-export function advanced(stream: Stream, before: Position, lastId: Id): Position {
-  const { entriesRead } = before;
-  const isCounted = entriesRead !== null && !stream.hasGapFrom(lastId);
-  return { lastId, entriesRead: isCounted ? increased(entriesRead) : stream.countAddedThrough(lastId) };
-}
-
 export function idleMs({ deliveredAtMs }: Pending, nowMs: number): number {
   return Math.max(0, nowMs - deliveredAtMs);
 }
 
 function decodeConsumer(name: Uint8Array, value: Uint8Array): Consumer {
   const reader = new VarintReader(value);
-  return { name, number: reader.read(), seenAtMs: reader.read() };
+  const [number, seenAtMs] = [reader.read(), reader.read()];
+  const activeAtMs = reader.offset < value.length ? reader.read() - 1 : seenAtMs;
+  return { name, number, seenAtMs, activeAtMs: activeAtMs < 0 ? null : activeAtMs };
 }
 
 function decodePending(id: Id, value: Uint8Array): Pending {

@@ -12,6 +12,13 @@ import { ANY, entry } from '../../protocol/entry.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex } from '../collection/member_arguments.ts';
 import {
+  inTwoVersions,
+  isVersion2,
+  knowsVersion2,
+  latest,
+  VERSION_2_REVISION,
+} from '../collection/version_2.ts';
+import {
   BLIND_WRITE,
   checkGroup,
   checkName,
@@ -21,7 +28,7 @@ import {
   WRITES,
   wrongSubcommand,
 } from './command_parts.ts';
-import { Group } from './group.ts';
+import { Group, type Position } from './group.ts';
 import { Stream, timeOf } from './stream.ts';
 import { type Id, idOrNullField, isSign, parseId, parseIdOrEdge } from './stream_id.ts';
 
@@ -32,6 +39,11 @@ declare module '../../kv/request.ts' {
     'stream-destroy-group': OfGroup;
     'stream-create-consumer': OfConsumer;
     'stream-delete-consumer': OfConsumer;
+    /** A null `inactiveMs`: it was never active. */
+    'stream-set-consumer': OfConsumer & { readonly idleMs: number; readonly inactiveMs: number | null };
+    'stream-create-group-v2': PointWrites['stream-create-group'];
+    'stream-move-group-v2': PointWrites['stream-move-group'];
+    'stream-create-consumer-v2': PointWrites['stream-create-consumer'];
   }
 }
 
@@ -77,6 +89,12 @@ const XGROUP = streamFamily('XGROUP', 'write', {
     args: [3, 3],
     parse: parseConsumer,
   },
+  SETCONSUMER: {
+    ...WRITES,
+    help: ['key group consumer idle-ms inactive-ms', 'Adds a consumer if it is new, and sets its times'],
+    args: [5, 5],
+    parse: parseConsumerTimes,
+  },
   DELCONSUMER: {
     ...WRITES,
     help: ['key group consumer', 'Removes a consumer and its pending entries'],
@@ -86,27 +104,34 @@ const XGROUP = streamFamily('XGROUP', 'write', {
 });
 
 export const GROUP_COMMANDS = [
-  entry('stream-create-group', {
-    commands: {
-      XGROUP: {
-        ...XGROUP,
-        help: ['CREATE|SETID|DESTROY|CREATECONSUMER|DELCONSUMER key group ...', 'Manages consumer groups'],
+  ...inTwoVersions(
+    entry('stream-create-group', {
+      commands: {
+        XGROUP: {
+          ...XGROUP,
+          help: [
+            'CREATE|SETID|DESTROY|CREATECONSUMER|SETCONSUMER|DELCONSUMER key group ...',
+            'Manages consumer groups',
+          ],
+        },
       },
-    },
-    ...BLIND_WRITE,
-    fields: { ...PLACEMENT, createsStream: field.flag },
-    run: createGroup,
-  }),
-  entry('stream-move-group', {
-    ...BLIND_WRITE,
-    fields: PLACEMENT,
-    *run(keys, write) {
-      const group = requireGroup(keys, write);
-      group.moveTo({ lastId: write.lastId ?? group.stream.lastId, entriesRead: write.entriesRead });
-      yield* group.save();
-      return OK;
-    },
-  }),
+      ...BLIND_WRITE,
+      fields: { ...PLACEMENT, createsStream: field.flag },
+      run: createGroup,
+    }),
+  ),
+  ...inTwoVersions(
+    entry('stream-move-group', {
+      ...BLIND_WRITE,
+      fields: PLACEMENT,
+      *run(keys, write) {
+        const group = requireGroup(keys, write);
+        group.moveTo(positionIn(group.stream, write));
+        yield* group.save();
+        return OK;
+      },
+    }),
+  ),
   entry('stream-destroy-group', {
     ...BLIND_WRITE,
     fields: OF_GROUP,
@@ -118,15 +143,32 @@ export const GROUP_COMMANDS = [
       return ONE;
     },
   }),
-  entry('stream-create-consumer', {
+  ...inTwoVersions(
+    entry('stream-create-consumer', {
+      ...BLIND_WRITE,
+      fields: OF_CONSUMER,
+      *run(keys, write) {
+        const group = requireGroup(keys, write);
+        if (group.findConsumer(write.consumer) !== null) return ZERO;
+        const nowMs = timeOf(keys);
+        group.setConsumer(write.consumer, null, nowMs, isVersion2(write) ? null : nowMs);
+        yield* group.save();
+        return ONE;
+      },
+    }),
+  ),
+  entry('stream-set-consumer', {
     ...BLIND_WRITE,
-    fields: OF_CONSUMER,
+    revision: VERSION_2_REVISION,
+    fields: { ...OF_CONSUMER, idleMs: field.number, inactiveMs: field.numberOrNull },
     *run(keys, write) {
+      const { consumer, idleMs, inactiveMs } = write;
       const group = requireGroup(keys, write);
-      if (group.findConsumer(write.consumer) !== null) return ZERO;
-      group.seeConsumer(write.consumer, timeOf(keys));
+      const known = group.findConsumer(consumer);
+      const ago = (ms: number): number => Math.max(0, timeOf(keys) - ms);
+      group.setConsumer(consumer, known, ago(idleMs), inactiveMs === null ? null : ago(inactiveMs));
       yield* group.save();
-      return ONE;
+      return known === null ? ONE : ZERO;
     },
   }),
   entry('stream-delete-consumer', {
@@ -165,8 +207,8 @@ function parsePlacement(args: readonly Uint8Array[], context: CommandContext, ve
     checkGroup(key, group, context) ??
     ask(
       isCreate
-        ? { type: 'stream-create-group', ...placement, createsStream }
-        : { type: 'stream-move-group', ...placement },
+        ? { type: latest('stream-create-group', context), ...placement, createsStream }
+        : { type: latest('stream-move-group', context), ...placement },
     )
   );
 }
@@ -176,7 +218,8 @@ function parseConsumer(
   context: CommandContext,
   verb: string,
 ): ClientCommand {
-  const type = verb === 'XGROUP CREATECONSUMER' ? 'stream-create-consumer' : 'stream-delete-consumer';
+  const type =
+    verb === 'XGROUP CREATECONSUMER' ? latest('stream-create-consumer', context) : 'stream-delete-consumer';
   return (
     checkGroup(key, group, context) ??
     checkName(consumer) ??
@@ -184,12 +227,34 @@ function parseConsumer(
   );
 }
 
+/** For imports. While an earlier version is a member, the times are left out, so that the import still succeeds. */
+function parseConsumerTimes(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const [key, group, consumer] = args;
+  const [idleMs, inactiveMs] = args.slice(3).map(parseIndex);
+  if (idleMs === null || inactiveMs === null || idleMs < 0 || inactiveMs < -1) return NOT_AN_INTEGER;
+  const named = { bucket: context.bucket, key, group, consumer };
+  return (
+    checkGroup(key, group, context) ??
+    checkName(consumer) ??
+    ask(
+      knowsVersion2(context)
+        ? { type: 'stream-set-consumer', ...named, idleMs, inactiveMs: inactiveMs < 0 ? null : inactiveMs }
+        : { type: 'stream-create-consumer', ...named },
+    )
+  );
+}
+
+function positionIn(stream: Stream, write: RequestOf<'stream-create-group' | 'stream-move-group'>): Position {
+  const { lastId, entriesRead } = write;
+  const isTooHigh = isVersion2(write) && (entriesRead ?? 0) > stream.entriesAdded;
+  return { lastId: lastId ?? stream.lastId, entriesRead: isTooHigh ? stream.entriesAdded : entriesRead };
+}
+
 function* createGroup(keys: LiveKeys, write: RequestOf<'stream-create-group'>): Work<Result> {
   const stream = write.createsStream ? Stream.open(keys, write) : Stream.require(keys, write, NO_KEY);
   if (Group.find(stream, write.group) !== null)
     throw new Refused('BUSYGROUP Consumer Group name already exists');
-  const position = { lastId: write.lastId ?? stream.lastId, entriesRead: write.entriesRead };
-  yield* Group.create(stream, write.group, position).save();
+  yield* Group.create(stream, write.group, positionIn(stream, write)).save();
   return OK;
 }
 

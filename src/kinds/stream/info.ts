@@ -7,9 +7,10 @@ import type { Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, oneKey } from '../../protocol/entry.ts';
+import { ANY, entry } from '../../protocol/entry.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { parseIndex } from '../collection/member_arguments.ts';
+import { inTwoVersions, isVersion2, latest, type Version, versionOf } from '../collection/version_2.ts';
 import {
   ALL,
   checkGroup,
@@ -22,6 +23,7 @@ import {
 } from './command_parts.ts';
 import { entriesResult, entryResult } from './entry_fields.ts';
 import { type Consumer, Group } from './group.ts';
+import { ReadCounter } from './read_counter.ts';
 import { Stream, timeOf } from './stream.ts';
 import { idResult, ZERO_ID } from './stream_id.ts';
 
@@ -31,12 +33,17 @@ declare module '../../kv/request.ts' {
     'stream-info': OfKey & { readonly fullCount: number | null };
     'stream-groups': OfKey;
     'stream-consumers': OfGroup;
+    'stream-info-v2': PointReads['stream-info'];
+    'stream-groups-v2': PointReads['stream-groups'];
+    'stream-consumers-v2': PointReads['stream-consumers'];
   }
 }
 
 type Facts = Readonly<Record<string, Result | Uint8Array | number | null>>;
 
 const FULL_COUNT = 10;
+/** Stands for the time of a consumer that was never active. */
+const NEVER = -1;
 /** Redis keeps up to this many entries in a node of its radix tree. */
 const REDIS_NODE_ENTRIES = 100;
 /** The cost of describing a group, a consumer or a pending entry. */
@@ -54,7 +61,9 @@ const XINFO = streamFamily('XINFO', 'read', {
     ...READS,
     help: ['key', "Lists a stream's groups"],
     args: [1, 1],
-    parse: oneKey((key, bucket) => ({ type: 'stream-groups', bucket, key })),
+    parse: ([key], context) =>
+      checkKeys([key], context) ??
+      ask({ type: latest('stream-groups', context), bucket: context.bucket, key }),
   },
   CONSUMERS: {
     ...READS,
@@ -62,50 +71,58 @@ const XINFO = streamFamily('XINFO', 'read', {
     args: [2, 2],
     parse: ([key, group], context) =>
       checkGroup(key, group, context) ??
-      ask({ type: 'stream-consumers', bucket: context.bucket, key, group }),
+      ask({ type: latest('stream-consumers', context), bucket: context.bucket, key, group }),
   },
 });
 
 export const INFO_COMMANDS = [
-  entry('stream-info', {
-    commands: {
-      XINFO: {
-        ...XINFO,
-        help: ['STREAM|GROUPS|CONSUMERS key ...', 'Describes a stream, or its consumer groups'],
+  ...inTwoVersions(
+    entry('stream-info', {
+      commands: {
+        XINFO: {
+          ...XINFO,
+          help: ['STREAM|GROUPS|CONSUMERS key ...', 'Describes a stream, or its consumer groups'],
+        },
       },
-    },
-    ...INFO,
-    fields: { ...field.ofKey, fullCount: field.numberOrNull },
-    run: (keys, read) => describeStream(Stream.require(keys, read), read.fullCount),
-  }),
-  entry('stream-groups', {
-    ...INFO,
-    fields: field.ofKey,
-    *run(keys, read) {
-      const answer = new AnswerList();
-      for (const group of Group.all(Stream.require(keys, read))) {
-        const counts = { consumers: group.countConsumers(), pending: group.countPending(null) };
-        answer.add(factsResult({ name: group.name, ...counts, ...progressOf(group) }));
-        yield ITEM_COST + group.takeCost();
-      }
-      return answer.result();
-    },
-  }),
-  entry('stream-consumers', {
-    ...INFO,
-    fields: OF_GROUP,
-    *run(keys, read) {
-      const group = Group.requireIn(Stream.require(keys, read), read);
-      const nowMs = timeOf(keys);
-      const answer = new AnswerList();
-      for (const consumer of group.consumers()) {
-        const idle = Math.max(0, nowMs - consumer.seenAtMs);
-        answer.add(factsResult({ name: consumer.name, pending: group.countPending(consumer), idle }));
-        yield ITEM_COST + group.takeCost();
-      }
-      return answer.result();
-    },
-  }),
+      ...INFO,
+      fields: { ...field.ofKey, fullCount: field.numberOrNull },
+      run: (keys, read) => describeStream(Stream.require(keys, read), read.fullCount, versionOf(read)),
+    }),
+  ),
+  ...inTwoVersions(
+    entry('stream-groups', {
+      ...INFO,
+      fields: field.ofKey,
+      *run(keys, read) {
+        const answer = new AnswerList();
+        for (const group of Group.all(Stream.require(keys, read))) {
+          const counts = { consumers: group.countConsumers(), pending: group.countPending(null) };
+          answer.add(factsResult({ name: group.name, ...counts, ...progressOf(group, versionOf(read)) }));
+          yield ITEM_COST + group.takeCost();
+        }
+        return answer.result();
+      },
+    }),
+  ),
+  ...inTwoVersions(
+    entry('stream-consumers', {
+      ...INFO,
+      fields: OF_GROUP,
+      *run(keys, read) {
+        const group = Group.requireIn(Stream.require(keys, read), read);
+        const nowMs = timeOf(keys);
+        const answer = new AnswerList();
+        for (const consumer of group.consumers()) {
+          const { name, seenAtMs, activeAtMs } = consumer;
+          const facts = { name, pending: group.countPending(consumer), idle: Math.max(0, nowMs - seenAtMs) };
+          const inactive = activeAtMs === null ? NEVER : Math.max(0, nowMs - activeAtMs);
+          answer.add(factsResult(isVersion2(read) ? { ...facts, inactive } : facts));
+          yield ITEM_COST + group.takeCost();
+        }
+        return answer.result();
+      },
+    }),
+  ),
 ];
 
 function parseInfo(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
@@ -118,10 +135,13 @@ function parseInfo(args: readonly Uint8Array[], context: CommandContext, verb: s
     if (count === null) return NOT_AN_INTEGER;
     fullCount = count < 0 ? FULL_COUNT : count || ALL;
   }
-  return checkKeys([key], context) ?? ask({ type: 'stream-info', bucket: context.bucket, key, fullCount });
+  return (
+    checkKeys([key], context) ??
+    ask({ type: latest('stream-info', context), bucket: context.bucket, key, fullCount })
+  );
 }
 
-function* describeStream(stream: Stream, fullCount: number | null): Work<Result> {
+function* describeStream(stream: Stream, fullCount: number | null, version: Version): Work<Result> {
   const { entries } = stream;
   // There is no radix tree, but clients expect its figures.
   const nodes = Math.ceil(entries.size / REDIS_NODE_ENTRIES);
@@ -143,7 +163,7 @@ function* describeStream(stream: Stream, fullCount: number | null): Work<Result>
     });
   }
   const groups = new AnswerList();
-  for (const group of Group.all(stream)) groups.add(yield* describeGroup(group, fullCount));
+  for (const group of Group.all(stream)) groups.add(yield* describeGroup(group, fullCount, version));
   return factsResult({
     ...common,
     entries: yield* entriesResult(entries, 0, fullCount),
@@ -157,17 +177,26 @@ function* entryAt({ entries }: Stream, rank: number): Work<Result> {
   return yield* entryResult(cursor.key(), cursor.value());
 }
 
-function* describeGroup(group: Group, count: number): Work<Result> {
+function* describeGroup(group: Group, count: number, version: Version): Work<Result> {
   const consumers = new AnswerList();
   for (const consumer of group.consumers()) {
     const pending = yield* pendingOf(group, consumer, count);
-    consumers.add(factsResult({ name: consumer.name, 'seen-time': consumer.seenAtMs, ...pending }));
+    const active: Facts = version === 1 ? {} : { 'active-time': consumer.activeAtMs ?? NEVER };
+    consumers.add(
+      factsResult({ name: consumer.name, 'seen-time': consumer.seenAtMs, ...active, ...pending }),
+    );
   }
   const pending = yield* pendingOf(group, null, count);
-  return factsResult({ name: group.name, ...progressOf(group), ...pending, consumers: consumers.result() });
+  return factsResult({
+    name: group.name,
+    ...progressOf(group, version),
+    ...pending,
+    consumers: consumers.result(),
+  });
 }
 
-function progressOf({ position, lag }: Group): Facts {
+function progressOf({ stream, position }: Group, version: Version): Facts {
+  const lag = new ReadCounter(stream, version).lag(position);
   return { 'last-delivered-id': idResult(position.lastId), 'entries-read': position.entriesRead, lag };
 }
 

@@ -11,8 +11,9 @@ import {
 } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { parseIndex, SYNTAX_ERROR, waitMsOf } from '../collection/member_arguments.ts';
+import { latest } from '../collection/version_2.ts';
 import { ALL, checkName } from './command_parts.ts';
-import { type Id, isSign, MAX_ID, parseId } from './stream_id.ts';
+import { type Id, isSign, MAX_ID, parseId, ZERO_ID } from './stream_id.ts';
 
 interface Options {
   count: number;
@@ -43,14 +44,19 @@ export function parseRead(args: readonly Uint8Array[], context: CommandContext, 
     after.push(id);
   }
   const read = { bucket: context.bucket, keys, after, count };
-  if (names === null)
-    return checkKeys(keys, context) ?? ask({ type: 'stream-read', ...read }, 'plain', waitMs);
+  if (names === null) {
+    const fromLast = streams.slice(keys.length).map((word) => isSign(word, '+'));
+    const request = fromLast.includes(true)
+      ? ({ type: 'stream-read-v2', ...read, fromLast } as const)
+      : { type: latest('stream-read', context), ...read };
+    return checkKeys(keys, context) ?? ask(request, 'plain', waitMs);
+  }
   const [group, consumer] = names;
   return (
     checkKeys(keys, context) ??
     checkName(group) ??
     checkName(consumer) ??
-    ask({ type: 'stream-deliver', ...read, group, consumer, needsAck }, 'plain', waitMs)
+    ask({ type: latest('stream-deliver', context), ...read, group, consumer, needsAck }, 'plain', waitMs)
   );
 }
 
@@ -71,7 +77,7 @@ function parseOptions(args: readonly Uint8Array[], verb: string): Options | Inva
     } else if (more > 0 && isWord(word, 'STREAMS')) {
       if (more % 2 === 1)
         return invalid(
-          "Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
+          `Unbalanced '${verb.toLowerCase()}' list of streams: for each stream key an ID${verb === 'XREAD' ? ", '+', or '$'" : " or '>'"} must be specified.`,
         );
       options.streams = args.slice(at + 1);
       return options;
@@ -92,6 +98,7 @@ function onlyForGroups(option: string): Invalid {
 
 function parseReadId(word: Uint8Array): Id | Invalid | null {
   if (isSign(word, '$')) return null;
+  if (isSign(word, '+')) return ZERO_ID;
   if (!isSign(word, '>')) return parseId(word);
   return invalid(
     'The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.',
@@ -99,9 +106,10 @@ function parseReadId(word: Uint8Array): Id | Invalid | null {
 }
 
 function parseGroupId(word: Uint8Array): Id | Invalid | null {
-  if (isSign(word, '$')) {
+  const sign = ['$', '+'].find((one) => isSign(word, one));
+  if (sign !== undefined) {
     return invalid(
-      'The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.',
+      `The ${sign} ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The ${sign} ID would just return an empty result set.`,
     );
   }
   const id = isSign(word, '>') ? MAX_ID : parseId(word);

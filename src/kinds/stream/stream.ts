@@ -16,7 +16,7 @@ import type { OfKey } from '../../kv/request.ts';
 import type { Work } from '../../kv/work.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';
-import { adjacentId, ID_BYTES, type Id, isZero, ZERO_ID } from './stream_id.ts';
+import { adjacentId, ID_BYTES, type Id, ZERO_ID } from './stream_id.ts';
 
 export class Stream {
   readonly entries: Tree;
@@ -76,25 +76,6 @@ export class Stream {
   /** A number above 0 that no group or consumer of this stream has had. */
   takeNumber(): number {
     return ++this.#lastNumber;
-  }
-
-  /** Whether XDEL may have left a gap among the entries from that id on. */
-  hasGapFrom(id: Id): boolean {
-    const { maxDeletedId } = this;
-    if (this.entries.size === 0 || isZero(maxDeletedId)) return false;
-    return compareBytes(id, maxDeletedId) <= 0 && compareBytes(this.firstId, maxDeletedId) <= 0;
-  }
-
-  /** How many entries were added up to and including that id. Null where Redis cannot tell, though ranks often could. */
-  countAddedThrough(id: Id): number | null {
-    const { entriesAdded, entries } = this;
-    const fromLast = compareBytes(id, this.lastId);
-    if (entriesAdded === 0 || fromLast === 0) return entriesAdded;
-    if (fromLast > 0) return null;
-    if (entries.size === 0) return entriesAdded;
-    const fromFirst = compareBytes(id, this.firstId);
-    if (fromFirst > 0 || this.hasGapFrom(ZERO_ID)) return null;
-    return entriesAdded - entries.size + (fromFirst === 0 ? 1 : 0);
   }
 
   save(): Work<void> {

@@ -8,7 +8,8 @@ export type Grouping = (keys: readonly Uint8Array[]) => readonly (readonly numbe
 /** Each part touches one shard. Either `join` makes the result from theirs, or `next` says what they lead to. */
 export type Division = { readonly parts: readonly Point[] } & (
   | { readonly join: (results: readonly Result[]) => Result }
-  | { readonly next: (results: readonly Result[]) => Division }
+  /** `areIndependent`: each part does its share of the command by itself, as those of a `join` do. */
+  | { readonly next: (results: readonly Result[]) => Division; readonly areIndependent?: true }
 );
 
 /** A division that needs no further request. */

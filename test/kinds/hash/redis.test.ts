@@ -41,6 +41,7 @@ function draw(random: SimRandom): string[] {
         random.between(2, 4),
       ),
     () => ['HSCAN', key, '0', 'COUNT', '5000', ...(random.chance(500) ? ['match', 'f*1'] : [])],
+    () => ['HSCAN', key, '0', 'NOVALUES', 'COUNT', '5000'],
     () => ['HSCAN', key, random.pick(['x', '1.5'])],
     () => [random.pick(['EXISTS', 'TYPE', 'STRLEN']), key],
     () =>
@@ -56,10 +57,10 @@ function draw(random: SimRandom): string[] {
   return random.chance(500) ? words.slice(0, -1) : [...words, 'extra'];
 }
 
-function normalize([verb, key, count]: readonly string[], reply: Parsed): Parsed {
+function normalize([verb, key, count, option]: readonly string[], reply: Parsed): Parsed {
   if (verb === 'HRANDFIELD' && Number(count ?? 1) < 2000) return shapeOf(reply);
   if (typeof reply === 'string' || (SMALL.includes(key) && verb !== 'HRANDFIELD')) return reply;
-  if (verb === 'HSCAN') return [reply[1], sorted(reply[2], 2)];
+  if (verb === 'HSCAN') return [reply[1], sorted(reply[2], option === 'NOVALUES' ? 1 : 2)];
   if (verb === 'HGETALL') return sorted(reply, 2);
   return ['HKEYS', 'HVALS', 'HRANDFIELD'].includes(verb) ? sorted(reply) : reply;
 }

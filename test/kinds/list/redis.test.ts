@@ -52,9 +52,10 @@ function draw(random: SimRandom): string[] {
       ]),
     ],
     () => ['LPOS', key(), element(), ...['RANK', 'count', 'MAXLEN'].flatMap((name) => maybe(name, index()))],
-    () => ['LSET', key(), index(), element()],
+    // Redis 8.8 cuts this index to 32 bits, and refuses LREM's lowest count.
+    () => ['LSET', key(), index().replace(/^-?(4294967296|922337203685477580[78])$/, '70000'), element()],
     () => ['LINSERT', key(), random.pick(['BEFORE', 'after', 'AFTER', 'AT']), element(), element()],
-    () => ['LREM', key(), number(random.pick([3, 50])), element()],
+    () => ['LREM', key(), number(random.pick([3, 50])).replace(EXTREMES[1], EXTREMES[2]), element()],
     () => ['LTRIM', key(), number(8), random.chance(700) ? String(-random.between(1, 30)) : index()],
     () =>
       random.pick([

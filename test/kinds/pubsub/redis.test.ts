@@ -6,7 +6,7 @@ import { SimRandom } from '../../../sim/env/random.ts';
 import { format } from '../../../sim/world/clients/dialect.ts';
 import { IS_LONG } from '../../long.ts';
 import { ShardRig } from '../../shards/rig.ts';
-import { type Parsed, parseReplies, HAS_REDIS_8, sorted, useRedis } from '../beside_redis.ts';
+import { HAS_REDIS_8, type Parsed, parseReplies, sorted, useRedis } from '../beside_redis.ts';
 
 const CHANNELS = ['a', 'ab', 'b', 'c.1', 'long'.repeat(20)];
 const PATTERNS = ['*', 'a*', '?', '[ab]*', 'c.1', '[^a]*', 'a\\b'];
@@ -42,7 +42,7 @@ function drawStep(random: SimRandom, isSubscribed: boolean): string[][] {
     [['RESET']],
     [['RESET'], ['HELLO', '3']],
     [script(random.pick(['EVAL', 'EVAL_RO']))],
-    // Redis 7.0 puts a connection's own messages inside its reply to EXEC.
+    // Redis sends a connection's own messages after its reply to EXEC.
     ...(isSubscribed ? [] : [[['MULTI'], publish(), script('EVAL'), ['GET', 'k'], publish(), ['EXEC']]]),
   ];
   return random.pick(steps);
@@ -57,8 +57,8 @@ function normalize([verb, second]: string[], text: string): Parsed[] {
   });
   if (/UNSUBSCRIBE/.test(verb) && second === undefined) return [sorted(['*', ...replies.flat()])];
   const isByPattern = (reply: Parsed): boolean => reply[1] === '$pmessage';
-  // A script's reply does not wait for its messages.
-  const isOwn = (reply: Parsed): boolean => verb === 'EVAL' && reply[0] === '>';
+  // Redis sends a connection's own messages after the reply, and a node may send them before it.
+  const isOwn = (reply: Parsed): boolean => /^(EVAL|S?PUBLISH)$/.test(verb) && reply[0] === '>';
   const rest = replies.filter((reply) => !isByPattern(reply));
   return [
     sorted(['*', ...replies.filter(isByPattern)]),

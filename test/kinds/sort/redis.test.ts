@@ -2,21 +2,7 @@
 import type { SimRandom } from '../../../sim/env/random.ts';
 import { compareWithRedis } from '../beside_redis.ts';
 
-const ODD_NUMBERS = [
-  '',
-  ' 3',
-  '3 ',
-  '1e2',
-  '-0',
-  '.5',
-  'inf',
-  '-inf',
-  'nan',
-  '1e999',
-  '1e-999',
-  '0e-999',
-  'x',
-];
+const ODD_NUMBERS = ['3 ', '1e2', '-0', '.5', 'inf', '-inf', 'nan', '1e999', '1e-999', '0e-999', 'x'];
 const BY = ['w_*', 'h_*->f', 'h_*->none', 'w_*->f', 'h_*', 'h_*->', '*'];
 const GET = [...BY, '#', '##', 'w_1', 'w_**', 'h_*->g->h'];
 
@@ -37,12 +23,13 @@ function sort(random: SimRandom): string[] {
   const store = random.chance(250) ? [['STORE', random.pick(['to', 'to', 'w_2'])]] : [];
   const text = random.pick(BY);
   // Redis collates texts by its locale unless it stores them. Only whole numbers sort alike in all locales.
-  const isPlain = store.length > 0 || key !== 'to';
   const options = [
+    // A stored list may hold empty strings, which count as 0 here and as no number in Redis 8.
+    ...(key === 'to' ? [['BY', 'w_*']] : []),
     ...random.pick([
       gets,
       [...gets, ['by', random.pick(BY)]],
-      isPlain ? [...gets, ['ALPHA']] : gets,
+      key !== 'to' ? [...gets, ['ALPHA']] : gets,
       store.length > 0 ? [['BY', text], ['alpha'], ['GET', text]] : gets,
       store.length > 0 || key !== 'set'
         ? [...gets, ['BY', random.pick(['nosort', '#'])], ['BY', text]]

@@ -117,6 +117,7 @@ function drawCommands(random: SimRandom): string[][] {
     () => [pick('ZREM', 'ZMSCORE'), key(), ...some(8, () => [member()])],
     () => [pick('ZSCORE', 'ZRANK', 'ZREVRANK'), key(), member(), ...rarely('x')],
     () => ['ZRANGE', ...range(), ...maybe('WITHSCORES')],
+    () => [pick('ZRANK', 'ZREVRANK'), key(), member(), 'withscore', ...rarely('x')],
     () => ['ZRANGE', ...range()],
     () => ['ZREVRANGE', ...bounds(''), ...maybe('withscores'), ...rarely(pick('REV', 'BYSCORE'))],
     () => [
@@ -154,7 +155,7 @@ function drawCommands(random: SimRandom): string[][] {
   return [words];
 }
 
-/** Redis 7.0 writes a score with 17 digits, and keeps the sign of 0. */
+/** Redis writes some large and small scores in another notation, and keeps the sign of 0. */
 function withShortScores(reply: Parsed): Parsed {
   if (typeof reply !== 'string') return reply.map(withShortScores);
   return /^\$-?\d[\d.e+-]*$/.test(reply) ? `$${Number(reply.slice(1))}` : reply;

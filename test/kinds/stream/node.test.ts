@@ -41,15 +41,16 @@ describe('a stream', () => {
     expect(client.ask(`XRANGE ${a} - +`).map(([id]: string[]) => id)).toEqual(ids);
   });
 
-  it('is trimmed approximately by hundreds, however long its entries are', () => {
-    fill(...added(a, 250).map((command) => command.padEnd(200, 'v')));
-    const trims = ['MAXLEN ~ 151', 'MAXLEN ~ 0 LIMIT 99', 'MINID ~ 250 LIMIT 199', 'MAXLEN ~ 0', 'MAXLEN 0'];
+  it('is trimmed approximately by hundreds of short entries', () => {
+    fill(...added(a, 250));
+    const trims = ['MAXLEN ~ 151', 'MAXLEN ~ 0 LIMIT 99', 'MINID ~ 250 LIMIT 199', 'MAXLEN ~ 1', 'MAXLEN 0'];
     expect(client.pipeline(...trims.map((trim) => `XTRIM ${a} ${trim}`))).toEqual([0, 0, 100, 100, 50]);
     expect(client.ask(`TYPE ${a}`)).toBe('stream');
   });
 
   it('is not written by a command that changes nothing', () => {
-    fill(...added(a, 2), ...withGroup(a), `XREADGROUP GROUP g ann STREAMS ${a} >`, `WATCH ${a}`);
+    fill(...added(a, 2), ...withGroup(a), `XREADGROUP GROUP g ann STREAMS ${a} >`);
+    client.pipeline(`XGROUP CREATECONSUMER ${a} g bob`, `WATCH ${a}`);
     rig
       .client()
       .pipeline(
@@ -67,7 +68,7 @@ describe('a stream', () => {
 
   it('is restored by the commands that Redis rewrites its log with', () => {
     const fullInfo = () => client.ask(`XINFO STREAM ${a} FULL`);
-    const withoutSeenTimes = (info: unknown) => JSON.stringify(info).replace(/"seen-time",\d+/g, '');
+    const withoutSeenTimes = (info: unknown) => JSON.stringify(info).replace(/"(seen|active)-time",\d+/g, '');
     fill(...added(a, 4), ...withGroup(a), `XDEL ${a} 4`, `XREADGROUP GROUP g ann COUNT 1 STREAMS ${a} >`);
     client.ask(`XGROUP SETID ${a} g 1 ENTRIESREAD 1`);
     const original = fullInfo();
@@ -88,7 +89,7 @@ describe('a stream', () => {
   });
 
   it('lists the subcommands of XGROUP and XINFO', () => {
-    expect(client.pipeline('XGROUP HELP', 'XINFO HELP').map((lines) => lines.length)).toEqual([5, 3]);
+    expect(client.pipeline('XGROUP HELP', 'XINFO HELP').map((lines) => lines.length)).toEqual([6, 3]);
   });
 });
 

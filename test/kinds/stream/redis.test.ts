@@ -107,7 +107,7 @@ class Draws {
 
   #read(): Words {
     const keys = this.#some(this.#key);
-    const ids = keys.map(() => this.#random.pick(['$', this.#id(), this.#id()]));
+    const ids = keys.map(() => this.#random.pick(['$', '+', this.#id(), this.#id(), this.#id()]));
     return ['XREAD', ...this.#maybe('COUNT', this.#count()), 'STREAMS', ...keys, ...ids];
   }
 
@@ -245,7 +245,7 @@ class Draws {
     for (let n = 0; n < 250; n++) this.#queued.push(['XADD', key, `${++this.#ms}`, 'n', `${n}`]);
   }
 
-  /** Redis also removes 100 entries at a time, while they are short and its last node stays. */
+  /** Redis also removes 100 entries at a time, while they are short, and the rest if all may go. */
   #queueApproximateTrims(): void {
     const random = this.#random;
     const trimming = (): Words => [
@@ -259,7 +259,11 @@ class Draws {
     for (let n = 1; n <= 320; n++)
       this.#queued.push(['XADD', 'short', ...(n > 310 ? trimming() : []), `${n}`, 'f', '1']);
     this.#queued.splice(-10, 0, ['XTRIM', 'short', ...trimming()]);
-    this.#queued.push(['XINFO', 'STREAM', 'short']);
+    const all = random.pick([
+      ['MAXLEN', '~', '0'],
+      ['MINID', '~', '321'],
+    ]);
+    this.#queued.push(['XINFO', 'STREAM', 'short'], ['XTRIM', 'short', ...all], ['XLEN', 'short']);
   }
 
   #queueGeneratedIds(): void {
@@ -271,17 +275,21 @@ class Draws {
   }
 }
 
-/** Reduces times to whole hours, and drops the figures of Redis' radix tree. */
+/** Reduces times to whole hours, and drops the figures of Redis' radix tree and of features after 7.2. */
 function normalize(words: readonly string[], reply: Parsed): Parsed {
   // When `ms-*` has no sequence number left, Redis words its error by an `errno` that it has not set.
   if (words[0] === 'XADD' && /^-ERR (Elements are too large|.* top item)/.test(String(reply)))
     return words.some((word) => word.endsWith('-*')) ? 'no id' : reply;
   if (typeof reply === 'string' || (words[0] !== 'XPENDING' && words[0] !== 'XINFO')) return reply;
   const isListed = words[0] === 'XPENDING' && reply.length === 5 && /^:/.test(String(reply[3]));
-  return reply.map((item, at) => {
+  const isLater = (item: Parsed | undefined) =>
+    typeof item === 'string' && /^\$(idmp-|[pi]ids-|nacked-)/.test(item);
+  const kept = reply.filter((item, at) => !isLater(item) && !isLater(reply[at - 1]));
+  return kept.map((item, at) => {
     if (typeof item !== 'string') return normalize(words, item);
-    if (/^\$radix-tree/.test(String(reply[at - 1])) || /^:\d{12,13}$/.test(item)) return 'any';
-    const isIdle = reply[at - 1] === '$idle' || (isListed && at === 3);
+    if (/^\$radix-tree/.test(String(kept[at - 1])) || /^:\d{12,13}$/.test(item)) return 'any';
+    const isIdle =
+      kept[at - 1] === '$idle' || (kept[at - 1] === '$inactive' && item !== ':-1') || (isListed && at === 3);
     return isIdle ? `${Math.round(Number(item.slice(1)) / HOUR_MS)} h` : item;
   });
 }

@@ -1,0 +1,51 @@
+/**
+ * Second versions of requests. What a log entry writes must never change, and that includes the answers that sessions store. So a
+ * command whose behaviour was corrected has a second request type with the same fields, which a node uses once all members know it.
+ */
+
+import { assert } from '../../base/assert.ts';
+import type { Request } from '../../kv/request.ts';
+import type { CommandContext } from '../../protocol/command.ts';
+import type { Entry } from '../../protocol/entry.ts';
+import { AnswerSpace } from './answer_list.ts';
+
+export const VERSION_2_REVISION = 12;
+const SUFFIX = '-v2';
+
+export type Version = 1 | 2;
+type Version2<Type extends string> = `${Type}${typeof SUFFIX}`;
+
+/** The entry, and the second version of its operation. Both run the same function, which asks `isVersion2`. */
+export function inTwoVersions<Verb extends string>(first: Entry<Verb>): Entry<Verb>[] {
+  const { operation } = first;
+  assert(operation !== null, 'only an operation has versions');
+  const type = (operation.type + SUFFIX) as Request['type'];
+  return [first, { operation: { ...operation, type, revision: VERSION_2_REVISION }, commands: [] }];
+}
+
+export function isVersion2({ type }: { readonly type: string }): boolean {
+  return type.endsWith(SUFFIX);
+}
+
+export function versionOf(request: { readonly type: string }): Version {
+  return isVersion2(request) ? 2 : 1;
+}
+
+/** The second version of a command that may return fewer items returns what fits. */
+export function spaceFor(request: { readonly type: string; readonly share?: number }): AnswerSpace | null {
+  return isVersion2(request) ? new AnswerSpace(request.share) : null;
+}
+
+export function knowsVersion2({ commonRevision }: CommandContext): boolean {
+  return (commonRevision?.() ?? 0) >= VERSION_2_REVISION;
+}
+
+const NAMES = new Map<string, string>();
+
+/** The latest version of the request type that all members know. */
+export function latest<Type extends string>(type: Type, context: CommandContext): Type | Version2<Type> {
+  if (!knowsVersion2(context)) return type;
+  // Joining the name for each command would make every lookup of its operation hash it again.
+  if (!NAMES.has(type)) NAMES.set(type, type + SUFFIX);
+  return NAMES.get(type) as Version2<Type>;
+}
