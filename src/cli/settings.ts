@@ -20,6 +20,7 @@ import { DEFAULT_VECTOR_THREADS, VectorThreads } from '../threads/vector_threads
 import { THREADS_MAX } from '../vector/lane.ts';
 import { defaultsOf, UsageError, type Values } from './args.ts';
 import { bytes, choiceOption, count, ms, type OptionSpec, port, textOption } from './options.ts';
+import { SCRIPT_SETTINGS, scriptLimitsOf } from './script_settings.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -95,6 +96,7 @@ export const SETTINGS = {
     'How long a command waits for a leader, from its arrival',
   ),
   'answer-timeout-ms': ms(DEFAULT_TIMEOUTS.answerMs, 100, HOUR_MS, 'How long a command waits for its answer'),
+  ...SCRIPT_SETTINGS,
 
   'heartbeat-ms': ms(DEFAULT_TIMING.heartbeatMs, 10, 10_000, 'Interval between heartbeats of a leader'),
   'election-timeout-ms': ms(
@@ -220,6 +222,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
       workers: new VectorThreads(number('vector-threads'), 'background'),
       backfillPauseMs: number('vector-backfill-pause-ms'),
     },
+    scriptLimits: scriptLimitsOf(number),
     luaRunner: new ThreadLuaRunner(),
     // The disk owns the page cache, so the node's budget excludes it.
     memoryBytes: number('memory-bytes') - number('page-cache-bytes'),

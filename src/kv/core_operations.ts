@@ -18,6 +18,7 @@ import {
   revisionNeeded,
   runWrite,
 } from './operation.ts';
+import { applyPackedWrites } from './packed_writes.ts';
 import type { Guard } from './request.ts';
 import { editsField, nested } from './request_codec.ts';
 import type { Result } from './result.ts';
@@ -53,6 +54,12 @@ export const CORE_OPERATIONS: readonly Operation[] = [
     revision: ({ success, failure }) => Math.max(highestRevision(success), highestRevision(failure)),
     answersValues: ({ success, failure }) => success.some(answersValues) || failure.some(answersValues),
     apply: ({ keys }, transaction) => runTransaction(keys, transaction),
+  }),
+  operation('packed-writes', {
+    is: 'other-write',
+    fields: { guards: guardsField, chunks: field.list(field.bytes), revision: field.number },
+    revision: ({ revision }) => revision,
+    apply: ({ keys }, packed) => applyPackedWrites(keys, packed),
   }),
   operation('drop-bucket', {
     is: 'large-write',
@@ -153,6 +160,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
     revision: ({ steps }) => Math.max(4, highestRevision(steps)),
     answersValues: true,
   }),
+  operation('script-kill', { is: 'administration', fields: {}, revision: 12 }),
   operation('member-list', { is: 'administration', fields: {} }),
   operation('member-add', {
     is: 'administration',

@@ -21,9 +21,16 @@ import { finish, type Work } from './work.ts';
 
 /** Beyond this many keys a fork sorts its writes unasked, so that a scan after many writes causes no long pause. */
 const FORK_UNSORTED_MAX = size('fork-unsorted-keys', 1024, 2);
+/** After this many bytes a draft stops copying into the shared slab, where each live record keeps many dead ones in memory. */
+const SLAB_BYTES_MAX = size('draft-slab-bytes', 16 * 1024 * 1024, 256);
+/** What a change counts as, in addition to its key and value. */
+const CHANGE_BYTES = 128;
 
 export class Draft implements KeyValueStore {
   appliedIndex: Index = 0;
+  /** The size of all changes, and of those that no later one has replaced. */
+  writtenBytes = 0;
+  heldBytes = 0;
   readonly #base: Cells;
   /** The latest change of each key, in the order of the keys' first writes. */
   readonly #changes = new KeyMap<Change>();
@@ -69,7 +76,7 @@ export class Draft implements KeyValueStore {
   put(key: Uint8Array, value: ValueOrLarge): void {
     this.#write(
       key,
-      value instanceof LargeValue ? this.#readingFromBase(key.slice(), value) : slabCopy(value),
+      value instanceof LargeValue ? this.#readingFromBase(key.slice(), value) : this.#copy(value),
     );
   }
 
@@ -131,10 +138,17 @@ export class Draft implements KeyValueStore {
   }
 
   #write(key: Uint8Array, value: ValueOrLarge | null): void {
-    const change = { key: slabCopy(key), value, sequence: ++this.#sequence };
-    this.#changes.set(change);
+    const change = { key: this.#copy(key), value, sequence: ++this.#sequence };
+    const replaced = this.#changes.set(change);
+    const bytes = bytesOf(change);
+    this.writtenBytes += bytes;
+    this.heldBytes += replaced === undefined ? bytes : bytes - bytesOf(replaced);
     const unsorted = this.#sorted === undefined ? this.#changes.items.length : this.#unsorted.push(change);
     if (unsorted > this.#unsortedMax) this.#sort();
+  }
+
+  #copy(bytes: Uint8Array): Uint8Array {
+    return this.writtenBytes < SLAB_BYTES_MAX.value ? slabCopy(bytes) : new Uint8Array(bytes);
   }
 
   #sort(): ChangeTree {
@@ -145,4 +159,9 @@ export class Draft implements KeyValueStore {
   #toSort(): Iterable<Change> {
     return this.#sorted === undefined ? this.#changes.items : this.#unsorted;
   }
+}
+
+/** A large value stays in the base. */
+function bytesOf({ key, value }: Change): number {
+  return CHANGE_BYTES + key.length + (value instanceof Uint8Array ? value.length : 0);
 }

@@ -1,6 +1,6 @@
 /**
  * Runs a script, or a transaction with scripts or scans in it, on a fork of the leader's state machine. Only the effects enter
- * the log: a plain transaction of the writes that were made, guarded by the revisions of the keys that were named. So replicas
+ * the log: the writes that were made, guarded by the revisions of the keys that were named (`script_effects.ts`). So replicas
  * need no interpreter, and end in the same state whatever version they run.
  *
  * An evaluation is `Work`: it yields after each command and within long ones. Scripts first run in place. If one cannot pause
@@ -17,22 +17,23 @@ import { isLongRead, isPointWrite, keysOf, operationOf } from './operation.ts';
 import {
   ANSWER_BYTES_MAX,
   bytesOfFields,
-  COMMAND_OVERHEAD_BYTES,
   type Evaluated,
-  type Guard,
   type LongRead,
   type Point,
+  type Request,
+  type RequestOf,
   type Script,
   type Step,
   TRANSACTION_VALUE_BYTES_MAX,
   type Transaction,
-  VALUE_BYTES_MAX,
 } from './request.ts';
 import { errorResult, type Result } from './result.ts';
 import { answerBytes } from './run.ts';
+import { type EffectsEntry, ScriptEffects } from './script_effects.ts';
+import { overLimit, type ScriptLimits, TooLarge } from './script_limits.ts';
 import { crossSlot } from './shard/division.ts';
 import { type Footprint, footprintOf, LOCKED } from './shard/footprint.ts';
-import { finished, isWork } from './slices.ts';
+import { finished, isWork, recordCost } from './slices.ts';
 import type { StateMachine } from './state_machine.ts';
 import { aborted, TOO_MUCH } from './transaction.ts';
 import type { Work } from './work.ts';
@@ -41,6 +42,7 @@ import type { Work } from './work.ts';
 export interface ScriptStore {
   /** The time of the script's entry. */
   readonly nowMs: number;
+  readonly limits: ScriptLimits;
   /** Used only to measure how long a command takes. */
   readonly clock: Pick<Clock, 'monotonicMs'>;
   /** @throws errors that end the script. The interpreter must pass them on. */
@@ -72,6 +74,9 @@ export interface EvaluationOptions {
   readonly timeMs: number;
   readonly interpret: Interpreter;
   readonly clock: ScriptStore['clock'];
+  readonly limits: ScriptLimits;
+  /** Whether all members can apply packed writes. */
+  readonly mayPack: () => boolean;
 }
 
 /** A fork of the state machine that holds the writes of one evaluation. */
@@ -82,7 +87,8 @@ export interface Attempt {
 }
 
 export interface Effects {
-  readonly write: Transaction;
+  /** Null if nothing is to be written. */
+  readonly write: EffectsEntry | null;
   /** The client's answer, if the guards of the write hold. */
   readonly result: Result;
   /** It touched several slots, or one that it had not declared. A cluster with shards might refuse it. */
@@ -91,26 +97,10 @@ export interface Effects {
   readonly attempt?: Attempt;
 }
 
-/**
- * The step limit of a script, or of all scripts of a transaction. A step is a little under a microsecond of work:
- * see `script/budget.ts`.
- */
-export const STEPS_MAX = 3_000_000;
-const MIB = 1024 * 1024;
-/** These limits are needed because writes wait for an evaluation, and its effects are one entry. */
-const SCANNED_RECORDS_MAX = 500_000;
+/** Scans that cannot pause, such as vector searches, stop here whatever the setting says. */
 const SCANNED_WITHOUT_PAUSE_MAX = 200_000;
-const EFFECT_BYTES_MAX = VALUE_BYTES_MAX + 2 * MIB;
-const TOUCHED_BYTES_MAX = 8 * VALUE_BYTES_MAX;
 /** Far below the limits of a transaction, which counts its commands together where an evaluation counts each alone. */
 const ADOPTED_BYTES_MAX = 256 * 1024;
-/**
- * Only this many keys get a guard, because the entry is encoded in one turn. That is safe, since guards are only a second
- * check: the entry can commit only after exactly the entries that the fork has applied (`replica/forecast.ts`).
- */
-const GUARDS_MAX = 4096;
-/** Deletes are merged up to this many keys, because one command is decoded without a pause. */
-const MERGED_KEYS_MAX = 1024;
 /** Smaller costs are reported together with the next one: each yield passes through all generators above. */
 const UNREPORTED_STEPS_MAX = 100;
 /** A scan is charged for this many records at a time. It yields more often, since each record may hold a large value. */
@@ -121,7 +111,7 @@ const KEY_STEPS = 10;
 const BYTES_PER_STEP = 512;
 /** Pattern matching makes a scan dearer: each record is charged once more for every this many bytes of the pattern. */
 const PATTERN_BYTES = 64;
-const NO_EFFECTS: Transaction = { type: 'transaction', guards: [], success: [], failure: [] };
+const NO_COMMANDS: Transaction = { type: 'transaction', guards: [], success: [], failure: [] };
 /** The cheapest request there is. */
 const NO_READ: Point = { type: 'revisions', bucket: '', keys: [] };
 const LEAVES_SHARD = crossSlot('the script touches a key outside the shard of its declared keys');
@@ -142,17 +132,14 @@ export function* evaluate(
   options: EvaluationOptions,
 ): Work<Effects> {
   const refusal = machine.shardRefusal(request);
-  if (refusal !== null) return { write: NO_EFFECTS, result: refusal };
+  if (refusal !== null) return { write: null, result: refusal };
   for (let place: Place = 'in-place'; ; place = 'thread') {
     const evaluation = new Evaluation(machine.fork(), options, place);
     try {
       return yield* evaluation.run(request);
     } catch (error) {
-      if (error instanceof TooLarge) {
-        const result = errorResult(request.type === 'script' ? 'invalid' : 'aborted', error.message);
-        return { write: NO_EFFECTS, result };
-      }
-      if (error instanceof OutsideShard) return { write: NO_EFFECTS, result: error.result };
+      if (error instanceof TooLarge) return { write: null, result: failedEvaluation(request, error.message) };
+      if (error instanceof OutsideShard) return { write: null, result: error.result };
       if (!(error instanceof TooLongInPlace)) throw error;
       assert(place === 'in-place', 'a thread runs a script to its end');
     }
@@ -166,7 +153,10 @@ export function resultOfEffects(evaluated: Result, applied: Result): Result {
   return applied.branch === 'success' ? evaluated : CONFLICT;
 }
 
-class TooLarge extends Error {}
+/** The error for an evaluation that was ended from outside its scripts. */
+export function failedEvaluation(request: Request, why: string): Result {
+  return errorResult(request.type === 'script' ? 'invalid' : 'aborted', why);
+}
 
 /** A script has touched a key that its shard does not have, or that is locked. */
 class OutsideShard extends Error {
@@ -180,6 +170,7 @@ class OutsideShard extends Error {
 
 class Evaluation implements ScriptStore {
   readonly clock: ScriptStore['clock'];
+  readonly limits: ScriptLimits;
   readonly #machine: StateMachine;
   readonly #index: Index;
   readonly #timeMs: number;
@@ -187,18 +178,12 @@ class Evaluation implements ScriptStore {
   readonly #place: Place;
   /** The keys that have a guard, each with its bucket. */
   readonly #guarded = new Set<string>();
-  readonly #guards: Guard[] = [];
-  readonly #writes: Point[] = [];
-  /** The keys of the last delete among the writes. */
-  #deletedKeys: Uint8Array[] = [];
+  readonly #effects: ScriptEffects;
   /** The messages of the current script. */
   #messages: Message[] = [];
   #messageBytes = 0;
-  #effectBytes = 0;
   #touchedBytes = 0;
   #changedBytes = 0;
-  /** The length of the writes' results. */
-  #answerBytes = 0;
   /** A failed write is left out of the entry. If it had changed the fork, adopting that fork would be wrong. */
   #hasFailedWrite = false;
   #records = 0;
@@ -207,8 +192,11 @@ class Evaluation implements ScriptStore {
   #slot = -1;
   #crossesSlots = false;
 
-  constructor(machine: StateMachine, { index, timeMs, interpret, clock }: EvaluationOptions, place: Place) {
+  constructor(machine: StateMachine, options: EvaluationOptions, place: Place) {
+    const { index, timeMs, interpret, clock, limits, mayPack } = options;
     this.clock = clock;
+    this.limits = limits;
+    this.#effects = new ScriptEffects(mayPack);
     this.#machine = machine;
     this.#index = index;
     this.#timeMs = timeMs;
@@ -244,37 +232,37 @@ class Evaluation implements ScriptStore {
 
   *#runScript(script: Script): Work<Effects> {
     const { end, result } = yield* this.#interpret(script, this, this.#place);
-    if (end === 'failed') return this.#effects([], result);
-    return this.#effects(this.#writes, withMessages(result, this.#messages));
+    if (end === 'failed') return this.#end(null, result);
+    return this.#end(this.#effects.toEntry(), withMessages(result, this.#messages));
   }
 
   *#runProgram({ guards, steps }: Extract<Evaluated, { type: 'program' }>): Work<Effects> {
     for (const { bucket, key } of guards) yield this.#guard(bucket, key);
     for (const guard of guards) {
-      const started = this.#machine.attempt(this.#index, this.#timeMs, { ...NO_EFFECTS, guards: [guard] });
+      const started = this.#machine.attempt(this.#index, this.#timeMs, { ...NO_COMMANDS, guards: [guard] });
       const compared = this.#metered(finished(started));
       yield KEY_STEPS + (this.#machine.touchedBytes + bytesOfFields(guard)) / BYTES_PER_STEP;
-      if (compared.type !== 'transaction' || compared.branch === 'failure')
-        return this.#effects([], compared);
+      if (compared.type !== 'transaction' || compared.branch === 'failure') return this.#end(null, compared);
     }
     const results: Result[] = [];
     let bytes = 0;
     for (const [at, step] of steps.entries()) {
-      if (this.#steps > STEPS_MAX)
-        throw new TooLarge(`the scripts take more than ${STEPS_MAX} steps (max script steps)`);
+      const { stepsMax } = this.limits;
+      if (this.#steps > stepsMax)
+        throw new TooLarge(overLimit('stepsMax', `the scripts take more than ${stepsMax} steps`));
       const result =
         step.type === 'script'
           ? (yield* this.#interpret(step, this, this.#place)).result
           : yield* this.call(step);
       if (result.type === 'error' || result.type === 'script-error')
-        return this.#effects([], aborted(at, result.message));
+        return this.#end(null, aborted(at, result.message));
       bytes += answerBytes(result);
       if (bytes > ANSWER_BYTES_MAX)
         throw new TooLarge(`the answer is longer than ${ANSWER_BYTES_MAX} bytes (max answer bytes)`);
       results.push(withMessages(result, this.#messages));
       this.#messages = [];
     }
-    return this.#effects(this.#writes, { type: 'transaction', branch: 'success', results });
+    return this.#end(this.#effects.toEntry(), { type: 'transaction', branch: 'success', results });
   }
 
   *call(step: Exclude<Step, Script>): Work<Result> {
@@ -289,17 +277,48 @@ class Evaluation implements ScriptStore {
       yield steps;
       steps = 0;
     }
-    this.#changedBytes += this.#machine.bytesToChange(step);
+    const point =
+      step.type === 'delete' && this.#effects.isLarge ? yield* this.#withoutMissingKeys(step) : step;
+    if (point === null) {
+      yield steps;
+      return { type: 'count', count: 0 };
+    }
+    this.#changedBytes += this.#machine.bytesToChange(point);
     if (this.#changedBytes > TRANSACTION_VALUE_BYTES_MAX) throw new TooLarge(TOO_MUCH);
-    const started = this.#machine.attempt(this.#index, this.#timeMs, step);
+    const started = this.#machine.attempt(this.#index, this.#timeMs, point);
     const result = this.#metered(isWork(started) ? yield* started : started);
-    const bytes = bytesOfFields(step);
-    if (isPointWrite(step) && result.type !== 'error') {
-      this.#record(step, bytes);
-      this.#answerBytes += answerBytes(result);
-    } else this.#hasFailedWrite ||= isPointWrite(step);
-    yield steps + KEY_STEPS + (this.#machine.touchedBytes + bytes) / BYTES_PER_STEP;
+    const bytes = bytesOfFields(point);
+    const { touchedBytes } = this.#machine;
+    if (isPointWrite(point) && result.type !== 'error') {
+      this.#checkForkSize();
+      this.#effects.addWrite(point, { bytes, touchedBytes, answerBytes: answerBytes(result) });
+      if (this.#effects.mustPack) yield* this.#effects.pack();
+    } else this.#hasFailedWrite ||= isPointWrite(point);
+    yield steps + KEY_STEPS + (touchedBytes + bytes) / BYTES_PER_STEP;
     return result;
+  }
+
+  /** Clean-up scripts delete many keys just in case, and each would cost a tombstone. Returns null if no key is left. */
+  *#withoutMissingKeys(write: RequestOf<'delete'>): Work<Point | null> {
+    const keys: Uint8Array[] = [];
+    let steps = 0;
+    for (const key of write.keys) {
+      if (this.#metered(this.#machine.has(write.bucket, key))) keys.push(key);
+      steps += recordCost(key.length, this.#machine.touchedBytes);
+      if (steps < UNREPORTED_STEPS_MAX) continue;
+      yield steps;
+      steps = 0;
+    }
+    yield steps;
+    return keys.length === 0 ? null : { ...write, keys };
+  }
+
+  #checkForkSize(): void {
+    const { writeBytesMax } = this.limits;
+    if (this.#machine.forkBytes <= writeBytesMax) return;
+    throw new TooLarge(
+      overLimit('writeBytesMax', `the changed records have more than ${writeBytesMax} bytes`),
+    );
   }
 
   #noteSlots(footprint: Footprint): void {
@@ -313,63 +332,42 @@ class Evaluation implements ScriptStore {
     if (refusal !== null) throw new OutsideShard(refusal === LOCKED ? refusal : LEAVES_SHARD);
   }
 
-  /** Adds a write to the effects. Deletes in a row become one, which makes the entry of a clean-up script much smaller. */
-  #record(write: Point, bytes: number): void {
-    const last = this.#writes.at(-1);
-    const keys = this.#deletedKeys;
-    const isInRow = write.type === 'delete' && last?.type === 'delete' && last.bucket === write.bucket;
-    if (isInRow && keys.length + write.keys.length <= MERGED_KEYS_MAX) {
-      this.#countEffect(bytes);
-      keys.push(...write.keys);
-      return;
-    }
-    this.#countEffect(COMMAND_OVERHEAD_BYTES + bytes);
-    if (write.type === 'delete') this.#deletedKeys = write.keys.slice();
-    this.#writes.push(write.type === 'delete' ? { ...write, keys: this.#deletedKeys } : write);
-  }
-
-  #effects(success: readonly Point[], result: Result): Effects {
-    const write = { ...NO_EFFECTS, guards: this.#guards, success };
+  #end(write: EffectsEntry | null, result: Result): Effects {
     const effects = { write, result, crossesSlots: this.#crossesSlots };
-    const bytes = this.#touchedBytes + this.#effectBytes + this.#answerBytes;
+    const bytes = this.#touchedBytes + this.#effects.bytes;
     return bytes > ADOPTED_BYTES_MAX || this.#hasFailedWrite
       ? effects
       : { ...effects, attempt: { machine: this.#machine, bytes } };
   }
 
   /** Counts the bytes that the last command has read against the limit. */
-  #metered(result: Result): Result {
+  #metered<T>(result: T): T {
+    const { readBytesMax } = this.limits;
     this.#touchedBytes += this.#machine.touchedBytes;
-    if (this.#touchedBytes <= TOUCHED_BYTES_MAX) return result;
-    throw new TooLarge(
-      `the values have more than ${TOUCHED_BYTES_MAX} bytes together (max script value bytes)`,
-    );
+    if (this.#touchedBytes <= readBytesMax) return result;
+    throw new TooLarge(overLimit('readBytesMax', `the values have more than ${readBytesMax} bytes together`));
   }
 
   /** Records the revision of a key before its first use. Returns the cost. */
   #guard(bucket: string, key: Uint8Array): number {
-    const name = this.#guards.length < GUARDS_MAX ? `${bucket}\0${nameOf(key)}` : null;
+    const name = this.#effects.takesGuards ? `${bucket}\0${nameOf(key)}` : null;
     if (name === null || this.#guarded.has(name)) return 1 + key.length / BYTES_PER_STEP;
     this.#guarded.add(name);
-    this.#countEffect(COMMAND_OVERHEAD_BYTES + bytesOfFields(bucket) + key.length);
     const request = { type: 'revisions', bucket, keys: [key] } as const;
     const found = this.#metered(finished(this.#machine.attempt(this.#index, this.#timeMs, request)));
     assert(found.type === 'list' && found.items[0].type === 'count', 'a key has a revision');
-    this.#guards.push({ type: 'revision', bucket, key, is: '=', revision: found.items[0].count });
-    return KEY_STEPS + (key.length + this.#machine.touchedBytes) / BYTES_PER_STEP;
-  }
-
-  #countEffect(bytes: number): void {
-    this.#effectBytes += bytes;
-    if (this.#effectBytes <= EFFECT_BYTES_MAX) return;
-    throw new TooLarge(
-      `the keys and writes have more than ${EFFECT_BYTES_MAX} bytes (max script write bytes)`,
+    const { touchedBytes } = this.#machine;
+    this.#effects.addGuard(
+      { type: 'revision', bucket, key, is: '=', revision: found.items[0].count },
+      touchedBytes,
     );
+    return KEY_STEPS + (key.length + touchedBytes) / BYTES_PER_STEP;
   }
 
   *#scan(read: Exclude<LongRead, { type: 'feed' }>): Work<Result> {
+    const { scanRecordsMax } = this.limits;
     const mayPause = !operationOf(read).cannotPause;
-    const recordsMax = mayPause ? SCANNED_RECORDS_MAX : SCANNED_WITHOUT_PAUSE_MAX;
+    const recordsMax = Math.min(scanRecordsMax, mayPause ? scanRecordsMax : SCANNED_WITHOUT_PAUSE_MAX);
     const walk = this.#machine.walk(read);
     try {
       const weight = 1 + Math.floor((('match' in read && read.match?.length) || 0) / PATTERN_BYTES);
@@ -389,8 +387,9 @@ class Evaluation implements ScriptStore {
     } finally {
       walk.cancel();
     }
+    const what = `scans in a script or transaction pass more than ${recordsMax} records`;
     throw new TooLarge(
-      `scans in a script or transaction pass more than ${recordsMax} records (max script scan)`,
+      recordsMax < scanRecordsMax ? `${what} (max script scan)` : overLimit('scanRecordsMax', what),
     );
   }
 

@@ -23,13 +23,14 @@ export class KeyMap<Item extends { readonly key: Uint8Array }> {
     return at === undefined ? undefined : this.items[at];
   }
 
-  /** Replaces the item with the same key, if there is one. */
-  set(item: Item): void {
+  /** Replaces the item with the same key, if there is one, and returns it. */
+  set(item: Item): Item | undefined {
     const hash = hashKey(item.key) & HASH_MASK;
     const known = this.#positionOf(item.key, hash);
     if (known !== undefined) {
+      const replaced = this.items[known];
       this.items[known] = item;
-      return;
+      return replaced;
     }
     const at = this.items.push(item) - 1;
     if (!this.#byHash.has(hash)) this.#byHash.set(hash, at);
@@ -37,6 +38,7 @@ export class KeyMap<Item extends { readonly key: Uint8Array }> {
       this.#byName ??= new Map();
       this.#byName.set(nameOf(item.key), at);
     }
+    return undefined;
   }
 
   #positionOf(key: Uint8Array, hash: number): number | undefined {

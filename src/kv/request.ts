@@ -227,8 +227,10 @@ export const DEFAULT_MAX_AGE_MS = 10_000;
 /** A read without `terms` is linearizable. */
 export type Read = (PointRead | LongRead) & { readonly terms?: ReadTerms };
 
-/** Requests to the leader about the group's members. A change is a log entry, so its outcome can be unknown, as a write's can. */
+/** Requests to the leader about the group. A change of members is a log entry, so its outcome can be unknown, as a write's can. */
 export type Administration =
+  /** Ends the script that the leader is running. Answers whether there was one. */
+  | { readonly type: 'script-kill' }
   | { readonly type: 'member-list' }
   /** A shard's members have the ids that the first group gave them. */
   | { readonly type: 'member-add'; readonly address: string; readonly identity: number; readonly id?: number }
@@ -245,7 +247,7 @@ type RequestsByType = { [Some in Request as Some['type']]: Some };
 export type RequestOf<Type extends Request['type']> = RequestsByType[Type];
 
 export function isMembershipChange({ type }: Administration): boolean {
-  return type !== 'member-list' && type !== 'member-transfer';
+  return type === 'member-add' || type === 'member-remove' || type === 'member-promote';
 }
 
 export function isEvaluated(request: Request): request is Evaluated {

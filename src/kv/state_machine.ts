@@ -180,6 +180,17 @@ export class StateMachine {
     return request.type === 'transaction' ? runTransaction(keys, request) : runPoint(keys, request);
   }
 
+  /** Whether the key exists at the time of the last `attempt`. @throws CorruptionError, DiskError */
+  has(bucket: string, key: Uint8Array): boolean {
+    this.#keys.touchedBytes = 0;
+    return this.#keys.find(bucket, key) !== null;
+  }
+
+  /** Roughly the memory that the writes to this fork hold. */
+  get forkBytes(): number {
+    return this.#base instanceof Draft ? this.#base.heldBytes : 0;
+  }
+
   /** The size of the value that the request would rewrite or parse as a whole. @throws CorruptionError, DiskError */
   bytesToChange(point: Point): number {
     return operationOf(point).wholeValueBytes(this.#keys, point);

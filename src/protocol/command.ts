@@ -85,7 +85,7 @@ export type PubSubTaskName =
 
 export type TaskName =
   | PubSubTaskName
-  | 'script|load'
+  | `script|${'load' | 'kill'}`
   | 'hello'
   | 'auth'
   | 'merge'

@@ -53,11 +53,12 @@ function constant(name: string, access: Access, reply: Reply): Description {
 export const NODE_COMMANDS = commandsOnly({
   SCRIPT: {
     group: 'scripts',
-    help: ['LOAD|EXISTS|FLUSH [argument...]', 'The scripts that this node knows'],
+    help: ['LOAD|EXISTS|FLUSH|KILL [argument...]', 'The scripts that this node knows, or ends a long one'],
     ...family('connection', {
       LOAD: task('script|load', SCRIPTING, 1),
       EXISTS: immediateCommand('script|exists', SCRIPTING, 1, ANY),
       FLUSH: immediateCommand('script|flush', SCRIPTING, 0, 1),
+      KILL: task('script|kill', SCRIPTING),
     }),
   },
   ERRORS: {

@@ -63,7 +63,7 @@ export function withRedisCodes(reply: Reply, retry: 'TRYAGAIN' | 'CLUSTERDOWN' |
 
 /** An error that starts with its own code instead of ERR, on every connection. */
 export function codedReply(
-  code: 'NOAUTH' | 'WRONGPASS' | 'NOPERM' | 'NOPROTO' | 'NOSCRIPT' | 'EXECABORT' | 'CLUSTERDOWN',
+  code: 'NOAUTH' | 'WRONGPASS' | 'NOPERM' | 'NOPROTO' | 'NOSCRIPT' | 'NOTBUSY' | 'EXECABORT' | 'CLUSTERDOWN',
   message: string,
 ): Reply {
   return { type: 'error', text: `${code} ${message}` };

@@ -18,6 +18,7 @@ import { SUPERSEDED } from './proposals.ts';
 import { HANDING_OVER, LEADER_OUT_OF_SPACE, LEADER_REBUILDS, NOT_LEADER, refusalResult } from './refusal.ts';
 import type { Done, ReplicaOptions } from './replica_options.ts';
 import type { ReplicaReads } from './replica_reads.ts';
+import type { RunQueue } from './run_queue.ts';
 
 export interface AdministratorOptions
   extends Pick<ReplicaOptions, 'id' | 'answerTimeoutMs' | 'proposalBytesMax' | 'flow' | 'stateMachine'> {
@@ -27,6 +28,7 @@ export interface AdministratorOptions
   readonly reads: Pick<ReplicaReads, 'confirm'>;
   readonly isStopped: () => boolean;
   readonly transferLeadership: (to: NodeId) => NodeId | null;
+  readonly scripts: Pick<RunQueue, 'kill'>;
   readonly planTurn: () => void;
 }
 
@@ -65,6 +67,9 @@ export class Administrator {
       return;
     }
     switch (request.type) {
+      case 'script-kill':
+        this.#options.scripts.kill(done);
+        return;
       case 'member-list':
         // Confirm leadership first: a newer leader may have changed the membership.
         this.#options.reads.confirm((result) =>

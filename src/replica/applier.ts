@@ -33,6 +33,8 @@ export interface ApplierOptions
   readonly isAlone: () => boolean;
   /** Called when a configuration entry is applied. */
   readonly onConfiguration: (entry: Entry) => void;
+  /** Called after each slice of an entry that needs more. */
+  readonly onSuspended: () => void;
   readonly planTurn: () => void;
 }
 
@@ -156,6 +158,7 @@ export class Applier {
     this.#suspended = { entry, slices };
     stateMachine.suspend();
     store.suspendEntry(this.abandon);
+    this.#options.onSuspended();
     return result;
   }
 

@@ -12,8 +12,11 @@ import { CorruptionError, DiskError } from '../base/errors.ts';
 import { maybe, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { type Attempt, evaluate } from '../kv/evaluation.ts';
-import type { Evaluated, PointRead, Transaction, Write } from '../kv/request.ts';
+import { PACKED_WRITES_REVISION } from '../kv/packed_writes.ts';
+import type { Evaluated, PointRead, Write } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
+import type { EffectsEntry } from '../kv/script_effects.ts';
+import { DEFAULT_SCRIPT_LIMITS } from '../kv/script_limits.ts';
 import { hasReason } from '../kv/shard/footprint.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
@@ -42,14 +45,22 @@ const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with i
 
 type ForecastOptions = Pick<
   ReplicaOptions,
-  'log' | 'store' | 'stateMachine' | 'interpret' | 'clock' | 'onCrossSlot'
+  | 'log'
+  | 'store'
+  | 'stateMachine'
+  | 'interpret'
+  | 'clock'
+  | 'onCrossSlot'
+  | 'scriptLimits'
+  | 'commonRevision'
+  | 'answerTimeoutMs'
 >;
 
 /** What a read or a script will answer if the log commits as it is. */
 export interface Prediction {
   readonly result: Result;
   /** The effects of a script, or null if there are none. */
-  readonly write: Transaction | null;
+  readonly write: EffectsEntry | null;
   /** A key may have expired since the last entry. An entry must commit that time before a client sees the result. */
   readonly needsTime: boolean;
 }
@@ -62,7 +73,7 @@ interface Fork {
   index: Index;
   bytes: number;
   /** The latest evaluation on this fork, and the index of its entry once that is appended. */
-  latest: { readonly write: Transaction; readonly attempt: Attempt; index: Index | null } | null;
+  latest: { readonly write: EffectsEntry; readonly attempt: Attempt; index: Index | null } | null;
 }
 
 export class Forecast {
@@ -71,6 +82,10 @@ export class Forecast {
   #steps = 0;
   /** The last entry that was too large or slow for a fork. */
   #leftToStore: Index = 0;
+  /** When long work last made progress. Waiting for that work does not count as waiting for the store. */
+  #busyAtMs = Number.NEGATIVE_INFINITY;
+  /** When the running evaluation got its fork. Null if none runs, or it still waits for the store. */
+  startedAtMs: number | null = null;
 
   constructor(options: ForecastOptions) {
     this.#options = options;
@@ -79,23 +94,35 @@ export class Forecast {
   /**
    * Evaluates a request as if it were the next log entry. Returns its effects, or an error. The log must not change
    * meanwhile.
-   * @param deadlineMs Limits the wait for the store.
+   * @param arrivedAtMs The wait for the store counts from here.
    */
-  *evaluate(request: Evaluated, term: Term, timeMs: number, deadlineMs: number): Work<Prediction | Result> {
-    const { interpret, clock } = this.#options;
+  *evaluate(request: Evaluated, term: Term, timeMs: number, arrivedAtMs: number): Work<Prediction | Result> {
+    const { interpret, clock, scriptLimits: limits = DEFAULT_SCRIPT_LIMITS } = this.#options;
     try {
-      const fork = yield* this.#catchUp(term, deadlineMs);
+      const fork = yield* this.#catchUp(term, arrivedAtMs);
       if ('type' in fork) return fork;
+      this.startedAtMs = clock.monotonicMs();
       const needsTime = fork.machine.mayMeetDue(timeMs);
-      const options = { index: fork.index + 1, timeMs, interpret, clock };
+      const options = { index: fork.index + 1, timeMs, interpret, clock, limits, mayPack: this.#mayPack };
       const { write, result, crossesSlots, attempt } = yield* evaluate(fork.machine, request, options);
-      fork.latest = attempt === undefined ? null : { write, attempt, index: null };
+      fork.latest = attempt === undefined || write === null ? null : { write, attempt, index: null };
       if (crossesSlots === true) this.#options.onCrossSlot?.();
       if (hasReason(result, 'wrong-shard') || hasReason(result, 'locked')) return result;
-      return { result, write: write.success.length > 0 ? write : null, needsTime };
+      return { result, write, needsTime };
     } catch (error) {
       return this.#failureOf(error);
+    } finally {
+      if (this.startedAtMs !== null) this.onBusy();
+      this.startedAtMs = null;
     }
+  }
+
+  readonly #mayPack = (): boolean =>
+    (this.#options.commonRevision?.() ?? PACKED_WRITES_REVISION) >= PACKED_WRITES_REVISION;
+
+  /** A script has run, or a slice of a long entry was applied. */
+  onBusy(): void {
+    this.#busyAtMs = this.#options.clock.monotonicMs();
   }
 
   /** Call it when the effects of an evaluation have entered the log. Other writes are ignored. */
@@ -160,8 +187,8 @@ export class Forecast {
   }
 
   /** Returns a fork with the whole log applied. */
-  *#catchUp(term: Term, deadlineMs: number): Work<Fork | Result> {
-    const { log, store, clock } = this.#options;
+  *#catchUp(term: Term, arrivedAtMs: number): Work<Fork | Result> {
+    const { log, store, clock, answerTimeoutMs } = this.#options;
     for (;;) {
       const fork = this.#currentFork(term);
       if (fork.index === log.lastIndex) return fork;
@@ -171,6 +198,7 @@ export class Forecast {
       if (steps !== 'left-to-store') yield steps;
       else {
         while (store.appliedIndex <= fork.index) {
+          const deadlineMs = Math.max(arrivedAtMs, this.#busyAtMs) + answerTimeoutMs / 2;
           if (clock.monotonicMs() > deadlineMs) return CATCHING_UP;
           yield 'wait';
         }

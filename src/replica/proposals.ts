@@ -41,6 +41,7 @@ export class Proposals {
   /** Sorted by index, and therefore by deadline. */
   readonly #queue = new Queue<Proposal>();
   #bytes = 0;
+  #postponedUntilMs = Number.NEGATIVE_INFINITY;
   /** Called when all entries of a proposal are applied. */
   onCommitted: (proposal: Proposal) => void = () => {};
 
@@ -55,7 +56,12 @@ export class Proposals {
 
   /** When `expire` is next due; infinity if nothing is pending. */
   get deadlineMs(): number {
-    return this.#queue.first?.deadlineMs ?? Number.POSITIVE_INFINITY;
+    return Math.max(this.#queue.first?.deadlineMs ?? Number.POSITIVE_INFINITY, this.#postponedUntilMs);
+  }
+
+  /** No proposal expires before this time. */
+  postpone(untilMs: number): void {
+    this.#postponedUntilMs = untilMs;
   }
 
   /** Registers entries that this node has just appended to its log. */
@@ -105,7 +111,7 @@ export class Proposals {
 
   expire(nowMs: number): void {
     const queue = this.#queue;
-    while (queue.first !== null && queue.first.deadlineMs <= nowMs) {
+    while (queue.first !== null && this.deadlineMs <= nowMs) {
       sometimes('a proposal is not decided in time');
       this.#decide(queue.first, NOT_IN_TIME);
     }

@@ -147,6 +147,7 @@ export class Replica {
       raft,
       proposals: this.#proposals,
       maintenance: this.maintenance,
+      reads: this.#reads,
       isStopped: () => this.#stopped,
       transferLeadership: (to: NodeId | null) => this.transferLeadership(to),
       planTurn,
@@ -162,7 +163,7 @@ export class Replica {
         else done({ results: [], refusal });
       },
     });
-    this.#administrator = new Administrator({ ...options, ...parts, reads: this.#reads });
+    this.#administrator = new Administrator({ ...options, ...parts, scripts: this.#writes.queue });
     this.#applier = new Applier({
       ...options,
       raft,
@@ -172,6 +173,7 @@ export class Replica {
       tableRepair: this.maintenance.tableRepair,
       isAlone: () => this.isAlone,
       onConfiguration: (entry) => this.#administrator.onConfiguration(entry),
+      onSuspended: () => this.#writes.onLongEntry(),
       planTurn,
     });
     this.#proposals.onCommitted = ({ first, last, deadlineMs }) =>

@@ -8,6 +8,7 @@ import type { VectorTuning } from '../kinds/vector_set/indexes.ts';
 import type { Interpreter } from '../kv/evaluation.ts';
 import type { Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
+import type { ScriptLimits } from '../kv/script_limits.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
@@ -59,6 +60,7 @@ export interface ReplicaOptions {
   readonly vectors?: VectorTuning | undefined;
   readonly backfillPace?: BackfillPace;
   readonly interpret: Interpreter;
+  readonly scriptLimits?: ScriptLimits | undefined;
   readonly clock: Clock;
   /** See `SteadyTimeOptions`. */
   readonly clockSettlingMs?: number | undefined;

@@ -63,6 +63,7 @@ export class ReplicaReads {
   readonly #unconfirmed = new Map<number, ReadBatch>();
   /** Batches that wait for their read index to be applied. */
   #confirmed: { index: Index; batch: ReadBatch }[] = [];
+  #postponedUntilMs = Number.NEGATIVE_INFINITY;
   readonly #runs: ReadRuns;
   readonly #stale: StaleReads;
 
@@ -100,8 +101,14 @@ export class ReplicaReads {
       if (deadlineMs < atMs) atMs = deadlineMs;
       break;
     }
-    for (const { batch } of this.#confirmed) if (batch.deadlineMs < atMs) atMs = batch.deadlineMs;
+    for (const { batch } of this.#confirmed)
+      atMs = Math.min(atMs, Math.max(batch.deadlineMs, this.#postponedUntilMs));
     return atMs;
+  }
+
+  /** No read that only waits for entries to be applied expires before this time. */
+  postpone(untilMs: number): void {
+    this.#postponedUntilMs = untilMs;
   }
 
   /** `done` is called once, later. */
@@ -163,7 +170,8 @@ export class ReplicaReads {
       this.#unconfirmed.delete(id);
       refuse(batch, NOT_IN_TIME);
     }
-    if (!this.#confirmed.some(({ batch }) => batch.deadlineMs <= nowMs)) return;
+    if (nowMs < this.#postponedUntilMs || !this.#confirmed.some(({ batch }) => batch.deadlineMs <= nowMs))
+      return;
     sometimes('a read times out before its read index is applied');
     const waiting = this.#confirmed;
     this.#confirmed = waiting.filter(({ batch }) => batch.deadlineMs > nowMs);

@@ -13,12 +13,14 @@ import type { Maintenance } from './maintenance.ts';
 import type { Proposals } from './proposals.ts';
 import { CALLER_GONE, LEADER_OUT_OF_SPACE, LEADER_REBUILDS, NOT_LEADER, refusalResult } from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
+import type { ReplicaReads } from './replica_reads.ts';
 import { RunQueue, type RunQueueOptions } from './run_queue.ts';
 import { ShardAdmission } from './shard_admission.ts';
 
 interface ReplicaWritesParts extends Pick<RunQueueOptions, 'read' | 'confirmThrough'> {
   readonly raft: Raft;
   readonly proposals: Proposals;
+  readonly reads: Pick<ReplicaReads, 'postpone'>;
   readonly time: GroupTime;
   readonly maintenance: Pick<Maintenance, 'refusal' | 'canApplyNothing' | 'lacksSpace' | 'vectors'>;
   readonly counts: { proposals: number };
@@ -69,6 +71,15 @@ export class ReplicaWrites {
       if (caller?.hasGivenUp === true) done({ results: [], refusal: CALLER_GONE });
       else this.#proposeRun(writes, done);
     });
+  }
+
+  /** A slice of a long entry was applied. That is progress, so the timeouts of all that wait for the entry start again. */
+  onLongEntry(): void {
+    const { clock, answerTimeoutMs } = this.#options;
+    const untilMs = clock.monotonicMs() + answerTimeoutMs;
+    this.#parts.proposals.postpone(untilMs);
+    this.#parts.reads.postpone(untilMs);
+    this.queue.onLongEntry();
   }
 
   /** Appends an entry for each write, up to the first one that is refused. */

@@ -15,7 +15,7 @@ import { Queue } from '../base/queue.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import type { Timer } from '../io/clock.ts';
-import { resultOfEffects } from '../kv/evaluation.ts';
+import { failedEvaluation, resultOfEffects } from '../kv/evaluation.ts';
 import { isWrite } from '../kv/operation.ts';
 import { type Evaluated, isEvaluated, type Read, type Write } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
@@ -33,7 +33,7 @@ import { entryTimeOf } from '../kv/write_codec.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { Forecast, type Prediction } from './forecast.ts';
 import { CALLER_GONE, NOT_LEADER } from './refusal.ts';
-import type { ReplicaOptions } from './replica_options.ts';
+import type { Done, ReplicaOptions } from './replica_options.ts';
 import { type HeldResult, RunAnswers } from './run_answers.ts';
 
 export interface RunQueueOptions extends ReplicaOptions {
@@ -56,8 +56,7 @@ interface Job {
   readonly caller: Caller | null;
   readonly done: RunDone;
   readonly answers: RunAnswers;
-  /** The run is refused unless it starts by this time. */
-  readonly deadlineMs: number;
+  readonly arrivedAtMs: number;
   /** The number of requests executed so far, and the bytes of their predicted replies. */
   count: number;
   bytes: number;
@@ -88,6 +87,8 @@ interface RunningEvaluation {
   readonly work: Work<Prediction | Result>;
   readonly term: Term;
   readonly lastIndex: Index;
+  /** The SCRIPT KILL commands that wait until it has run for `KILL_AFTER_MS`. */
+  readonly kills: Done[];
 }
 
 /** Runs yield to the event loop after this time or a fixed amount of work. In the simulator only the work counts. */
@@ -103,7 +104,12 @@ const RUN_BYTES = size('script-run-bytes', 1024 * 1024, 16);
 /** No read is predicted while the unanswered runs hold this many reply bytes. */
 const PREDICTED_BYTES = size('predicted-bytes', 32 * 1024 * 1024, 64);
 const NONE: readonly HeldResult[] = [];
+/** Runs wait however long the scripts before them take, but only this many. */
+const WAITING_MAX = 10_000;
 const OVERLOADED = errorResult('overloaded', 'overloaded: too many scripts wait');
+/** SCRIPT KILL spares a script that ends within this time, since it cannot be the one that was meant. */
+const KILL_AFTER_MS = 500;
+const KILLED = 'Script killed by user with SCRIPT KILL...';
 const TICK: Write = { type: 'tick' };
 
 export class RunQueue {
@@ -136,22 +142,27 @@ export class RunQueue {
 
   /** `done` as in `Replica.execute`. */
   add(run: Run, done: RunDone, caller: Caller | null): void {
-    const { clock, answerTimeoutMs } = this.#options;
+    const { clock } = this.#options;
     if (this.isRunning && !isWrite(run[0])) {
       // The first reads need not wait for a long script.
       this.#options.read(unmixedPrefix(run) as readonly Read[], done);
       return;
     }
+    const hasScripts = run.some(isEvaluated);
+    if (hasScripts && this.#withScripts.size >= WAITING_MAX) {
+      done({ results: run.map(() => OVERLOADED), refusal: null });
+      return;
+    }
     const job: Job = {
       run,
-      queue: run.some(isEvaluated) ? this.#withScripts : this.#withoutScripts,
+      queue: hasScripts ? this.#withScripts : this.#withoutScripts,
       caller,
       done,
       answers: new RunAnswers((outcome) => {
         this.#predictedBytes -= job.bytes;
         done(outcome);
       }),
-      deadlineMs: clock.monotonicMs() + answerTimeoutMs / 2,
+      arrivedAtMs: clock.monotonicMs(),
       count: 0,
       bytes: 0,
       startMs: 0,
@@ -171,6 +182,17 @@ export class RunQueue {
   hold(propose: () => void): void {
     sometimes('a write waits for a long script');
     this.#waitingWrites.push(propose);
+  }
+
+  /** Ends the running script, which has written nothing yet. `done` gets a flag: whether there was one. */
+  kill(done: Done): void {
+    if (this.#running === null || this.#forecast.startedAtMs === null) done({ type: 'flag', value: false });
+    else this.#running.kills.push(done);
+  }
+
+  /** A slice of a long entry was applied. */
+  onLongEntry(): void {
+    this.#forecast.onBusy();
   }
 
   /** Frees the forked state that reads and scripts run on, if the store has caught up with it. */
@@ -193,6 +215,7 @@ export class RunQueue {
     this.#sliceStartMs = clock.monotonicMs();
     this.#sliceSteps = 0;
     try {
+      this.#killIfDue();
       this.#abandonIfOutdated();
       let next: 'go-on' | 'wait' = 'go-on';
       while (!this.isIdle && next === 'go-on') {
@@ -224,9 +247,25 @@ export class RunQueue {
     this.#abandon();
   }
 
+  /** The script may start again, here or on the next leader. So the router must repeat each SCRIPT KILL. */
   #abandon(): void {
-    if (this.#running !== null) cancel(this.#running.work);
+    this.#endEvaluation(NOT_LEADER);
+  }
+
+  #killIfDue(): void {
+    const [job, { startedAtMs }] = [this.#withScripts.first, this.#forecast];
+    if (job === null || startedAtMs === null || this.#running?.kills.length === 0) return;
+    if (this.#sliceStartMs < startedAtMs + KILL_AFTER_MS) return;
+    this.#endEvaluation({ type: 'flag', value: true });
+    this.#fail(job, failedEvaluation(job.run[job.count], KILLED));
+  }
+
+  #endEvaluation(answerToKills: Result): void {
+    const running = this.#running;
+    if (running === null) return;
     this.#running = null;
+    cancel(running.work);
+    for (const done of running.kills) done(answerToKills);
   }
 
   /** Does the next small piece of work. */
@@ -240,6 +279,7 @@ export class RunQueue {
       if (next.done === true) {
         this.#running = null;
         this.#conclude(job, next.value);
+        for (const done of running.kills) done({ type: 'flag', value: false });
       } else if (next.value === 'wait') return 'wait';
       else this.#sliceSteps += next.value;
     }
@@ -257,9 +297,6 @@ export class RunQueue {
       job.startMs = clock.monotonicMs();
       job.term = term();
       job.timeMs = entryTimeOf(timeMs());
-      if (job.startMs > job.deadlineMs)
-        for (; job.count < job.run.length; job.count++)
-          job.answers.set(job.count, { results: [OVERLOADED], refusal: null });
     }
     // All entries of a run have one term. So if one is lost, all later ones are lost too.
     if (job.count === job.run.length || job.term !== term() || this.#sliceStartMs > job.startMs + RUN_MS) {
@@ -282,8 +319,8 @@ export class RunQueue {
     // Waiting for the store would hold up all writers, perhaps for this run's own large write.
     else if (job.count > 0 && !this.#forecast.isReady(job.term)) this.#endJob(job, null);
     else {
-      const work = this.#forecast.evaluate(request, job.term, job.timeMs, job.deadlineMs);
-      this.#running = { work, term: job.term, lastIndex: log.lastIndex };
+      const work = this.#forecast.evaluate(request, job.term, job.timeMs, job.arrivedAtMs);
+      this.#running = { work, term: job.term, lastIndex: log.lastIndex, kills: [] };
     }
     this.#sliceSteps += this.#forecast.takeSteps();
   }

@@ -3,13 +3,21 @@
  * machine. A step is about 50 instructions of Lua 5.1 (`lua51/machine.ts`), or as much work in a library.
  */
 
-import { STEPS_MAX, TooLongInPlace } from '../kv/evaluation.ts';
+import { TooLongInPlace } from '../kv/evaluation.ts';
+import { DEFAULT_SCRIPT_LIMITS, overLimit, type ScriptLimits } from '../kv/script_limits.ts';
 
-/**
- * Limit on the total size of the strings that are copied out of the interpreter: arguments of commands and libraries, and the
- * result. The deprecated interpreter has no other memory limit, so there every new string counts too.
- */
-const BYTES_MAX = 128 * 1024 * 1024;
+export type LuaLimits = Pick<ScriptLimits, 'stepsMax' | 'memoryBytesMax'>;
+
+/** Steps that no setting raises, and the words of the refusal. */
+export interface FixedSteps {
+  readonly stepsMax: number;
+  readonly where: string;
+}
+
+/** The strings that are copied out of the interpreter may take this part of its memory limit. */
+const STRING_SHARE = 2 / 3;
+/** A step of converting values keeps up to about this much JavaScript memory. */
+const HELD_BYTES_PER_STEP = 64;
 /** Copying this many bytes costs one step. */
 export const BYTES_PER_STEP = 1024;
 /** A script reports its steps at the first command after this many. */
@@ -27,7 +35,12 @@ export const WHOLE: Share = { steps: ENDLESS, bytes: ENDLESS };
 export class OverBudget extends Error {}
 
 export class Budget {
-  readonly #stepsMax: number;
+  #limits: LuaLimits = DEFAULT_SCRIPT_LIMITS;
+  #fixed: FixedSteps | null = null;
+  /** The lower of the two step limits. */
+  #stepsMax = DEFAULT_SCRIPT_LIMITS.stepsMax;
+  /** The step count that ends the script. During a transfer it may be below `#stepsMax`. */
+  #lastStep = this.#stepsMax;
   #steps = 0;
   #bytes = 0;
   #share = WHOLE;
@@ -36,10 +49,6 @@ export class Budget {
   #shareBytes = 0;
   /** Why the script must end. It is thrown again at each step, so `pcall` does not help. */
   #end: unknown = null;
-
-  constructor(stepsMax = STEPS_MAX) {
-    this.#stepsMax = stepsMax;
-  }
 
   get steps(): number {
     return this.#steps;
@@ -57,18 +66,56 @@ export class Budget {
     return steps;
   }
 
-  renew(share = WHOLE): void {
+  renew(share = WHOLE, limits: LuaLimits = DEFAULT_SCRIPT_LIMITS, fixed: FixedSteps | null = null): void {
     this.pause();
+    this.#limits = limits;
+    this.#fixed = fixed;
+    this.#stepsMax = Math.min(limits.stepsMax, fixed?.stepsMax ?? ENDLESS);
+    this.#lastStep = this.#stepsMax;
     this.#steps = 0;
     this.#bytes = 0;
     this.#share = share;
     this.#end = null;
   }
 
+  /**
+   * Values begin to leave Lua 5.1: the arguments of a command or library, or the result. Their copies lie outside its memory, so
+   * each transfer has a limit of its own. The deprecated interpreter never calls this: there all new strings count together.
+   */
+  beginTransfer(): void {
+    this.#bytes = 0;
+    this.#lastStep = Math.min(
+      this.#stepsMax,
+      this.#steps + this.#limits.memoryBytesMax / HELD_BYTES_PER_STEP,
+    );
+  }
+
+  endTransfer(): void {
+    this.#lastStep = this.#stepsMax;
+  }
+
+  get memoryBytesMax(): number {
+    return this.#limits.memoryBytesMax;
+  }
+
+  outOfMemory(): OverBudget {
+    return new OverBudget(
+      overLimit('memoryBytesMax', `the script needs more than ${this.memoryBytesMax} bytes`),
+    );
+  }
+
+  #outOfSteps(): OverBudget {
+    const what = `the script takes more than ${this.#stepsMax} steps`;
+    const isFixed = this.#stepsMax === this.#fixed?.stepsMax;
+    return new OverBudget(
+      isFixed ? `${what} ${this.#fixed?.where} (max script steps)` : overLimit('stepsMax', what),
+    );
+  }
+
   spend(steps: number): void {
     this.#steps += steps;
-    if (this.#steps > this.#stepsMax)
-      this.#end ??= new OverBudget(`the script takes more than ${this.#stepsMax} steps (max script steps)`);
+    if (this.#steps > this.#lastStep)
+      this.#end ??= this.#steps > this.#stepsMax ? this.#outOfSteps() : this.outOfMemory();
     this.spendShare(steps);
   }
 
@@ -81,10 +128,7 @@ export class Budget {
 
   allocate(bytes: number): void {
     this.#bytes += bytes;
-    if (this.#bytes > BYTES_MAX)
-      this.#end ??= new OverBudget(
-        `the script makes more than ${BYTES_MAX} bytes of strings (max script memory)`,
-      );
+    if (this.#bytes > STRING_SHARE * this.#limits.memoryBytesMax) this.#end ??= this.outOfMemory();
     this.#shareBytes += bytes;
     if (this.#shareBytes > this.#share.bytes) this.#end ??= new TooLongInPlace();
     this.spend(1 + bytes / BYTES_PER_STEP);

@@ -3,6 +3,7 @@
 import { fromUtf8, utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/result.ts';
 import { decodeScriptError } from '../kv/result_codec.ts';
+import type { Work } from '../kv/work.ts';
 import { formatDouble } from '../protocol/double_text.ts';
 import { inResp3, itemsInResp2, type Reply } from '../protocol/reply.ts';
 import { inForm } from '../protocol/script_forms.ts';
@@ -11,6 +12,9 @@ import { bytesOf, LuaError, listOf, type Table, textOf, type Value } from './val
 
 /** Nodes forward results in MessagePack, which allows 100 levels of nesting. Each list takes two, each map or set four. */
 const ANSWER_DEPTH_MAX = 30;
+/** A table with one of these fields is not a list. */
+const TAGS = ['err', 'ok', 'double', 'big_number', 'verbatim_string', 'map', 'set'];
+const ITEMS_PER_PAUSE = 256;
 const NULL: Result = { type: 'value', value: null };
 
 export function tagged(tag: string, value: Value): Table {
@@ -71,6 +75,20 @@ export function resultOfValue(value: Value, protocol: 2 | 3 = 2, depth = 0): Res
   if (depth >= ANSWER_DEPTH_MAX)
     throw new LuaError(`the answer is nested more than ${ANSWER_DEPTH_MAX} deep`);
   return resultOfTable(value, protocol, depth);
+}
+
+/** Like `resultOfValue`, with pauses in long lists. @throws LuaError */
+export function* resultInSlices(table: Table, protocol: 2 | 3, depth = 0): Work<Result> {
+  if (depth >= ANSWER_DEPTH_MAX || TAGS.some((tag) => table.has(tag)))
+    return resultOfValue(table, protocol, depth);
+  const items: Result[] = [];
+  for (let item = table.get(1); item !== undefined; item = table.get(items.length + 1)) {
+    items.push(
+      item instanceof Map ? yield* resultInSlices(item, protocol, depth + 1) : resultOfValue(item, protocol),
+    );
+    if (items.length % ITEMS_PER_PAUSE === 0) yield ITEMS_PER_PAUSE;
+  }
+  return { type: 'list', items };
 }
 
 function resultOfTable(table: Table, protocol: 2 | 3, depth: number): Result {

@@ -1,7 +1,7 @@
 /**
  * Runs a script. It starts on the main thread ("in place"), in slices, because a worker thread triples the cost of
- * `redis.call`. It pauses at its commands, except for those inside `pcall`, a metamethod or a callback. A script that
- * exceeds its share between two pauses is aborted, and restarts through `lua_runner.ts`.
+ * `redis.call`. It pauses at its commands, and after a long reply also between them, but never inside `pcall`, a metamethod or
+ * a callback. A script that exceeds its share between two pauses is aborted, and restarts through `lua_runner.ts`.
  */
 import { maybe } from '../base/rare.ts';
 import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/evaluation.ts';
@@ -37,7 +37,7 @@ export function luaInterpreter(options: InterpreterOptions): Interpreter {
   let isLoaded = false;
   return function* interpret(script, store, place) {
     const { source, keys, args } = script;
-    const job: LuaJob = { action: 'run', source, keys, args, seed: drawSeed() };
+    const job: LuaJob = { action: 'run', source, keys, args, seed: drawSeed(), limits: store.limits };
     const mode = source[0] === 0x23 && READ_ONLY.test(textOf(source)) ? 'read' : script.mode;
     const calls = new ScriptCalls({ ...script, mode }, store, options, job.seed);
     const call: Call<Work<Reply>> = (words, purpose) => calls.call(words, purpose);

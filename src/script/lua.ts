@@ -15,14 +15,14 @@ import { errorResult, type Result } from '../kv/result.ts';
 import { answerBytes } from '../kv/run.ts';
 import { finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
-import { type Budget, OverBudget, type Share } from './budget.ts';
-import { resultOfValue, tagged } from './conversion.ts';
+import { type Budget, type FixedSteps, type LuaLimits, OverBudget, type Share, WHOLE } from './budget.ts';
+import { resultInSlices, resultOfValue, tagged } from './conversion.ts';
 import { codeOf, hasSyntaxOf53 } from './dialect.ts';
 import { readBinary } from './lua51/machine.ts';
 import { Lua51Sandbox } from './lua51/sandbox.ts';
-import { Lua53Sandbox } from './lua53/sandbox.ts';
+import { LUA53_STEPS, Lua53Sandbox } from './lua53/sandbox.ts';
 import type { Call, Purpose, RunningScript } from './running_script.ts';
-import { LuaError, textOf, type Value } from './values.ts';
+import { LuaError, textOf } from './values.ts';
 
 export interface LuaJob {
   /** `compile` only checks that the source is valid. */
@@ -32,6 +32,7 @@ export interface LuaJob {
   readonly args: readonly Uint8Array[];
   /** Seeds `math.random`. */
   readonly seed: number;
+  readonly limits?: LuaLimits | undefined;
 }
 
 export interface LuaEnding extends ScriptEnding {
@@ -48,6 +49,8 @@ export interface Slicing {
 }
 
 const ERROR_CHARACTERS_MAX = 4096;
+/** SCRIPT KILL cannot end the compiling for SCRIPT LOAD, so it must stay short. */
+const COMPILING_STEPS: FixedSteps = { stepsMax: 3_000_000, where: 'to compile' };
 const RECENT_SOURCES = 4;
 const SHEBANG = /^#!lua\b.*/;
 const COMPILED: LuaEnding = { end: 'returned', result: { type: 'ok' }, steps: 0 };
@@ -122,7 +125,7 @@ class Attempt {
     idle = null;
     try {
       sandbox ??= newSandbox();
-      sandbox?.budget.renew(slicing?.share);
+      sandbox?.budget.renew(slicing?.share, this.#job.limits, COMPILING_STEPS);
       const source = sourceText(this.#job.source);
       const compiled = sandbox?.compile(source) ?? '';
       if (typeof compiled === 'string' || compiled.needsLua53) {
@@ -136,9 +139,14 @@ class Attempt {
       }
       assert(sandbox !== null, 'Lua 5.1 has compiled the source');
       if (this.#job.action === 'compile') return COMPILED;
-      const script = this.#begin(sandbox.budget);
+      const script = this.#begin(sandbox.budget, null);
       const call = slicing && ((words: readonly Uint8Array[]) => this.#callInSlices(slicing, words));
-      ending = returned(yield* sandbox.run(compiled, script, call), script);
+      const value = yield* sandbox.run(compiled, script, call);
+      const { protocol } = script;
+      ending = returned(
+        value instanceof Map ? yield* resultInSlices(value, protocol) : resultOfValue(value, protocol),
+        script,
+      );
     } catch (error) {
       if (error instanceof TooLongInPlace || (this.#isInCommand && !isStackOverflow(error))) throw error;
       ending = { end: 'failed', result: failureOf(error), steps: this.#script?.budget.steps ?? 0 };
@@ -154,12 +162,13 @@ class Attempt {
     if (this.#slicing !== null) throw new TooLongInPlace();
     lua53 ??= new Lua53Sandbox();
     try {
-      lua53.budget.renew();
+      lua53.budget.renew(WHOLE, this.#job.limits, LUA53_STEPS);
       const compiled = lua53.compile(source);
       if (typeof compiled === 'string') return compiled;
       if (this.#job.action === 'compile') return COMPILED;
-      const script = this.#begin(lua53.budget);
-      return returned(lua53.run(compiled, script), script);
+      const script = this.#begin(lua53.budget, LUA53_STEPS);
+      const value = lua53.run(compiled, script);
+      return returned(resultOfValue(value, script.protocol), script);
     } catch (error) {
       // The interpreter was interrupted at an arbitrary point, so discard it.
       if (!(error instanceof LuaError)) lua53 = null;
@@ -167,15 +176,15 @@ class Attempt {
     }
   }
 
-  #begin(budget: Budget): RunningScript {
-    const { keys, args, seed } = this.#job;
+  #begin(budget: Budget, fixed: FixedSteps | null): RunningScript {
+    const { keys, args, seed, limits } = this.#job;
     const call: Call<Reply> = (words, purpose) => {
       this.#isInCommand = true;
       const reply = this.#callAtOnce(words, purpose, (steps) => budget.spendShare(steps));
       this.#isInCommand = false;
       return reply;
     };
-    budget.renew(this.#slicing?.share);
+    budget.renew(this.#slicing?.share, limits, fixed);
     this.#script = { keys, args, budget, call, random: fractions(seed), protocol: 2, jsonSettings: null };
     return this.#script;
   }
@@ -197,8 +206,7 @@ function sourceText(source: Uint8Array): string {
   return text;
 }
 
-function returned(value: Value, { protocol, budget: { steps } }: RunningScript): LuaEnding {
-  const result = resultOfValue(value, protocol);
+function returned(result: Result, { budget: { steps } }: RunningScript): LuaEnding {
   return answerBytes(result) > ANSWER_BYTES_MAX
     ? { end: 'failed', result: answerTooLong(), steps }
     : { end: 'returned', result, steps };

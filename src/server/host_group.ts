@@ -105,6 +105,7 @@ export function hostGroup(
     vectors: { ...options.vectors, onMemoryChange: shared.vectorMemory.onChange },
     backfillPace: shared.backfillPace,
     upgradeRefusal: (request) => upgradeRefusal(request, peers.earliestMember()),
+    scriptLimits: options.scriptLimits,
     interpret: luaInterpreter({
       commands: options.commands ?? COMMAND_TABLE,
       limits: { ...(options.limits ?? DEFAULT_LIMITS), commonRevision: () => peers.commonRevision() },

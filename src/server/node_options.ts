@@ -8,6 +8,7 @@ import { nodeSecrets } from '../io/node/secrets.ts';
 import type { Random } from '../io/random.ts';
 import type { Secrets } from '../io/secrets.ts';
 import type { VectorTuning } from '../kinds/vector_set/indexes.ts';
+import type { ScriptLimits } from '../kv/script_limits.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { LogOptions } from '../log/log.ts';
 import type { StoreOptions } from '../lsm/store_options.ts';
@@ -90,6 +91,7 @@ export interface NodeOptions {
   readonly log?: Tuning<LogOptions>;
   readonly store?: Tuning<StoreOptions>;
   readonly vectors?: VectorTuning | undefined;
+  readonly scriptLimits?: ScriptLimits;
   /** Runs long scripts. By default they run on this thread, as in the simulator. */
   readonly luaRunner?: LuaRunner;
   /** Limit on open connections, including those of peers. Further clients get an error and are closed. */

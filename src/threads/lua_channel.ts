@@ -14,7 +14,7 @@ export interface Word {
 }
 
 /** Starts a script. The items are its source, keys and arguments. */
-export interface JobMessage extends Pick<LuaJob, 'action' | 'seed'> {
+export interface JobMessage extends Pick<LuaJob, 'action' | 'seed' | 'limits'> {
   readonly type: 'job';
   readonly keyCount: number;
   readonly items: readonly Word[];

@@ -21,9 +21,9 @@ const parent = parentPort;
 parent.once('message', (channel: ChannelEnd) => parent.on('message', () => runJob(channel)));
 
 function runJob(channel: ChannelEnd): void {
-  const { action, seed, keyCount, items } = receiveMessage<JobMessage>(channel);
+  const { action, seed, limits, keyCount, items } = receiveMessage<JobMessage>(channel);
   const [source, ...words] = items.map(({ value }) => value);
-  const job = { action, seed, source, keys: words.slice(0, keyCount), args: words.slice(keyCount) };
+  const job = { action, seed, limits, source, keys: words.slice(0, keyCount), args: words.slice(keyCount) };
   const { end, steps, result } = runLua(job, (call, purpose) => {
     sendMessage(channel, { type: 'call', purpose, items: call.map(wordOf) });
     return receiveMessage(channel);

@@ -103,8 +103,15 @@ function start(): Thread {
   return thread;
 }
 
-function messageOf({ action, seed, source, keys, args }: LuaJob): JobMessage {
-  return { type: 'job', action, seed, keyCount: keys.length, items: [source].concat(keys, args).map(wordOf) };
+function messageOf({ action, seed, limits, source, keys, args }: LuaJob): JobMessage {
+  return {
+    type: 'job',
+    action,
+    seed,
+    limits,
+    keyCount: keys.length,
+    items: [source].concat(keys, args).map(wordOf),
+  };
 }
 
 function* sendMessage({ channel }: Thread, message: Tree): Work<void> {

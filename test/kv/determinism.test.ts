@@ -5,6 +5,7 @@ import '../../src/kinds/index.ts';
 import { evaluate } from '../../src/kv/evaluation.ts';
 import { keysOf } from '../../src/kv/operation.ts';
 import type { Point } from '../../src/kv/request.ts';
+import { DEFAULT_SCRIPT_LIMITS } from '../../src/kv/script_limits.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { finish } from '../../src/kv/work.ts';
 import { decodeWrite, encodeWrite } from '../../src/kv/write_codec.ts';
@@ -106,7 +107,12 @@ describe('the same log', () => {
 
 it('a fork that adopts an evaluation equals one that applies its entry', () => {
   const program = fc.array(fc.oneof(pointWrite, pointRead), { minLength: 1, maxLength: 4 });
-  const options = { interpret: () => expect.unreachable(), clock: { monotonicMs: () => 0 } };
+  const options = {
+    interpret: () => expect.unreachable(),
+    clock: { monotonicMs: () => 0 },
+    limits: DEFAULT_SCRIPT_LIMITS,
+    mayPack: () => true,
+  };
   const stateOf = (machine: StateMachine, steps: readonly Point[]) => [
     machine.nowMs,
     machine.isTickDue(machine.nowMs + 20),
@@ -128,7 +134,7 @@ it('a fork that adopts an evaluation equals one that applies its entry', () => {
         const timeMs = entries[0].timeMs + 7 * index;
         const request = { type: 'program', guards: [], steps } as const;
         const { write, attempt } = finish(evaluate(adopting, request, { ...options, index, timeMs }));
-        if (attempt === undefined || write.success.length === 0) continue;
+        if (attempt === undefined || write === null) continue;
         finish(adopting.adopt(index, attempt.machine));
         applying.apply(index, encodeWrite(write, timeMs), 'not-wanted');
         expect(stateOf(adopting, programs.flat())).toEqual(stateOf(applying, programs.flat()));

@@ -5,13 +5,13 @@ import { IS_LONG } from '../long.ts';
 import type { ProcessCluster } from './cluster.ts';
 import { extremesOf, LIMIT_CASES, type LimitCase } from './limit_cases.ts';
 import { RawConnection } from './raw_connection.ts';
-import { inOneTerm, startWatched } from './steady_term.ts';
+import { FEW_STEPS, inOneTerm, startWatched } from './steady_term.ts';
 
 let cluster: ProcessCluster;
 let buckets = 0;
 
 beforeAll(async () => {
-  cluster = await startWatched();
+  cluster = await startWatched(FEW_STEPS);
 });
 
 afterAll(async () => await cluster?.stop());

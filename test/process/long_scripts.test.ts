@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { Client } from '../../src/client/client.ts';
 import type { ProcessCluster } from './cluster.ts';
-import { inOneTerm, startWatched } from './steady_term.ts';
+import { FEW_STEPS, inOneTerm, startWatched } from './steady_term.ts';
 
 const STATEMENT = "if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('del', KEYS[1], 12) end\n";
 const LONGEST = STATEMENT.repeat(Math.floor((256 * 1024) / STATEMENT.length));
@@ -31,7 +31,7 @@ async function withoutElection(task: () => Promise<void>): Promise<void> {
 }
 
 beforeAll(async () => {
-  cluster = await startWatched();
+  cluster = await startWatched(FEW_STEPS);
 });
 
 afterAll(async () => await cluster.stop());

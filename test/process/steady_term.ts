@@ -12,8 +12,11 @@ const WATCH = new URL('long_turns.mjs', import.meta.url).href;
 const OPTIONS = process.env.ENVELOPEDB_DEFAULT_TIMEOUTS === '1' ? [] : ['--election-timeout-ms', '4000'];
 const TURN_MS_MAX = 1000;
 
-export async function startWatched(): Promise<ProcessCluster> {
-  const cluster = await ProcessCluster.prepare(OPTIONS);
+/** With the default, each endless script would take a quarter of a minute. */
+export const FEW_STEPS = ['--script-steps-max', '3000000'];
+
+export async function startWatched(options: readonly string[] = []): Promise<ProcessCluster> {
+  const cluster = await ProcessCluster.prepare([...OPTIONS, ...options]);
   for (const port of cluster.ports) cluster.start(port, ['--import', WATCH, ...ProcessCluster.program]);
   await cluster.allAnswer();
   const isWatched = async () => cluster.log.includes('turns are measured') || null;

@@ -2,10 +2,19 @@ import { createRequire } from 'node:module';
 import { describe, expect, it } from 'vitest';
 import { format } from '../../sim/world/clients/dialect.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { DEFAULT_SCRIPT_LIMITS } from '../../src/kv/script_limits.ts';
 import { ScriptCache } from '../../src/script/script_cache.ts';
 import { ServerRig } from '../server/rig.ts';
 
-const rig = new ServerRig(3);
+/** Lower than the defaults, which an endless script takes many seconds to reach. */
+const scriptLimits = {
+  ...DEFAULT_SCRIPT_LIMITS,
+  stepsMax: 3_000_000,
+  readBytesMax: 128 << 20,
+  writeBytesMax: 32 << 20,
+  scanRecordsMax: 500_000,
+};
+const rig = new ServerRig(3, { scriptLimits });
 const client = rig.connect((rig.leader() % 3) + 1);
 const run = (source: string) => client.askUntilAnswered(format(['EVAL', source, '0'], 'resp')).trim();
 const MIB = "local s = ('x'):rep(1024):rep(1024) ";
@@ -28,19 +37,19 @@ describe('a script', () => {
     ['::old:: local function f() return 1 + f() end f()', 'stack overflow'],
     [`${MIB} redis.call('set', 'k', s) for i = 1, 40 do redis.call('append', 'k', 1) end`, 'value bytes'],
     [
-      `local s = '"' .. ('\\226\\130\\172'):rep(1000):rep(4000) .. '"' for i = 1, 2 do redis.call('set', i, '{}') redis.call('jset', i, 'a', s) end`,
+      `local s = '"' .. ('\\226\\130\\172'):rep(1000):rep(4000) .. '"' for i = 1, 3 do redis.call('set', i, '{}') redis.call('jset', i, 'a', s) end`,
       'write bytes',
     ],
     ['table.move({}, 1, 1e9, 2)', 'steps'],
     ['local t = {} for i = 1, 50 do t = {t, t} end return t', 'steps'],
-    ["while true do redis.call('incr', 'n') end", 'write bytes'],
+    ["while true do redis.call('incr', 'n') end", 'steps'],
     ["while true do redis.call('get', 'n') end", 'steps'],
     [`${MIB} local t = s .. '' .. 'x' s = s .. 'x' while s == t do end`, 'steps'],
     ["local s = 'x' while true do s = s .. s end", 'memory'],
     [`${MIB} return s:rep(1000)`, 'memory'],
     [`${MIB} local t = {} for i = 1, 4000 do t[i] = s end return table.concat(t)`, 'memory'],
     [`${MIB} for i = 1, 30 do redis.pcall('set', i, s) end`, 'write bytes'],
-    ["for i = 1, 30 do redis.call('setrange', i, 1e7, 'x') end", 'value bytes'],
+    ["for i = 1, 30 do redis.call('setrange', 'k', 1e7, 'x') end", 'value bytes'],
     ["while true do redis.call('dbsize') end", 'scan'],
     [`${MIB} return s:rep(25)`, 'answer bytes'],
     ['local t = {} for i = 1, 50 do t = {t} end return t', 'nested'],
@@ -137,4 +146,13 @@ it('keeps the order of deletes and other writes, and their buckets', () => {
 
 it('gives the deprecated interpreter 1,000,000 steps', () => {
   expect(run('::old:: while true do end')).toContain('more than 1000000 steps');
+});
+
+it('bounds the memory of a result or an argument, however many steps a script may take', () => {
+  const roomy = new ServerRig(1, { scriptLimits: { ...DEFAULT_SCRIPT_LIMITS, memoryBytesMax: 32 << 20 } });
+  const caller = roomy.connect(roomy.leader());
+  for (const use of ['return t', 'cjson.encode(t)', "redis.call('echo', t)"]) {
+    const source = `local t = {} for i = 1, 50 do t = {t, t} end ${use}`;
+    expect(caller.askUntilAnswered(format(['EVAL', source, '0'], 'resp'))).toContain('max script memory');
+  }
 });

@@ -147,8 +147,8 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     name: 'aborted-script-publishes',
     what: 'a script that fails still publishes its messages',
     file: 'src/kv/evaluation.ts',
-    find: "if (end === 'failed') return this.#effects([], result);",
-    replace: "if (end === 'failed') return this.#effects([], withMessages(result, this.#messages));",
+    find: "if (end === 'failed') return this.#end(null, result);",
+    replace: "if (end === 'failed') return this.#end(null, withMessages(result, this.#messages));",
   },
   {
     name: 'aborted-transaction-publishes',

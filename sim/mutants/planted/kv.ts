@@ -343,8 +343,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'effects-of-failed-script',
     what: 'a failed script keeps its writes',
     file: 'src/kv/evaluation.ts',
-    find: "if (end === 'failed') return this.#effects([], result);",
-    replace: "if (end === 'failed') return this.#effects(this.#writes, result);",
+    find: "if (end === 'failed') return this.#end(null, result);",
+    replace: "if (end === 'failed') return this.#end(this.#effects.toEntry(), result);",
   },
   {
     name: 'flushall-drops-users',

@@ -187,6 +187,7 @@ class InstallTrial {
         tableRepair: { applyLimit: Number.POSITIVE_INFINITY, block: () => {} },
         isAlone: () => false,
         onConfiguration: () => {},
+        onSuspended: () => {},
         planTurn: () => this.#planTurn(live),
       });
       group.onDurable = () => this.#planTurn(live);

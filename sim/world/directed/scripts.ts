@@ -122,6 +122,7 @@ function checkScriptCache(caller: Caller): void {
   caller.expect(['SCRIPT', 'EXISTS', digest.toUpperCase(), '0'.repeat(40)], [1, 0]);
   caller.expect(['EVALSHA', digest, '1', 'a', 'b'], 'ab');
   caller.expect(['SCRIPT', 'FLUSH'], 'OK');
+  caller.expectError(['SCRIPT', 'KILL'], 'No scripts in execution');
   caller.expect(['EVALSHA', digest, '1', 'a', 'b'], refused('NOSCRIPT'));
   caller.expectError(['SCRIPT', 'LOAD', 'return ('], 'Error compiling script');
   caller.expectError(['EVAL', "#!lua flags=no-writes\nreturn redis.call('DEL', 'n')", '0'], 'read-only');

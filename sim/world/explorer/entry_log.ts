@@ -2,6 +2,8 @@
  * The committed log as explorers need it: the writes to their buckets, and the state machine's time after each entry. An
  * entry is recorded when it first appears in any log, and counts once it is committed.
  */
+
+import { type PackedWrites, unpackWrites } from '../../../src/kv/packed_writes.ts';
 import type { Request, Write } from '../../../src/kv/request.ts';
 import { decodeWrite, type TimedWrite } from '../../../src/kv/write_codec.ts';
 import { isExplorerBucket } from './buckets.ts';
@@ -81,6 +83,8 @@ export class EntryLog {
 function asInModel<R extends Request>(request: R): R {
   const known: Request = request;
   switch (known.type) {
+    case 'packed-writes':
+      return asInModel(asTransaction(known)) as R;
     case 'copy-any':
       return { ...request, type: 'copy' };
     case 'describe':
@@ -95,9 +99,15 @@ function asInModel<R extends Request>(request: R): R {
   }
 }
 
+function asTransaction(packed: PackedWrites): Write {
+  return { type: 'transaction', guards: packed.guards, success: [...unpackWrites(packed)], failure: [] };
+}
+
 /** The buckets that a write names. */
 export function bucketsOf(write: Write): string[] {
   switch (write.type) {
+    case 'packed-writes':
+      return bucketsOf(asTransaction(write));
     case 'transaction':
       return [...write.guards, ...write.success, ...write.failure].map(({ bucket }) => bucket);
     case 'session-write':

@@ -13,9 +13,14 @@ export const WRONG_SHARD = failure('wrong-shard');
 export const LOCKED = failure('locked');
 const NONE: Footprint = [];
 
-/** The requests that touch no client's key, or only keys that they have locked before. */
+/**
+ * The requests that touch no client's key, or only keys that they have locked before. The leader has checked the keys of
+ * packed writes, on the very state that they are applied to.
+ */
 const KEYLESS: ReadonlySet<Request['type']> = new Set([
   'tick',
+  'packed-writes',
+  'script-kill',
   'session-open',
   'session-close',
   'session-touch',

@@ -1,5 +1,6 @@
 /** The `redis` library. `redis.call` and `redis.pcall` are written in Lua (`globals.ts`), around `command`. */
 import { createHash } from 'node:crypto';
+import { formatDouble } from '../../protocol/double_text.ts';
 import { REDIS_VERSION } from '../../protocol/redis_version.ts';
 import { errorReply, type Reply } from '../../protocol/reply.ts';
 import { tagged, valueOfReply } from '../conversion.ts';
@@ -29,7 +30,7 @@ export function wordsOf({ budget }: RunningScript, args: readonly Value[]): Uint
   const words: Uint8Array[] = [];
   for (const arg of args) {
     if (typeof arg !== 'string' && typeof arg !== 'number') return NOT_WORDS;
-    const text = Number.isFinite(arg) ? String(arg) : stringIn(arg);
+    const text = typeof arg === 'number' ? formatDouble(arg) : arg;
     budget.spend(Math.min(text.length, WORD_BYTES_MAX) / WORD_BYTES_PER_STEP);
     words.push(bytesOf(text));
   }

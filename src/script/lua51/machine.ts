@@ -9,7 +9,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { assert } from '../../base/assert.ts';
 import { crc32 } from '../../codec/crc32.ts';
-import { type Budget, BYTES_PER_STEP, OverBudget } from '../budget.ts';
+import { type Budget, BYTES_PER_STEP } from '../budget.ts';
 import { adaptBinary, HASH_LONG_STRING, OUT_OF_TICKS, TICKS_ADDRESS } from './binary.ts';
 
 /** Lua's C API as its manual describes it. States and strings are addresses. */
@@ -51,7 +51,6 @@ const { WebAssembly: wasm } = globalThis as unknown as {
   };
 };
 
-export const MEMORY_BYTES_MAX = 192 * 1024 * 1024;
 const PAGE_BYTES = 64 * 1024;
 /** A tick takes 2 to 10 ns. The host is called once for each `STEPS_PER_REFILL`. */
 const TICKS_PER_STEP = 64;
@@ -65,9 +64,11 @@ const FUNCTION_WRAPPER = Buffer.from(
   '0061736d0100000001060160017f017f02070101610161000007050101610000',
   'hex',
 );
+/** The same for the type (i32, i32) -> nothing. */
+const HOOK_WRAPPER = Buffer.from('0061736d0100000001060160027f7f0002070101610161000007050101610000', 'hex');
 
 let adapted: Uint8Array | null = null;
-let compiled: { readonly lua: object; readonly wrapper: object } | null = null;
+let compiled: { readonly lua: object; readonly wrapper: object; readonly hookWrapper: object } | null = null;
 
 /** The first part of loading, for callers that spread it over turns. */
 export function readBinary(): Uint8Array {
@@ -79,8 +80,9 @@ export function readBinary(): Uint8Array {
 
 export class Machine {
   readonly api: Api;
-  /** The C function pointer that calls `onCall`. */
+  /** The C function pointers that call `onCall` and `onHook`. */
   readonly hostFunction: number;
+  readonly hostHook: number;
   /** Views of the memory. They are replaced when it grows. */
   bytes: Buffer;
   words: Uint32Array;
@@ -92,8 +94,12 @@ export class Machine {
   /** The position in `words` of C's program break, which is where the heap ends. */
   readonly #heapEndAt: number;
 
-  constructor(budget: Budget, onCall: (state: number) => number) {
-    compiled ??= { lua: new wasm.Module(readBinary()), wrapper: new wasm.Module(FUNCTION_WRAPPER) };
+  constructor(budget: Budget, onCall: (state: number) => number, onHook: (state: number) => void = () => {}) {
+    compiled ??= {
+      lua: new wasm.Module(readBinary()),
+      wrapper: new wasm.Module(FUNCTION_WRAPPER),
+      hookWrapper: new wasm.Module(HOOK_WRAPPER),
+    };
     this.#budget = budget;
     const refusals = wasm.Module.imports(compiled.lua).map(({ name }) => [name, () => refuse(name)]);
     const env = { ...Object.fromEntries(refusals), ...this.#imports() };
@@ -113,6 +119,8 @@ export class Machine {
     const table = exports.__indirect_function_table;
     this.hostFunction = table.grow(1);
     table.set(this.hostFunction, new wasm.Instance(compiled.wrapper, { a: { a: onCall } }).exports.a);
+    this.hostHook = table.grow(1);
+    table.set(this.hostHook, new wasm.Instance(compiled.hookWrapper, { a: { a: onHook } }).exports.a);
   }
 
   allocate(bytes: number): number {
@@ -194,14 +202,12 @@ export class Machine {
   }
 
   #grow(bytes: number): number {
-    if (bytes > MEMORY_BYTES_MAX)
-      this.#budget.abort(
-        new OverBudget(`the script needs more than ${MEMORY_BYTES_MAX} bytes (max script memory)`),
-      );
+    const { memoryBytesMax } = this.#budget;
+    if (bytes > memoryBytesMax) this.#budget.abort(this.#budget.outOfMemory());
     const { memory } = this.#exports;
     this.hasGrown = true;
     // Each growth costs a garbage collection, so the memory doubles. Pages that are never touched cost nothing.
-    const wanted = Math.min(MEMORY_BYTES_MAX, Math.max(bytes, 2 * this.bytes.length));
+    const wanted = Math.min(memoryBytesMax, Math.max(bytes, 2 * this.bytes.length));
     memory.grow(Math.ceil((wanted - this.bytes.length) / PAGE_BYTES));
     this.bytes = Buffer.from(memory.buffer);
     this.words = new Uint32Array(memory.buffer);

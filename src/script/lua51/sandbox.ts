@@ -4,7 +4,8 @@
  * not depend on earlier ones: its addresses, its garbage collections and its steps are the same each time.
  *
  * A script runs as a coroutine, which yields for each `redis.call`. Lua 5.1 cannot yield inside `pcall`, a metamethod or a
- * callback, so there the command is executed at once.
+ * callback, so there the command is executed at once. After a long reply, a hook also makes the script yield between commands.
+ * Such a script tends to loop over the reply and then run a command for each item, which would be much slower on a thread.
  */
 import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
@@ -40,6 +41,8 @@ const [GLOBALS, EXTEND_TABLES] = [1, 2];
 const C_CALLS_OFFSET = 52;
 /** A script pauses after this many items of a reply. */
 const ITEMS_PER_PAUSE = 1024;
+/** Lua's mask for a hook that is called after a number of instructions, and that number. */
+const [COUNT_HOOK, HOOK_INSTRUCTIONS] = [8, 2000];
 /** An image has about 90 KiB, plus the script. */
 const CACHE_BYTES = size('compiled-script-bytes', 8 * 1024 * 1024, 200 * 1024);
 
@@ -60,11 +63,14 @@ export class Lua51Sandbox {
   #script: RunningScript | null = null;
   /** The coroutine that may yield for commands, or 0. */
   #pausable = 0;
-  #hasYieldedCommand = false;
+  /** Why the coroutine has yielded. Null if the script did so itself. */
+  #yieldedFor: 'command' | 'pause' | null = null;
 
   constructor() {
-    const machine: Machine = new Machine(this.budget, (state) =>
-      this.#functions[api.lua_tonumber(state, FIRST_UPVALUE_INDEX)](state),
+    const machine: Machine = new Machine(
+      this.budget,
+      (state) => this.#functions[api.lua_tonumber(state, FIRST_UPVALUE_INDEX)](state),
+      (state) => this.#onHook(state),
     );
     const { api } = machine;
     const stack = new Stack(machine, this.budget);
@@ -126,32 +132,56 @@ export class Lua51Sandbox {
     this.#machine.restore(image);
     this.#script = script;
     this.#pausable = call === null ? 0 : coroutine;
-    this.#hasYieldedCommand = false;
+    this.#takeYield();
     try {
       this.#setList('KEYS', script.keys);
       this.#setList('ARGV', script.args);
       let status = api.lua_resume(coroutine, 0);
-      for (; status === YIELDED; status = api.lua_resume(coroutine, 2)) {
-        if (call === null || !this.#hasYieldedCommand)
+      while (status === YIELDED) {
+        const reason = this.#takeYield();
+        if (call === null || reason === null)
           throw new LuaError('attempt to yield across metamethod/C-call boundary');
-        this.#hasYieldedCommand = false;
+        if (reason === 'pause') {
+          yield this.budget.pause();
+          status = api.lua_resume(coroutine, 0);
+          continue;
+        }
+        this.budget.beginTransfer();
         const words = wordsOf(script, stack.readAll(coroutine));
+        this.budget.endTransfer();
         api.lua_settop(coroutine, 0);
         if (this.budget.isPauseDue) yield this.budget.pause();
         const reply = Array.isArray(words) ? yield* call(words, 'run') : words;
         if (reply.type === 'array') yield* this.#pushItems(coroutine, reply.items, script);
         else this.#pushReply(coroutine, reply, script);
         api.lua_pushboolean(coroutine, Number(reply.type === 'error'));
+        status = api.lua_resume(coroutine, 2);
       }
+      this.budget.beginTransfer();
       if (status !== 0) throw new LuaError(stack.read(coroutine, api.lua_gettop(coroutine)));
-      return api.lua_gettop(coroutine) === 0 ? null : stack.read(coroutine, 1);
+      if (api.lua_gettop(coroutine) === 0) return null;
+      return stack.isList(coroutine, 1) ? yield* stack.readList(coroutine, 1) : stack.read(coroutine, 1);
     } finally {
       this.#script = null;
     }
   }
 
+  #takeYield(): 'command' | 'pause' | null {
+    const reason = this.#yieldedFor;
+    this.#yieldedFor = null;
+    return reason;
+  }
+
+  #onHook(state: number): void {
+    if (!this.budget.isPauseDue || !this.#mayYield(state)) return;
+    this.#yieldedFor = 'pause';
+    this.#api.lua_yield(state, 0);
+  }
+
   *#pushItems(state: number, items: readonly Reply[], script: RunningScript): Work<void> {
     const api = this.#api;
+    if (items.length >= ITEMS_PER_PAUSE)
+      api.lua_sethook(state, this.#machine.hostHook, COUNT_HOOK, HOOK_INSTRUCTIONS);
     api.lua_createtable(state, items.length, 0);
     for (let at = 0; at < items.length; at++) {
       const item = items[at];
@@ -235,10 +265,11 @@ export class Lua51Sandbox {
     const [api, stack, script] = [this.#api, this.#stack, this.#script];
     assert(script !== null, 'libraries are called by a running script');
     if (native === command && this.#mayYield(state)) {
-      this.#hasYieldedCommand = true;
+      this.#yieldedFor = 'command';
       return api.lua_yield(state, api.lua_gettop(state));
     }
     try {
+      this.budget.beginTransfer();
       this.budget.spend(1);
       const result = native(script, stack.readAll(state, VIEWED_ARGUMENTS.get(native)));
       const values: Value[] = Array.isArray(result) ? result : [result];
@@ -254,6 +285,8 @@ export class Lua51Sandbox {
       stack.push(state, error.value);
       if (isText) api.lua_concat(state, 2);
       return api.lua_error(state);
+    } finally {
+      this.budget.endTransfer();
     }
   }
 

@@ -1,4 +1,5 @@
 /** Moves values between JavaScript and the stack of a Lua 5.1 state. Every value is charged to the budget. */
+import type { Work } from '../../kv/work.ts';
 import { type Budget, BYTES_PER_STEP } from '../budget.ts';
 import { StringView } from '../string_view.ts';
 import { DEPTH_MAX, JSON_NULL, LuaError, OPAQUE, type Table, type Value } from '../values.ts';
@@ -6,6 +7,9 @@ import type { Api, Machine } from './machine.ts';
 
 const [NIL, BOOLEAN, LIGHT_USERDATA, NUMBER, STRING, TABLE] = [0, 1, 2, 3, 4, 5];
 const TABLE_STEPS = 4;
+/** Lists that are nested deeper are read without a pause, since each pause passes through all levels. */
+const PAUSING_DEPTH_MAX = 4;
+const ITEMS_PER_PAUSE = 256;
 /** Strings up to this length pass through the scratch area, and are copied by a loop. */
 const SCRATCH_BYTES = 64;
 /** Strings up to this length are read by a loop. V8 makes no ropes of them. */
@@ -110,12 +114,37 @@ export class Stack {
     }
   }
 
-  #readTable(state: number, at: number, depth: number): Table {
+  isList(state: number, at: number): boolean {
+    return this.#api.lua_type(state, at) === TABLE && this.#api.lua_objlen(state, at) > 0;
+  }
+
+  /** Like `read`, with pauses. */
+  *readList(state: number, at: number, depth = 0): Work<Table> {
     const api = this.#api;
+    const table = this.#beginTable(state, depth);
+    const key = api.lua_gettop(state) + 1;
+    for (api.lua_pushnil(state); api.lua_next(state, at) !== 0; api.lua_settop(state, key)) {
+      this.#budget.spend(3);
+      const mayPause = depth < PAUSING_DEPTH_MAX && this.isList(state, key + 1);
+      const item = mayPause
+        ? yield* this.readList(state, key + 1, depth + 1)
+        : this.read(state, key + 1, depth + 1);
+      table.set(this.read(state, key, depth + 1), item);
+      if (table.size % ITEMS_PER_PAUSE === 0) yield this.#budget.pause();
+    }
+    return table;
+  }
+
+  #beginTable(state: number, depth: number): Table {
     this.#budget.spend(2 * TABLE_STEPS);
     if (depth > DEPTH_MAX) throw new LuaError('tables are nested too deeply');
     this.reserve(state, 3);
-    const table: Table = new Map();
+    return new Map();
+  }
+
+  #readTable(state: number, at: number, depth: number): Table {
+    const api = this.#api;
+    const table = this.#beginTable(state, depth);
     const key = api.lua_gettop(state) + 1;
     for (api.lua_pushnil(state); api.lua_next(state, at) !== 0; api.lua_settop(state, key)) {
       this.#budget.spend(3);

@@ -5,7 +5,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { Budget } from '../budget.ts';
+import { Budget, type FixedSteps, WHOLE } from '../budget.ts';
 import { LIBRARIES } from '../libraries/all.ts';
 import { SEAL_GLOBALS } from '../libraries/globals.ts';
 import type { Native, RunningScript } from '../running_script.ts';
@@ -37,11 +37,11 @@ const [ENVIRONMENT, GLOBALS, COMPILED] = [1, 2, 3];
 /** The cache of compiled scripts is cleared when their sources exceed this size. */
 const COMPILED_BYTES_MAX = 1024 * 1024;
 const SCRIPT_OVERHEAD_BYTES = 100;
-/** Lower than in Lua 5.1, because a step here takes more time and may keep more memory. */
-const STEPS_MAX = 1_000_000;
+/** Only its steps bound the memory of its tables. */
+export const LUA53_STEPS: FixedSteps = { stepsMax: 1_000_000, where: 'in the deprecated interpreter' };
 
 /** fengari's modules are loaded once per thread, and keep the budget that they were loaded with. */
-const budget = new Budget(STEPS_MAX);
+const budget = new Budget();
 let fengari: Fengari | null = null;
 
 export class Lua53Sandbox {
@@ -55,7 +55,7 @@ export class Lua53Sandbox {
   #script: RunningScript | null = null;
 
   constructor() {
-    budget.renew();
+    budget.renew(WHOLE, undefined, LUA53_STEPS);
     fengari ??= loadFengari(budget);
     const { lua } = fengari;
     const state = fengari.newState();

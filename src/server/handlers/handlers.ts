@@ -13,6 +13,7 @@ import { configGet, configSet } from './config_commands.ts';
 import { info } from './info.ts';
 import { auth, hello } from './login_commands.ts';
 import { role, wait, waitAof } from './replication.ts';
+import { killScript } from './script_kill.ts';
 import { SHARD_HANDLERS, SHARD_TASKS } from './shard_commands.ts';
 import { USER_HANDLERS, USER_TASKS } from './user_commands.ts';
 
@@ -75,6 +76,7 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
       done(error === null ? replyOf(scripts.add(source)) : plainAnswer(error)),
     );
   },
+  'script|kill': killScript,
   merge: maintenance('merge'),
   flush: maintenance('flush'),
 };

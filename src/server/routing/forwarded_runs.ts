@@ -82,6 +82,9 @@ export class ForwardedRuns {
     const outcome = outcomeOf(frame, job.run.slice(job.results.length));
     if (frame.kind === 'outcome' && !frame.isLast) {
       job.results.push(...outcome.results);
+      // The peer still works on the run: see `held_runs.ts`. One that was deposed or cut off gets no more time.
+      const untilMs = this.#options.clock.monotonicMs() + this.#options.timeouts.answerMs;
+      if (job.peerDeadlineMs === job.answerDeadlineMs) job.peerDeadlineMs = job.answerDeadlineMs = untilMs;
       return;
     }
     this.#jobs.delete(frame.id);

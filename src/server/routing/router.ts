@@ -23,6 +23,7 @@ import { hasReason } from '../../kv/shard/footprint.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { PeerFrame } from '../peers/peer_protocol.ts';
 import { ForwardedRuns } from './forwarded_runs.ts';
+import { HeldRuns } from './held_runs.ts';
 import { LargeWrites } from './large_writes.ts';
 import { LocalRuns } from './local_runs.ts';
 import {
@@ -61,6 +62,7 @@ export class Router {
   /** When this node lost its leader. Null while it knows one, and at startup until it first loses one. */
   #leaderLostAtMs: number | null = null;
   readonly #largeWrites: LargeWrites;
+  readonly #held: HeldRuns;
   #sweep: Timer | null = null;
   #unanswered = 0;
   #draining = false;
@@ -69,6 +71,7 @@ export class Router {
   constructor(options: RouterOptions) {
     this.#options = options;
     this.#largeWrites = new LargeWrites(options.clock, options.timeouts.answerMs);
+    this.#held = new HeldRuns(options);
     this.#local = new LocalRuns(options);
     this.#forwarded = new ForwardedRuns(options, {
       onOutcome: (job, outcome) => this.#onOutcome(job, outcome),
@@ -158,7 +161,9 @@ export class Router {
    */
   onQuestion(frame: Question, answer: (response: PeerFrame) => void): void {
     const run = runOf(frame);
+    const held = this.#held.add(frame, answer);
     const done = (outcome: RunOutcome): void => {
+      this.#held.delete(held);
       for (const response of responsesTo(frame, outcome)) answer(response);
     };
     if (this.#stopped || this.#draining) done({ results: [], refusal: STOPPING });
@@ -192,6 +197,7 @@ export class Router {
     this.#stopped = true;
     this.#sweep?.cancel();
     this.#largeWrites.stop(STOPPING);
+    this.#held.stop();
     this.#local.stop();
     const waiting = this.#waiting;
     this.#waiting = [];

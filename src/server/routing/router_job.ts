@@ -33,8 +33,8 @@ export class Job implements Caller {
   readonly #requester: Requester | null;
   /** A leader must accept the run by this time. */
   readonly leaderDeadlineMs: number;
-  /** The results must arrive by this time. */
-  readonly answerDeadlineMs: number;
+  /** The results must arrive by this time. It moves later while the leader reports that it holds the run. */
+  answerDeadlineMs: number;
   /** The deadline for `peer`'s response. It moves earlier when that peer is deposed or disconnected. */
   peerDeadlineMs = 0;
   /** The peer that the job's requests were forwarded to. Null while they wait or execute on this node. */

@@ -1,5 +1,5 @@
 // Command jobs uses asynq: `features URL URL` checks its features, and `produce URL` and `work URL` are its side of
-// failover_run.ts.
+// failover_run.ts. `housekeeping URL COMMAND` is for grown_queues.test.ts.
 package main
 
 import (
@@ -84,6 +84,8 @@ func main() {
 		checkFeatures(redis, must(asynq.ParseRedisURI(os.Args[3])))
 	case "produce":
 		produce(redis)
+	case "housekeeping":
+		keepHouse(redis.(asynq.RedisClientOpt), os.Args[3])
 	case "work":
 		work(redis)
 	}
