@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"iter"
+	"math"
 
 	"envelopedb.example/envelopedb/internal/pb"
 )
@@ -14,14 +15,16 @@ import (
 // such as the leader's address. To resign, call [Lock.Unlock].
 func (c *Client) Campaign(ctx context.Context, name string, value []byte, options ...WriteOption) (*Lock, error) {
 	c = c.Reading()
+	var ticket []byte
 	for {
-		lock, err := c.acquire(ctx, name, value, options)
+		lock, err := c.acquire(ctx, name, value, &ticket, options)
 		if err != ErrLocked {
 			return lock, err
 		}
-		entry, err := c.Entry(ctx, name)
-		for err == nil {
-			entry, err = c.awaitChange(ctx, name, entry.Revision)
+		// No key has this revision, so a node that keeps no queue answers at once.
+		entry := Entry{Revision: math.MaxUint64}
+		for err = nil; err == nil; {
+			entry, err = c.awaitChange(ctx, name, entry.Revision, ticket)
 		}
 		if err != ErrNotFound {
 			return nil, err
@@ -47,7 +50,7 @@ func (c *Client) Observe(ctx context.Context, name string) iter.Seq2[[]byte, err
 				return
 			}
 			reported = entry.Value
-			entry, err = c.awaitChange(ctx, name, entry.Revision)
+			entry, err = c.awaitChange(ctx, name, entry.Revision, nil)
 		}
 		yield(nil, err)
 	}
@@ -58,8 +61,9 @@ func labelOf(value []byte) []byte {
 }
 
 // awaitChange returns the key's entry when its revision differs, or after at most 10 s.
-func (c *Client) awaitChange(ctx context.Context, key string, revision uint64) (Entry, error) {
-	await := &pb.AwaitChange{Bucket: c.bucket, Key: []byte(key), Revision: revision}
+// With a ticket, the key counts as missing only at that ticket's turn.
+func (c *Client) awaitChange(ctx context.Context, key string, revision uint64, ticket []byte) (Entry, error) {
+	await := &pb.AwaitChange{Bucket: c.bucket, Key: []byte(key), Revision: revision, Ticket: ticket}
 	request := &pb.Request{Body: &pb.Request_AwaitChange{AwaitChange: await}}
 	response, err := c.read(c.unlimited(ctx), request, await.Key)
 	return entryOf(response.GetResult(), err)

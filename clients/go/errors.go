@@ -30,7 +30,7 @@ const (
 	ErrDenied          Code = "DENIED"          // the user lacks the right
 	ErrNoSession       Code = "NO_SESSION"      // the session expired while a write's outcome was unknown
 	ErrFeedExpired     Code = "FEED_EXPIRED"    // no node still has the changes after the position
-	ErrScript          Code = "SCRIPT"          // a script failed, and its earlier writes have taken effect
+	ErrScript          Code = "SCRIPT"          // a script raised an error and wrote nothing, or returned one and keeps its writes
 	ErrCorruption      Code = "CORRUPTION"      // stored bytes are damaged
 	ErrInternal        Code = "INTERNAL"        // a failed disk or a defect
 	ErrProtocol        Code = "PROTOCOL"        // the server is not EnvelopeDB, or does not know the request

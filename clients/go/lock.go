@@ -10,6 +10,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"envelopedb.example/envelopedb/internal/pb"
 )
 
 const (
@@ -18,7 +20,7 @@ const (
 	holderDigits = 32
 )
 
-// ErrLocked is what [Client.TryLock] returns if another holds the lock.
+// ErrLocked is what [Client.TryLock] returns if another holds the lock or waits for it.
 var ErrLocked = errors.New("envelopedb: another holds the lock")
 
 // Lock is a lock that was acquired, or a won election. Any number of goroutines may share it.
@@ -35,18 +37,21 @@ type Lock struct {
 	renewed time.Time // when the last successful put began
 }
 
-// Lock waits for the lock, for as long as the context lasts. The context applies to acquiring only.
+// Lock waits for its turn at the lock, for as long as the context lasts. The context applies to acquiring only.
 func (c *Client) Lock(ctx context.Context, name string, options ...WriteOption) (*Lock, error) {
 	return c.Campaign(ctx, name, nil, options...)
 }
 
 // TryLock acquires the lock, or returns [ErrLocked].
 func (c *Client) TryLock(ctx context.Context, name string, options ...WriteOption) (*Lock, error) {
-	return c.acquire(ctx, name, nil, options)
+	return c.acquire(ctx, name, nil, new([]byte), options)
 }
 
-func (c *Client) acquire(ctx context.Context, name string, label []byte, options []WriteOption) (*Lock, error) {
-	settings, err := newPut(nil, append([]WriteOption{TTL(defaultLockTTL)}, options...))
+// acquire tries once. With [ErrLocked] it stores the ticket to wait with, which is empty at first.
+func (c *Client) acquire(
+	ctx context.Context, name string, label []byte, ticket *[]byte, options []WriteOption,
+) (*Lock, error) {
+	put, err := newPut(nil, append([]WriteOption{TTL(defaultLockTTL)}, options...))
 	if err != nil {
 		return nil, err
 	}
@@ -55,8 +60,11 @@ func (c *Client) acquire(ctx context.Context, name string, label []byte, options
 		return nil, newError(ErrInternal, "no random bytes: %w", err)
 	}
 	value := append(append(hex.AppendEncode(nil, holder[:]), ' '), label...)
-	l := &Lock{client: c, name: name, value: value, ttl: durationOf(settings.TtlMs), renewed: time.Now()}
-	token, stored, err := c.PutIf(ctx, name, value, IfMissing(), TTL(l.ttl))
+	l := &Lock{client: c, name: name, value: value, ttl: durationOf(put.TtlMs), renewed: time.Now()}
+	put.Value, put.Ticket = value, present(*ticket)
+	IfMissing()(put)
+	result, err := c.writeKey(ctx, name, &pb.Operation{Kind: &pb.Operation_Put{Put: put}})
+	stored := result.GetOk()
 	if failure := (*Error)(nil); errors.As(err, &failure) && !failure.MayHaveApplied {
 		return nil, err
 	}
@@ -70,9 +78,10 @@ func (c *Client) acquire(ctx context.Context, name string, label []byte, options
 		return nil, err
 	}
 	if !stored {
+		*ticket = result.Value
 		return nil, ErrLocked
 	}
-	l.token = token
+	l.token = result.Revision
 	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	if !c.pool.spawn(l.keep) {
 		return nil, closedError().applied(true)

@@ -25,7 +25,7 @@ export function writeRequest(writer: BackwardWriter, request: RequestInit): bool
   const { id, timeoutMs, once, consistency, body } = request;
   if (body?.case !== 'operation' || consistency !== undefined) return false;
   const { bucket, key, kind } = body.value;
-  if (kind?.case === 'put' && kind.value.condition?.case === undefined) {
+  if (kind?.case === 'put' && kind.value.condition?.case === undefined && kind.value.ticket === undefined) {
     const { value, ttlMs } = kind.value;
     if (ttlMs) writer.integer(2, ttlMs);
     if (value?.length) writer.bytes(1, value);
@@ -111,8 +111,9 @@ function writePage(writer: BackwardWriter, { entries, next }: MessageInitShape<t
 
 function writeChanges(writer: BackwardWriter, page: MessageInitShape<typeof ChangesSchema>): void {
   if (page.position) writer.text(2, page.position);
-  for (const { type, key, value, revision } of reversed(page.changes)) {
+  for (const { type, key, value, revision, collection } of reversed(page.changes)) {
     const before = writer.length;
+    if (collection) writer.text(5, collection);
     if (revision) writer.integer(4, revision);
     if (value?.length) writer.bytes(3, value);
     if (key?.length) writer.bytes(2, key);

@@ -10,6 +10,10 @@ fn label(record: &Bytes) -> Bytes {
     record.slice(LABEL_OFFSET.min(record.len())..)
 }
 
+fn revision(read: &Option<Entry>) -> u64 {
+    read.as_ref().map_or(0, |entry| entry.revision)
+}
+
 struct Observer {
     client: Client,
     name: Bytes,
@@ -23,7 +27,7 @@ impl Source for Observer {
     async fn fetch(&mut self) -> Result<Option<Vec<Option<Bytes>>>> {
         let read = match &self.seen {
             None => self.client.entry(&self.name).await?,
-            Some(seen) => match self.client.await_change(&self.name, seen.as_ref().map_or(0, |e| e.revision)).await {
+            Some(seen) => match self.client.await_change(&self.name, revision(seen), Bytes::new()).await {
                 Err(error) if error.code() == Code::Timeout => return Ok(Some(Vec::new())),
                 read => read?,
             },

@@ -41,7 +41,7 @@ pub enum Code {
     NoSession,
     /// No node has the changes after the feed's position any more.
     FeedExpired,
-    /// A script failed. Its writes up to then have taken effect.
+    /// A script failed. If it raised the error it wrote nothing; if it returned the error its writes stay.
     Script,
     /// Stored bytes are damaged.
     Corruption,

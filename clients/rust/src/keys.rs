@@ -40,7 +40,7 @@ pub enum Ttl {
 }
 
 pub(crate) fn put(value: Bytes, ttl: Option<Duration>, condition: Option<put::Condition>) -> Result<Kind> {
-    Ok(Kind::Put(proto::Put { value, ttl_ms: ttl.map_or(Ok(0), ttl_millis)?, condition }))
+    Ok(Kind::Put(proto::Put { value, ttl_ms: ttl.map_or(Ok(0), ttl_millis)?, condition, ticket: None }))
 }
 
 pub(crate) fn as_entry(result: proto::Result) -> Option<Entry> {

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use crate::batch::equals;
 use crate::client::as_result;
 use crate::keys::as_entry;
-use crate::proto::{self, guard::Operand, operation::Kind, request};
+use crate::proto::{self, guard::Operand, operation::Kind, put, request};
 use crate::time::{Backoff, after, ttl_millis};
 use crate::{Client, Code, Condition, Entry, Error, ReadLevel, Result, owned, random};
 
@@ -89,6 +89,12 @@ impl State {
 impl Record {
     async fn put(&self, condition: Condition<'_>, deadline: Instant) -> Result<Option<u64>> {
         self.client.until(deadline).put_if(&self.name, &self.value, condition, Some(self.ttl)).await
+    }
+
+    async fn put_in_turn(&self, ticket: Bytes, deadline: Instant) -> Result<proto::Result> {
+        let (value, condition) = (self.value.clone(), Some(put::Condition::IfExists(false)));
+        let put = proto::Put { value, ttl_ms: ttl_millis(self.ttl)?, condition, ticket: Some(ticket) };
+        self.client.until(deadline).operate(self.name.clone(), Kind::Put(put)).await
     }
 
     /// The last tenth of the time to live allows for clocks that run at different rates.
@@ -229,19 +235,21 @@ impl fmt::Debug for Lock {
 }
 
 impl Client {
-    /// Waits until it holds the lock at this key. Waiters are not served in order. The client's timeout applies to
-    /// each request, and [`LockOptions::wait`] to the whole call.
+    /// Waits for its turn at the lock at this key. The client's timeout applies to each request, and
+    /// [`LockOptions::wait`] to the whole call.
     pub async fn lock(&self, name: impl AsRef<[u8]>, options: LockOptions) -> Result<Lock> {
         let (name, end) = (owned(name), after(Instant::now(), options.wait));
         let client = self.with_read_level(ReadLevel::Linearizable);
+        let mut ticket = Bytes::new();
         loop {
-            if let Some(lock) = client.acquire(&name, &options, end.min(client.deadline())).await? {
+            if let Some(lock) = client.acquire(&name, &options, &mut ticket, end.min(client.deadline())).await? {
                 return Ok(lock);
             }
             let vacancy = async {
-                let mut holder = client.entry(&name).await?;
-                while let Some(entry) = holder {
-                    holder = client.await_change(&name, entry.revision).await?;
+                // No key has this revision, so a node that keeps no queue answers at once.
+                let mut revision = u64::MAX;
+                while let Some(entry) = client.await_change(&name, revision, ticket.clone()).await? {
+                    revision = entry.revision;
                 }
                 Ok::<_, Error>(())
             };
@@ -250,12 +258,19 @@ impl Client {
         }
     }
 
-    /// Acquires the lock at this key, or returns `None` if another holds it.
+    /// Acquires the lock at this key, or returns `None` if another holds it or waits for it.
     pub async fn try_lock(&self, name: impl AsRef<[u8]>, options: LockOptions) -> Result<Option<Lock>> {
-        self.acquire(&owned(name), &options, self.deadline()).await
+        self.acquire(&owned(name), &options, &mut Bytes::new(), self.deadline()).await
     }
 
-    async fn acquire(&self, name: &Bytes, options: &LockOptions, deadline: Instant) -> Result<Option<Lock>> {
+    /// Tries once. If it is refused, it stores the ticket to wait with, which is empty at first.
+    async fn acquire(
+        &self,
+        name: &Bytes,
+        options: &LockOptions,
+        ticket: &mut Bytes,
+        deadline: Instant,
+    ) -> Result<Option<Lock>> {
         let ttl = Duration::from_millis(ttl_millis(options.ttl)?);
         let value = [format!("{:032x} ", random()).as_bytes(), &options.label].concat().into();
         let state = watch::Sender::new(State::Unsure);
@@ -263,7 +278,10 @@ impl Client {
         // It exists before the first request, so that a call that fails or is cancelled releases what it may hold.
         let mut lock = Lock { record: record.clone(), token: 0 };
         let mut began = Instant::now();
-        let mut token = record.put(Condition::Missing, deadline).await;
+        let mut token = record.put_in_turn(ticket.clone(), deadline).await.map(|result| {
+            *ticket = result.value;
+            result.ok.then_some(result.revision)
+        });
         while matches!(token, Ok(Some(_))) && began.elapsed() > ttl / 3 {
             began = Instant::now();
             if record.put(Condition::Value(&record.value), deadline).await?.is_none() {
@@ -291,9 +309,10 @@ impl Client {
         Ok(Some(lock))
     }
 
-    /// Reads the key once it no longer has this revision, or after some time all the same.
-    pub(crate) async fn await_change(&self, key: &Bytes, revision: u64) -> Result<Option<Entry>> {
-        let wait = proto::AwaitChange { bucket: self.bucket_name(), key: key.clone(), revision };
+    /// Reads the key once it no longer has this revision, or after some time all the same. With a ticket, the key
+    /// counts as missing only at that ticket's turn.
+    pub(crate) async fn await_change(&self, key: &Bytes, revision: u64, ticket: Bytes) -> Result<Option<Entry>> {
+        let wait = proto::AwaitChange { bucket: self.bucket_name(), key: key.clone(), revision, ticket };
         let deadline = self.deadline() + AWAIT_MAX;
         self.caller.call(request::Body::AwaitChange(wait), None, deadline, as_result).await.map(as_entry)
     }

@@ -250,6 +250,8 @@ pub struct Put {
     pub value: ::prost::bytes::Bytes,
     #[prost(uint64, tag = "2")]
     pub ttl_ms: u64,
+    #[prost(bytes = "bytes", optional, tag = "6")]
+    pub ticket: ::core::option::Option<::prost::bytes::Bytes>,
     #[prost(oneof = "put::Condition", tags = "3, 4, 5")]
     pub condition: ::core::option::Option<put::Condition>,
 }
@@ -325,6 +327,8 @@ pub struct AwaitChange {
     pub key: ::prost::bytes::Bytes,
     #[prost(uint64, tag = "3")]
     pub revision: u64,
+    #[prost(bytes = "bytes", tag = "4")]
+    pub ticket: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Transaction {
@@ -420,6 +424,8 @@ pub struct Change {
     pub value: ::prost::bytes::Bytes,
     #[prost(uint64, tag = "4")]
     pub revision: u64,
+    #[prost(string, tag = "5")]
+    pub collection: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct VectorSearch {

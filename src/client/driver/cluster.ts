@@ -109,13 +109,13 @@ export class Cluster {
     return replyOf(await this.#caller.call({ case: 'command', value: command }, options), values);
   }
 
-  /** Waits until it holds the lock, for at most `timeoutMs` if that is given. The lock renews itself until it is released. */
+  /** Waits for its turn at the lock, for at most `timeoutMs` if that is given. The lock renews itself until it is released. */
   async lock(name: Bytes, options: LockOptions = NO_OPTIONS): Promise<Lock> {
     checkOptions('lock', options, LOCK_FIELDS);
     return lock(this.#caller, this.#lockRequest(name, options), options);
   }
 
-  /** Like `lock`, but returns undefined if another holds the lock. */
+  /** Like `lock`, but returns undefined if another holds the lock or waits for it. */
   async tryLock(name: Bytes, options: LockOptions = NO_OPTIONS): Promise<Lock | undefined> {
     checkOptions('tryLock', options, LOCK_FIELDS);
     return tryLock(this.#caller, this.#lockRequest(name, options), options);

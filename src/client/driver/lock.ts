@@ -17,6 +17,9 @@ const TRUSTED_SHARE = 0.9;
 const RENEWALS_PER_TTL = 3;
 /** A node answers `AwaitChange` after at most this long. */
 const AWAIT_MS = 10_000;
+const NO_TICKET = new Uint8Array(0);
+/** No key has this revision, so a node that keeps no queue answers a wait for it at once. */
+const NO_REVISION = 2n ** 64n - 1n;
 
 export interface LockPlace {
   readonly bucket: string;
@@ -121,12 +124,23 @@ export function lostError(): DriverError {
   return new DriverError('LOCK_LOST', 'the lock is no longer held');
 }
 
-/** Returns undefined if another holds the lock. */
+/** Returns undefined if another holds the lock or waits for it. */
 export async function tryLock(
   caller: Caller,
   request: LockRequest,
   options: CallOptions,
 ): Promise<Lock | undefined> {
+  const outcome = await acquire(caller, request, NO_TICKET, options);
+  return outcome instanceof Lock ? outcome : undefined;
+}
+
+/** Returns the lock, or else the ticket to wait with. */
+async function acquire(
+  caller: Caller,
+  request: LockRequest,
+  ticket: Uint8Array,
+  options: CallOptions,
+): Promise<Lock | Uint8Array> {
   caller.checkUsable(options);
   const { bucket, key, label, ttlMs } = request;
   const record = { bucket, key, ttlMs, value: concatBytes([holderOf(caller.seams.random), label]) };
@@ -135,12 +149,12 @@ export async function tryLock(
   const deadlineMs = putAtMs + timeoutMs;
   let acquired: Result | null = null;
   try {
-    acquired = await put(caller, record, 'acquire', options);
-    if (!acquired.ok) return undefined;
+    acquired = await put(caller, record, { ticket }, options);
+    if (!acquired.ok) return acquired.value;
     if (caller.nowMs - putAtMs > ttlMs / RENEWALS_PER_TTL) {
       putAtMs = caller.nowMs;
       if (!(await put(caller, record, 'renew', { signal, timeoutMs: deadlineMs - putAtMs })).ok)
-        return undefined;
+        return ticket;
     }
     return new Lock(caller, record, Number(acquired.revision), putAtMs);
   } catch (error) {
@@ -157,11 +171,12 @@ export async function lock(caller: Caller, request: LockRequest, options: CallOp
   const { signal, timeoutMs } = options;
   const deadlineMs = caller.nowMs + (timeoutMs ?? 0);
   const remaining = (): CallOptions => ({ signal, timeoutMs: timeoutMs && deadlineMs - caller.nowMs });
-  for (;;) {
-    const held = await tryLock(caller, request, remaining());
-    if (held !== undefined) return held;
-    let seen = await read(caller, request, remaining());
-    while (seen.ok) seen = await awaitChange(caller, request, seen, remaining());
+  for (let ticket: Uint8Array = NO_TICKET; ; ) {
+    const outcome = await acquire(caller, request, ticket, remaining());
+    if (outcome instanceof Lock) return outcome;
+    ticket = outcome;
+    let seen = { ok: true, revision: NO_REVISION };
+    while (seen.ok) seen = await awaitChange(caller, request, seen, remaining(), ticket);
   }
 }
 
@@ -169,29 +184,33 @@ export function read(caller: Caller, { bucket, key }: LockPlace, options: CallOp
   return caller.call({ case: 'operation', value: { bucket, key, kind: GET } }, options);
 }
 
-/** Reads the key once it has changed, or after ten seconds. */
+/** Reads the key once it has changed, or after ten seconds. With a ticket it reads as missing only at that ticket's turn. */
 export function awaitChange(
   caller: Caller,
   { bucket, key }: LockPlace,
-  { revision }: Result,
+  { revision }: Pick<Result, 'revision'>,
   options: CallOptions,
+  ticket: Uint8Array = NO_TICKET,
 ): Promise<Result> {
   const { signal, timeoutMs = AWAIT_MS + caller.timeoutMs } = options;
-  return caller.call({ case: 'awaitChange', value: { bucket, key, revision } }, { signal, timeoutMs });
+  return caller.call(
+    { case: 'awaitChange', value: { bucket, key, revision, ticket } },
+    { signal, timeoutMs },
+  );
 }
 
 function put(
   caller: Caller,
   record: LockRecord,
-  step: 'acquire' | 'renew',
+  step: { readonly ticket: Uint8Array } | 'renew',
   options: CallOptions,
 ): Promise<Result> {
   const { bucket, key, value, ttlMs } = record;
-  const condition =
-    step === 'acquire'
-      ? ({ case: 'ifExists', value: false } as const)
-      : ({ case: 'ifValue', value } as const);
-  const kind: OperationKind = { case: 'put', value: { value, ttlMs: BigInt(ttlMs), condition } };
+  const terms =
+    step === 'renew'
+      ? ({ condition: { case: 'ifValue', value } } as const)
+      : ({ condition: { case: 'ifExists', value: false }, ticket: step.ticket } as const);
+  const kind: OperationKind = { case: 'put', value: { value, ttlMs: BigInt(ttlMs), ...terms } };
   return caller.call({ case: 'operation', value: { bucket, key, kind } }, options);
 }
 

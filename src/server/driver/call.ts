@@ -16,6 +16,8 @@ export interface Meaning {
   readonly used: readonly FoundCommand[];
   /** Makes the response from a result that is no error. Null for a generic command, which is answered as in RESP3. */
   readonly respond: ((result: Result) => Body) | null;
+  /** Runs in place of the command's request, once the user's rights allow the command. */
+  readonly substitute?: Request | undefined;
 }
 
 export interface CallTerms {

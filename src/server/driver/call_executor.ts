@@ -178,10 +178,11 @@ export class CallExecutor implements RunListener {
 
   #admit(call: Call): void {
     const client = this.#client;
-    const { command, used } = call.meaning;
+    const { command, used, substitute } = call.meaning;
     client.parser.used = used;
     call.rights = client.rights;
-    const taken = this.#conversation.take(command);
+    const allowed = this.#conversation.take(command);
+    const taken = substitute !== undefined && isRequest(allowed) ? substitute : allowed;
     // A driver follows its own map, even after CLUSTER SLOTS.
     client.followsMoved = false;
     const { once } = call;

@@ -24,6 +24,7 @@ import { CallExecutor, type DriverInput } from './call_executor.ts';
 import type { DriverHub, HubMember } from './driver_hub.ts';
 import { type Problem, refusal } from './errors.ts';
 import { greet } from './greeting.ts';
+import { LockWaiters } from './lock_waiters.ts';
 import { sessionMeaning } from './session_handles.ts';
 import { readerOf, Stream, type StreamHost } from './streams.ts';
 
@@ -56,6 +57,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   countedBytes = 0;
   readonly translator: StreamHost['translator'];
   readonly progress: StreamHost['progress'];
+  readonly locks: LockWaiters;
   readonly #connection: Connection;
   readonly #door: FrontDoor;
   readonly #hub: DriverHub;
@@ -91,6 +93,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     this.#hub = hub;
     this.translator = hub.translator;
     this.progress = hub.progress;
+    this.locks = new LockWaiters(node.shards, hub.translator);
     this.#requestBytesMax = limits.valueBytes + limits.keyBytes + MIB;
     const input = {
       bucket: DEFAULT_BUCKET,
@@ -302,11 +305,12 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
 
   #start(request: Request, bytes: number): void {
     const { id, once, timeoutMs } = request;
-    const meaning = this.translator.translate(request) ?? sessionMeaning(request, this.#client, this.#door);
-    if (meaning === null) {
+    const plain = this.translator.translate(request) ?? sessionMeaning(request, this.#client, this.#door);
+    if (plain === null) {
       this.#startStream(request, bytes);
       return;
     }
+    const meaning = this.locks.inTurn(request, plain);
     const arrivedAtMs = this.#client.heardAtMs;
     const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : arrivedAtMs + timeoutMs;
     const call = new Call({ id, once, arrivedAtMs, deadlineMs, bytes }, meaning, this.#onCallDone);

@@ -16,6 +16,8 @@ export interface Sleeper {
   /** `ProgressWatch.of` its key, and the time, when its last read began. */
   readonly progress: number;
   readonly readAtMs: number;
+  /** It is not woken before this time. */
+  readonly restsUntilMs: number;
   wake(): void;
 }
 
@@ -52,11 +54,13 @@ export class ProgressWatch {
   readonly #poll = (): void => {
     const { map, options } = this.#shards;
     const rereadMs = map.all.every(({ hosted }) => hosted !== null) ? REREAD_MS : REMOTE_REREAD_MS;
-    const dueAtMs = options.clock.monotonicMs() - rereadMs;
+    const nowMs = options.clock.monotonicMs();
+    const dueAtMs = nowMs - rereadMs;
     const ofAll = this.of(null);
     const due: Sleeper[] = [];
     for (const sleeper of this.#sleepers) {
-      const { key, progress, readAtMs } = sleeper;
+      const { key, progress, readAtMs, restsUntilMs } = sleeper;
+      if (nowMs < restsUntilMs) continue;
       if (readAtMs > dueAtMs && progress === (key === null ? ofAll : this.of(key))) continue;
       this.#sleepers.delete(sleeper);
       if (due.push(sleeper) >= WAKES_MAX) break;

@@ -4,8 +4,10 @@
  */
 import { size } from '../../base/sizes.ts';
 import { ask } from '../../protocol/command.ts';
+import type { ErrorInit } from '../../wire/encoders.ts';
 import type * as wire from '../../wire/envelopedb_pb.ts';
-import { type Body, Call, type Meaning } from './call.ts';
+import { ErrorCode } from '../../wire/envelopedb_pb.ts';
+import { type Body, Call, errorBody, type Meaning } from './call.ts';
 import type { ProgressWatch, Sleeper } from './progress_watch.ts';
 import { changesBody, getBody, pageBody } from './responses.ts';
 import type { Translator } from './translator.ts';
@@ -22,6 +24,7 @@ const POSITION_MS = 1000;
 export interface StreamHost {
   readonly translator: Translator;
   readonly progress: ProgressWatch;
+  readonly locks: { wait(request: wire.AwaitChange): Reader | null };
   nowMs(): number;
   submit(call: Call): void;
   send(id: number, body: Body): void;
@@ -29,16 +32,23 @@ export interface StreamHost {
 }
 
 /** What a kind of stream does with the response to its last read. */
-interface Step {
+export interface Step {
   readonly send: Body | null;
   readonly next: 'read' | 'sleep' | 'end';
+  /** The shortest time to sleep. */
+  readonly restMs?: number;
 }
 
-interface Reader {
+/** `cancelled`: by the client, or by the end of its connection. */
+export type Ending = 'answered' | 'failed' | 'cancelled';
+
+export interface Reader {
   /** The key whose shard it watches while it sleeps; null for all shards. */
   readonly key: Uint8Array | null;
   read(): Meaning;
   take(body: Body, nowMs: number): Step;
+  /** Called when the stream has ended and has no call in flight. */
+  onEnd?(ending: Ending): void;
 }
 
 export class Stream implements Sleeper {
@@ -47,6 +57,7 @@ export class Stream implements Sleeper {
   readonly key: Uint8Array | null;
   progress = 0;
   readAtMs = 0;
+  restsUntilMs = 0;
   readonly #host: StreamHost;
   readonly #reader: Reader;
   #credit = FIRST_CREDIT;
@@ -85,11 +96,15 @@ export class Stream implements Sleeper {
   }
 
   /** A stream whose read is still queued keeps its place and memory until that read is done. */
-  end(): void {
+  end(ending: Ending = 'cancelled'): void {
     this.#state = 'ended';
     this.#host.progress.remove(this);
-    if (this.#call === null) this.#host.onStreamEnd(this);
-    else this.#call.cancel();
+    if (this.#call !== null) {
+      this.#call.cancel();
+      return;
+    }
+    this.#host.onStreamEnd(this);
+    this.#reader.onEnd?.(ending);
   }
 
   readonly #onRead = (_call: Call, body: Body): void => {
@@ -99,21 +114,32 @@ export class Stream implements Sleeper {
       return;
     }
     const host = this.#host;
-    const { send, next }: Step =
-      body.case === 'error' ? { send: body, next: 'end' } : this.#reader.take(body, host.nowMs());
+    const nowMs = host.nowMs();
+    const {
+      send,
+      next,
+      restMs = 0,
+    }: Step = body.case === 'error' ? failureOf(body.value) : this.#reader.take(body, nowMs);
     if (send !== null) {
       this.#credit--;
       host.send(this.id, send);
     }
-    if (next === 'end') this.end();
+    if (next === 'end') this.end(body.case === 'error' ? 'failed' : 'answered');
     else if (next === 'read') this.wake();
     else {
       this.#state = 'sleeping';
+      this.restsUntilMs = nowMs + restMs;
       // A page with changes may have been cut short, so the feed reads again soon.
       if (send?.case === 'changes' && send.value.changes?.length) this.progress = -1;
       host.progress.add(this);
     }
   };
+}
+
+/** A stream writes nothing but a waiter's place, which may be written again. */
+function failureOf(error: ErrorInit): Step {
+  const retryable = error.retryable === true || error.code === ErrorCode.UNKNOWN_OUTCOME;
+  return { send: errorBody({ ...error, retryable, mayHaveApplied: false }), next: 'end' };
 }
 
 /** Returns null if the request is no stream. */
@@ -124,7 +150,7 @@ export function readerOf({ body, consistency }: wire.Request, host: StreamHost):
     case 'feed':
       return feedReader(body.value, host);
     case 'awaitChange':
-      return changeReader(body.value, host);
+      return host.locks.wait(body.value) ?? changeReader(body.value, host);
     default:
       return null;
   }

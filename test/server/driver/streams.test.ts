@@ -40,7 +40,7 @@ describe.each([1, 4])('in a cluster of %i shards', (shards) => {
     const { revision } = driver.call(put('a1', 'x')).result;
     rig.run(100);
     const { changes, position } = driver.poll(id).changes;
-    expect(changes).toEqual([{ type: 1, key: 'a1', value: 'x', revision }]);
+    expect(changes).toEqual([{ type: 1, key: 'a1', value: 'x', revision, collection: '' }]);
     driver.send(credit(id));
     driver.send(ask('cancel', {}, { id }));
     rig.client().pipeline('DEL a1', 'SET b y');

@@ -49,7 +49,7 @@ const (
 	ErrorCode_ERROR_CODE_NO_SESSION ErrorCode = 10
 	// This node no longer has the changes after the feed's position.
 	ErrorCode_ERROR_CODE_FEED_EXPIRED ErrorCode = 11
-	// A script failed. Its writes up to then have taken effect.
+	// A script failed. If it raised the error it wrote nothing; if it returned the error its writes stay.
 	ErrorCode_ERROR_CODE_SCRIPT ErrorCode = 12
 	// Stored bytes are damaged.
 	ErrorCode_ERROR_CODE_CORRUPTION ErrorCode = 13
@@ -2050,7 +2050,10 @@ type Put struct {
 	//	*Put_IfRevision
 	//	*Put_IfValue
 	//	*Put_IfExists
-	Condition     isPut_Condition `protobuf_oneof:"condition"`
+	Condition isPut_Condition `protobuf_oneof:"condition"`
+	// Acquires a lock in turn, and needs `if_exists: false`. Empty at first: the put then also fails if others wait for the
+	// lock. The `value` of a failed put's result is the ticket for AwaitChange and the next put.
+	Ticket        []byte `protobuf:"bytes,6,opt,name=ticket,proto3,oneof" json:"ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2131,6 +2134,13 @@ func (x *Put) GetIfExists() bool {
 		}
 	}
 	return false
+}
+
+func (x *Put) GetTicket() []byte {
+	if x != nil {
+		return x.Ticket
+	}
+	return nil
 }
 
 type isPut_Condition interface {
@@ -2627,10 +2637,13 @@ func (x *GetMany) GetKeys() [][]byte {
 
 // Like Get, but waits while the key has this revision (0: is missing). After at most 10 s it answers all the same.
 type AwaitChange struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Bucket   string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Key      []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Revision uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// From a failed Put. The node keeps the ticket's place in the lock's queue, and answers without `ok` when the lock is
+	// free and nobody is ahead. Otherwise it answers after about 2 s, with `ok` and the request's `revision`.
+	Ticket        []byte `protobuf:"bytes,4,opt,name=ticket,proto3" json:"ticket,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2684,6 +2697,13 @@ func (x *AwaitChange) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *AwaitChange) GetTicket() []byte {
+	if x != nil {
+		return x.Ticket
+	}
+	return nil
 }
 
 // Runs `success` atomically if all guards hold, otherwise `failure`. It has at most 10,000 guards and operations.
@@ -3226,11 +3246,13 @@ func (x *Changes) GetPosition() string {
 }
 
 type Change struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Type          ChangeType             `protobuf:"varint,1,opt,name=type,proto3,enum=envelopedb.v1.ChangeType" json:"type,omitempty"`
-	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
-	Value         []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
-	Revision      uint64                 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Type     ChangeType             `protobuf:"varint,1,opt,name=type,proto3,enum=envelopedb.v1.ChangeType" json:"type,omitempty"`
+	Key      []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	Value    []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
+	Revision uint64                 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Set if a put has no `value` because the key holds a collection: the answer of TYPE, such as "hash", or "unknown".
+	Collection    string `protobuf:"bytes,5,opt,name=collection,proto3" json:"collection,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3291,6 +3313,13 @@ func (x *Change) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *Change) GetCollection() string {
+	if x != nil {
+		return x.Collection
+	}
+	return ""
 }
 
 type VectorSearch struct {
@@ -3936,15 +3965,17 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x12R\x06number\"\x05\n" +
 	"\x03Get\"\b\n" +
-	"\x06Exists\"\x9e\x01\n" +
+	"\x06Exists\"\xc6\x01\n" +
 	"\x03Put\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\fR\x05value\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x04R\x05ttlMs\x12!\n" +
 	"\vif_revision\x18\x03 \x01(\x04H\x00R\n" +
 	"ifRevision\x12\x1b\n" +
 	"\bif_value\x18\x04 \x01(\fH\x00R\aifValue\x12\x1d\n" +
-	"\tif_exists\x18\x05 \x01(\bH\x00R\bifExistsB\v\n" +
-	"\tcondition\"\b\n" +
+	"\tif_exists\x18\x05 \x01(\bH\x00R\bifExists\x12\x1b\n" +
+	"\x06ticket\x18\x06 \x01(\fH\x01R\x06ticket\x88\x01\x01B\v\n" +
+	"\tconditionB\t\n" +
+	"\a_ticket\"\b\n" +
 	"\x06Delete\"\x1b\n" +
 	"\tIncrement\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\x12R\x02by\"\x1f\n" +
@@ -3970,11 +4001,12 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\aelement\x18\x01 \x01(\fR\aelement\"5\n" +
 	"\aGetMany\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
-	"\x04keys\x18\x02 \x03(\fR\x04keys\"S\n" +
+	"\x04keys\x18\x02 \x03(\fR\x04keys\"k\n" +
 	"\vAwaitChange\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\xa3\x01\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x16\n" +
+	"\x06ticket\x18\x04 \x01(\fR\x06ticket\"\xa3\x01\n" +
 	"\vTransaction\x12,\n" +
 	"\x06guards\x18\x01 \x03(\v2\x14.envelopedb.v1.GuardR\x06guards\x122\n" +
 	"\asuccess\x18\x02 \x03(\v2\x18.envelopedb.v1.OperationR\asuccess\x122\n" +
@@ -4014,12 +4046,15 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\bposition\x18\x03 \x01(\tR\bposition\"V\n" +
 	"\aChanges\x12/\n" +
 	"\achanges\x18\x01 \x03(\v2\x15.envelopedb.v1.ChangeR\achanges\x12\x1a\n" +
-	"\bposition\x18\x02 \x01(\tR\bposition\"{\n" +
+	"\bposition\x18\x02 \x01(\tR\bposition\"\x9b\x01\n" +
 	"\x06Change\x12-\n" +
 	"\x04type\x18\x01 \x01(\x0e2\x19.envelopedb.v1.ChangeTypeR\x04type\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x1a\n" +
-	"\brevision\x18\x04 \x01(\x04R\brevision\"\xd0\x01\n" +
+	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x1e\n" +
+	"\n" +
+	"collection\x18\x05 \x01(\tR\n" +
+	"collection\"\xd0\x01\n" +
 	"\fVectorSearch\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x03key\x18\x02 \x01(\fH\x00R\x03key\x12\x16\n" +

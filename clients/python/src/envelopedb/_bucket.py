@@ -280,7 +280,7 @@ class AsyncBucket:
     async def try_lock(
         self, name: Data, *, ttl: Duration = 10, timeout: float | None = None
     ) -> AsyncLock | None:
-        """Acquires a lock, or returns None if another holds it."""
+        """Acquires a lock, or returns None if another holds it or waits for it."""
         ttl_ms, deadline = to_ms("ttl", ttl), self._runtime.deadline(timeout)
         return await _lock.try_lock(self._runtime, self.name, to_bytes(name), b"", ttl_ms, deadline)
 

@@ -14,6 +14,7 @@ from .v1 import envelopedb_pb2 as pb
 
 _PREFIX_BYTES = 33  # 32 random hexadecimal digits and a space precede the label.
 _AWAIT_SECONDS = 10  # A node answers AwaitChange after this long at the latest.
+_NO_REVISION = 2**64 - 1  # No key has it, so a node that keeps no queue answers a wait for it at once.
 
 
 class AsyncLock(Resource):
@@ -33,6 +34,7 @@ class AsyncLock(Resource):
         self._renewed_at = -inf  # When the last successful Put began.
         self._has_ended = False
         self._is_released = False
+        self._ticket = b""  # The place in the lock's queue, from a refused Put.
         self._waiters: set[Wait] = set()
 
     @property
@@ -87,12 +89,12 @@ class AsyncLock(Resource):
         request = pb.Request(operation=pb.Operation(bucket=self._bucket, key=self._name, put=put))
         return (await self._runtime.call(deadline, request, "result", self._name, writes=True)).result
 
-    async def _acquire(self, deadline: float) -> bool:
+    async def _acquire(self, deadline: float, ticket: bytes = b"") -> bool:
         is_ours = False
         try:
             began = monotonic()
-            result = await self._put(pb.Put(if_exists=False), deadline)
-            is_ours, self.token = result.ok, result.revision
+            result = await self._put(pb.Put(if_exists=False, ticket=ticket), deadline)
+            is_ours, self.token, self._ticket = result.ok, result.revision, result.value
             while is_ours and monotonic() - began > self._ttl / 3:
                 began = monotonic()
                 is_ours = (await self._put(pb.Put(if_value=self._value), deadline)).ok
@@ -142,10 +144,11 @@ async def lock(
     def limit(extra: float = 0) -> float:
         return min(deadline, runtime.deadline(None) + extra)
 
-    while (held := await try_lock(runtime, bucket, name, label, ttl_ms, limit())) is None:
-        result = (await runtime.call(limit(), get_request(bucket, name), "result", name)).result
+    ticket = b""
+    while not await (held := AsyncLock(runtime, bucket, name, label, ttl_ms))._acquire(limit(), ticket):
+        ticket, result = held._ticket, pb.Result(ok=True, revision=_NO_REVISION)
         while result.ok:
-            request = _await_request(bucket, name, result)
+            request = _await_request(bucket, name, result, ticket)
             try:
                 result = (await runtime.call(limit(_AWAIT_SECONDS), request, "result", name)).result
             except TimedOutError as error:
@@ -157,9 +160,9 @@ def get_request(bucket: str, key: bytes) -> pb.Request:
     return pb.Request(operation=pb.Operation(bucket=bucket, key=key, get=pb.Get()))
 
 
-def _await_request(bucket: str, key: bytes, seen: pb.Result) -> pb.Request:
+def _await_request(bucket: str, key: bytes, seen: pb.Result, ticket: bytes = b"") -> pb.Request:
     revision = seen.revision if seen.ok else 0
-    return pb.Request(await_change=pb.AwaitChange(bucket=bucket, key=key, revision=revision))
+    return pb.Request(await_change=pb.AwaitChange(bucket=bucket, key=key, revision=revision, ticket=ticket))
 
 
 def label_of(result: pb.Result) -> bytes | None:

@@ -319,18 +319,20 @@ class Exists(_message.Message):
     def __init__(self) -> None: ...
 
 class Put(_message.Message):
-    __slots__ = ("value", "ttl_ms", "if_revision", "if_value", "if_exists")
+    __slots__ = ("value", "ttl_ms", "if_revision", "if_value", "if_exists", "ticket")
     VALUE_FIELD_NUMBER: _ClassVar[int]
     TTL_MS_FIELD_NUMBER: _ClassVar[int]
     IF_REVISION_FIELD_NUMBER: _ClassVar[int]
     IF_VALUE_FIELD_NUMBER: _ClassVar[int]
     IF_EXISTS_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
     value: bytes
     ttl_ms: int
     if_revision: int
     if_value: bytes
     if_exists: bool
-    def __init__(self, value: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., if_revision: _Optional[int] = ..., if_value: _Optional[bytes] = ..., if_exists: bool = ...) -> None: ...
+    ticket: bytes
+    def __init__(self, value: _Optional[bytes] = ..., ttl_ms: _Optional[int] = ..., if_revision: _Optional[int] = ..., if_value: _Optional[bytes] = ..., if_exists: bool = ..., ticket: _Optional[bytes] = ...) -> None: ...
 
 class Delete(_message.Message):
     __slots__ = ()
@@ -397,14 +399,16 @@ class GetMany(_message.Message):
     def __init__(self, bucket: _Optional[str] = ..., keys: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class AwaitChange(_message.Message):
-    __slots__ = ("bucket", "key", "revision")
+    __slots__ = ("bucket", "key", "revision", "ticket")
     BUCKET_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    TICKET_FIELD_NUMBER: _ClassVar[int]
     bucket: str
     key: bytes
     revision: int
-    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., revision: _Optional[int] = ...) -> None: ...
+    ticket: bytes
+    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., revision: _Optional[int] = ..., ticket: _Optional[bytes] = ...) -> None: ...
 
 class Transaction(_message.Message):
     __slots__ = ("guards", "success", "failure")
@@ -491,16 +495,18 @@ class Changes(_message.Message):
     def __init__(self, changes: _Optional[_Iterable[_Union[Change, _Mapping]]] = ..., position: _Optional[str] = ...) -> None: ...
 
 class Change(_message.Message):
-    __slots__ = ("type", "key", "value", "revision")
+    __slots__ = ("type", "key", "value", "revision", "collection")
     TYPE_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     VALUE_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    COLLECTION_FIELD_NUMBER: _ClassVar[int]
     type: ChangeType
     key: bytes
     value: bytes
     revision: int
-    def __init__(self, type: _Optional[_Union[ChangeType, str]] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., revision: _Optional[int] = ...) -> None: ...
+    collection: str
+    def __init__(self, type: _Optional[_Union[ChangeType, str]] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., revision: _Optional[int] = ..., collection: _Optional[str] = ...) -> None: ...
 
 class VectorSearch(_message.Message):
     __slots__ = ("bucket", "key", "index", "vector", "count", "filter", "effort", "exact")
