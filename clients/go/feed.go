@@ -29,10 +29,12 @@ var changeTypes = map[pb.ChangeType]ChangeType{
 type Change struct {
 	Type     ChangeType
 	Key      string
-	Value    []byte // nil unless Type is ChangePut
+	Value    []byte // nil unless Type is ChangePut and Collection is empty
 	Revision uint64
 	// A feed from this position misses no later change, but may repeat some.
 	Position string
+	// If a put's key holds no string, its type, such as "hash".
+	Collection string
 }
 
 // FeedOption is an option of [Client.Feed].
@@ -94,8 +96,8 @@ func (f *Feed) Next(ctx context.Context) (Change, error) {
 	if f.waiting = f.waiting[1:]; len(f.waiting) == 0 {
 		f.position = f.request.Position
 	}
-	change := Change{changeTypes[next.Type], string(next.Key), nil, next.Revision, f.position}
-	if change.Type == ChangePut {
+	change := Change{changeTypes[next.Type], string(next.Key), nil, next.Revision, f.position, next.Collection}
+	if change.Type == ChangePut && change.Collection == "" {
 		change.Value = present(next.Value)
 	}
 	return change, nil

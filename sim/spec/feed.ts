@@ -31,7 +31,7 @@ export function feedProblem(
   answer: Answer,
   { askedAt, answeredAt, atMs }: FeedWindow,
 ): string | null {
-  const page = readAnswer(answer);
+  const page = readAnswer(answer, read);
   if (page === null) return 'is not a feed page';
   const { through, changes } = page;
   // The page must reflect every entry that the model has applied.
@@ -80,14 +80,17 @@ export function feedProblem(
 /** Returns null if the answer is not shaped like a feed page. */
 function readAnswer(
   answer: Answer,
+  { withTypes }: Extract<LongRead, { type: 'feed' }>,
 ): { readonly through: number; readonly changes: readonly Change[] } | null {
   if (!Array.isArray(answer)) return null;
   const [through, list] = answer as Answer[];
   if (typeof through !== 'number' || !Array.isArray(list)) return null;
   const changes: Change[] = [];
   for (const change of list as Answer[]) {
-    if (!Array.isArray(change) || change.length !== 4) return null;
-    const [revision, word, key, value] = change as Answer[];
+    if (!Array.isArray(change) || change.length !== (withTypes ? 5 : 4)) return null;
+    const [revision, word, key, value, type] = change as Answer[];
+    // The model's keys hold strings only.
+    if (withTypes && type !== (word === 'set' ? 'string' : null)) return null;
     if (typeof revision !== 'number' || typeof word !== 'string') return null;
     if ([key, value].some((text) => typeof text !== 'string' && text !== null)) return null;
     changes.push({ revision, word, key: key as string | null, value: value as string | null });

@@ -365,7 +365,7 @@ export const STORE_COMMANDS = {
   RANDOMKEY: command('', FOUND, { draw: () => [], means: () => ({ type: 'random-key', seed: 0 }) }),
   DBSIZE: command('', HELD, { draw: () => [], means: () => ({ type: 'count' }) }),
   FEED: command(
-    'since {PREFIX any} {LIMIT page} {WAIT wait}',
+    'since {PREFIX any} {LIMIT page} {WAIT wait} {WITHTYPES}',
     ['changes', 'no changes', 'are not kept any more', 'is in the future'],
     {
       draw: (draws) => [
@@ -373,6 +373,7 @@ export const STORE_COMMANDS = {
         ...draws.pick([[], [], ['PREFIX', 't']]),
         ...draws.pick([[], ['LIMIT', '1'], ['LIMIT', '3']]),
         ...(draws.chance(100) ? ['WAIT', '60'] : []),
+        ...(draws.chance(300) ? ['WITHTYPES'] : []),
       ],
       means: ([since, ...options]) => {
         const optionOf = (name: string): string | undefined =>
@@ -382,6 +383,7 @@ export const STORE_COMMANDS = {
           since: since === '$' ? null : Number(since),
           prefix: utf8(optionOf('PREFIX') ?? ''),
           limit: Number(optionOf('LIMIT') ?? 100),
+          ...(options.includes('WITHTYPES') && { withTypes: true }),
         };
       },
     },

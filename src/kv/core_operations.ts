@@ -136,6 +136,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       prefix: field.bytes,
       limit: field.number,
       visible: field.patterns,
+      withTypes: field.optional(field.flag),
     },
   }),
   operation('script', {

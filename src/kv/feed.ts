@@ -6,23 +6,27 @@
  * again later is left to a later page. So a key's changes never arrive out of order.
  */
 
+import { utf8 } from '../codec/bytes.ts';
 import { hasKey } from '../codec/slots.ts';
 import type { Index } from '../log/entry.ts';
 import { NO_VALUE } from './answers.ts';
 import { type Change, ChangeKind, type Journal } from './journal.ts';
 import { nameOf } from './key_name.ts';
 import { bucketPrefix } from './key_space.ts';
+import { kindOfValue } from './kind.ts';
 import type { LiveKeys } from './live_keys.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES, type LongRead } from './request.ts';
 import { errorResult, type Result } from './result.ts';
 import { PLAIN } from './stored_value.ts';
 import { Visibility } from './visibility.ts';
 
-const DROP: Result = { type: 'value', value: new TextEncoder().encode('drop') };
-const SET: Result = { type: 'value', value: new TextEncoder().encode('set') };
-const DELETE: Result = { type: 'value', value: new TextEncoder().encode('delete') };
+const DROP: Result = { type: 'value', value: utf8('drop') };
+const SET: Result = { type: 'value', value: utf8('set') };
+const DELETE: Result = { type: 'value', value: utf8('delete') };
 /** A page may exceed this by the changes of one entry, so it is well below the largest answer. */
 const PAGE_BYTES = ANSWER_BYTES_MAX / 4;
+
+type FeedRead = Extract<LongRead, { type: 'feed' }>;
 
 interface FeedChange {
   readonly revision: Index;
@@ -34,16 +38,12 @@ interface FeedChange {
 
 /**
  * Answers the revision up to which the page is complete, and the changes. Each change is a list: revision, `set`, `delete` or
- * `drop`, key, value. A page has all changes of an entry or none. A page below both its limit and `PAGE_BYTES` is the last.
+ * `drop`, key, value, and on request the value's type. Only a string has a value. A page has all changes of an entry or
+ * none. A page below both its limit and `PAGE_BYTES` is the last.
  *
  * @param appliedIndex The last entry that the store holds.
  */
-export function readFeed(
-  keys: LiveKeys,
-  journal: Journal,
-  appliedIndex: Index,
-  read: Extract<LongRead, { type: 'feed' }>,
-): Result {
+export function readFeed(keys: LiveKeys, journal: Journal, appliedIndex: Index, read: FeedRead): Result {
   const { bucket, prefix, limit } = read;
   const since = read.since ?? appliedIndex;
   // A partly applied entry may have moved the journal's start past `appliedIndex`.
@@ -56,7 +56,7 @@ export function readFeed(
   if (since > appliedIndex) {
     return errorResult('invalid', `revision ${since} is in the future: the last is ${appliedIndex}`);
   }
-  if (since === appliedIndex) return answer(keys, bucket, [], since);
+  if (since === appliedIndex) return answer(keys, read, [], since);
   const visibility = new Visibility(read.visible);
   const start = bucketPrefix(bucket);
   /** The latest change of each key, oldest first. */
@@ -82,7 +82,7 @@ export function readFeed(
     changes.set(name, { revision: change.revision, kind: change.kind, key, isLast: false });
     return 'more';
   });
-  return answer(keys, bucket, [...changes.values()], through);
+  return answer(keys, read, [...changes.values()], through);
 }
 
 /** Whether the result says that the changes after a feed's position are gone. */
@@ -100,7 +100,8 @@ function deferRewrittenKeys(keys: LiveKeys, bucket: string, changes: Map<string,
   }
 }
 
-function answer(keys: LiveKeys, bucket: string, changes: readonly FeedChange[], whole: Index): Result {
+function answer(keys: LiveKeys, read: FeedRead, changes: readonly FeedChange[], whole: Index): Result {
+  const { bucket, withTypes } = read;
   const items: Result[] = [];
   let bytes = 0;
   let through = whole;
@@ -111,7 +112,7 @@ function answer(keys: LiveKeys, bucket: string, changes: readonly FeedChange[], 
       break;
     }
     const found = kind === ChangeKind.Drop ? null : keys.find(bucket, key);
-    bytes += 4 * ITEM_BYTES + key.length + (found?.length ?? 0);
+    bytes += (withTypes ? 5 : 4) * ITEM_BYTES + key.length + (found?.length ?? 0);
     if (bytes > ANSWER_BYTES_MAX) {
       return errorResult(
         'invalid',
@@ -119,15 +120,15 @@ function answer(keys: LiveKeys, bucket: string, changes: readonly FeedChange[], 
       );
     }
     const word = kind === ChangeKind.Drop ? DROP : found === null ? DELETE : SET;
-    items.push({
-      type: 'list',
-      items: [
-        { type: 'count', count: found?.revision ?? revision },
-        word,
-        kind === ChangeKind.Drop ? NO_VALUE : { type: 'value', value: key },
-        found?.tag !== PLAIN.tag ? NO_VALUE : { type: 'value', value: found.copy() },
-      ],
-    });
+    const parts: Result[] = [
+      { type: 'count', count: found?.revision ?? revision },
+      word,
+      kind === ChangeKind.Drop ? NO_VALUE : { type: 'value', value: key },
+      found?.tag !== PLAIN.tag ? NO_VALUE : { type: 'value', value: found.copy() },
+    ];
+    if (withTypes)
+      parts.push(found === null ? NO_VALUE : { type: 'value', value: utf8(kindOfValue(found).name) });
+    items.push({ type: 'list', items: parts });
   }
   return {
     type: 'list',

@@ -112,6 +112,8 @@ export interface KeyScans {
     readonly position?: Position;
     readonly prefix: Uint8Array;
     readonly limit: number;
+    /** Adds the type of each key's value. A node before peer revision 12 ignores it. */
+    readonly withTypes?: boolean;
   };
 }
 

@@ -1,4 +1,4 @@
-/** `FEED revision|$ [PREFIX prefix] [LIMIT n] [WAIT ms]`: the changes after a revision. `$` means the latest revision. */
+/** `FEED revision|$ [PREFIX prefix] [LIMIT n] [WAIT ms] [WITHTYPES]`: the changes after a revision. `$` means the latest revision. */
 
 import { fromUtf8 } from '../codec/bytes.ts';
 import { parsePosition, UNREACHED } from '../kv/shard/position.ts';
@@ -14,9 +14,9 @@ const LAST = '$';
 export const FEED_COMMAND = commandsOnly({
   FEED: {
     ...readsKey('keyspace', 'keyspace'),
-    help: ['revision [PREFIX prefix] [LIMIT n] [WAIT ms]', 'The changes after a revision'],
+    help: ['revision [PREFIX prefix] [LIMIT n] [WAIT ms] [WITHTYPES]', 'The changes after a revision'],
     keys: 'none',
-    args: [1, 7],
+    args: [1, 8],
     parse: feed,
   },
 });
@@ -31,8 +31,14 @@ function feed(args: readonly Uint8Array[], context: CommandContext): ClientComma
   let prefix: Uint8Array = new Uint8Array(0);
   let limit = LIMIT;
   let waitMs = 0;
-  for (let at = 0; at < options.length; at += 2) {
-    const [option, argument] = [options[at], options[at + 1]];
+  let withTypes = false;
+  for (let at = 0; at < options.length; at++) {
+    const option = options[at];
+    if (isWord(option, 'WITHTYPES')) {
+      withTypes = true;
+      continue;
+    }
+    const argument = options[++at];
     if (argument === undefined) return syntaxError('FEED', undefined);
     if (isWord(option, 'PREFIX')) {
       const bad = checkKeys([argument], context);
@@ -55,6 +61,7 @@ function feed(args: readonly Uint8Array[], context: CommandContext): ClientComma
       since,
       prefix,
       limit,
+      ...(withTypes && { withTypes }),
       ...(position && { position, since: UNREACHED }),
     },
     'plain',

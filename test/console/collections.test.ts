@@ -1,14 +1,17 @@
 import { expect, it } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import type { ClusterMonitor } from '../../src/tools/console/top/cluster_monitor.ts';
+import { FeedScreen } from '../../src/tools/console/top/feed_screen.ts';
 import type { Ask } from '../../src/tools/console/top/link.ts';
+import type { Ui } from '../../src/tools/console/top/screen.ts';
 import { readValue } from '../../src/tools/console/top/value_pane.ts';
 import { ServerRig } from '../server/rig.ts';
 
-it('the console shows the type, the size and the first members of a collection', async () => {
+function askNewNode(): Ask {
   const rig = new ServerRig(1);
   const client = rig.connect(rig.leader());
-  const ask: Ask = async (...parts) => {
+  return async (...parts) => {
     const words = parts.map((part) => (typeof part === 'string' ? part : fromUtf8(part)));
     const reader = new ReplyReader();
     const bulks = words.map((word) => `$${word.length}\r\n${word}\r\n`);
@@ -17,6 +20,10 @@ it('the console shows the type, the size and the first members of a collection',
     if (reply.type === 'error') throw new Error(reply.text);
     return reply;
   };
+}
+
+it('the console shows the type, the size and the first members of a collection', async () => {
+  const ask = askNewNode();
   const cases = [
     ['HSET h b 1 a 2', 'hash of 2 fields', 'b  1\na  2'],
     ['SADD s a\nb', 'set of 1 member', 'a\\nb'],
@@ -30,4 +37,18 @@ it('the console shows the type, the size and the first members of a collection',
     const { kind, head } = (await readValue(ask, utf8(key), 'preview')) ?? expect.fail('no value');
     expect([kind?.summary, fromUtf8(head)]).toEqual([summary, text]);
   }
+});
+
+it.each([
+  ['WITHTYPES', 'hash'],
+  ['an option that the node does not know', 'collection'],
+])("top's feed names a changed hash with %s", async (option, shown) => {
+  const node = askNewNode();
+  const ask: Ask = (...parts) => node(...parts.map((part) => (part === 'WITHTYPES' ? option : part)));
+  const screen = new FeedScreen({ inBucket: () => ask } as unknown as ClusterMonitor, {} as Ui);
+  await screen.refresh();
+  await node('HSET', 'h', 'f', 'v');
+  await screen.refresh();
+  const lines = screen.render({ width: 80, height: 5 }).map((line) => line.map(({ text }) => text).join(''));
+  expect(lines.join('\n')).toMatch(new RegExp(`set +h +${shown}`));
 });

@@ -31,6 +31,8 @@ pub struct Change {
 pub enum ChangeKind {
     /// The key has this value now.
     Put(Bytes),
+    /// The key holds a changed collection of this type, such as `hash`. Read it with commands.
+    Collection(String),
     /// The key was deleted or has expired.
     Delete,
     /// The whole bucket was emptied.
@@ -101,6 +103,7 @@ impl Follower {
         let last = changes.len() - 1;
         let events = changes.into_iter().enumerate().map(|(index, change)| {
             let kind = match change.r#type() {
+                ChangeType::Put if !change.collection.is_empty() => ChangeKind::Collection(change.collection),
                 ChangeType::Put => ChangeKind::Put(change.value),
                 ChangeType::Delete => ChangeKind::Delete,
                 ChangeType::Drop => ChangeKind::Drop,

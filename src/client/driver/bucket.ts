@@ -334,6 +334,8 @@ export class Bucket<K, V> {
     if (change.type === ChangeType.DROP) return { type: 'drop', revision, position };
     const key = this.#space.keys.decode(change.key);
     if (change.type === ChangeType.DELETE) return { type: 'delete', key, revision, position };
+    const { collection } = change;
+    if (collection !== '') return { type: 'put', key, value: undefined as V, collection, revision, position };
     return { type: 'put', key, value: this.#space.decode(change.key, change.value), revision, position };
   }
 }

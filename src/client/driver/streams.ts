@@ -73,15 +73,15 @@ export type Change<K, V> = {
   readonly revision: number;
   /** A feed from here misses no later change. It may repeat this one and some before it. */
   readonly position: string;
-} & (
-  | { readonly type: 'put'; readonly key: K; readonly value: V }
+} /** If the key holds no string, `collection` is its type, such as `hash`, and the value is undefined. */ & (
+  | { readonly type: 'put'; readonly key: K; readonly value: V; readonly collection?: string }
   /** The key was deleted or has expired. */
   | { readonly type: 'delete'; readonly key: K; readonly value?: undefined }
   /** The whole bucket was emptied. */
   | { readonly type: 'drop'; readonly key?: undefined; readonly value?: undefined }
 );
 
-/** The changes of a bucket. It runs, through failovers too, until it or its client is closed. */
+/** The changes of a bucket, without values that were overwritten before it read them. It runs, through failovers too, until it or its client is closed. */
 export class Feed<K, V> extends Scan<Change<K, V>> {
   readonly #stream: FeedStream;
 

@@ -65,9 +65,13 @@ export function pageBody(result: Result, answer: 'keys' | 'entries'): Body {
 export function changesBody(result: Result): Body {
   const [through, page] = itemsOf(result);
   const changes = itemsOf(page).map((change) => {
-    const [revision, word, key, value] = itemsOf(change);
+    const [revision, word, key, value, typeName] = itemsOf(change);
+    const type = CHANGE_TYPES[fromUtf8(bytesIn(word))];
+    const isCollection = type === ChangeType.PUT && bytesOf(value) === null;
     return {
-      type: CHANGE_TYPES[fromUtf8(bytesIn(word))],
+      type,
+      // An earlier node that served the read does not name the type.
+      collection: isCollection ? fromUtf8(bytesIn(typeName)) || 'unknown' : '',
       key: bytesIn(key),
       value: bytesIn(value),
       revision: BigInt(countOf(revision)),

@@ -198,7 +198,7 @@ function feedReader({ bucket, prefix, position: start }: wire.Feed, host: Stream
       host.translator.read(
         { verb: 'FEED', bucket, keys: [] },
         undefined,
-        (_name, parse) => parse(position, 'PREFIX', prefix, 'LIMIT', PAGE_ENTRIES.value),
+        (_name, parse) => parse(position, 'PREFIX', prefix, 'LIMIT', PAGE_ENTRIES.value, 'WITHTYPES'),
         changesBody,
       ),
     take(body, nowMs) {

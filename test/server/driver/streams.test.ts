@@ -50,6 +50,26 @@ describe.each([1, 4])('in a cluster of %i shards', (shards) => {
     expect(resumed.changes.changes).toMatchObject([{ type: 2, key: 'a1' }]);
   });
 
+  it("a feed names a collection's type, and FEED does so on request", () => {
+    const { rig, driver } = prepare();
+    const { position } = driver.call(ask('feed')).changes;
+    const client = rig.client(3);
+    client.pipeline('HSET {t}h f v', ['SET', '{t}s', ''], 'SADD {t}gone v', 'DEL {t}gone');
+    expect(driver.call(ask('feed', { position })).changes.changes).toMatchObject([
+      { type: 1, key: '{t}h', collection: 'hash' },
+      { type: 1, key: '{t}s', collection: '' },
+      { type: 2, key: '{t}gone', collection: '' },
+    ]);
+    const changesOf = (options: string) =>
+      client.ask(`FEED ${position} ${options}`)[1].map((change: unknown[]) => change.slice(1));
+    expect(changesOf('WITHTYPES LIMIT 5')).toEqual([
+      ['set', '{t}h', null, 'hash'],
+      ['set', '{t}s', '', 'string'],
+      ['delete', '{t}gone', null, null],
+    ]);
+    expect(changesOf('LIMIT 5')[0]).toEqual(['set', '{t}h', null]);
+  });
+
   it('a feed from before a restart is reported as expired', () => {
     const { rig, driver } = prepare();
     const { position } = driver.call(ask('feed')).changes;

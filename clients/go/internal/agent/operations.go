@@ -38,7 +38,7 @@ func run(ctx context.Context, r request) (any, error) {
 		c, err := named[*envelopedb.Feed](&feeds, r.Feed).Next(ctx)
 		return object{
 			"type": c.Type, "key": latin1(c.Key), "value": nullable(c.Value),
-			"revision": c.Revision, "position": c.Position,
+			"revision": c.Revision, "position": c.Position, "collection": c.Collection,
 		}, err
 	case "feedClose":
 		return nil, named[*envelopedb.Feed](&feeds, r.Feed).Close()

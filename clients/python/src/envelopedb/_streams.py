@@ -201,9 +201,11 @@ class AsyncFeed(_Cursor[Change]):
         before, self._received = self._received, response.changes.position
         for count, change in enumerate(changes, 1):
             kind = _CHANGE_TYPES[change.type]
-            value = change.value if kind == "put" else None
+            value = change.value if kind == "put" and not change.collection else None
             position = self._received if count == len(changes) else before
-            self._items.append(Change(kind, change.key, value, change.revision, position))
+            self._items.append(
+                Change(kind, change.key, value, change.revision, position, change.collection or None)
+            )
         if not self._items:
             self._consumed = self._received
         self._has_started = True

@@ -46,6 +46,8 @@ class Change:
     revision: int
     position: str
     """A feed from here misses no later change."""
+    collection: str | None = None
+    """If a put's key holds no string, its type, such as "hash". The value is then None."""
 
 
 @dataclass(frozen=True)

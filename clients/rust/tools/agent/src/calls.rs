@@ -60,13 +60,15 @@ impl Agent {
             }
             "feedNext" => {
                 let change = next(call, self.feeds.get(&call.feed)?.lock().await.try_next()).await?;
-                let (kind, value) = match change.kind {
-                    ChangeKind::Put(value) => ("put", text(value)),
-                    ChangeKind::Delete => ("delete", Json::Null),
-                    _ => ("drop", Json::Null),
+                let (kind, value, collection) = match change.kind {
+                    ChangeKind::Put(value) => ("put", text(value), None),
+                    ChangeKind::Collection(name) => ("put", Json::Null, Some(name)),
+                    ChangeKind::Delete => ("delete", Json::Null, None),
+                    _ => ("drop", Json::Null, None),
                 };
                 let (key, revision, position) = (text(change.key), change.revision, change.position);
-                json!({ "type": kind, "key": key, "value": value, "revision": revision, "position": position })
+                json!({ "type": kind, "key": key, "value": value, "revision": revision, "position": position,
+                    "collection": collection })
             }
             "feedClose" => self.feeds.remove(&call.feed).into(),
             "lock" | "tryLock" | "campaign" => {
