@@ -19,19 +19,72 @@ const (
 	dialTimeout   = 3 * time.Second
 	// Checking a password is slow on purpose.
 	dialTimeoutWithPassword = 10 * time.Second
+	// A name's next address is dialled too if none has answered after this long.
+	nextAddressDelay = 500 * time.Millisecond
 )
 
 // dial fails with an error that is retryable unless it will recur until somebody changes the setup.
 func dial(ctx context.Context, config *config, address string) (*conn, *pb.ShardMap, *Error) {
+	host, port, _ := net.SplitHostPort(address)
+	lookup, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	targets, err := net.DefaultResolver.LookupHost(lookup, host)
+	if err != nil {
+		return nil, nil, dialError(address, err)
+	}
+	for i, ip := range targets {
+		targets[i] = net.JoinHostPort(ip, port)
+	}
+	first := dialFirst(ctx, config, address, targets)
+	return first.conn, first.shardMap, first.failure
+}
+
+type dialled struct {
+	conn     *conn
+	shardMap *pb.ShardMap
+	failure  *Error
+}
+
+// dialFirst returns the first welcome or refusal from a name's addresses, or else the last failure.
+// net.Dialer would stay with an address that accepts the connection and is then silent.
+func dialFirst(ctx context.Context, config *config, address string, targets []string) (result dialled) {
+	ctx, cancel := context.WithCancel(ctx)
+	results, running := make(chan dialled), 0
+	defer func() {
+		cancel()
+		for range running {
+			if late := <-results; late.conn != nil {
+				late.conn.socket.Close()
+			}
+		}
+	}()
+	for len(targets) > 0 || running > 0 {
+		var next <-chan time.Time
+		if len(targets) > 0 {
+			go func(target string) { results <- dialTarget(ctx, config, address, target) }(targets[0])
+			targets, running, next = targets[1:], running+1, time.After(nextAddressDelay)
+		}
+		select {
+		case result = <-results:
+			if running--; result.failure == nil || !result.failure.retryable {
+				return result
+			}
+		case <-next:
+		}
+	}
+	return result
+}
+
+func dialTarget(ctx context.Context, config *config, address, target string) dialled {
 	timeout := dialTimeout
 	if config.password != nil {
 		timeout = dialTimeoutWithPassword
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", target)
 	if err != nil {
-		return nil, nil, dialError(address, err)
+		return dialled{failure: dialError(address, err)}
 	}
 	c := newConn(address, socket, config)
 	stop := context.AfterFunc(ctx, func() { socket.Close() })
@@ -41,10 +94,10 @@ func dial(ctx context.Context, config *config, address string) (*conn, *pb.Shard
 	}
 	if err != nil {
 		socket.Close()
-		return nil, nil, dialError(address, err)
+		return dialled{failure: dialError(address, err)}
 	}
 	c.node, c.identity, c.requestBytesMax = welcome.NodeId, welcome.Identity, int(welcome.RequestBytesMax)
-	return c, welcome.ShardMap, nil
+	return dialled{conn: c, shardMap: welcome.ShardMap}
 }
 
 func (c *conn) hello() (*pb.Welcome, error) {

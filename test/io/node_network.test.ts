@@ -289,6 +289,9 @@ describe('host names', () => {
     const ours = answering('we').listen(port, HOST);
     await settle(() => ours.address() !== null);
     const network = new NodeNetwork({ lookup: lookupThat([nobody, here]) });
+    const other = answering('other').listen(0, HOST);
+    await settle(() => other.address() !== null);
+    const { port: otherPort } = other.address() as { port: number };
     const heard: string[] = [];
     for (let dial = 0; dial < 2; dial++) {
       const recorder = new Recorder();
@@ -296,9 +299,12 @@ describe('host names', () => {
       await settle(() => recorder.bytes > 0);
       heard.push(Buffer.concat(recorder.pieces).toString());
       connection.destroy();
+      // A dial of another port does not use up this port's turn.
+      network.connect({ host: NAME, port: otherPort }, new Recorder()).destroy();
     }
     expect(heard).toEqual(['somebody', 'we']);
     strangers.close();
     ours.close();
+    other.close();
   });
 });

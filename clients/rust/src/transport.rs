@@ -1,12 +1,16 @@
 //! Opens a connection: TCP, TLS if the URL asks for it, and the exchange of `Hello` and `Welcome`.
 
 use std::fmt::Display;
+use std::future::poll_fn;
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
-use tokio::net::TcpStream;
+use tokio::net::{TcpStream, lookup_host};
+use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -19,6 +23,8 @@ use crate::url::{Address, TlsFiles, Url};
 use crate::{Code, Error, Result};
 
 const HELLO_BYTES_MAX: usize = 16 << 10;
+/// A name's next address is dialled too if none has answered after this time.
+const NEXT_ADDRESS_DELAY: Duration = Duration::from_millis(500);
 
 pub trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 
@@ -65,17 +71,49 @@ impl Dialer {
 
     /// The error is `retryable` unless it will last until somebody changes a setting.
     pub async fn dial(&self, address: &Address) -> Result<(Link, Welcome)> {
-        let result = tokio::time::timeout(self.timeout, self.greet(address)).await;
+        let lookup = async { lookup_host((address.host.as_str(), address.port)).await.map_err(io_error) };
+        let targets = self.in_time(lookup).await?.collect();
+        self.dial_first(&address.host, targets).await
+    }
+
+    /// Returns the first welcome or refusal from a name's addresses, or else the last failure.
+    pub async fn dial_first(&self, host: &str, targets: Vec<SocketAddr>) -> Result<(Link, Welcome)> {
+        let (mut untried, mut running) = (targets.into_iter(), Vec::new());
+        let mut failure = Error::lost("the name has no address".to_owned());
+        loop {
+            running.extend(untried.next().map(|target| Box::pin(self.in_time(self.greet(host, target)))));
+            if running.is_empty() {
+                return Err(failure);
+            }
+            let first = poll_fn(|context| {
+                let ended =
+                    running.iter_mut().enumerate().find_map(|(index, dial)| match dial.as_mut().poll(context) {
+                        Poll::Ready(result) => Some((index, result)),
+                        Poll::Pending => None,
+                    });
+                ended.map_or(Poll::Pending, Poll::Ready)
+            });
+            let Ok((index, result)) = timeout(NEXT_ADDRESS_DELAY, first).await else { continue };
+            drop(running.remove(index));
+            match result {
+                Err(error) if error.retryable => failure = error,
+                result => return result,
+            }
+        }
+    }
+
+    async fn in_time<T>(&self, step: impl Future<Output = Result<T>>) -> Result<T> {
+        let result = timeout(self.timeout, step).await;
         result.unwrap_or_else(|_| Err(Error::lost(format!("no answer within {:?}", self.timeout))))
     }
 
-    async fn greet(&self, address: &Address) -> Result<(Link, Welcome)> {
-        let tcp = TcpStream::connect((address.host.as_str(), address.port)).await.map_err(io_error)?;
+    async fn greet(&self, host: &str, target: SocketAddr) -> Result<(Link, Welcome)> {
+        let tcp = TcpStream::connect(target).await.map_err(io_error)?;
         tcp.set_nodelay(true).map_err(io_error)?;
         let mut socket: Box<dyn Socket> = match &self.tls {
             None => Box::new(tcp),
             Some(tls) => {
-                let name = ServerName::try_from(address.host.clone());
+                let name = ServerName::try_from(host.to_owned());
                 let name = name.map_err(|error| Error::new(Code::Connection, error.to_string()))?;
                 Box::new(tls.connect(name, tcp).await.map_err(io_error)?)
             }

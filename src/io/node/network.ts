@@ -32,8 +32,8 @@ const ATTEMPT_MS = 1000;
 export class NodeNetwork implements Network {
   readonly #lookup: Lookup;
   readonly #options: NodeNetworkOptions;
-  /** How often each name was dialled. */
-  readonly #dials = new Map<string, number>();
+  /** For each name and port: how often it was dialled, and how many addresses the name had. */
+  readonly #names = new Map<string, { dials: number; addresses: number }>();
 
   constructor(options: NodeNetworkOptions = {}) {
     this.#lookup = options.lookup ?? lookup;
@@ -64,7 +64,7 @@ export class NodeNetwork implements Network {
         // This makes Node ask the lookup for all addresses.
         autoSelectFamily: true,
         autoSelectFamilyAttemptTimeout: ATTEMPT_MS,
-        lookup: this.#lookupInTurn,
+        lookup: this.#lookupInTurn(address),
       };
       const tls = this.#options.dialTls?.();
       if (tls === undefined) socket.connect(target);
@@ -85,23 +85,35 @@ export class NodeNetwork implements Network {
     return new NodeConnection(socket, formatAddress(address), handler);
   }
 
-  /** Rotates the name's addresses on each dial, since the first may be unresponsive or belong to another server. */
-  readonly #lookupInTurn = (
-    host: string,
-    options: object,
-    done: (error: NodeJS.ErrnoException | null, addresses: LookupAddress[]) => void,
-  ): void => {
-    const dials = this.#dials.get(host) ?? 0;
-    this.#dials.set(host, dials + 1);
-    this.#lookup(host, { ...options, all: true }, (error, addresses) => {
-      if (error !== null) {
-        done(error, []);
-        return;
-      }
-      const first = dials % Math.max(1, addresses.length);
-      done(null, [...addresses.slice(first), ...addresses.slice(0, first)]);
-    });
-  };
+  /** The number of dials after which each of the name's addresses has been the first. */
+  addressCount(address: Address): number {
+    return this.#names.get(formatAddress(address))?.addresses ?? 1;
+  }
+
+  /**
+   * Rotates the name's addresses on each dial, since the first may be unresponsive or belong to another server. Each port
+   * rotates by itself, or two ports that are dialled alternately would each keep one address.
+   */
+  #lookupInTurn(address: Address) {
+    return (
+      host: string,
+      options: object,
+      done: (error: NodeJS.ErrnoException | null, addresses: LookupAddress[]) => void,
+    ): void => {
+      const name = this.#names.get(formatAddress(address)) ?? { dials: 0, addresses: 1 };
+      this.#names.set(formatAddress(address), name);
+      const dials = name.dials++;
+      this.#lookup(host, { ...options, all: true }, (error, addresses) => {
+        if (error !== null) {
+          done(error, []);
+          return;
+        }
+        name.addresses = Math.max(1, addresses.length);
+        const first = dials % name.addresses;
+        done(null, [...addresses.slice(first), ...addresses.slice(0, first)]);
+      });
+    };
+  }
 }
 
 /**

@@ -2,11 +2,14 @@
 
 import asyncio
 import random
+import socket
 import ssl
 from binascii import crc_hqx
 from bisect import bisect_right
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass
+from ipaddress import ip_address
 from time import monotonic
 
 from ._connection import BadCertificateError, Connection, network_error
@@ -16,6 +19,7 @@ from .v1 import envelopedb_pb2 as pb
 
 DIAL_SECONDS = 3.0
 DIAL_WITH_PASSWORD_SECONDS = 10.0
+NEXT_ADDRESS_SECONDS = 0.5  # A name's next address is dialled too if none has answered after this long.
 
 
 @dataclass(frozen=True)
@@ -39,6 +43,21 @@ def slot_of(key: bytes) -> int:
 def backoff(failures: int, shortest: float, longest: float) -> float:
     """A random pause in seconds, which doubles with each failure after the first."""
     return min(longest, shortest * 2.0 ** min(failures - 1, 16) * random.uniform(1, 2))
+
+
+async def _resolve(address: Address) -> list[Address]:
+    with suppress(ValueError):
+        ip_address(address.host)
+        return [address]  # Asking the resolver would start a thread.
+    lookup = asyncio.get_running_loop().getaddrinfo(*address, type=socket.SOCK_STREAM)
+    try:
+        found = [entry[4] for entry in await asyncio.wait_for(lookup, DIAL_SECONDS)]
+    except asyncio.TimeoutError:
+        raise OSError(f"the name was not resolved within {DIAL_SECONDS:g} s") from None
+    # An IPv6 address may have a scope.
+    return [
+        Address(f"{host}%{rest[1]}" if any(rest[1:]) else str(host), int(port)) for host, port, *rest in found
+    ]
 
 
 @dataclass
@@ -126,9 +145,7 @@ class Pool:
             return
         # Behind a forwarded port, an address of the map may lead to another cluster. The URL's are trusted.
         identity = 0 if address in self._settings.url.addresses else self._identities.get(address, 0)
-        connection = Connection(self._settings.hello, identity, self._on_map, self._on_end)
-        self.connections.add(connection)
-        await self._greet(connection, address)
+        connection = await self._greet_first(address, identity)
         target.dial, target.failure = None, connection.failure
         if connection.failure is None:
             self._has_connected = True
@@ -143,14 +160,50 @@ class Pool:
             self.last_failure = f"{address}: {connection.failure.message}"
             self._on_dialled(self._verdict())
 
-    async def _greet(self, connection: Connection, address: Address) -> None:
-        """Returns when the connection is welcomed or has ended."""
+    def _new_connection(self, identity: int) -> Connection:
+        connection = Connection(self._settings.hello, identity, self._on_map, self._on_end)
+        self.connections.add(connection)
+        return connection
+
+    async def _greet_first(self, address: Address, identity: int) -> Connection:
+        """Of a name's addresses, the first that welcomes or refuses the client, or else the last to fail."""
+        try:
+            untried = await _resolve(address)
+        except (OSError, ValueError, OverflowError, RuntimeError) as cause:
+            connection = self._new_connection(identity)
+            connection.end(network_error(cause))
+            return connection
+        running: dict[asyncio.Task[None], Connection] = {}
+        try:
+            while True:
+                if untried:
+                    connection = self._new_connection(identity)
+                    greeting = self._greet(connection, untried.pop(0), address.host)
+                    running[asyncio.create_task(greeting)] = connection
+                delay = NEXT_ADDRESS_SECONDS if untried else None
+                done, _ = await asyncio.wait(running, timeout=delay, return_when=asyncio.FIRST_COMPLETED)
+                for task in done:
+                    connection = running.pop(task)
+                    failure = connection.failure
+                    if failure is None or _is_lasting(failure) or not (untried or running):
+                        return connection
+        finally:
+            for task, other in running.items():
+                task.cancel()
+                other.end(error_of("CLOSED", "the connection is not needed"))
+            await asyncio.gather(*running, return_exceptions=True)
+
+    async def _greet(self, connection: Connection, address: Address, name: str) -> None:
+        """Returns when the connection is welcomed or has ended. The certificate must have the name."""
         seconds = DIAL_SECONDS if self._settings.url.password is None else DIAL_WITH_PASSWORD_SECONDS
         loop = asyncio.get_running_loop()
 
         async def connect() -> None:
+            tls = self._settings.tls
             try:
-                await loop.create_connection(lambda: connection, *address, ssl=self._settings.tls)
+                await loop.create_connection(
+                    lambda: connection, *address, ssl=tls, server_hostname=name if tls else None
+                )
             except (OSError, ValueError, OverflowError, RuntimeError) as cause:
                 connection.end(network_error(cause))
 

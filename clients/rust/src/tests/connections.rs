@@ -4,10 +4,22 @@ use tokio::runtime::Handle;
 
 use super::fake::*;
 use crate::proto::{ErrorCode, request, response::Body};
+use crate::transport::Dialer;
+use crate::url::Url;
 use crate::{Client, Code};
 
 fn get(client: &Client) -> tokio::task::JoinHandle<crate::Result<Option<crate::Bytes>>> {
     spawn(client, |db| async move { db.get("k").await })
+}
+
+#[tokio::test]
+async fn passes_over_silent_and_broken_addresses_of_a_name() {
+    let [silent, broken, node] = Node::cluster().await;
+    let targets = [&silent, &broken, &node].map(|one| format!("127.0.0.1:{}", one.port()).parse().unwrap());
+    let dialer = Dialer::new(&mut Url::parse(&node.url()).unwrap(), String::new()).await.unwrap();
+    let breaking = async { drop(broken.accept().await) };
+    let (dialled, (), _peer) = tokio::join!(dialer.dial_first("name", targets.to_vec()), breaking, node.welcome());
+    assert_eq!(dialled.unwrap().1.node_id, 3);
 }
 
 #[tokio::test]

@@ -198,8 +198,11 @@ export class Pool {
   /** Why waiting is pointless, or null. Before the first connection any failure counts, and later only refusals. */
   #refusal(): Failure | null {
     const failures: ChannelFailure[] = [];
-    for (const { failure } of this.#endpoints.values()) {
-      if (failure === null || (this.#state === 'running' && !failure.isRefusal)) return null;
+    for (const { address, failure, failures: dials } of this.#endpoints.values()) {
+      if (failure === null) return null;
+      // A name's first address may accept the connection and then stay silent.
+      const hasOtherAddress = dials < (this.#seams.network.addressCount?.(address) ?? 1);
+      if (!failure.isRefusal && (this.#state === 'running' || hasOtherAddress)) return null;
       failures.push(failure);
     }
     const { code } = failures.find(({ isRefusal }) => isRefusal) ?? failures[0];

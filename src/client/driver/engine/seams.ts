@@ -1,10 +1,13 @@
 /** Everything that the driver takes from its surroundings. The simulator supplies its own. */
 import type { Clock } from '../../../io/clock.ts';
-import type { Network } from '../../../io/network.ts';
+import type { Address, Network } from '../../../io/network.ts';
 import type { Random } from '../../../io/random.ts';
 
 export interface DriverSeams {
-  readonly network: Pick<Network, 'connect'>;
+  readonly network: Pick<Network, 'connect'> & {
+    /** How many addresses the name has, if each dial begins with another of them. */
+    addressCount?(address: Address): number;
+  };
   readonly clock: Pick<Clock, 'after' | 'later' | 'monotonicMs'>;
   readonly random: Random;
 }
