@@ -452,6 +452,7 @@ export class ReferenceModel {
   #guardHolds(guard: Guard): boolean {
     const found = this.find(guard);
     if (guard.type === 'value') return (found?.text === fromUtf8(guard.value)) === (guard.is === '=');
+    if (guard.type === 'missing') throw new Error('the log has no guards of missing keys');
     const revision = found?.revision ?? 0;
     if (guard.is === '=') return revision === guard.revision;
     if (guard.is === '!=') return revision !== guard.revision;

@@ -14,6 +14,7 @@ import { INTENT_OPERATIONS } from '../kv/shard/intents.ts';
 import { LANE_WRITE } from '../kv/shard/lane_writes.ts';
 import { SHARD_SESSION_OPERATIONS } from '../kv/shard/shard_sessions.ts';
 import { SPLIT_OPERATIONS } from '../kv/shard/split.ts';
+import { WATCH } from '../kv/watch.ts';
 import type { Help } from '../protocol/command.ts';
 import { CommandTable } from '../protocol/command_table.ts';
 import type { Documented, Kind, VerbOf } from '../protocol/entry.ts';
@@ -100,6 +101,7 @@ for (const core of [
   ...SHARD_SESSION_OPERATIONS,
   LANE_WRITE,
   READINESS,
+  WATCH,
 ])
   installOperation(core);
 for (const kind of ALL) install(kind);

@@ -26,6 +26,7 @@ import { closeSession, openSession, writeOnce } from './sessions.ts';
 import { sweepForeignKeys } from './shard/split.ts';
 import { dropBucket, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './sweep.ts';
 import { runTransaction } from './transaction.ts';
+import { revisionOfGuards } from './watch.ts';
 import type { Work } from './work.ts';
 
 export const guardsField = field.list(
@@ -33,6 +34,7 @@ export const guardsField = field.list(
     {
       value: { ...field.ofKey, is: field.oneOf('=', '!='), value: field.bytes },
       revision: { ...field.ofKey, is: field.oneOf('=', '!=', '<', '>'), revision: field.number },
+      missing: { ...field.ofKey, since: field.number },
     },
     'guard',
   ),
@@ -51,7 +53,8 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('transaction', {
     is: 'large-write',
     fields: { guards: guardsField, success: pointsField, failure: pointsField },
-    revision: ({ success, failure }) => Math.max(highestRevision(success), highestRevision(failure)),
+    revision: ({ guards, success, failure }) =>
+      Math.max(revisionOfGuards(guards), highestRevision(success), highestRevision(failure)),
     answersValues: ({ success, failure }) => success.some(answersValues) || failure.some(answersValues),
     apply: ({ keys }, transaction) => runTransaction(keys, transaction),
   }),
@@ -158,7 +161,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('program', {
     is: 'evaluated',
     fields: { guards: guardsField, steps: field.list(nested(isStep, 'a program')) },
-    revision: ({ steps }) => Math.max(4, highestRevision(steps)),
+    revision: ({ guards, steps }) => Math.max(4, revisionOfGuards(guards), highestRevision(steps)),
     answersValues: true,
   }),
   operation('script-kill', { is: 'administration', fields: {}, revision: 12 }),

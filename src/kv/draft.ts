@@ -40,6 +40,8 @@ export class Draft implements KeyValueStore {
   #unsorted: Change[] = [];
   #unsortedMax = Number.POSITIVE_INFINITY;
   #deleted: DeletedRanges = [];
+  /** The keys whose put a delete has replaced. */
+  #putAndDeleted: KeyMap<{ readonly key: Uint8Array }> | null = null;
   #sequence = 0;
 
   constructor(base: Cells) {
@@ -90,7 +92,12 @@ export class Draft implements KeyValueStore {
     });
   }
 
-  delete(key: Uint8Array): void {
+  delete(key: Uint8Array, order?: 'after-put'): void {
+    const before = this.#changes.get(key);
+    if (order === 'after-put' || (before !== undefined && before.value !== null)) {
+      this.#putAndDeleted ??= new KeyMap();
+      this.#putAndDeleted.set({ key: before?.key ?? slabCopy(key) });
+    }
     this.#write(key, null);
   }
 
@@ -127,7 +134,7 @@ export class Draft implements KeyValueStore {
     for (const change of this.#changes.items) {
       const { key } = change;
       const value = this.#valueOf(change);
-      if (value === null) this.#base.delete(key);
+      if (value === null) this.#base.delete(key, this.#putAndDeleted?.get(key) && 'after-put');
       else this.#base.put(key, value);
       yield recordCost(key.length, value?.length ?? 0);
     }

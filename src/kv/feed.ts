@@ -75,7 +75,7 @@ export function readFeed(keys: LiveKeys, journal: Journal, appliedIndex: Index, 
     last = change.revision;
     const key = keyOf(change, start, prefix);
     if (key === null) return 'more';
-    if (change.kind === ChangeKind.Key && !(visibility.shows(key) && hasKey(keys.state.shard, key)))
+    if (change.kind !== ChangeKind.Drop && !(visibility.shows(key) && hasKey(keys.state.shard, key)))
       return 'more';
     const name = change.kind === ChangeKind.Drop ? '' : `k${nameOf(key)}`;
     changes.delete(name);

@@ -1,5 +1,5 @@
 /**
- * The keys that recent entries wrote, for the change feed. Each replica keeps its own bounded journal in memory, from its
+ * The keys that recent entries wrote, for the change feed and WATCH. Each replica keeps its own bounded journal in memory, from its
  * last start. It holds no values: a feed reads the current ones.
  *
  * It has two parts. Changes go into the newer one. When that is full it replaces the older one. Adding a change copies its
@@ -7,8 +7,10 @@
  */
 import { assert } from '../base/assert.ts';
 import type { Index } from '../log/entry.ts';
+import { KeyMap } from './key_map.ts';
 
-export const ChangeKind = { Key: 0, Drop: 1 } as const;
+/** `Key`: the entry has put the key, and may have deleted it again. `Delete`: it has only deleted it, even if it was missing. */
+export const ChangeKind = { Key: 0, Drop: 1, Delete: 2 } as const;
 export type ChangeKind = (typeof ChangeKind)[keyof typeof ChangeKind];
 
 export interface Change {
@@ -77,6 +79,30 @@ export class Journal {
       if (part !== null && part.visit(revision, visit) === 'end') return;
     }
   }
+
+  /** Whether an entry after its `since` has put one of the store keys, or the journal does not reach back that far. */
+  mayHavePut(keys: readonly KeySince[]): boolean {
+    const wanted = new KeyMap<KeySince>();
+    const signatures = new Set<number>();
+    let first = Number.POSITIVE_INFINITY;
+    for (const one of keys) {
+      if (one.since < (wanted.get(one.key)?.since ?? Number.POSITIVE_INFINITY)) wanted.set(one);
+      signatures.add(signatureOf(one.key, 0, one.key.length));
+      first = Math.min(first, one.since);
+    }
+    if (first < this.#start) return true;
+    return [this.#older, this.#newer].some((part) => part?.hasPut(first, signatures, wanted) === true);
+  }
+}
+
+interface KeySince {
+  readonly key: Uint8Array;
+  readonly since: Index;
+}
+
+/** Tells most keys apart without hashing them. */
+function signatureOf(bytes: Uint8Array, start: number, end: number): number {
+  return (((end - start) & 0xff) << 16) | (bytes[end - 2] << 8) | bytes[end - 1];
 }
 
 const FIRST_CHANGES = 64;
@@ -137,6 +163,18 @@ class Part {
       if (visit(change) === 'end') return 'end';
     }
     return 'more';
+  }
+
+  hasPut(revision: Index, signatures: ReadonlySet<number>, wanted: KeyMap<KeySince>): boolean {
+    for (let at = this.#firstAbove(revision); at < this.#count; at++) {
+      const start = at === 0 ? 0 : this.#ends[at - 1];
+      const end = this.#ends[at];
+      if (this.#kinds[at] !== ChangeKind.Key || !signatures.has(signatureOf(this.#bytes, start, end)))
+        continue;
+      const found = wanted.get(this.#bytes.subarray(start, end));
+      if (found !== undefined && this.#revisions[at] > found.since) return true;
+    }
+    return false;
   }
 
   /** Binary search for the first change whose revision is above `revision`. */

@@ -1,6 +1,7 @@
 /** Wraps the store, and records each written user key in the journal of the change feed. It also reports the key to a listener. */
 
 import { assert } from '../base/assert.ts';
+import type { Index } from '../log/entry.ts';
 import type { ValueOrLarge } from '../lsm/large_value.ts';
 import { ChangeKind, type Journal } from './journal.ts';
 import { isUserKey } from './key_space.ts';
@@ -11,14 +12,18 @@ interface KeyListener {
 }
 
 export class JournaledCells implements Cells {
+  readonly journal: Journal;
   readonly #store: KeyValueStore;
-  readonly #journal: Journal;
   readonly #listener: KeyListener;
 
   constructor(store: KeyValueStore, journal: Journal, listener: KeyListener) {
     this.#listener = listener;
     this.#store = store;
-    this.#journal = journal;
+    this.journal = journal;
+  }
+
+  get appliedIndex(): Index {
+    return this.#store.appliedIndex;
   }
 
   get(key: Uint8Array): Uint8Array | null {
@@ -31,12 +36,12 @@ export class JournaledCells implements Cells {
 
   put(key: Uint8Array, value: ValueOrLarge): void {
     this.#store.put(key, value);
-    this.#note(key);
+    this.#note(key, ChangeKind.Key);
   }
 
-  delete(key: Uint8Array): void {
+  delete(key: Uint8Array, order?: 'after-put'): void {
     this.#store.delete(key);
-    this.#note(key);
+    this.#note(key, order === 'after-put' ? ChangeKind.Key : ChangeKind.Delete);
   }
 
   /** Only for internal records: the journal cannot list the user keys of a range. */
@@ -50,9 +55,9 @@ export class JournaledCells implements Cells {
   }
 
   /** The store's last entry is the one being applied. */
-  #note(key: Uint8Array): void {
+  #note(key: Uint8Array, kind: ChangeKind): void {
     if (!isUserKey(key)) return;
-    this.#journal.add(this.#store.appliedIndex, ChangeKind.Key, key);
+    this.journal.add(this.#store.appliedIndex, kind, key);
     this.#listener.onKeyWritten(key);
   }
 }

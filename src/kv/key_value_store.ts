@@ -10,7 +10,8 @@ export interface KeyValueStore {
   beginEntry(index: Index): void;
   /** A large value must be the key's current one, perhaps with another head. */
   put(key: Uint8Array, value: ValueOrLarge): void;
-  delete(key: Uint8Array): void;
+  /** @param order `after-put`: a draft had put the key first, which WATCH must notice. */
+  delete(key: Uint8Array, order?: 'after-put'): void;
   /** Deletes the keys `[gte, lt)` with one range tombstone. */
   deleteRange(gte: Uint8Array, lt: Uint8Array): void;
   /** Returns a view that is valid until control returns to the event loop, or null for a missing key. */

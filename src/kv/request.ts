@@ -48,7 +48,9 @@ export type Condition =
 /** A comparison that a transaction begins with. For a missing key every comparison of the value is false, except `!=`. */
 export type Guard =
   | ({ readonly type: 'value'; readonly is: '=' | '!='; readonly value: Uint8Array } & OfKey)
-  | ({ readonly type: 'revision'; readonly is: '=' | '!=' | '<' | '>'; readonly revision: number } & OfKey);
+  | ({ readonly type: 'revision'; readonly is: '=' | '!=' | '<' | '>'; readonly revision: number } & OfKey)
+  /** The key was missing at index `since`, and nothing has created it. Never in the log: see `watch.ts`. */
+  | ({ readonly type: 'missing'; readonly since: number } & OfKey);
 
 export interface OfKey {
   readonly bucket: string;

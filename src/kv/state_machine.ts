@@ -224,6 +224,10 @@ export class StateMachine {
     return this.#store.appliedIndex;
   }
 
+  get journal(): Pick<Journal, 'mayHavePut'> {
+    return this.#journal;
+  }
+
   /** Null unless the cluster was split. */
   get shard(): ShardState | null {
     return this.#state.shard;
@@ -389,7 +393,10 @@ export class StateMachine {
     const result = this.#readPoint(request, groupMs, firstSlice);
     if (result !== null) return result;
     if (this.mayMeetDue(groupMs)) return 'due';
-    return new GuardedRead(new PinnedRead(this.reading(), request), this.#guarded);
+    const reading = this.reading();
+    // WATCH answers the index of the state that it has read.
+    reading.keys.revision = this.appliedIndex;
+    return new GuardedRead(new PinnedRead(reading, request), this.#guarded);
   }
 
   /** Answers a read as an entry with that time would. Returns null if it takes more than one time slice, or meets damage. */

@@ -3,6 +3,7 @@
  * written.
  */
 
+import { assert } from '../base/assert.ts';
 import { equalBytes } from '../codec/bytes.ts';
 import { answerTooLong, tooManyBytesRead } from './answers.ts';
 import { Draft } from './draft.ts';
@@ -80,6 +81,7 @@ export function aborted(at: number, why: string): Result {
 
 function holds(keys: LiveKeys, guard: Guard): boolean {
   const found = keys.find(guard.bucket, guard.key);
+  assert(guard.type !== 'missing', 'the leader has decided the guards of missing keys');
   if (guard.type === 'value') {
     const isEqual = found?.tag === PLAIN.tag && equalBytes(found.value, guard.value);
     return guard.is === '=' ? isEqual : !isEqual;

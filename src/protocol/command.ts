@@ -35,7 +35,7 @@ export type ClientCommand =
       readonly verb: 'exec';
       readonly once: { readonly session: number; readonly number: number } | null;
     }
-  | { readonly verb: 'watch'; readonly request: Extract<Request, { type: 'revisions' }> }
+  | { readonly verb: 'watch'; readonly request: Extract<Request, { type: 'revisions' | 'watch' }> }
   /** After `evalsha` the source of the request is the digest of the script. */
   | { readonly verb: 'eval' | 'evalsha'; readonly request: Script }
   /** A command that the node answers immediately from its local state. */

@@ -11,6 +11,7 @@
 import { fromUtf8 } from '../codec/bytes.ts';
 import { isPoint } from '../kv/operation.ts';
 import type { Guard, Point } from '../kv/request.ts';
+import { WATCH_REVISION } from '../kv/watch.ts';
 import {
   badRevision,
   checkKeys,
@@ -25,7 +26,7 @@ import {
 } from './arguments.ts';
 import { parseNestedCommand } from './carried.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
-import { ANY, commandsOnly, fast, onlyKeys } from './entry.ts';
+import { ANY, commandsOnly, fast } from './entry.ts';
 
 /** The most commands and comparisons in one TXN. */
 export const TRANSACTION_COMMANDS_MAX = 1024;
@@ -59,7 +60,7 @@ export const TRANSACTION_COMMANDS = commandsOnly({
     access: 'read',
     keys: 'all',
     args: [1, ANY],
-    parse: onlyKeys((keys, bucket) => ({ verb: 'watch', request: { type: 'revisions', bucket, keys } })),
+    parse: (keys, context) => checkKeys(keys, context) ?? parseWatch(keys, context),
   },
   UNWATCH: {
     ...fast(TRANSACTION),
@@ -185,4 +186,10 @@ function parseCommands(words: Words, parse: ParseCommand): Point[] | Invalid {
     points.push(point);
   }
   return points;
+}
+
+function parseWatch(keys: readonly Uint8Array[], { bucket, commonRevision }: CommandContext): ClientCommand {
+  if ((commonRevision?.() ?? 0) < WATCH_REVISION)
+    return { verb: 'watch', request: { type: 'revisions', bucket, keys } };
+  return { verb: 'watch', request: { type: 'watch', bucket, keys, since: null } };
 }

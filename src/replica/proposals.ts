@@ -9,6 +9,7 @@
 import { assert } from '../base/assert.ts';
 import { Queue } from '../base/queue.ts';
 import { rarely, sometimes } from '../base/rare.ts';
+import type { Write } from '../kv/request.ts';
 import { errorResult, type Result } from '../kv/result.ts';
 import type { RunDone } from '../kv/run.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
@@ -28,6 +29,8 @@ export interface Proposal {
   readonly first: Index;
   readonly last: Index;
   readonly term: Term;
+  /** The writes of the entries, and perhaps more that were refused. */
+  readonly writes?: readonly Write[];
   readonly bytes: number;
   readonly deadlineMs: number;
   /** Why the writes after `last` were not proposed, or null if every write of the batch was. */
@@ -78,6 +81,18 @@ export class Proposals {
     queue.push(proposal);
     this.#bytes += proposal.bytes;
     for (const old of superseded) this.#giveUp(old, SUPERSEDED);
+  }
+
+  /** The writes of the entries from `first` to `last`, or null unless all are pending proposals of that term. */
+  writesOf(first: Index, last: Index, term: Term): Write[] | null {
+    const found: Write[] = [];
+    for (let at = 0; at < this.#queue.size; at++) {
+      const proposal = this.#queue.at(at);
+      if (proposal?.writes === undefined || proposal.term !== term) continue;
+      for (let index = Math.max(first, proposal.first); index <= proposal.last; index++)
+        found.push(proposal.writes[index - proposal.first]);
+    }
+    return found.length === last - first + 1 ? found : null;
   }
 
   /** Whether the entry, which is about to be applied, was proposed by this node. */

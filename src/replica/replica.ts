@@ -289,7 +289,7 @@ export class Replica {
     this.#sleep?.onActivity();
     const [first] = run;
     const unmixed = unmixedPrefix(run);
-    const done = isWrite(first) || unmixed !== run ? this.#writes.admit(run, answer) : answer;
+    const done = isWrite(first) || unmixed !== run ? this.#writes.admit(run, answer, caller) : answer;
     if (isAdministration(first))
       this.administer(first, (result) => done(singleRequestOutcome(first, result)));
     // Return the error as each request's result. A refusal would make the router wait for another leader.
@@ -385,6 +385,7 @@ export class Replica {
     this.#outbox.stop();
     this.maintenance.stop();
     this.#writes.queue.stop();
+    this.#options.gate?.stop();
     this.#proposals.stop();
     this.#administrator.stop();
     this.#reads.stop();
@@ -424,6 +425,7 @@ export class Replica {
     this.#options.flush();
     if (this.appliedIndex < this.#raft.commitIndex) this.#apply();
     this.#writes.queue.onApplied();
+    this.#options.gate?.onApplied();
     this.maintenance.review(nowMs);
     this.#reads.review(output.reads, nowMs);
     this.#time.review(nowMs);

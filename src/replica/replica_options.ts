@@ -8,6 +8,7 @@ import type { VectorTuning } from '../kinds/vector_set/indexes.ts';
 import type { Interpreter } from '../kv/evaluation.ts';
 import type { Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
+import type { Caller, Run, RunDone } from '../kv/run.ts';
 import type { ScriptLimits } from '../kv/script_limits.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
@@ -82,6 +83,7 @@ export interface ReplicaOptions {
   readonly flush: () => void;
   /** Called for each script that a split might make fail, because it does not keep to the slot of its first key. */
   readonly onCrossSlot?: () => void;
+  readonly gate?: WriteGate;
   /** Set if the group is a shard. */
   readonly shard?: ShardHooks | undefined;
   /**
@@ -91,6 +93,17 @@ export interface ReplicaOptions {
   readonly prepareSplit?: (entry: Entry, at: number) => boolean;
   /** Reports fatal damage or a failed disk. The replica must then be stopped. */
   readonly onFailure: (error: Error) => void;
+}
+
+/** Lets the server delay writes at the leader, so that blocked clients are served first. */
+export interface WriteGate {
+  /** Returns the run's callback, which executes the run again if `refusalOf` has refused its first write. */
+  watch(run: Run, done: RunDone, caller: Caller | null): RunDone;
+  refusalOf(write: Write): Result | null;
+  onProposed(write: Write, index: Index): void;
+  onApplied(): void;
+  /** Refuses the delayed runs. The replica must already be stopped. */
+  stop(): void;
 }
 
 /** Receives the result of a request, exactly once. */

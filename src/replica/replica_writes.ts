@@ -2,7 +2,7 @@
 
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
-import type { Write } from '../kv/request.ts';
+import type { Request, Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 import { type Caller, isUnavailable, type Run, type RunDone } from '../kv/run.ts';
 import { lendEncodedWrite } from '../kv/write_codec.ts';
@@ -16,6 +16,7 @@ import type { ReplicaOptions } from './replica_options.ts';
 import type { ReplicaReads } from './replica_reads.ts';
 import { RunQueue, type RunQueueOptions } from './run_queue.ts';
 import { ShardAdmission } from './shard_admission.ts';
+import { type Decided, decideGuards, hasMissingGuards } from './watch_guards.ts';
 
 interface ReplicaWritesParts extends Pick<RunQueueOptions, 'read' | 'confirmThrough'> {
   readonly raft: Raft;
@@ -44,6 +45,8 @@ export class ReplicaWrites {
       refusal: () => this.#refusalToWrite() ?? parts.maintenance.refusal,
       read: parts.read,
       confirmThrough: parts.confirmThrough,
+      decide: (request) =>
+        hasMissingGuards(request) ? this.#decide(request, []) : { request, refusal: null },
       term: () => parts.raft.term,
       timeMs: () => parts.time.nowMs(),
       propose: (write, timeMs, done) => this.#proposeRun([write], done, timeMs),
@@ -51,8 +54,9 @@ export class ReplicaWrites {
   }
 
   /** Call it for each client's run that writes. Returns its callback, which waits while a vector index lags behind the run. */
-  admit(run: Run, done: RunDone): RunDone {
-    const { backfillPace, answerTimeoutMs } = this.#options;
+  admit(run: Run, answer: RunDone, caller: Caller | null): RunDone {
+    const { backfillPace, answerTimeoutMs, gate } = this.#options;
+    const done = gate?.watch(run, answer, caller) ?? answer;
     const { pressure } = this.#parts.maintenance.vectors;
     backfillPace?.onClientWrite();
     if (!pressure.isOn || this.#parts.raft.role !== 'leader') return done;
@@ -90,19 +94,29 @@ export class ReplicaWrites {
       return;
     }
     if (maybe('unasked-transfer')) this.#parts.transferLeadership(null);
-    const { log, clock, answerTimeoutMs } = this.#options;
+    const { log, clock, answerTimeoutMs, gate } = this.#options;
     const { raft, proposals, time, counts, planTurn } = this.#parts;
     const first = log.lastIndex + 1;
     const timeMs = atMs ?? time.nowMs();
     let bytes = 0;
     for (const write of writes) {
-      refusal = this.#admission.refusalOf(write);
+      refusal = this.#admission.refusalOf(write) ?? gate?.refusalOf(write) ?? null;
+      if (refusal !== null) break;
+      const decided = hasMissingGuards(write)
+        ? this.#decide(write, writes.slice(0, log.lastIndex + 1 - first))
+        : null;
+      refusal = decided?.refusal ?? null;
       if (refusal !== null) break;
       // The buffer is only borrowed: the log copies it.
-      const payload = lendEncodedWrite(write, timeMs, time.commonRevision);
+      const payload = lendEncodedWrite(
+        decided?.refusal === null ? decided.request : write,
+        timeMs,
+        time.commonRevision,
+      );
       refusal = this.#append(payload, proposals.bytes + bytes);
       if (refusal !== null) break;
       this.#admission.onProposed(write, log.lastIndex);
+      gate?.onProposed(write, log.lastIndex);
       bytes += payload.length;
     }
     const last = log.lastIndex;
@@ -118,6 +132,7 @@ export class ReplicaWrites {
       first,
       last,
       term: raft.term,
+      writes,
       bytes,
       deadlineMs,
       refusal,
@@ -125,6 +140,18 @@ export class ReplicaWrites {
       done,
     });
     planTurn();
+  }
+
+  /** @param earlier The writes of the same run that end the log, and are no proposal yet. */
+  #decide<R extends Request>(request: R, earlier: readonly Write[]): Decided<R> {
+    const { log, stateMachine } = this.#options;
+    const { proposals, raft } = this.#parts;
+    const pending = proposals.writesOf(
+      stateMachine.appliedIndex + 1,
+      log.lastIndex - earlier.length,
+      raft.term,
+    );
+    return decideGuards(request, stateMachine, pending?.concat(earlier) ?? null);
   }
 
   #refusalToWrite(): Result | null {

@@ -35,10 +35,13 @@ import { Forecast, type Prediction } from './forecast.ts';
 import { CALLER_GONE, NOT_LEADER } from './refusal.ts';
 import type { Done, ReplicaOptions } from './replica_options.ts';
 import { type HeldResult, RunAnswers } from './run_answers.ts';
+import type { Decided } from './watch_guards.ts';
 
 export interface RunQueueOptions extends ReplicaOptions {
   /** The error for writes and scripts while this node cannot run them; otherwise null. */
   readonly refusal: () => Result | null;
+  /** Decides the guards of missing keys, for a request that follows the whole log. */
+  readonly decide: (request: Evaluated) => Decided<Evaluated>;
   readonly term: () => Term;
   readonly timeMs: () => number;
   /** Calls `done` before it returns only if no entry was appended. */
@@ -307,7 +310,12 @@ export class RunQueue {
     this.#sliceSteps += REQUEST_STEPS;
     if (!isWrite(request)) this.#read(job, request);
     else if (!isEvaluated(request)) this.#write(job, request as Write, timeMs(), null);
-    else this.#evaluate(job, request);
+    else {
+      const decided =
+        this.#options.refusal() === null ? this.#options.decide(request) : { request, refusal: null };
+      if (decided.refusal === null) this.#evaluate(job, decided.request);
+      else this.#fail(job, decided.refusal);
+    }
   }
 
   #evaluate(job: Job, request: Evaluated): void {

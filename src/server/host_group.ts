@@ -94,6 +94,7 @@ export function hostGroup(
     founders: foundersOf(group, options),
     onCrossSlot: shared.onCrossSlot,
     shard: shard?.hooks,
+    gate: shared.watches.post.open(group, () => hosted, options, onFailure),
     prepareSplit: (entry, at) => shared.prepareSplit(hosted, entry, at),
     addresses: options.addresses ?? new Map(),
     timing: options.timing ?? DEFAULT_TIMING,

@@ -105,6 +105,7 @@ export class Node {
     };
     const cursors = () => this.#door.cursors;
     const watches = new KeyWatches({
+      id: options.id,
       clock: options.clock,
       groups: this.#groups,
       send: (to, message) => peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message }),

@@ -346,6 +346,9 @@ export class Conversation {
         const noted = found?.type === 'transaction' ? found.guards : [];
         const guards = watched.map(({ bucket, key, revisions }, at): Guard => {
           const guard = noted[at];
+          // The leader fails the watch of a missing key if the key was created, or if its journal cannot tell.
+          if (guard?.type === 'revision' && guard.is === '<' && revisions.includes(0))
+            return { type: 'revision', bucket, key, is: '<', revision: 0 };
           const seen =
             guard?.type === 'revision' && revisions.includes(guard.revision) ? guard.revision : revisions[0];
           return { type: 'revision', bucket, key, is: '=', revision: seen };

@@ -85,8 +85,9 @@ export class Judge {
       const matches = watched.map((key) =>
         key.revisions.map((revision) => revision === (this.model.find(key)?.revision ?? 0)),
       );
-      const isChanged = matches.some((each) =>
-        actual === null ? each.includes(false) : !each.includes(true),
+      // The watch of a missing key also fails if the key was created meanwhile, or if the leader's journal cannot tell.
+      const isChanged = matches.some((each, at) =>
+        actual === null ? each.includes(false) || watched[at].revisions.includes(0) : !each.includes(true),
       );
       return this.#compare(actual, isChanged ? null : judged(this.model.run(index, steps), actual), PLAIN);
     };

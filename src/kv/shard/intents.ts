@@ -33,6 +33,7 @@ import { nested } from '../request_codec.ts';
 import type { Result } from '../result.ts';
 import { decodeResult, encodeResult } from '../result_codec.ts';
 import { branchOf, runPoints } from '../transaction.ts';
+import { revisionOfGuards } from '../watch.ts';
 import type { Work } from '../work.ts';
 import { writeInLane } from './lane_writes.ts';
 import { type Once, writeOnceInShard } from './shard_sessions.ts';
@@ -131,8 +132,12 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       points: pointsField,
       write: field.optional(onceWrite),
     },
-    revision: ({ points, write }) =>
-      Math.max(SHARDS_REVISION, highestRevision(write === undefined ? points : [...points, write])),
+    revision: ({ guards, points, write }) =>
+      Math.max(
+        SHARDS_REVISION,
+        revisionOfGuards(guards),
+        highestRevision(write === undefined ? points : [...points, write]),
+      ),
     answersValues: true,
     apply: prepare,
   }),

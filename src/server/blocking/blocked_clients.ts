@@ -1,44 +1,38 @@
 /**
- * Blocking commands, such as BLPOP and XREAD BLOCK. The cluster knows nothing of a waiting client: its node repeats the ordinary,
+ * Blocking commands, such as BLPOP and XREAD BLOCK. The log knows nothing of a waiting client: its node repeats the ordinary,
  * non-blocking request until that finds something. So a wait survives elections, splits and moves.
  *
- * When an applied entry writes a key (`key_watches.ts`), the key's waiters are tried on a draft, oldest first (`kv/readiness.ts`).
- * Only those that would get something make a new attempt. A newcomer queues behind the sleepers of its keys, and does not overtake
- * them. Once a second the leader is asked the same, which covers a replica that lags, is cut off or was replaced by a snapshot.
+ * A client that takes what it waits for stands in line at the leader, which says when to repeat the request (`tickets.ts`). For any
+ * other client this node decides that (`key_checks.ts`). Once a second the node asks the leader whether a sleeper would get something.
+ * That covers a replica that lags or was replaced by a snapshot, and shows whether the node is cut off.
  */
 
 import { addTo } from '../../base/add_to.ts';
-import { toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
-import { size } from '../../base/sizes.ts';
-import type { Clock, Timer } from '../../io/clock.ts';
+import type { Timer } from '../../io/clock.ts';
+import type { Random } from '../../io/random.ts';
 import { storeKey } from '../../kv/key_space.ts';
 import { isWrite, keysOf, operationOf } from '../../kv/operation.ts';
 import { isEmptyAnswer } from '../../kv/readiness.ts';
-import { bytesOfFields, type Point, type Read, type RequestOf } from '../../kv/request.ts';
+import type { Point, Read } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
-import { itemsOf } from '../../kv/shard/division.ts';
+import { countOf, itemsOf } from '../../kv/shard/division.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { ClientState } from '../front/client_state.ts';
-import type { HostedGroup } from '../hosted_group.ts';
-import { FIRST_GROUP } from '../node_options.ts';
 import { type Done, type Requester, STOPPING } from '../routing/router_job.ts';
 import { reportsRevision } from '../session/pending_run.ts';
-import type { Shard } from '../shards/shard.ts';
-import { ShardPipeline } from '../shards/shard_pipeline.ts';
-import type { Shards } from '../shards/shards.ts';
+import { KeyChecks } from './key_checks.ts';
+import { awaitedKeys } from './key_effects.ts';
+import { KeyLocator, type KeyLocatorOptions } from './key_locator.ts';
 import { type KeyWatches, watchName } from './key_watches.ts';
-import type { BlockedClient, KeyQueue, Waiter } from './waiter.ts';
+import { LINES_REVISION } from './line_messages.ts';
+import { Tickets } from './tickets.ts';
+import { type BlockedClient, type KeyQueue, readinessOf, type Waiter } from './waiter.ts';
 
 export const BLOCKED_KEYS_MAX = 1024;
 const CONFIRM_MS = 1000;
 /** A client whose node has not reached a leader for this long gets the error, so that it can try another node. */
 const UNCONFIRMED_MS_MAX = 10_000;
-/** One check tries at most this many waiters, and about this many bytes of their requests. */
-const CHECKED_WAITERS = size('checked-waiters', 128, 2);
-const CHECKED_BYTES = 256 * 1024;
-/** A turn begins no further check after this long. */
-const TURN_MS = 8;
 /** Waiters with about this many keys are confirmed in each `CONFIRM_STEP_MS`. */
 const CONFIRMED_KEYS = 1024;
 const CONFIRM_STEP_MS = 100;
@@ -49,44 +43,51 @@ const TOO_MANY_KEYS = errorResult(
   `a command waits for at most ${BLOCKED_KEYS_MAX} keys (max blocked keys)`,
 );
 
-/** A key's waiters from position `next` on are still to be tried. */
-interface Check {
-  readonly queue: KeyQueue;
-  /** Null until the check begins. */
-  waiters: readonly Waiter[] | null;
-  next: number;
-  /** The key was written meanwhile. Beginning again at once could starve the last waiters. */
-  repeats: boolean;
-}
-
-export interface BlockedClientsOptions {
-  readonly clock: Clock;
-  readonly shards: Shards;
+export interface BlockedClientsOptions extends KeyLocatorOptions {
+  readonly random: Random;
   readonly watches: KeyWatches;
-  readonly onFailure: (error: Error) => void;
+  /** The peer revision that every member is known to understand. */
+  readonly commonRevision: () => number;
 }
 
 export class BlockedClients {
   readonly #options: BlockedClientsOptions;
   readonly #waiters = new Map<ClientState, Waiter>();
-  readonly #queues = new Map<string, KeyQueue>();
-  readonly #checks = new Map<KeyQueue, Check>();
-  #isTurnPlanned = false;
-  #turns = 0;
+  /** The queues of the waiters that this node wakes, and of those that stand in line. */
+  readonly #checkedQueues = new Map<string, KeyQueue>();
+  readonly #linedQueues = new Map<string, KeyQueue>();
+  readonly #locator: KeyLocator;
+  readonly #checks: KeyChecks;
+  readonly #tickets: Tickets;
   #confirmTimer: Timer | null = null;
   readonly #confirming = new Set<Waiter>();
 
   constructor(options: BlockedClientsOptions) {
+    const { clock, watches } = options;
     this.#options = options;
-    options.watches.local = this.#queues;
-    options.watches.onWritten = (name, where) => {
-      const queue = this.#queues.get(name);
-      if (queue !== undefined) this.#planCheck(queue, where);
+    this.#locator = new KeyLocator(options);
+    this.#checks = new KeyChecks(clock, this.#locator, (waiter) => this.#attempt(waiter));
+    this.#tickets = new Tickets({
+      clock,
+      random: options.random,
+      locator: this.#locator,
+      post: watches.post,
+      onCall: (waiter) => {
+        if (this.#isSleeping(waiter)) this.#attempt(waiter, 'called');
+      },
+    });
+    watches.local = this.#checkedQueues;
+    watches.onWritten = (name, where) => {
+      const queue = this.#checkedQueues.get(name);
+      if (queue !== undefined) this.#checks.plan(queue, where);
     };
   }
 
+  /** A client whose first attempt is in flight may not have to wait, and has no place in line yet. */
   get count(): number {
-    return this.#waiters.size;
+    let count = 0;
+    for (const { isAttempting, wasEmpty } of this.#waiters.values()) if (wasEmpty || !isAttempting) count++;
+    return count;
   }
 
   start(request: Point, waitMs: number, from: BlockedClient): void {
@@ -100,7 +101,9 @@ export class BlockedClients {
     const waiter: Waiter = {
       from,
       request,
+      isInLine: isWrite(request) && this.#options.commonRevision() >= LINES_REVISION,
       queues: [],
+      sinceMs: clock.monotonicMs(),
       isAttempting: false,
       wasEmpty: false,
       ending: null,
@@ -110,12 +113,19 @@ export class BlockedClients {
       checkedIn: '',
     };
     this.#waiters.set(from.client, waiter);
-    for (const { bucket, key } of keys) this.#enqueue(waiter, bucket, key);
+    for (const { bucket, key } of waiter.isInLine ? awaitedKeys(request) : keys)
+      this.#enqueue(waiter, bucket, key);
+    this.#confirmTimer ??= clock.after(CONFIRM_STEP_MS, this.#confirm);
+    const isFirst = !isWrite(request) || waiter.queues.every(({ sleepers }) => sleepers === 1);
+    if (waiter.isInLine) {
+      if (isFirst && this.#mayFindElement(waiter)) this.#attempt(waiter);
+      else this.#tickets.join(waiter);
+      return;
+    }
     // The watch goes first, so that the leader reports every write after the attempt.
     this.#watchRemotely([waiter]);
-    this.#confirmTimer ??= clock.after(CONFIRM_STEP_MS, this.#confirm);
-    if (!isWrite(request) || waiter.queues.every(({ sleepers }) => sleepers === 1)) this.#attempt(waiter);
-    else for (const queue of waiter.queues) this.#planCheck(queue);
+    if (isFirst) this.#attempt(waiter);
+    else for (const queue of waiter.queues) this.#checks.plan(queue);
   }
 
   /** Ends the client's wait, if it has one. It makes no further attempt. */
@@ -146,9 +156,26 @@ export class BlockedClients {
     for (const client of [...this.#waiters.keys()]) this.release(client, STOPPING);
   }
 
+  /**
+   * A guess from this node's replicas. It saves a busy worker the round trip of a call, and an idle one the log entry of an empty
+   * attempt. Without a leader the attempt decides, so that the client gets its error as soon as any other.
+   */
+  #mayFindElement({ from, queues }: Waiter): boolean {
+    return queues.some(({ bucket, key }) => {
+      const replica = this.#locator.replicaOf(from.client.group, key);
+      if (replica === null) return true;
+      const found = replica.stateMachine.readAt({ type: 'revisions', bucket, keys: [key] }, 0);
+      return found !== null && countOf(itemsOf(found)[0]) > 0;
+    });
+  }
+
+  #queuesOf({ isInLine }: Waiter): Map<string, KeyQueue> {
+    return isInLine ? this.#linedQueues : this.#checkedQueues;
+  }
+
   #enqueue(waiter: Waiter, bucket: string, key: Uint8Array): void {
     const name = watchName(waiter.from.client.group.group, storeKey(bucket, key));
-    let queue = this.#queues.get(name);
+    let queue = this.#queuesOf(waiter).get(name);
     if (queue === undefined) {
       const [waiters, copy] = [new Set<Waiter>(), new Uint8Array(key)];
       queue = {
@@ -160,8 +187,9 @@ export class BlockedClients {
         isStale: false,
         isChecking: false,
         asksLeader: false,
+        home: null,
       };
-      this.#queues.set(name, queue);
+      this.#queuesOf(waiter).set(name, queue);
     }
     if (queue.waiters.has(waiter)) return;
     queue.waiters.add(waiter);
@@ -177,7 +205,7 @@ export class BlockedClients {
     else this.#attempt(waiter);
   }
 
-  #attempt(waiter: Waiter): void {
+  #attempt(waiter: Waiter, cause: 'called' | 'other' = 'other'): void {
     const { from, request } = waiter;
     const refusal = from.refusal();
     if (refusal !== null) {
@@ -185,9 +213,11 @@ export class BlockedClients {
       return;
     }
     this.#setAttempting(waiter, 1);
+    this.#tickets.announce(waiter);
     const startedAtMs = this.#options.clock.monotonicMs();
     const requester: Requester = {
       waitingSinceMs: startedAtMs,
+      isCalledWaiter: cause === 'called',
       get hasGivenUp() {
         return waiter.isGone;
       },
@@ -198,7 +228,7 @@ export class BlockedClients {
     else {
       const onAnchor: Done = ([result]) => {
         if (result.type !== 'error') waiter.request = anchor.bind(result);
-        this.#later(() =>
+        this.#locator.later(() =>
           result.type === 'error'
             ? onResults([result])
             : from.client.route([waiter.request], onResults, requester),
@@ -216,11 +246,13 @@ export class BlockedClients {
       if (waiter.wasEmpty) sometimes('a woken client finds nothing');
       waiter.wasEmpty = true;
       waiter.confirmedAtMs = startedAtMs;
+      if (waiter.isInLine) this.#tickets.join(waiter);
     }
+    if (waiter.isInLine) return;
     // A waiter that leaves may have been counted on to take an element that is still there.
     // A follower may not have applied the attempt yet, and would offer that element again.
     for (const queue of waiter.queues)
-      if (queue.isStale || !queue.waiters.has(waiter)) this.#planCheck(queue, 'leader');
+      if (queue.isStale || !queue.waiters.has(waiter)) this.#checks.plan(queue, 'leader');
   }
 
   #setAttempting(waiter: Waiter, change: 1 | -1): void {
@@ -230,96 +262,14 @@ export class BlockedClients {
 
   #finish(waiter: Waiter, result: Result, attemptMs = this.#options.clock.monotonicMs()): void {
     waiter.timer?.cancel();
+    this.#tickets.leave(waiter);
     this.#waiters.delete(waiter.from.client);
     for (const queue of waiter.queues) {
       queue.waiters.delete(waiter);
       queue.sleepers--;
-      if (queue.waiters.size === 0) this.#queues.delete(queue.name);
+      if (queue.waiters.size === 0) this.#queuesOf(waiter).delete(queue.name);
     }
     waiter.from.done(result, attemptMs);
-  }
-
-  #planCheck(queue: KeyQueue, where: 'nearest' | 'leader' = 'nearest'): void {
-    queue.asksLeader ||= where === 'leader';
-    if (queue.sleepers === 0 && !queue.isChecking) {
-      queue.isStale = true;
-      return;
-    }
-    const check = this.#checks.get(queue) ?? { queue, waiters: null, next: 0, repeats: false };
-    check.repeats = check.next > 0;
-    this.#plan(check);
-  }
-
-  #plan(check: Check): void {
-    this.#checks.set(check.queue, check);
-    if (this.#isTurnPlanned) return;
-    this.#isTurnPlanned = true;
-    this.#later(this.#runChecks);
-  }
-
-  readonly #runChecks = (): void => {
-    this.#isTurnPlanned = false;
-    this.#turns++;
-    const { clock } = this.#options;
-    const endMs = clock.monotonicMs() + TURN_MS;
-    for (const check of [...this.#checks.values()]) {
-      if (clock.monotonicMs() > endMs) {
-        this.#plan(check);
-        break;
-      }
-      this.#checks.delete(check.queue);
-      this.#check(check);
-    }
-  };
-
-  /** Tries the next waiters of a key. */
-  #check(check: Check): void {
-    const { queue } = check;
-    queue.isStale =
-      (check.next > 0 && queue.isStale) || queue.isChecking || queue.sleepers < queue.waiters.size;
-    if (queue.isChecking || queue.sleepers === 0) return;
-    check.waiters ??= [...queue.waiters];
-    const { client } = check.waiters[0].from;
-    const replica = this.#replicaOf(client.group, queue.key);
-    const hosted = queue.asksLeader && replica?.replica.isLeader !== true ? null : replica;
-    queue.asksLeader = false;
-    const mark = `${this.#turns} ${hosted?.group}`;
-    const tried = nextWaiters(check);
-    if (hosted !== null && tried.every((waiter) => waiter.checkedIn === mark)) {
-      this.#goOn(check);
-      return;
-    }
-    const request = readinessOf(queue, tried);
-    const result = hosted?.stateMachine.readAt(request, 0) ?? null;
-    if (result !== null) this.#onChecked(check, tried, result, mark);
-    else {
-      sometimes('another node checks for a blocked client');
-      queue.isChecking = true;
-      this.#route(client.group, request, (answer) => {
-        queue.isChecking = false;
-        // If attempts are in flight, their ends plan the next check.
-        check.repeats ||= queue.isStale && queue.sleepers === queue.waiters.size;
-        this.#onChecked(check, tried, answer, '');
-      });
-    }
-  }
-
-  #onChecked(check: Check, tried: readonly Waiter[], result: Result, mark: string): void {
-    const flags = itemsOf(result);
-    for (const [at, flag] of flags.entries()) {
-      const waiter = tried[at];
-      if (flag.type === 'flag' && !flag.value) waiter.checkedIn = mark;
-      else if (!waiter.isAttempting && check.queue.waiters.has(waiter)) this.#attempt(waiter);
-    }
-    if (flags.length < tried.length) check.waiters = [];
-    this.#goOn(check);
-  }
-
-  #goOn(check: Check): void {
-    if (check.next < (check.waiters?.length ?? 0)) {
-      check.repeats ||= this.#checks.has(check.queue);
-      this.#plan(check);
-    } else if (check.repeats) this.#planCheck(check.queue);
   }
 
   /** Asks the leader about each waiter that has slept for a second. */
@@ -335,25 +285,28 @@ export class BlockedClients {
       keys += waiter.queues.length;
       if (keys >= CONFIRMED_KEYS) break;
     }
-    this.#watchRemotely(due);
+    this.#watchRemotely(due.filter(({ isInLine }) => !isInLine));
+    this.#tickets.followLeaders(this.#linedQueues.values());
+    for (const waiter of due) if (waiter.isInLine) this.#tickets.join(waiter);
     for (const waiter of due) this.#confirmOne(waiter, nowMs);
     this.#confirmTimer = this.#waiters.size === 0 ? null : clock.after(CONFIRM_STEP_MS, this.#confirm);
   };
 
   #confirmOne(waiter: Waiter, nowMs: number): void {
     const { group } = waiter.from.client;
-    const oneForEachShard = new Map(waiter.queues.map((queue) => [this.#shardOf(group, queue.key), queue]));
+    const oneForEachShard = new Map(
+      waiter.queues.map((queue) => [this.#locator.shardOf(group, queue.key), queue]),
+    );
     let [left, failure] = [oneForEachShard.size, null as Result | null];
     this.#confirming.add(waiter);
     // It moves to the end, so that all get their turn if there are many.
     this.#waiters.delete(waiter.from.client);
     this.#waiters.set(waiter.from.client, waiter);
     for (const queue of oneForEachShard.values()) {
-      this.#route(group, readinessOf(queue, [waiter]), (result) => {
+      this.#locator.route(group, readinessOf(queue, [waiter]), (result) => {
         const [flag] = itemsOf(result);
         if (result.type === 'error') failure = result;
-        if (flag?.type === 'flag' && flag.value)
-          for (const one of waiter.queues) this.#planCheck(one, 'leader');
+        if (flag?.type === 'flag' && flag.value) this.#onReady(waiter);
         if (--left > 0) return;
         this.#confirming.delete(waiter);
         if (failure === null) waiter.confirmedAtMs = nowMs;
@@ -363,67 +316,25 @@ export class BlockedClients {
     }
   }
 
-  #isSleeping(waiter: Waiter): boolean {
-    return !waiter.isAttempting && this.#waiters.get(waiter.from.client) === waiter;
+  #onReady(waiter: Waiter): void {
+    if (!waiter.isInLine) for (const queue of waiter.queues) this.#checks.plan(queue, 'leader');
+    // After a downgrade the leader may keep no lines.
+    else if (this.#options.commonRevision() < LINES_REVISION && this.#isSleeping(waiter))
+      this.#attempt(waiter);
   }
 
   #watchRemotely(waiters: readonly Waiter[]): void {
     const byLeader = new Map<NodeId, string[]>();
     for (const { from, queues } of waiters) {
       for (const { key, name } of queues) {
-        const { leader, isLeader } = this.#shardOf(from.client.group, key) ?? from.client.group.replica;
-        if (!isLeader && leader !== null) addTo(byLeader, leader, name);
+        const { leader } = this.#locator.homeOf(from.client.group, key);
+        if (leader !== null && leader !== this.#options.shards.options.id) addTo(byLeader, leader, name);
       }
     }
     for (const [leader, names] of byLeader) this.#options.watches.watchAt(leader, [...new Set(names)]);
   }
 
-  #shardOf(group: HostedGroup, key: Uint8Array): Shard | null {
-    const { map } = this.#options.shards;
-    return group.group === FIRST_GROUP && map.isSplit ? map.ofKey(key) : null;
+  #isSleeping(waiter: Waiter): boolean {
+    return !waiter.isAttempting && this.#waiters.get(waiter.from.client) === waiter;
   }
-
-  /** This node's replica of the key, if it has one that can be read. */
-  #replicaOf(group: HostedGroup, key: Uint8Array): HostedGroup | null {
-    const shard = this.#shardOf(group, key);
-    if (shard !== null) return shard.servesReads ? shard.hosted : null;
-    return group.replica.servesReads ? group : null;
-  }
-
-  /** Calls `done` in a later turn, so that it may route again. */
-  #route(group: HostedGroup, request: Point, done: (result: Result) => void): void {
-    const { clock, shards } = this.#options;
-    const requester = { waitingSinceMs: clock.monotonicMs(), hasGivenUp: false };
-    const onResults: Done = ([result]) => this.#later(() => done(result));
-    if (group.group === FIRST_GROUP) new ShardPipeline(shards).route([request], onResults, requester);
-    else group.router.route([request], onResults, 'nearest', requester);
-  }
-
-  #later(task: () => void): void {
-    this.#options.clock.later(() => {
-      try {
-        task();
-      } catch (error) {
-        this.#options.onFailure(toError(error));
-      }
-    });
-  }
-}
-
-/** Advances the check over as many waiters as one request may try. */
-function nextWaiters(check: Check): Waiter[] {
-  const { queue, waiters } = check;
-  const next: Waiter[] = [];
-  for (let bytes = 0; check.next < (waiters?.length ?? 0); ) {
-    if (next.length === CHECKED_WAITERS.value || bytes > CHECKED_BYTES) break;
-    const waiter = waiters?.[check.next++];
-    if (waiter === undefined || !queue.waiters.has(waiter)) continue;
-    next.push(waiter);
-    bytes += bytesOfFields(waiter.request);
-  }
-  return next;
-}
-
-function readinessOf({ bucket, key }: KeyQueue, waiters: readonly Waiter[]): RequestOf<'readiness'> {
-  return { type: 'readiness', bucket, key, points: waiters.map(({ request }) => request) };
 }

@@ -7,7 +7,7 @@
  */
 
 import { addTo } from '../../base/add_to.ts';
-import type { Clock, Timer } from '../../io/clock.ts';
+import type { Timer } from '../../io/clock.ts';
 import { decodeList, decodeText } from '../../kv/field_codecs.ts';
 import { nameOf } from '../../kv/key_name.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
@@ -15,16 +15,15 @@ import type { GroupId, Index } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP } from '../node_options.ts';
+import { LinePost, type LinePostOptions } from './line_post.ts';
 
 const MessageType = { Watch: 40, Written: 41 } as const;
 const LAPSE_MS = 5000;
 /** Keeps a frame short, even if the keys are long. */
 const FRAME_NAMES = 64;
 
-export interface KeyWatchOptions {
-  readonly clock: Clock;
+export interface KeyWatchOptions extends LinePostOptions {
   readonly groups: ReadonlyMap<GroupId, HostedGroup>;
-  readonly send: (to: NodeId, message: readonly unknown[]) => void;
 }
 
 /** A key's name among all groups. Shards share the first group's keys. */
@@ -35,6 +34,8 @@ export function watchName(group: GroupId, storeKey: Uint8Array): string {
 }
 
 export class KeyWatches {
+  /** The messages about waiters that stand in line take the same frames. */
+  readonly post: LinePost;
   /** The keys that this node's clients wait for. */
   local: ReadonlyMap<string, unknown> = new Map();
   /** `where` says which replica has applied the write. */
@@ -50,6 +51,7 @@ export class KeyWatches {
 
   constructor(options: KeyWatchOptions) {
     this.#options = options;
+    this.post = new LinePost(options);
   }
 
   /** Called while entry `index` is applied, so it must be cheap and must not read the store. */
@@ -68,7 +70,9 @@ export class KeyWatches {
   }
 
   /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
-  onMessage(from: NodeId, [type, list]: readonly unknown[]): void {
+  onMessage(from: NodeId, message: readonly unknown[]): void {
+    const [type, list] = message;
+    this.post.onMessage(from, message);
     if (this.#isStopped || (type !== MessageType.Watch && type !== MessageType.Written)) return;
     const { clock } = this.#options;
     for (const name of decodeList(list).map(decodeText)) {

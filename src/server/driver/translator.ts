@@ -41,7 +41,7 @@ import type { Body, Meaning } from './call.ts';
 import { getBody, hitsBody, putBody, resultOf, valuesBody } from './responses.ts';
 
 const TRANSACTION_PARTS_MAX = 10_000;
-const COMPARISONS = new Map<number, Guard['is']>([
+const COMPARISONS = new Map<number, Extract<Guard, { type: 'revision' }>['is']>([
   [Comparison.UNSPECIFIED, '='],
   [Comparison.NOT_EQUAL, '!='],
   [Comparison.LESS, '<'],

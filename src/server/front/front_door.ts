@@ -130,7 +130,9 @@ export class FrontDoor {
     this.blocked = new BlockedClients({
       clock,
       shards: node.shards,
+      random: options.random,
       watches: node.watches,
+      commonRevision: node.commonRevision,
       onFailure: node.onFailure,
     });
     this.scriptChecks = new ScriptChecks({ clock, runner: options.luaRunner, onFailure: node.onFailure });

@@ -16,6 +16,8 @@ export const LOST = errorResult(
 
 /** The client that waits for a run. */
 export interface Requester {
+  /** A leader has called this blocked client to take an element. */
+  readonly isCalledWaiter?: boolean;
   /** Monotonic time from which the run's wait for a leader counts. */
   readonly waitingSinceMs: number;
   /** The client no longer waits and may have retried elsewhere, so the run must not start. */

@@ -34,6 +34,7 @@ import { type CommandClass, classOf } from './command_class.ts';
 import { reportsRevision } from './pending_run.ts';
 import { withSeeds } from './seeds.ts';
 import { TransactionQueue } from './transaction_queue.ts';
+import { WatchRenewal } from './watch_renewal.ts';
 
 type Asking = Extract<ClientCommand, { request: unknown }>;
 type Exec = Extract<ClientCommand, { verb: 'exec' }>;
@@ -50,6 +51,7 @@ export class Conversation {
   readonly publisher: Publisher;
   readonly #client: ClientState;
   readonly #door: FrontDoor;
+  readonly #renewal: WatchRenewal;
   /** Null if nothing is watched or queued. */
   #transaction: TransactionQueue | null = null;
   /** The transactions whose EXEC is not answered yet, oldest first, and their memory. */
@@ -59,6 +61,7 @@ export class Conversation {
   constructor(client: ClientState, door: FrontDoor) {
     this.#client = client;
     this.#door = door;
+    this.#renewal = new WatchRenewal(client, door, () => this.#transaction);
     this.publisher = new Publisher(door.pubsub);
   }
 
@@ -182,11 +185,10 @@ export class Conversation {
     const result = takeCursors(request, answered, cursors);
     if (command.verb === 'exec') return this.#onExecuted(dialect, result);
     if (command.verb === 'watch') {
-      if (result.type === 'list')
-        return this.#queue().watch(
-          command.request,
-          result.items.map((item) => (item.type === 'count' ? item.count : 0)),
-        );
+      if (result.type === 'list') {
+        this.#renewal.plan();
+        return this.#queue().watch(command.request, result.items);
+      }
       this.#queue().refuse();
     }
     if (result.type === 'value' && request.type === 'get') {

@@ -13,6 +13,8 @@ import {
   type Step,
   type Transaction,
 } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import { countOf } from '../../kv/shard/division.ts';
 import type { ClientCommand, FoundCommand, ProtocolLimits } from '../../protocol/command.ts';
 import { errorReply, OK, QUEUED, type Reply } from '../../protocol/reply.ts';
 
@@ -62,14 +64,25 @@ export class TransactionQueue {
     return OK;
   }
 
-  /** @param revisions The current revision of each key. */
-  watch({ bucket, keys }: OfKeys, revisions: readonly number[]): Reply {
+  /** @param found What the `watch` or `revisions` request has answered for each key. */
+  watch({ bucket, keys }: OfKeys, found: readonly Result[]): Reply {
     for (const [at, key] of keys.entries()) {
       const refusal = this.#count(bucket.length + key.length);
       if (refusal !== null) return refusal;
-      this.watched.push({ type: 'revision', bucket, key: key.slice(), is: '=', revision: revisions[at] });
+      const item = found[at];
+      this.watched.push(
+        item.type === 'list'
+          ? { type: 'missing', bucket, key: key.slice(), since: countOf(item.items[0]) }
+          : { type: 'revision', bucket, key: key.slice(), is: '=', revision: countOf(item) },
+      );
     }
     return OK;
+  }
+
+  /** Notes that the key of that guard has stayed missing up to index `since`. */
+  renew(at: number, since: number): void {
+    const guard = this.watched.at(at);
+    if (guard?.type === 'missing' && since > guard.since) this.watched[at] = { ...guard, since };
   }
 
   add(command: ClientCommand, used: readonly FoundCommand[]): Reply {

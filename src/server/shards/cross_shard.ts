@@ -30,6 +30,7 @@ import type { Once } from '../../kv/shard/shard_sessions.ts';
 import { aborted } from '../../kv/transaction.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import { CALLER_GONE } from '../../replica/refusal.ts';
+import { priorityMark } from '../blocking/priority.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from '../node_options.ts';
 import type { Requester } from '../routing/router_job.ts';
 import type { Shard } from './shard.ts';
@@ -116,7 +117,7 @@ export class CrossShard {
       footprint === 'all' ? this.#map.all : [...new Set(bySlot.values())].sort((a, b) => a.first - b.first);
     const shardOf: ShardOf = (key) => bySlot.get(slotOf(key)) ?? shards[0];
     return {
-      txn: `${this.#name}.${(this.#attempts++).toString(36)}`,
+      txn: `${this.#name}.${(this.#attempts++).toString(36)}${priorityMark(requester, number)}`,
       number,
       requester,
       shards,

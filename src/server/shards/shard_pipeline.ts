@@ -193,7 +193,8 @@ export class ShardPipeline {
     if (isEvaluated(request)) return SCRIPT_SPANS_SHARDS;
     if (!isWrite(request)) {
       // WATCH needs no common moment, since EXEC checks all its revisions under locks.
-      const needsLocks = isPoint(request) && !isStaleRead(request) && request.type !== 'revisions';
+      const isWatch = request.type === 'revisions' || request.type === 'watch';
+      const needsLocks = isPoint(request) && !isStaleRead(request) && !isWatch;
       return yield* needsLocks
         ? transactions.execute(request, null, this.#requester)
         : reads.execute(request, this.#requester);

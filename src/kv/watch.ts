@@ -1,0 +1,60 @@
+/**
+ * WATCH of a missing key. Such a key has no revision, and a deleted key leaves no record. So WATCH notes the index at which the key
+ * was missing, and EXEC carries it in a `missing` guard. The journal then tells whether a later entry has created the key.
+ *
+ * Journals differ between replicas, so only the leader evaluates such a guard, and logs a plain one (`replica/watch_guards.ts`).
+ */
+
+import type { Index } from '../log/entry.ts';
+import * as field from './field_codecs.ts';
+import { JournaledCells } from './journaled_cells.ts';
+import { storeKey } from './key_space.ts';
+import { type Operation, operation } from './operation.ts';
+import type { Guard } from './request.ts';
+import type { Result } from './result.ts';
+import { divideAndList } from './shard/division.ts';
+import { eachKey } from './slices.ts';
+import type { Work } from './work.ts';
+
+declare module './request.ts' {
+  interface PointReads {
+    /**
+     * Answers for each key its revision, or for a missing key a list of one index up to which it is known to be missing. With
+     * `since`, that index stays `since` if one of the keys may have been created afterwards.
+     */
+    watch: OfKeys & { readonly since: number | null };
+  }
+}
+
+export const WATCH_REVISION = 12;
+
+export const WATCH: Operation = operation('watch', {
+  is: 'point-read',
+  fields: { ...field.ofKeys, since: field.numberOrNull },
+  revision: WATCH_REVISION,
+  divide: divideAndList,
+  *run(keys, { bucket, keys: names, since }): Work<Result> {
+    const { cells } = keys;
+    // A long read runs on a pinned state, which has no journal.
+    let index: Index = since ?? keys.revision;
+    if (cells instanceof JournaledCells) {
+      const isRenewed =
+        since === null ||
+        !cells.journal.mayHavePut(names.map((key) => ({ key: storeKey(bucket, key), since })));
+      if (isRenewed) index = cells.appliedIndex;
+    }
+    const missing: Result = { type: 'list', items: [{ type: 'count', count: index }] };
+    const items: Result[] = [];
+    const failure = yield* eachKey(keys, names, (key) => {
+      const found = keys.find(bucket, key);
+      items.push(found === null ? missing : { type: 'count', count: found.revision });
+      return null;
+    });
+    return failure ?? { type: 'list', items };
+  },
+});
+
+/** The peer revision that understands the guards. */
+export function revisionOfGuards(guards: readonly Guard[]): number {
+  return guards.some(({ type }) => type === 'missing') ? WATCH_REVISION : 0;
+}

@@ -1,0 +1,207 @@
+/**
+ * Keeps later writes from taking the elements of blocked clients. From the proposal of a push until the pops of its waiters are in
+ * the log, the key is reserved (`line.ts`). The leader refuses a write that could take from it, and this gate holds that write's run
+ * and executes it again. The waiters' own attempts pass in the order of their calls.
+ *
+ * Writes that only add always pass, so waiters do not slow producers. A held run therefore waits only for the pushes before it:
+ * under a steady stream of jobs the key may never be free.
+ */
+
+import { sometimes } from '../../base/rare.ts';
+import { equalBytes } from '../../codec/bytes.ts';
+import type { Clock } from '../../io/clock.ts';
+import { isPoint, keysOf } from '../../kv/operation.ts';
+import { isEvaluated, type Request, type Write } from '../../kv/request.ts';
+import { errorResult, type Result } from '../../kv/result.ts';
+import type { Caller, Run, RunDone, RunOutcome } from '../../kv/run.ts';
+import type { Index, Term } from '../../log/entry.ts';
+import { CALLER_GONE, NOT_LEADER } from '../../replica/refusal.ts';
+import type { WriteGate } from '../../replica/replica_options.ts';
+import type { HostedGroup } from '../hosted_group.ts';
+import { visitEffects } from './key_effects.ts';
+import type { Line, Place } from './line.ts';
+import { hasPriority } from './priority.ts';
+import { CALL_MS, type WaitingLines } from './waiting_lines.ts';
+
+/** Keeps a coordinator that begins again at this shard from spinning. */
+const GIVE_WAY_MS = 5;
+/** The answer to a prepare that did not get its locks. */
+const BUSY: RunOutcome = { results: [{ type: 'nothing' }], refusal: null };
+
+export interface WaiterGateOptions {
+  readonly clock: Clock;
+  readonly lines: WaitingLines;
+  readonly hosted: () => HostedGroup;
+  /** A run passes after it was held for this long. */
+  readonly holdMsMax: number;
+  readonly onStop: () => void;
+}
+
+/** Why a write was refused. */
+interface Hold {
+  readonly lines: readonly Line[];
+  /** For each line, the last push before the write. */
+  readonly addedIndexes: readonly Index[];
+  readonly term: Term;
+}
+
+interface HeldRun extends Hold {
+  readonly run: Run;
+  readonly done: RunDone;
+  readonly caller: Caller | null;
+  readonly sinceMs: number;
+  /** The last call that goes before the run. Null until those pushes have been checked. */
+  lastCall: number | null;
+}
+
+export class WaiterGate implements WriteGate {
+  readonly #options: WaiterGateOptions;
+  readonly #lines: WaitingLines;
+  readonly #held = new Set<HeldRun>();
+  readonly #holds = new WeakMap<Result, Hold>();
+  /** The waiter whose attempt a request is. */
+  readonly #attempts = new WeakMap<Request, Place>();
+  /** The first requests of the runs that have been held. They pass once they are executed again. */
+  readonly #released = new WeakSet<Request>();
+  /** A script's effects are a new write each time, so a script that was held twice lets the next transaction pass. */
+  readonly #scriptPasses = new Set<HeldRun>();
+
+  constructor(options: WaiterGateOptions) {
+    this.#options = options;
+    this.#lines = options.lines;
+    options.lines.onReviewed = () => this.#review();
+    options.lines.onCallMissed = (line) => {
+      const recentMs = options.clock.monotonicMs() - 2 * CALL_MS;
+      for (const held of this.#held)
+        if (held.sinceMs > recentMs && held.lines.includes(line)) held.lastCall = null;
+    };
+  }
+
+  watch(run: Run, done: RunDone, caller: Caller | null): RunDone {
+    if (this.#lines.isEmpty) return done;
+    if (run.length === 1 && this.#lines.coming.size > 0) this.#identify(run[0]);
+    return (outcome) => {
+      const hold = outcome.refusal === null ? undefined : this.#holds.get(outcome.refusal);
+      if (hold === undefined || outcome.results.length > 0) done(outcome);
+      else {
+        sometimes('a write waits for blocked clients');
+        const sinceMs = this.#options.clock.monotonicMs();
+        this.#held.add({ ...hold, run, done, caller, sinceMs, lastCall: null });
+        this.#lines.planReview();
+      }
+    };
+  }
+
+  refusalOf(write: Write): Result | null {
+    if (this.#lines.isCalm || this.#released.has(write)) return null;
+    if (write.type === 'txn-prepare' && hasPriority(write.txn)) return null;
+    const place = this.#attempts.get(write);
+    if (place !== undefined && isNext(place)) return null;
+    const lines = new Set<Line>();
+    visitEffects(write, (key, { takes }) => {
+      if (takes) for (const line of this.#lines.of(key)) if (line.isReserved) lines.add(line);
+    });
+    if (lines.size === 0 || this.#usesPass(write, lines)) return null;
+    const refusal = errorResult('unavailable', 'blocked clients are served first');
+    const addedIndexes = [...lines].map(({ addedIndex }) => addedIndex);
+    const { term } = this.#options.hosted().replica.raft;
+    this.#holds.set(refusal, { lines: [...lines], addedIndexes, term });
+    return refusal;
+  }
+
+  onProposed(write: Write, index: Index): void {
+    if (this.#lines.isEmpty || write.type === 'set') return;
+    visitEffects(write, (key, { adds }) => {
+      if (adds) for (const line of this.#lines.of(key)) this.#lines.onAdding(line, index);
+    });
+    this.#released.delete(write);
+    const place = this.#attempts.get(write);
+    this.#attempts.delete(write);
+    if (place !== undefined) this.#lines.onAttempt(place, index);
+  }
+
+  onApplied(): void {
+    this.#lines.onApplied();
+  }
+
+  stop(): void {
+    this.#options.onStop();
+    this.#lines.stop();
+    this.#review();
+  }
+
+  /** An attempt directly follows its announcement. Taking another client's equal request for it would only change their order. */
+  #identify(request: Request): void {
+    if (!isPoint(request) || this.#attempts.has(request)) return;
+    const isAlike = (place: Place): boolean =>
+      place.request.type === request.type && equalBytes(keysOf(place.request)[0].key, keysOf(request)[0].key);
+    const place = [...this.#lines.coming].findLast(isAlike);
+    if (place === undefined) return;
+    this.#lines.coming.delete(place);
+    this.#attempts.set(request, place);
+  }
+
+  /** A held prepare may have locks in other shards that the waiter needs. Its coordinator must free them and begin again. */
+  #mustGiveWay({ run: [first], lines, sinceMs }: HeldRun, nowMs: number): boolean {
+    if (first.type !== 'txn-prepare' || (first.waits && nowMs < sinceMs + GIVE_WAY_MS)) return false;
+    return lines.some(({ called }) => [...called].some((place) => this.#lines.spansShards(place)));
+  }
+
+  #usesPass({ type }: Write, lines: ReadonlySet<Line>): boolean {
+    if (type !== 'transaction') return false;
+    const pass = [...this.#scriptPasses].find((held) => held.lines.some((line) => lines.has(line)));
+    return pass !== undefined && this.#scriptPasses.delete(pass);
+  }
+
+  #review(): void {
+    if (this.#held.size === 0) return;
+    const { clock, hosted, holdMsMax } = this.#options;
+    const { replica } = hosted();
+    const nowMs = clock.monotonicMs();
+    for (const held of [...this.#held]) {
+      const isLate = nowMs > held.sinceMs + holdMsMax;
+      const isDeposed = replica.isStopped || !replica.isLeader || replica.raft.term !== held.term;
+      const refusal = held.caller?.hasGivenUp === true ? CALLER_GONE : isDeposed ? NOT_LEADER : null;
+      const isDue = refusal === null && (isLate || this.#isDue(held));
+      if ((refusal === null && !isDue && !this.#mustGiveWay(held, nowMs)) || !this.#held.delete(held))
+        continue;
+      if (isDue) this.#release(held);
+      else held.done(refusal === null ? BUSY : { results: [], refusal });
+    }
+  }
+
+  #isDue(held: HeldRun): boolean {
+    const { run, lines, addedIndexes } = held;
+    const place = this.#attempts.get(run[0]);
+    if (place !== undefined && place.call > 0) return isNext(place);
+    if (held.lastCall === null) {
+      if (lines.some((line, at) => line.places.length > 0 && line.checkedIndex < addedIndexes[at]))
+        return false;
+      held.lastCall = this.#lines.lastCall;
+    }
+    const { lastCall } = held;
+    return !lines.some((line) => line.awaits(lastCall));
+  }
+
+  #release(held: HeldRun): void {
+    const { run, done, caller } = held;
+    const { replica } = this.#options.hosted();
+    const [first] = run;
+    if (!isEvaluated(first) || !this.#released.has(first)) {
+      this.#released.add(first);
+      replica.execute(run, done, caller);
+      return;
+    }
+    this.#scriptPasses.add(held);
+    const onOutcome: RunDone = (outcome) => {
+      this.#scriptPasses.delete(held);
+      done(outcome);
+    };
+    replica.execute([first], onOutcome, caller);
+  }
+}
+
+/** Whether the waiter is called, and no earlier call for one of its keys waits for its attempt. */
+function isNext({ call, lines }: Place): boolean {
+  return call > 0 && !lines.some((line) => line.awaits(call - 1));
+}

@@ -1,0 +1,137 @@
+import { describe, expect, it, vi } from 'vitest';
+import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
+
+type Command = string | string[];
+
+const [K, FAR] = [keyIn(0, 2), keyIn(1, 2, 'far')];
+const EARLIER = 11;
+const NEAR = `{${K}}near`;
+const CREATE_AND_DELETE = [`SET ${K} 1`, `DEL ${K}`];
+
+/** Each leaves the key missing, as it was. */
+const CHANGES: readonly (readonly Command[])[] = [
+  CREATE_AND_DELETE,
+  [`RPUSH ${K} x`, `LPOP ${K}`],
+  [`HSET ${K} f v`, `HDEL ${K} f`],
+  [`SET ${K} 1 PX 1`],
+  [`SET ${K} 1`, 'FLUSHDB'],
+  [`SET ${FAR} 1`, `RENAME ${FAR} ${K}`, `RENAME ${K} ${FAR}`],
+  ['MULTI', ...CREATE_AND_DELETE, `DEL ${K}`, 'EXEC'],
+  ['MULTI', ...CREATE_AND_DELETE, `SET ${FAR} 1`, 'EXEC'],
+  [['EVAL', "redis.call('SADD', KEYS[1], 1) redis.call('SPOP', KEYS[1])", '1', K]],
+];
+const NO_CHANGES: readonly (readonly Command[])[] = [
+  [`DEL ${K}`, `LPOP ${K}`, `EXPIRE ${K} 1`, `SET ${K} 1 XX`],
+  ['FLUSHDB', `SET ${NEAR} 1`, `DEL ${NEAR} ${FAR} ${K}`],
+  ['SELECT 1', ...CREATE_AND_DELETE, 'SELECT 0'],
+  ['MULTI', `SET ${K} 1`, `LPOP ${K}`, 'EXEC'],
+];
+/** A plain transaction, one over two shards, and one that the leader evaluates. */
+const BODIES: readonly Command[] = [`SET ${NEAR} 1`, `SET ${FAR} 1`, ['EVAL', 'return 1', '1', NEAR]];
+
+function commits(client: ShardClient, body: Command = BODIES[0]): boolean {
+  const reply = client.pipeline('MULTI', body, 'EXEC')[2];
+  expect(reply === null || Array.isArray(reply), String(reply)).toBe(true);
+  return reply !== null;
+}
+
+function watching(rig: ShardRig, node: number): ShardClient {
+  const client = rig.client(node);
+  expect(client.ask(`WATCH ${K}`)).toBe('OK');
+  return client;
+}
+
+function failOver(rig: ShardRig): void {
+  rig.crash(rig.leader());
+  rig.leader();
+  rig.run(10);
+}
+
+describe('WATCH of a missing key', () => {
+  it.each([1, 2])('notices exactly the writes that create it, at any node, with %i shards', (shards) => {
+    const rig = new ShardRig(3);
+    if (shards > 1) rig.operate(`SHARD SPLIT INTO ${shards}`);
+    const writer = rig.client();
+    for (const [at, commands] of [...CHANGES, ...NO_CHANGES].entries()) {
+      const watchers = [0, 1, 2].map((offset) => watching(rig, ((at + offset) % 3) + 1));
+      writer.pipeline(...commands);
+      rig.run(5);
+      const outcomes = watchers.map((watcher, body) => commits(watcher, BODIES[body]));
+      expect(outcomes, commands.join()).toEqual(Array(3).fill(at >= CHANGES.length));
+    }
+    rig.expectNoFailure();
+  });
+
+  it('notices writes that are not applied yet, and ignores those that create nothing', () => {
+    const rig = new ShardRig(3);
+    const leader = rig.leader();
+    for (const body of BODIES) {
+      const client = watching(rig, leader);
+      expect(client.pipeline(...CREATE_AND_DELETE, 'MULTI', body, 'EXEC')[4]).toBeNull();
+      client.ask(`WATCH ${K}`);
+      expect(client.pipeline(`DEL ${K}`, `LPOP ${K}`, 'MULTI', body, 'EXEC')[4]).toHaveLength(1);
+    }
+  });
+
+  it('holds in a session, and with more keys than one slice reads', () => {
+    const client = new ShardRig(1).client();
+    const session = client.ask('SESSION OPEN');
+    const watch = ['WATCH', ...Array.from({ length: 4000 }, (_key, at) => `w${at}`), K];
+    const exec = (number: number) => ['MULTI', `SET ${NEAR} 1`, `SESSION DO ${session} ${number} EXEC`];
+    expect(client.pipeline(watch, ...CREATE_AND_DELETE, ...exec(1)).at(-1)).toBeNull();
+    expect(client.pipeline(watch, ...exec(2)).at(-1)).toEqual(['OK']);
+  });
+
+  it.each([
+    ['a failover', failOver],
+    ['a split', (rig: ShardRig) => rig.operate('SHARD SPLIT INTO 2')],
+  ])('is right after %s', (_name, disturb) => {
+    const rig = new ShardRig(3);
+    const node = (rig.leader() % 3) + 1;
+    const before = watching(rig, node);
+    rig.client().pipeline(...CREATE_AND_DELETE);
+    const after = watching(rig, node);
+    disturb(rig);
+    expect([commits(after), commits(before)]).toEqual([true, false]);
+  });
+
+  it('outlasts more writes than the journal holds', () => {
+    const rig = new ShardRig(1);
+    const writer = rig.client();
+    const before = watching(rig, 1);
+    writer.pipeline(...CREATE_AND_DELETE);
+    const after = watching(rig, 1);
+    const position = writer.ask('FEED $')[0];
+    for (let round = 0; round < 5; round++) {
+      writer.ask(['DEL', ...Array.from({ length: 500 }, (_key, at) => String(at).padEnd(4000))]);
+      rig.run(300);
+    }
+    expect(writer.ask(`FEED ${position}`)).toMatch(/not kept any more/);
+    expect([commits(after), commits(before)]).toEqual([true, false]);
+  });
+});
+
+it('WATCH and blocking commands work as before while a member runs an earlier version', () => {
+  const rig = new ShardRig(3);
+  for (const { node } of rig.machines) {
+    if (node === null) throw new Error('a node is down');
+    const { peers } = node.internals;
+    vi.spyOn(peers, 'commonRevision').mockReturnValue(EARLIER);
+    vi.spyOn(peers, 'revisionOf').mockReturnValue(EARLIER);
+    vi.spyOn(peers, 'earliestMember').mockReturnValue({ id: 3, revision: EARLIER });
+  }
+  const node = (rig.leader() % 3) + 1;
+  const [writer, quiet] = [rig.client(), watching(rig, node)];
+  expect(commits(quiet)).toBe(true);
+  const overtaken = watching(rig, node);
+  writer.ask(`SET ${K} 1`);
+  expect(commits(overtaken)).toBe(false);
+  const waiters = [rig.client(node), rig.client(node)];
+  for (const waiter of waiters) {
+    waiter.send('BLPOP q 0');
+    rig.run(50);
+  }
+  writer.ask('RPUSH q a b');
+  rig.run(20);
+  expect(waiters.map((waiter) => waiter.poll()[1])).toEqual(['a', 'b']);
+});
