@@ -31,7 +31,7 @@ USER 1000:1000
 WORKDIR /data
 VOLUME /data
 ENV ENVELOPEDB_DATA=/data
-EXPOSE 9001 9101
+EXPOSE 9001 9101 10001
 # No shell in between: the node is process 1, and handles SIGTERM itself.
 ENTRYPOINT ["envelopedb"]
 CMD ["--help"]

@@ -25,6 +25,8 @@ x-environment: &environment
   # The same list for the life of the cluster.
   ENVELOPEDB_PEERS: node1:9001,node2:9001,node3:9001
   ENVELOPEDB_LISTEN: 0.0.0.0
+  # Redis' cluster clients are sent on to this port of each node.
+  ENVELOPEDB_CLUSTER_PORT: "10001"
   ENVELOPEDB_ADMIN_HOST: 0.0.0.0
   ENVELOPEDB_ADMIN_PORT: "9101"
   ENVELOPEDB_TLS_CA: /run/secrets/ca.crt

@@ -14,6 +14,8 @@ spec:
   ports:
     - name: db
       port: 9001
+    - name: cluster
+      port: 10001
     - name: admin
       port: 9101
 ---
@@ -115,6 +117,9 @@ spec:
               value: envelopedb-0.$(DOMAIN):9001,envelopedb-1.$(DOMAIN):9001,envelopedb-2.$(DOMAIN):9001
             - name: ENVELOPEDB_LISTEN
               value: 0.0.0.0
+            # Redis' cluster clients are sent on to this port of each pod.
+            - name: ENVELOPEDB_CLUSTER_PORT
+              value: "10001"
             # Probes come to the pod's address.
             - name: ENVELOPEDB_ADMIN_HOST
               value: 0.0.0.0
@@ -131,6 +136,8 @@ spec:
           ports:
             - name: db
               containerPort: 9001
+            - name: cluster
+              containerPort: 10001
             - name: admin
               containerPort: 9101
           # This port opens after recovery, which gets ten minutes.

@@ -6,12 +6,12 @@
  * (see `cluster_node.ts`).
  */
 import { type ChildProcess, fork } from 'node:child_process';
-import { createServer } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
 import type { Values } from './args.ts';
 import type { ClusterNodeCommand } from './cluster_node.ts';
+import { defaultClusterPort, portsInUse } from './cluster_ports.ts';
 import { claimClusterSize } from './cluster_size.ts';
 import { loggerOf } from './host.ts';
 import { receiveSignals, requestStop, setStopper } from './stop_request.ts';
@@ -20,6 +20,8 @@ import { stopperOf } from './stopping.ts';
 export interface ClusterCommand {
   /** The first node's port. The other nodes use the next ones. */
   readonly port: number;
+  /** The first node's cluster port, or 0 for none. `auto`: see `defaultClusterPort`. */
+  readonly clusterPort: number | 'auto';
   readonly nodes: number;
   /** 1: the cluster is left as it is. */
   readonly shards: number;
@@ -33,14 +35,23 @@ export interface ClusterCommand {
 
 const HOST = '127.0.0.1';
 
-export async function runCluster(command: ClusterCommand): Promise<void> {
-  const ports = Array.from({ length: command.nodes }, (_, place) => command.port + place);
-  const logger = loggerOf(command);
+export async function runCluster(given: ClusterCommand): Promise<void> {
+  const portsFrom = (first: number): number[] =>
+    first > 0 ? Array.from({ length: given.nodes }, (_, place) => first + place) : [];
+  const ports = portsFrom(given.port);
+  const logger = loggerOf(given);
   setStopper(stopperOf(null, logger));
   process.on('SIGHUP', requestStop);
   await receiveSignals();
-  await assertPortsFree(ports);
-  claimClusterSize(command);
+  await assertPortsFree(ports, 'port');
+  let { clusterPort } = given;
+  if (clusterPort !== 'auto') await assertPortsFree(portsFrom(clusterPort), 'cluster-port');
+  claimClusterSize(given);
+  if (clusterPort === 'auto') {
+    const reserved = portsFrom(Number(given.flags['admin-port']));
+    clusterPort = await defaultClusterPort({ ...given, host: HOST, ports, reserved });
+  }
+  const command = { ...given, flags: { ...given.flags, 'cluster-port': clusterPort } };
   const children = ports.map((port) => startNode(port, ports, command));
   let isStopping = false;
   const stop = (): void => {
@@ -84,32 +95,25 @@ export async function runCluster(command: ClusterCommand): Promise<void> {
  * Runs before any node is started or cleared.
  * @throws EnvelopeError `EADDRINUSE`
  */
-async function assertPortsFree(ports: readonly number[]): Promise<void> {
-  const taken: number[] = [];
-  for (const port of ports) if (await isPortInUse(port)) taken.push(port);
+async function assertPortsFree(ports: readonly number[], option: string): Promise<void> {
+  const taken = await portsInUse(HOST, ports);
   if (taken.length === 0) return;
   const which = taken.length === 1 ? `port ${taken[0]} is` : `ports ${taken.join(' and ')} are`;
   throw new EnvelopeError(
     'EADDRINUSE',
     `${which} in use on ${HOST}, so no node was started. End what listens there, or choose the first of ` +
-      `${ports.length} other ports: envelopedb cluster --port 9101 (npm start -- --port 9101)`,
+      `${ports.length} other ports: envelopedb cluster --${option} 9101 (npm start -- --${option} 9101)`,
   );
-}
-
-/** Detects only a port in use. The node reports any other problem. */
-function isPortInUse(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.on('error', (error: NodeJS.ErrnoException) => resolve(error.code === 'EADDRINUSE'));
-    server.listen(port, HOST, () => server.close(() => resolve(false)));
-  });
 }
 
 function startNode(port: number, ports: readonly number[], command: ClusterCommand): ChildProcess {
   const { data, clear, logLevel, shards, replicas } = command;
   const split = shards > 1 && port === command.port ? { shards, replicas } : null;
-  const firstAdminPort = Number(command.flags['admin-port']);
-  const flags = { ...command.flags, 'admin-port': firstAdminPort && firstAdminPort + port - command.port };
+  const own = (option: string): number => {
+    const first = Number(command.flags[option]);
+    return first && first + port - command.port;
+  };
+  const flags = { ...command.flags, 'admin-port': own('admin-port'), 'cluster-port': own('cluster-port') };
   const peers = ports.map((peer) => `${HOST}:${peer}`).join(',');
   const node: ClusterNodeCommand = {
     port: String(port),
@@ -159,6 +163,9 @@ function greeting(leader: string, ports: readonly number[], { data, flags, shard
   return [
     '',
     `EnvelopeDB is serving on ${ports.map((port) => `${HOST}:${port}`).join(', ')}; ${leader} leads.`,
+    flags['cluster-port']
+      ? `Redis' cluster clients may start there, and go on at the ports from ${flags['cluster-port']} up.`
+      : "Redis' cluster clients need --cluster-port to count keys and subscribers once.",
     `Data is kept under ${data}. Talk to any node:`,
     '',
     ...tools,

@@ -6,6 +6,7 @@ import { MEMBERS_MAX } from '../raft/configuration.ts';
 import { SHARDS_MAX } from '../server/shards/shard_settings.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { type ClusterCommand, runCluster } from './cluster.ts';
+import { CLUSTER_PORT_DISTANCE, PORT_MAX } from './cluster_ports.ts';
 import { DEFAULT_NODES } from './cluster_size.ts';
 import { given, givenPath } from './given.ts';
 import { startNode } from './host.ts';
@@ -14,7 +15,6 @@ import { count, type OptionSpec, port, textOption } from './options.ts';
 import { LOGIN_FLAGS, PEER_FLAGS, PORT_FLAGS, SERVING_FLAGS, securityOf } from './security_flags.ts';
 import { SETTINGS, tuningOf } from './settings.ts';
 
-const PORT_MAX = 65_535;
 const CONFIG: OptionSpec = textOption(
   'FILE',
   'A TOML file with these options; variables such as ENVELOPEDB_LOG_LEVEL win over it, and flags over both',
@@ -40,11 +40,23 @@ function clusterCommandOf(values: Values): ClusterCommand {
   const [port, nodes, shards, replicas] = ['port', 'nodes', 'shards', 'replicas'].map((name) =>
     Number(values[name]),
   );
-  if (port + nodes - 1 > PORT_MAX)
-    throw new UsageError(`${nodes} nodes from port ${port} on would pass port ${PORT_MAX}`);
+  const clusterPort = clusterPortOf(String(values['cluster-port']));
+  for (const first of [port, clusterPort])
+    if (first !== 'auto' && first + nodes - 1 > PORT_MAX)
+      throw new UsageError(`${nodes} nodes from port ${first} on would pass port ${PORT_MAX}`);
+  if (clusterPort !== 'auto' && clusterPort > 0 && Math.abs(clusterPort - port) < nodes)
+    throw new UsageError(
+      `--cluster-port must lie at least ${nodes} from --port, since each node takes one of each`,
+    );
   if (replicas > 0 && shards === 1) throw new UsageError('--replicas needs --shards');
   if (replicas > nodes) throw new UsageError(`--replicas ${replicas} is more than the ${nodes} nodes`);
-  return { ...commonOptionsOf(values), port, nodes, shards, replicas };
+  return { ...commonOptionsOf(values), port, clusterPort, nodes, shards, replicas };
+}
+
+function clusterPortOf(text: string): number | 'auto' {
+  if (text === 'auto') return text;
+  if (!/^\d{1,5}$/.test(text)) throw new UsageError(`--cluster-port takes a port, 0 or auto, not '${text}'`);
+  return Number(text);
 }
 
 /** Validates the options as far as possible without starting a node. */
@@ -70,6 +82,11 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
         1,
         PORT_MAX - DEFAULT_NODES + 1,
         'Port of the first node; the others take the next ones. Each keeps its data by its port',
+      ),
+      'cluster-port': textOption(
+        'PORT',
+        `The first node's port for Redis' cluster clients; 0: none; auto: for new data, free ones from ${CLUSTER_PORT_DISTANCE} above --port`,
+        'auto',
       ),
       nodes: count(DEFAULT_NODES, 1, MEMBERS_MAX, 'Nodes to run; the same at every start'),
       shards: count(1, 1, SHARDS_MAX, 'Split the keys until there are this many shards; 1: do not split'),

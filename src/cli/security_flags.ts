@@ -41,6 +41,7 @@ export const SERVING_FLAGS = {
 
 export const PORT_FLAGS = {
   'tls-port': port(0, 0, 65_535, 'A second port, for TLS alone; 0: none'),
+  'cluster-port': port(0, 0, 65_535, "A second port, for Redis' cluster clients; 0: none"),
 } as const;
 
 export const PEER_FLAGS = {

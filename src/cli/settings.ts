@@ -210,6 +210,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
   const [keyBytes, valueBytes] = [number('key-bytes-max'), number('value-bytes-max')];
   const tuning: Partial<NodeOptions> = {
     ...(values.zone ? { zone: zoneOf(String(values.zone)) } : {}),
+    ...(Number(values['cluster-port']) > 0 && { clusterPort: Number(values['cluster-port']) }),
     // Nodes may have different election timeouts, but the default is the minimum for all of them.
     timing: { heartbeatMs, electionTimeoutMs, electionTimeoutMsMin: DEFAULT_TIMING.electionTimeoutMs },
     timeouts: { noLeaderMs: number('no-leader-timeout-ms'), answerMs: number('answer-timeout-ms') },

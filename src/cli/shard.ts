@@ -14,6 +14,7 @@ import {
 } from '../tools/console/shard_replies.ts';
 import { UsageError } from './args.ts';
 import { ClusterLink } from './cluster_link.ts';
+import { warnOfMissingClusterPorts } from './cluster_ports.ts';
 import { given } from './given.ts';
 import { describeBytes, Progress } from './progress.ts';
 import { formatAmount, parseAmount, unitsOf } from './units.ts';
@@ -53,6 +54,7 @@ export async function runShard([action, ...args]: readonly string[], options: Sh
     if (action === 'status') return formatStatus(await statusOf(link));
     const maySplit = action === 'split' || (words[0] === 'split-bytes' && words[1] !== '0');
     if (maySplit && !link.info.has('shards')) await warnOfFirstSplit(link);
+    if (maySplit) await warnOfMissingClusterPorts(link);
     // A second halving would split again, and a second move would be refused.
     if (action === 'move' || (action === 'split' && words.length === 1))
       await link.askOnce('SHARD', action, ...words);

@@ -108,6 +108,8 @@ function page(
   keyBytesMax: number,
 ): Reply {
   const narrow = dialect === 'resp' ? remember : null;
-  const cursor = next?.type === 'value' ? formatCursor(next.value, narrow, keyBytesMax) : '0';
+  // A page of one master's slots comes with its cursor: see `server/front/master_share.ts`.
+  const given = next?.type === 'count' ? String(next.count) : '0';
+  const cursor = next?.type === 'value' ? formatCursor(next.value, narrow, keyBytesMax) : given;
   return { type: 'array', items: [bulkReply(utf8(cursor)), ...rest.map((item) => plain(dialect, item))] };
 }

@@ -36,6 +36,8 @@ export interface NodeOptions {
   readonly members: readonly Address[];
   /** The address to listen on. Default: `members[id - 1]`. */
   readonly listen?: Address;
+  /** A second port, at which the node answers as one master of a Redis Cluster; see `cluster_ports.ts`. */
+  readonly clusterPort?: number;
   /** The address at which peers reach this node. Default: `members[id - 1]`, else `listen`. */
   readonly address?: Address;
   /** New addresses of members that have moved since the configuration was written; see `envelopedb readdress`. */

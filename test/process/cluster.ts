@@ -48,6 +48,19 @@ export class ProcessCluster {
     this.#spawn(port, ['--peers', peersOf(this.ports)], program);
   }
 
+  /** Starts three nodes, each with a cluster port. */
+  static async startWithClusterPorts(options: readonly string[] = []): Promise<ProcessCluster> {
+    const cluster = await ProcessCluster.prepare(options);
+    for (const [at, second] of (await freePorts(cluster.ports.length)).entries())
+      cluster.#spawn(cluster.ports[at], [
+        '--peers',
+        peersOf(cluster.ports),
+        '--cluster-port',
+        String(second),
+      ]);
+    return cluster;
+  }
+
   /** Starts a node with a different list of peers, or the same peers in another order. */
   startAmong(port: number, ports: readonly number[]): void {
     this.#spawn(port, ['--peers', peersOf(ports)]);

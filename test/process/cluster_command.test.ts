@@ -1,5 +1,6 @@
 /** `envelopedb cluster`, which `npm start` runs, starts all nodes or none, and no node outlives it. */
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -94,6 +95,17 @@ describe('the nodes of a cluster exit', () => {
     const child = await serve(process.execPath, ['scripts/run.mjs', 'src/cli/main.ts', 'cluster']);
     child.kill('SIGKILL');
     await expectEnd();
+  });
+
+  it('with the cluster ports that new data gets', async () => {
+    const child = await serve(process.execPath, ['scripts/run.mjs', 'src/cli/main.ts', 'cluster']);
+    const { stdout } = await runCli(['cli', `127.0.0.1:${port}`, 'CLUSTER', 'NODES']);
+    const advertised = [...stdout.matchAll(/:(\d+)@/g)].map(([, number]) => Number(number));
+    expect(advertised.filter((one) => one >= port + 1000)).toHaveLength(3);
+    expect(await Promise.all(advertised.map(isFree))).toEqual([false, false, false]);
+    child.kill('SIGTERM');
+    await once(child, 'exit');
+    expect(await Promise.all(advertised.map(isFree))).toEqual([true, true, true]);
   });
 
   // npm passes SIGTERM to a shell that may not forward it, and npm cannot forward SIGKILL.

@@ -10,7 +10,10 @@ const status = (settled: string): string =>
   `shards:2\r\nreplicas:1\r\nsplit_bytes:0\r\ndead_ms:0\r\nsplits_left:1\r\nsettled:${settled}\r\n`;
 
 /** @param answer Returns the reply to a SHARD command at a node, or null to drop the connection. */
-async function standIns(answer: (node: number, command: string) => string | null): Promise<string[]> {
+async function standIns(
+  answer: (node: number, command: string) => string | null,
+  fields = '',
+): Promise<string[]> {
   const ports = await freePorts(2);
   const addresses = ports.map((port, at) => `${at + 1}=127.0.0.1:${port}`).join(' ');
   for (const [at, port] of ports.entries()) {
@@ -25,7 +28,7 @@ async function standIns(answer: (node: number, command: string) => string | null
             .replace(/\$\d+\r\n/g, '')
             .trim()
             .replaceAll('\r\n', ' ');
-          const info = `node:${at + 1}\r\nshards:2\r\naddresses:${addresses}\r\n`;
+          const info = `node:${at + 1}\r\nshards:2\r\naddresses:${addresses}\r\n${fields}`;
           const reply = command.startsWith('SHARD') ? answer(at + 1, command) : info;
           if (reply === null) socket.destroy();
           else socket.write(`$${reply.length}\r\n${reply}\r\n`);
@@ -45,6 +48,15 @@ it('says at Ctrl-C that the cluster carries on', async () => {
   child.kill('SIGINT');
   expect(await text(child.stderr)).toMatch(/^splitting: 2 of 3 shards\n.*the cluster carries on/s);
   expect(await exit).toEqual([130, null]);
+});
+
+it('warns before a split if nodes have no cluster port', async () => {
+  const via = await standIns(() => status('yes'), 'nodes_without_cluster_port:1 2\r\n');
+  const { code, stderr } = await runCli(['shard', 'split', 'into', '3', ...via]);
+  expect([code, stderr]).toEqual([
+    0,
+    expect.stringContaining('no cluster port: 1 2. Until all nodes run with --cluster-port'),
+  ]);
 });
 
 it('goes on at another member, but never sends a halving twice', async () => {

@@ -27,9 +27,9 @@ export class ShardClient {
   readonly #rig: ServerRig;
   readonly #reader = new ReplyReader();
 
-  constructor(rig: ServerRig, id: number) {
+  constructor(rig: ServerRig, id: number, port?: number) {
     this.#rig = rig;
-    this.raw = rig.connect(id);
+    this.raw = rig.connect(id, port);
   }
 
   /** A string is split at its spaces. */

@@ -8,11 +8,13 @@ import type { Run } from '../../kv/run.ts';
 import type { CommandParser } from '../../protocol/client_codec.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { HostedGroup } from '../hosted_group.ts';
+import { FIRST_GROUP } from '../node_options.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
 import type { Done, Requester } from '../routing/router_job.ts';
 import { ShardPipeline } from '../shards/shard_pipeline.ts';
 import type { Shards } from '../shards/shards.ts';
 import type { LeaderWait } from './leader_wait.ts';
+import type { MasterShare } from './master_share.ts';
 import type { Users } from './users.ts';
 
 export interface Login {
@@ -46,6 +48,8 @@ export class ClientState<Parser extends Input = Input> {
   isKilled = false;
   /** The client has asked for the map of slots, as Redis' cluster clients do, so it follows MOVED. */
   followsMoved = false;
+  /** Null unless the client came to the cluster port. */
+  share: MasterShare | null = null;
   /** Null while the client must log in. */
   rights: Rights | null = null;
   login: Login | null = null;
@@ -90,7 +94,9 @@ export class ClientState<Parser extends Input = Input> {
   /** Like `Router.route`, in the group that the connection addresses or its shards. One run at a time. */
   route(run: Run, done: Done, requester: Requester = this.wait): void {
     this.#pipeline.group = this.group;
-    this.#pipeline.route(run, done, requester);
+    const task = this.share?.taskFor(run, requester) ?? null;
+    if (task === null || this.group.group !== FIRST_GROUP) this.#pipeline.route(run, done, requester);
+    else this.#pipeline.performOnEach(run[0], task, done, requester);
   }
 
   /** See `ShardPipeline.onUnknown`. For a write that did not go through `route`. */

@@ -14,6 +14,7 @@ import { ScriptCache } from '../../script/script_cache.ts';
 import { BlockedClients } from '../blocking/blocked_clients.ts';
 import type { KeyWatches } from '../blocking/key_watches.ts';
 import type { HostedGroup } from '../hosted_group.ts';
+import { ClusterPorts } from '../listening/cluster_ports.ts';
 import type { ConnectionLimit } from '../listening/connection_limit.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
 import { PubSub, type PubSubOptions } from '../pubsub/pubsub.ts';
@@ -72,6 +73,7 @@ export class FrontDoor {
   readonly httpRefusals: HttpRefusals;
   readonly cursors: CursorTable;
   readonly cursorExchange: CursorExchange;
+  readonly clusterPorts: ClusterPorts;
   readonly keyCounts: KeyCounts;
   readonly statistics = new CommandStatistics();
   readonly slowLog: SlowLog;
@@ -114,6 +116,7 @@ export class FrontDoor {
     this.httpRefusals = new HttpRefusals(options);
     this.cursors = new CursorTable(options.random);
     this.cursorExchange = new CursorExchange(this.cursors, { clock, peers: node.peers });
+    this.clusterPorts = new ClusterPorts(options, node.peers);
     this.keyCounts = new KeyCounts(() => replicasWithKeys(node.shards), clock);
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
     this.memory = new ClientMemory(node.vectorMemory, () => this.clients.values(), options);
@@ -158,11 +161,13 @@ export class FrontDoor {
 
   /** A new link to the peer is open. Earlier messages to it may have been lost. */
   onLinkUp(peer: NodeId): void {
+    this.clusterPorts.onLinkUp(peer);
     this.cursorExchange.onLinkUp(peer);
   }
 
   /** Takes a message of a `snapshot` frame, and ignores unknown types. @throws EnvelopeError `FORMAT` */
   onPeerMessage(from: NodeId, message: readonly unknown[]): void {
+    this.clusterPorts.onMessage(from, message);
     this.cursorExchange.onMessage(from, message);
   }
 
@@ -178,8 +183,13 @@ export class FrontDoor {
     this.clients.get(client)?.end();
   }
 
-  localAddressOf({ connection }: ClientState): string {
-    return `${connection.localHost ?? ''}:${this.node.port()}`;
+  /** The cluster port for a client that came to it, otherwise the first port. */
+  portOf({ share }: ClientState): number {
+    return share === null ? this.node.port() : this.clusterPorts.own;
+  }
+
+  localAddressOf(client: ClientState): string {
+    return `${client.connection.localHost ?? ''}:${this.portOf(client)}`;
   }
 
   /** The client's line in CLIENT LIST. */

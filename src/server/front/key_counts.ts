@@ -17,9 +17,11 @@ const CENSUS: Read = {
 type Counts = Map<string, { readonly keys: number; readonly expiring: number }>;
 type Readable = Pick<Replica, 'read'>;
 
+/** Each replica's rows of `census`. */
+type Censuses = WeakMap<Readable, readonly Result[]>;
+
 export class KeyCounts {
-  /** The latest counts, by bucket. */
-  counted: Counts = new Map();
+  #counted: Censuses = new WeakMap();
   readonly #replicas: () => readonly Readable[];
   readonly #clock: Clock;
   #dueAtMs = Number.NEGATIVE_INFINITY;
@@ -34,18 +36,25 @@ export class KeyCounts {
     const startedAtMs = this.#clock.monotonicMs();
     if (startedAtMs < this.#dueAtMs) return;
     this.#dueAtMs = Number.POSITIVE_INFINITY;
-    this.#count(this.#replicas(), new Map(), (counts) => {
+    this.#count(this.#replicas(), new WeakMap(), (counts) => {
       const nowMs = this.#clock.monotonicMs();
       this.#dueAtMs = nowMs + Math.max(PAUSE_MS_MIN, PAUSE_FACTOR * (nowMs - startedAtMs));
-      this.counted = counts ?? this.counted;
+      this.#counted = counts ?? this.#counted;
     });
+  }
+
+  /** The latest counts of these replicas together, by bucket. */
+  sumOf(replicas: readonly Readable[]): Counts {
+    const counts: Counts = new Map();
+    for (const replica of replicas) add(counts, this.#counted.get(replica) ?? []);
+    return counts;
   }
 
   /** @param done Gets null if a replica could not count. */
   #count(
     [replica, ...rest]: readonly Readable[],
-    counts: Counts,
-    done: (counts: Counts | null) => void,
+    counts: Censuses,
+    done: (counts: Censuses | null) => void,
   ): void {
     if (replica === undefined) {
       done(counts);
@@ -53,7 +62,7 @@ export class KeyCounts {
     }
     replica.read([CENSUS], ({ results: [result] }) => {
       if (result?.type !== 'list') return done(null);
-      add(counts, result.items);
+      counts.set(replica, result.items);
       if (rest.length === 0) done(counts);
       else this.#clock.later(() => this.#count(rest, counts, done));
     });

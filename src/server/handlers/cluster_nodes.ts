@@ -21,7 +21,11 @@ export function nameOf(id: NodeId): string {
   return id.toString(16).padStart(NAME_CHARACTERS, '0');
 }
 
-export function clusterNodesOf({ group, connection }: ClientState, { node }: FrontDoor): ClusterNode[] {
+export function clusterNodesOf(
+  { group, connection }: ClientState,
+  { node, clusterPorts }: FrontDoor,
+): ClusterNode[] {
+  const { areAdvertised } = clusterPorts;
   const unreachable = String(node.shards.peers.watch.status().unreachable).split(' ').map(Number);
   return group.replica.raft.configuration.members.flatMap(({ id, address }) => {
     const parsed = parseAddress(address.replace(/:0$/, `:${node.port()}`));
@@ -29,11 +33,13 @@ export function clusterNodesOf({ group, connection }: ClientState, { node }: Fro
     const host = WILDCARD.test(parsed.value.host)
       ? (connection.localHost ?? parsed.value.host)
       : parsed.value.host;
+    // A member that has not announced its cluster port is down, or about to. It probably keeps the same distance.
+    const clusterPort = clusterPorts.portOf(id) ?? parsed.value.port + clusterPorts.own - node.port();
     return [
       {
         id,
         host,
-        port: parsed.value.port,
+        port: areAdvertised ? clusterPort : parsed.value.port,
         name: nameOf(id),
         isSelf: id === node.options.id,
         isFailed: unreachable.includes(id),

@@ -5,8 +5,9 @@ import { bucketOfDatabase, DATABASES } from '../../protocol/databases.ts';
 import { REDIS_VERSION } from '../../protocol/redis_version.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
+import type { HostedGroup } from '../hosted_group.ts';
 import { hostedGroups } from '../shards/shard_status.ts';
-import { ROLE, replicationFields } from './replication.ts';
+import { modeOf, ROLE, replicationFields } from './replication.ts';
 
 type Fields = Readonly<Record<string, string | number>>;
 
@@ -41,16 +42,17 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
   const { node, counts } = door;
   const { subscriptions } = door.pubsub;
   const seconds = Math.floor((door.clock.monotonicMs() - door.startedAtMs) / 1000);
+  const counted = countedGroups(client, door);
   const usage = node.options.processUsage?.();
   return {
     Server: {
       redis_version: REDIS_VERSION,
-      redis_mode: 'standalone',
+      redis_mode: modeOf(client),
       ...(node.options.version && { envelopedb_version: node.options.version }),
       ...(usage && { os: usage.os, process_id: usage.id }),
       arch_bits: 64,
       run_id: hexId(node.options.id, door.startedAtWallMs),
-      tcp_port: node.port(),
+      tcp_port: door.portOf(client),
       server_time_usec: Math.floor(1000 * door.clock.wallMs()),
       uptime_in_seconds: seconds,
       uptime_in_days: Math.floor(seconds / 86_400),
@@ -92,10 +94,7 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       rejected_connections: counts.rejected,
       request_latency_ms: requestLatency(door),
       evicted_clients: door.memory.evicted,
-      expired_keys: hostedGroups(node.shards).reduce(
-        (sum, { stateMachine }) => sum + stateMachine.expiredKeys,
-        0,
-      ),
+      expired_keys: counted.reduce((sum, { stateMachine }) => sum + stateMachine.expiredKeys, 0),
       evicted_keys: 0,
       keyspace_hits: counts.hits,
       keyspace_misses: counts.misses,
@@ -104,12 +103,15 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       pubsubshard_channels: subscriptions.sizeOf('shard'),
       cross_slot_scripts: counts.crossSlotScripts,
     },
-    Replication: { ...replicationFields(door), master_replid: hexId(0, node.shards.peers.cluster) },
+    Replication: { ...replicationFields(client, door), master_replid: hexId(0, node.shards.peers.cluster) },
     CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },
     Commandstats: commandStatistics(door),
-    // `redis_mode` stays standalone, as in HELLO. Otherwise clients would stop using SELECT and keys of several slots.
-    Cluster: { cluster_enabled: 1 },
-    Keyspace: client.rights?.seesAll === true ? keyspace(door) : {},
+    Cluster: {
+      cluster_enabled: 1,
+      cluster_port: door.clusterPorts.own,
+      nodes_without_cluster_port: door.clusterPorts.lacking.join(' ') || 'none',
+    },
+    Keyspace: client.rights?.seesAll === true ? keyspace(door, counted) : {},
   };
 }
 
@@ -148,10 +150,17 @@ function commandStatistics({ statistics }: FrontDoor): Fields {
   return fields;
 }
 
-function keyspace({ keyCounts }: FrontDoor): Fields {
+/** The replicas whose keys INFO counts. Cluster clients add up the masters' counts, so a master counts only what it leads. */
+function countedGroups({ share }: ClientState, { node }: FrontDoor): HostedGroup[] {
+  const isMaster = share !== null && node.shards.map.isSplit;
+  return hostedGroups(node.shards).filter(({ replica }) => !isMaster || replica.isLeader);
+}
+
+function keyspace({ keyCounts }: FrontDoor, groups: readonly HostedGroup[]): Fields {
+  const counts = keyCounts.sumOf(groups.map(({ replica }) => replica));
   const fields: Record<string, string> = {};
   for (let number = 0; number < DATABASES; number++) {
-    const counted = keyCounts.counted.get(bucketOfDatabase(number));
+    const counted = counts.get(bucketOfDatabase(number));
     if (counted !== undefined)
       fields[`db${number}`] = `keys=${counted.keys},expires=${counted.expiring},avg_ttl=0`;
   }

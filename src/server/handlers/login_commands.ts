@@ -13,7 +13,7 @@ import type { ClientState, Login } from '../front/client_state.ts';
 import type { FrontDoor, TaskHandler } from '../front/front_door.ts';
 import { secretsOf } from '../node_options.ts';
 import { refuseName } from './client_commands.ts';
-import { ROLE } from './replication.ts';
+import { modeOf, ROLE } from './replication.ts';
 
 export const NO_AUTH = codedReply('NOAUTH', 'Authentication required.');
 const WRONG = codedReply('WRONGPASS', 'invalid username-password pair or user is disabled.');
@@ -103,7 +103,7 @@ export const hello: TaskHandler = (args, client, door, done) => {
         version: REDIS_VERSION,
         proto: client.protocol,
         id: client.id,
-        mode: 'standalone',
+        mode: modeOf(client),
         role: ROLE,
         modules: [],
       }),

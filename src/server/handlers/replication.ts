@@ -9,12 +9,18 @@ import { integerIn, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { errorReply, type Reply, replyOf } from '../../protocol/reply.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
+import { clusterNodesOf } from './cluster_nodes.ts';
 
 export const ROLE = 'master';
 
-export const role: Handler = (_none, _client, door) => {
+/** At the first port it is standalone. Otherwise clients would stop using SELECT and keys of several slots. */
+export function modeOf({ share }: ClientState): string {
+  return share === null ? 'standalone' : 'cluster';
+}
+
+export const role: Handler = (_none, client, door) => {
   const offset = door.node.first.replica.appliedIndex;
-  const replicas = replicasOf(door).map(({ host, port }) => [host, String(port), String(offset)]);
+  const replicas = replicasOf(client, door).map(({ host, port }) => [host, String(port), String(offset)]);
   return replyOf([ROLE, offset, replicas]);
 };
 
@@ -44,9 +50,9 @@ function syncedFollowers({ group }: ClientState, { node }: FrontDoor): number {
 }
 
 /** Reports this node's offset for every replica, since a read there sees every acknowledged write. */
-export function replicationFields(door: FrontDoor): Record<string, string | number> {
+export function replicationFields(client: ClientState, door: FrontDoor): Record<string, string | number> {
   const offset = door.node.first.replica.appliedIndex;
-  const replicas = replicasOf(door).map(({ host, port }, at) => [
+  const replicas = replicasOf(client, door).map(({ host, port }, at) => [
     `slave${at}`,
     `ip=${host},port=${port},state=online,offset=${offset},lag=0`,
   ]);
@@ -54,7 +60,13 @@ export function replicationFields(door: FrontDoor): Record<string, string | numb
 }
 
 /** The other members that are reachable. */
-function replicasOf({ node }: FrontDoor): Address[] {
+function replicasOf(client: ClientState, door: FrontDoor): Address[] {
+  const { node } = door;
+  // At the cluster port of a split cluster, the others are masters of other slots.
+  if (client.share !== null)
+    return node.shards.map.isSplit
+      ? []
+      : clusterNodesOf(client, door).filter((one) => !one.isSelf && !one.isFailed);
   const { raft } = node.first.replica;
   const unreachable = String(node.status().unreachable).split(' ').map(Number);
   return raft.configuration.members.flatMap(({ id, address }) => {

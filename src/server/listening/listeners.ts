@@ -10,6 +10,7 @@ import { PREAMBLE as DRIVER_PREAMBLE } from '../../wire/frame_reader.ts';
 import { DriverHub } from '../driver/driver_hub.ts';
 import { DriverSession, refusalBytes } from '../driver/driver_session.ts';
 import type { FrontDoor, NodeView } from '../front/front_door.ts';
+import { MasterShare } from '../front/master_share.ts';
 import { secretsOf } from '../node_options.ts';
 import { type Answer, PeerAcceptor } from '../peers/peer_acceptor.ts';
 import { deliverFrame, type Recipients } from '../peers/peer_inbox.ts';
@@ -24,6 +25,10 @@ const BUSY_MS = 500;
 
 /** Redis' words. redis-py retries only if the message has nothing else. */
 const CLIENTS_MAX_REACHED = 'max number of clients reached';
+
+interface PortRules extends SecurityOptions {
+  readonly isClusterPort?: true;
+}
 
 export interface ListenersOptions extends Recipients {
   readonly door: FrontDoor;
@@ -59,8 +64,9 @@ export class Listeners {
   }
 
   start(address: Address): void {
-    const { security = {} } = this.#node.options;
+    const { security = {}, clusterPort } = this.#node.options;
     this.#listen(address, security);
+    if (clusterPort) this.#listen({ ...address, port: clusterPort }, { ...security, isClusterPort: true });
     const { tlsPort, clientsNeed } = security;
     if (tlsPort !== undefined)
       this.#listen(
@@ -118,17 +124,17 @@ export class Listeners {
     );
   }
 
-  #listen(address: Address, security: SecurityOptions): void {
+  #listen(address: Address, rules: PortRules): void {
     const { network, logger, id } = this.#node.options;
     const onError = (error: Error): void => {
       // Failing to open a port is fatal. Failing to accept one connection is not.
       if (this.port === 0) this.#node.onFailure(error);
       else logger.log('warn', 'accept-failed', { node: id, why: error.message });
     };
-    this.#listeners.push(network.listen(address, (one) => this.#onConnection(one, security), onError));
+    this.#listeners.push(network.listen(address, (one) => this.#onConnection(one, rules), onError));
   }
 
-  #onConnection(connection: Connection, security: SecurityOptions): void {
+  #onConnection(connection: Connection, rules: PortRules): void {
     const { connections, options } = this.#node;
     if (this.#isStopped) {
       connection.handler = this.#ignore(connection);
@@ -140,8 +146,8 @@ export class Listeners {
         if (bytes.length === 0) return;
         connection.handler =
           bytes[0] === PREAMBLE[0]
-            ? this.#acceptPeer(connection, security)
-            : this.#acceptClient(connection, bytes[0], security);
+            ? this.#acceptPeer(connection, rules)
+            : this.#acceptClient(connection, bytes[0], rules);
         connection.handler.onData(bytes);
       },
       onEnd: () => connection.destroy(),
@@ -158,18 +164,19 @@ export class Listeners {
     return { onData: () => {}, onClose: () => this.#node.connections.delete(connection) };
   }
 
-  #acceptClient(connection: Connection, firstByte: number, security: SecurityOptions): ConnectionHandler {
+  #acceptClient(connection: Connection, firstByte: number, rules: PortRules): ConnectionHandler {
     const { door } = this.#parts;
     const { connections } = this.#node;
     const isDriver = firstByte === DRIVER_PREAMBLE[0];
     let code: ErrorCode = ErrorCode.OVERLOADED;
     let why = `too many connections: this node takes ${connections.limit} at a time`;
     if (connections.admits(connection, 'client')) {
-      const refusal = clientRefusal(connection, security);
-      if (refusal === null)
-        return isDriver
-          ? new DriverSession(connection, door, this.#drivers)
-          : new Session(connection, door, RESP_CODEC);
+      const refusal = clientRefusal(connection, rules);
+      if (refusal === null && isDriver) return new DriverSession(connection, door, this.#drivers);
+      if (refusal === null) {
+        const share = rules.isClusterPort ? new MasterShare(this.#node.shards, door.cursors) : null;
+        return new Session(connection, door, RESP_CODEC, share);
+      }
       door.logDenied(connection.remote, refusal);
       code = ErrorCode.UNAUTHENTICATED;
       why = refusal;

@@ -6,8 +6,10 @@ import { plainAnswer } from '../../protocol/answer.ts';
 import type { PubSubTaskName } from '../../protocol/command.ts';
 import { errorReply, failureReply, type Reply, replyOf } from '../../protocol/reply.ts';
 import { ALLOWANCE_BYTES, MEMORY_FULL } from '../front/client_memory.ts';
+import type { ClientState } from '../front/client_state.ts';
 import type { TaskHandler } from '../front/front_door.ts';
-import type { Scope } from './question.ts';
+import type { PubSub } from './pubsub.ts';
+import type { Question, Scope } from './question.ts';
 import { Subscriber } from './subscriber.ts';
 import { bytesOfSubscription } from './subscriptions.ts';
 
@@ -51,17 +53,28 @@ function unsubscribe(scope: Scope): TaskHandler {
   };
 }
 
+/** At the cluster port only this node answers, since cluster clients ask every node and add up. */
+function ask(
+  pubsub: PubSub,
+  { share }: ClientState,
+  question: Question,
+  done: (answers: readonly Result[]) => void,
+): void {
+  if (share === null) pubsub.ask(question, done);
+  else pubsub.delivery.add(question, (answer) => done([answer]));
+}
+
 function countSubscribers(scope: Scope): TaskHandler {
-  return (names, _client, { pubsub }, done) =>
-    pubsub.ask({ type: 'count', scope, names }, (answers) => {
+  return (names, client, { pubsub }, done) =>
+    ask(pubsub, client, { type: 'count', scope, names }, (answers) => {
       const sumAt = (at: number): number => answers.reduce((sum, one) => sum + countOf(itemsOf(one)[at]), 0);
       done(replyOf(names.flatMap((name, at) => [name, sumAt(at)])));
     });
 }
 
 function listNames(scope: Scope, reply: (names: Uint8Array[]) => Reply): TaskHandler {
-  return ([pattern = null], _client, { pubsub }, done) =>
-    pubsub.ask({ type: 'list', scope, pattern }, (answers) => {
+  return ([pattern = null], client, { pubsub }, done) =>
+    ask(pubsub, client, { type: 'list', scope, pattern }, (answers) => {
       const error = answers.find(({ type }) => type === 'error');
       done(error === undefined ? reply(distinctNames(answers)) : plainAnswer(error));
     });

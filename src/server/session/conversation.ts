@@ -130,8 +130,9 @@ export class Conversation {
       return command.verb === 'task' || command.verb === 'publish' ? null : this.#answerLocal(command);
     const bound = this.#bind(command);
     if (!isRequest(bound)) return bound;
+    client.share?.select(command, used[0].name, client.userName);
     const moved =
-      client.followsMoved && this.#transaction === null && command.verb !== 'watch'
+      (client.followsMoved || client.share !== null) && this.#transaction === null && command.verb !== 'watch'
         ? movedReply(bound, client, this.#door)
         : null;
     if (moved !== null) return moved;

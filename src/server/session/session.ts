@@ -27,6 +27,7 @@ import { ClientState } from '../front/client_state.ts';
 import { CursorLookup } from '../front/cursor_lookup.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { isFailure, LeaderWait } from '../front/leader_wait.ts';
+import type { MasterShare } from '../front/master_share.ts';
 import { TASKS } from '../handlers/handlers.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
 import { isUnknown } from '../routing/router_job.ts';
@@ -79,7 +80,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #startedAtMs = 0;
   #answeredAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(connection: Connection, door: FrontDoor, codec: ClientCodec) {
+  constructor(connection: Connection, door: FrontDoor, codec: ClientCodec, share: MasterShare | null = null) {
     this.#connection = connection;
     this.#door = door;
     const client = new ClientState(
@@ -90,6 +91,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       door.node.shards,
       door.clock.monotonicMs(),
     );
+    client.share = share;
     client.review(door.users);
     this.#client = client;
     this.#conversation = new Conversation(client, door);

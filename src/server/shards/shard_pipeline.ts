@@ -68,6 +68,14 @@ export class ShardPipeline {
     }
   }
 
+  /** Like `route`, for a request that the task sends to some of its shards, each of which executes it by itself. */
+  performOnEach(request: Request, task: Task<Result>, done: Done, requester: Requester): void {
+    this.#perform(request, task, requester, (result) => {
+      if (isUnknown(result)) for (const router of this.#routersOf(request)) this.#order.onUnknown([router]);
+      done([result]);
+    });
+  }
+
   /** Makes later commands wait for this write, whose outcome is unknown. */
   onUnknown(write: Request): void {
     this.#order.onUnknown(this.#routersOf(write));
@@ -130,7 +138,10 @@ export class ShardPipeline {
     }
     const parts = this.#divide();
     if (parts.size === 0) {
-      this.#startSpan(this.#run[0]);
+      this.#perform(this.#run[0], this.#span(this.#run[0]), this.#requester, (result) => {
+        this.#take(0, result);
+        this.#afterRound(result);
+      });
       return;
     }
     let left = parts.size;
@@ -147,14 +158,11 @@ export class ShardPipeline {
     }
   }
 
-  #startSpan(request: Request): void {
-    const end = (result: Result): void => {
-      this.#take(0, result);
-      this.#afterRound(result);
-    };
+  /** Starts the task that answers a request over several shards, after the fences that they need. */
+  #perform(request: Request, task: Task<Result>, requester: Requester, end: (result: Result) => void): void {
     const routers = this.#order.isSettled || isStaleRead(request) ? [] : this.#routersOf(request);
-    this.#order.fence(routers, this.#requester, (refusal) => {
-      if (refusal === null) this.#shards.calls.start(this.#span(request), end);
+    this.#order.fence(routers, requester, (refusal) => {
+      if (refusal === null) this.#shards.calls.start(task, end);
       else end(refusal);
     });
   }

@@ -79,13 +79,13 @@ export class ShardReads {
     this.#map = map;
   }
 
-  /** A `wrong-shard` result means that the map was outdated. */
-  *execute(read: Read, requester: Requester): Task<Result> {
+  /** A `wrong-shard` result means that the map was outdated. @param shards Those that a scan reads; at least one. */
+  *execute(read: Read, requester: Requester, shards = this.#map.all): Task<Result> {
     if (read.type === 'feed') return yield* this.#feed(read, requester);
     const marks: Mark[] = [];
     const result = yield* isPoint(read) || 'key' in read
       ? this.#readKeys(read, marks, requester)
-      : this.#scan(read, marks, requester);
+      : this.#scan(read, shards, marks, requester);
     const { terms } = read;
     if (isError(result) || terms?.consistency !== 'stale' || terms.answer === 'plain') return result;
     return { type: 'list', items: [positionResult(marks), result] };
@@ -117,7 +117,7 @@ export class ShardReads {
     }
   }
 
-  *#scan(read: LongRead & Read, marks: Mark[], requester: Requester): Task<Result> {
+  *#scan(read: LongRead & Read, shards: readonly Shard[], marks: Mark[], requester: Requester): Task<Result> {
     const { merge, finish, label } = operationOf(read);
     if (merge === null) return errorResult('invalid', `'${label}' cannot read several shards`);
     // Merges results of equally many shards, so that each item is copied only log(shards) times.
@@ -127,7 +127,7 @@ export class ShardReads {
       stack.push(isError(other) ? other : merge(read, one, other));
       return stack[stack.length - 1];
     };
-    const parts = this.#map.all.map((shard) => partOf(shard, read));
+    const parts = shards.map((shard) => partOf(shard, read));
     if (maybe('slow-scan')) yield { pauseMs: SLOW_SCAN_MS };
     const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
       stack.push(result);

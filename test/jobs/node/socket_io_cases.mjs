@@ -4,10 +4,12 @@ import { createServer } from 'node:http';
 import { expect, onTestFinished } from 'vitest';
 import { until } from '../failover_run.ts';
 
-/** Starts a server whose adapter uses the node at `url`. */
-export async function startServer(load, adapterName, url) {
-  const { Redis } = load('ioredis');
-  const [publisher, subscriber] = [new Redis(url), new Redis(url)];
+/** Starts a server whose adapter uses the node at `url`, or with `Cluster` starts there. */
+export async function startServer(load, adapterName, url, clientName = 'Redis') {
+  const { Redis, Cluster } = load('ioredis');
+  const [publisher, subscriber] = [0, 1].map(() =>
+    clientName === 'Redis' ? new Redis(url) : new Cluster([url]),
+  );
   const http = createServer();
   const adapter = load('@socket.io/redis-adapter')[adapterName](publisher, subscriber);
   const io = new (load('socket.io').Server)(http, { adapter });

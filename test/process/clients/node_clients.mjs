@@ -96,6 +96,43 @@ async function serve(target, middleware, answer) {
   };
 }
 
+const sum = (numbers) => numbers.reduce((total, number) => total + number, 0);
+
+/**
+ * Cluster clients that count the keys in the ways that their library offers, publish to `news`, and flush all masters. `port`
+ * is the only address that they are given.
+ */
+export const NODE_COUNTERS = {
+  async ioredis(target) {
+    const client = new Cluster([{ host, port: target.port }], { redisOptions: ioOptions(target) });
+    target.onEnd(() => client.disconnect());
+    await once(client, 'ready');
+    const onMasters = (ask) => Promise.all(client.nodes('master').map(ask));
+    const counts = {
+      size: sum(await onMasters((node) => node.dbsize())),
+      scanned: (await onMasters((node) => node.scanStream().toArray())).flat(2).length,
+      listed: (await onMasters((node) => node.keys('*'))).flat().length,
+      receivers: await client.publish('news', 'hello'),
+    };
+    await onMasters((node) => node.flushall());
+    return counts;
+  },
+  async 'node-redis'(target) {
+    const rootNodes = [{ socket: { host, port: target.port } }];
+    const client = await redis6.createCluster({ rootNodes, defaults: nodeOptions(target) }).connect();
+    target.onEnd(() => client.destroy());
+    const counts = { size: 0, scanned: 0, listed: 0, receivers: await client.publish('news', 'hello') };
+    const nodes = await Promise.all(client.masters.map((master) => client.nodeClient(master)));
+    for (const node of nodes) {
+      counts.size += await node.dbSize();
+      for await (const page of node.scanIterator()) counts.scanned += page.length;
+      counts.listed += (await node.keys('*')).length;
+    }
+    await Promise.all(nodes.map((node) => node.flushAll()));
+    return counts;
+  },
+};
+
 /** Clients with `cluster` in their name keep working while the node is down. The others know only that node. */
 export const NODE_CLIENTS = {
   ioredis: (target) => plainJob(ioredis(target), 'ioredis'),

@@ -10,14 +10,7 @@ import { run as runGo } from '../../drivers/go.ts';
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 const BUILT = fileURLToPath(new URL('../../../node_modules/.cache/clients', import.meta.url));
 const [REDIS_PY, REDIS_PY_4] = ['redis==8.2.1', 'redis==4.6.0'];
-const JAVA = [
-  'java',
-  '-XX:TieredStopAtLevel=1',
-  '-XX:+UseSerialGC',
-  '-cp',
-  `${BUILT}/java:${BUILT}/java/*`,
-  'Client',
-];
+const JAVA = ['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', `${BUILT}/java:${BUILT}/java/*`];
 const run = promisify(execFile);
 
 const python = (release, ...words) => ['env', `PYTHONPATH=${BUILT}/${release}`, 'python3', ...words];
@@ -34,6 +27,10 @@ const LANGUAGES = [
       'redis-py cluster': python(REDIS_PY, `${HERE}redis_py.py`, 'cluster'),
       'redis-py 4 cluster': python(REDIS_PY_4, `${HERE}redis_py.py`, 'cluster'),
     },
+    counters: {
+      'redis-py': python(REDIS_PY, `${HERE}count.py`),
+      'redis-py 4': python(REDIS_PY_4, `${HERE}count.py`),
+    },
   },
   {
     needs: ['javac -version', 'mvn --version'],
@@ -41,13 +38,25 @@ const LANGUAGES = [
       const target = `${BUILT}/java`;
       const copy = ['-q', '-B', 'dependency:copy-dependencies', `-DoutputDirectory=${target}`];
       await run('mvn', copy, { cwd: `${HERE}java` });
-      await run('javac', ['-cp', `${target}/*`, '-d', target, `${HERE}java/Client.java`]);
+      await run('javac', [
+        '-cp',
+        `${target}/*`,
+        '-d',
+        target,
+        `${HERE}java/Client.java`,
+        `${HERE}java/Count.java`,
+      ]);
     },
-    programs: { "Lettuce's MasterReplica": JAVA },
+    programs: { "Lettuce's MasterReplica": [...JAVA, 'Client'] },
+    counters: { Lettuce: [...JAVA, 'Count'] },
   },
   {
     needs: ['go version'],
-    build: () => runGo('go', ['build', '-o', `${BUILT}/go-client`], `${HERE}go`),
+    build: async () => {
+      await runGo('go', ['build', '-o', `${BUILT}/go-client`], `${HERE}go`);
+      await runGo('go', ['build', '-o', `${BUILT}/go-count`, './count'], `${HERE}go`);
+    },
+    counters: { 'go-redis': [`${BUILT}/go-count`] },
     programs: { 'go-redis': [`${BUILT}/go-client`] },
   },
   {
@@ -70,9 +79,28 @@ export async function buildOtherClients() {
   for (const { build } of present) await build();
 }
 
+export async function buildOtherCounters() {
+  for (const { build, counters } of present) if (counters) await build();
+}
+
+const urlAt = (port, login) =>
+  `${login ? `rediss://${login.username}:${login.password}@` : 'redis://'}127.0.0.1:${port}`;
+
+/** Like `NODE_COUNTERS`. Each program prints its counts as JSON. */
+export const OTHER_COUNTERS = Object.fromEntries(
+  present
+    .flatMap(({ counters = {} }) => Object.entries(counters))
+    .map(([name, [program, ...args]]) => [
+      name,
+      async ({ port, login, caFile }) => {
+        const env = { ...process.env, SSL_CERT_FILE: caFile };
+        return JSON.parse((await run(program, [...args, urlAt(port, login)], { env })).stdout);
+      },
+    ]),
+);
+
 function start([program, ...args], { port, ports, login, caFile, onEnd }) {
-  const urlOf = (one) =>
-    `${login ? `rediss://${login.username}:${login.password}@` : 'redis://'}127.0.0.1:${one}`;
+  const urlOf = (one) => urlAt(one, login);
   const FOLLOWERS = ports
     .filter((one) => one !== port)
     .map(urlOf)

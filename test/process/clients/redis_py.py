@@ -35,6 +35,7 @@ for _ in sys.stdin:
             assert lock.extend(5)
         assert client.get(key + ":lock") is None
         assert client.client_info() and client.info() and client.config_get("max*")
+        assert client.publish(key, "hello") == 0
         if redis.VERSION[0] >= 6:
             use_vectors(key + ":vectors")
         count, _ = client.pipeline().incr(key).expire(key, 3600).execute()
