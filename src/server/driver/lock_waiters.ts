@@ -28,6 +28,7 @@ export class LockWaiters implements TurnHost {
   readonly #shards: Shards;
   /** For each ticket whose wait was answered, the request that removes its place. */
   readonly #answered = new Map<string, Request>();
+  #tickets = 0;
 
   constructor(shards: Shards, translator: Translator) {
     this.#shards = shards;
@@ -52,7 +53,9 @@ export class LockWaiters implements TurnHost {
       // During an upgrade, the lane may hold the answer to an attempt that ran as a plain put.
       if (result.type !== 'transaction') return putBody(result);
       if (result.branch === 'failure') {
-        const value = isFirst ? newTicket(result.results, this.#shards.options.random) : ticket;
+        const value = isFirst
+          ? newTicket(result.results, this.clusterMs(), this.#tickets++, this.#shards.options.random)
+          : ticket;
         return { case: 'result', value: { value } };
       }
       this.onFollowUp(ticket);

@@ -19,10 +19,13 @@ export const BAD_TICKET = invalid(
 );
 /** The wait ends at its first read after this long. It reads at least once a second. */
 const ASK_AGAIN_MS = 1500;
-/** A waiter looks for lapsed places at most this often. */
+/** A waiter looks for lapsed places at most this often, and less often the longer it rests. */
 const CHECK_MS = 500;
-/** A waiter rests this long for each one ahead of it. A turn takes longer, and a long queue then costs few reads. */
-const REST_MS = 5;
+/**
+ * A waiter rests this long for each one ahead of it, since no turn is shorter. While the queue stands still, the rest
+ * doubles up to the second value. Every renewed place wakes all waiters, so a long queue would otherwise fill a core.
+ */
+const REST_MS = { moving: 10, still: 80 };
 const REST_MS_MAX = 1000;
 const YOUR_TURN: Body = { case: 'result', value: {} };
 const READ: Step = { send: null, next: 'read' };
@@ -50,6 +53,7 @@ export class TurnReader implements Reader {
   /** Null until the place is taken. */
   #leave: Request | null = null;
   #ahead = 0;
+  #restMsEach = 0;
   #lapsed: Uint8Array[] = [];
   #answerAtMs = 0;
   #checkAtMs = 0;
@@ -94,14 +98,18 @@ export class TurnReader implements Reader {
       case 'join':
         this.#answerAtMs = nowMs + ASK_AGAIN_MS;
         return this.#go('count');
-      case 'count':
-        this.#ahead = countOf(this.#result);
-        if (this.#ahead === 0) return this.#go('get');
+      case 'count': {
+        const ahead = countOf(this.#result);
+        this.#restMsEach =
+          ahead === this.#ahead ? Math.min(2 * this.#restMsEach, REST_MS.still) : REST_MS.moving;
+        this.#ahead = ahead;
+        if (ahead === 0) return this.#go('get');
         return nowMs >= this.#checkAtMs ? this.#go('list') : this.#sleep(nowMs);
+      }
       case 'list':
         this.#lapsed = lapsedPlaces(this.#result, this.#host.clusterMs());
         if (this.#lapsed.length > 0) return this.#go('remove');
-        this.#checkAtMs = nowMs + CHECK_MS;
+        this.#checkAtMs = nowMs + CHECK_MS + 2 * this.#restMs;
         return this.#sleep(nowMs);
       case 'remove':
         return nowMs < this.#answerAtMs ? this.#go('count') : this.#sleep(nowMs);
@@ -134,6 +142,10 @@ export class TurnReader implements Reader {
     }
   }
 
+  get #restMs(): number {
+    return Math.min(this.#ahead * this.#restMsEach, REST_MS_MAX);
+  }
+
   #go(step: 'count' | 'list' | 'remove' | 'get'): Step {
     this.#step = step;
     return READ;
@@ -144,6 +156,6 @@ export class TurnReader implements Reader {
     if (nowMs >= this.#answerAtMs)
       return { send: { case: 'result', value: { ok: true, revision } }, next: 'end' };
     this.#step = 'count';
-    return { send: null, next: 'sleep', restMs: Math.min(this.#ahead * REST_MS, REST_MS_MAX) };
+    return { send: null, next: 'sleep', restMs: this.#restMs };
   }
 }

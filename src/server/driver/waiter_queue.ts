@@ -18,12 +18,13 @@ import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
 export const PLACE_MS = 5000;
 const BUCKET_PREFIX = 'lock-queues:';
 const REVISION_DIGITS = 14;
-const RANDOM_DIGITS = 8;
-const TICKET_DIGITS = REVISION_DIGITS + RANDOM_DIGITS;
 const TIME_DIGITS = 12;
+const COUNT_DIGITS = 4;
+const RANDOM_DIGITS = 8;
+const TICKET_DIGITS = REVISION_DIGITS + TIME_DIGITS + COUNT_DIGITS + RANDOM_DIGITS;
 const TICKET = new RegExp(`^[0-9a-f]{${TICKET_DIGITS}}$`);
 /** The most places that one read checks for having lapsed. */
-const CHECKED_PLACES = 64;
+const CHECKED_PLACES = 16;
 const LOWEST = new Uint8Array(0);
 /** Sorts after every digit. */
 const HIGHEST = utf8('~');
@@ -32,10 +33,20 @@ export function isTicket(bytes: Uint8Array): boolean {
   return bytes.length === TICKET_DIGITS && TICKET.test(fromUtf8(bytes));
 }
 
-/** @param revisions The results of the failure branch of `acquireIfNobodyWaits`. */
-export function newTicket(revisions: readonly Result[], random: Random): Uint8Array {
+/**
+ * Waiters that are refused before any of them has joined see the same revision. They sort by time, and those of one
+ * connection then by their count.
+ * @param revisions The results of the failure branch of `acquireIfNobodyWaits`.
+ */
+export function newTicket(
+  revisions: readonly Result[],
+  nowMs: number,
+  count: number,
+  random: Random,
+): Uint8Array {
   const latest = Math.max(0, ...revisions.map((result) => countOf(itemsOf(result)[0])));
-  return utf8(hex(latest, REVISION_DIGITS) + hex(random.below(16 ** RANDOM_DIGITS), RANDOM_DIGITS));
+  const order = hex(latest, REVISION_DIGITS) + hex(nowMs, TIME_DIGITS) + hex(count, COUNT_DIGITS);
+  return utf8(order + hex(random.below(16 ** RANDOM_DIGITS), RANDOM_DIGITS));
 }
 
 export function placeOf(ticket: Uint8Array, nowMs: number): Uint8Array {
@@ -113,6 +124,7 @@ function isMissing(key: OfKey): Guard {
   return { type: 'revision', ...key, is: '=', revision: 0 };
 }
 
+/** The lowest digits of the number. */
 function hex(number: number, digits: number): string {
-  return Math.floor(number).toString(16).padStart(digits, '0');
+  return Math.floor(Math.max(0, number)).toString(16).padStart(digits, '0').slice(-digits);
 }

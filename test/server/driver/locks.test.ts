@@ -133,6 +133,28 @@ describe("a lock's queue", () => {
     expect(rig.turns.join('')).toBe('abcd');
   });
 
+  it('serves a burst from one client in order, and a long queue that stands still reads seldom', async () => {
+    const rig = new LockRig(1);
+    const held = await rig.hold();
+    const { db } = await rig.driver('burst');
+    await rig.until(db.bucket().put('opens', 'the session'));
+    const names = Array.from({ length: 30 }, (_none, at) => `w${at}`);
+    const waiters: Promise<void>[] = [];
+    for (const name of names.slice(0, 15)) waiters.push(rig.takeTurn(db, name));
+    // These renew their places at other times.
+    for (const name of names.slice(15)) {
+      await rig.pass(100);
+      waiters.push(rig.takeTurn(db, name));
+    }
+    const reads = () =>
+      Number(/calls=(\d+)/.exec(rig.client(rig.leader()).fields('INFO commandstats').cmdstat_get)?.[1]);
+    const before = reads();
+    await rig.pass(2000);
+    expect(reads() - before).toBeLessThan(15 * names.length);
+    await rig.until(Promise.all([held.release(), ...waiters]), 2000);
+    expect(rig.turns).toEqual(names);
+  });
+
   it('passes at once over waiters that timed out, were cancelled or were killed', async () => {
     const rig = new LockRig(1);
     const held = await rig.hold();
