@@ -101,6 +101,8 @@ export function answerOfResult(result: Result): Answer {
     case 'map':
     case 'list':
       return result.items.map(answerOfResult);
+    case 'pieces':
+      throw new TypeError('only a session takes an answer in pieces');
     case 'nothing':
       return null;
     case 'transaction':

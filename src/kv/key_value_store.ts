@@ -36,6 +36,8 @@ export type Cells = StoreView &
   };
 
 export interface PinnedView extends StoreView {
+  /** The memory that it keeps alive. */
+  readonly memtables?: readonly { readonly usedBytes: number }[];
   /** Idempotent. */
   release(): void;
 }

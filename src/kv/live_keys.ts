@@ -11,6 +11,7 @@ import type { Index } from '../log/entry.ts';
 import type { ValueOrLarge } from '../lsm/large_value.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
+import type { Listing } from './listing.ts';
 import type { Result } from './result.ts';
 import { errorResult, FAILURES, failure } from './result.ts';
 import type { ShardState } from './shard/shard_state.ts';
@@ -83,6 +84,8 @@ export class LiveKeys {
   touchedBytes = 0;
   /** The read has met a key that is still live, but should have expired by `asOfMs`. */
   metDue = false;
+  /** Set while a read answers in pieces. */
+  listing: Listing | null = null;
 
   constructor(cells: Cells, state: MachineState) {
     this.cells = cells;

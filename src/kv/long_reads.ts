@@ -7,7 +7,7 @@ import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import { hasKey } from '../codec/slots.ts';
 import { keyInStoreKey, prefixRange, storeKey, userKeyOf } from './key_space.ts';
-import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
+import type { Cells, KeyRange, KeyValueIterator } from './key_value_store.ts';
 import type { MachineState } from './live_keys.ts';
 import { LiveKeys } from './live_keys.ts';
 import type { Result } from './result.ts';
@@ -50,7 +50,7 @@ export class Walk implements SteppedRead {
   readonly #gatherer: KeyCollector;
 
   constructor(
-    { store, state }: { readonly store: KeyValueStore; readonly state: MachineState },
+    { store, state }: { readonly store: Cells; readonly state: MachineState },
     range: KeyRange & { readonly reverse?: boolean },
     visibility: Visibility,
     gatherer: KeyCollector,

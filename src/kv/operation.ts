@@ -112,6 +112,8 @@ export interface Traits<R> {
   readonly cannotPause?: boolean;
   /** The error that a script gets for the request, if that is not the usual one. */
   readonly scriptRefusal?: string;
+  /** Executes the read when it may answer in pieces. Its request has the field `IN_PIECES`: see `long_answer.ts`. */
+  readonly list?: (keys: LiveKeys, read: R) => Work<Result>;
   /** Required of a point request whose keys may lie in several shards. */
   readonly divide?: (request: R, group: Grouping) => Division;
   /** Required of a scan without a key: combines the results of two sets of shards. */
@@ -141,6 +143,7 @@ const DEFAULTS = {
   parsesValue: false,
   cannotPause: false,
   scriptRefusal: null as string | null,
+  list: null as ((keys: LiveKeys, read: Request) => Work<Result>) | null,
   divide: null as ((point: Point, group: Grouping) => Division) | null,
   merge: null as ((read: LongRead, one: Result, other: Result) => Result) | null,
   finish: (_read: LongRead, merged: Result): Result => merged,

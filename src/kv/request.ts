@@ -62,6 +62,11 @@ export interface OfKeys {
   readonly keys: readonly Uint8Array[];
 }
 
+/** The sender of the read can take a long answer in pieces. */
+export interface InPieces {
+  readonly inPieces?: boolean | undefined;
+}
+
 /** Maps each type of atomic write on named keys to the fields of its request. */
 export interface PointWrites {
   set: OfKey & { readonly value: Uint8Array };
@@ -88,7 +93,7 @@ export interface PointReads {
 /** Reads that may pass over many keys, and so run in steps. */
 export interface KeyScans {
   /** All keys that begin with `prefix` and match the pattern, if there is one. */
-  keys: { readonly bucket: string; readonly prefix: Uint8Array; readonly match?: Uint8Array };
+  keys: InPieces & { readonly bucket: string; readonly prefix: Uint8Array; readonly match?: Uint8Array };
   /**
    * One page of the keys in `[from, to)`; a null `to` means no end. The result is the key to continue at (null after the last
    * page) and the page. That key is the next `from`, or in descending order the next `to`.

@@ -20,9 +20,32 @@ export type Result =
       readonly branch: 'success' | 'failure';
       readonly results: readonly Result[];
     }
+  | PiecesResult
   /** The script chooses the error code at the start of the message. */
   | { readonly type: 'script-error'; readonly message: string; readonly denial?: Denial }
   | { readonly type: 'error'; readonly code: ErrorCode; readonly message: string; readonly reason?: Reason };
+
+/** What the header of a list says. `length` counts its items as RESP2 shows them. */
+export interface ListShape {
+  readonly form: 'array' | 'map' | 'set' | 'pairs';
+  readonly length: number;
+}
+
+/** An open answer on some node. */
+export interface PieceSource {
+  readonly node: number;
+  readonly id: number;
+}
+
+/**
+ * A list whose items are fetched in pieces (`long_answer.ts`). Only a read with `inPieces` gets it. If several shards contribute, each
+ * source is sorted, and so are `items`, which came whole.
+ */
+export interface PiecesResult extends ListShape {
+  readonly type: 'pieces';
+  readonly sources: readonly PieceSource[];
+  readonly items: readonly Result[];
+}
 
 /**
  * - `invalid`: the request can never succeed as it is (no such field, not JSON);

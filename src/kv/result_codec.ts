@@ -7,6 +7,7 @@ import {
   bigInteger,
   bytesOrNull,
   type Codec,
+  decodeList,
   double,
   flag,
   list,
@@ -15,7 +16,7 @@ import {
   text,
   union,
 } from './field_codecs.ts';
-import { type ErrorCode, FAILURES, failure, type Reason, type Result } from './result.ts';
+import { type ErrorCode, FAILURES, failure, type PieceSource, type Reason, type Result } from './result.ts';
 
 const CODES: Codec<ErrorCode> = oneOf(
   'invalid',
@@ -33,6 +34,11 @@ const REASONS = new Map<string, Reason>(
 
 const someResult: Codec<Result> = { encode: encodeResult, decode: decodeResult };
 
+const source: Codec<PieceSource> = {
+  encode: ({ node, id }) => [node, id],
+  decode: (raw) => ({ node: number.decode(decodeList(raw)[0]), id: number.decode(decodeList(raw)[1]) }),
+};
+
 type Encoded<Each> = Each extends Result ? Omit<Each, 'reason' | 'denial'> : never;
 
 const result = union<Encoded<Result>>(
@@ -48,6 +54,12 @@ const result = union<Encoded<Result>>(
     double: { value: double },
     flag: { value: flag },
     nothing: {},
+    pieces: {
+      form: oneOf('array', 'map', 'set', 'pairs'),
+      length: number,
+      sources: list(source),
+      items: list(someResult),
+    },
     transaction: { branch: oneOf('success', 'failure'), results: list(someResult) },
     'script-error': { message: text },
     error: { code: CODES, message: text },

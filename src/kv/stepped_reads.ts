@@ -47,15 +47,15 @@ export type DamageGuard = <T extends Result | null>(task: () => T) => T | Result
 /** A read that answers with an error when a step finds damage. */
 export class GuardedRead implements SteppedRead {
   readonly #read: SteppedRead;
-  readonly #guarded: DamageGuard;
+  readonly guarded: DamageGuard;
 
   constructor(read: SteppedRead, guarded: DamageGuard) {
     this.#read = read;
-    this.#guarded = guarded;
+    this.guarded = guarded;
   }
 
   step(records: number): Result | null {
-    const result = this.#guarded(() => this.#read.step(records));
+    const result = this.guarded(() => this.#read.step(records));
     if (result?.type === 'error') this.#read.cancel();
     return result;
   }

@@ -14,7 +14,7 @@ import type { Version } from './version.ts';
 
 export class PinnedState {
   readonly iterator: (range?: IteratorRange) => StoreIterator;
-  readonly #memtables: readonly Memtable[];
+  readonly memtables: readonly Memtable[];
   readonly #version: Version;
   readonly #visible: Index;
   readonly #counters: ReadCounters;
@@ -28,7 +28,7 @@ export class PinnedState {
     counters: ReadCounters,
     iterator: PinnedState['iterator'],
   ) {
-    this.#memtables = memtables;
+    this.memtables = memtables;
     this.#version = version.hold();
     this.#visible = visible;
     this.#counters = counters;
@@ -47,14 +47,14 @@ export class PinnedState {
   }
 
   #find(key: Uint8Array): ValuePlace | null {
-    const found = findInMemtables(this.#memtables, key, this.#visible, this.#place);
+    const found = findInMemtables(this.memtables, key, this.#visible, this.#place);
     return finishLookup(found, this.#version, key, this.#visible, this.#counters, this.#place);
   }
 
   release(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
-    for (const memtable of this.#memtables) memtable.release();
+    for (const memtable of this.memtables) memtable.release();
     this.#version.release();
   }
 }

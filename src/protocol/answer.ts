@@ -69,6 +69,8 @@ function plain(dialect: Dialect, result: Result): Reply {
       return result;
     case 'flag':
       return { type: 'boolean', value: result.value };
+    case 'pieces':
+      return { type: 'list-head', form: result.form, length: result.length };
     case 'nothing':
       return NO_LIST;
     case 'transaction': {

@@ -1,6 +1,6 @@
 /** A reply to a client, before a codec turns it into bytes. */
 import { utf8 } from '../codec/bytes.ts';
-import type { ErrorCode } from '../kv/result.ts';
+import type { ErrorCode, ListShape } from '../kv/result.ts';
 
 export type Reply =
   | { readonly type: 'simple'; readonly text: string }
@@ -25,6 +25,8 @@ export type Reply =
   | { readonly type: 'double'; readonly value: number }
   /** Several pushes that answer one command, as SUBSCRIBE's confirmations do. RESP2 sends each as an array. */
   | { readonly type: 'pushes'; readonly pushes: readonly (readonly Reply[])[] }
+  /** Only the header of a list, whose items are sent after it. */
+  | ({ readonly type: 'list-head' } & ListShape)
   /** A null array. */
   | { readonly type: 'no-array' };
 

@@ -5,11 +5,13 @@
 
 import { copyRange, utf8 } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes } from '../codec/slab.ts';
+import type { ListShape } from '../kv/result.ts';
 import { formatDouble } from './double_text.ts';
 import { bulkReply, inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
 
+const NO_BYTES = new Uint8Array(0);
 const CRLF = utf8('\r\n');
 const OK_BYTES = utf8('+OK\r\n');
 const PONG_BYTES = utf8('+PONG\r\n');
@@ -53,6 +55,11 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
         ? writeBulk(text)
         : joinInSlab([utf8(`=${text.length + 4}\r\n${reply.format ?? 'txt'}:`), text, CRLF]);
     }
+    case 'list-head': {
+      const { form, length } = reply;
+      if (protocol === 2) return utf8(`*${length}\r\n`);
+      return listHeader(form, form === 'pairs' ? length / 2 : length);
+    }
     case 'pushes':
       return joinInSlab(
         reply.pushes.map((items) => writeItems(pushHeader(items.length, protocol), items, protocol)),
@@ -64,10 +71,22 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     case 'pair-map':
     case 'set': {
       const { type, items } = protocol === 2 ? { type: 'array', items: itemsInResp2(reply) } : inResp3(reply);
-      const header = type === 'map' ? `%${items.length / 2}` : `${type === 'set' ? '~' : '*'}${items.length}`;
-      return writeItems(utf8(`${header}\r\n`), items, protocol);
+      return writeItems(listHeader(type, items.length), items, protocol);
     }
   }
+}
+
+function listHeader(type: string, length: number): Uint8Array {
+  return utf8(type === 'map' ? `%${length / 2}\r\n` : `${type === 'set' ? '~' : '*'}${length}\r\n`);
+}
+
+/** Some of the items after a `list-head`. */
+export function writeListItems(
+  form: ListShape['form'],
+  items: readonly Reply[],
+  protocol: Protocol,
+): Uint8Array {
+  return writeItems(NO_BYTES, protocol === 2 ? items : inResp3({ type: form, items }).items, protocol);
 }
 
 /** A push without its last item, a bulk string that the caller writes after it. */

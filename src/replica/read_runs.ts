@@ -9,6 +9,7 @@ import { Queue } from '../base/queue.ts';
 import { size } from '../base/sizes.ts';
 import type { Clock } from '../io/clock.ts';
 import { TurnShare } from '../io/turn_share.ts';
+import { isInPieces, LongAnswer } from '../kv/long_answer.ts';
 import type { SteppedRead } from '../kv/long_reads.ts';
 import { answersValues, isCollectionScan, isLongRead, maxItemsOfScan, operationOf } from '../kv/operation.ts';
 import type { PointRead, Read } from '../kv/request.ts';
@@ -16,11 +17,16 @@ import { errorResult, type Result } from '../kv/result.ts';
 import { isDamage, isUnavailable, type RunDone, valueBytes } from '../kv/run.ts';
 import { recordCost, SLICE_COST } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
+import { GuardedRead } from '../kv/stepped_reads.ts';
 import type { GroupTime } from './group_time.ts';
+import { OPEN_ANSWERS_MAX, type OpenAnswers } from './open_answers.ts';
 import { NOT_LEADER } from './refusal.ts';
 
 export interface ReadRunsOptions {
-  readonly stateMachine: Pick<StateMachine, 'readInSlices' | 'readLong' | 'touchedBytes'>;
+  readonly stateMachine: Pick<StateMachine, 'readInSlices' | 'readLong' | 'touchedBytes'> &
+    Partial<Pick<StateMachine, 'reading'>>;
+  /** Without it, every answer is built whole. */
+  readonly openAnswers?: OpenAnswers | undefined;
   readonly clock: Pick<Clock, 'after' | 'later' | 'monotonicMs'>;
   readonly time: Pick<GroupTime, 'tick' | 'nowMs'>;
   /** The error for reads while the local state must not be read; otherwise null. */
@@ -53,6 +59,10 @@ const PARSE_WEIGHT = 16;
 const LONG_READS = size('concurrent-long-reads', 8, 1);
 const QUEUED_MAX = 1024;
 const TOO_MANY = errorResult('overloaded', `overloaded: ${QUEUED_MAX} long scans wait already`);
+const TOO_MANY_OPEN = errorResult(
+  'overloaded',
+  `overloaded: ${OPEN_ANSWERS_MAX} long answers are being sent already`,
+);
 
 export class ReadRuns {
   /** Total cost of all reads so far: see `slices.ts`. */
@@ -84,6 +94,7 @@ export class ReadRuns {
   stop(why: Result): void {
     const waiting = [...this.#waiting];
     this.#waiting.clear();
+    this.#options.openAnswers?.closeAllOf(this.#options);
     for (const run of waiting) {
       run.cancel?.();
       run.done({ results: run.results, refusal: why });
@@ -124,12 +135,33 @@ export class ReadRuns {
         return;
       }
       if ('step' in result) {
-        this.#step(run, result);
+        this.#step(run, isInPieces(read) ? this.#inPieces(read, result) : result);
         return;
       }
       if (!this.#take(run, result)) return;
     }
     run.done({ results, refusal: null });
+  }
+
+  /** Replaces a read that has not begun by one whose result names its source, unless it proves short. */
+  #inPieces(read: Read, whole: SteppedRead): SteppedRead {
+    const { stateMachine, openAnswers } = this.#options;
+    if (openAnswers === undefined || stateMachine.reading === undefined || !(whole instanceof GuardedRead))
+      return whole;
+    whole.cancel();
+    let answer: LongAnswer | null = new LongAnswer(stateMachine.reading(), read, whole.guarded);
+    const measure = answer.measure();
+    const cancel = (): void => answer?.close();
+    const step = (): Result | null => {
+      const measured = measure();
+      if (measured === null || answer === null) return null;
+      const source = 'type' in measured ? null : openAnswers.add(answer, this.#options);
+      if (source === null) cancel();
+      answer = null;
+      if ('type' in measured) return measured;
+      return source === null ? TOO_MANY_OPEN : { type: 'pieces', ...measured, sources: [source], items: [] };
+    };
+    return { step, cancel };
   }
 
   /** Adds a point read's cost. A read that pauses ends its batch, or the reads after it would see a newer revision. */

@@ -23,6 +23,7 @@ import type { BackfillPace } from './backfill_pace.ts';
 import type { DiskStatus } from './disk_status.ts';
 import type { HardStateFile } from './hard_state_file.ts';
 import type { TimedMessage } from './message_codec.ts';
+import type { OpenAnswers } from './open_answers.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 import type { SnapshotLimits } from './transfer/snapshots.ts';
 
@@ -60,6 +61,7 @@ export interface ReplicaOptions {
   readonly upgradeRefusal?: (write: Write) => Result | null;
   readonly vectors?: VectorTuning | undefined;
   readonly backfillPace?: BackfillPace;
+  readonly openAnswers?: OpenAnswers;
   readonly interpret: Interpreter;
   readonly scriptLimits?: ScriptLimits | undefined;
   readonly clock: Clock;

@@ -44,6 +44,7 @@ export function valueOfReply(reply: Reply, script: RunningScript): Value {
     }
     case 'bulk':
     case 'pushes':
+    case 'list-head':
     case 'no-array':
       if (reply.type === 'bulk' && reply.value !== null) return textOf(reply.value);
       return isResp2 ? false : null;

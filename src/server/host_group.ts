@@ -17,6 +17,7 @@ import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
 import type { BackfillPace } from '../replica/backfill_pace.ts';
 import type { MessageEncoder } from '../replica/message_codec.ts';
+import type { OpenAnswers } from '../replica/open_answers.ts';
 import { dropFlushedDamagedEntries, fenceIfEntriesLost } from '../replica/repair/log_damage.ts';
 import { Replica } from '../replica/replica.ts';
 import type { ShardHooks } from '../replica/replica_options.ts';
@@ -48,6 +49,7 @@ export interface SharedParts {
   readonly backfillPace: BackfillPace;
   readonly vectorMemory: VectorMemory;
   readonly watches: KeyWatches;
+  readonly openAnswers: OpenAnswers;
   readonly cursors: () => CursorTable;
   readonly audienceOf: (message: Message) => Work<number>;
   readonly first: () => HostedGroup;
@@ -105,6 +107,7 @@ export function hostGroup(
     stateMachine,
     vectors: { ...options.vectors, onMemoryChange: shared.vectorMemory.onChange },
     backfillPace: shared.backfillPace,
+    openAnswers: shared.openAnswers,
     upgradeRefusal: (request) => upgradeRefusal(request, peers.earliestMember()),
     scriptLimits: options.scriptLimits,
     interpret: luaInterpreter({

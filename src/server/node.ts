@@ -35,6 +35,7 @@ import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from './node_options.t
 import { type NotReady, nodeStatus, whyNotReady } from './node_status.ts';
 import { Peers } from './peers/peers.ts';
 import type { Router } from './routing/router.ts';
+import { PieceExchange } from './session/piece_exchange.ts';
 import { ShardReadiness } from './shard_readiness.ts';
 import { degradedShards, shardsWithoutLeader } from './shards/shard_status.ts';
 import { Shards } from './shards/shards.ts';
@@ -110,7 +111,9 @@ export class Node {
       groups: this.#groups,
       send: (to, message) => peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message }),
     });
+    const pieces = new PieceExchange(options, peers, onFailure);
     const shared: SharedParts = {
+      openAnswers: pieces.answers,
       options,
       log,
       peers,
@@ -169,6 +172,7 @@ export class Node {
         shards: () => shards.map.all.length,
       }),
       watches,
+      pieces,
       peers,
       port: () => this.port,
       commonRevision: () => peers.commonRevision(),
@@ -188,6 +192,7 @@ export class Node {
       shards,
       diskMonitor,
       watches,
+      pieces,
     });
     shards.gossip.hasUsers = this.#door.users.revision > 0;
     this.#door.users.onChange = () => {

@@ -1,9 +1,10 @@
 /** Builds the answers of commands on collections. */
 
 import { answerTooLong } from '../../kv/answers.ts';
-import { Refused } from '../../kv/live_keys.ts';
+import type { Listing } from '../../kv/listing.ts';
+import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { ListShape, Result } from '../../kv/result.ts';
 import { answerBytes } from '../../kv/run.ts';
 import { inForm, type ListForm } from '../../protocol/script_forms.ts';
 
@@ -53,17 +54,44 @@ export class AnswerSpace {
   }
 }
 
-/** A list that refuses to grow beyond the longest answer. */
+/** A list that refuses to grow beyond the longest answer, unless it is sent in pieces. */
 export class AnswerList {
-  readonly items: Result[] = [];
+  /** Of a list in pieces, only the items that are not yet sent. */
+  readonly items: Result[];
+  /** The number of items that `add` has taken. */
+  count = 0;
+  readonly #listing: Listing | null;
   #bytes = 0;
+
+  constructor(listing: Listing | null = null) {
+    this.#listing = listing;
+    this.items = listing?.items ?? [];
+  }
+
+  /**
+   * The list that is the whole answer of a read with the trait `list`.
+   * @param length The number of items that it will get, or null if only running the read tells.
+   */
+  static whole({ listing }: LiveKeys, length: number | null, form: ListShape['form'] = 'array'): AnswerList {
+    if (listing !== null) {
+      listing.length = length;
+      listing.form = form;
+    }
+    return new AnswerList(listing);
+  }
+
+  get isInPieces(): boolean {
+    return this.#listing !== null;
+  }
 
   /** @throws Refused */
   add(item: Result | Uint8Array | null): void {
     const result = item === null || item instanceof Uint8Array ? valueResult(item) : item;
-    this.#bytes += answerBytes(result);
+    if (this.#listing !== null) this.#listing.bytes += answerBytes(result);
+    else this.#bytes += answerBytes(result);
     if (this.#bytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
     this.items.push(result);
+    this.count++;
   }
 
   /**

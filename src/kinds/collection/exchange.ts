@@ -45,7 +45,9 @@ export interface CollectionFormat<Name extends string> {
 
 /** The answer of PEXPIRETIME for a missing key. */
 export const MISSING = -2;
-const FIRST_PAGE_MEMBERS = 64;
+/** A range has all the members that were asked for, however long they are. A scan limits its page itself. */
+const FIRST_RANGE_MEMBERS = 8;
+const FIRST_SCAN_MEMBERS = 64;
 const PAGE_MEMBERS_MAX = 1024;
 const PAGE_BYTES = 1024 * 1024;
 
@@ -116,7 +118,11 @@ function importCommand(object: ImportedObject, marker: string, parts: Readonly<R
 export class Pager {
   /** Whether the last page had fewer items than were asked for. */
   wasShort = false;
-  #count = FIRST_PAGE_MEMBERS;
+  #count: number;
+
+  constructor(firstCount = FIRST_RANGE_MEMBERS) {
+    this.#count = firstCount;
+  }
 
   /** Returns the items of the reply. @throws EnvelopeError with the text of an error reply */
   *read(command: (count: number) => Words): Exporting<readonly ReadReply[]> {
@@ -143,7 +149,7 @@ export function* exportScan(
   width: number,
   recordOf: (member: Uint8Array, value: Uint8Array) => ExportRecord,
 ): Exporting {
-  const pager = new Pager();
+  const pager = new Pager(FIRST_SCAN_MEMBERS);
   let cursor = '0';
   do {
     const [next, page] = yield* pager.read((count) => [verb, key, cursor, 'COUNT', String(count)]);

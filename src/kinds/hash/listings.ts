@@ -4,6 +4,7 @@ import { NO_VALUE } from '../../kv/answers.ts';
 import * as field from '../../kv/field_codecs.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
+import { IN_PIECES } from '../../kv/long_answer.ts';
 import type { RequestOf } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { itemsOf } from '../../kv/shard/division.ts';
@@ -32,7 +33,7 @@ type Part = 'fields' | 'values' | 'pairs';
 
 declare module '../../kv/request.ts' {
   interface PointReads {
-    'hash-all': OfKey & { readonly part: Part };
+    'hash-all': OfKey & InPieces & { readonly part: Part };
     'hash-scan': MemberScan;
     'hash-scan-names': MemberScan;
     /** Without a count, the answer is one field instead of a list. */
@@ -56,11 +57,12 @@ export const HASH_LISTINGS = [
       HVALS: listsAll('values', 'All values of a hash'),
     },
     ...LISTS,
-    fields: { ...field.ofKey, part: field.oneOf('fields', 'values', 'pairs') },
+    fields: { ...field.ofKey, part: field.oneOf('fields', 'values', 'pairs'), ...IN_PIECES },
     *run(keys, read) {
       const items = yield* listAll(openHash(keys, read).members, read.part);
       return listResult(items, read.part === 'pairs' ? 'map' : undefined);
     },
+    list: listInPieces,
   }),
   entry('hash-scan', {
     commands: {
@@ -133,11 +135,42 @@ function* listAll(members: Tree, part: Part): Work<readonly Result[]> {
   return isSmall ? inOrder(answer.items, ordinals) : answer.items;
 }
 
+/** Like `listAll`, but never holds more than one value. */
+function* listInPieces(keys: LiveKeys, read: RequestOf<'hash-all'>): Work<Result> {
+  const { members } = openHash(keys, read);
+  const { part } = read;
+  const answer =
+    part === 'pairs' ? AnswerList.whole(keys, 2 * members.size, 'map') : AnswerList.whole(keys, members.size);
+  const ranks = members.size <= SMALL_MEMBERS_MAX ? yield* ranksByInsertion(keys, members) : null;
+  for (const next = members.cursor(); next.next(); ) {
+    const at = ranks === null ? next : members.at(ranks[next.rank]);
+    if (part !== 'values') answer.add(memberOf(at.key()));
+    if (part !== 'fields') answer.add(withoutOrdinal(at.value()));
+    yield members.takeCost();
+  }
+  return answer.result(part === 'pairs' ? 'map' : undefined);
+}
+
+function* ranksByInsertion(keys: LiveKeys, members: Tree): Work<number[]> {
+  const ordinals: number[] = [];
+  for (const at = members.cursor(); at.next(); ) {
+    ordinals.push(ordinalOf(at.value()));
+    // The few values may together be longer than one command may pass.
+    keys.touchedBytes = 0;
+    yield members.takeCost();
+  }
+  return placesInOrder(ordinals);
+}
+
+function placesInOrder(ordinals: readonly number[]): number[] {
+  return ordinals.map((_ordinal, at) => at).sort((a, b) => ordinals[a] - ordinals[b]);
+}
+
 /** Sorts a short list that has one item, or two, for each ordinal. */
 function inOrder(items: readonly Result[], ordinals: readonly number[]): Result[] {
   const width = items.length / ordinals.length;
   const sorted: Result[] = [];
-  for (const place of ordinals.map((_ordinal, at) => at).sort((a, b) => ordinals[a] - ordinals[b]))
+  for (const place of placesInOrder(ordinals))
     for (let at = 0; at < width; at++) sorted.push(items[width * place + at]);
   return sorted;
 }

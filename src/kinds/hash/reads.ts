@@ -2,6 +2,7 @@
 
 import * as field from '../../kv/field_codecs.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
+import { IN_PIECES } from '../../kv/long_answer.ts';
 import type { RequestOf } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
@@ -16,7 +17,7 @@ import { openHash, READS, readField } from './stored_hash.ts';
 declare module '../../kv/request.ts' {
   interface PointReads {
     'hash-get': OfKey & { readonly name: Uint8Array; readonly answer: 'value' | 'exists' | 'length' };
-    'hash-get-many': OfKey & { readonly names: readonly Uint8Array[] };
+    'hash-get-many': OfKey & InPieces & { readonly names: readonly Uint8Array[] };
     'hash-size': OfKey;
   }
 }
@@ -46,10 +47,11 @@ export const HASH_READS = [
       },
     },
     is: 'point-read',
-    fields: { ...field.ofKey, names: field.list(field.bytes) },
+    fields: { ...field.ofKey, names: field.list(field.bytes), ...IN_PIECES },
     revision: COLLECTIONS_REVISION,
     answersValues: true,
     run: getFields,
+    list: getFields,
   }),
   entry('hash-size', {
     commands: {
@@ -86,7 +88,7 @@ function getField(keys: LiveKeys, read: RequestOf<'hash-get'>): Result {
 
 function* getFields(keys: LiveKeys, read: RequestOf<'hash-get-many'>): Work<Result> {
   const hash = openHash(keys, read);
-  const answer = new AnswerList();
+  const answer = AnswerList.whole(keys, read.names.length);
   for (const name of read.names) {
     answer.add(readField(hash, name));
     yield hash.members.takeCost();

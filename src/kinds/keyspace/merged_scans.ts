@@ -6,7 +6,7 @@ import type { RequestOf } from '../../kv/request.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { answerBytes } from '../../kv/run.ts';
-import { addCounts, bytesOf, itemsOf, mergeSorted } from '../../kv/shard/division.ts';
+import { addCounts, bytesOf, compareValues, itemsOf, mergeSorted } from '../../kv/shard/division.ts';
 
 /** A page ends after this many bytes of keys and values, whatever its limit. It has at least one entry. */
 export const PAGE_BYTES = 1024 * 1024;
@@ -19,9 +19,15 @@ interface Row {
 }
 
 export function mergeKeys(_read: unknown, one: Result, other: Result): Result {
+  const [a, b] = [one, other].map((keys) =>
+    keys.type === 'pieces' ? keys : { items: itemsOf(keys), length: itemsOf(keys).length, sources: [] },
+  );
+  const sources = [...a.sources, ...b.sources];
   if (answerBytes(one) + answerBytes(other) > ANSWER_BYTES_MAX) return answerTooLong();
-  const compare = (a: Result, b: Result): number => compareBytes(bytesOf(a) ?? EMPTY, bytesOf(b) ?? EMPTY);
-  return { type: 'list', items: mergeSorted(itemsOf(one), itemsOf(other), compare) };
+  const items = mergeSorted(a.items, b.items, compareValues);
+  return sources.length === 0
+    ? { type: 'list', items }
+    : { type: 'pieces', form: 'array', length: a.length + b.length, sources, items };
 }
 
 /** The merged page ends where the first of the two ends, since the keys beyond that are known only in part. */

@@ -6,6 +6,7 @@ import * as field from '../../kv/field_codecs.ts';
 import { GLOB_REST_BYTES_MAX, Glob, matchesAnything, splitGlob } from '../../kv/glob.ts';
 import { prefixRange, storeKey } from '../../kv/key_space.ts';
 import { kindOfValue, valueKinds } from '../../kv/kind.ts';
+import { IN_PIECES } from '../../kv/long_answer.ts';
 import type { KeyCollector, SteppedRead } from '../../kv/long_reads.ts';
 import { storeRange, Walk } from '../../kv/long_reads.ts';
 import type { ScanContext } from '../../kv/operation.ts';
@@ -29,6 +30,7 @@ import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { ANY, entry, readsKey } from '../../protocol/entry.ts';
 import { parseCursor } from '../../protocol/scan_cursor.ts';
+import { listKeys } from './listed_keys.ts';
 import { mergeKeys, mergePages, mergeRandomKeys, PAGE_BYTES } from './merged_scans.ts';
 import { drawKey } from './random_key.ts';
 
@@ -102,7 +104,9 @@ export const SCANS = [
       prefix: field.bytes,
       match: field.optional(field.bytes),
       visible: field.patterns,
+      ...IN_PIECES,
     },
+    list: listKeys,
     merge: mergeKeys,
     start(scanning, read) {
       const visibility = new Visibility(read.visible);

@@ -3,6 +3,7 @@
 import * as field from '../../kv/field_codecs.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
+import { IN_PIECES } from '../../kv/long_answer.ts';
 import type { RequestOf } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
@@ -18,16 +19,17 @@ declare module '../../kv/request.ts' {
   interface PointReads {
     'list-length': OfKey;
     'list-get': OfKey & { readonly index: number };
-    'list-range': OfKey & { readonly start: number; readonly stop: number };
-    'list-find': OfKey & {
-      readonly element: Uint8Array;
-      /** The first match to answer, from 1 on. A negative one searches from the right. */
-      readonly rank: number;
-      /** Null: one index, without a list around it. 0: all. */
-      readonly count: number | null;
-      /** The most elements to compare. 0: all. */
-      readonly compared: number;
-    };
+    'list-range': OfKey & InPieces & { readonly start: number; readonly stop: number };
+    'list-find': OfKey &
+      InPieces & {
+        readonly element: Uint8Array;
+        /** The first match to answer, from 1 on. A negative one searches from the right. */
+        readonly rank: number;
+        /** Null: one index, without a list around it. 0: all. */
+        readonly count: number | null;
+        /** The most elements to compare. 0: all. */
+        readonly compared: number;
+      };
   }
 }
 
@@ -70,9 +72,10 @@ export const LOOKUPS = [
       },
     },
     ...READ,
-    fields: { ...field.ofKey, start: field.number, stop: field.number },
+    fields: { ...field.ofKey, start: field.number, stop: field.number, ...IN_PIECES },
     answersValues: true,
     run: range,
+    list: range,
   }),
   entry('list-find', {
     commands: {
@@ -90,9 +93,11 @@ export const LOOKUPS = [
       rank: field.number,
       count: field.numberOrNull,
       compared: field.number,
+      ...IN_PIECES,
     },
     answersValues: ({ count }) => count !== null,
     run: find,
+    list: find,
   }),
 ];
 
@@ -114,7 +119,7 @@ function parseGet([key, word]: readonly Uint8Array[], context: CommandContext): 
 function* range(keys: LiveKeys, read: RequestOf<'list-range'>): Work<Result> {
   const { members } = openList(keys, read);
   const [from, to] = rankRange(read.start, read.stop, members.size);
-  const answer = new AnswerList();
+  const answer = AnswerList.whole(keys, Math.max(0, to - from));
   for (const at = members.cursor(from); at.rank + 1 < to && at.next(); ) {
     answer.add(at.value());
     yield members.takeCost();
@@ -159,13 +164,9 @@ function* find(keys: LiveKeys, read: RequestOf<'list-find'>): Work<Result> {
   const { members } = openList(keys, read);
   const at = cursorFrom(members, read.rank > 0 ? 'left' : 'right');
   const wanted = read.count === 0 ? members.size : (read.count ?? 1);
-  const answer = new AnswerList();
+  const answer = read.count === null ? new AnswerList() : AnswerList.whole(keys, null);
   let matches = 0;
-  for (
-    let left = read.compared || members.size;
-    left > 0 && answer.items.length < wanted && at.next();
-    left--
-  ) {
+  for (let left = read.compared || members.size; left > 0 && answer.count < wanted && at.next(); left--) {
     if (isAt(at, read.element) && ++matches >= Math.abs(read.rank)) answer.add(countResult(at.rank));
     yield members.takeCost();
   }

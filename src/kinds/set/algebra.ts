@@ -1,8 +1,9 @@
 /**
- * Union, intersection and difference of stored sets. A command may name over 100,000 keys, so at most two sets are open at a time.
+ * Union, intersection and difference of stored sets. A command may name over 100,000 keys, so only a few sets are open at a time.
  * Members stay in their hashed form, which is the same in every set.
  */
 
+import { compareBytes, equalBytes } from '../../codec/bytes.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
 import type { OfKeys } from '../../kv/request.ts';
 import { recordCost } from '../../kv/slices.ts';
@@ -18,12 +19,48 @@ export type Take = (key: Uint8Array) => number;
 /** An intersection checks candidates in batches, which spreads the cost of opening the other sets. */
 const BATCH_MEMBERS = 256;
 const BATCH_BYTES = 1024 * 1024;
+const MERGED_SETS_MAX = 16;
 
 /** @throws WrongType if any key holds no set, even if the result does not depend on it. */
 export function combine(keys: LiveKeys, sets: OfKeys, combination: Combination, take: Take): Work<unknown> {
   if (combination === 'union') return unite(keys, sets, take);
   if (combination === 'difference') return subtract(keys, sets, take);
   return intersect(keys, sets, Number.POSITIVE_INFINITY, take);
+}
+
+/** Whether `combineInOrder` takes the command. A union keeps all its sets open. */
+export function canCombineInOrder(sets: OfKeys, combination: Combination): boolean {
+  return combination !== 'union' || sets.keys.length <= MERGED_SETS_MAX;
+}
+
+/** Like `combine`, but gives each member once, in the order of a set. */
+export function combineInOrder(
+  keys: LiveKeys,
+  sets: OfKeys,
+  combination: Combination,
+  take: Take,
+): Work<unknown> {
+  return combination === 'union' ? merge(keys, sets, take) : combine(keys, sets, combination, take);
+}
+
+function* merge(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take): Work<void> {
+  let heads: { readonly tree: Tree; readonly at: Cursor; key: Uint8Array }[] = [];
+  for (const name of names) {
+    const tree = yield* openTree(keys, bucket, name);
+    const at = tree.cursor();
+    if (at.next()) heads.push({ tree, at, key: at.key() });
+  }
+  while (heads.length > 0) {
+    const least = heads.reduce((one, other) => (compareBytes(other.key, one.key) < 0 ? other : one)).key;
+    let cost = take(least);
+    for (const head of heads) {
+      if (!equalBytes(head.key, least)) continue;
+      if (head.at.next()) head.key = head.at.key();
+      else heads = heads.filter((other) => other !== head);
+      cost += head.tree.takeCost();
+    }
+    yield cost;
+  }
 }
 
 function* unite(keys: LiveKeys, { bucket, keys: names }: OfKeys, take: Take): Work<void> {

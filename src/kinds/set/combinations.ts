@@ -2,22 +2,25 @@
 
 import * as field from '../../kv/field_codecs.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
+import { IN_PIECES } from '../../kv/long_answer.ts';
 import type { OfKeys, RequestOf } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
+import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, isWord } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, type Documented, entry, onlyKeys } from '../../protocol/entry.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
-import { countResult, listResult } from '../collection/answer_list.ts';
+import { AnswerList, countResult, listResult } from '../collection/answer_list.ts';
+import { memberOf } from '../collection/hashed_members.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { COLLECTIONS_REVISION, LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
-import { type Combination, combine, intersect } from './algebra.ts';
-import { listMembers, READS, WRITES } from './stored_set.ts';
+import { type Combination, canCombineInOrder, combine, combineInOrder, intersect } from './algebra.ts';
+import { listMembers, MemberList, READS, WRITES } from './stored_set.ts';
 
 declare module '../../kv/request.ts' {
   interface PointReads {
-    'set-combine': OfKeys & { readonly combination: Combination };
+    'set-combine': OfKeys & InPieces & { readonly combination: Combination };
     /** A limit of 0 is none. */
     'set-count-common': OfKeys & { readonly limit: number };
   }
@@ -42,12 +45,10 @@ export const SET_COMBINATIONS = [
     },
     is: 'point-read',
     ...SEVERAL_KEYS,
-    fields: COMBINATION,
+    fields: { ...COMBINATION, ...IN_PIECES },
     answersValues: true,
-    *run(keys, read) {
-      const { members } = yield* build(keys, read.keys[0], read, read.combination);
-      return listResult(yield* listMembers(members), 'set');
-    },
+    run: answerWhole,
+    list: answerInPieces,
   }),
   entry('set-store', {
     commands: {
@@ -88,6 +89,21 @@ function answers(combination: Combination, summary: string): Documented {
 function stores(combination: Combination, summary: string): Documented {
   const parse = onlyKeys((keys, bucket) => ask({ type: 'set-store', bucket, keys, combination }));
   return { ...WRITES, help: ['destination key...', summary], keys: 'all', args: [2, ANY], parse };
+}
+
+function* answerWhole(keys: LiveKeys, read: RequestOf<'set-combine'>): Work<Result> {
+  const { members } = yield* build(keys, read.keys[0], read, read.combination);
+  return listResult(yield* listMembers(members), 'set');
+}
+
+function* answerInPieces(keys: LiveKeys, read: RequestOf<'set-combine'>): Work<Result> {
+  if (!canCombineInOrder(read, read.combination)) return yield* answerWhole(keys, read);
+  const list = new MemberList(AnswerList.whole(keys, null, 'set'));
+  yield* combineInOrder(keys, read, read.combination, (key) => {
+    list.add(memberOf(key));
+    return recordCost(0, key.length) / 2;
+  });
+  return listResult(yield* list.finish(), 'set');
 }
 
 /** The result as an unsaved set under `key`. */

@@ -3,6 +3,7 @@
 import { NO_VALUE, ONE, ZERO } from '../../kv/answers.ts';
 import * as field from '../../kv/field_codecs.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
+import { IN_PIECES } from '../../kv/long_answer.ts';
 import type { RequestOf } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
@@ -29,7 +30,7 @@ declare module '../../kv/request.ts' {
     'set-size': OfKey;
     'set-has': OfKey & { readonly member: Uint8Array };
     'set-has-many': OfKey & { readonly members: readonly Uint8Array[] };
-    'set-members': OfKey;
+    'set-members': OfKey & InPieces;
     'set-scan': MemberScan;
     /** Without a count, the answer is one member instead of a list. */
     'set-random': OfKey & { readonly count: number | null; readonly seed: number };
@@ -92,10 +93,9 @@ export const SET_READS = [
       },
     },
     ...LISTS,
-    fields: field.ofKey,
-    *run(keys, read) {
-      return listResult(yield* listMembers(openSet(keys, read).members), 'set');
-    },
+    fields: { ...field.ofKey, ...IN_PIECES },
+    run: allMembers,
+    list: allMembers,
   }),
   entry('set-scan', {
     commands: {
@@ -127,6 +127,11 @@ export const SET_READS = [
     run: drawMembers,
   }),
 ];
+
+function* allMembers(keys: LiveKeys, read: RequestOf<'set-members'>): Work<Result> {
+  const tree = openSet(keys, read).members;
+  return listResult(yield* listMembers(tree, AnswerList.whole(keys, tree.size, 'set')), 'set');
+}
 
 function* hasMembers(keys: LiveKeys, read: RequestOf<'set-has-many'>): Work<Result> {
   const tree = openSet(keys, read).members;

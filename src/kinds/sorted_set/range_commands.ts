@@ -2,6 +2,7 @@
 
 import * as field from '../../kv/field_codecs.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
+import { IN_PIECES } from '../../kv/long_answer.ts';
 import type { RequestOf } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
@@ -17,7 +18,7 @@ import {
 import { ask, type ClientCommand, type CommandContext, type Help } from '../../protocol/command.ts';
 import { ANY, type Documented, entry, fast } from '../../protocol/entry.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
-import { countResult } from '../collection/answer_list.ts';
+import { AnswerList, countResult } from '../collection/answer_list.ts';
 import { hashedKey } from '../collection/hashed_members.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { POINT_READ, POINT_WRITE, READS, WRITES } from './categories.ts';
@@ -36,7 +37,7 @@ import {
 
 declare module '../../kv/request.ts' {
   interface PointReads {
-    'zset-range': OfKey & Selection & { readonly shown: Shown };
+    'zset-range': OfKey & InPieces & Selection & { readonly shown: Shown };
     'zset-count': OfKey & { readonly range: Range };
   }
   interface PointWrites {
@@ -97,12 +98,10 @@ export const RANGE_COMMANDS = [
       ]),
     },
     ...POINT_READ,
-    fields: { ...field.ofKey, ...selectionFields, shown: field.oneOf(...SHOWN) },
+    fields: { ...field.ofKey, ...selectionFields, shown: field.oneOf(...SHOWN), ...IN_PIECES },
     answersValues: true,
-    *run(keys, read) {
-      const set = SortedSet.open(keys, read);
-      return membersResult(yield* set.read(yield* select(set, read), read.order, read.shown), read.shown);
-    },
+    run: readRange,
+    list: readRange,
   }),
   entry('zset-store-range', {
     commands: {
@@ -234,6 +233,16 @@ function* select(set: SortedSet, { range, order, offset, count }: Selection): Wo
   return order === 'ascending'
     ? [from + skipped, from + skipped + taken]
     : [to - skipped - taken, to - skipped];
+}
+
+function* readRange(keys: LiveKeys, read: RequestOf<'zset-range'>): Work<Result> {
+  const { order, shown } = read;
+  const set = SortedSet.open(keys, read);
+  const ranks = yield* select(set, read);
+  const count = Math.max(0, ranks[1] - ranks[0]);
+  const answer =
+    shown === 'members' ? AnswerList.whole(keys, count) : AnswerList.whole(keys, 2 * count, 'pairs');
+  return membersResult(yield* set.read(ranks, order, shown, answer), shown);
 }
 
 function* store(keys: LiveKeys, write: RequestOf<'zset-store-range'>): Work<Result> {

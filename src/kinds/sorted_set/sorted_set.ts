@@ -70,8 +70,7 @@ export class SortedSet {
   }
 
   /** The members of those ranks, each followed by its score if that is shown. @throws Refused if they are too long. */
-  *read(ranks: Ranks, order: Order, shown: Shown): Work<AnswerList> {
-    const answer = new AnswerList();
+  *read(ranks: Ranks, order: Order, shown: Shown, answer = new AnswerList()): Work<AnswerList> {
     const at = this.cursor(ranks, order);
     for (let left = ranks[1] - ranks[0]; left > 0 && at.next(); left--) {
       addMember(answer, at.key(), shown);

@@ -49,9 +49,9 @@ export function* entriesResult(
   rank: number,
   count: number,
   direction: 1 | -1 = 1,
+  answer = new AnswerList(),
 ): Work<Result> {
-  const answer = new AnswerList();
-  for (const cursor = entries.cursor(rank, direction); answer.items.length < count && cursor.next(); ) {
+  for (const cursor = entries.cursor(rank, direction); answer.count < count && cursor.next(); ) {
     answer.add(yield* entryResult(cursor.key(), cursor.value()));
     yield entries.takeCost();
   }

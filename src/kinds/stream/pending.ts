@@ -4,6 +4,7 @@ import { compareBytes, utf8 } from '../../codec/bytes.ts';
 import { NO_VALUE, ZERO } from '../../kv/answers.ts';
 import * as field from '../../kv/field_codecs.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
+import { IN_PIECES } from '../../kv/long_answer.ts';
 import type { RequestOf } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import type { Work } from '../../kv/work.ts';
@@ -21,14 +22,15 @@ import { type Id, idField, idResult, parseBound, parseIds, ZERO_ID } from './str
 declare module '../../kv/request.ts' {
   interface PointReads {
     'stream-pending-summary': OfGroup;
-    'stream-pending': OfGroup & {
-      readonly start: Id;
-      readonly end: Id;
-      readonly count: number;
-      readonly minIdleMs: number;
-      /** Null: all consumers. */
-      readonly consumer: Uint8Array | null;
-    };
+    'stream-pending': OfGroup &
+      InPieces & {
+        readonly start: Id;
+        readonly end: Id;
+        readonly count: number;
+        readonly minIdleMs: number;
+        /** Null: all consumers. */
+        readonly consumer: Uint8Array | null;
+      };
   }
   interface PointWrites {
     'stream-acknowledge': OfGroup & { readonly ids: readonly Id[] };
@@ -78,9 +80,11 @@ export const PENDING = [
       count: field.number,
       minIdleMs: field.number,
       consumer: field.bytesOrNull,
+      ...IN_PIECES,
     },
     answersValues: true,
     run: listPending,
+    list: listPending,
   }),
 ];
 
@@ -141,11 +145,11 @@ function* summarize(keys: LiveKeys, read: OfGroup): Work<Result> {
 function* listPending(keys: LiveKeys, read: RequestOf<'stream-pending'>): Work<Result> {
   const group = Group.require(keys, read);
   const consumer = read.consumer && group.findConsumer(read.consumer);
-  const answer = new AnswerList();
+  const answer = AnswerList.whole(keys, null);
   if (consumer === null && read.consumer !== null) return answer.result();
   const nowMs = timeOf(keys);
   for (const pending of group.pendingFrom(read.start, consumer)) {
-    if (answer.items.length >= read.count || compareBytes(pending.id, read.end) > 0) break;
+    if (answer.count >= read.count || compareBytes(pending.id, read.end) > 0) break;
     const idle = idleMs(pending, nowMs);
     if (idle >= read.minIdleMs) {
       const owner = valueResult(group.ownerName(pending));

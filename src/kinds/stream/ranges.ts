@@ -1,10 +1,15 @@
 /** XLEN, XRANGE and XREVRANGE. */
 
 import * as field from '../../kv/field_codecs.ts';
+import type { LiveKeys } from '../../kv/live_keys.ts';
+import { IN_PIECES } from '../../kv/long_answer.ts';
+import type { RequestOf } from '../../kv/request.ts';
+import type { Result } from '../../kv/result.ts';
+import type { Work } from '../../kv/work.ts';
 import { checkKeys, isInvalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, entry, fast, oneKey } from '../../protocol/entry.ts';
-import { countResult, listResult, NOTHING } from '../collection/answer_list.ts';
+import { AnswerList, countResult, listResult, NOTHING } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { ALL, READ, READS } from './command_parts.ts';
 import { entriesResult } from './entry_fields.ts';
@@ -15,12 +20,13 @@ declare module '../../kv/request.ts' {
   interface PointReads {
     'stream-length': OfKey;
     /** Both ends are included. */
-    'stream-range': OfKey & {
-      readonly start: Id;
-      readonly end: Id;
-      readonly count: number;
-      readonly isReverse: boolean;
-    };
+    'stream-range': OfKey &
+      InPieces & {
+        readonly start: Id;
+        readonly end: Id;
+        readonly count: number;
+        readonly isReverse: boolean;
+      };
   }
 }
 
@@ -49,19 +55,29 @@ export const RANGES = [
       },
     },
     ...READ,
-    fields: { ...field.ofKey, start: idField, end: idField, count: field.number, isReverse: field.flag },
-    answersValues: true,
-    run(keys, read) {
-      const stream = Stream.find(keys, read);
-      if (stream === null) return listResult([]);
-      if (read.count === 0) return NOTHING;
-      const { entries } = stream;
-      const [from, to] = [entries.rankOf(read.start), stream.rankAfter(read.end)];
-      const count = Math.min(read.count, to - from);
-      return read.isReverse ? entriesResult(entries, to - 1, count, -1) : entriesResult(entries, from, count);
+    fields: {
+      ...field.ofKey,
+      start: idField,
+      end: idField,
+      count: field.number,
+      isReverse: field.flag,
+      ...IN_PIECES,
     },
+    answersValues: true,
+    run: readRange,
+    list: readRange,
   }),
 ];
+
+function* readRange(keys: LiveKeys, read: RequestOf<'stream-range'>): Work<Result> {
+  const stream = Stream.find(keys, read);
+  if (stream === null) return listResult([]);
+  if (read.count === 0) return NOTHING;
+  const [from, to] = [stream.entries.rankOf(read.start), stream.rankAfter(read.end)];
+  const count = Math.max(0, Math.min(read.count, to - from));
+  const [first, direction] = read.isReverse ? ([to - 1, -1] as const) : ([from, 1] as const);
+  return yield* entriesResult(stream.entries, first, count, direction, AnswerList.whole(keys, count));
+}
 
 function parseRange(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
   const [key] = args;

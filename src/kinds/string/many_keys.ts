@@ -3,6 +3,7 @@
 import { answerTooLong, NO_VALUE, OK, ONE, ZERO } from '../../kv/answers.ts';
 import * as field from '../../kv/field_codecs.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
+import { IN_PIECES } from '../../kv/long_answer.ts';
 import type { RequestOf } from '../../kv/request.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
@@ -21,12 +22,13 @@ import { checkKeys, checkValue, wrongCount } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { ANY, entry, fast, onlyKeys } from '../../protocol/entry.ts';
+import { AnswerList } from '../collection/answer_list.ts';
 import { READS, WRITES } from './categories.ts';
 
 declare module '../../kv/request.ts' {
   interface PointReads {
     /** A key of another kind reads as missing. */
-    'get-many': OfKeys;
+    'get-many': OfKeys & InPieces;
   }
   interface PointWrites {
     /** `keys[i]` gets `values[i]`. */
@@ -51,10 +53,11 @@ export const MANY_KEYS = [
       },
     },
     is: 'point-read',
-    fields: field.ofKeys,
+    fields: { ...field.ofKeys, ...IN_PIECES },
     answersValues: true,
     divide: divideAndList,
     run: (keys, read) => getMany(keys, read.bucket, read.keys),
+    list: getManyInPieces,
   }),
   entry('set-many', {
     commands: {
@@ -84,6 +87,16 @@ function* getMany(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]):
     return null;
   });
   return refusal ?? { type: 'list', items };
+}
+
+function* getManyInPieces(keys: LiveKeys, { bucket, keys: names }: RequestOf<'get-many'>): Work<Result> {
+  const answer = AnswerList.whole(keys, names.length);
+  yield* eachKey(keys, names, (key) => {
+    const found = keys.find(bucket, key);
+    answer.add(found?.tag === PLAIN.tag ? found.copy() : null);
+    return null;
+  });
+  return answer.result();
 }
 
 function parseSetMany(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {

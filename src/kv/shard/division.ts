@@ -1,4 +1,6 @@
 /** How a request over the keys of several shards is divided into one request for each. See the trait `divide`. */
+
+import { compareBytes } from '../../codec/bytes.ts';
 import type { Point } from '../request.ts';
 import type { Result } from '../result.ts';
 
@@ -16,6 +18,8 @@ export type Division = { readonly parts: readonly Point[] } & (
 export function settled(result: Result): Division {
   return { parts: [], join: () => result };
 }
+
+const EMPTY = new Uint8Array(0);
 
 type OfKeyList = Point & { readonly keys: readonly Uint8Array[] };
 
@@ -60,6 +64,11 @@ export function itemsOf(result: Result | undefined): readonly Result[] {
 
 export function bytesOf(result: Result | undefined): Uint8Array | null {
   return result?.type === 'value' ? result.value : null;
+}
+
+/** Orders results that are values by their bytes. */
+export function compareValues(a: Result, b: Result): number {
+  return compareBytes(bytesOf(a) ?? EMPTY, bytesOf(b) ?? EMPTY);
 }
 
 /** Merges two sorted lists. */

@@ -126,6 +126,7 @@ export function wireValueOf(reply: Reply): ValueInit {
       return { kind: { case: 'real', value: reply.value } };
     case 'no-array':
     case 'pushes':
+    case 'list-head':
       return {};
     default:
       return unreachable(reply);

@@ -18,6 +18,7 @@ import { ClusterPorts } from '../listening/cluster_ports.ts';
 import type { ConnectionLimit } from '../listening/connection_limit.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
 import { PubSub, type PubSubOptions } from '../pubsub/pubsub.ts';
+import type { PieceExchange } from '../session/piece_exchange.ts';
 import { replicasWithKeys } from '../shards/shard_status.ts';
 import type { Shards } from '../shards/shards.ts';
 import type { VectorMemory } from '../vector_memory.ts';
@@ -43,6 +44,7 @@ export interface NodeView {
   readonly connections: ConnectionLimit;
   readonly vectorMemory: VectorMemory;
   readonly watches: KeyWatches;
+  readonly pieces: PieceExchange;
   readonly peers: PubSubOptions['peers'];
   readonly port: () => number;
   /** The peer revision that every member is known to understand. */

@@ -10,6 +10,7 @@ import { decodeDiskReport } from '../disk/disk_report.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { Router } from '../routing/router.ts';
+import type { PieceExchange } from '../session/piece_exchange.ts';
 import { decodePulse } from '../shards/shard_report.ts';
 import type { Shards } from '../shards/shards.ts';
 import type { Answer } from './peer_acceptor.ts';
@@ -21,12 +22,13 @@ export interface Recipients {
   readonly shards: Shards;
   readonly diskMonitor: DiskMonitor;
   readonly watches: KeyWatches;
+  readonly pieces: PieceExchange;
   readonly pubsub: PubSub;
 }
 
 /** @throws EnvelopeError `FORMAT` if the frame's content is malformed. */
 export function deliverFrame(
-  { groups, routers, shards, diskMonitor, watches, pubsub }: Recipients,
+  { groups, routers, shards, diskMonitor, watches, pieces, pubsub }: Recipients,
   from: NodeId,
   frame: PeerFrame,
   answer: Answer,
@@ -46,6 +48,7 @@ export function deliverFrame(
       if (pulse !== null) shards.gossip.onPulse(from, pulse);
       shards.stopCheck.onMessage(from, frame.message);
       watches.onMessage(from, frame.message);
+      pieces.onMessage(from, frame.message);
       const message = decodeSnapshotMessage(frame.message);
       if (message !== null) groups.get(frame.group)?.replica.stepSnapshot(from, message);
       return;

@@ -1,32 +1,46 @@
 /** Turns the results of a run into the bytes of its replies, and records statistics and slow commands. */
-import type { Result } from '../../kv/result.ts';
+import { errorResult, type PiecesResult, type Result } from '../../kv/result.ts';
 import type { ClientCodec, RetryAdvice } from '../../protocol/client_codec.ts';
+import { MEMORY_FULL } from '../front/client_memory.ts';
 import type { ClientState } from '../front/client_state.ts';
 import { countError } from '../front/command_statistics.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import type { Conversation } from './conversation.ts';
 import type { PendingRun } from './pending_run.ts';
+import type { ReplySender } from './reply_sender.ts';
+
+const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
 
 export class Responder {
   readonly #codec: ClientCodec;
   readonly #client: ClientState;
   readonly #conversation: Conversation;
   readonly #door: FrontDoor;
+  readonly #sender: ReplySender;
 
-  constructor(codec: ClientCodec, client: ClientState, conversation: Conversation, door: FrontDoor) {
+  constructor(
+    codec: ClientCodec,
+    client: ClientState,
+    conversation: Conversation,
+    door: FrontDoor,
+    sender: ReplySender,
+  ) {
     this.#codec = codec;
     this.#client = client;
     this.#conversation = conversation;
     this.#door = door;
+    this.#sender = sender;
   }
 
   /**
-   * Answers the commands before the first request that has no result, and removes them from the run.
+   * Answers the commands before the first request that has no result, and removes them from the run. Returns the
+   * bytes up to the header of the first long answer. The sender gets the rest.
    * @param ms How long the run took.
    */
   answer(run: PendingRun, results: readonly Result[], retry: RetryAdvice, ms: number): Uint8Array[] {
     const { counts: totals, slowLog } = this.#door;
     const answers: Uint8Array[] = [];
+    let output = answers;
     let next = 0;
     let answered = 0;
     let longest = 0;
@@ -34,10 +48,17 @@ export class Responder {
       const { command, dialect, counts, request } = slot;
       if (request !== null && next === results.length) break;
       answered++;
+      const result = request === null ? null : results[next++];
+      let pieces = result && piecesIn(result);
+      const isRefused = pieces !== null && this.#door.memory.isFull;
+      if (isRefused) {
+        for (const source of pieces?.sources ?? []) this.#door.node.pieces.close(source);
+        pieces = null;
+      }
       const reply =
-        request === null
+        request === null || result === null
           ? (slot.reply ?? this.#conversation.publisher.takeReply(command))
-          : this.#conversation.replyTo(dialect, command, request, results[next++]);
+          : this.#conversation.replyTo(dialect, command, request, isRefused ? NO_MEMORY : result);
       counts.durations.add(ms);
       if (reply.type === 'error') {
         countError(counts, reply.code);
@@ -46,7 +67,8 @@ export class Responder {
       const bytes = this.#codec.write(reply, slot, retry);
       totals.bytesOut += bytes.length;
       longest = Math.max(longest, bytes.length);
-      answers.push(bytes);
+      output.push(bytes);
+      if (pieces !== null) output = this.#sender.add(pieces, slot.protocol);
     }
     totals.commands += answered;
     if (slowLog.isSlow(ms)) this.#logSlow(run, answered, ms);
@@ -59,4 +81,10 @@ export class Responder {
     if (command.verb !== 'ask' || command.waitMs === 0)
       this.#door.slowLog.add(this.#client, { name: counts.name, request, commands, ms });
   }
+}
+
+/** A stale read may put its revision before the list. */
+function piecesIn(result: Result): PiecesResult | null {
+  const last = result.type === 'list' && result.items.length === 2 ? result.items[1] : result;
+  return last.type === 'pieces' ? last : null;
 }

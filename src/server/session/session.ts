@@ -35,6 +35,7 @@ import { bytesOfCommand, type CommandClass, isBlocking } from './command_class.t
 import { CommandReader } from './command_reader.ts';
 import { Conversation, isRequest } from './conversation.ts';
 import { PendingRun } from './pending_run.ts';
+import { ReplySender } from './reply_sender.ts';
 import { Responder } from './responder.ts';
 
 /** The session executes no more commands while the client leaves this many bytes of replies unread. */
@@ -59,6 +60,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   readonly #conversation: Conversation;
   readonly #reader: CommandReader;
   readonly #responder: Responder;
+  readonly #sender: ReplySender;
   readonly #cursorLookup: CursorLookup;
   readonly #run = new PendingRun();
   /** A parsed command that could not join the current batch. It will start the next one. */
@@ -96,7 +98,14 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#client = client;
     this.#conversation = new Conversation(client, door);
     this.#reader = new CommandReader(client, this.#conversation);
-    this.#responder = new Responder(codec, client, this.#conversation, door);
+    this.#sender = new ReplySender(
+      client,
+      door,
+      this,
+      this.#proceed,
+      () => this.#isPaused && !this.#hasUnread,
+    );
+    this.#responder = new Responder(codec, client, this.#conversation, door, this.#sender);
     this.#cursorLookup = new CursorLookup(client, door);
     door.clients.set(client, this);
   }
@@ -108,7 +117,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   get heldBytes(): number {
     if (this.#isDestroyed) return 0;
     const blocked = this.#blocked === null ? 0 : bytesOfCommand(this.#blocked);
-    const commands = this.#run.heldBytes + blocked + this.#conversation.heldBytes;
+    const commands = this.#run.heldBytes + blocked + this.#conversation.heldBytes + this.#sender.heldBytes;
     const { parser, subscriber } = this.#client;
     return commands + parser.heldBytes + (subscriber?.bytes ?? 0) + this.#connection.bufferedBytes;
   }
@@ -125,12 +134,13 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#client.wait.onClosed();
     this.#door.blocked.release(this.#client, INPUT_ENDED);
     this.#client.parser.abandon();
-    this.#unsubscribe();
+    this.#release();
     this.#connection.destroy();
   }
 
   /** Takes no more commands, and closes the connection when the current run is answered. */
   end(): void {
+    this.#sender.hurry();
     if (this.#ending !== 'no') return;
     this.#ending = 'after-answers';
     this.#door.blocked.release(this.#client, INPUT_ENDED);
@@ -165,6 +175,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   onDrain(): void {
     this.#drainedAtMs = this.#door.clock.monotonicMs();
     if (this.#inFlight === 'nothing') this.#noteProgress(this.#drainedAtMs);
+    this.#sender.onDrain();
     this.#proceed();
   }
 
@@ -183,7 +194,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#door.feedWaits.cancel(this.#client);
     this.#door.blocked.release(this.#client, INPUT_ENDED);
     this.#client.wait.onClosed();
-    this.#unsubscribe();
+    this.#release();
     this.#door.clients.delete(this.#client);
     this.#door.memory.update(this);
     this.#door.backups.close(this.#client);
@@ -191,7 +202,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   }
 
   get #activeAtMs(): number {
-    return Math.max(this.#client.heardAtMs, this.#answeredAtMs, this.#drainedAtMs);
+    return Math.max(this.#client.heardAtMs, this.#answeredAtMs, this.#drainedAtMs, this.#sender.activeAtMs);
   }
 
   get #hasUnread(): boolean {
@@ -199,6 +210,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   }
 
   get #mustWait(): boolean {
+    if (this.#sender.isBusy) return true;
     return (
       this.#inFlight !== 'nothing' || this.#hasUnread || (this.#isYielding && this.#reader.input !== 'cut')
     );
@@ -220,6 +232,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
         }
       }
       this.#applyBackPressure();
+      this.#sender.resume();
       this.#door.memory.update(this);
     } catch (error) {
       this.#door.node.onFailure(toError(error));
@@ -430,7 +443,8 @@ export class Session implements ConnectionHandler, MemoryHolder {
     if (this.#ending === 'closed') return;
     this.#connection.write(joinInSlab(answers));
     this.#door.memory.update(this);
-    if (this.#ending === 'after-answers' && this.#run.slots.length === 0) this.#close();
+    if (this.#ending === 'after-answers' && this.#run.slots.length === 0 && !this.#sender.isBusy)
+      this.#close();
   }
 
   /** go-redis repeats a whole pipeline if the first reply invites a retry. That is safe only if none of it can take effect. */
@@ -449,11 +463,12 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #close(): void {
     if (this.#ending === 'closed') return;
     this.#ending = 'closed';
-    this.#unsubscribe();
+    this.#release();
     this.#connection.close();
   }
 
-  #unsubscribe(): void {
+  #release(): void {
+    this.#sender.stop();
     this.#door.pubsub.subscriptions.removeAll(this.#client.subscriber);
   }
 }

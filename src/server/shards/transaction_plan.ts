@@ -4,6 +4,7 @@
  */
 import { addTo } from '../../base/add_to.ts';
 import { assert } from '../../base/assert.ts';
+import { inOnePiece } from '../../kv/long_answer.ts';
 import { keysOf, operationOf } from '../../kv/operation.ts';
 import type { Point } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
@@ -27,7 +28,7 @@ export function divide(point: Point, shardOf: ShardOf): Division {
     for (const [at, key] of keys.entries()) addTo(groups, shardOf(key), at);
     return [...groups.values()];
   };
-  const division = operationOf(point).divide?.(point, group);
+  const division = operationOf(point).divide?.(inOnePiece(point), group);
   assert(division !== undefined, 'a command of several keys can be divided', { type: point.type });
   return division;
 }

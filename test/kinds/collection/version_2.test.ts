@@ -1,5 +1,13 @@
 /** The second versions of requests correct their commands, and the first keep working while an earlier version is a member. */
+
+import { Readable } from 'node:stream';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { format } from '../../../sim/world/clients/dialect.ts';
+import { type ClientReply, ReplyReader } from '../../../src/client/reply_reader.ts';
+import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
+import { STREAM_EXCHANGE } from '../../../src/kinds/stream/exchange.ts';
+import type { Words } from '../../../src/protocol/kind_exchange.ts';
+import { ExportRun } from '../../../src/tools/exchange/export_run.ts';
 import { keyIn, type ShardClient, ShardRig } from '../../shards/rig.ts';
 
 const [a, b] = [keyIn(0, 2, 'a'), keyIn(1, 2, 'b')];
@@ -77,6 +85,25 @@ describe('a consumer', () => {
     client.ask(poll('ann'));
     const [{ idle, inactive }] = consumers();
     expect([idle, inactive].map((ms) => Math.round(ms / 1000))).toEqual([0, 3]);
+  });
+
+  it('keeps its times through an export and an import', async () => {
+    const askRaw = (words: Words): ClientReply | null => {
+      const texts = words.map((word) => (typeof word === 'string' ? word : fromUtf8(word)));
+      const reader = new ReplyReader();
+      reader.push(utf8(client.raw.askUntilAnswered(format(texts, 'resp'))));
+      return reader.next();
+    };
+    const send = async (commands: readonly Words[]) => commands.flatMap((words) => askRaw(words) ?? []);
+    fill(...added(1, 1), poll('ann'));
+    rig.run(2000);
+    client.pipeline(poll('ann'), poll('bob'));
+    rig.run(1000);
+    const run = new ExportRun(STREAM_EXCHANGE.exportKey(utf8(a)), expect.unreachable);
+    const records = (await Readable.from(run.pages({ send, ask: send })).toArray()).flat();
+    await send(records.map(({ words }) => words));
+    const times = consumers().flatMap(({ idle, inactive }) => [idle, inactive]);
+    expect(times.map((ms) => Math.floor(ms / 1000))).toEqual([1, 3, 1, -1]);
   });
 
   it('gets its times from XGROUP SETCONSUMER', () => {

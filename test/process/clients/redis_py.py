@@ -28,6 +28,11 @@ def use_vectors(name):
     assert sets.vrem(name, "a") and sets.vrange(name, "-", "+") == [sets.vrandmember(name)]
 
 
+def trim_stream(name):
+    client.xadd(name, {"f": "v"})
+    assert client.xtrim(name, maxlen=0) >= 1 and client.xlen(name) == 0
+
+
 for _ in sys.stdin:
     try:
         with client.lock(key + ":lock", timeout=5) as lock:
@@ -36,6 +41,7 @@ for _ in sys.stdin:
         assert client.get(key + ":lock") is None
         assert client.client_info() and client.info() and client.config_get("max*")
         assert client.publish(key, "hello") == 0
+        trim_stream(key + ":stream")
         if redis.VERSION[0] >= 6:
             use_vectors(key + ":vectors")
         count, _ = client.pipeline().incr(key).expire(key, 3600).execute()
