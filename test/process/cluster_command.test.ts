@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { runCli } from '../cli/run_cli.ts';
+import { UNBUNDLED_PROGRAM } from '../loader.ts';
 import { eventually } from './cluster.ts';
 import { freeRange, isFree } from './ports.ts';
 
@@ -98,7 +99,7 @@ describe('the nodes of a cluster exit', () => {
   });
 
   it('with the cluster ports that new data gets', async () => {
-    const child = await serve(process.execPath, ['scripts/run.mjs', 'src/cli/main.ts', 'cluster']);
+    const child = await serve(process.execPath, [...UNBUNDLED_PROGRAM, 'cluster']);
     const { stdout } = await runCli(['cli', `127.0.0.1:${port}`, 'CLUSTER', 'NODES']);
     const advertised = [...stdout.matchAll(/:(\d+)@/g)].map(([, number]) => Number(number));
     expect(advertised.filter((one) => one >= port + 1000)).toHaveLength(3);
