@@ -16,9 +16,8 @@ import { inOneTerm, startWatched } from '../process/steady_term.ts';
 import { urlOf } from './failover_run.ts';
 import { nodeLibraries } from './node_libraries.ts';
 
-const GROWN = 200_000;
-/** Only the long run gives every case the full size. */
-const JOBS = IS_LONG ? GROWN : 3000;
+/** At full size each case takes minutes. Otherwise one is too large for a transaction's entry, and the others are just packed. */
+const [MANY_JOBS, JOBS] = IS_LONG ? [200_000, 200_000] : [70_000, 3000];
 const BATCH = 2000;
 /** Copies job KEYS[2] to the ids from ARGV[2] to ARGV[3] under the prefix ARGV[1], and adds them to the collection KEYS[1]. */
 const CLONE = `
@@ -122,8 +121,8 @@ async function expectTrimmed(name: string, state: 'completed' | 'failed', count:
 }
 
 describe('BullMQ', () => {
-  it('trims 200,000 completed jobs through a follower', async () => {
-    await expectTrimmed('forwarded', 'completed', GROWN, await portOf('follower'));
+  it('trims completed jobs through a follower', async () => {
+    await expectTrimmed('forwarded', 'completed', MANY_JOBS, await portOf('follower'));
   });
 
   it('trims failed jobs at the leader', async () => {

@@ -51,6 +51,15 @@ describe('a script that outlasts the answer timeout', () => {
     expect([first, ...others].map((client) => client.next())).toEqual([1, 2, 3, 4]);
   });
 
+  it.each(['a', 'b'])('delays a write over several shards, and does not fail it: key %s', (key) => {
+    const rig = new ShardRig(3, { luaRunner, timeouts: { ...TIMEOUTS, answerMs: 1000 } });
+    rig.operate('SHARD SPLIT INTO 2');
+    const [client, other] = [rig.client(1), rig.client(2)];
+    client.send(slow(4000, key));
+    rig.run(100);
+    expect([other.ask('MSET a 7 b 7'), client.next(), other.ask('MGET a b')]).toEqual(['OK', 1, ['7', '7']]);
+  });
+
   it('is given up by a follower whose leader hangs', () => {
     const rig = new ShardRig(3, { luaRunner, timeouts: TIMEOUTS });
     const client = rig.client(followerOf(rig));

@@ -91,10 +91,12 @@ export class CrossShard {
   /** A `wrong-shard` result means that nothing was executed, and that the map was outdated. */
   *execute(request: Spanning, once: Once | null, requester: Requester): Task<Result> {
     const { clock, timeouts = DEFAULT_TIMEOUTS } = this.#options;
-    const deadlineMs = clock.monotonicMs() + timeouts.answerMs / 2;
+    let deadlineMs = Number.POSITIVE_INFINITY;
     for (let number = 0; ; number++) {
       const result = yield* this.#try(this.#newAttempt(request, number, requester), request, once);
       if (result !== AGAIN || clock.monotonicMs() >= deadlineMs) return result;
+      // The first attempt waits for no lock, so its time does not count. It may have waited for a long script.
+      if (number === 0) deadlineMs = clock.monotonicMs() + timeouts.answerMs / 2;
       sometimes('a transaction over several shards begins again');
     }
   }
