@@ -1,23 +1,16 @@
 /**
- * Runs the project's checks in turn, and prints their total count last.
+ * Runs the project's checks in turn (`run_steps.ts`), and prints their total count last.
  *
  * - `npm test`: lint, types, build, the quick tests and a few seeds. It needs Node alone.
  * - `npm run test:all` (`--all`): also the slow tests listed in `vitest.config.ts`, and more seeds. `--rest` leaves out what `npm test`
  *   ran.
  * - `npm run test:long` (`--all --long`): all of it with more runs and seeds, see `long.ts`.
  */
-import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-
-interface Count {
-  passed: number;
-  failed: number;
-  /** The name and the first line of the error of each failed test. */
-  failures?: readonly string[];
-}
+import { type Count, runSteps, type Step } from './run_steps.ts';
 
 /** The parts of vitest's JSON report that are used. */
 interface Report {
@@ -29,13 +22,6 @@ interface Report {
     status: string;
     assertionResults: { title: string; failureMessages: string[] }[];
   }[];
-}
-
-interface Step {
-  readonly name: string;
-  readonly args: readonly string[];
-  /** Counts passes and failures, from the exit code and the output. */
-  readonly count: (code: number, output: string) => Count;
 }
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
@@ -52,14 +38,10 @@ const built = join(ROOT, 'node_modules/.cache/built');
 process.env.ENVELOPEDB_BUILT = join(built, 'dist/src/cli/bundled.js');
 
 const TSC = 'node_modules/typescript/bin/tsc';
-const build: Step = {
-  name: 'build',
-  args: [...process.execArgv, 'test/build.ts', built],
-  count: one,
-};
+const build = program('build', [...process.execArgv, 'test/build.ts', built]);
 const quick: readonly Step[] = [
-  { name: 'lint', args: ['node_modules/@biomejs/biome/bin/biome', 'check', '.'], count: one },
-  { name: 'types', args: [TSC, '--noEmit'], count: one },
+  program('lint', ['node_modules/@biomejs/biome/bin/biome', 'check', '.']),
+  program('types', [TSC, '--noEmit']),
   vitest('quick tests', ['--project', 'quick', '--project', 'isolated']),
   simulation(1, QUICK_SEEDS),
 ];
@@ -69,93 +51,63 @@ const rest: readonly Step[] = [
   // About 200 seeds reach every mark.
   simulation(QUICK_SEEDS + 1, MORE_SEEDS, isLong ? ['--require-marks'] : []),
 ];
+/** Another Node's executable: the same seeds must produce the same events there. */
+const otherNode = process.env.ENVELOPEDB_OTHER_NODE;
 const steps = [
   build,
   ...(process.argv.includes('--rest') ? [] : quick),
   ...(process.argv.includes('--all') ? rest : []),
+  ...(otherNode === undefined ? [] : [comparisonWith(otherNode)]),
 ];
 
-/** Another Node's executable: the same seeds must produce the same events there. */
-const otherNode = process.env.ENVELOPEDB_OTHER_NODE;
-
-const total: Count = { passed: 0, failed: 0 };
-/** Repeated at the end, because a CI service may keep only the end of the output. */
-const failures: string[] = [];
-const startedAt = performance.now();
-for (const step of steps) {
-  process.stdout.write(`\n== ${step.name}\n`);
-  const stepStartedAt = performance.now();
-  const { code, output } = await run(step.args);
-  const count = step.count(code, output);
-  // A step that exits with an error has failed, even if it names no failure.
-  if (code !== 0 && count.failed === 0) count.failed = 1;
-  if (count.failed > 0) failures.push(...(count.failures ?? []), `in the step '${step.name}'`);
-  total.passed += count.passed;
-  total.failed += count.failed;
-  const seconds = ((performance.now() - stepStartedAt) / 1000).toFixed(1);
-  process.stdout.write(`== ${step.name}: ${count.passed} passed, ${count.failed} failed in ${seconds} s\n`);
-}
-if (otherNode !== undefined) {
-  process.stdout.write(`\n== simulation on ${otherNode}\n`);
-  const args = [...process.execArgv, 'sim/main.ts', '--seeds', String(OTHER_NODE_SEEDS)];
-  const [here, there] = [await run(args), await run(args, otherNode)].map(({ output }) => hashOf(output));
-  const same = here !== null && here === there;
-  process.stdout.write(`== ${here} here, ${there} there\n`);
-  if (same) total.passed++;
-  else total.failed++;
-}
+const isPassed = await runSteps(steps, { directory: ROOT, out: process.stdout });
 rmSync(scratch, { recursive: true, force: true });
-for (const failure of failures) process.stdout.write(`FAILED ${failure}\n`);
-process.stdout.write(`\nall steps took ${((performance.now() - startedAt) / 1000).toFixed(0)} s\n`);
-process.stdout.write(`${total.passed} passed, ${total.failed} failed\n`);
-process.exitCode = total.failed === 0 && total.passed > 0 ? 0 : 1;
+process.exitCode = isPassed ? 0 : 1;
+
+function program(name: string, args: readonly string[]): Step {
+  return { name, check: async (run) => one((await run(args)).code === 0) };
+}
 
 function vitest(name: string, options: readonly string[]): Step {
-  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
+  const reporters = [
+    '--reporter=./test/progress_reporter.ts',
+    '--reporter=json',
+    `--outputFile.json=${report}`,
+  ];
   return {
     name,
-    args: ['node_modules/vitest/vitest.mjs', 'run', ...reporters, ...options],
-    count: vitestCount,
+    check: async (run) => {
+      await run(['node_modules/vitest/vitest.mjs', 'run', ...reporters, ...options]);
+      return vitestCount();
+    },
   };
 }
 
 function simulation(first: number, seeds: number, options: readonly string[] = []): Step {
+  const args = [...process.execArgv, 'sim/main.ts', '--first', String(first), '--seeds', String(seeds)];
   return {
     name: `simulation, ${seeds} seeds`,
-    args: [
-      ...process.execArgv,
-      'sim/main.ts',
-      '--first',
-      String(first),
-      '--seeds',
-      String(seeds),
-      ...options,
-    ],
-    count: seedCount,
+    check: async (run) => seedCount((await run([...args, ...options])).output),
   };
 }
 
-function run(
-  args: readonly string[],
-  node: string = process.execPath,
-): Promise<{ code: number; output: string }> {
-  return new Promise((resolve) => {
-    const child = spawn(node, args, { cwd: ROOT, stdio: ['ignore', 'pipe', 'inherit'] });
-    let output = '';
-    child.stdout.on('data', (bytes: Buffer) => {
-      process.stdout.write(bytes);
-      output += bytes.toString();
-    });
-    child.on('close', (code) => resolve({ code: code ?? 1, output }));
-  });
+function comparisonWith(node: string): Step {
+  const args = [...process.execArgv, 'sim/main.ts', '--seeds', String(OTHER_NODE_SEEDS)];
+  return {
+    name: `simulation on ${node}`,
+    check: async (run) => {
+      const [here, there] = [await run(args), await run(args, node)].map(({ output }) => hashOf(output));
+      return { ...one(here !== null && here === there), failures: [`hash ${here} here, ${there} there`] };
+    },
+  };
 }
 
 function hashOf(output: string): string | null {
   return /^hash ([0-9a-f]+)$/m.exec(output)?.[1] ?? null;
 }
 
-function one(code: number): Count {
-  return code === 0 ? { passed: 1, failed: 0 } : { passed: 0, failed: 1 };
+function one(isPassed: boolean): Count {
+  return isPassed ? { passed: 1, failed: 0 } : { passed: 0, failed: 1 };
 }
 
 function vitestCount(): Count {
@@ -185,7 +137,12 @@ function vitestCount(): Count {
   }
 }
 
-function seedCount(_code: number, output: string): Count {
+function seedCount(output: string): Count {
   const match = /^(\d+) seeds: (\d+) held, (\d+) failed$/m.exec(output);
-  return match === null ? { passed: 0, failed: 1 } : { passed: Number(match[2]), failed: Number(match[3]) };
+  if (match === null) return one(false);
+  return {
+    passed: Number(match[2]),
+    failed: Number(match[3]),
+    failures: output.match(/^seed \S+ FAILED: .*/gm) ?? [],
+  };
 }

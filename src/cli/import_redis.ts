@@ -7,6 +7,7 @@ import {
   importFromRedis,
   type RedisImportOptions,
 } from '../tools/exchange/from_redis/import_from_redis.ts';
+import { counted } from '../tools/exchange/from_redis/omissions.ts';
 import { parseRedisUrl, type RedisPlace } from '../tools/exchange/from_redis/redis_url.ts';
 import { exitOnSignal } from '../tools/exchange/transfer.ts';
 import { UsageError, type Values } from './args.ts';
@@ -30,17 +31,22 @@ export async function importRedis(values: Values, target: Target): Promise<void>
     progress.end();
     process.stderr.write(`${line}\n`);
   };
-  let differences = 0;
+  let [differences, changed, omissions] = [0, 0, 0];
   const restoreSignals = exitOnSignal(() => `interrupted\n${INCOMPLETE}`);
   const databases = await importFromRedis({
     ...target,
     from,
     bucket,
-    warn: (message) => say(`envelopedb: warning: ${message}`),
+    warn: (message) => {
+      omissions++;
+      say(`envelopedb: warning: ${message}`);
+    },
     onProgress: (phase, { number, keys: total }, keys) =>
       progress.note(`${phase} database ${number}: ${Math.min(keys, total)} of ${total} keys`),
-    onDifference: ({ number }, { key, why }) => {
-      if (++differences <= DIFFERENCES_SHOWN)
+    onDifference: ({ number }, { key, why, isUnsupported }) => {
+      differences++;
+      // What cannot be copied is always named. Keys that change meanwhile may be all keys.
+      if (isUnsupported === true || ++changed <= DIFFERENCES_SHOWN)
         say(`database ${number}, key '${escapeBytes(key.subarray(0, KEY_BYTES_SHOWN))}': ${why}`);
     },
   }).finally(() => {
@@ -49,16 +55,19 @@ export async function importRedis(values: Values, target: Target): Promise<void>
   });
   for (const database of databases)
     say(
-      `copied ${countedKeys(database.keys)} from database ${database.number} into bucket ${database.bucket}`,
+      `copied ${counted(database.keys, 'key')} from database ${database.number} into bucket ${database.bucket}`,
     );
   if (databases.length === 0) say('Redis has no keys');
-  else if (differences === 0) say('compared: the copy is the same as Redis');
+  else if (differences + omissions === 0) say('compared: the copy is the same as Redis');
+  else if (differences === 0) say('compared: no other difference was found');
   else {
-    const shown = differences > DIFFERENCES_SHOWN ? `, the first ${DIFFERENCES_SHOWN} are listed` : '';
-    say(`compared: the copy differs in ${countedKeys(differences)}${shown}`);
-    say('If programs still write to Redis, stop them, empty the buckets and copy again.');
-    process.exitCode = DIFFERS;
+    const shown =
+      changed > DIFFERENCES_SHOWN ? `, of which ${differences - changed + DIFFERENCES_SHOWN} are listed` : '';
+    say(`compared: the copy differs in ${counted(differences, 'key')}${shown}`);
+    if (changed > 0) say('If programs still write to Redis, stop them, empty the buckets and copy again.');
   }
+  if (omissions > 0) say(`not everything was copied: see the ${counted(omissions, 'warning')} above`);
+  if (differences + omissions > 0) process.exitCode = DIFFERS;
 }
 
 function placeOf(values: Values): RedisPlace {
@@ -83,8 +92,4 @@ function placeOf(values: Values): RedisPlace {
     ...(inUrl.tls && { tls: { ca, cert, key } }),
   };
   return { ...parsed.value, access };
-}
-
-function countedKeys(count: number): string {
-  return `${count} key${count === 1 ? '' : 's'}`;
 }

@@ -18,6 +18,8 @@ export type ReadReply =
 export interface ExportRecord {
   /** The command that restores the part. */
   readonly words: Words;
+  /** What a file of Redis commands holds instead, if Redis lacks that command. */
+  readonly redisWords?: Words;
   /** The fields of its JSON object, without the key. */
   readonly fields: Readonly<
     Record<string, Uint8Array | readonly Uint8Array[] | Float32Array | string | number>

@@ -18,6 +18,7 @@ import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
+import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
 import { HELD as SHARDS } from '../fixtures/with_shards.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
@@ -100,8 +101,28 @@ it.each([
   ['with-shards', '4ddefc5', SHARDS],
   ['with-copies', 'ad68abd', COPIES],
   ['with-collections', '84055c5', COLLECTIONS],
+  ['with-sharded-collections', '1313660f', SHARDED_COLLECTIONS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
+});
+
+it('keeps the store with-sharded-collections of commit 1313660f whole through a compaction and a restart', async () => {
+  const running = await prepareWith('1313660f', 'with-sharded-collections');
+  const client = await start(running);
+  await expectAnswers(client, [
+    ['FLUSH', 'OK'],
+    ['MERGE', 'OK'],
+  ]);
+  await running.end(running.ports[0], 'SIGKILL');
+  const restarted = await start(running);
+  await expectAnswers(restarted, SHARDED_COLLECTIONS);
+  for (const key of ['x-split', 'x-logged']) {
+    const ask = async (line: string) => answerOfReply(await restarted.command(...line.split(' ')));
+    expect(await ask(`XPENDING ${key} busy 3 3 1`)).toEqual([['3-1', 'bob', expect.any(Number), 7]]);
+    expect(String(await ask(`XINFO CONSUMERS ${key} busy`))).toMatch(
+      /^name,ann,pending,2,.*name,bob,pending,2,.*name,idle,pending,0,/,
+    );
+  }
 });
 
 it("answers a driver's repeated writes from the store with-lanes of commit de80ab8", async () => {

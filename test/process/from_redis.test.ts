@@ -13,7 +13,7 @@ import { importFromRedis } from '../../src/tools/exchange/from_redis/import_from
 import { RedisSource } from '../../src/tools/exchange/from_redis/redis_source.ts';
 import { exportBucket, importBucket } from '../../src/tools/exchange/transfer.ts';
 import { runCli } from '../cli/run_cli.ts';
-import { REDIS_7 } from '../kinds/beside_redis.ts';
+import { HAS_REDIS_8, REDIS_7 } from '../kinds/beside_redis.ts';
 import { IS_LONG } from '../long.ts';
 import { type Authority, makeAuthority } from './certificates.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
@@ -79,7 +79,9 @@ const READS: Words[] = [
   ...['string', 'small', 'hash', 'list', 'set', 'zset', 'stream'].map((key) => ['PEXPIRETIME', key]),
 ];
 
-describe.skipIf(REDIS_7 === undefined)("the tools, with Redis' data types", () => {
+const SERVER = HAS_REDIS_8 ? 'redis-server' : REDIS_7;
+
+describe.skipIf(SERVER === undefined)("the tools, with Redis' data types", () => {
   let cluster: ProcessCluster;
   let authority: Authority;
   let tlsFlags: string[];
@@ -87,9 +89,9 @@ describe.skipIf(REDIS_7 === undefined)("the tools, with Redis' data types", () =
   let [nodePort, redisPort, tlsPort, otherPort, busPort] = [0, 0, 0, 0, 0];
   const servers: ChildProcess[] = [];
 
-  async function startRedis(port: number, ...options: string[]): Promise<ChildProcess> {
+  async function startRedis(port: number, options: string[] = [], program = SERVER): Promise<ChildProcess> {
     const args = ['--bind', HOST, '--port', String(port), '--save', '', ...options];
-    const server = spawn(REDIS_7 ?? '', args, { cwd: cluster.directory, argv0: 'redis-server' });
+    const server = spawn(program ?? '', args, { cwd: cluster.directory, argv0: 'redis-server' });
     servers.push(server);
     await new Promise<void>((resolve, reject) => {
       server.stdout.on('data', (line) => /ready to accept/i.test(String(line)) && resolve());
@@ -148,7 +150,7 @@ describe.skipIf(REDIS_7 === undefined)("the tools, with Redis' data types", () =
     const { flags } = await authority.issue();
     tlsFlags = flags.map((flag) => flag.replace(/^--/, '--from-'));
     const tls = ['--tls-cert-file', flags[1], '--tls-key-file', flags[3], '--tls-ca-cert-file', flags[5]];
-    await startRedis(redisPort, '--requirepass', PASSWORD, '--tls-port', String(tlsPort), ...tls);
+    await startRedis(redisPort, ['--requirepass', PASSWORD, '--tls-port', String(tlsPort), ...tls]);
     redis = new RedisSource(placeOf(redisPort, PASSWORD), timeoutMs);
     await redis.ask([['SELECT', '3'], ['SET', 'elsewhere', '1'], ['SELECT', '0'], ...DATA]);
     await eventually('the node', 60_000, () => cluster.info(nodePort));
@@ -209,7 +211,7 @@ describe.skipIf(REDIS_7 === undefined)("the tools, with Redis' data types", () =
       ['SET', 'set', ''],
       ['RENAME', 'zset', 'extra'],
     ]);
-    // Redis has no modules here, so one key's type is made up.
+    // Redis has no JSON module here, so one key's type is made up.
     const send = async (commands: readonly Words[]) =>
       (await redis.send(commands)).map(
         (reply, at): ClientReply =>
@@ -231,7 +233,7 @@ describe.skipIf(REDIS_7 === undefined)("the tools, with Redis' data types", () =
   });
 
   it('import --from goes on after what it cannot copy, and works without PEXPIRETIME', async () => {
-    const server = await startRedis(otherPort, '--rename-command', 'PEXPIRETIME', '');
+    const server = await startRedis(otherPort, ['--rename-command', 'PEXPIRETIME', ''], REDIS_7);
     const old = new RedisSource(placeOf(otherPort), timeoutMs);
     await old.ask([
       ['SETRANGE', 'huge', String(16 * 1024 * 1024), 'x'],
@@ -259,6 +261,87 @@ describe.skipIf(REDIS_7 === undefined)("the tools, with Redis' data types", () =
     expect(Number(textOf((await linkTo('old').ask([['TTL', 'expiring']]))[0]))).toBeGreaterThan(4000);
   });
 
+  it.runIf(HAS_REDIS_8)(
+    'import --from names all that it does not copy, and never calls such a copy the same',
+    async () => {
+      const server = await startRedis(otherPort);
+      const source = new RedisSource(placeOf(otherPort), timeoutMs);
+      onTestFinished(async () => {
+        source.close();
+        await stop(server);
+      });
+      const pending = (key: string): Words[] => [
+        ['XADD', key, '1-1', 'f', 'v'],
+        ['XGROUP', 'CREATE', key, 'g', '0'],
+        ['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', key, '>'],
+      ];
+      const expectNamed = async (bucket: string, commands: Words[], named: string[]) => {
+        await source.ask([['FLUSHALL'], ['FUNCTION', 'FLUSH'], ['SET', 'plain', '1'], ...commands]);
+        const from = ['--from', `redis://${HOST}:${otherPort}/0`, '--bucket', bucket];
+        const { code, stderr } = await runCli(['import', ...from, '--node', `${HOST}:${nodePort}`]);
+        for (const said of named) expect(stderr).toContain(said);
+        expect(stderr).not.toContain('the same');
+        expect([code, textOf((await linkTo(bucket).ask([['GET', 'plain']]))[0])]).toEqual([3, '1']);
+      };
+      // The comparison sees none of these.
+      await expectNamed(
+        'unseen',
+        [
+          ['HSET', 'small', 'a', '1', 'b', '2'],
+          ['HEXPIRE', 'small', '9000', 'FIELDS', '1', 'a'],
+          ['HSET', 'large', ...range(1500).flatMap((at) => [`f${at}`, 'v'])],
+          ['HEXPIRE', 'large', '9000', 'FIELDS', '2', 'f7', 'f1499'],
+          ['SET', 'far', '1', 'PXAT', '9100000000000000'],
+          ['SADD', 'late', '1'],
+          ['PEXPIREAT', 'late', '200000000000000'],
+          ...pending('trimmed'),
+          ['XTRIM', 'trimmed', 'MAXLEN', '0'],
+          ['FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() return 1 end)"],
+          ['SELECT', '4'],
+          ['MSET', 'a', '1', 'b', '2'],
+        ],
+        [
+          "the hash 'small' has 1 field with an expiry",
+          "the hash 'large' has 2 fields with an expiry",
+          "'far' expires after the year 5138",
+          "'late' expires after the year 5138",
+          "'trimmed' has 1 pending ids whose entries were deleted",
+          'not copied: 1 function',
+          'not copied: database 4, with 2 keys',
+          'no other difference was found\nnot everything was copied: see the 7 warnings above',
+        ],
+      );
+      await source.select(0);
+      await expectNamed(
+        'types',
+        range(101).map((at) => ['VADD', `v${at}`, 'VALUES', '2', '1', '1', 'e']),
+        range(101).map((at) => `key 'v${at}': its type vectorset is not supported`),
+      );
+      // Redis 8.8 has all of these.
+      if (textOf((await source.ask([['COMMAND', 'DOCS', 'XNACK']]))[0]) !== '') {
+        await expectNamed(
+          'recent',
+          [
+            ['XADD', 'once', 'IDMP', 'p', 'i', '*', 'f', 'v'],
+            ...pending('released'),
+            ['XNACK', 'released', 'g', 'FATAL', 'IDS', '1', '1-1'],
+            ['ARSET', 'a', '0', 'x'],
+          ],
+          ["'once' has idempotency ids", "'released' has 1 released entry", "key 'a': its type array"],
+        );
+      }
+      await source.ask([
+        ['FLUSHALL'],
+        ['HSET', 'h', 'f', 'v'],
+        ['ACL', 'SETUSER', 'default', '-info', '-hpexpiretime'],
+      ]);
+      expect(await copy({ ...placeOf(otherPort), database: 0 }, 'unchecked')).toEqual([
+        expect.stringMatching(/^not copied: other databases.*refuses INFO/),
+        expect.stringMatching(/the hash 'h' may have fields with an expiry: NOPERM/),
+      ]);
+    },
+  );
+
   it('import --from says why it cannot copy a server, and never shows the password', async () => {
     await expect(copy(placeOf(redisPort))).rejects.toThrow(/NOAUTH.*give its password/);
     await expect(copy(placeOf(redisPort, 'wrong'))).rejects.toThrow(/Redis at .*WRONGPASS/);
@@ -272,7 +355,7 @@ describe.skipIf(REDIS_7 === undefined)("the tools, with Redis' data types", () =
       'AUTH',
       '',
     ];
-    await startRedis(otherPort, ...options);
+    await startRedis(otherPort, options);
     await expect(copy(placeOf(otherPort))).rejects.toThrow('a Redis Cluster');
     await expect(copy(placeOf(otherPort, PASSWORD))).rejects.toThrow(/unknown command 'AUTH'$/);
   });

@@ -120,7 +120,8 @@ function* exportGroup(key: Uint8Array, info: Info, lastId: string, record: Make)
     const { name, idle, inactive = idle } = infoOf(one);
     const consumer = bytesOfReply(name);
     const times = { idle_ms: Math.max(0, integerOf(idle)), inactive_ms: Math.max(-1, integerOf(inactive)) };
-    return { ...record('consumer', { group, consumer, ...times }), compared: [group, consumer] };
+    const redisWords = record('consumer', { group, consumer }).words;
+    return { ...record('consumer', { group, consumer, ...times }), redisWords, compared: [group, consumer] };
   });
   yield { records: [{ ...created, compared: [group, deliveredId] }] };
   const dropped = yield* exportPending(key, group, lastId, record);

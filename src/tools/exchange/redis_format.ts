@@ -18,7 +18,7 @@ const CRLF = Buffer.from('\r\n');
 const COMMAND_BYTES_MAX = 2 * DEFAULT_LIMITS.valueBytes;
 
 export function formatRedis(entry: Entry | ExportRecord): Buffer {
-  const words = 'words' in entry ? entry.words.map(toBuffer) : setCommand(entry);
+  const words = 'words' in entry ? (entry.redisWords ?? entry.words).map(toBuffer) : setCommand(entry);
   const bulks = words.flatMap((word) => [Buffer.from(`$${word.length}\r\n`), word, CRLF]);
   return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...bulks]);
 }

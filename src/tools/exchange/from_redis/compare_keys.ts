@@ -13,6 +13,8 @@ import { isSupported, readKeys, scanKeys } from './read_keys.ts';
 export interface Difference {
   readonly key: Buffer;
   readonly why: string;
+  /** No run could copy the key. */
+  readonly isUnsupported?: boolean;
 }
 
 export interface Sides {
@@ -33,7 +35,8 @@ export async function* compareKeys(sides: Sides, onKeys: (keys: number) => void)
   let compared = 0;
   for await (const keys of scanKeys(sides.source)) {
     const isTooLong = (key: Buffer): boolean => key.length > DEFAULT_LIMITS.keyBytes;
-    for (const key of keys.filter(isTooLong)) yield { key, why: 'its name is too long (max key bytes)' };
+    for (const key of keys.filter(isTooLong))
+      yield { key, why: 'its name is too long (max key bytes)', isUnsupported: true };
     const suspects = await differences(
       sides,
       keys.filter((key) => !isTooLong(key)),
@@ -62,7 +65,7 @@ async function differences(
   const [theirs, ours] = await Promise.all([summarize(source, keys), summarize(target, keys)]);
   return keys.flatMap((key, at) => {
     const why = describeDifference(theirs[at], ours[at], toleranceMs);
-    return why === null ? [] : { key, why };
+    return why === null ? [] : { key, why, isUnsupported: !isSupported(theirs[at].type) };
   });
 }
 
@@ -79,7 +82,7 @@ function describeDifference(theirs: Summary, ours: Summary, toleranceMs: number)
 async function summarize(link: Link, keys: readonly Buffer[]): Promise<Summary[]> {
   const summaries: Summary[] = [];
   // The copy has given the warnings already.
-  for await (const { type, pages } of readKeys(link, keys, () => {})) {
+  for await (const { type, pages } of readKeys(link, keys, null)) {
     let sum = 0n;
     let expiresAtMs: number | null = null;
     for await (const records of pages) {

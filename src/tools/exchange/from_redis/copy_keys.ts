@@ -17,7 +17,8 @@ const JOINED_BYTES_MAX = 256 * 1024;
 const LIMIT = /\(max [a-z ]+\)$/;
 
 /**
- * Returns the number of keys read. What exceeds a limit is left out with a warning, and the comparison reports its key.
+ * Returns the number of keys read.
+ * @param warn Gets everything that is left out of a key, such as what exceeds a limit.
  * @param onKeys Gets the number of keys so far.
  */
 export async function copyKeys(

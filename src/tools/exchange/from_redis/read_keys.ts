@@ -17,6 +17,7 @@ import { requireSuccess } from '../bucket_link.ts';
 import { ExportRun, type Link, startTogether, type Warn } from '../export_run.ts';
 import { isWrongTypeError } from '../read_kinds.ts';
 import { bulkOf, setCommand } from '../record.ts';
+import { withOmissions } from './omissions.ts';
 
 export interface ReadKey {
   readonly key: Buffer;
@@ -47,8 +48,15 @@ export async function* scanKeys(link: Link): AsyncGenerator<Buffer[]> {
   } while (cursor !== '0');
 }
 
-/** Yields the keys in their order. Read the pages of each before asking for the next. */
-export async function* readKeys(link: Link, keys: readonly Buffer[], warn: Warn): AsyncGenerator<ReadKey> {
+/**
+ * Yields the keys in their order. Read the pages of each before asking for the next.
+ * @param warn Gets what the records leave out. Null skips the reads that only find that out.
+ */
+export async function* readKeys(
+  link: Link,
+  keys: readonly Buffer[],
+  warn: Warn | null,
+): AsyncGenerator<ReadKey> {
   if (keys.length === 0) return;
   const replies = await link.send(
     keys.flatMap((key) => [
@@ -64,18 +72,24 @@ export async function* readKeys(link: Link, keys: readonly Buffer[], warn: Warn)
     for (let at = start, bytes = 0; at < keys.length && bytes < TOGETHER_BYTES; at++) {
       const size = replies[2 * at + 1];
       bytes += size.type === 'integer' ? size.value : size.type === 'error' ? ASSUMED_BYTES : 0;
-      runs.push(new ExportRun(exportKey(keys[at], types[at]), warn));
+      const exporting = exportKey(
+        keys[at],
+        types[at],
+        warn === null ? (_key, plain) => plain : withOmissions,
+      );
+      runs.push(new ExportRun(exporting, warn ?? (() => {})));
     }
     await startTogether(runs, link);
     for (const run of runs) yield { key: keys[start], type: types[start++], pages: run.pages(link) };
   }
 }
 
-function* exportKey(key: Buffer, type: string): Exporting {
+function* exportKey(key: Buffer, type: string, wrap: typeof withOmissions): Exporting {
   if (!isSupported(type)) return;
   try {
     if (type === 'string') yield* exportString(key);
-    else yield* KINDS.find(({ value }) => value?.name === type)?.exchange?.exportKey(key) ?? [];
+    const exchange = type === 'string' ? null : KINDS.find(({ value }) => value?.name === type)?.exchange;
+    if (exchange) yield* wrap(key, exchange.exportKey(key));
   } catch (error) {
     if (!isWrongTypeError(error)) throw error;
     yield { warning: `the key '${printable(key)}' changed its type while it was read` };

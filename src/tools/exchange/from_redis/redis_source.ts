@@ -4,6 +4,7 @@ import { formatAddress } from '../../../base/address.ts';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
 import type { CommandParts } from '../../../client/command_connection.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
+import { TIME_MS_MAX } from '../../../kv/request.ts';
 import { bucketOfDatabase } from '../../../protocol/databases.ts';
 import { integerOf } from '../../../protocol/kind_exchange.ts';
 import { BucketLink, requireSuccess } from '../bucket_link.ts';
@@ -16,6 +17,10 @@ const LASTING: ClientReply = { type: 'integer', value: -1 };
 export class RedisSource {
   /** Redis before version 7 tells only the time that a key has left. */
   hasExactExpiry = true;
+  /** The text of INFO EVERYTHING at the survey; null if Redis refused it. */
+  info: string | null = null;
+  /** Called for a key whose expiry is too far away to be stored. It is read as lasting. */
+  onFarExpiry: (key: CommandParts[number]) => void = () => {};
   readonly #place: RedisPlace;
   readonly #timeoutMs: number;
   #link: BucketLink;
@@ -29,12 +34,17 @@ export class RedisSource {
 
   /** Checks that the server can be copied, and lists the databases to copy. @throws EnvelopeError */
   async survey(): Promise<number[]> {
-    const [ours, expiry, info] = await this.send([['ERRORS', 'CODES'], ['PEXPIRETIME', ''], ['INFO']]);
+    const [ours, expiry, info] = await this.send([
+      ['ERRORS', 'CODES'],
+      ['PEXPIRETIME', ''],
+      ['INFO', 'EVERYTHING'],
+    ]);
     // A copy onto itself would delete each large collection before it has been read.
     if (ours.type !== 'error')
       throw this.#error('it is an EnvelopeDB node, not Redis: use envelopedb export and import, or a backup');
     this.hasExactExpiry = expiry.type !== 'error' || !expiry.text.startsWith('ERR unknown command');
     const text = info.type === 'error' ? '' : String(bulkOf(info));
+    this.info = info.type === 'error' ? null : text;
     if (/^cluster_enabled:1/m.test(text))
       throw this.#error('it is a node of a Redis Cluster, and only a standalone Redis can be copied');
     if (/^redis_mode:sentinel/m.test(text)) throw this.#error('it is a Sentinel: name the primary itself');
@@ -63,7 +73,9 @@ export class RedisSource {
     try {
       const replies = await this.#link.send([...select, ...sent]);
       requireSuccess(replies.splice(0, select.length));
-      return replies.map((reply, at) => (commands[at][0] === 'PEXPIRETIME' ? this.#expiryOf(reply) : reply));
+      return replies.map((reply, at) =>
+        commands[at][0] === 'PEXPIRETIME' ? this.#expiryOf(commands[at][1], reply) : reply,
+      );
     } catch (error) {
       throw this.#error(toError(error).message);
     }
@@ -91,11 +103,12 @@ export class RedisSource {
     });
   }
 
-  #expiryOf(reply: ClientReply): ClientReply {
-    // Such a time is 285,000 years away.
-    if (reply.type === 'big-integer') return LASTING;
-    if (this.hasExactExpiry || reply.type !== 'integer' || reply.value < 0) return reply;
-    return { type: 'integer', value: Date.now() + reply.value };
+  #expiryOf(key: CommandParts[number], reply: ClientReply): ClientReply {
+    if ((reply.type !== 'integer' && reply.type !== 'big-integer') || reply.value < 0) return reply;
+    const value = Number(reply.value) + (this.hasExactExpiry ? 0 : Date.now());
+    if (value <= TIME_MS_MAX) return { type: 'integer', value };
+    this.onFarExpiry(key);
+    return LASTING;
   }
 
   /** Redis repeats the arguments of a command that it does not know, and that may be AUTH. */

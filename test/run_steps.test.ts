@@ -1,0 +1,78 @@
+import { expect, it } from 'vitest';
+import { runSteps, type Step } from './run_steps.ts';
+
+function step(name: string, program: string, passed: number): Step {
+  return {
+    name,
+    check: async (run) => {
+      await run(['-e', program]);
+      return { passed, failed: 0 };
+    },
+  };
+}
+
+async function linesOf(steps: Step[], isTTY = false, progressMs = 60_000): Promise<[boolean, string[]]> {
+  let text = '';
+  const write = (more: string) => {
+    text += more;
+  };
+  const isPassed = await runSteps(steps, { directory: '.', out: { isTTY, write }, progressMs });
+  return [isPassed, text.replace(/\d+ s\b/g, 'N s').split('\n')];
+}
+
+const NOISY = step(
+  'noisy',
+  "for (let i = 0; i < 500; i++) console.log('never reached'); console.error('left out: Go')",
+  7,
+);
+
+it('a run that passes ends with a few lines, and says what was left out', async () => {
+  expect(await linesOf([NOISY])).toEqual([
+    true,
+    [
+      'ok   [1/1] noisy: 7 passed in N s',
+      '     left out: Go',
+      '',
+      'All steps passed in N s',
+      '7 passed, 0 failed',
+      '',
+    ],
+  ]);
+});
+
+it('a run that fails shows the output of the failed step only, and names it again at the end', async () => {
+  const broken = step(
+    'broken',
+    "console.log('failing: a test'); process.stderr.write('the cause'); process.exitCode = 1",
+    2,
+  );
+  const [isPassed, lines] = await linesOf([broken, NOISY]);
+  expect(isPassed).toBe(false);
+  expect(lines.slice(0, 3)).toEqual([
+    '     failing: a test',
+    'the cause',
+    'FAIL [1/2] broken: 2 passed, 1 failed in N s',
+  ]);
+  expect(lines.slice(6)).toEqual([
+    "FAILED in the step 'broken'",
+    'The run FAILED in N s',
+    '9 passed, 1 failed',
+    '',
+  ]);
+});
+
+it.each([false, true])('shows progress, on one line if the output is a terminal: %s', async (isTTY) => {
+  const slow: Step = {
+    name: 'slow',
+    check: async (run) => {
+      await run(['-e', "console.log('progress: 1 of 2 files')"]);
+      // The progress timer is shorter and older, so it fires first.
+      await new Promise((resolve) => setTimeout(resolve, 20));
+      return { passed: 1, failed: 0 };
+    },
+  };
+  const [, lines] = await linesOf([slow], isTTY, 5);
+  expect(lines.join('\n')).toContain('[1/1] slow: 1 of 2 files, N s');
+  expect(lines.length === 5).toBe(isTTY);
+  expect(lines.join().includes('\r')).toBe(isTTY);
+});
