@@ -1,5 +1,6 @@
 /** At its cluster port a node answers as one master of a Redis Cluster, and at its first port for the whole cluster. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { setTinySizes } from '../../src/base/sizes.ts';
 import { keyIn, ShardClient, ShardRig } from './rig.ts';
 
 const CLUSTER_PORT = 10_000;
@@ -51,6 +52,13 @@ describe('the masters of a split cluster', () => {
     );
     const plain = rig.client(2);
     expect([plain.ask('DBSIZE'), plain.ask('KEYS *'), scan(plain)]).toEqual([KEYS.length, KEYS, KEYS]);
+  });
+
+  it('send a long list of their own keys in pieces', () => {
+    const listed = masters.map((master) => master.ask('KEYS *'));
+    setTinySizes(['answer-piece-bytes']);
+    onTestFinished(() => setTinySizes([]));
+    expect(masters.map((master) => master.ask('KEYS *').sort())).toEqual(listed);
   });
 
   it('advertise their cluster ports at both ports, and redirect only commands of one slot', () => {
