@@ -56,7 +56,7 @@ describe('the masters of a split cluster', () => {
 
   it('send a long list of their own keys in pieces', () => {
     const listed = masters.map((master) => master.ask('KEYS *'));
-    setTinySizes(['answer-piece-bytes']);
+    setTinySizes(['answer-piece-bytes', 'listed-keys-step-records']);
     onTestFinished(() => setTinySizes([]));
     expect(masters.map((master) => master.ask('KEYS *').sort())).toEqual(listed);
   });
