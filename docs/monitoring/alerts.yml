@@ -63,7 +63,7 @@ groups:
         labels: { severity: warning }
         annotations: { summary: '{{ $labels.instance }} has less than 20 % of its disk left' }
       - alert: EnvelopeDBDiskFull
-        expr: envelopedb_not_ready{reason="disk full"} == 1
+        expr: envelopedb_not_ready{reason="disk full"} == 1 or on (instance) envelopedb_disk_reserve_reached == 1
         labels: { severity: critical }
         annotations: { summary: '{{ $labels.instance }} has no space' }
       - alert: EnvelopeDBDiskHung

@@ -114,6 +114,16 @@ export class SimDisk {
     this.#drive.armed.arm({ what: 'append', goes: onto }, aim);
   }
 
+  /** Gives the disk a size, which lasts. */
+  setCapacity(capacityBytes: number): void {
+    this.#drive.faults = { ...this.#drive.faults, capacityBytes };
+  }
+
+  /** What `statfs` would say. */
+  space(): { freeBytes: number; totalBytes: number } {
+    return { freeBytes: this.#drive.freeBytes(), totalBytes: this.#drive.faults.capacityBytes };
+  }
+
   /** Leaves only `leftBytes` of free space, until `restoreSpace`. */
   fill(leftBytes: number): void {
     this.#drive.fullAtBytes = this.#drive.usedBytes() + leftBytes;

@@ -15,6 +15,9 @@ import type { PowerCutWatch } from './checks/power_cut_watch.ts';
 import type { Machine } from './machine.ts';
 import type { NodeControl, NodeHooks, WorldState } from './state.ts';
 
+/** A disk that the nemesis fills keeps less than this, or a little more. */
+const DISK_RESERVE_BYTES = 4096;
+
 export const DATA = '/data';
 /** By default, replicas compare their digests after this many entries. */
 const DIGEST_WINDOW_ENTRIES = 8;
@@ -99,6 +102,8 @@ export class Lifecycle implements NodeControl {
         ...this.settings(id),
         ...this.hooks.options(machine),
         disk: machine.disk.attach(process),
+        diskSpace: () => machine.disk.space(),
+        diskReserveBytes: DISK_RESERVE_BYTES,
         clock: machine.clock,
         network: this.#parts.powerCuts.watch(machine, this.#world.network.attach(process, machine.host)),
         random: this.#world.random.fork(`node${id}.${++this.#incarnations}`),

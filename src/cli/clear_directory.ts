@@ -23,6 +23,7 @@ const PARTS = [
   'odd',
   'user-change',
   'probe.tmp',
+  'reserve.tmp',
   SHARDS_FILE,
 ] as const;
 /** Matches a node's numbered files: the identities of known peers, and the checkpoints of vector indexes. */

@@ -3,7 +3,7 @@
  * stop.
  */
 
-import { mkdirSync, statfsSync } from 'node:fs';
+import { mkdirSync, rmSync, statfsSync } from 'node:fs';
 import { machine, release, totalmem, type } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { parseHost } from '../base/address.ts';
@@ -21,6 +21,7 @@ import { NodeRandom } from '../io/node/random.ts';
 import { notifySystemd } from '../io/node/systemd.ts';
 import type { NodeTls } from '../io/node/tls.ts';
 import type { AdminServer } from '../server/admin/admin_server.ts';
+import { SPARE_FILE } from '../server/disk/spare_file.ts';
 import { Node, type NodeOptions } from '../server/node.ts';
 import { CONNECTIONS_MAX } from '../server/node_options.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
@@ -54,6 +55,8 @@ const RESERVED_FILES = 256;
  */
 const HEAP_GROWTH_PERCENT = 200;
 const LISTEN_POLL_MS = 5;
+/** With less free space than this, a node deletes its spare file before it starts. */
+const START_BYTES = 1024 * 1024;
 
 export interface CommonHostOptions {
   readonly directory: string;
@@ -81,6 +84,9 @@ export async function startNode(options: HostOptions): Promise<Node> {
   const diskOptions = diskOptionsOf(flags);
   const disk = new NodeDisk(diskOptions);
   mkdirSync(directory, { recursive: true });
+  // Even the lock needs space. A node that runs here would delete the file too.
+  if ((diskSpace(directory)?.freeBytes ?? START_BYTES) < START_BYTES)
+    rmSync(`${directory}/${SPARE_FILE}`, { force: true });
   const lock = lockDirectory(directory);
   if (!options.clear) assertComplete(disk, directory);
   const admin = await openAdminPort(flags, { logger, disk, tls: network.tls });

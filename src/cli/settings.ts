@@ -139,6 +139,12 @@ export const SETTINGS = {
     'Writes that may wait for a majority',
   ),
 
+  'disk-reserve-bytes': bytes(
+    0,
+    0,
+    TIB,
+    'Free space that only deletions may use; 0: an eighth of the disk, up to 512MiB',
+  ),
   'log-bytes': bytes(
     DEFAULT_SNAPSHOT_LIMITS.logBytesMax,
     MIB,
@@ -227,6 +233,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     luaRunner: new ThreadLuaRunner(),
     // The disk owns the page cache, so the node's budget excludes it.
     memoryBytes: number('memory-bytes') - number('page-cache-bytes'),
+    diskReserveBytes: number('disk-reserve-bytes'),
     slowLog: { slowMs: number('slowlog-ms'), entriesMax: number('slowlog-entries') },
     log: {
       segmentBytes: Math.min(SEGMENT_BYTES_MAX, Math.floor(number('log-bytes') / SEGMENTS)),

@@ -22,6 +22,7 @@ import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts'
 import { Draft } from './draft.ts';
 import { decodeList, malformed } from './field_codecs.ts';
 import { LiveKeys } from './live_keys.ts';
+import { FREEING_CHUNKS, SpaceTally } from './needs_space.ts';
 import { isPointWrite, revisionNeeded, runPoint } from './operation.ts';
 import type { Guard, PointWrite, RequestOf } from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
@@ -61,8 +62,10 @@ export class WritePacker {
   #parts: Uint8Array[] = [];
   readonly #latest = new Map<string, { readonly at: number; readonly bytes: Uint8Array }>();
   #unpackedBytes = 0;
+  readonly #tally = new SpaceTally();
 
   add(write: PointWrite): void {
+    this.#tally.add(write);
     const bytes = slabCopy(packIntoSharedBuffer(encodeRequest(write)));
     const at = this.#parts.length / 2;
     const earlier = this.#latest.get(write.type) ?? { at, bytes: EMPTY };
@@ -82,6 +85,7 @@ export class WritePacker {
 
   finish(guards: readonly Guard[]): PackedWrites {
     if (this.#parts.length > 0) this.#endChunk();
+    if (!this.#tally.needsSpace) FREEING_CHUNKS.add(this.#chunks);
     return { type: 'packed-writes', guards, chunks: this.#chunks, revision: this.#revision };
   }
 

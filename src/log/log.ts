@@ -61,7 +61,7 @@ export interface LogStatistics {
 }
 
 const MIB = 1024 * 1024;
-const SEGMENT_BYTES_DEFAULT = 16 * MIB;
+export const SEGMENT_BYTES_DEFAULT = 16 * MIB;
 const SEGMENT_BYTES_MIN = 64;
 export const CACHE_BYTES_DEFAULT = 8 * MIB;
 /** With longer batches on average, writing a segment's zeros ahead costs more than its few syncs gain. */

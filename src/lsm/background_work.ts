@@ -88,7 +88,8 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
   }
 
   isIdle(): boolean {
-    return !this.flusher.isBusy && !this.compactor.isBusy && !this.compactor.isPaused;
+    const { isBusy, isStuck, isPaused } = this.compactor;
+    return !this.flusher.isBusy && (!isBusy || isStuck) && !isPaused;
   }
 
   mayReplaceAll(): boolean {
@@ -199,7 +200,8 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
 
   #updatePressure(): void {
     // Slow writers down only while a compaction is running. Otherwise their waiting would not reduce the backlog.
-    this.#compactionPressure = this.compactor.isBusy ? this.#pressureOfBacklog() : 'none';
+    const { isBusy, isStuck } = this.compactor;
+    this.#compactionPressure = isBusy && !isStuck ? this.#pressureOfBacklog() : 'none';
     const isWritable = this.pressure !== 'stop';
     if (isWritable === this.#wasWritable) return;
     this.#wasWritable = isWritable;

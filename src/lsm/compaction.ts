@@ -35,6 +35,8 @@ const SPACE_AMPLIFICATION_MAX = 2;
 const MOVED_PART = 8;
 /** A table is rewritten when 1/4 of its records have expired. */
 const EXPIRED_PART = 4;
+/** A table that overlaps no more than this many is not cut to save space. */
+const OVERLAP_UNCUT_MAX = 2;
 
 export interface Compaction {
   /** One list of tables for each input run, newest first. */
@@ -49,6 +51,8 @@ export interface Compaction {
    * value tables, whose live values are copied. `dead-values`: those value tables that prove wholly dead are deleted.
    */
   readonly kind: 'merge' | 'move' | 'drop' | 'values' | 'dead-values';
+  /** No output table may span this key. */
+  readonly cutAt?: Uint8Array;
 }
 
 /** Determines which values a compaction may drop as expired. */
@@ -104,6 +108,40 @@ export function chooseForDeadSpot(
   if (newest.level > 0) return pushDown(newest, runs, over(newest));
   const levelZero = runs.filter(({ level }) => level === 0);
   return mergeLevelZero(levelZero, runs, options);
+}
+
+/**
+ * Replaces a levelled merge of more than `bytesMax` by a smaller step towards it, if there is one. A merge keeps its inputs
+ * until its output is complete, and one small table of tombstones may overlap a whole level.
+ *
+ * - Level 0 goes down oldest run first. Before that, a level 1 above its limit is relieved.
+ * - A deeper table is first cut in two, so that each half overlaps half as many tables.
+ */
+export function fitCompaction(
+  job: Compaction,
+  { runs }: Version,
+  options: StoreSettings,
+  bytesMax: number,
+): Compaction {
+  const shrink = (choice: Compaction): Compaction => {
+    const { inputs, level, kind } = choice;
+    const bytes = inputs.flat().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    if (kind !== 'merge' || level === 0 || inputs.length < 2 || bytes <= bytesMax) return choice;
+    if (level > 1) return halve(choice, runs) ?? choice;
+    const first = runs.find((run) => run.level === 1);
+    const oldest = runs.filter((run) => run.level === 0).slice(1 - inputs.length);
+    let smaller = first !== undefined && first.sizeBytes > options.levelBytes ? pushDown(first, runs) : null;
+    if (oldest.length > 1) smaller ??= mergeLevelZero(oldest.slice(1), runs, options);
+    return smaller === null ? choice : shrink(smaller);
+  };
+  return options.compaction === 'levelled' ? shrink(job) : job;
+}
+
+function halve({ inputs: [[table], overlapped] }: Compaction, runs: readonly Run[]): Compaction | null {
+  if (overlapped.length <= OVERLAP_UNCUT_MAX) return null;
+  sometimes('a table is cut so that its merge fits the disk');
+  const at = runs.findIndex(({ tables }) => tables.includes(table));
+  return { ...rewrite(table, runs, at), cutAt: overlapped[overlapped.length >> 1].low };
 }
 
 /** Merges all tables into one run. Null if that would gain nothing. */

@@ -17,12 +17,14 @@ import {
   chooseDrop,
   compactAll,
   type ExpiryCutoff,
+  fitCompaction,
   pendingRuns,
 } from './compaction.ts';
 import { VALUE_LEVEL } from './manifest.ts';
 import type { Reclaimer } from './reclaimer.ts';
 import { ALL_VISIBLE } from './record.ts';
 import { type Build, type FlushOrMerge, startBuild } from './run_build.ts';
+import type { Claim } from './shared_space.ts';
 import type { CompactionProgress, StoreSettings } from './store_options.ts';
 import { getFromTables } from './store_reads.ts';
 import type { Table } from './table.ts';
@@ -48,6 +50,10 @@ export class Compactor {
   #retry: Timer | null = null;
   /** The error while a job waits for disk space, otherwise null. */
   outOfSpace: Error | null = null;
+  /** The last due job that writes tables ran out of space. */
+  #hasLackedSpace = false;
+  /** The current job's claim on the shared space. */
+  #claim: Claim | undefined;
   #isBusy = false;
   /** The current job only frees space. It never makes writers wait. */
   #isOptional = false;
@@ -80,6 +86,14 @@ export class Compactor {
   /** True while a job is running or waits for disk space. */
   get isBusy(): boolean {
     return this.#isBusy;
+  }
+
+  /**
+   * A due job does not fit on a disk that is short of space. Deletions must not wait for the job, and smaller jobs that
+   * free space must get their turn.
+   */
+  get isStuck(): boolean {
+    return this.#hasLackedSpace && this.#options.space?.isShort === true;
   }
 
   get isPaused(): boolean {
@@ -125,12 +139,14 @@ export class Compactor {
       const visible = this.#host.snapshots()[0] ?? ALL_VISIBLE;
       const ofKeys = chooseDrop(version, visible) ?? chooseCompaction(version, this.#options, expired);
       const ofValues = this.#host.collector.nextJob(this.#host.flusher.isBusy ? 'forbidden' : 'allowed');
-      const mayKeysWait = pendingRuns(version, this.#options) < this.#options.slowAtRuns;
+      const mayKeysWait = this.isStuck || pendingRuns(version, this.#options) < this.#options.slowAtRuns;
       const due = this.#isTurnOfValues && mayKeysWait ? (ofValues ?? ofKeys) : (ofKeys ?? ofValues);
-      if (due === null) this.outOfSpace = null;
-      const choice = due ?? this.#host.reclaimer.nextJob();
+      if (due === null) [this.outOfSpace, this.#hasLackedSpace] = [null, false];
+      const mayReclaim = due === null || (this.isStuck && due.kind === 'merge');
+      const choice = (mayReclaim ? this.#host.reclaimer.nextJob() : null) ?? due;
       this.#isOptional = choice !== due;
-      if (choice !== null) this.#start(choice, expired, []);
+      const bytesMax = this.#options.space?.compactionBytesMax ?? Number.POSITIVE_INFINITY;
+      if (choice !== null) this.#start(fitCompaction(choice, version, this.#options, bytesMax), expired, []);
       return;
     }
     if (this.#finishing !== null) {
@@ -184,6 +200,7 @@ export class Compactor {
     this.#build?.stop();
     this.#build?.discard();
     this.#build = null;
+    this.#releaseSpace();
     this.#retry?.cancel();
     this.#retry = null;
     this.outOfSpace = null;
@@ -200,6 +217,7 @@ export class Compactor {
   stop(error: Error): void {
     this.#stopped = true;
     this.#build?.stop();
+    this.#releaseSpace();
     this.#retry?.cancel();
     const waiters = this.#waiters;
     this.#waiters = [];
@@ -274,13 +292,39 @@ export class Compactor {
     this.#build = { steps: 0, stop, discard: () => {} };
   }
 
+  /** Writes the job's output once the other stores on the disk leave room for it. */
   #write(choice: Compaction, source: FlushOrMerge['source'], timeMs: number, waiters: readonly Done[]): void {
-    const { inputs, below } = choice;
+    const { space, clock } = this.#options;
+    const build = (): void => this.#startBuild(choice, source, timeMs, waiters);
+    const waiting: Build = { steps: 0, stop: () => {}, discard: () => {} };
+    this.#claim = space?.claim(bytesOf(choice.inputs.flat()), () =>
+      clock.later(() => {
+        if (this.#build !== waiting || this.#stopped) return;
+        this.#build = null;
+        build();
+      }),
+    );
+    if (this.#claim?.isGranted === false) this.#build = waiting;
+    else build();
+  }
+
+  #releaseSpace(): void {
+    this.#claim?.end();
+    this.#claim = undefined;
+  }
+
+  #startBuild(
+    choice: Compaction,
+    source: FlushOrMerge['source'],
+    timeMs: number,
+    waiters: readonly Done[],
+  ): void {
+    const { inputs, below, cutAt } = choice;
     try {
       const { nextNumber } = this.#tables;
       const { isUrgent } = this.#host;
       const snapshots = this.#host.snapshots();
-      const job = { source, below, snapshots, timeMs, nextNumber, isUrgent };
+      const job = { source, below, snapshots, timeMs, nextNumber, isUrgent, cutAt };
       this.#build = startBuild(this.#options, job, (outcome) => {
         const build = this.#build;
         this.#build = null;
@@ -318,8 +362,10 @@ export class Compactor {
   }
 
   #onDone({ kind }: Compaction, waiters: readonly Done[]): void {
+    this.#releaseSpace();
     this.#isBusy = false;
     this.outOfSpace = null;
+    if (kind === 'merge' && !this.#isOptional) this.#hasLackedSpace = false;
     if (waiters.length > 0) {
       const tables =
         kind === 'values' ? (this.#finishing?.tables.slice(1) ?? []) : this.#tables.version.valueTables;
@@ -337,6 +383,7 @@ export class Compactor {
 
   #onError(failure: Error, inputs: readonly Table[]): void {
     const { clock, damagedTables, outOfSpaceRetryMs } = this.#options;
+    this.#releaseSpace();
     const error = damagedTables === 'quarantine' ? asDamage(failure, inputs) : failure;
     const damaged =
       error instanceof CorruptionError ? inputs.find(({ path }) => path === error.path) : undefined;
@@ -361,6 +408,7 @@ export class Compactor {
       if (!isNewTableBad) {
         this.#host.onOutOfSpace(error);
         this.outOfSpace = error;
+        this.#hasLackedSpace = true;
       }
       return;
     }

@@ -6,6 +6,8 @@
  * samples are rewritten. Ordinary compactions go first, and a round ends when load returns.
  *
  * It sleeps once a survey of an idle store finds too little. A write, a flush, a released snapshot or an expiry wakes it.
+ *
+ * While the disk is short of space, it surveys more often and under any load, and frees whatever it finds.
  */
 
 import { rarely } from '../base/rare.ts';
@@ -32,11 +34,13 @@ const DEAD_SHARE_MIN = 1 / 64;
  * Reclaiming starts at this ratio of dead to live bytes. The ratio is higher under light write load, where the compactions
  * must free far more than they rewrite.
  */
-const DEAD_PER_LIVE = { idle: 1 / 15, light: 3 } as const;
+const DEAD_PER_LIVE = { idle: 1 / 15, light: 3, short: 0 } as const;
 /** Each attempt that frees no space doubles the wait. After this many in a row, the reclaimer sleeps until `wake`. */
 const FUTILE_ROUNDS_MAX = 6;
 /** While values keep expiring, an idle store is checked for dead bytes once per this many `reclaimAfterMs` intervals. */
 const EXPIRY_INTERVALS = 3;
+/** The interval is shorter by this factor while the disk is short of space. */
+const SHORT_DIVISOR = 10;
 const SAMPLES_PER_STEP = 16;
 const STEP_MS = 2;
 /** After a check finds too few dead bytes, wait this many times as long as it took, up to `PAUSE_INTERVALS_MAX`. */
@@ -53,7 +57,7 @@ export interface ReclaimOwner {
 }
 
 export interface ReclaimerHost extends BackgroundHost {
-  /** True when no flush, compaction, repair or snapshot installation is in progress. */
+  /** True when no flush, compaction, repair or snapshot installation is in progress. A stuck compaction does not count. */
   isIdle(): boolean;
 }
 
@@ -111,6 +115,12 @@ export class Reclaimer {
     if (this.#state === 'asleep' && runs.length + valueRuns.length > 0) this.#beginInterval();
   }
 
+  /** Begins a new interval, which may be shorter than the current one. */
+  restart(): void {
+    this.#futileRounds = 0;
+    if (this.#state !== 'stopped' && this.#round === null) this.#beginInterval();
+  }
+
   stop(): void {
     this.#state = 'stopped';
     this.#round = null;
@@ -148,7 +158,7 @@ export class Reclaimer {
   }
 
   #beginInterval(): void {
-    const { reclaimAfterMs } = this.#settings;
+    const reclaimAfterMs = this.#settings.reclaimAfterMs / (this.#isShort ? SHORT_DIVISOR : 1);
     const pauseMs = Math.min(PAUSE_FACTOR * this.#surveyMs, PAUSE_INTERVALS_MAX * reclaimAfterMs);
     this.#state = 'working';
     this.#writtenBefore = this.#memtables.writtenBytes;
@@ -201,7 +211,7 @@ export class Reclaimer {
       return;
     }
     this.#futileRounds = 0;
-    if (load !== 'idle' || this.#isStale) this.#beginInterval();
+    if (load === 'light' || this.#isStale) this.#beginInterval();
     else this.#sleepUntilExpiry(timeMs);
   }
 
@@ -232,10 +242,15 @@ export class Reclaimer {
   }
 
   #load(): Load | 'busy' {
+    if (this.#isShort) return 'short';
     const written = this.#memtables.writtenBytes - this.#writtenBefore;
     const { memtableBytes } = this.#settings;
     if (written <= IDLE_SHARE * memtableBytes) return 'idle';
     return written <= BUSY_SHARE * memtableBytes ? 'light' : 'busy';
+  }
+
+  get #isShort(): boolean {
+    return this.#settings.space?.isShort === true;
   }
 
   get #deadBytesMin(): number {

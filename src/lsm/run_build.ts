@@ -24,6 +24,8 @@ export interface RunBuildJob {
   readonly nextNumber: () => number;
   /** Whether writers are waiting for the result. */
   readonly isUrgent: () => boolean;
+  /** See `RunWriterOptions`. */
+  readonly cutAt?: Uint8Array | undefined;
 }
 
 /** The live blocks of the value tables that are rewritten as table `valueId`. */
@@ -91,7 +93,10 @@ export class SameThreadBuild implements Build {
   constructor(options: StoreSettings, job: RunBuildJob, input: RunInput | KeptValues, done: Done) {
     this.#options = options;
     this.#job = job;
-    this.#writer = writerOf({ disk: options.disk, options, nextNumber: job.nextNumber }, input);
+    this.#writer = writerOf(
+      { disk: options.disk, options: { ...options, cutAt: job.cutAt }, nextNumber: job.nextNumber },
+      input,
+    );
     this.#done = done;
     this.#losses = options.names.losses;
     options.clock.after(0, this.#step);
@@ -169,6 +174,7 @@ class OtherThreadBuild implements Build {
       options: {
         directory: options.directory,
         tableBytes: options.tableBytes,
+        cutAt: job.cutAt?.slice(),
         stepBytes: options.stepBytes,
         blockBytes: options.blockBytes,
         restartInterval: options.restartInterval,

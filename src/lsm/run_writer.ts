@@ -24,6 +24,8 @@ class RunWriter implements TablesWriter {
   readonly #input: RunInput;
   readonly #tableBytes: number;
   readonly #largeValueBytes: number;
+  /** Null once the cut is made, or if none is wanted. */
+  #cutAt: Uint8Array | null;
   #keys: TableWriting | null = null;
   #values: TableWriting | null = null;
 
@@ -31,6 +33,7 @@ class RunWriter implements TablesWriter {
     this.#outputs = new TableOutputs(files);
     this.#input = input;
     this.#tableBytes = files.options.tableBytes;
+    this.#cutAt = files.options.cutAt ?? null;
     this.#largeValueBytes = files.options.largeValueBytes;
   }
 
@@ -49,6 +52,8 @@ class RunWriter implements TablesWriter {
       // Kept records carry their checksums along.
       if (kind !== records.kind && !retention.isSuperseded) records.verify?.();
       if (kind !== null) {
+        if (this.#cutAt !== null && compareBytes(records.key, this.#cutAt) >= 0)
+          low = yield* this.#cut(tombstones, low, this.#cutAt);
         if (this.#isFull(this.#keys) && compareBytes(records.key, this.#keys.writer.lastKey) !== 0) {
           sometimes('a run is cut into several tables');
           const bound = records.key.slice();
@@ -61,6 +66,7 @@ class RunWriter implements TablesWriter {
       if (this.#outputs.spend(bytes)) yield null;
     }
     yield* this.#finishValues();
+    if (this.#cutAt !== null) low = yield* this.#cut(tombstones, low, this.#cutAt);
     const rest = clipTombstones(tombstones, low, null);
     if (this.#keys !== null || rest.length > 0) yield* this.#finishKeys(rest);
   }
@@ -84,6 +90,18 @@ class RunWriter implements TablesWriter {
     if (kind !== RecordKind.Tombstone) writer.noteExpiry(retention.expiresAtMs);
     else if (records.kind !== kind) sometimes('an expired value becomes a tombstone');
     return value.length;
+  }
+
+  /** Ends the table that began at `low`, if it has anything, and returns where the next begins. */
+  *#cut(
+    tombstones: readonly RangeTombstone[],
+    low: Uint8Array | null,
+    at: Uint8Array,
+  ): Generator<AppendFile | null, Uint8Array> {
+    this.#cutAt = null;
+    const clipped = clipTombstones(tombstones, low, at);
+    if (this.#keys !== null || clipped.length > 0) yield* this.#finishKeys(clipped);
+    return at;
   }
 
   #isFull(output: TableWriting | null): output is TableWriting {

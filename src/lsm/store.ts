@@ -315,6 +315,11 @@ export class Store implements StoreEvents {
     this.#background.reclaimer.owner = owner;
   }
 
+  /** Looks for dead bytes soon. Call it when the disk has become short of space. */
+  reviewDeadBytes(): void {
+    this.#background.reclaimer.restart();
+  }
+
   get reclaimed(): Reclaimed | null {
     return this.#background.reclaimer.reclaimed;
   }

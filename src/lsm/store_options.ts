@@ -11,6 +11,7 @@ import type { ExpiryRule } from './expiry.ts';
 import type { LiveBytes } from './live_bytes.ts';
 import { checkOptions } from './option_limits.ts';
 import type { RunBuilder } from './run_builder.ts';
+import type { SharedSpace } from './shared_space.ts';
 
 /**
  * - `levelled`: least space and fastest reads. Data is rewritten about ten times per level.
@@ -68,6 +69,8 @@ export interface StoreOptions {
   readonly scrubBytesPerSecond?: number;
   /** After this long with few or no writes, the store looks for dead bytes and compacts them away. 0 disables that. */
   readonly reclaimAfterMs?: number;
+  /** The free space of the disk, if the owner watches it. */
+  readonly space?: SharedSpace;
   /** Timers for the reclaimer, which need not keep the process alive. Default: `clock`. */
   readonly idleClock?: Pick<Clock, 'after'> | undefined;
   /** An iterator that skips this many consecutive dead keys records the range for later iterators. */

@@ -7,6 +7,8 @@ export interface RunWriterOptions extends TableWriterOptions {
   readonly directory: string;
   /** A new table is started once the current one has this many bytes of data. */
   readonly tableBytes: number;
+  /** A table also ends before this key. */
+  readonly cutAt?: Uint8Array | undefined;
   /** How many bytes of records the writer processes before it yields. */
   readonly stepBytes: number;
   /** Values of at least this length go into value tables. */

@@ -1,5 +1,17 @@
 /** The health of this node's disk and its peers' disks, as measured by `server/disk/disk_monitor.ts`. */
+import type { Configuration } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';
+
+/** See `server/disk/disk_reserve.ts`. */
+export interface SpaceStatus {
+  /** Whether the group's disks have room for a write of this size beside their reserves. If so, the room is taken. */
+  admits(bytes: number, configuration: Configuration): boolean;
+  /** Half of this node's reserve was used up, and it is not whole again. */
+  readonly isCritical: boolean;
+  /** The disk is so small that its log is shorter than usual. */
+  readonly isSmall: boolean;
+  isUp(peer: NodeId): boolean;
+}
 
 export interface DiskStatus {
   /** This node's disk. Any state but `ok` counts as sick. */
@@ -12,6 +24,7 @@ export interface DiskStatus {
   readonly majorityMs: number;
   /** Peers that should not take over from this node. */
   readonly unfitPeers: ReadonlySet<NodeId>;
+  readonly space: SpaceStatus;
 }
 
 export const HEALTHY_DISKS: DiskStatus = {
@@ -20,4 +33,5 @@ export const HEALTHY_DISKS: DiskStatus = {
   isOutrun: false,
   majorityMs: 0,
   unfitPeers: new Set(),
+  space: { admits: () => true, isCritical: false, isSmall: false, isUp: () => false },
 };

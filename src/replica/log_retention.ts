@@ -4,6 +4,9 @@
  *
  * - While a follower fetches a snapshot, the entries after it stay, up to a multiple of the byte limit. Otherwise, under
  *   load, the follower would need one snapshot after another.
+ * - A small disk has a short log, and may have no room for a snapshot. So a leader there also keeps what its connected
+ *   followers lack, up to a smaller multiple.
+ * - When the disk's reserve is half used up, the byte limit shrinks. The tail is the only space that a node can free at once.
  * - If the store has shrunk to a fraction of the log, a snapshot is cheaper than the tail, so the tail is dropped.
  * - An idle group pins a shared log with its last entry, so its leader is asked to append a new one.
  * - Entries that no table covers must stay. If they alone exceed the limit, the store is flushed. This happens when they
@@ -13,6 +16,8 @@ import { rarely, sometimes } from '../base/rare.ts';
 import type { Index } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import type { Store } from '../lsm/store.ts';
+import type { NodeId } from '../raft/message.ts';
+import type { SpaceStatus } from './disk_status.ts';
 import type { SnapshotLimits } from './transfer/snapshots.ts';
 
 export interface LogRetentionOptions {
@@ -22,12 +27,17 @@ export interface LogRetentionOptions {
   >;
   readonly store: Pick<Store, 'flushedIndex' | 'appliedIndex' | 'flush' | 'reclaimed'>;
   readonly limits: SnapshotLimits;
+  readonly space: () => SpaceStatus;
+  readonly followers: () => ReadonlyMap<NodeId, { readonly matchIndex: Index }>;
   /** Index of the oldest snapshot that a peer is fetching, or null. */
   readonly heldIndex: () => Index | null;
 }
 
 /** The log may exceed its byte limit by this factor while a snapshot is fetched. */
 const HELD_FACTOR = 8;
+/** The same on a small disk, for a snapshot or a follower that lags. */
+const SMALL_DISK_HELD_FACTOR = 4;
+const CRITICAL_DIVISOR = 8;
 /** After the store frees space, the log is compacted to the tables' size if it is more than this many times as large. */
 const RECLAIMED_FACTOR = 4;
 
@@ -39,12 +49,15 @@ export class LogRetention {
     this.#options = options;
   }
 
+  get isOverLimit(): boolean {
+    return this.#options.log.storedBytes > this.#bytesMax;
+  }
+
   /** Whether this group blocks compaction of the shared log until it appends another entry. */
   get pinsLog(): boolean {
     const { log, limits } = this.#options;
-    const { logBytesMax, logTailEntries } = limits;
-    if (logTailEntries === null || logBytesMax === undefined || log.storedBytes <= logBytesMax) return false;
-    return log.lastIndex > 0 && log.isBehind(logBytesMax);
+    if (limits.logTailEntries === null || !this.isOverLimit) return false;
+    return log.lastIndex > 0 && log.isBehind(this.#bytesMax);
   }
 
   /** Compacts the log as far as the limits allow. */
@@ -57,18 +70,30 @@ export class LogRetention {
       this.#beyondBytes(coveredIndex),
       this.#beyondReclaimed(coveredIndex),
     );
+    if (index < log.firstIndex) return;
     const compacted = Math.min(index, this.#neededIndex ?? index);
     if (index > compacted) rarely('the log waits for a snapshot that is fetched');
     if (compacted >= log.firstIndex) log.compact(compacted);
   }
 
-  /** Entries after this index must stay for a peer that fetches a snapshot. Null if no peer does. */
+  get #bytesMax(): number {
+    const { limits, space } = this.#options;
+    const { logBytesMax = Number.POSITIVE_INFINITY } = limits;
+    return space().isCritical ? Math.ceil(logBytesMax / CRITICAL_DIVISOR) : logBytesMax;
+  }
+
+  /** Entries after this index must stay for a peer. Null if no peer needs any. */
   get #neededIndex(): Index | null {
-    const { log, limits, heldIndex } = this.#options;
-    const index = heldIndex();
+    const { log, limits, heldIndex, followers } = this.#options;
+    const space = this.#options.space();
+    let index = heldIndex();
+    for (const [peer, { matchIndex }] of space.isSmall ? followers() : [])
+      if (space.isUp(peer) && matchIndex >= log.firstIndex - 1)
+        index = Math.min(matchIndex, index ?? matchIndex);
     if (index === null || limits.logBytesMax === undefined) return index;
+    const factor = space.isSmall ? SMALL_DISK_HELD_FACTOR : HELD_FACTOR;
     // Subtract one to keep the entry at `indexWithin`. All earlier segments can still be deleted.
-    return Math.max(index, log.indexWithin(HELD_FACTOR * limits.logBytesMax) - 1);
+    return Math.max(index, log.indexWithin(factor * this.#bytesMax) - 1);
   }
 
   #beyondEntries(coveredIndex: Index): Index {
@@ -80,10 +105,9 @@ export class LogRetention {
   }
 
   #beyondBytes(coveredIndex: Index): Index {
-    const { log, store, limits } = this.#options;
-    const { logBytesMax } = limits;
-    if (logBytesMax === undefined || log.storedBytes <= logBytesMax) return 0;
-    const index = log.indexWithin(logBytesMax);
+    const { log, store } = this.#options;
+    if (!this.isOverLimit) return 0;
+    const index = log.indexWithin(this.#bytesMax);
     if (index > coveredIndex && store.appliedIndex > store.flushedIndex) this.#flush();
     return Math.min(index, coveredIndex);
   }

@@ -81,7 +81,14 @@ export class Maintenance {
     this.repair = this.#makeRepair();
     this.comparison = this.#makeComparison();
     this.repair.resume(options.isAlone());
-    this.retention = new LogRetention({ log, store, limits, heldIndex: () => this.#ranges.heldIndex });
+    this.retention = new LogRetention({
+      log,
+      store,
+      limits,
+      space: () => options.replica.diskStatus().space,
+      followers: () => options.raft.followers,
+      heldIndex: () => this.#ranges.heldIndex,
+    });
     this.#damageReport = new DamageReport(id, logger);
     this.vectors = this.#makeVectors();
   }
@@ -114,6 +121,13 @@ export class Maintenance {
   get lacksSpace(): boolean {
     const { log, store } = this.#options.replica;
     return log.outOfSpace !== null || (store.outOfSpace !== null && !store.writable);
+  }
+
+  /** The disk has become full or has space again, which changes how much the store and the log may keep. */
+  onSpaceChange(): void {
+    if (this.#stopped) return;
+    this.#options.replica.store.reviewDeadBytes();
+    this.#options.planTurn();
   }
 
   onPeerReset(peer: NodeId): void {

@@ -10,6 +10,11 @@ export const LEADER_REFETCHING = failure('leader-refetching');
 export const LEADER_REBUILDS = failure('leader-rebuilding');
 export const HANDING_OVER = errorResult('unavailable', 'leadership is being handed over');
 export const LEADER_OUT_OF_SPACE = failure('leader-out-of-space');
+/** Not `unavailable`, since waiting for another leader would not help. Clients know the message by its first words. */
+export const DISK_FULL = errorResult(
+  'overloaded',
+  'the disk of the leader has no space for this write, or those of its followers have none: delete data, or make space',
+);
 export const LEADER_DISK_HUNG = errorResult(
   'unavailable',
   'the disk of the leader hangs, and no other node can take over: see INFO',

@@ -2,7 +2,8 @@
 
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
-import type { Request, Write } from '../kv/request.ts';
+import { needsSpace } from '../kv/needs_space.ts';
+import { bytesOfFields, type Request, type Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 import { type Caller, isUnavailable, type Run, type RunDone } from '../kv/run.ts';
 import { lendEncodedWrite } from '../kv/write_codec.ts';
@@ -11,7 +12,14 @@ import type { Raft } from '../raft/raft.ts';
 import type { GroupTime } from './group_time.ts';
 import type { Maintenance } from './maintenance.ts';
 import type { Proposals } from './proposals.ts';
-import { CALLER_GONE, LEADER_OUT_OF_SPACE, LEADER_REBUILDS, NOT_LEADER, refusalResult } from './refusal.ts';
+import {
+  CALLER_GONE,
+  DISK_FULL,
+  LEADER_OUT_OF_SPACE,
+  LEADER_REBUILDS,
+  NOT_LEADER,
+  refusalResult,
+} from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 import type { ReplicaReads } from './replica_reads.ts';
 import { RunQueue, type RunQueueOptions } from './run_queue.ts';
@@ -113,13 +121,23 @@ export class ReplicaWrites {
         timeMs,
         time.commonRevision,
       );
-      refusal = this.#append(payload, proposals.bytes + bytes);
+      refusal = this.#hasSpaceFor(write, payload.length)
+        ? this.#append(payload, proposals.bytes + bytes)
+        : DISK_FULL;
       if (refusal !== null) break;
       this.#admission.onProposed(write, log.lastIndex);
       gate?.onProposed(write, log.lastIndex);
       bytes += payload.length;
     }
     const last = log.lastIndex;
+    if (refusal === DISK_FULL) {
+      if (last < first) {
+        done({ results: this.#refuseForSpace(writes), refusal: null });
+        return;
+      }
+      // The caller resubmits the rest, in which a deletion may follow.
+      refusal = null;
+    }
     if (refusal !== null && last < first) {
       // Fail the whole run on overload. Otherwise the caller would resubmit the rest at once.
       if (isUnavailable(refusal)) done({ results: [], refusal });
@@ -152,6 +170,19 @@ export class ReplicaWrites {
       raft.term,
     );
     return decideGuards(request, stateMachine, pending?.concat(earlier) ?? null);
+  }
+
+  #hasSpaceFor(write: Write, bytes: number): boolean {
+    return (
+      this.#options.diskStatus().space.admits(bytes, this.#parts.raft.configuration) || !needsSpace(write)
+    );
+  }
+
+  /** Refuses the first write, and the following ones up to one that may pass. */
+  #refuseForSpace(writes: readonly Write[]): Result[] {
+    rarely('a write is refused to keep the reserve of a disk');
+    const end = writes.findIndex((write, at) => at > 0 && this.#hasSpaceFor(write, bytesOfFields(write)));
+    return Array<Result>(end < 0 ? writes.length : end).fill(DISK_FULL);
   }
 
   #refusalToWrite(): Result | null {

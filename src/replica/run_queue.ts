@@ -32,7 +32,7 @@ import { cancel, type Work } from '../kv/work.ts';
 import { entryTimeOf } from '../kv/write_codec.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { Forecast, type Prediction } from './forecast.ts';
-import { CALLER_GONE, NOT_LEADER } from './refusal.ts';
+import { CALLER_GONE, DISK_FULL, NOT_LEADER } from './refusal.ts';
 import type { Done, ReplicaOptions } from './replica_options.ts';
 import { type HeldResult, RunAnswers } from './run_answers.ts';
 import type { Decided } from './watch_guards.ts';
@@ -374,8 +374,10 @@ export class RunQueue {
   /** @param predicted The reply of the script whose effects this write is; null for a client's own write. */
   #write(job: Job, write: Write, timeMs: number, predicted: Result | null): void {
     const at = job.count;
+    let isDiskFull = false;
     const isAppended = this.#append(job, write, timeMs, (outcome) => {
       const [applied] = outcome.results;
+      isDiskFull = applied === DISK_FULL;
       const isOfScript = predicted !== null && applied !== undefined;
       job.answers.set(
         at,
@@ -387,7 +389,8 @@ export class RunQueue {
       return;
     }
     // An overload fails all further writes at once. Otherwise the caller would send the rest again for each of them.
-    const last = job.run.findLastIndex(isWrite);
+    // A full disk still takes the deletions among them.
+    const last = isDiskFull ? at : job.run.findLastIndex(isWrite);
     for (job.count++; job.count <= last; job.count++) job.answers.repeatLast(job.count);
     this.#endJob(job, null);
   }

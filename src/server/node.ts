@@ -23,6 +23,7 @@ import { MessageEncoder } from '../replica/message_codec.ts';
 import type { Replica } from '../replica/replica.ts';
 import { KeyWatches } from './blocking/key_watches.ts';
 import { DiskMonitor } from './disk/disk_monitor.ts';
+import { fitToDisk } from './disk/disk_plan.ts';
 import { encodeDiskReport } from './disk/disk_report.ts';
 import { FrontDoor } from './front/front_door.ts';
 import { setUser } from './handlers/user_commands.ts';
@@ -32,7 +33,7 @@ import { ConnectionLimit } from './listening/connection_limit.ts';
 import { Listeners } from './listening/listeners.ts';
 import { type NodeParts, openParts, releaseParts } from './node_opening.ts';
 import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from './node_options.ts';
-import { type NotReady, nodeStatus, whyNotReady } from './node_status.ts';
+import { type NotReady, nodeStatus, ONLY_RESERVE, whyNotReady } from './node_status.ts';
 import { Peers } from './peers/peers.ts';
 import type { Router } from './routing/router.ts';
 import { PieceExchange } from './session/piece_exchange.ts';
@@ -72,7 +73,9 @@ export class Node {
   static open(given: NodeOptions, done: (outcome: Outcome<Node>) => void): void {
     const monitor = new DiskMonitor({ ...given, runBuilder: given.store?.runBuilder ?? undefined });
     const { disk, runBuilder } = monitor;
-    const options = { ...given, disk, ...(runBuilder && { store: { ...given.store, runBuilder } }) };
+    const fitted = fitToDisk(given);
+    const store = { ...fitted.store, space: monitor.reserve.shared, ...(runBuilder && { runBuilder }) };
+    const options = { ...fitted, disk, store };
     openParts(options, (parts) => {
       if (!parts.ok) {
         monitor.stop();
@@ -263,6 +266,7 @@ export class Node {
     const down = shardsWithoutLeader(this.#shards);
     const lines: string[] = reasons.length === 0 ? ['ok'] : [...reasons];
     const degraded = degradedShards(this.#shards);
+    if (this.diskMonitor.reserve.level === 'short') lines.push(`disk full: ${ONLY_RESERVE}`);
     if (down.length > 0) lines.push(`shards without a leader: ${down.join(' ')}`);
     if (degraded.length > 0) lines.push(`degraded shards: ${degraded.join(' ')}`);
     return { isReady: reasons.length === 0, text: lines.join('\n') };
@@ -318,6 +322,9 @@ export class Node {
     assert(address !== undefined, 'a node has an address', { id });
     this.#listeners.start(address);
     this.#peers.start();
+    this.diskMonitor.reserve.onChange = () => {
+      for (const { replica } of this.#groups.values()) replica.maintenance.onSpaceChange();
+    };
     this.diskMonitor.start({
       configuration: () => this.replica.raft.configuration,
       isUp: (peer) => this.#peers.isUp(peer),

@@ -70,8 +70,10 @@ export interface NodeOptions {
       os: string;
     }
   >;
-  /** For INFO and metrics. Returns null if the space is unknown. */
+  /** Returns null if the space is unknown. The node then keeps no reserve: see `disk/disk_reserve.ts`. */
   readonly diskSpace?: () => { readonly freeBytes: number; readonly totalBytes: number } | null;
+  /** The free space that only deletions may use. Default, and 0: an eighth of the disk, at most 512 MiB. */
+  readonly diskReserveBytes?: number;
   /** `CONFIG SET loglevel` changes this. */
   readonly logging?: { level: LogLevel | 'silent' };
   readonly slowLog?: SlowLogLimits;

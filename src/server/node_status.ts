@@ -26,6 +26,9 @@ export const NOT_READY = [
 ] as const;
 export type NotReady = (typeof NOT_READY)[number];
 
+/** Such a node stays ready: it serves reads, and clients must reach it to delete data. */
+export const ONLY_RESERVE = 'only the reserve is left';
+
 /** Lists the reasons why clients should use another node. */
 export function whyNotReady({ replica, log, store }: HostedGroup, disk: DiskStatus): NotReady[] {
   const { raft } = replica;
@@ -92,7 +95,7 @@ export function nodeStatus(
     log_bytes: log.storedBytes,
     durable_index: log.durableIndex,
     flushed_index: store.flushedIndex,
-    out_of_space: outOfSpace?.message ?? 'no',
+    out_of_space: outOfSpace?.message ?? (disk.reserve.level === 'short' ? ONLY_RESERVE : 'no'),
     disk: disk.status.state,
     disk_wait_ms: Math.round(disk.waitMs),
     table_bytes: sum(statistics, ({ tableBytes }) => tableBytes),
@@ -113,7 +116,11 @@ export function nodeStatus(
     ...describeRefetch(damaged.replica.raft.refetchStatus, damaged.log),
     addresses: configuration.members.map(({ id, address }) => `${id}=${describeStored(address)}`).join(' '),
     ready: notReady.join(', ') || 'yes',
-    ...(space && { disk_free_bytes: space.freeBytes, disk_total_bytes: space.totalBytes }),
+    ...(space && {
+      disk_free_bytes: space.freeBytes,
+      disk_total_bytes: space.totalBytes,
+      disk_reserve_bytes: disk.reserve.reserveBytes,
+    }),
     client_memory_bytes: memory.bytes,
     client_memory_bytes_max: memory.bytesMax,
     ...shardInfo(node.shards),

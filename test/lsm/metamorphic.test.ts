@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { runLength } from '../../sim/env/run_length.ts';
 import { nodeCompressions } from '../../src/io/node/compression.ts';
+import { type Claim, SharedSpace } from '../../src/lsm/shared_space.ts';
 import type { StoreOptions } from '../../src/lsm/store.ts';
 import { EngineRun, type Step, step } from './engine_run.ts';
 
@@ -12,6 +13,15 @@ const KNOWN = { compressions: [runLength, ...nodeCompressions] };
 const TINY = { memtableBytes: 512, blockBytes: 96, restartInterval: 3, stepBytes: 128 };
 
 /** Sensible, tiny and absurd sets of options. */
+/** Cuts every merge as small as it can be. It grants all claims, since a crashed store never ends its own. */
+class NoSpace extends SharedSpace {
+  override freeBytes = 0;
+
+  override claim(): Claim {
+    return { isGranted: true, end: () => {} };
+  }
+}
+
 const OPTION_SETS: readonly Partial<StoreOptions>[] = [
   {},
   TINY,
@@ -36,6 +46,8 @@ const OPTION_SETS: readonly Partial<StoreOptions>[] = [
   { ...TINY, tableBytes: 1, mergeAtTables: 2 },
   { ...TINY, tableBytes: 200, levelBytes: 300, levelGrowth: 2, mergeAtTables: 2 },
   { ...TINY, levelBytes: 1, levelGrowth: 1, mergeAtTables: 1 },
+  { ...TINY, tableBytes: 1, levelBytes: 300, levelGrowth: 2, space: new NoSpace() },
+  { ...TINY, tableBytes: 150, levelBytes: 300, levelGrowth: 4, mergeAtTables: 2, space: new NoSpace() },
   { ...TINY, compaction: 'size-tiered', mergeAtTables: 1 },
   { ...TINY, compaction: 'size-tiered', mergeAtTables: 3, tableBytes: 1 },
   { ...TINY, compaction: 'size-tiered', mergeAtTables: HUGE },

@@ -9,6 +9,8 @@ tests:
       - { series: 'envelopedb_disk_size_bytes{instance="ill"}', values: 100x20 }
       - { series: 'envelopedb_disk_free_bytes{instance="well"}', values: 50x20 }
       - { series: 'envelopedb_disk_free_bytes{instance="ill"}', values: 10x20 }
+      - { series: 'envelopedb_disk_reserve_reached{instance="well"}', values: 0x20 }
+      - { series: 'envelopedb_disk_reserve_reached{instance="ill"}', values: 0x14 1x5 }
       - { series: 'envelopedb_tls_expires_in_seconds{instance="well"}', values: 2592000x20 }
       - { series: 'envelopedb_tls_expires_in_seconds{instance="ill"}', values: 864000x20 }
       - { series: 'envelopedb_not_ready{instance="well", reason="disk hung"}', values: 0x20 }
@@ -33,5 +35,6 @@ tests:
           - { labels: '{alertname="EnvelopeDBNoLeader", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBDiskFilling", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBCertificateExpires", instance="ill"}', value: 1 }
+          - { labels: '{alertname="EnvelopeDBDiskFull", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBDiskHung", instance="ill"}', value: 1 }
           - { labels: '{alertname="EnvelopeDBDiskSlow", instance="ill"}', value: 1 }

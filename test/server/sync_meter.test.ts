@@ -26,8 +26,9 @@ it('allows extra time for a large sync, but reports its full duration to peers',
 });
 
 it('sends disk health reports in a form that earlier versions ignore', () => {
-  const fields = encodeDiskReport({ peakMs: 1200.5, isSick: true });
+  const fields = encodeDiskReport({ peakMs: 1200.5, isSick: true, space: 'short' });
   expect(decodeSnapshotMessage(fields)).toBeNull();
-  expect(decodeDiskReport(fields)).toEqual({ peakMs: 1201, isSick: true });
+  expect(decodeDiskReport(fields)).toEqual({ peakMs: 1201, isSick: true, space: 'short' });
+  expect(decodeDiskReport(fields.slice(0, 3))?.space).toBe('ample');
   expect(() => decodeDiskReport([fields[0], -1, true])).toThrow('malformed');
 });

@@ -16,7 +16,8 @@ const SHARD = /^shard-(0|[1-9]\d{0,4})$/;
 const IN_SHARD = /^(vote-[ab]|snapshot|mend|odd)$/;
 const WITHIN = { log: /^\d{6,}\.log$/, tables: /^(table-\d+|manifest-\d+|CURRENT)$/ } as const;
 /** Files that a copy leaves out: unfinished ones, the lock, checkpoints of vector indexes, and a pending change of `envelopedb user`. */
-const TRANSIENT = /^(LOCK.*|(spare|probe)\.tmp|user-change|INCOMPLETE-COPY|vectors-\d+|tables\.old|.*\.new)$/;
+const TRANSIENT =
+  /^(LOCK.*|(spare|probe|reserve)\.tmp|user-change|INCOMPLETE-COPY|vectors-\d+|tables\.old|.*\.new)$/;
 
 /** Entries that file systems and desktops create in otherwise empty directories. */
 const SYSTEM_ENTRY = /^(\..*|lost\+found|System Volume Information|\$RECYCLE\.BIN)$/;

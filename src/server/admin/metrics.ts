@@ -246,6 +246,11 @@ function health(out: Families, node: Node, totals: GroupTotals, { events }: Metr
   const space = node.internals.door.node.options.diskSpace?.();
   out.gauge('disk_free_bytes', 'Space left for the data directory', space?.freeBytes ?? []);
   out.gauge('disk_size_bytes', 'Size of the file system of the data directory', space?.totalBytes ?? []);
+  out.gauge(
+    'disk_reserve_reached',
+    'Whether only the space that is reserved for deletions is left',
+    Number(node.diskMonitor.reserve.level === 'short'),
+  );
 }
 
 function tables(out: Families, totals: GroupTotals): void {

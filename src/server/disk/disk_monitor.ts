@@ -7,11 +7,12 @@
  *
  * The comparison is cautious on both sides: a node is judged by its sustained waits, against the others' peaks. A node that
  * sends no report counts as fast, which is true of a healthy one and assumed of an earlier version.
+ *
+ * The same checks and reports serve `disk_reserve.ts`, which watches the free space.
  */
 import { rarely } from '../../base/rare.ts';
-import type { Clock, Timer } from '../../io/clock.ts';
+import type { Timer } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
-import type { Logger } from '../../io/logger.ts';
 import type { RunBuilder } from '../../lsm/run_builder.ts';
 import type { Configuration } from '../../raft/configuration.ts';
 import type { RaftTiming } from '../../raft/core.ts';
@@ -21,16 +22,12 @@ import { type DiskStatus, HEALTHY_DISKS } from '../../replica/disk_status.ts';
 import type { LoggedProblem } from '../peers/ongoing_problems.ts';
 import { DiskProbe } from './disk_probe.ts';
 import type { DiskReport } from './disk_report.ts';
+import { DiskReserve, type DiskReserveOptions } from './disk_reserve.ts';
 import { MeteredBuilder } from './metered_builder.ts';
 import { MeteredDisk } from './metered_disk.ts';
 import { SyncMeter } from './sync_meter.ts';
 
-export interface DiskMonitorOptions {
-  readonly id: NodeId;
-  readonly disk: Disk;
-  readonly directory: string;
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface DiskMonitorOptions extends DiskReserveOptions {
   readonly runBuilder: RunBuilder | undefined;
   readonly timing?: RaftTiming;
 }
@@ -64,8 +61,9 @@ export class DiskMonitor {
   /** The node must use this disk and this builder instead of the unmetered ones. */
   readonly disk: Disk;
   readonly runBuilder: MeteredBuilder | undefined;
+  readonly reserve: DiskReserve;
   /** The health of this node's disk and its peers' disks, as of the last periodic check. */
-  status: DiskStatus = HEALTHY_DISKS;
+  status: DiskStatus;
   /** Null while the disk is `ok`. */
   problem: LoggedProblem | null = null;
   /** How long this node currently has to wait for its disk, as of the last periodic check. */
@@ -85,8 +83,8 @@ export class DiskMonitor {
   #writeStallMs = 0;
   #slowUntilMs = 0;
   #nextReportMs = 0;
-  /** The `isSick` of the last report. A change is reported at once. */
-  #reportedSick = false;
+  /** The last report. A change of its verdicts is reported at once. */
+  #reported: DiskReport = { peakMs: 0, isSick: false, space: 'ample' };
   #nextProbeMs = 0;
 
   constructor(options: DiskMonitorOptions) {
@@ -95,12 +93,18 @@ export class DiskMonitor {
     this.disk = new MeteredDisk(disk, this.#meter, clock);
     this.runBuilder = runBuilder && new MeteredBuilder(runBuilder, this.#meter);
     this.#probe = new DiskProbe(this.disk, directory);
+    this.reserve = new DiskReserve(options, {
+      isUp: (peer) => this.#node?.isUp(peer) === true,
+      levelOf: (peer) => this.#reports.get(peer)?.space ?? 'ample',
+    });
+    this.status = { ...HEALTHY_DISKS, space: this.reserve };
     this.#meter.onBegin = () => this.#wake();
   }
 
   start(node: MonitoredNode): void {
     this.#node = node;
     this.#probe.open();
+    this.reserve.measure();
     this.#wake();
   }
 
@@ -112,6 +116,7 @@ export class DiskMonitor {
 
   onReport(from: NodeId, report: DiskReport): void {
     this.#reports.set(from, { ...report, untilMs: this.#nowMs + REPORT_LIFE_MS });
+    this.reserve.hasShortPeer ||= report.space === 'short';
     this.#wake();
   }
 
@@ -132,6 +137,8 @@ export class DiskMonitor {
     this.runBuilder?.poll();
     for (const [peer, { untilMs }] of this.#reports) if (untilMs <= this.#nowMs) this.#reports.delete(peer);
     const { peakMs } = meter;
+    this.reserve.hasShortPeer = [...this.#reports.values()].some(({ space }) => space === 'short');
+    if (this.#node !== null) this.reserve.measure();
     this.#judge();
     this.#report(peakMs);
     const isSick = this.status.state !== 'ok';
@@ -139,7 +146,7 @@ export class DiskMonitor {
     const isEager = isSick || Math.max(...peaksMs) >= CRAWL_MS;
     if (isEager && this.#nowMs >= this.#nextProbeMs) this.#runProbe();
     this.#isTicking = false;
-    if (isEager || meter.isBusy || this.#reports.size > 0) this.#wake();
+    if (isEager || meter.isBusy || this.#reports.size > 0 || this.reserve.level !== 'ample') this.#wake();
     else this.#timer = this.#options.clock.after(PROBE_EVERY_MS, () => this.#onIdle());
   };
 
@@ -176,6 +183,7 @@ export class DiskMonitor {
       isOutrun,
       majorityMs: this.#majorityMs(),
       unfitPeers: this.#unfitPeers(isOutrun ? sustainedMs : Number.POSITIVE_INFINITY),
+      space: this.reserve,
     };
   }
 
@@ -213,12 +221,14 @@ export class DiskMonitor {
   #report(peakMs: number): void {
     const node = this.#node;
     const isSick = this.status.state !== 'ok';
-    const isDue = (peakMs > 0 || isSick) && this.#nowMs >= this.#nextReportMs;
-    if (node === null || (!isDue && isSick === this.#reportedSick)) return;
-    this.#reportedSick = isSick;
+    const space = this.reserve.level;
+    const isDue = (peakMs > 0 || isSick || space !== 'ample') && this.#nowMs >= this.#nextReportMs;
+    const isNews = isSick !== this.#reported.isSick || space !== this.#reported.space;
+    if (node === null || !(isDue || isNews)) return;
+    this.#reported = { peakMs, isSick, space };
     this.#nextReportMs = this.#nowMs + REPORT_EVERY_MS;
     for (const { id } of node.configuration().members)
-      if (id !== this.#options.id) node.send(id, { peakMs, isSick });
+      if (id !== this.#options.id) node.send(id, this.#reported);
   }
 
   #log(state: DiskStatus['state']): void {

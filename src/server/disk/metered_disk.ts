@@ -108,7 +108,13 @@ class MeteredFile implements AppendFile {
 
   append(bytes: Uint8Array): void {
     const startMs = this.#clock.monotonicMs();
-    this.#file.append(bytes);
+    try {
+      this.#file.append(bytes);
+    } catch (error) {
+      // No sync follows that would wake the monitor, which may have space to release.
+      this.#meter.onBegin();
+      throw error;
+    }
     const ms = this.#clock.monotonicMs() - startMs;
     if (ms >= BLOCKED_MS) this.#blockedMs = Math.max(this.#blockedMs, ms);
     this.#bytes += bytes.length;

@@ -10,7 +10,6 @@ import { sessionOfKey, sessionRange } from '../../kv/key_space.ts';
 import type { ShardState } from '../../kv/shard/shard_state.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
-import { DEFAULT_SNAPSHOT_LIMITS } from '../../replica/transfer/snapshots.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { repeatDecision } from './cross_shard.ts';
 import type { Shard } from './shard.ts';
@@ -97,9 +96,8 @@ export class ShardUpkeep {
 
   /** An idle group's last entry keeps this node's log from shrinking. Its leader's own log may be short, so ask for a tick. */
   #unpinLog(hosted: HostedGroup): void {
-    const { replica, log, router } = hosted;
-    const logBytesMax = this.#shards.options.snapshots?.logBytesMax ?? DEFAULT_SNAPSHOT_LIMITS.logBytesMax;
-    if (log.storedBytes <= logBytesMax) return;
+    const { replica, router } = hosted;
+    if (!replica.maintenance.retention.isOverLimit) return;
     if (replica.isAsleep) replica.review();
     if (this.#busy.has(hosted) || replica.isLeader || !replica.maintenance.retention.pinsLog) return;
     this.#busy.add(hosted);

@@ -1,0 +1,92 @@
+/** Tells the writes that a full disk refuses from those that may use its reserve. */
+import { isPointWrite } from './operation.ts';
+import { bytesOfFields, type Point, type PointWrite, SYSTEM_BUCKET, type Write } from './request.ts';
+
+/** These remove data, or lead to its removal: a key is given an expiry, and a consumer reads what it then acknowledges. */
+const FREEING: ReadonlySet<string> = new Set<PointWrite['type']>([
+  'delete',
+  'get-delete',
+  'expire',
+  'get-expire',
+  'persist',
+  'json-delete',
+  'vector-remove',
+  'hash-delete',
+  'list-pop',
+  'list-pop-v2',
+  'list-pop-first',
+  'list-pop-first-v2',
+  'list-remove',
+  'list-trim',
+  'set-remove',
+  'set-pop',
+  'set-pop-v2',
+  'zset-remove',
+  'zset-remove-range',
+  'zset-pop',
+  'zset-pop-v2',
+  'zset-pop-first',
+  'zset-pop-first-v2',
+  'stream-trim',
+  'stream-trim-v2',
+  'stream-delete',
+  'stream-deliver',
+  'stream-deliver-v2',
+  'stream-claim',
+  'stream-claim-v2',
+  'stream-auto-claim',
+  'stream-auto-claim-v2',
+  'stream-acknowledge',
+  'stream-destroy-group',
+  'stream-delete-consumer',
+]);
+
+/** The other writes of many keys drop data, or keep sessions, shards and transactions going. */
+const GROWING: ReadonlySet<string> = new Set<Write['type']>(['batch', 'vector-batch', 'index-create']);
+
+/** A library's clean-up also records that it has run. It may add this little: once in so many writes, and so many bytes in all. */
+const FREEING_PER_GROWING_MIN = 16;
+const GROWING_BYTES_MAX = 4096;
+
+/** Judges the writes of a transaction or a script together. */
+export class SpaceTally {
+  #freeing = 0;
+  #growing = 0;
+  #growingBytes = 0;
+
+  add(point: Point): void {
+    if (!isPointWrite(point)) return;
+    if (!grows(point)) this.#freeing++;
+    else {
+      this.#growing++;
+      if (this.#growingBytes <= GROWING_BYTES_MAX) this.#growingBytes += bytesOfFields(point);
+    }
+  }
+
+  get needsSpace(): boolean {
+    return FREEING_PER_GROWING_MIN * this.#growing > this.#freeing || this.#growingBytes > GROWING_BYTES_MAX;
+  }
+}
+
+/** The chunks of the packed writes that need no space. The leader tallies them as it packs, since unpacking would take too long. */
+export const FREEING_CHUNKS = new WeakSet<readonly Uint8Array[]>();
+
+/** A write that carries others is judged by those. */
+export function needsSpace(write: Write): boolean {
+  if (isPointWrite(write)) return grows(write);
+  if (write.type === 'transaction') return needSpace(write.success) || needSpace(write.failure);
+  if (write.type === 'packed-writes') return !FREEING_CHUNKS.has(write.chunks);
+  if ('points' in write && needSpace(write.points)) return true;
+  return 'write' in write && write.write !== undefined ? needsSpace(write.write) : GROWING.has(write.type);
+}
+
+function needSpace(points: readonly Point[]): boolean {
+  const tally = new SpaceTally();
+  for (const point of points) tally.add(point);
+  return tally.needsSpace;
+}
+
+/** Users and the settings of shards can always be changed. */
+function grows(write: PointWrite): boolean {
+  return !FREEING.has(write.type) && write.bucket !== SYSTEM_BUCKET;
+}
