@@ -141,6 +141,13 @@ describe('a blocked client', () => {
     expect(waiter.next()).toMatch(/no leader/);
   });
 
+  it('writes nothing while it waits for a list, at any node', () => {
+    const rig = new ShardRig(3);
+    const before = lastIndex(rig);
+    for (const node of [1, 2, 3]) block(rig, node, 'BLPOP q 0');
+    expect(lastIndex(rig)).toBe(before);
+  });
+
   it('writes nothing while it waits for streams in two shards', () => {
     const rig = new ShardRig(3);
     rig.operate('SHARD SPLIT INTO 2');

@@ -24,7 +24,7 @@ export type LineMessage = { readonly group: GroupId; readonly ticket: number } &
   | { readonly type: 'call' | 'coming' | 'leave' }
 );
 
-const FIRST_TYPE = 50;
+const FIRST_TYPE = 70;
 const TYPES = ['join', 'call', 'coming', 'leave'] as const;
 const requestField = nested(isPoint, 'a line of blocked clients');
 
