@@ -1,6 +1,6 @@
 /**
  * Clients that use the TypeScript driver's engine, beside one that does not, under the general faults. Each driver has
- * several callers on shared connections, and a scan and a feed (`stream_check.ts`).
+ * several callers on shared connections, a scan and a feed (`stream_check.ts`), and a contender for a lock.
  *
  * Without shards their calls join the world's history, which must be linearizable. With shards they join that profile's
  * history of appends. Both show a write that took effect twice, or although it was refused. After the faults, every driver
@@ -12,12 +12,14 @@ import { SHARDS, ShardedCluster, thinned } from '../shards/profile.ts';
 import type { WorldState } from '../state.ts';
 import { AppendCaller } from './append_caller.ts';
 import { HistoryCaller } from './history_caller.ts';
+import { LockCaller, type Tokens } from './lock_caller.ts';
 import { SimDriver, TIMEOUT_MS_MAX } from './sim_driver.ts';
 import { StreamCheck } from './stream_check.ts';
 
 const DRIVER_COUNT = 2;
 const HARSH_PERMILLE = 400;
 const STEP_MS = 20;
+const LOCK_THINK_MS_MAX = 100;
 const RECOVERY_MS_MAX = 60_000;
 
 export const DRIVERS: Profile = {
@@ -98,6 +100,8 @@ class Drivers implements Actor {
   readonly #world: WorldState;
   readonly #drivers: readonly SimDriver[];
   readonly #checks = new Map<SimDriver, StreamCheck>();
+  readonly #contenders = new Map<SimDriver, LockCaller>();
+  readonly #tokens: Tokens = { highest: 0n };
 
   /** @param firstClient The drivers are numbered from here on, after the other clients. */
   constructor(
@@ -112,6 +116,9 @@ class Drivers implements Actor {
       (_none, at) =>
         new SimDriver(world, `client${firstClient + at}`, (driver) => {
           this.#checks.set(driver, new StreamCheck(driver));
+          const contender = new LockCaller(driver, this.#tokens);
+          this.#contenders.set(driver, contender);
+          driver.loop(LOCK_THINK_MS_MAX, (next) => contender.step(next));
           startCallers(driver, firstClient + at);
         }),
     );
@@ -137,9 +144,19 @@ class Drivers implements Actor {
         });
       driver.soon(0, write);
       this.#await(driver, RECOVERY_MS_MAX, () => (hasWritten ? check.backlog : 'no write succeeds'));
+      this.#awaitTurn(driver);
       check.finish();
       driver.close();
     }
+  }
+
+  #awaitTurn(driver: SimDriver): void {
+    const contender = this.#contenders.get(driver);
+    if (contender === undefined) return;
+    const { turns } = contender;
+    const step = (): void => contender.step(() => contender.turns > turns || driver.soon(0, step));
+    driver.soon(0, step);
+    this.#await(driver, RECOVERY_MS_MAX, () => (contender.turns > turns ? null : 'it does not get the lock'));
   }
 
   #await(driver: SimDriver, msMax: number, problem: () => string | null): void {

@@ -22,10 +22,11 @@ const ASK_AGAIN_MS = 1500;
 /** A waiter looks for lapsed places at most this often, and less often the longer it rests. */
 const CHECK_MS = 500;
 /**
- * A waiter rests this long for each one ahead of it, since no turn is shorter. While the queue stands still, the rest
- * doubles up to the second value. Every renewed place wakes all waiters, so a long queue would otherwise fill a core.
+ * A waiter rests for a time per waiter ahead of it, since no turn is shorter. Every renewed place wakes all waiters, so a long
+ * queue would otherwise fill a core. That time is a share of how long the queue has stood still. With a larger share, a
+ * waiter that oversleeps its turn would make the next one oversleep for longer.
  */
-const REST_MS = { moving: 10, still: 80 };
+const REST_MS_EACH = { min: 10, max: 80, share: 0.1 };
 const REST_MS_MAX = 1000;
 const YOUR_TURN: Body = { case: 'result', value: {} };
 const READ: Step = { send: null, next: 'read' };
@@ -53,7 +54,8 @@ export class TurnReader implements Reader {
   /** Null until the place is taken. */
   #leave: Request | null = null;
   #ahead = 0;
-  #restMsEach = 0;
+  #movedAtMs = 0;
+  #restMs = 0;
   #lapsed: Uint8Array[] = [];
   #answerAtMs = 0;
   #checkAtMs = 0;
@@ -100,8 +102,10 @@ export class TurnReader implements Reader {
         return this.#go('count');
       case 'count': {
         const ahead = countOf(this.#result);
-        this.#restMsEach =
-          ahead === this.#ahead ? Math.min(2 * this.#restMsEach, REST_MS.still) : REST_MS.moving;
+        if (ahead !== this.#ahead) this.#movedAtMs = nowMs;
+        const { min, max, share } = REST_MS_EACH;
+        const eachMs = Math.min(Math.max(share * (nowMs - this.#movedAtMs), min), max);
+        this.#restMs = Math.min(ahead * eachMs, REST_MS_MAX);
         this.#ahead = ahead;
         if (ahead === 0) return this.#go('get');
         return nowMs >= this.#checkAtMs ? this.#go('list') : this.#sleep(nowMs);
@@ -140,10 +144,6 @@ export class TurnReader implements Reader {
       case 'get':
         return undefined;
     }
-  }
-
-  get #restMs(): number {
-    return Math.min(this.#ahead * this.#restMsEach, REST_MS_MAX);
   }
 
   #go(step: 'count' | 'list' | 'remove' | 'get'): Step {
