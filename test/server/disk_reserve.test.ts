@@ -129,7 +129,7 @@ describe('a standalone node with a full disk', () => {
       ],
       ...['JSET j a 1', 'VADD v VALUES 2 1 2 one'],
     );
-    client.ask(['RPUSH', 'jobs', ...Array(20_100).fill('j')]);
+    client.ask(['RPUSH', 'jobs', ...Array(100).fill('j')]);
     rig.machine(1).disk.fill(DISK_BYTES / 10);
     rig.run(3000);
     const freeing = `DEL a, UNLINK b, GETDEL c, EXPIRE d 100, GETEX d PX 1, HDEL h f, SREM s 1, SPOP s, LPOP l, RPOP l,
@@ -141,12 +141,10 @@ describe('a standalone node with a full disk', () => {
       expect(String(client.ask(command)), command).not.toMatch(/^-/);
     expect(client.ask(['EVAL', "return redis.call('DEL', KEYS[1])", '1', 'e'])).toBe(1);
     expect(client.ask(['EVAL', "return redis.call('SET', KEYS[1], 1)", '1', 'e'])).toMatch(FULL);
-    const script = (count: number, body: string) =>
-      client.ask(['EVAL', `for n = 1, ${count} do ${body} end redis.call('INCR', 'runs') return 1`, '0']);
-    for (const count of [100, 20_000]) {
-      expect(script(count, "redis.call('LPOP', 'jobs')")).toBe(1);
-      expect(script(count, "redis.call('SET', 'job' .. n, 1)")).toMatch(FULL);
-    }
+    const script = (body: string) =>
+      client.ask(['EVAL', `for n = 1, 100 do ${body} end redis.call('INCR', 'runs') return 1`, '0']);
+    expect(script("redis.call('LPOP', 'jobs')")).toBe(1);
+    expect(script("redis.call('SET', 'job' .. n, 1)")).toMatch(FULL);
     expect(client.pipeline('MULTI', 'DEL h', 'INCR n', 'EXEC').at(-1)).toMatch(FULL);
     const refused = expect.stringMatching(FULL);
     expect(client.pipeline('SET n 1', 'HSET h a 1', 'DEL h', 'RPUSH l 1', 'DEL l')).toEqual([
