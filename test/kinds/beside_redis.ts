@@ -27,7 +27,8 @@ export interface Comparison {
 
 /** Whether `redis-server` on the PATH is of version 8 or later. */
 export const HAS_REDIS_8 =
-  Number(/v=(\d+)/.exec(spawnSync('redis-server', ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1]) >= 8;
+  Number(/v=(\d+)/.exec(spawnSync('redis-server', ['--version'], { encoding: 'utf8' }).stdout ?? '')?.[1]) >=
+  8;
 /** An older server to import from. Debian's `redis-tools` has it under the second name. */
 export const REDIS_7 = ['redis-server', 'redis-check-rdb'].find((program) =>
   / v=7\.0\./.test(
