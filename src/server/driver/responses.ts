@@ -1,6 +1,7 @@
 /** Turns results and replies into the bodies of a driver's responses. */
 
 import { unreachable } from '../../base/assert.ts';
+import { AssertionError } from '../../base/errors.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
 import type { Result } from '../../kv/result.ts';
 import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
@@ -126,8 +127,9 @@ export function wireValueOf(reply: Reply): ValueInit {
       return { kind: { case: 'real', value: reply.value } };
     case 'no-array':
     case 'pushes':
-    case 'list-head':
       return {};
+    case 'list-head':
+      throw new AssertionError("a driver's read is answered whole");
     default:
       return unreachable(reply);
   }

@@ -5,7 +5,6 @@
 
 import { describeDenial, type Rights } from '../../access/rights.ts';
 import { assert, unreachable } from '../../base/assert.ts';
-import { inPiecesIfLong } from '../../kv/long_answer.ts';
 import { isRequestType, isStep, isWrite } from '../../kv/operation.ts';
 import { DEFAULT_BUCKET, type Request } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
@@ -137,8 +136,7 @@ export class Conversation {
         ? movedReply(bound, client, this.#door)
         : null;
     if (moved !== null) return moved;
-    // A subscriber's messages would come between the pieces.
-    const request = this.#rights.restrict(client.isSubscribed ? bound : inPiecesIfLong(bound));
+    const request = this.#rights.restrict(bound);
     // WATCH is always linearizable, because the transaction depends on the revisions that it reads.
     if (
       client.terms === undefined ||

@@ -14,6 +14,7 @@ import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
+import { inPiecesIfLong } from '../../kv/long_answer.ts';
 import { isPoint, isWrite } from '../../kv/operation.ts';
 import type { Point, ReadTerms, Request } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
@@ -291,7 +292,8 @@ export class Session implements ConnectionHandler, MemoryHolder {
     if (this.#run.slots.length === 0) this.#startedAtMs = this.#activeAtMs;
     const taken = this.#conversation.take(command);
     const isForGroup = isRequest(taken);
-    const request = isForGroup ? taken : null;
+    // A subscriber's messages would come between the pieces.
+    const request = !isForGroup ? null : this.#client.isSubscribed ? taken : inPiecesIfLong(taken);
     const reply = isForGroup ? null : taken;
     this.#run.add(
       { command, dialect, protocol, usesCodes, counts, request, reply },
