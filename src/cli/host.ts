@@ -174,7 +174,8 @@ async function openAdminPort(
 function diskSpace(directory: string): { freeBytes: number; totalBytes: number } | null {
   try {
     const { bavail, blocks, bsize } = statfsSync(directory);
-    return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+    // ramfs and some FUSE file systems report no size.
+    return blocks === 0 ? null : { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   } catch {
     return null;
   }

@@ -52,30 +52,30 @@ const GROWING_BYTES_MAX = 4096;
 export class SpaceTally {
   #freeing = 0;
   #growing = 0;
-  #growingBytes = 0;
+  growingBytes = 0;
 
   add(point: Point): void {
     if (!isPointWrite(point)) return;
     if (!grows(point)) this.#freeing++;
     else {
       this.#growing++;
-      if (this.#growingBytes <= GROWING_BYTES_MAX) this.#growingBytes += bytesOfFields(point);
+      this.growingBytes += bytesOfFields(point);
     }
   }
 
   get needsSpace(): boolean {
-    return FREEING_PER_GROWING_MIN * this.#growing > this.#freeing || this.#growingBytes > GROWING_BYTES_MAX;
+    return FREEING_PER_GROWING_MIN * this.#growing > this.#freeing || this.growingBytes > GROWING_BYTES_MAX;
   }
 }
 
-/** The chunks of the packed writes that need no space. The leader tallies them as it packs, since unpacking would take too long. */
-export const FREEING_CHUNKS = new WeakSet<readonly Uint8Array[]>();
+/** By the chunks of packed writes. The leader tallies them as it packs, since unpacking would take too long. */
+export const PACKED_TALLIES = new WeakMap<readonly Uint8Array[], SpaceTally>();
 
 /** A write that carries others is judged by those. */
 export function needsSpace(write: Write): boolean {
   if (isPointWrite(write)) return grows(write);
   if (write.type === 'transaction') return needSpace(write.success) || needSpace(write.failure);
-  if (write.type === 'packed-writes') return !FREEING_CHUNKS.has(write.chunks);
+  if (write.type === 'packed-writes') return PACKED_TALLIES.get(write.chunks)?.needsSpace ?? true;
   if ('points' in write && needSpace(write.points)) return true;
   return 'write' in write && write.write !== undefined ? needsSpace(write.write) : GROWING.has(write.type);
 }

@@ -22,7 +22,7 @@ import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts'
 import { Draft } from './draft.ts';
 import { decodeList, malformed } from './field_codecs.ts';
 import { LiveKeys } from './live_keys.ts';
-import { FREEING_CHUNKS, SpaceTally } from './needs_space.ts';
+import { PACKED_TALLIES, SpaceTally } from './needs_space.ts';
 import { isPointWrite, revisionNeeded, runPoint } from './operation.ts';
 import type { Guard, PointWrite, RequestOf } from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
@@ -85,7 +85,7 @@ export class WritePacker {
 
   finish(guards: readonly Guard[]): PackedWrites {
     if (this.#parts.length > 0) this.#endChunk();
-    if (!this.#tally.needsSpace) FREEING_CHUNKS.add(this.#chunks);
+    PACKED_TALLIES.set(this.#chunks, this.#tally);
     return { type: 'packed-writes', guards, chunks: this.#chunks, revision: this.#revision };
   }
 

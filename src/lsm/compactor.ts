@@ -42,6 +42,9 @@ export interface CompactorHost extends BackgroundHost {
   readonly flusher: { readonly isBusy: boolean };
 }
 
+const MERGE_DOES_NOT_FIT =
+  'the disk has no space to merge all tables at once; the space of deleted data comes back without that';
+
 export class Compactor {
   readonly #options: StoreSettings;
   readonly #tables: TableSet;
@@ -159,7 +162,11 @@ export class Compactor {
     const expired = this.#expiredIn(version);
     const choice = damaged === undefined ? compactAll(version, this.#options, expired) : null;
     if (choice !== null) {
-      this.#start(choice, expired, waiters);
+      const { space } = this.#options;
+      // A merge that cannot fit would keep the smaller jobs from freeing space.
+      if (space?.isShort === true && bytesOf(choice.inputs.flat()) > space.freeBytes)
+        this.#endMerge(waiters, new EnvelopeError('NO_SPACE', MERGE_DOES_NOT_FIT));
+      else this.#start(choice, expired, waiters);
       return;
     }
     if (damaged === undefined) this.#finishMerge(waiters, version.valueTables);

@@ -2,6 +2,7 @@
 
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
+import { builtBytes } from '../kv/built_bytes.ts';
 import { needsSpace } from '../kv/needs_space.ts';
 import { bytesOfFields, type Request, type Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
@@ -173,9 +174,9 @@ export class ReplicaWrites {
   }
 
   #hasSpaceFor(write: Write, bytes: number): boolean {
-    return (
-      this.#options.diskStatus().space.admits(bytes, this.#parts.raft.configuration) || !needsSpace(write)
-    );
+    const { diskStatus, stateMachine } = this.#options;
+    const storedBytes = bytes + builtBytes(write, stateMachine);
+    return diskStatus().space.admits(storedBytes, this.#parts.raft.configuration) || !needsSpace(write);
   }
 
   /** Refuses the first write, and the following ones up to one that may pass. */

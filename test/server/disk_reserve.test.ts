@@ -52,7 +52,32 @@ const setKey = (bytes: number) => (at: number) => `SET ${keyOf(at)} ${value(byte
 const everyFifth = (count: number) =>
   Array.from({ length: Math.floor(count / 5) }, (_none, at) => keyOf(5 * at));
 
+describe('a write that stores more than its log entry', () => {
+  const loop = "local s = ('x'):rep(1000) for i = 1, 2500 do redis.call('SET', 'k' .. i, s) end";
+  it.each([
+    ['copies', Array.from({ length: 30 }, (_none, at) => `COPY k0 k${at + 1}`)],
+    ['a long script', [['EVAL', loop, '0']]],
+  ])('does not use up the reserve: %s', (_name, commands) => {
+    const rig = onSmallDisks([DISK_BYTES]);
+    const client = rig.client();
+    client.ask(`SET k0 ${value(100_000)}`);
+    expect(client.pipeline(...commands).at(-1)).toMatch(FULL);
+    rig.run(5000);
+    expect(client.ask('FLUSHALL')).toBe('OK');
+    expectWritesToResume(rig, client);
+  });
+});
+
 describe('a cluster whose disks are all full', () => {
+  it('refuses a MERGE that does not fit, and frees space without it', () => {
+    const rig = onSmallDisks([DISK_BYTES]);
+    const client = rig.client();
+    const count = fill(rig, client, setKey(4000));
+    expect(client.ask('MERGE')).toMatch(/no space to merge/);
+    client.ask(['DEL', ...everyFifth(count)]);
+    expectWritesToResume(rig, client);
+  });
+
   it.each([
     ['one group', 1, 4000],
     ['one group with large values', 1, 9000],

@@ -1,0 +1,58 @@
+/** Estimates what a write stores beyond the bytes of its log entry, so that it cannot jump over a disk's reserve. */
+import { CorruptionError, DiskError } from '../base/errors.ts';
+import { kindOfValue } from './kind.ts';
+import type { LiveKeys } from './live_keys.ts';
+import { PACKED_TALLIES } from './needs_space.ts';
+import { keysOf } from './operation.ts';
+import { type Point, type PointWrite, TRANSACTION_VALUE_BYTES_MAX, type Write } from './request.ts';
+import type { StateMachine } from './state_machine.ts';
+
+/** These build a value from other keys. Each has the position of its destination among its keys. */
+const BUILDING: ReadonlyMap<string, number> = new Map<PointWrite['type'], number>([
+  ['copy', 1],
+  ['copy-any', 1],
+  ['set-store', 0],
+  ['zset-store-combined', 0],
+  ['zset-store-range', 0],
+  ['sort-store', 0],
+  ['bit-combine', 0],
+]);
+
+/** Sources count as the applied state has them. */
+export function builtBytes(write: Write | Point, machine: StateMachine): number {
+  switch (write.type) {
+    case 'set':
+      return 0;
+    case 'packed-writes':
+      return PACKED_TALLIES.get(write.chunks)?.growingBytes ?? 0;
+    case 'transaction':
+      return write.success.reduce((sum, point) => sum + builtBytes(point, machine), 0);
+    case 'session-write':
+    case 'shard-session-write':
+    case 'lane-write':
+      return builtBytes(write.write, machine);
+    default:
+      return BUILDING.has(write.type) ? bytesOfSources(write as Point, machine) : 0;
+  }
+}
+
+function bytesOfSources(point: Point, machine: StateMachine): number {
+  const sources = keysOf(point).filter((_key, at) => at !== BUILDING.get(point.type));
+  const { keys, view } = machine.reading();
+  try {
+    const bytes = sources.reduce((sum, { bucket, key }) => sum + bytesOfKey(keys, bucket, key), 0);
+    return Math.min(bytes, TRANSACTION_VALUE_BYTES_MAX);
+  } catch (error) {
+    // Applying the write meets the same damage, and has it repaired.
+    if (error instanceof CorruptionError || error instanceof DiskError) return 0;
+    throw error;
+  } finally {
+    view.release();
+  }
+}
+
+function bytesOfKey(keys: LiveKeys, bucket: string, key: Uint8Array): number {
+  const found = keys.find(bucket, key);
+  if (found === null) return 0;
+  return kindOfValue(found).members?.copiedBytes(keys, { bucket, key }) ?? found.length;
+}
