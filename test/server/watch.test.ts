@@ -135,3 +135,17 @@ it('WATCH and blocking commands work as before while a member runs an earlier ve
   rig.run(20);
   expect(waiters.map((waiter) => waiter.poll()[1])).toEqual(['a', 'b']);
 });
+
+it('WATCH sees a missing key come and go at a node that restarted while a member is down', () => {
+  const rig = new ShardRig(3);
+  const restarted = (rig.leader() % 3) + 1;
+  const down = (restarted % 3) + 1;
+  rig.crash(down);
+  rig.crash(restarted);
+  rig.run(50);
+  rig.boot(restarted);
+  rig.run(3000);
+  const client = watching(rig, restarted);
+  rig.client(rig.leader()).pipeline(...CREATE_AND_DELETE);
+  expect(commits(client)).toBe(false);
+});

@@ -5,6 +5,7 @@ import { assert } from '../../base/assert.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { rarely } from '../../base/rare.ts';
 import type { Address } from '../../io/network.ts';
+import { decodeList, decodeNumber } from '../../kv/field_codecs.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import { SHARDS_REVISION } from '../../kv/shard/shard_state.ts';
 import type { GroupId } from '../../log/entry.ts';
@@ -31,6 +32,9 @@ import {
   type Tally,
 } from './peer_protocol.ts';
 import { PeerWatch } from './peer_watch.ts';
+
+/** The type of a message in a `snapshot` frame: the revisions that the sender's peers have announced last. */
+const REVISIONS_TYPE = 34;
 
 export class Peers {
   /** The number that all nodes of this cluster share. */
@@ -118,11 +122,31 @@ export class Peers {
     return this.watch.inboundAtMs(peer);
   }
 
-  /** The revision that every member is known to understand. A member that has not stated its own counts as 0. */
+  /** The revision that every member is known to understand. A member whose revision nobody has reported counts as 0. */
   commonRevision(): number {
     let common = PEER_REVISION;
     for (const { main } of this.#links.values()) common = Math.min(common, main.lastRevision ?? 0);
     return common;
+  }
+
+  /**
+   * Takes the revisions that a peer knows, and ignores messages of other types. Without them, a node that restarts while a
+   * member is down would fall back to the oldest commands until that member returns. @throws EnvelopeError `FORMAT`
+   */
+  onMessage([type, rows]: readonly unknown[]): void {
+    if (type !== REVISIONS_TYPE) return;
+    for (const [id, revision] of decodeList(rows).map(decodeList)) {
+      const link = this.#links.get(decodeNumber(id));
+      if (link !== undefined) link.main.lastRevision ??= decodeNumber(revision);
+    }
+  }
+
+  #sendRevisions(to: NodeId): void {
+    const rows = [...this.#links].flatMap(([id, { main }]) =>
+      id === to || main.lastRevision === null ? [] : [[id, main.lastRevision]],
+    );
+    if (rows.length > 0)
+      this.send(to, { kind: 'snapshot', group: FIRST_GROUP, message: [REVISIONS_TYPE, rows] });
   }
 
   /** The identity of a member's data directory, or 0 if this node does not know it. */
@@ -344,6 +368,7 @@ export class Peers {
       onHeard: () => this.watch.onHeard(peer),
       onAnswered: () => {
         this.watch.onAnswered(peer);
+        this.#sendRevisions(peer);
         this.onLinkAdmitted(peer);
       },
       onFailed: (why) => this.#onLinkFailed(peer, why),
