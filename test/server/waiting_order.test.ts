@@ -175,3 +175,17 @@ describe('the order of waiters', () => {
     expect(many.filter((client) => client.poll() !== undefined)).toHaveLength(1);
   });
 });
+
+it('a move to another shard is served before a pop that has waited for the same lock', () => {
+  const rig = new ShardRig(3);
+  rig.operate('SHARD SPLIT INTO 2');
+  const [queue, far] = [keyIn(0, 2, 'q'), keyIn(1, 2, 'far')];
+  const [pusher, mover, popper] = [1, 2, 3].map((id) => rig.client(id));
+  for (const delayMs of [1, 2, 3]) {
+    mover.send(`BLMOVE ${queue} to{${far}} LEFT LEFT 0`);
+    rig.run(100);
+    pusher.send('MULTI', `RPUSH ${queue} x`, `SADD ${far} m`, 'EXEC');
+    rig.run(delayMs);
+    expect([popper.ask(`LPOP ${queue}`), mover.next()]).toEqual([null, 'x']);
+  }
+});

@@ -9,6 +9,7 @@ import type { Clock } from '../../io/clock.ts';
 import { isEvaluated } from '../../kv/request.ts';
 import type { Caller, Run, RunDone, RunOutcome } from '../../kv/run.ts';
 import { hasReason, LOCKED, type LockNames, lockNamesOf, overlap } from '../../kv/shard/footprint.ts';
+import { hasPriority } from '../blocking/priority.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { isStaleRead } from '../routing/router_job.ts';
 
@@ -45,7 +46,7 @@ export class LockQueue {
   execute(run: Run, done: RunDone, caller: Caller | null): void {
     const { replica } = this.#group;
     const [first] = run;
-    if (first.type === 'txn-prepare' && this.#isReserved(lockNamesOf(first), null)) {
+    if (first.type === 'txn-prepare' && this.#isReserved(first.txn, lockNamesOf(first), null)) {
       this.#add(run, done, caller, -1);
       return;
     }
@@ -73,7 +74,8 @@ export class LockQueue {
       )
         this.#end(waiter, STILL_LOCKED);
       else if (replica.appliedIndex > waiter.triedAt && stateMachine.shardRefusal(first) !== LOCKED) {
-        if (first.type !== 'txn-prepare' || !this.#isReserved(waiter.names, waiter)) this.#retry(waiter);
+        if (first.type !== 'txn-prepare' || !this.#isReserved(first.txn, waiter.names, waiter))
+          this.#retry(waiter);
       }
     }
   }
@@ -83,10 +85,12 @@ export class LockQueue {
     return results.length === 0 && hasReason(refusal, 'locked') && replica.isLeader && !replica.isStopped;
   }
 
-  /** Whether a run before `self` waits for one of the keys. */
-  #isReserved(names: LockNames, self: Waiter | null): boolean {
+  /** Whether a run before `self` waits for one of the transaction's keys. */
+  #isReserved(txn: string, names: LockNames, self: Waiter | null): boolean {
     for (const waiter of this.#waiters) {
       if (waiter === self) break;
+      // The retry may itself be held for the blocked client whose transaction this is.
+      if (waiter.triedAt === Number.POSITIVE_INFINITY && hasPriority(txn)) continue;
       if (overlap(waiter.names, names)) return true;
     }
     return false;
