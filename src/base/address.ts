@@ -134,7 +134,7 @@ function isIpv6(host: string): boolean {
 
 /** Quotes and shortens the text, and replaces control characters that a terminal might interpret. A URL's login is hidden. */
 function quoted(given: string): string {
-  const text = given.replace(/^(\w+:\/\/)?.*:.*@/s, '$1...@');
+  const text = given.replace(/^(\w+:\/\/)?(?!\[).*:.*@(?!\d*$)/s, '$1...@');
   const shown = text.length > SHOWN_CHARACTERS_MAX ? `${text.slice(0, SHOWN_CHARACTERS_MAX)}...` : text;
   return `'${shown.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, '?')}'`;
 }

@@ -41,6 +41,7 @@ import { loadSession, type SessionRecord } from './sessions.ts';
 import { shardRefusal } from './shard/footprint.ts';
 import type { ShardState } from './shard/shard_state.ts';
 import { firstSlice, isWork, type ResultOrWork } from './slices.ts';
+import { StateBefore } from './state_before.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
 import type { DamageGuard } from './stepped_reads.ts';
 import { GuardedRead, PinnedRead, scanCollection } from './stepped_reads.ts';
@@ -52,7 +53,6 @@ import { finish, type Work } from './work.ts';
 import { decodeWrite, type TimedWrite } from './write_codec.ts';
 
 const EMPTY = new Uint8Array(0);
-const NO_DROPS: ReadonlyMap<string, Index> = new Map();
 /** The effect of these writes does not depend on the time. */
 const TIMELESS: ReadonlySet<Write['type']> = new Set(['set', 'delete', 'delete-range']);
 
@@ -71,12 +71,7 @@ export class StateMachine {
   #journal: Journal;
 
   readonly #journalLimits: JournalLimits;
-  /** The state before the latest entry, for `suspend` and `abandonEntry`. */
-  #timeBeforeMs = 0;
-  #dueBeforeMs = 0;
-  #catalogueBefore = emptyCatalogue();
-  #shardBefore: ShardState | null = null;
-  #dropsBefore: ReadonlyMap<string, Index> = NO_DROPS;
+  readonly #before = new StateBefore();
   /** The state and keys of the suspended entry. Meanwhile `#state` and `#keys` show the state before it. */
   #suspended: LiveKeys | null = null;
   /** Whether the current entry uses the newer rules, by which a drop deletes its keys at once. See `write_codec.ts`. */
@@ -283,7 +278,7 @@ export class StateMachine {
   /** Like `applyWrite`, but may return unfinished work. Call `suspend` and `resume` around each pause in that work. */
   begin(index: Index, timed: TimedWrite | Work<TimedWrite>, result: Wanted): Started {
     const keys = this.#keys;
-    this.#rememberState();
+    this.#before.remember(this.#state);
     this.#store.beginEntry(index);
     keys.revision = index;
     keys.asOfMs = 0;
@@ -325,13 +320,7 @@ export class StateMachine {
   /** Shows readers the state before the unfinished entry. The store must be suspended too. */
   suspend(): void {
     this.#suspended = this.#keys;
-    this.#state = {
-      nowMs: this.#timeBeforeMs,
-      nextDueMs: this.#dueBeforeMs,
-      catalogue: this.#catalogueBefore,
-      shard: this.#shardBefore,
-      drops: new Map(this.#dropsBefore),
-    };
+    this.#state = this.#before.copy();
     this.#keys = new LiveKeys(this.#keys.cells, this.#state);
     this.digest?.suspend();
   }
@@ -352,13 +341,7 @@ export class StateMachine {
   /** Undoes the in-memory effects of a failed entry, after the store has rolled it back. Feeds must start over. */
   abandonEntry(): void {
     this.digest?.abandonEntry();
-    const { drops } = this.#state;
-    this.#state.nowMs = this.#timeBeforeMs;
-    this.#state.nextDueMs = this.#dueBeforeMs;
-    this.#state.catalogue = this.#catalogueBefore;
-    this.#state.shard = this.#shardBefore;
-    drops.clear();
-    for (const [bucket, revision] of this.#dropsBefore) drops.set(bucket, revision);
+    this.#before.restore(this.#state);
     this.#keys.revision = this.#store.appliedIndex;
     this.#restartJournal();
   }
@@ -480,15 +463,6 @@ export class StateMachine {
     state.nowMs = timeMs;
     // The record keeps the time in its expiry field.
     this.#store.put(timeKey, encodeStored(EMPTY, this.#keys.revision, timeMs));
-  }
-
-  #rememberState(): void {
-    const { nowMs, nextDueMs, drops } = this.#state;
-    this.#timeBeforeMs = nowMs;
-    this.#dueBeforeMs = nextDueMs;
-    this.#catalogueBefore = this.#state.catalogue;
-    this.#shardBefore = this.#state.shard;
-    this.#dropsBefore = drops.size === 0 ? NO_DROPS : new Map(drops);
   }
 
   /** Turns corruption and disk errors into error results. */

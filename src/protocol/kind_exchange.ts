@@ -2,7 +2,9 @@
  * How a kind exports and imports its values. An export is a generator: it yields the commands that it needs answered and the
  * records that it has made, and `tools/exchange` does the I/O. Strings are the default form of a record and need none of this.
  */
+
 import { EnvelopeError } from '../base/errors.ts';
+import { TIME_MS_MAX } from '../kv/request.ts';
 
 export type Words = readonly (string | Uint8Array)[];
 
@@ -95,3 +97,6 @@ export function bulkBytesOf(reply: ReadReply): Uint8Array | null {
 function unexpected(reply: ReadReply): EnvelopeError {
   return new EnvelopeError('REPLY', `the node sent an unexpected ${reply.type} reply`);
 }
+
+/** A key that expires later cannot be imported. */
+export const LATEST_EXPIRY_MS = TIME_MS_MAX;

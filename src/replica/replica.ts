@@ -16,7 +16,6 @@
 import { toError } from '../base/errors.ts';
 import { Histogram } from '../base/histogram.ts';
 import { maybe, rarely } from '../base/rare.ts';
-import type { Timer } from '../io/clock.ts';
 import { isAdministration, isWrite } from '../kv/operation.ts';
 import { type Administration, isEvaluated, type Read, type Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
@@ -27,6 +26,7 @@ import type { NodeId } from '../raft/message.ts';
 import { Raft } from '../raft/raft.ts';
 import { Administrator } from './administrator.ts';
 import { Applier } from './applier.ts';
+import { DeadlineTimer } from './deadline_timer.ts';
 import { DiskPolicy } from './disk_policy.ts';
 import { GroupTime } from './group_time.ts';
 import { configurationIfReadable } from './known_configuration.ts';
@@ -50,8 +50,7 @@ export class Replica {
   readonly #raft: Raft;
   #turnIsPlanned = false;
   #stopped = false;
-  #timer: Timer | null = null;
-  #timerAtMs = Number.POSITIVE_INFINITY;
+  readonly #timer: DeadlineTimer;
 
   readonly #outbox: Outbox;
   readonly #proposals = new Proposals();
@@ -104,6 +103,8 @@ export class Replica {
     this.#sleep = options.shard === undefined ? null : new ShardSleep(options, options.shard, raft);
     const { onFailure, answerTimeoutMs } = options;
     const planTurn = (): void => this.#planTurn();
+    // The check waits for the turn's end: timers fire before sockets are read, and a waiting message may prevent the timeout.
+    this.#timer = new DeadlineTimer(clock, planTurn);
     this.#outbox = new Outbox({
       raft,
       hardState,
@@ -380,7 +381,7 @@ export class Replica {
   stop(): void {
     if (this.#stopped) return;
     this.#stopped = true;
-    this.#timer?.cancel();
+    this.#timer.cancel();
     this.#applier.abandon();
     this.#outbox.stop();
     this.maintenance.stop();
@@ -477,7 +478,6 @@ export class Replica {
     this.onLeaderChange(leader);
   }
 
-  /** One timer serves all deadlines. Firing too early is harmless, so it is rescheduled only for an earlier deadline. */
   #setTimer(): void {
     if (this.isAsleep && this.#reads.isStaleIdle) return;
     const atMs = Math.min(
@@ -486,17 +486,6 @@ export class Replica {
       this.#administrator.deadlineMs,
       this.#reads.deadlineMs,
     );
-    if (this.#timer !== null && this.#timerAtMs <= atMs) return;
-    this.#timer?.cancel();
-    this.#timerAtMs = atMs;
-    const delayMs = Math.max(0, atMs - this.#options.clock.monotonicMs());
-    this.#timer = this.#options.clock.after(delayMs, this.#onTimer);
+    this.#timer.fireBy(atMs);
   }
-
-  readonly #onTimer = (): void => {
-    this.#timer = null;
-    // Defer the check: after a long turn, timers fire before sockets are read, and a waiting message may prevent the
-    // timeout.
-    this.#planTurn();
-  };
 }

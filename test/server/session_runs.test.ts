@@ -233,7 +233,8 @@ describe('a connection that asks for error codes', () => {
     rig.answer(NO_LEADER);
     rig.ask('ERRORS CODES\nSET k v\n');
     rig.answer(LOST);
-    rig.ask('MGET k\n');
+    expect(rig.ask('MGET k\n')).toEqual(['tick']);
+    rig.answer({ type: 'ok' });
     rig.answer({ type: 'list', items: [NO_LEADER, WRONG] });
     rig.ask('ERRORS PLAIN\nSET k v\n');
     rig.answer(NO_LEADER);

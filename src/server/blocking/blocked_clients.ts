@@ -26,8 +26,9 @@ import { awaitedKeys } from './key_effects.ts';
 import { KeyLocator, type KeyLocatorOptions } from './key_locator.ts';
 import { type KeyWatches, watchName } from './key_watches.ts';
 import { LINES_REVISION } from './line_messages.ts';
+import { readinessOf } from './readiness_check.ts';
 import { Tickets } from './tickets.ts';
-import { type BlockedClient, type KeyQueue, readinessOf, type Waiter } from './waiter.ts';
+import type { BlockedClient, KeyQueue, Waiter } from './waiter.ts';
 
 export const BLOCKED_KEYS_MAX = 1024;
 const CONFIRM_MS = 1000;

@@ -12,14 +12,8 @@ import { bytesOfFields } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { itemsOf } from '../../kv/shard/division.ts';
 import type { KeyLocator } from './key_locator.ts';
-import {
-  CHECKED_BYTES,
-  CHECKED_WAITERS,
-  type KeyQueue,
-  readinessOf,
-  TURN_MS,
-  type Waiter,
-} from './waiter.ts';
+import { CHECKED_BYTES, CHECKED_WAITERS, readinessOf, TURN_MS } from './readiness_check.ts';
+import type { KeyQueue, Waiter } from './waiter.ts';
 
 /** A key's waiters from position `next` on are still to be tried. */
 interface Check {

@@ -1,17 +1,10 @@
 /** One blocking command of a client, from its arrival to its answer. */
 
-import { size } from '../../base/sizes.ts';
 import type { Timer } from '../../io/clock.ts';
-import type { OfKey, Point, RequestOf } from '../../kv/request.ts';
+import type { OfKey, Point } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { KeyHome } from './key_locator.ts';
-
-/** One check tries at most this many waiters, and about this many bytes of their requests. */
-export const CHECKED_WAITERS = size('checked-waiters', 128, 2);
-export const CHECKED_BYTES = 256 * 1024;
-/** A turn begins no further check after this long. */
-export const TURN_MS = 8;
 
 /** The connection that sent the command. */
 export interface BlockedClient {
@@ -58,11 +51,4 @@ export interface KeyQueue extends OfKey {
   asksLeader: boolean;
   /** Where its waiters stand in line; null before the first joins. */
   home: KeyHome | null;
-}
-
-export function readinessOf(
-  { bucket, key }: OfKey,
-  waiters: readonly { readonly request: Point }[],
-): RequestOf<'readiness'> {
-  return { type: 'readiness', bucket, key, points: waiters.map(({ request }) => request) };
 }

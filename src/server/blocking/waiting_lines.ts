@@ -23,7 +23,7 @@ import type { HostedGroup } from '../hosted_group.ts';
 import { awaitedKeys } from './key_effects.ts';
 import { Line, type Place } from './line.ts';
 import type { LineMessage } from './line_messages.ts';
-import { CHECKED_BYTES, CHECKED_WAITERS, readinessOf, TURN_MS } from './waiter.ts';
+import { CHECKED_BYTES, CHECKED_WAITERS, readinessOf, TURN_MS } from './readiness_check.ts';
 
 /** A node that does not answer a call within this time is passed over until it is heard again. */
 export const CALL_MS = 250;

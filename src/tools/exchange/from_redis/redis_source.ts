@@ -4,9 +4,8 @@ import { formatAddress } from '../../../base/address.ts';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
 import type { CommandParts } from '../../../client/command_connection.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
-import { TIME_MS_MAX } from '../../../kv/request.ts';
 import { bucketOfDatabase } from '../../../protocol/databases.ts';
-import { integerOf } from '../../../protocol/kind_exchange.ts';
+import { integerOf, LATEST_EXPIRY_MS } from '../../../protocol/kind_exchange.ts';
 import { BucketLink, requireSuccess } from '../bucket_link.ts';
 import { bulkOf } from '../record.ts';
 import type { RedisPlace } from './redis_url.ts';
@@ -106,7 +105,7 @@ export class RedisSource {
   #expiryOf(key: CommandParts[number], reply: ClientReply): ClientReply {
     if ((reply.type !== 'integer' && reply.type !== 'big-integer') || reply.value < 0) return reply;
     const value = Number(reply.value) + (this.hasExactExpiry ? 0 : Date.now());
-    if (value <= TIME_MS_MAX) return { type: 'integer', value };
+    if (value <= LATEST_EXPIRY_MS) return { type: 'integer', value };
     this.onFarExpiry(key);
     return LASTING;
   }

@@ -1,0 +1,42 @@
+/** The state machine's state before the latest entry, for suspending or abandoning that entry. Its fields are reused. */
+import type { Index } from '../log/entry.ts';
+import { emptyCatalogue } from './collections.ts';
+import type { MachineState } from './live_keys.ts';
+import type { ShardState } from './shard/shard_state.ts';
+
+const NO_DROPS: ReadonlyMap<string, Index> = new Map();
+
+export class StateBefore {
+  #nowMs = 0;
+  #nextDueMs = 0;
+  #catalogue = emptyCatalogue();
+  #shard: ShardState | null = null;
+  #drops = NO_DROPS;
+
+  remember({ nowMs, nextDueMs, catalogue, shard, drops }: MachineState): void {
+    this.#nowMs = nowMs;
+    this.#nextDueMs = nextDueMs;
+    this.#catalogue = catalogue;
+    this.#shard = shard;
+    this.#drops = drops.size === 0 ? NO_DROPS : new Map(drops);
+  }
+
+  copy(): MachineState {
+    return {
+      nowMs: this.#nowMs,
+      nextDueMs: this.#nextDueMs,
+      catalogue: this.#catalogue,
+      shard: this.#shard,
+      drops: new Map(this.#drops),
+    };
+  }
+
+  restore(state: MachineState): void {
+    state.nowMs = this.#nowMs;
+    state.nextDueMs = this.#nextDueMs;
+    state.catalogue = this.#catalogue;
+    state.shard = this.#shard;
+    state.drops.clear();
+    for (const [bucket, revision] of this.#drops) state.drops.set(bucket, revision);
+  }
+}
