@@ -21,7 +21,7 @@ function scratch(): string {
   return directory;
 }
 
-it('warns before the first split only, waits for the shards, and passes refusals on', async () => {
+it('warns of scripts before the first split only, waits for the shards, and passes refusals on', async () => {
   const [port] = await freePorts(1);
   const self = { host: '127.0.0.1', port };
   const place = { type: 'founder', id: 1, members: [self], directory: scratch() } as const;
@@ -41,7 +41,7 @@ it('warns before the first split only, waits for the shards, and passes refusals
   expect(await shard('split into 2')).toMatch(/^2 shards, settled\n.*\n1 +up +2 +2 +a\n$/s);
   expect(said()).toMatch(/"What a split changes".*\nwarning: node 1 has cross_slot_scripts:1\./);
   expect(await runShard(['split', 'at', '100'], { ...options, waits: false })).toContain('carries on');
-  expect(said()).toBe('');
+  expect(said()).toMatch(/^warning: these nodes have no cluster port[^\n]*\n$/);
   expect(await shard('set split-bytes 2GiB')).toBe('split-bytes is 2GiB\n');
   expect(await shard('status')).toContain('split-bytes 2.0 GiB, dead-ms 10min');
   await expect(shard('move 0 1 2')).rejects.toThrow('there is no node 2');
