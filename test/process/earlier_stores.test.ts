@@ -18,6 +18,7 @@ import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
+import { HELD as SECOND_VERSIONS } from '../fixtures/with_second_versions.ts';
 import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
 import { HELD as SHARDS } from '../fixtures/with_shards.ts';
 import { HELD } from '../fixtures/with_users.ts';
@@ -102,6 +103,7 @@ it.each([
   ['with-copies', 'ad68abd', COPIES],
   ['with-collections', '84055c5', COLLECTIONS],
   ['with-sharded-collections', '1313660f', SHARDED_COLLECTIONS],
+  ['with-second-versions', 'b743bc5', SECOND_VERSIONS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
