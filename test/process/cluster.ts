@@ -141,7 +141,7 @@ export class ProcessCluster {
   async lock(user: string, password: string): Promise<void> {
     const client = await this.connect(this.ports[0]);
     for (const rules of [
-      [user, 'on', `>${password}`, '~*', '+@all'],
+      [user, 'on', `>${password}`, '~*', '&*', '+@all'],
       ['default', 'off'],
     ]) {
       const reply = await client.command('ACL', 'SETUSER', ...rules);
