@@ -104,7 +104,7 @@ describe('a cluster whose disks are all full', () => {
     expect(client.pipeline('MULTI', `DEL ${first}`, `UNLINK ${second}`, 'EXEC').at(-1)).toEqual([1, 1]);
     expect(client.ask(['DEL', ...rest])).toBe(rest.length);
     expectWritesToResume(rig, client);
-    expect(client.ask(`STRLEN ${keyOf(count - 1)}`)).toBe((count - 1) % 5 === 0 ? 0 : bytes);
+    expect(client.ask(`STRLEN ${keyOf(count - 1)}`)).toBe(bytes);
     expect(client.ask('DBSIZE')).toBe(count - rest.length - 3 + 11);
   });
 

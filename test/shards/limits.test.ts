@@ -100,15 +100,17 @@ describe('a split cluster', () => {
 });
 
 describe('the connection limit', () => {
-  const refusalOf = (rig: ShardRig): string | undefined =>
-    Array.from({ length: 120 }, () => rig.connect(1).ask('PING\r\n', 5)).find((reply) => reply[0] === '-');
+  const admittedBy = (rig: ShardRig): number =>
+    Array.from({ length: 120 }, () => rig.connect(1).ask('PING\r\n', 5)).indexOf(
+      '-ERR max number of clients reached\r\n',
+    );
 
   it('leaves four descriptors for each shard', () => {
-    expect(refusalOf(split(1, 1, { descriptorsMax: 100 }))).toContain('this node takes 84 at a time');
-    expect(refusalOf(split(1, 1, { descriptorsMax: 200, connectionsMax: 100 }))).toContain('takes 100');
+    expect(admittedBy(split(1, 1, { descriptorsMax: 100 }))).toBe(84);
+    expect(admittedBy(split(1, 1, { descriptorsMax: 200, connectionsMax: 100 }))).toBe(100);
   });
 
   it('leaves a few connections for operators, however many shards there are', () => {
-    expect(refusalOf(split(1, 1, { descriptorsMax: 20 }))).toContain('this node takes 16 at a time');
+    expect(admittedBy(split(1, 1, { descriptorsMax: 20 }))).toBe(16);
   });
 });

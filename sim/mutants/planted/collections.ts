@@ -133,8 +133,8 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     name: 'entry-delivered-twice',
     what: 'a consumer group does not move past the entries that it has delivered',
     file: 'src/kinds/stream/reading.ts',
-    find: '  group.moveTo(position);\n',
-    replace: '',
+    find: 'group.moveTo(position);',
+    replace: 'void position;',
   },
   {
     name: 'acknowledgement-unsaved',

@@ -62,8 +62,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'feed-without-deletes',
     what: 'a feed omits deleted keys',
     file: 'src/kv/journaled_cells.ts',
-    find: '    this.#store.delete(key);\n    this.#note(key);',
-    replace: '    this.#store.delete(key);',
+    find: "    this.#note(key, order === 'after-put' ? ChangeKind.Key : ChangeKind.Delete);\n",
+    replace: '',
   },
   {
     name: 'feed-from-before-the-start',

@@ -99,7 +99,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'timer-left',
     what: 'a stopped replica leaves its timer running',
     file: 'src/replica/replica.ts',
-    find: '    this.#stopped = true;\n    this.#timer?.cancel();\n',
+    find: '    this.#stopped = true;\n    this.#timer.cancel();\n',
     replace: '    this.#stopped = true;\n',
   },
   {

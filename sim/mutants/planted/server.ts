@@ -104,8 +104,8 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'answers-out-of-order',
     what: 'replies are sent in a different order than their commands',
     file: 'src/server/session/responder.ts',
-    find: 'answers.push(bytes);',
-    replace: 'answers.unshift(bytes);',
+    find: 'output.push(bytes);',
+    replace: 'output.unshift(bytes);',
   },
   {
     name: 'wait-begins-anew',
