@@ -49,6 +49,7 @@ describe('a saved scenario fails with its planted bug', () => {
   it.each([
     ['reads_of_a_follower_ask_the_leader', 'reads-of-a-follower-unasked', 'linearizability'],
     ['overtaken_writes_stay_refused', 'writes-behind-a-refused-one', 'wrong answer'],
+    ['unknown_write_overtaken_by_its_connection', 'unknown-write-unfenced', 'wrong answer'],
   ])('%s with %s', (file, bug, check) => {
     const args = ['--import', 'tsx', 'sim/main.ts', 'replay', `${SCENARIOS}/${file}.json`, '--mutant', bug];
     const { status, stdout } = spawnSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });

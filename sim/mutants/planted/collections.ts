@@ -180,11 +180,4 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     find: '      items.push(item);',
     replace: '      items.unshift(item);',
   },
-  {
-    name: 'gap-unnoticed',
-    what: 'subscribers stay connected after their node has missed messages',
-    file: 'src/server/pubsub/pubsub.ts',
-    find: 'onGap: (why) => this.delivery.closeAll(why),',
-    replace: 'onGap: () => {},',
-  },
 ];

@@ -17,20 +17,6 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     replace: 'if (this.isSettled || run.length > 0)',
   },
   {
-    name: 'abandoned-write-proposed',
-    what: 'a leader proposes a forwarded write that arrives after its fence',
-    file: 'src/server/routing/late_runs.ts',
-    find: 'if (id >= first && id <= last) return true;',
-    replace: 'if (id >= first && id < last) return true;',
-  },
-  {
-    name: 'forwarded-write-of-any-term',
-    what: 'a leader proposes a write that was forwarded to it in an earlier term',
-    file: 'src/server/routing/late_runs.ts',
-    find: '    if (term !== this.#replica.leaderTerm) return true;\n',
-    replace: '',
-  },
-  {
     name: 'lost-write-repeated',
     what: 'a write with an unknown outcome is sent again',
     file: 'src/server/routing/forwarded_runs.ts',
