@@ -56,7 +56,7 @@ export class AnswerSpace {
 
 /** A list that refuses to grow beyond the longest answer, unless it is sent in pieces. */
 export class AnswerList {
-  /** Of a list in pieces, only the items that are not yet sent. */
+  /** If the list is sent in pieces, this holds only the unsent items. */
   readonly items: Result[];
   /** The number of items that `add` has taken. */
   count = 0;

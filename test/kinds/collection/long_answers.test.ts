@@ -21,7 +21,7 @@ function doorOf(rig: ShardRig, id: number) {
 const openAnswers = (rig: ShardRig) =>
   rig.machines.reduce((sum, { node }) => sum + (node?.internals.door.node.pieces.answers.size ?? 0), 0);
 
-/** A client that sends its commands and QUIT, and reads only when it is told to. */
+/** A client that sends its commands and QUIT. The test decides when it reads. */
 class Reader {
   isClosed = false;
   readonly connection;
