@@ -14,6 +14,7 @@ import type { Message } from '../../src/raft/message.ts';
 import { decodeMessage } from '../../src/replica/message_codec.ts';
 import { decodeSnapshotMessage, isAboutDigests } from '../../src/replica/transfer/codec.ts';
 import { decodeDiskReport } from '../../src/server/disk/disk_report.ts';
+import { nodeMessageName } from '../../src/server/peers/node_messages.ts';
 import type { PeerFrame } from '../../src/server/peers/peer_protocol.ts';
 import { decodePulse } from '../../src/server/shards/shard_report.ts';
 import type { MessageKind } from './record.ts';
@@ -80,7 +81,11 @@ function labelContent(frame: PeerFrame): MessageLabel {
       }
       const message = decodeSnapshotMessage(frame.message);
       if (message === null) {
-        return { kind: 'control', isReply: false, term: 0, name: 'unknown', text: 'of a later version' };
+        const name = nodeMessageName(frame.message[0])
+          ?.replace(/\B[A-Z]/g, '-$&')
+          .toLowerCase();
+        const text = name === undefined ? 'of a later version' : '';
+        return { kind: 'control', isReply: false, term: 0, name: name ?? 'unknown', text };
       }
       if (isAboutDigests(message)) {
         const ends =

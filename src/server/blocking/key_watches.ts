@@ -15,9 +15,9 @@ import type { GroupId, Index } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP } from '../node_options.ts';
+import { NodeMessage } from '../peers/node_messages.ts';
 import { LinePost, type LinePostOptions } from './line_post.ts';
 
-const MessageType = { Watch: 40, Written: 41 } as const;
 const LAPSE_MS = 5000;
 /** Keeps a frame short, even if the keys are long. */
 const FRAME_NAMES = 64;
@@ -66,17 +66,17 @@ export class KeyWatches {
   }
 
   watchAt(peer: NodeId, names: readonly string[]): void {
-    this.#send(peer, MessageType.Watch, names);
+    this.#send(peer, NodeMessage.KeysWatch, names);
   }
 
   /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
   onMessage(from: NodeId, message: readonly unknown[]): void {
     const [type, list] = message;
     this.post.onMessage(from, message);
-    if (this.#isStopped || (type !== MessageType.Watch && type !== MessageType.Written)) return;
+    if (this.#isStopped || (type !== NodeMessage.KeysWatch && type !== NodeMessage.KeysWritten)) return;
     const { clock } = this.#options;
     for (const name of decodeList(list).map(decodeText)) {
-      if (type === MessageType.Written) this.onWritten(name, 'leader');
+      if (type === NodeMessage.KeysWritten) this.onWritten(name, 'leader');
       else {
         this.#remote.set(
           name,
@@ -103,7 +103,7 @@ export class KeyWatches {
       this.onWritten(name, 'nearest');
       for (const peer of this.#remote.get(name)?.keys() ?? []) addTo(byPeer, peer, name);
     }
-    for (const [peer, names] of byPeer) this.#send(peer, MessageType.Written, names);
+    for (const [peer, names] of byPeer) this.#send(peer, NodeMessage.KeysWritten, names);
     this.#isReportPlanned = this.#written.size > 0;
     if (this.#isReportPlanned) clock.after(1, this.#report);
   };

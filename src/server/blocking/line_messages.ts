@@ -8,6 +8,7 @@ import { isPoint } from '../../kv/operation.ts';
 import type { Point } from '../../kv/request.ts';
 import { nested } from '../../kv/request_codec.ts';
 import type { GroupId } from '../../log/entry.ts';
+import { NodeMessage } from '../peers/node_messages.ts';
 
 /** The first peer revision whose leaders keep lines. */
 export const LINES_REVISION = 12;
@@ -24,18 +25,18 @@ export type LineMessage = { readonly group: GroupId; readonly ticket: number } &
   | { readonly type: 'call' | 'coming' | 'leave' }
 );
 
-const FIRST_TYPE = 70;
+/** In the order of their numbers. */
 const TYPES = ['join', 'call', 'coming', 'leave'] as const;
 const requestField = nested(isPoint, 'a line of blocked clients');
 
 export function encodeLineMessage(message: LineMessage): unknown[] {
-  const head = [FIRST_TYPE + TYPES.indexOf(message.type), message.group, message.ticket];
+  const head = [NodeMessage.LineJoin + TYPES.indexOf(message.type), message.group, message.ticket];
   return message.type === 'join' ? [...head, message.ageMs, requestField.encode(message.request)] : head;
 }
 
 /** Returns null for a message of another type. @throws EnvelopeError `FORMAT` */
 export function decodeLineMessage(fields: readonly unknown[]): LineMessage | null {
-  const type = typeof fields[0] === 'number' ? TYPES[fields[0] - FIRST_TYPE] : undefined;
+  const type = typeof fields[0] === 'number' ? TYPES[fields[0] - NodeMessage.LineJoin] : undefined;
   if (type === undefined) return null;
   const [group, ticket] = [decodeNumber(fields[1]), decodeNumber(fields[2])];
   if (type !== 'join') return { type, group, ticket };

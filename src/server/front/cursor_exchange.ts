@@ -7,14 +7,15 @@
  *
  * The messages travel in `snapshot` frames, whose unknown types every node ignores: see docs/formats.md.
  */
+
 import type { Clock, Timer } from '../../io/clock.ts';
 import { decodeBytes, decodeList, decodeNumber, decodeText } from '../../kv/field_codecs.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { FIRST_GROUP } from '../node_options.ts';
+import { NodeMessage } from '../peers/node_messages.ts';
 import type { Peers } from '../peers/peers.ts';
 import { bytesOfCursor, type Cursor, type CursorTable } from './cursor_table.ts';
 
-const MessageType = { News: 60, Question: 61, Answer: 62 } as const;
 /** The first peer revision that answers a question. */
 const CURSORS_REVISION = 12;
 /** One message has the latest cursors that fit into this. Peers ask for the others. */
@@ -72,25 +73,25 @@ export class CursorExchange {
     const id = this.#nextId++;
     const timer = clock.after(WAIT_MS, () => this.#end(id));
     this.#questions.set(id, { numbers, pending: new Set(asked), timer, done });
-    for (const peer of asked) this.#send(peer, [MessageType.Question, id, numbers.map(Number)]);
+    for (const peer of asked) this.#send(peer, [NodeMessage.CursorQuestion, id, numbers.map(Number)]);
   }
 
   onLinkUp(peer: NodeId): void {
     const { unused } = this.#table;
-    if (unused.length > 0) this.#send(peer, [MessageType.News, encodeLatest(unused), []]);
+    if (unused.length > 0) this.#send(peer, [NodeMessage.CursorNews, encodeLatest(unused), []]);
     for (const [id, { numbers, pending }] of this.#questions)
-      if (pending.has(peer)) this.#send(peer, [MessageType.Question, id, numbers.map(Number)]);
+      if (pending.has(peer)) this.#send(peer, [NodeMessage.CursorQuestion, id, numbers.map(Number)]);
   }
 
   /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
   onMessage(from: NodeId, [type, first, second]: readonly unknown[]): void {
-    if (type === MessageType.Question) {
+    if (type === NodeMessage.CursorQuestion) {
       const known = decodeNumbers(second).flatMap((number) => this.#table.get(number) ?? []);
-      this.#send(from, [MessageType.Answer, decodeNumber(first), encodeLatest(known)]);
-    } else if (type === MessageType.News) {
+      this.#send(from, [NodeMessage.CursorAnswer, decodeNumber(first), encodeLatest(known)]);
+    } else if (type === NodeMessage.CursorNews) {
       for (const number of decodeNumbers(second)) this.#table.markUsed(number);
       this.#learn(first);
-    } else if (type === MessageType.Answer) {
+    } else if (type === NodeMessage.CursorAnswer) {
       this.#questions.get(decodeNumber(first))?.pending.delete(from);
       this.#learn(second);
     }
@@ -125,7 +126,7 @@ export class CursorExchange {
   readonly #sendNews = (): void => {
     this.#isSendPlanned = false;
     if (this.#issued.size + this.#used.length === 0) return;
-    const news = [MessageType.News, encodeLatest([...this.#issued.values()]), this.#used];
+    const news = [NodeMessage.CursorNews, encodeLatest([...this.#issued.values()]), this.#used];
     this.#issued.clear();
     this.#used = [];
     for (const peer of this.#options.peers.linked()) this.#send(peer, news);

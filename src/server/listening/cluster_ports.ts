@@ -6,12 +6,13 @@
  * The ports are advertised only while no reachable member lacks one, since a client must find masters of one kind. A node
  * with a cluster port announces it over each new link, and asks for the peer's: `[63, port or 0, asks]`, in a `snapshot` frame.
  */
+
 import { decodeNumber } from '../../kv/field_codecs.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { FIRST_GROUP, type NodeOptions } from '../node_options.ts';
+import { NodeMessage } from '../peers/node_messages.ts';
 import type { Peers } from '../peers/peers.ts';
 
-const MESSAGE_TYPE = 63;
 /** The first peer revision with cluster ports. */
 const CLUSTER_PORT_REVISION = 12;
 const NONE = 0;
@@ -61,13 +62,13 @@ export class ClusterPorts {
 
   /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
   onMessage(from: NodeId, [type, port, asks]: readonly unknown[]): void {
-    if (type !== MESSAGE_TYPE) return;
+    if (type !== NodeMessage.ClusterPort) return;
     this.#announced.set(from, decodeNumber(port));
     if (asks === true) this.#announce(from, 'only');
   }
 
   #announce(to: NodeId, how: 'and-ask' | 'only'): void {
-    const message = [MESSAGE_TYPE, this.own, how === 'and-ask'];
+    const message = [NodeMessage.ClusterPort, this.own, how === 'and-ask'];
     this.#peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
   }
 }

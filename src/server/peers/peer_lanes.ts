@@ -10,8 +10,8 @@
  */
 
 import { maybe, sometimes } from '../../base/rare.ts';
-import { DISK_REPORT_TYPE } from '../disk/disk_report.ts';
 import { isEmptyPulse } from '../shards/shard_report.ts';
+import { NodeMessage } from './node_messages.ts';
 import { PeerLink, type PeerLinkOptions } from './peer_link.ts';
 import type { PeerFrame } from './peer_protocol.ts';
 
@@ -80,6 +80,7 @@ export class PeerLanes {
  * would think that only its own disk is slow.
  */
 function isUrgent(frame: PeerFrame): boolean {
-  if (frame.kind === 'snapshot') return frame.message[0] === DISK_REPORT_TYPE || isEmptyPulse(frame.message);
+  if (frame.kind === 'snapshot')
+    return frame.message[0] === NodeMessage.DiskReport || isEmptyPulse(frame.message);
   return frame.kind === 'raft' && !frame.message.some((field) => field instanceof Uint8Array);
 }

@@ -21,6 +21,7 @@ import { SecretExchange } from '../security.ts';
 import { clusterChecksum, describeClusterMismatch } from './founders.ts';
 import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
+import { NodeMessage } from './node_messages.ts';
 import type { Refusal } from './peer_acceptor.ts';
 import { PeerLanes } from './peer_lanes.ts';
 import {
@@ -32,9 +33,6 @@ import {
   type Tally,
 } from './peer_protocol.ts';
 import { PeerWatch } from './peer_watch.ts';
-
-/** The type of a message in a `snapshot` frame: the revisions that the sender's peers have announced last. */
-const REVISIONS_TYPE = 34;
 
 export class Peers {
   /** The number that all nodes of this cluster share. */
@@ -134,7 +132,7 @@ export class Peers {
    * member is down would fall back to the oldest commands until that member returns. @throws EnvelopeError `FORMAT`
    */
   onMessage([type, rows]: readonly unknown[]): void {
-    if (type !== REVISIONS_TYPE) return;
+    if (type !== NodeMessage.Revisions) return;
     for (const [id, revision] of decodeList(rows).map(decodeList)) {
       const link = this.#links.get(decodeNumber(id));
       if (link !== undefined) link.main.lastRevision ??= decodeNumber(revision);
@@ -146,7 +144,7 @@ export class Peers {
       id === to || main.lastRevision === null ? [] : [[id, main.lastRevision]],
     );
     if (rows.length > 0)
-      this.send(to, { kind: 'snapshot', group: FIRST_GROUP, message: [REVISIONS_TYPE, rows] });
+      this.send(to, { kind: 'snapshot', group: FIRST_GROUP, message: [NodeMessage.Revisions, rows] });
   }
 
   /** The identity of a member's data directory, or 0 if this node does not know it. */

@@ -16,9 +16,9 @@ import type { NodeId } from '../../raft/message.ts';
 import { type OnPiece, OpenAnswers } from '../../replica/open_answers.ts';
 import { memoryPlan } from '../memory_plan.ts';
 import { FIRST_GROUP, type NodeOptions } from '../node_options.ts';
+import { NodeMessage } from '../peers/node_messages.ts';
 import type { Peers } from '../peers/peers.ts';
 
-const MessageType = { Read: 50, Piece: 51, Touch: 52, Close: 53 } as const;
 /** The wait for a peer's piece doubles with each attempt, 15 s in all. */
 const FIRST_WAIT_MS = 1000;
 const ATTEMPTS = 4;
@@ -61,7 +61,7 @@ export class PieceExchange {
         else this.#endFetch(id)?.done(null);
       });
       this.#fetches.set(id, { node, number, done, timer });
-      this.#send(node, [MessageType.Read, id, number, bytes]);
+      this.#send(node, [NodeMessage.PieceRead, id, number, bytes]);
     };
     if (node === this.#self) this.answers.read(id, number, bytes, done);
     else ask(0);
@@ -70,26 +70,26 @@ export class PieceExchange {
   /** Keeps an answer from lapsing. */
   touch({ node, id }: PieceSource): void {
     if (node === this.#self) this.answers.touch(id);
-    else this.#send(node, [MessageType.Touch, id]);
+    else this.#send(node, [NodeMessage.PieceTouch, id]);
   }
 
   close({ node, id }: PieceSource): void {
     this.#endFetch(id);
     if (node === this.#self) this.answers.close(id);
-    else this.#send(node, [MessageType.Close, id]);
+    else this.#send(node, [NodeMessage.PieceClose, id]);
   }
 
   /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
   onMessage(from: NodeId, [type, ...fields]: readonly unknown[]): void {
     const [id, number, content, isLast] = fields;
     switch (type) {
-      case MessageType.Read:
+      case NodeMessage.PieceRead:
         this.answers.read(decodeNumber(id), decodeNumber(number), decodeNumber(content), (piece) => {
           const items = piece?.items.map(encodeResult) ?? null;
-          this.#send(from, [MessageType.Piece, id, number, items, piece?.isLast === true]);
+          this.#send(from, [NodeMessage.Piece, id, number, items, piece?.isLast === true]);
         });
         return;
-      case MessageType.Piece: {
+      case NodeMessage.Piece: {
         const fetch = this.#fetches.get(decodeNumber(id));
         if (fetch?.node !== from || fetch.number !== number) return;
         const items = content === null ? null : decodeList(content).map(decodeResult);
@@ -97,10 +97,10 @@ export class PieceExchange {
         this.#endFetch(decodeNumber(id))?.done(piece);
         return;
       }
-      case MessageType.Touch:
+      case NodeMessage.PieceTouch:
         this.answers.touch(decodeNumber(id));
         return;
-      case MessageType.Close:
+      case NodeMessage.PieceClose:
         this.answers.close(decodeNumber(id));
     }
   }

@@ -7,6 +7,7 @@ import { SLOTS, type SlotRange } from '../../codec/slots.ts';
 import * as field from '../../kv/field_codecs.ts';
 import type { Index, Term } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
+import { NodeMessage } from '../peers/node_messages.ts';
 
 export interface ShardReport extends SlotRange {
   readonly term: Term;
@@ -36,7 +37,6 @@ export interface Pulse {
   readonly hasUsers: boolean;
 }
 
-const PULSE_TYPE = 33;
 const nodes = field.list(field.number);
 const FIELDS = field.fieldList({
   first: field.number,
@@ -56,7 +56,7 @@ const FIELDS = field.fieldList({
 
 export function encodePulse({ zone, reports, process, hasUsers }: Pulse): unknown[] {
   return [
-    PULSE_TYPE,
+    NodeMessage.Pulse,
     zone,
     reports.map((report) => field.encodeFields({ ...report, type: '' }, FIELDS)),
     process,
@@ -69,7 +69,7 @@ export function encodePulse({ zone, reports, process, hasUsers }: Pulse): unknow
  * @throws EnvelopeError `FORMAT`
  */
 export function decodePulse([type, zone, encoded, process, hasUsers]: readonly unknown[]): Pulse | null {
-  if (type !== PULSE_TYPE) return null;
+  if (type !== NodeMessage.Pulse) return null;
   const reports = field
     .decodeList(encoded)
     .map((raw) => field.decodeFields('', FIELDS, field.decodeList(raw)) as ShardReport);
@@ -84,7 +84,7 @@ export function decodePulse([type, zone, encoded, process, hasUsers]: readonly u
 }
 
 export function isEmptyPulse([type, , reports]: readonly unknown[]): boolean {
-  return type === PULSE_TYPE && Array.isArray(reports) && reports.length === 0;
+  return type === NodeMessage.Pulse && Array.isArray(reports) && reports.length === 0;
 }
 
 export function membersIn({ voters, learners, leaving }: ShardReport): NodeId[] {

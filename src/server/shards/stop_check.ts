@@ -5,6 +5,7 @@
  * node asks all members for the state of their replicas. A voter counts once it has the entries that were committed when the
  * check began. Both messages travel in snapshot frames, where earlier versions ignore unknown types.
  */
+
 import * as field from '../../kv/field_codecs.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
@@ -15,12 +16,10 @@ import type { NodeId } from '../../raft/message.ts';
 import { isMajority } from '../../raft/quorum.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP } from '../node_options.ts';
+import { NodeMessage } from '../peers/node_messages.ts';
 import type { Task } from './shard_calls.ts';
 import type { ShardContext } from './shard_context.ts';
 
-/** `[QUESTION, check]` and `[ANSWER, check, peers that the sender reaches, [[group, commit index, durable index], ...]]` */
-const QUESTION = 44;
-const ANSWER = 45;
 const STOP_CHECK_REVISION = 12;
 const ASK_EVERY_MS = 50;
 /** A voter has this many election timeouts to answer and to catch up. */
@@ -72,11 +71,12 @@ export class StopCheck {
   }
 
   /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
+  /** A question is `[type, check]`. Its answer adds the peers that the sender reaches, and `[group, commit index, durable index]` of each replica. */
   onMessage(from: NodeId, [type, id, reaches, replicas]: readonly unknown[]): void {
-    if (type === QUESTION) {
+    if (type === NodeMessage.StopQuestion) {
       const standing = this.#standing();
-      this.#send(from, [ANSWER, field.decodeNumber(id), standing.reaches, standing.replicas]);
-    } else if (type === ANSWER) {
+      this.#send(from, [NodeMessage.StopAnswer, field.decodeNumber(id), standing.reaches, standing.replicas]);
+    } else if (type === NodeMessage.StopAnswer) {
       const standing = { reaches: numbers.decode(reaches), replicas: field.list(numbers).decode(replicas) };
       this.#checks.get(field.decodeNumber(id))?.take(from, standing);
     }
@@ -96,7 +96,7 @@ export class StopCheck {
     this.#checks.set(id, check);
     for (;;) {
       const asked = members.filter((peer) => peers.isUp(peer) && !this.#isEarlier(peer));
-      for (const peer of asked) this.#send(peer, [QUESTION, id]);
+      for (const peer of asked) this.#send(peer, [NodeMessage.StopQuestion, id]);
       yield { pauseMs: ASK_EVERY_MS };
       check.take(options.id, this.#standing());
       const problems = this.#problemsWithout(node, check);
