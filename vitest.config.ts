@@ -18,7 +18,7 @@ const SLOW = [
 const SLOW_SHARED = [
   'test/sim/trials/**/*.test.ts',
   'test/sim/{world,campaign,shrink,scenarios,nemesis,profiles,history_watch,faults,disk_crash,members}.test.ts',
-  'test/{sim/lab/run_lab,sim/report/recorder,playground/storms,backup/live_copy}.test.ts',
+  'test/{sim/lab/run_lab,sim/report/recorder,playground/storms,backup/live_copy,embedded/disk_reserve}.test.ts',
   'test/{script/long_scripts,script/large_scripts,script/limits,inspect/repair,cli/backup,cli/repair,lsm/every_failure}.test.ts',
   'test/server/{disk_reserve,table_repair,divergence,sick_disk,log_damage,vector_load}.test.ts',
   'test/server/{driver/locks,scan_cursors,waiting_order,watch}.test.ts',

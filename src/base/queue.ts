@@ -32,6 +32,14 @@ export class Queue<T> {
     this.#size++;
   }
 
+  /** Puts an item before all others. */
+  unshift(item: T): void {
+    if (this.#size === this.#ring.length) this.#grow();
+    this.#head = (this.#head - 1) & (this.#ring.length - 1);
+    this.#ring[this.#head] = item;
+    this.#size++;
+  }
+
   /** Removes and returns the oldest item, or null if the queue is empty. */
   shift(): T | null {
     if (this.#size === 0) return null;

@@ -3,7 +3,7 @@
  * stop.
  */
 
-import { mkdirSync, rmSync, statfsSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { machine, release, totalmem, type } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { parseHost } from '../base/address.ts';
@@ -14,6 +14,7 @@ import type { Address } from '../io/network.ts';
 import { NodeClock } from '../io/node/clock.ts';
 import { lockDirectory } from '../io/node/directory_lock.ts';
 import { NodeDisk } from '../io/node/disk.ts';
+import { diskSpace } from '../io/node/disk_space.ts';
 import { GuardedDisk } from '../io/node/guarded_disk.ts';
 import { NodeLogger } from '../io/node/logger.ts';
 import { openFilesMax } from '../io/node/open_files.ts';
@@ -169,16 +170,6 @@ async function openAdminPort(
   await admin.listen(address);
   logger.log('info', 'admin-listening', address);
   return admin;
-}
-
-function diskSpace(directory: string): { freeBytes: number; totalBytes: number } | null {
-  try {
-    const { bavail, blocks, bsize } = statfsSync(directory);
-    // ramfs and some FUSE file systems report no size.
-    return blocks === 0 ? null : { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
-  } catch {
-    return null;
-  }
 }
 
 const processUsage: Required<NodeOptions>['processUsage'] = () => {

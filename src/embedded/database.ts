@@ -21,6 +21,7 @@ import { nodeCompressions } from '../io/node/compression.ts';
 import { type DirectoryLock, lockDirectory } from '../io/node/directory_lock.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { attempt } from '../io/node/disk_error.ts';
+import { diskSpace } from '../io/node/disk_space.ts';
 import { GuardedDisk } from '../io/node/guarded_disk.ts';
 import { localPath } from '../io/node/local_path.ts';
 import { NodeLogger } from '../io/node/logger.ts';
@@ -85,7 +86,7 @@ export async function open(path: string, options: OpenOptions = {}): Promise<Dat
 }
 
 async function openLocked(directory: string, options: OpenOptions, lock: DirectoryLock): Promise<Database> {
-  const { pageCacheBytes, segmentBytes } = options;
+  const { pageCacheBytes, segmentBytes, whenFull, diskReserveBytes } = options;
   const { bufferedMs = BUFFERED_MS, tuning = {}, logLevel = 'silent', background = 'thread' } = options;
   const reads = pageCacheBytes === undefined ? 'auto' : 'direct';
   const thread = background === 'thread' ? new ThreadRunBuilder(reads) : null;
@@ -98,6 +99,9 @@ async function openLocked(directory: string, options: OpenOptions, lock: Directo
     idleClock,
     logger: new NodeLogger({ level: logLevel }),
     bufferedMs,
+    diskSpace: () => diskSpace(directory),
+    diskReserveBytes,
+    whenFull,
     ...(segmentBytes === undefined ? {} : { segmentBytes }),
     store: { runBuilder: thread, ...tuning },
     vectors: { workers },
@@ -232,7 +236,7 @@ export class Database {
   /**
    * The error that currently blocks writing (full disk, quota, or no file descriptors), or null. The store retries every
    * second, and reads keep working. Writes wait if the log is blocked or the memtables are full. Beyond 64 MiB of waiting
-   * writes, they fail with `NO_SPACE`.
+   * writes, they fail with `NO_SPACE`. While the disk's reserve lasts, deletions pass: see `OpenOptions.whenFull`.
    */
   get outOfSpace(): Error | null {
     return this.#engine.outOfSpace;

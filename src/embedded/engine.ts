@@ -24,6 +24,7 @@ import { lendEncodedWrite } from '../kv/write_codec.ts';
 import { EntryKind } from '../log/entry.ts';
 import type { Log } from '../log/log.ts';
 import { recordBytes } from '../log/record.ts';
+import { FreeSpace } from '../lsm/free_space.ts';
 import type { IteratorRange } from '../lsm/iterator_range.ts';
 import type { AbandonMerge, Store } from '../lsm/store.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
@@ -33,6 +34,7 @@ import type { Durability, EngineOptions } from './engine_options.ts';
 import type { Moment } from './moment.ts';
 import { ownedWrite } from './owned_write.ts';
 import { openFiles, replay } from './recovery.ts';
+import { fitToDisk, StoreReserve } from './store_reserve.ts';
 import { type Done, WriteAheadLog } from './write_ahead_log.ts';
 import { WritePace } from './write_pace.ts';
 
@@ -67,6 +69,7 @@ export class Engine {
   /** Writes that wait for memtable room, disk space or the next turn, in order. */
   readonly #postponed = new Queue<Postponed>();
   readonly #pace: WritePace;
+  readonly #reserve: StoreReserve;
   /** Bytes of the writes queued since the disk became full. */
   #queuedBytes = 0;
   readonly #time: SteadyTime;
@@ -77,15 +80,17 @@ export class Engine {
   #nestedWriteError: EnvelopeError | null = null;
 
   /** Fails with CorruptionError when a file is damaged or missing, and with DiskError when the disk fails. */
-  static open(options: EngineOptions, done: (outcome: Outcome<Engine>) => void): void {
+  static open(given: EngineOptions, done: (outcome: Outcome<Engine>) => void): void {
     const fail = (error: unknown): void => done({ ok: false, error: toError(error) });
-    openFiles(options, fail, (log, store) => {
-      const engine = new Engine(options, log, store);
+    const options = fitToDisk(given);
+    const space = new FreeSpace();
+    openFiles(options, space.shared, fail, (log, store) => {
+      const engine = new Engine(options, log, store, space);
       engine.#recover(() => done({ ok: true, value: engine }), fail);
     });
   }
 
-  private constructor(options: EngineOptions, log: Log, store: Store) {
+  private constructor(options: EngineOptions, log: Log, store: Store, space: FreeSpace) {
     this.#options = options;
     this.#log = log;
     this.#store = store;
@@ -99,7 +104,8 @@ export class Engine {
     const isReady = (): boolean => store.appliedIndex >= this.#wal.entries.lastIndex;
     this.vectors = new VectorIndexes({ ...options, ...options.vectors, store, isReady, onDamage: () => {} });
     this.#machine.useIndexes(this.vectors);
-    this.#pace = new WritePace(options.clock, store, log, () => this.#resume());
+    this.#reserve = new StoreReserve(options, space, store, () => this.#resume());
+    this.#pace = new WritePace(options.clock, store, log, this.#reserve, () => this.#resume());
     this.#time = new SteadyTime(options);
     log.onSpace = () => this.#resume();
     log.onRest = () => store.rest();
@@ -129,7 +135,7 @@ export class Engine {
 
   /** The error that currently blocks the log or the tables, or null. Writes wait while the store retries. */
   get outOfSpace(): Error | null {
-    return this.#log.outOfSpace ?? this.#store.outOfSpace;
+    return this.#log.outOfSpace ?? this.#store.outOfSpace ?? this.#reserve.shortage;
   }
 
   /** The error that made the store refuse all writes, or null. */
@@ -208,18 +214,25 @@ export class Engine {
   flush(done: (error: Error | null) => void): void {
     this.afterWrites((refusal) => {
       if (refusal !== null) done(refusal);
-      else
-        this.#store.flush((error) => {
-          if (error === null) this.#wal.compact();
-          done(error);
-        });
+      else this.#flushStore(done);
     });
   }
 
-  /** Advances the time before flushing, because compaction drops expired keys by the time stored in the tables. */
+  #flushStore(done: (error: Error | null) => void): void {
+    this.#store.flush((error) => {
+      if (error === null) this.#wal.compact();
+      done(error);
+    });
+  }
+
+  /**
+   * Advances the time before flushing, because compaction drops expired keys by the time stored in the tables. It passes the
+   * queued writes, which may be waiting for the space that it frees.
+   */
   #flushWithTime(done: (error: Error | null) => void): void {
-    if (this.#machine.nowMs > 0) this.write(TIME_ONLY, 'buffered', () => {});
-    this.flush(done);
+    if (this.#machine.nowMs > 0 && this.#store.writable && this.#wal.failure === null && !this.#wal.isClosed)
+      this.#execute(TIME_ONLY, 'buffered', () => {});
+    this.#flushStore(done);
   }
 
   /**
@@ -277,10 +290,12 @@ export class Engine {
       return;
     }
     // These writes were submitted before `close`.
-    while (this.#postponed.size > 0 && this.#store.writable && this.#wal.failure === null) {
+    while (this.#store.writable && !this.#reserve.isAwaited && this.#wal.failure === null) {
       const next = this.#postponed.shift();
-      if (next !== null) this.#executePostponed(next);
+      if (next === null) break;
+      this.#executePostponed(next);
     }
+    this.#reserve.stop();
     this.#wal.stop();
     this.vectors.stop();
     this.#refusePostponed(this.#refusal());
@@ -326,7 +341,19 @@ export class Engine {
     else this.#execute(write, durability, done);
   }
 
+  /** Holds up a write that does not fit beside the reserve, and with it all later ones. */
+  #awaitRoom(postponed: Postponed, bytes: number): void {
+    this.#postponed.unshift(postponed);
+    this.#reserve.awaitRoom(bytes);
+    this.#pace.onWait();
+  }
+
   #decide(decide: Decide, durability: Durability, done: Done): void {
+    // Once `decide` has run, its write must be the next. So it waits beforehand, whatever it would write.
+    if (this.#options.whenFull !== 'fail' && !this.#reserve.admits(null, DECISION_BYTES)) {
+      this.#awaitRoom({ write: decide, durability, done }, DECISION_BYTES);
+      return;
+    }
     this.#decidingAtMs = this.timeMs;
     let write: Write | null = null;
     let error: Error | null = null;
@@ -339,7 +366,7 @@ export class Engine {
     this.#nestedWriteError = null;
     this.#decidingAtMs = null;
     if (error === null && write !== null) {
-      this.#execute(write, durability, done);
+      this.#execute(write, durability, done, 'decided');
       return;
     }
     this.#pace.countBytes(DECISION_BYTES);
@@ -348,11 +375,23 @@ export class Engine {
     else done({ ok: true, value: NOTHING_DONE });
   }
 
-  #execute(write: Write, durability: Durability, done: Done): void {
+  #execute(write: Write, durability: Durability, done: Done, origin: 'given' | 'decided' = 'given'): void {
     const index = this.#wal.entries.lastIndex + 1;
     const { timeMs } = this;
     // The buffer is only borrowed: the log copies it.
     const payload = lendEncodedWrite(write, timeMs);
+    if (!this.#reserve.admits(write, payload.length)) {
+      if (this.#options.whenFull === 'fail') {
+        const message = `the write was refused: ${this.#reserve.error().message}`;
+        done({ ok: false, error: new EnvelopeError('NO_SPACE', message) });
+        return;
+      }
+      if (origin === 'given') {
+        this.#awaitRoom({ write: ownedWrite(write), durability, done }, payload.length);
+        return;
+      }
+    }
+    this.#reserve.take(payload.length);
     this.#pace.countBytes(payload.length);
     this.#logWrittenBytes += recordBytes(payload.length);
     let result: Result | null;
@@ -415,6 +454,7 @@ export class Engine {
       this.#store.onFailure = (failure) => this.#wal.fail(failure);
       this.#store.reclaimWith({ timeMs: () => this.timeMs, flush: (end) => this.#flushWithTime(end) });
       this.vectors.review();
+      this.#reserve.measure();
       done();
     });
   }

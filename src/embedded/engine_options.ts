@@ -1,13 +1,13 @@
 import type { Clock } from '../io/clock.ts';
 import type { Compression } from '../io/compression.ts';
-import type { Disk } from '../io/disk.ts';
+import type { Disk, DiskSpace } from '../io/disk.ts';
 import type { Logger } from '../io/logger.ts';
 import type { VectorTuning } from '../kinds/vector_set/indexes.ts';
 import type { StoreOptions } from '../lsm/store.ts';
 
 export type StoreTuning = Omit<
   StoreOptions,
-  'disk' | 'directory' | 'clock' | 'logger' | 'expiry' | 'compressions' | 'idleClock'
+  'disk' | 'directory' | 'clock' | 'logger' | 'expiry' | 'compressions' | 'idleClock' | 'space'
 >;
 
 export interface EngineOptions {
@@ -24,7 +24,14 @@ export interface EngineOptions {
   readonly compressions?: readonly Compression[];
   /** A buffered write is synced after at most this many milliseconds. */
   readonly bufferedMs: number;
+  /** Without it the store keeps no reserve. */
+  readonly diskSpace?: () => DiskSpace | null;
+  /** See `OpenOptions` for these two. */
+  readonly diskReserveBytes?: number | undefined;
+  readonly whenFull?: WhenFull | undefined;
 }
+
+export type WhenFull = 'wait' | 'fail';
 
 /** `sync` acknowledges a write once it is on disk. `buffered` does so at once, and a crash may lose it. */
 export type Durability = 'sync' | 'buffered';

@@ -5,7 +5,7 @@ import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
 import { DEFAULTS } from '../lsm/store_options.ts';
 import { THREADS_MAX } from '../vector/lane.ts';
-import type { StoreTuning } from './engine_options.ts';
+import type { StoreTuning, WhenFull } from './engine_options.ts';
 
 export interface OpenOptions {
   /** If false, opening a directory without a store fails and changes nothing. Default true. */
@@ -19,6 +19,13 @@ export interface OpenOptions {
    * current one is half full. Default 16 MiB; lower it to keep a small store small on disk.
    */
   readonly segmentBytes?: number;
+  /**
+   * What a write that needs space does when only the disk's reserve is left. By default it waits, and so do all later
+   * writes. With `fail` it is refused with `NO_SPACE`, so that the program can go on to delete data.
+   */
+  readonly whenFull?: WhenFull;
+  /** The free space that only deletions may use. Default: twice the store's size, up to an eighth of the disk or 512 MiB. */
+  readonly diskReserveBytes?: number;
   /** Sizes and limits of the storage engine, see docs/tuning.md. */
   readonly tuning?: StoreTuning;
   readonly logLevel?: LogLevel | 'silent';
@@ -49,6 +56,8 @@ const CHECKS: { readonly [name in keyof OpenOptions]-?: Check } = {
   errorIfExists: isTrueOrFalse,
   bufferedMs: isWhole(0, BUFFERED_MS_MAX),
   segmentBytes: isWhole(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX),
+  whenFull: isOneOf('wait', 'fail'),
+  diskReserveBytes: isWhole(1, Number.MAX_SAFE_INTEGER),
   tuning: isTuning,
   logLevel: isOneOf('debug', 'info', 'warn', 'error', 'silent'),
   pageCacheBytes: isWhole(1, PAGE_CACHE_BYTES_MAX),

@@ -6,6 +6,7 @@ import { EntryKind } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import { Log } from '../log/log.ts';
 import { assertNoLog, holdsLog } from '../log/log_presence.ts';
+import type { SharedSpace } from '../lsm/shared_space.ts';
 import { Store } from '../lsm/store.ts';
 import { readState } from '../lsm/store_files.ts';
 import type { EngineOptions } from './engine_options.ts';
@@ -16,6 +17,7 @@ const LOG_CACHE_BYTES = 1024 * 1024;
 /** Opens the log and the store and passes them to `use`. If that throws, closes both before calling `fail`. */
 export function openFiles(
   options: EngineOptions,
+  space: SharedSpace,
   fail: (error: unknown) => void,
   use: (log: Log, store: Store) => void,
 ): void {
@@ -34,7 +36,7 @@ export function openFiles(
     if (!log.ok) return fail(log.error);
     const place = { disk, directory: `${directory}/tables`, clock, idleClock: options.idleClock, logger };
     const { compressions = [] } = options;
-    Store.open({ ...options.store, compressions, expiry: storedExpiry, ...place }, (store) => {
+    Store.open({ ...options.store, compressions, expiry: storedExpiry, space, ...place }, (store) => {
       if (!store.ok) {
         log.value.close(() => fail(store.error));
         return;

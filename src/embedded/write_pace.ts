@@ -5,6 +5,7 @@ import { size } from '../base/sizes.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Log } from '../log/log.ts';
 import type { Store } from '../lsm/store.ts';
+import type { StoreReserve } from './store_reserve.ts';
 
 /** How many bytes may be written per event-loop turn. Without a limit, buffered writes could starve the event loop. */
 const TURN_BYTES = size('embedded-turn-bytes', 8 * 1024, 256);
@@ -15,6 +16,7 @@ export class WritePace {
   readonly #clock: Clock;
   readonly #store: Store;
   readonly #log: Log;
+  readonly #reserve: StoreReserve;
   readonly #onTurn: () => void;
   /** Bytes written in this event-loop turn. While the count is positive, a task that resets it is scheduled. */
   #turnBytes = 0;
@@ -24,7 +26,8 @@ export class WritePace {
   #stalledSinceMs: number | null = null;
 
   /** @param onTurn Called at the start of each turn, when queued writes may continue. */
-  constructor(clock: Clock, store: Store, log: Log, onTurn: () => void) {
+  constructor(clock: Clock, store: Store, log: Log, reserve: StoreReserve, onTurn: () => void) {
+    this.#reserve = reserve;
     this.#clock = clock;
     this.#store = store;
     this.#log = log;
@@ -37,7 +40,7 @@ export class WritePace {
   }
 
   get #hasRoom(): boolean {
-    return this.#store.writable && this.#log.outOfSpace === null;
+    return this.#store.writable && this.#log.outOfSpace === null && !this.#reserve.isAwaited;
   }
 
   /** Counts an executed write against this turn's limit. */

@@ -104,3 +104,9 @@ export interface AppendFile {
   /** Idempotent, and does not sync. Syncs in flight still call back. */
   close(): void;
 }
+
+/** The size of a file system, and how much of it this user may still fill. */
+export interface DiskSpace {
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+}

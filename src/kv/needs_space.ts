@@ -1,4 +1,5 @@
 /** Tells the writes that a full disk refuses from those that may use its reserve. */
+import { BatchReader, EditKind } from './batch.ts';
 import { isPointWrite } from './operation.ts';
 import { bytesOfFields, type Point, type PointWrite, SYSTEM_BUCKET, type Write } from './request.ts';
 
@@ -41,9 +42,6 @@ const FREEING: ReadonlySet<string> = new Set<PointWrite['type']>([
   'stream-delete-consumer',
 ]);
 
-/** The other writes of many keys drop data, or keep sessions, shards and transactions going. */
-const GROWING: ReadonlySet<string> = new Set<Write['type']>(['batch', 'vector-batch', 'index-create']);
-
 /** A library's clean-up also records that it has run. It may add this little: once in so many writes, and so many bytes in all. */
 const FREEING_PER_GROWING_MIN = 16;
 const GROWING_BYTES_MAX = 4096;
@@ -57,10 +55,19 @@ export class SpaceTally {
   add(point: Point): void {
     if (!isPointWrite(point)) return;
     if (!grows(point)) this.#freeing++;
-    else {
-      this.#growing++;
-      this.growingBytes += bytesOfFields(point);
+    else this.#addGrowing(bytesOfFields(point));
+  }
+
+  addEdits(edits: Uint8Array): void {
+    for (const edit = new BatchReader(edits); edit.next(); ) {
+      if (edit.kind === EditKind.Delete) this.#freeing++;
+      else this.#addGrowing(edit.key.length + edit.value.length);
     }
+  }
+
+  #addGrowing(bytes: number): void {
+    this.#growing++;
+    this.growingBytes += bytes;
   }
 
   get needsSpace(): boolean {
@@ -76,12 +83,18 @@ export function needsSpace(write: Write): boolean {
   if (isPointWrite(write)) return grows(write);
   if (write.type === 'transaction') return needSpace(write.success) || needSpace(write.failure);
   if (write.type === 'packed-writes') return PACKED_TALLIES.get(write.chunks)?.needsSpace ?? true;
+  if (write.type === 'batch') return needSpace([], write.edits);
+  if (write.type === 'vector-batch') return needSpace(write.writes, write.edits);
   if ('points' in write && needSpace(write.points)) return true;
-  return 'write' in write && write.write !== undefined ? needsSpace(write.write) : GROWING.has(write.type);
+  // The other writes of many keys drop data, or keep sessions, shards and transactions going.
+  return 'write' in write && write.write !== undefined
+    ? needsSpace(write.write)
+    : write.type === 'index-create';
 }
 
-function needSpace(points: readonly Point[]): boolean {
+function needSpace(points: readonly Point[], edits?: Uint8Array): boolean {
   const tally = new SpaceTally();
+  if (edits !== undefined) tally.addEdits(edits);
   for (const point of points) tally.add(point);
   return tally.needsSpace;
 }

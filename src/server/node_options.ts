@@ -1,7 +1,7 @@
 /** The options of a node. */
 
 import type { Clock } from '../io/clock.ts';
-import type { Disk } from '../io/disk.ts';
+import type { Disk, DiskSpace } from '../io/disk.ts';
 import type { Logger, LogLevel } from '../io/logger.ts';
 import type { Address, Network } from '../io/network.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
@@ -71,7 +71,7 @@ export interface NodeOptions {
     }
   >;
   /** Returns null if the space is unknown. The node then keeps no reserve: see `disk/disk_reserve.ts`. */
-  readonly diskSpace?: () => { readonly freeBytes: number; readonly totalBytes: number } | null;
+  readonly diskSpace?: () => DiskSpace | null;
   /** The free space that only deletions may use. Default, and 0: an eighth of the disk, at most 512 MiB. */
   readonly diskReserveBytes?: number;
   /** `CONFIG SET loglevel` changes this. */

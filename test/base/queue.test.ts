@@ -8,6 +8,7 @@ describe('the queue', () => {
     const call = fc.oneof(
       { weight: 6, arbitrary: fc.constant('push' as const) },
       { weight: 4, arbitrary: fc.constant('shift' as const) },
+      { weight: 2, arbitrary: fc.constant('unshift' as const) },
       { weight: 1, arbitrary: fc.nat(10) },
     );
     fc.assert(
@@ -18,6 +19,9 @@ describe('the queue', () => {
           if (action === 'push') {
             queue.push(i);
             model.push(i);
+          } else if (action === 'unshift') {
+            queue.unshift(i);
+            model.unshift(i);
           } else if (action === 'shift') {
             expect(queue.shift()).toBe(model.shift() ?? null);
           } else {

@@ -3,11 +3,10 @@
  * `[32, peakMs, isSick, space]`. It travels in a snapshot frame, where all versions ignore unknown types and fields.
  * See docs/formats.md, "Peer frames".
  */
-import { EnvelopeError } from '../../base/errors.ts';
 
-/** See `disk_reserve.ts`. A report holds the position in this list. */
-const SPACE_LEVELS = ['ample', 'tight', 'short'] as const;
-export type SpaceLevel = (typeof SPACE_LEVELS)[number];
+import { EnvelopeError } from '../../base/errors.ts';
+import { SPACE_LEVELS, type SpaceLevel } from '../../lsm/free_space.ts';
+import { NodeMessage } from '../peers/node_messages.ts';
 
 export interface DiskReport {
   /** See `SyncMeter.peakMs`. */
@@ -18,11 +17,8 @@ export interface DiskReport {
   readonly space: SpaceLevel;
 }
 
-/** The message type of a disk report. It is far above the types in `replica/transfer/codec.ts`, to avoid a clash. */
-export const DISK_REPORT_TYPE = 32;
-
 export function encodeDiskReport({ peakMs, isSick, space }: DiskReport): unknown[] {
-  return [DISK_REPORT_TYPE, Math.ceil(peakMs), isSick, SPACE_LEVELS.indexOf(space)];
+  return [NodeMessage.DiskReport, Math.ceil(peakMs), isSick, SPACE_LEVELS.indexOf(space)];
 }
 
 /**
@@ -30,7 +26,7 @@ export function encodeDiskReport({ peakMs, isSick, space }: DiskReport): unknown
  * @throws EnvelopeError `FORMAT`
  */
 export function decodeDiskReport([type, peakMs, isSick, space]: readonly unknown[]): DiskReport | null {
-  if (type !== DISK_REPORT_TYPE) return null;
+  if (type !== NodeMessage.DiskReport) return null;
   if (
     typeof peakMs !== 'number' ||
     !Number.isSafeInteger(peakMs) ||

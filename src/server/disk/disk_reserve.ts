@@ -1,11 +1,5 @@
 /**
- * Keeps a reserve of disk space, through which deletions pass when the disk is full. See docs/storage.md, "No space".
- *
- * | level | free space |
- * |---|---|
- * | `ample` | at least twice the reserve |
- * | `tight` | less than that |
- * | `short` | less than the reserve; it ends an eighth above it |
+ * Keeps a node's reserve of disk space (`lsm/free_space.ts`), through which deletions pass when the disk is full.
  *
  * A follower must store whatever its leader sends, so leaders decide for all. They refuse writes that need space while a voter
  * is short, unless a majority is ample. One full disk thus does not stop a group, and disks that fill together all keep
@@ -15,14 +9,14 @@ import { rarely } from '../../base/rare.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Logger } from '../../io/logger.ts';
-import { SharedSpace } from '../../lsm/shared_space.ts';
+import { isSmallDisk, reserveBytesOf } from '../../lsm/disk_parts.ts';
+import { FreeSpace, RESUME_FACTOR, type SpaceLevel } from '../../lsm/free_space.ts';
 import type { Configuration } from '../../raft/configuration.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { isQuorum } from '../../raft/quorum.ts';
 import type { SpaceStatus } from '../../replica/disk_status.ts';
 import type { NodeOptions } from '../node_options.ts';
-import { isSmallDisk, reserveBytesOf, spareBytesOf } from './disk_plan.ts';
-import type { SpaceLevel } from './disk_report.ts';
+import { spareBytesOf } from './disk_plan.ts';
 import { SpareFile } from './spare_file.ts';
 
 export interface DiskReserveOptions extends Pick<NodeOptions, 'diskSpace' | 'diskReserveBytes'> {
@@ -39,23 +33,15 @@ export interface PeerSpace {
   readonly levelOf: (peer: NodeId) => SpaceLevel;
 }
 
-/** A write is stored twice: in the log, and in a table. */
-const COPIES = 2;
-const RESUME_FACTOR = 9 / 8;
-const AMPLE_FACTOR = 2;
 const SETTLING_MS = 500;
-/** The stores reclaim in a hurry before writes are refused. Otherwise a node that is nearly short would lag behind one that is. */
-const HURRY_FACTOR = 1.5;
 /** A disk with more free space than this many reserves does without the spare file. */
 const SPARE_BELOW_FACTOR = 16;
 /** An ample disk is trusted to have room for a write of this share of the reserve. */
 const TRUSTED_SHARE = 1 / 4;
 
 export class DiskReserve implements SpaceStatus {
-  readonly shared = new SharedSpace();
-  level: SpaceLevel = 'ample';
-  /** 0 while the disk's size is unknown. */
-  reserveBytes = 0;
+  readonly #space = new FreeSpace();
+  readonly shared = this.#space.shared;
   isCritical = false;
   isSmall = false;
   /** The monitor keeps this up to date. */
@@ -65,10 +51,6 @@ export class DiskReserve implements SpaceStatus {
   readonly #options: DiskReserveOptions;
   readonly #peers: PeerSpace;
   readonly #spare: SpareFile;
-  /** What writes may take until the next measurement, and what they have taken since the last. */
-  #roomBytes = Number.POSITIVE_INFINITY;
-  #takenBytes = 0;
-  #hasRefused = false;
   /** The least free space since it fell below half of the reserve, or null while it is above. */
   #lowest: { readonly bytes: number; readonly atMs: number } | null = null;
 
@@ -78,11 +60,18 @@ export class DiskReserve implements SpaceStatus {
     this.#spare = new SpareFile(options.disk, options.clock, options.directory);
   }
 
+  get level(): SpaceLevel {
+    return this.#space.level;
+  }
+
+  get reserveBytes(): number {
+    return this.#space.reserveBytes;
+  }
+
   admits(bytes: number, configuration: Configuration): boolean {
-    const takenBytes = this.#takenBytes + COPIES * bytes;
-    const fits = takenBytes <= this.#roomBytes;
-    if ((!fits || this.hasShortPeer) && !this.#admitsAnyway(bytes, takenBytes, configuration)) return false;
-    this.#takenBytes = takenBytes;
+    const fits = this.#space.fits(bytes);
+    if ((!fits || this.hasShortPeer) && !this.#admitsAnyway(bytes, configuration)) return false;
+    this.#space.take(bytes);
     return true;
   }
 
@@ -101,24 +90,18 @@ export class DiskReserve implements SpaceStatus {
       this.isCritical,
       this.shared.isShort,
     ];
-    const resumeBytes = RESUME_FACTOR * reserveBytes;
-    const isShort = freeBytes < (wasShort || this.#hasRefused ? resumeBytes : reserveBytes);
-    this.reserveBytes = reserveBytes;
-    this.level = isShort ? 'short' : freeBytes < AMPLE_FACTOR * reserveBytes ? 'tight' : 'ample';
+    this.#space.onMeasured(freeBytes, reserveBytes);
     const isAtBottom = this.#isAtBottom(freeBytes);
     this.isCritical = isAtBottom || (wasCritical && freeBytes < reserveBytes);
     this.isSmall = isSmallDisk(totalBytes);
-    this.shared.freeBytes = freeBytes;
-    this.shared.isShort = freeBytes < HURRY_FACTOR * reserveBytes;
-    // The latest writes may not have reached the disk yet.
-    this.#roomBytes = isShort ? 0 : freeBytes - reserveBytes - this.#takenBytes;
-    this.#takenBytes = 0;
-    this.#hasRefused = false;
     const spareBytes = spareBytesOf(reserveBytes);
     if (isAtBottom && freeBytes < spareBytes) this.#spare.release();
-    else if (freeBytes >= resumeBytes + spareBytes && freeBytes < SPARE_BELOW_FACTOR * reserveBytes)
+    else if (
+      freeBytes >= RESUME_FACTOR * reserveBytes + spareBytes &&
+      freeBytes < SPARE_BELOW_FACTOR * reserveBytes
+    )
       this.#spare.hold(spareBytes);
-    if (isShort !== wasShort) this.#log(freeBytes);
+    if ((this.level === 'short') !== wasShort) this.#log(freeBytes);
     if (this.shared.isShort !== wasHurried || this.isCritical !== wasCritical) this.onChange();
   }
 
@@ -134,11 +117,10 @@ export class DiskReserve implements SpaceStatus {
     return this.#lowest !== null && nowMs >= this.#lowest.atMs + SETTLING_MS;
   }
 
-  #admitsAnyway(bytes: number, takenBytes: number, configuration: Configuration): boolean {
+  #admitsAnyway(bytes: number, configuration: Configuration): boolean {
     const { id: self } = this.#options;
     const { isUp, levelOf } = this.#peers;
-    const fits = takenBytes <= this.#roomBytes;
-    this.#hasRefused ||= !fits;
+    const fits = this.#space.fits(bytes);
     if (fits && !configuration.voters.some((id) => levelOf(id) === 'short')) return true;
     if (!fits && (this.level === 'ample' || bytes > TRUSTED_SHARE * this.reserveBytes)) return false;
     return isQuorum(configuration, (id) =>
