@@ -14,10 +14,15 @@ import type { ClientSeams } from './seams.ts';
 export type CommandParts = readonly (string | Uint8Array)[];
 type Done = (outcome: Outcome<ClientReply>) => void;
 
+interface Waiting {
+  readonly done: Done;
+  readonly arrayBytesMax: number;
+}
+
 export class CommandConnection {
   readonly #connection: Connection;
   readonly #reader = new ReplyReader();
-  readonly #waiting = new Queue<Done>();
+  readonly #waiting = new Queue<Waiting>();
   /** Why the connection ended, or null while it is usable. */
   #ended: string | null = null;
 
@@ -59,13 +64,16 @@ export class CommandConnection {
     });
   }
 
-  /** Sends one command as a RESP array, so that keys and values may hold any bytes. */
-  ask(parts: CommandParts, done: Done): void {
+  /**
+   * Sends one command as a RESP array, so that keys and values may hold any bytes.
+   * @param arrayBytesMax See `ReplyReader`.
+   */
+  ask(parts: CommandParts, done: Done, arrayBytesMax = Number.POSITIVE_INFINITY): void {
     if (this.#ended !== null) {
       done({ ok: false, error: new ClientError('CLOSED', `not sent: ${this.#ended}`) });
       return;
     }
-    this.#waiting.push(done);
+    this.#waiting.push({ done, arrayBytesMax });
     this.#connection.write(encodeCommand(parts));
   }
 
@@ -76,8 +84,11 @@ export class CommandConnection {
   #onData(bytes: Uint8Array): void {
     try {
       this.#reader.push(bytes);
-      for (let reply = this.#reader.next(); reply !== null; reply = this.#reader.next()) {
-        this.#waiting.shift()?.({ ok: true, value: reply });
+      for (;;) {
+        this.#reader.arrayBytesMax = this.#waiting.first?.arrayBytesMax ?? Number.POSITIVE_INFINITY;
+        const reply = this.#reader.next();
+        if (reply === null) return;
+        this.#waiting.shift()?.done({ ok: true, value: reply });
       }
     } catch (error) {
       this.#end(toError(error).message);
@@ -89,8 +100,8 @@ export class CommandConnection {
     this.#ended = why;
     this.#connection.destroy();
     const error = new ClientError('CONNECTION', `${why} before an answer came`);
-    for (let done = this.#waiting.shift(); done !== null; done = this.#waiting.shift()) {
-      done({ ok: false, error });
+    for (let next = this.#waiting.shift(); next !== null; next = this.#waiting.shift()) {
+      next.done({ ok: false, error });
     }
   }
 }

@@ -5,6 +5,7 @@
  * It uses callbacks and an injected network and clock, so the simulator can run it. Callers make one attempt at a time.
  */
 import type { Address } from '../base/address.ts';
+import type { Outcome } from '../base/errors.ts';
 import { ClientError } from './client_error.ts';
 import { CommandConnection, type CommandParts } from './command_connection.ts';
 import { isTransient, reasonOf } from './error_reason.ts';
@@ -20,6 +21,8 @@ export interface LinkOptions {
   readonly replyMs: number;
   /** Whether to send `ERRORS CODES`. With `optional` the link does not wait for the reply, and accepts older nodes. */
   readonly errorCodes: 'required' | 'optional' | 'off';
+  /** Bounds the memory that a command's reply takes; see `ReplyReader`. */
+  readonly arrayBytesMax?: (command: CommandParts) => number;
 }
 
 export interface Pipeline {
@@ -167,7 +170,7 @@ export class Link {
     commands: Pipeline['commands'],
     done: Done,
   ): void {
-    const { replyMs } = this.#options;
+    const { replyMs, arrayBytesMax } = this.#options;
     const replies: ClientReply[] = [];
     let isOver = false;
     const end: Done = (attempt) => {
@@ -181,14 +184,13 @@ export class Link {
       const error = new ClientError('CONNECTION', `no answer within ${replyMs} ms`);
       end({ ok: false, stage, error, isTimeout: true });
     });
-    for (const parts of commands) {
-      connection.ask(parts, (outcome) => {
-        if (outcome.ok) {
-          if (replies.push(outcome.value) === commands.length) end({ ok: true, replies });
-        } else if (this.#rejection === null) end({ ok: false, stage, error: outcome.error as ClientError });
-        else end({ ok: false, stage: 'setup', error: new ClientError('CONNECTION', this.#rejection) });
-      });
-    }
+    const onReply = (outcome: Outcome<ClientReply>): void => {
+      if (outcome.ok) {
+        if (replies.push(outcome.value) === commands.length) end({ ok: true, replies });
+      } else if (this.#rejection === null) end({ ok: false, stage, error: outcome.error as ClientError });
+      else end({ ok: false, stage: 'setup', error: new ClientError('CONNECTION', this.#rejection) });
+    };
+    for (const parts of commands) connection.ask(parts, onReply, arrayBytesMax?.(parts));
   }
 }
 

@@ -29,7 +29,13 @@ const LINE_BYTES_MAX = 1024 * 1024;
 const ARRAY_ITEMS_MAX = 16 * 1024 * 1024;
 const ARRAY_DEPTH_MAX = 32;
 
+const DROPPED: ClientReply = { type: 'bulk', value: null };
+
 export class ReplyReader {
+  /** An array of several items with more bytes than this is not kept. It is read as the error that a node would answer. */
+  arrayBytesMax = Number.POSITIVE_INFINITY;
+  /** The bytes of the strings in the open arrays. */
+  #arrayBytes = 0;
   #pieces: Uint8Array[] = [];
   #bytes = 0;
   /** Length of the bulk string being read, or -1 between bulk strings. */
@@ -64,14 +70,22 @@ export class ReplyReader {
    * open.
    */
   #close(reply: ClientReply): ClientReply | null {
-    let closed = reply;
+    if (this.#arrays.length === 0) return reply;
+    if (reply.type === 'bulk') this.#arrayBytes += reply.value?.length ?? 0;
+    const isTooLong = this.#arrayBytes > this.arrayBytesMax && this.#arrays[0].length > 1;
+    let closed = isTooLong ? DROPPED : reply;
     for (let array = this.#arrays.at(-1); array !== undefined; array = this.#arrays.at(-1)) {
       array.items.push(closed);
       if (array.items.length < array.length) return null;
       this.#arrays.pop();
       closed = { type: 'array', items: array.items };
     }
-    return closed;
+    this.#arrayBytes = 0;
+    if (!isTooLong) return closed;
+    return {
+      type: 'error',
+      text: `ERR the answer has more than ${this.arrayBytesMax} bytes (max answer bytes)`,
+    };
   }
 
   /** Returns a complete reply, `array` after the header of a non-empty array, or null if more bytes are needed. */

@@ -117,3 +117,17 @@ it('export stops when another vector set replaces the one being read', async () 
     'was replaced',
   );
 });
+
+it('keeps no page of a list that is larger than 24 MiB, unless it is one element', async () => {
+  const element = (mib: number) => `$${mib << 20}\r\n${'x'.repeat(mib << 20)}`;
+  const { link } = await scripted([
+    ['*3', element(13), element(13), element(1)].join('\r\n'),
+    ['*1', element(25)].join('\r\n'),
+  ]);
+  const [several, one] = await link.send([
+    ['LRANGE', 'l', '0', '2'],
+    ['LRANGE', 'l', '3', '3'],
+  ]);
+  expect(several).toEqual({ type: 'error', text: expect.stringContaining('(max answer bytes)') });
+  expect(itemsOf(one).map((item) => bulkOf(item)?.length)).toEqual([25 << 20]);
+});

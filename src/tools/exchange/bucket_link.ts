@@ -21,6 +21,13 @@ export interface LinkOptions {
 /** An attempt gets this share of the timeout, so that a hung node leaves time for the others. */
 const ATTEMPT_SHARE = 1 / 4;
 
+/** A range has as many members as were asked for, however long they are. The exporter asks for fewer if its page is larger. */
+const RANGE_BYTES_MAX = 24 * 1024 * 1024;
+
+function arrayBytesMax([verb]: CommandParts): number {
+  return verb === 'LRANGE' || verb === 'XRANGE' ? RANGE_BYTES_MAX : Number.POSITIVE_INFINITY;
+}
+
 export class BucketLink {
   readonly #options: LinkOptions;
   readonly #clock: ClientSeams['clock'];
@@ -34,7 +41,10 @@ export class BucketLink {
     const attemptMs = timeoutMs * ATTEMPT_SHARE;
     this.#options = options;
     this.#clock = seams.clock;
-    this.#link = new Link({ addresses, dialMs: attemptMs, replyMs: attemptMs, errorCodes }, seams);
+    this.#link = new Link(
+      { addresses, dialMs: attemptMs, replyMs: attemptMs, errorCodes, arrayBytesMax },
+      seams,
+    );
     this.#dialsLeft = addresses.length;
   }
 
