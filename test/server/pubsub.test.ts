@@ -62,6 +62,14 @@ describe('a plain PUBLISH', () => {
     expect([heard(), log.lastIndex]).toEqual([payloads, lastIndex]);
   });
 
+  it('is refused by a node that was removed, which may reach only some of the others', () => {
+    const { rig, client, leader, follower, other, heard } = cluster();
+    expect(rig.client(leader).ask(`MEMBER REMOVE ${follower}`)).toBe(follower);
+    rig.run(100);
+    expect(client.ask('PUBLISH c x')).toMatch(/^-.*not a member/);
+    expect(heard([leader, other])).toEqual([]);
+  });
+
   it('is counted over the cluster, as PUBSUB is', () => {
     const { rig, client, subscribers } = cluster();
     for (const id of [1, 2]) rig.client(id).pipeline('PSUBSCRIBE c*', 'SSUBSCRIBE c', `SUBSCRIBE own${id}`);

@@ -17,6 +17,7 @@ import type { ClientState } from '../front/client_state.ts';
 import { countError } from '../front/command_statistics.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { TASKS } from '../handlers/handlers.ts';
+import { NOT_A_MEMBER } from '../pubsub/publisher.ts';
 import { Conversation, isRequest } from '../session/conversation.ts';
 import type { Claim } from '../shards/session_proofs.ts';
 import { type Body, type Call, errorBody } from './call.ts';
@@ -189,6 +190,7 @@ export class CallExecutor implements RunListener {
     if (taken !== null && !isRequest(taken)) this.#reply(call, taken);
     else if (taken !== null && once !== undefined && isOnceWrite(taken)) this.#admitOnce(call, once, taken);
     else if (once?.repeated === true && !isRepeatable(command)) this.#fail(call, NOT_REPEATABLE);
+    else if (command.verb === 'publish' && !this.#door.pubsub.mayPublish) this.#reply(call, NOT_A_MEMBER);
     else if (command.verb === 'publish')
       this.#door.pubsub.publish(command.message, (count) => {
         this.#reply(call, { type: 'integer', value: count });

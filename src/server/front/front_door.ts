@@ -9,6 +9,7 @@ import { COMMAND_TABLE } from '../../kinds/index.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { type Commands, DEFAULT_LIMITS, type ProtocolLimits } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
+import { memberOf } from '../../raft/configuration.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { ScriptCache } from '../../script/script_cache.ts';
 import { BlockedClients } from '../blocking/blocked_clients.ts';
@@ -126,6 +127,7 @@ export class FrontDoor {
       ...options,
       peers: node.peers,
       voters: () => node.first.replica.raft.configuration.voters,
+      isMember: () => memberOf(node.first.replica.raft.configuration, options.id) !== undefined,
       memory: this.memory,
       onFailure: node.onFailure,
       onTraffic: () => this.users.keepFresh(),

@@ -19,6 +19,10 @@ const WITHHELD = failureReply(
   'unavailable',
   'not published, because an earlier write of the pipeline failed',
 );
+export const NOT_A_MEMBER = failureReply(
+  'unavailable',
+  'not published, because this node is not a member of the cluster',
+);
 const NOBODY = replyOf(0);
 const NO_STEPS: Pick<Transaction, 'success'> = { success: [] };
 
@@ -119,6 +123,10 @@ export class Publisher {
   }
 
   #sendCounted(command: ClientCommand & { verb: 'publish' }): void {
+    if (!this.#pubsub.mayPublish) {
+      this.#replies.set(command, NOT_A_MEMBER);
+      return;
+    }
     this.#unanswered++;
     this.#pubsub.publish(command.message, (count) => {
       this.#replies.set(command, replyOf(count));

@@ -33,6 +33,7 @@ export interface PubSubOptions extends DeliveryOptions {
   readonly id: NodeId;
   readonly peers: Pick<Peers, 'linked' | 'isUp' | 'revisionOf' | 'send' | 'inboundAtMs'>;
   readonly voters: () => readonly NodeId[];
+  readonly isMember: () => boolean;
   readonly random: Random;
   /** Called when a peer's messages arrive for this node's subscribers. */
   readonly onTraffic: () => void;
@@ -91,6 +92,11 @@ export class PubSub {
   get #sender(): number {
     this.#senderOrNull ??= this.#options.random.below(2 ** 32);
     return this.#senderOrNull;
+  }
+
+  /** Peers refuse new connections of a node that was removed, so its messages would reach only some of them. */
+  get mayPublish(): boolean {
+    return this.#options.isMember();
   }
 
   get isBacklogged(): boolean {
