@@ -95,20 +95,26 @@ function refute(
   const returned = calls
     .filter((call): call is Call & { return: number } => call.return !== null)
     .sort((a, b) => a.return - b.return || a.id - b.id);
+  // A search that gives up proves nothing, so look for the shortest prefix that definitely fails.
+  const fails = (count: number): boolean =>
+    partition(historyPrefix(calls, returned.slice(0, count))).some(
+      (part) => searchPart(part, options).outcome === 'none',
+    );
   let low = 1;
   let high = returned.length;
   while (low < high) {
     const middle = (low + high) >> 1;
-    const parts = partition(historyPrefix(calls, returned.slice(0, middle)));
-    // A search that gives up proves nothing, so look for the shortest prefix that definitely fails.
-    if (parts.some((part) => searchPart(part, options).outcome === 'none')) high = middle;
+    if (fails(middle)) high = middle;
     else low = middle + 1;
   }
   const kept = returned.slice(0, high);
+  const prefix = historyPrefix(calls, kept);
+  // A call that began after the last return may be the one that joins the keys.
+  const needsAll = high === returned.length && prefix.length < calls.length && !fails(high);
   return {
     type: 'not linearizable',
     keys,
-    calls: historyPrefix(calls, kept),
+    calls: needsAll ? calls : prefix,
     offender: kept[kept.length - 1],
   };
 }

@@ -288,7 +288,10 @@ function expectValue<Value>(parsed: Parsed<Value>, expected: Value, text: string
 /** The message must quote the printable part of the text and give the reason. */
 function expectRefusal(parsed: Parsed<unknown>, text: string, why: string): void {
   if (parsed.ok) throw new Error(`${JSON.stringify(text)} is no address, and is taken`);
-  const visible = text.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, '?');
+  // What comes before an @ may be a login, which the message hides.
+  const isHidden = parsed.why.startsWith("'...@") && /:.*@/.test(text);
+  const quoted = isHidden ? `...${text.slice(text.lastIndexOf('@'))}` : text;
+  const visible = quoted.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, '?');
   const shown = visible.length > SHOWN_MAX ? `'${visible.slice(0, SHOWN_MAX)}...'` : `'${visible}'`;
   if (!parsed.why.includes(shown) || !parsed.why.includes(why))
     throw new Error(`${JSON.stringify(text)} is refused with: ${parsed.why}`);

@@ -53,6 +53,40 @@ describe('the check of a history', () => {
     agreesWithEveryOrder(smallHistories(7), 'program');
   });
 
+  it('reports a prefix that really fails, even if an unanswered last call joins its keys', () => {
+    const ok = { type: 'ok' } as const;
+    const history: Call[] = [
+      { id: 1, process: 0, op: { type: 'write', key: 'a', value: '1' }, call: 1, return: 2, result: ok },
+      { id: 2, process: 0, op: { type: 'write', key: 'b', value: '1' }, call: 1, return: 1, result: ok },
+      {
+        id: 3,
+        process: 1,
+        op: { type: 'cas', key: 'a', expected: null, value: '1' },
+        call: 2,
+        return: 2,
+        result: ok,
+      },
+      {
+        id: 4,
+        process: 0,
+        op: {
+          type: 'transaction',
+          guards: [],
+          steps: [
+            { type: 'write', key: 'a', value: '2' },
+            { type: 'read', key: 'b' },
+          ],
+        },
+        call: 3,
+        return: null,
+        result: { type: 'unknown' },
+      },
+    ];
+    const verdict = checkCalls(history, { ...CHECK_DEFAULTS, order: 'program' });
+    if (verdict.type !== 'not linearizable') expect.fail(verdict.type);
+    expectSmallest(verdict, 'program');
+  });
+
   it('reports a prefix that really fails, even if only a later operation spans both of its keys', () => {
     const answered = (id: number, process: number, op: Op, value: string | null): Call => {
       return { id, process, op, call: 1, return: 1, result: { type: 'ok', value } };
