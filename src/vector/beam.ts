@@ -60,6 +60,11 @@ export class Beam {
     return this.#words[2 * place + 1] & ~EXPANDED;
   }
 
+  has(point: number): boolean {
+    for (let place = 0; place < this.size; place++) if (this.pointAt(place) === point) return true;
+    return false;
+  }
+
   /** The caller must check that `rank` is below `limit`. */
   add(rank: number, point: number): void {
     const words = this.#words;

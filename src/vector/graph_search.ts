@@ -1,12 +1,12 @@
 /**
- * The task that searches a graph. It differs from HNSW's search in four ways, each for data on which that misses neighbours:
+ * The task that searches a graph. It differs from HNSW's search in five ways, each for data on which that misses neighbours:
  *
  * - The upper levels are searched with a beam too. A single candidate gets trapped in the wrong cluster.
  * - If many of the nearest nodes were reached by a single link, about as many were probably reached by none (Good and Turing's
  *   estimate of the unseen). The search is then repeated with more effort.
  * - If most inner products are negative, the shortest vectors attract the walk, and hide the few that point the query's way.
  *   A second walk then goes by direction first.
- * - A graph so small that the walk would visit most of it is scanned instead.
+ the walk would visit most of it is scanned instead.
  */
 import type { Arena } from './arena.ts';
 import { codeErrorOf, encodeQuery } from './graph_codes.ts';
@@ -35,6 +35,7 @@ const JUDGED_MIN = 20;
 const SINGLY_LINKED_SHARE = 0.05;
 const EFFORT_GROWTH = 3;
 const REPEATS_MAX = 2;
+const FIRST_NODES = 16;
 
 export function* searchGraph(arena: Arena, lane: Lane, task: GraphSearch): Steps {
   const { answer, from, end } = task;
@@ -55,6 +56,7 @@ export function* searchGraph(arena: Arena, lane: Lane, task: GraphSearch): Steps
       walk.remeasure();
       yield* walk.search(0, Math.max(task.effort, beam.size));
     }
+    if (task.effort >= DEFAULT_EFFORT) walk.offerFirst(FIRST_NODES, from);
   }
   yield* walk.scan(from || firstRecord(arena), end, 0);
   const length = 2 * (answer === 'places' ? task.count : task.effort);

@@ -2,7 +2,17 @@
 
 import { size } from '../base/sizes.ts';
 import { type Arena, LIST_WORDS } from './arena.ts';
-import { distanceWork, Flag, has, levelOf, linksAt, linksMax, nextRecord, OTHER } from './graph_layout.ts';
+import {
+  distanceWork,
+  Flag,
+  firstRecord,
+  has,
+  levelOf,
+  linksAt,
+  linksMax,
+  nextRecord,
+  OTHER,
+} from './graph_layout.ts';
 import type { Kernel } from './kernel.ts';
 import { type Lane, STEP_WORK } from './lane.ts';
 import { DEFAULT_EFFORT } from './spec.ts';
@@ -107,6 +117,17 @@ export class Walk {
       }
       this.#offer(count);
       if (this.#lane.mustPause()) yield;
+    }
+  }
+
+  /** After a search of level 0: adds the nodes among the first `records` records below the address `to`, if they are near. */
+  offerFirst(records: number, to: number): void {
+    const arena = this.#arena;
+    const { beam } = this.#lane;
+    for (let record = firstRecord(arena); record < to && records-- > 0; record = nextRecord(arena, record)) {
+      if (has(arena, record, Flag.Removal) || has(arena, record, Flag.Twin)) continue;
+      const rank = this.#kernel.rank(this.#point, record);
+      if (rank < beam.limit && !beam.has(record)) beam.add(rank, record);
     }
   }
 

@@ -95,9 +95,12 @@ describe('recall is at least 0.95, and rises with effort,', () => {
   });
 });
 
-it.each(
-  Array.from({ length: runs(30) }, (_none, at) => at + 1),
-)('recall is at least 0.95 on the distribution of seed %i', async (seed) => {
+/** The nearest neighbours are outliers that were added first. */
+const EARLY_OUTLIERS = [298, 390];
+
+it.each([
+  ...new Set([...Array.from({ length: runs(30) }, (_none, at) => at + 1), ...EARLY_OUTLIERS]),
+])('recall is at least 0.95 on the distribution of seed %i', async (seed) => {
   const shape = drawDistribution(seed);
   const data = drawVectors(shape, seed, SIZE, QUERIES);
   const recall = recallOf(await fill(shape, data.vectors), shape, data);
