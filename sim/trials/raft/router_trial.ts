@@ -34,8 +34,10 @@ const RUN_MAX = 4;
 const US_PER_MS = 1000;
 const STORM_US = 1500 * US_PER_MS;
 const TIMEOUTS = { noLeaderMs: 150, answerMs: 250 };
-/** Every request ends within this time. It allows for the periodic timeout checks of two nodes. */
-const CALM_US = 2 * (TIMEOUTS.noLeaderMs + TIMEOUTS.answerMs) * US_PER_MS;
+/** One routing ends within this time. It allows for the periodic timeout checks of two nodes. */
+const ROUTING_US = 2 * (TIMEOUTS.noLeaderMs + TIMEOUTS.answerMs) * US_PER_MS;
+/** After an unknown outcome, a request is routed only when its fence has been. */
+const CALM_US = 2 * ROUTING_US;
 const WAITING_MAX = 16;
 /** The share of trials in which leadership flaps between two nodes while requests are in flight. */
 const FLAPPING_PERMILLE = 350;

@@ -10,6 +10,8 @@ import { DIRECTORY, type StoreClient, timeOf } from './store_client.ts';
 
 /** Replaced tables are removed within this time. */
 const REMOVAL_US = 1_500_000;
+/** The scrubber rests for five seconds after a pass, also after one whose only read has failed. */
+const SCRUB_US = 5_500_000;
 const COUNTERS = [
   'flushes',
   'flushedBytes',
@@ -92,6 +94,8 @@ export function mergeAtRest(client: StoreClient): void {
     client.read();
   });
   machine.pass(REMOVAL_US);
+  const { scrubs, scrubbedBytes } = store.statistics();
+  if (scrubs > 0 && scrubbedBytes === 0) machine.pass(SCRUB_US);
   machine.guarded(() => {
     expectEqual('unneeded files after a merge', uselessTables(machine.disk, DIRECTORY), []);
     const sizes = machine.files(`${DIRECTORY}/table-`).map((path) => machine.disk.sizeOf(path));

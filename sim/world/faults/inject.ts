@@ -108,6 +108,8 @@ export function applyDiskFault(world: WorldState, machine: Machine, fault: DiskF
     }
     case 'disk-full':
       disk.fill(fault.leftBytes);
+      // A node that reads the free space refuses writes before any operation fails.
+      world.atlas.book(id, { kind: 'full', path: '', start: 0, end: 0 });
       return;
     case 'disk-short':
       disk.lack(fault.of);

@@ -31,10 +31,14 @@ function access(random: SimRandom, verbs: readonly string[]): string[] {
   const type = rarely(random, ['', 'i', 'u0', 'i65', 'x8', 'I8', 'u08'], random.pick(['i', 'u']) + bits);
   const place = [verb, type, random.chance(200) ? `#${random.below(5)}` : offset(random)];
   if (verb === 'GET') return place;
-  // Redis' own arithmetic overflows for a signed SET far below -2^62.
   const power = 1n << BigInt(Math.min(62, random.pick([0, bits - 1, bits, 62])));
   const operand = BigInt(random.between(-1, 1)) * power + BigInt(random.between(-2, 2));
-  return [...place, rarely(random, [...NOT_INTEGERS, EXTREMES[0]], String(operand))];
+  // Redis' own arithmetic overflows for a signed SET below -2^62, and saturates it to the maximum.
+  const least = verb === 'SET' && type === 'i63' ? -(1n << 62n) : operand;
+  return [
+    ...place,
+    rarely(random, [...NOT_INTEGERS, EXTREMES[0]], String(operand < least ? least : operand)),
+  ];
 }
 
 compareWithRedis('bit commands', {
