@@ -259,7 +259,8 @@ export class Database {
 
   /**
    * Compacts all tables, dropping deleted, overwritten and expired data. The store keeps serving meanwhile.
-   * @throws The signal's reason or an error of `onProgress`, after discarding the partial output; CorruptionError; DiskError
+   * @throws The signal's reason or an error of `onProgress`, after discarding the partial output; CorruptionError; DiskError;
+   * EnvelopeError `NO_SPACE` if the output would not fit
    */
   async compact(options: CompactOptions = {}): Promise<void> {
     checkOptions('compact', options);

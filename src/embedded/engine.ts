@@ -98,7 +98,10 @@ export class Engine {
     this.#wal = new WriteAheadLog(options, log, store, {
       beforeFlush: () =>
         alarm.review(options.clock.monotonicMs(), () => this.#time.wallAheadMs(this.#machine.nowMs)),
-      onFailure: (error) => this.#refusePostponed(error),
+      onFailure: (error) => {
+        this.#reserve.stop();
+        this.#refusePostponed(error);
+      },
     });
     this.#machine = new StateMachine(store, NO_JOURNAL);
     const isReady = (): boolean => store.appliedIndex >= this.#wal.entries.lastIndex;
@@ -277,7 +280,7 @@ export class Engine {
   }
 
   /**
-   * Syncs the log and closes the files. Queued writes execute while the memtables have room, and the rest are refused.
+   * Syncs the log and closes the files. Queued writes execute while memtables and disk have room; the rest are refused.
    * Idempotent; `done` is called asynchronously.
    */
   close(done: (error: Error | null) => void): void {
@@ -381,7 +384,12 @@ export class Engine {
     // The buffer is only borrowed: the log copies it.
     const payload = lendEncodedWrite(write, timeMs);
     if (!this.#reserve.admits(write, payload.length)) {
-      if (this.#options.whenFull === 'fail') {
+      if (
+        this.#options.whenFull === 'fail' ||
+        (origin === 'decided' && !this.#reserve.lends(payload.length))
+      ) {
+        // A caller that retries at once must not keep the store from freeing space.
+        this.#pace.countBytes(DECISION_BYTES + payload.length);
         const message = `the write was refused: ${this.#reserve.error().message}`;
         done({ ok: false, error: new EnvelopeError('NO_SPACE', message) });
         return;

@@ -24,7 +24,7 @@ export interface OpenOptions {
    * writes. With `fail` it is refused with `NO_SPACE`, so that the program can go on to delete data.
    */
   readonly whenFull?: WhenFull;
-  /** The free space that only deletions may use. Default: twice the store's size, up to an eighth of the disk or 512 MiB. */
+  /** The free space that only deletions may use. Default: two to four times the tables' size, up to an eighth of the disk or 512 MiB. */
   readonly diskReserveBytes?: number;
   /** Sizes and limits of the storage engine, see docs/tuning.md. */
   readonly tuning?: StoreTuning;

@@ -16,6 +16,8 @@ import type { Store } from '../lsm/store.ts';
 import type { EngineOptions } from './engine_options.ts';
 
 const MEASURED_SHARE = 1 / 16;
+/** Another program may fill the disk, so even an ample one is measured after this much, or after that share of the reserve. */
+const UNMEASURED_BYTES = 256 * 1024;
 const MEASURE_EVERY_MS = 500;
 /** A compaction of the whole store may take half of the free space. */
 const RESERVE_PER_STORED_BYTE = 2;
@@ -53,10 +55,15 @@ export class StoreReserve {
 
   /** Whether the write leaves the reserve whole, or may use it. @param write Null if it is not known yet. */
   admits(write: Write | null, bytes: number): boolean {
-    if (this.#space.takenBytes >= this.#measureAtBytes) this.measure();
+    if (this.#space.takenBytes + bytes >= this.#measureAtBytes) this.measure();
     if (this.#space.fits(bytes) || (write !== null && !needsSpace(write))) return true;
     this.measure();
     return this.#space.fits(bytes);
+  }
+
+  /** Whether a write that can no longer wait is small enough to be lent space from the reserve. */
+  lends(bytes: number): boolean {
+    return bytes <= MEASURED_SHARE * this.#space.reserveBytes;
   }
 
   take(bytes: number): void {
@@ -64,8 +71,10 @@ export class StoreReserve {
   }
 
   awaitRoom(bytes: number): void {
-    this.#awaitedBytes = bytes;
+    const { logger, directory } = this.#options;
+    logger.log('warn', 'store-out-of-space', { directory, why: this.error().message });
     this.stop();
+    this.#awaitedBytes = bytes;
     this.#planMeasurement();
   }
 
@@ -77,18 +86,21 @@ export class StoreReserve {
       return;
     }
     // A small store needs little, and should go on working on a large disk that is nearly full.
-    const { tableBytes, memtableBytes } = this.#store.statistics();
-    const neededBytes = RESERVE_PER_STORED_BYTE * (tableBytes + memtableBytes + segmentBytes);
+    // Memtables do not count, since deletions would not shrink them.
+    const { tableBytes } = this.#store.statistics();
+    const neededBytes = RESERVE_PER_STORED_BYTE * (tableBytes + Math.min(tableBytes, segmentBytes));
     const reserveBytes = diskReserveBytes ?? Math.min(reserveBytesOf(measured.totalBytes), neededBytes);
     const { shared } = this.#space;
     const wasHurried = shared.isShort;
     this.#space.onMeasured(measured.freeBytes, reserveBytes);
-    this.#measureAtBytes = MEASURED_SHARE * Math.max(reserveBytes, measured.freeBytes - reserveBytes);
+    const ampleBytes = Math.min(UNMEASURED_BYTES, MEASURED_SHARE * (measured.freeBytes - reserveBytes));
+    this.#measureAtBytes = Math.max(MEASURED_SHARE * reserveBytes, ampleBytes);
     if (shared.isShort !== wasHurried) this.#store.reviewDeadBytes();
     this.#planMeasurement();
   }
 
   stop(): void {
+    this.#awaitedBytes = null;
     this.#timer?.cancel();
     this.#timer = null;
   }

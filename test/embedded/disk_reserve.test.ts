@@ -134,3 +134,40 @@ describe('by default', () => {
     store.expectWritesToResume();
   });
 });
+
+describe('on a large disk that another program fills', () => {
+  const MIB = 1 << 20;
+  const large = (at: number, bytes: number): Write => ({ ...set(at), value: new Uint8Array(bytes) }) as Write;
+
+  it('a new store takes writes while its log has room', () => {
+    const store = new SmallDisk({ segmentBytes: 16 * MIB }, 2 ** 40);
+    store.rig.disk.fill(20 * MIB);
+    store.reopen();
+    for (let at = 0; at < 40; at++) expect(store.write(large(1, 100_000))).toBe('done');
+  });
+
+  it('the store notices before it has spent its reserve', () => {
+    const store = new SmallDisk({ whenFull: 'fail', diskReserveBytes: MIB }, 2 ** 40);
+    expect(store.write(set(0))).toBe('done');
+    store.rig.disk.fill(2 * MIB);
+    const count = store.fill();
+    expect([store.write(set(count)), store.write(deletionOf(count))]).toEqual(['NO_SPACE', 'done']);
+  });
+
+  it('a transaction that would spend the reserve is refused', () => {
+    const store = new SmallDisk({ diskReserveBytes: MIB }, 2 ** 40);
+    store.rig.disk.fill(2 * MIB);
+    expect([store.write(() => large(1, 1.5 * MIB)), store.write(set(2))]).toEqual(['NO_SPACE', 'done']);
+  });
+
+  it('a caller that retries a refused write at once has to wait for the next turn', () => {
+    const store = new SmallDisk(
+      { whenFull: 'fail', diskReserveBytes: 4 * MIB, segmentBytes: 65_536 },
+      2 ** 40,
+    );
+    store.rig.disk.fill(2 * MIB);
+    store.reopen();
+    const states = Array.from({ length: 10 }, () => store.start(set(1))());
+    expect([states[0], states[9]]).toEqual(['NO_SPACE', 'waits']);
+  });
+});
