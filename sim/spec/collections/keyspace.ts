@@ -86,5 +86,7 @@ export function timeToLive(key: string): Step {
 
 /** The answer counts subscribers, which the model does not know. */
 export function publish(verb: string, channel: string, message: string): Step {
-  return write([verb, channel, message], (_keys, seen) => (typeof seen === 'number' ? seen : 0));
+  const isPossible = (seen: unknown) =>
+    typeof seen === 'number' || String(seen).endsWith('member of the cluster');
+  return write([verb, channel, message], (_keys, seen) => (isPossible(seen) ? (seen ?? 0) : 0));
 }
