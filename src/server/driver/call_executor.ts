@@ -18,6 +18,7 @@ import { countError } from '../front/command_statistics.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { TASKS } from '../handlers/handlers.ts';
 import { NOT_A_MEMBER } from '../pubsub/publisher.ts';
+import { isStaleRead } from '../routing/router_job.ts';
 import { Conversation, isRequest } from '../session/conversation.ts';
 import type { Claim } from '../shards/session_proofs.ts';
 import { type Body, type Call, errorBody } from './call.ts';
@@ -36,6 +37,7 @@ const NOT_REPEATABLE: Problem = {
   code: ErrorCode.UNKNOWN_OUTCOME,
   message: 'an earlier attempt may have taken effect, and this command cannot be repeated safely',
 };
+const CUT_OFF: Problem = { code: ErrorCode.UNAVAILABLE, message: 'no leader' };
 const RIGHTS_CHANGED: Problem = {
   code: ErrorCode.UNAVAILABLE,
   message: 'the user was changed while the request waited',
@@ -96,6 +98,7 @@ export class CallExecutor implements RunListener {
   /** The call may be answered before this returns. Otherwise it starts at the next `pump`. */
   submit(call: Call): void {
     if (this.#conversation.hasFreshUsersFor(call.meaning.command)) this.#admit(call);
+    else if (this.#isCutOff) this.#fail(call, CUT_OFF);
     else this.#unconfirmed.push(call);
   }
 
@@ -161,6 +164,12 @@ export class CallExecutor implements RunListener {
     if (--this.#backloggedMessages === 0) this.wake();
   };
 
+  /** A driver can ask another node. So a node that is removed or cut off does not make each of its calls wait for a leader. */
+  get #isCutOff(): boolean {
+    const { first, map } = this.#door.node.shards;
+    return first.router.isLongLeaderless && map.all.every(({ router }) => router.isLongLeaderless);
+  }
+
   #confirmUsers(): void {
     const calls = this.#unconfirmed;
     this.#unconfirmed = [];
@@ -188,6 +197,7 @@ export class CallExecutor implements RunListener {
     client.followsMoved = false;
     const { once } = call;
     if (taken !== null && !isRequest(taken)) this.#reply(call, taken);
+    else if (taken !== null && this.#isCutOff && !isStaleRead(taken)) this.#fail(call, CUT_OFF);
     else if (taken !== null && once !== undefined && isOnceWrite(taken)) this.#admitOnce(call, once, taken);
     else if (once?.repeated === true && !isRepeatable(command)) this.#fail(call, NOT_REPEATABLE);
     else if (command.verb === 'publish' && !this.#door.pubsub.mayPublish) this.#reply(call, NOT_A_MEMBER);

@@ -61,6 +61,7 @@ export class Router {
   readonly #proposed = new Set<Job>();
   /** When this node lost its leader. Null while it knows one, and at startup until it first loses one. */
   #leaderLostAtMs: number | null = null;
+  readonly #startedAtMs: number;
   readonly #largeWrites: LargeWrites;
   readonly #held: HeldRuns;
   #sweep: Timer | null = null;
@@ -70,6 +71,7 @@ export class Router {
 
   constructor(options: RouterOptions) {
     this.#options = options;
+    this.#startedAtMs = options.clock.monotonicMs();
     this.#largeWrites = new LargeWrites(options.clock, options.timeouts.answerMs);
     this.#held = new HeldRuns(options);
     this.#local = new LocalRuns(options);
@@ -148,6 +150,13 @@ export class Router {
       if (nowMs >= job.leaderDeadlineMs) this.#end(job);
       else this.#dispatch(job);
     }
+  }
+
+  /** This node has known no leader for longer than a run waits for one. */
+  get isLongLeaderless(): boolean {
+    const { replica, clock, timeouts } = this.#options;
+    if (replica.leader !== null) return false;
+    return clock.monotonicMs() > (this.#leaderLostAtMs ?? this.#startedAtMs) + timeouts.noLeaderMs;
   }
 
   /** This node has proposed writes and knows no leader that could commit them. */

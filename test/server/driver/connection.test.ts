@@ -100,6 +100,22 @@ describe('a driver connection', () => {
     });
   });
 
+  it('is told at once by a node that has been without a leader for long, which still serves stale reads', () => {
+    const rig = new ShardRig(3);
+    const driver = new RawDriver(rig, 1);
+    const once = driver.open();
+    driver.call(put('k', 'v', once(0, 1)));
+    rig.kill(2);
+    rig.kill(3);
+    rig.run(10_000);
+    const calls = [get('k'), put('k', 'w', once(0, 2)), ask('openSession')].map((call) => driver.send(call));
+    const stale = driver.send(get('k', { consistency: { level: 2, maxAgeMs: 60_000 } }));
+    rig.run(20);
+    for (const id of calls)
+      expect(driver.poll(id)?.error).toMatchObject({ code: 'UNAVAILABLE', retryable: true });
+    expect(driver.poll(stale)).toMatchObject({ result: { value: 'v' } });
+  });
+
   it('drops late and cancelled writes that wait for a leader, and executes their neighbours', () => {
     const rig = new ShardRig(3);
     const leader = rig.leader();
