@@ -20,13 +20,12 @@ interface ClientHooks {
   readonly script: Scenario | null;
   readonly historyWatch: HistoryWatch;
   readonly stormMs: () => number;
-  readonly onBatch: (batch: Batch<ClientRequest>) => void;
   readonly onMark: (name: string) => void;
 }
 
 export function makeClients(
   world: WorldState,
-  { script, historyWatch, stormMs, onBatch, onMark }: ClientHooks,
+  { script, historyWatch, stormMs, onMark }: ClientHooks,
 ): { clients: SimClient[]; watchers: Watcher[]; explorers: Explorer[] } {
   const { options, scheduler, invariants } = world;
   const { workload } = options;
@@ -46,8 +45,7 @@ export function makeClients(
       mayBeDamaged: () => world.machines.some(({ id }) => world.atlas.isInjured(id)),
     };
   };
-  const scriptOf = <Request extends ClientRequest>(client: number): Batch<Request>[] | null =>
-    (script?.batches.filter((batch) => batch.client === client) as Batch<Request>[] | undefined) ?? null;
+  const onBatch = (batch: Batch<ClientRequest>): void => world.record(batch);
 
   const clients = idsUpTo(options.clients).map(
     (id) =>
@@ -61,7 +59,7 @@ export function makeClients(
         onBatch,
         holdsBack: () => historyWatch.isHolding,
         history: world.history,
-        script: scriptOf<WorkloadRequest>(id),
+        script: world.batchesOf<WorkloadRequest>(id),
         findCommitted: (...write) => invariants.committedIndexOf(...write),
         onOvertaken: (write) => historyWatch.forbid(write, 'after a later command of its connection'),
         onAcknowledged: (index) => {
@@ -97,7 +95,7 @@ export function makeClients(
         onMark,
         client: options.clients + id,
         thinkMsMax: options.explorerThinkMsMax ?? EXPLORER_THINK_MS_MAX,
-        script: scriptOf<Sent>(options.clients + id),
+        script: world.batchesOf<Sent>(options.clients + id),
         onWrongAnswer: (what) => world.fail('command', `explorer ${id}: ${what}`),
       }),
   );

@@ -25,6 +25,8 @@ export interface WorldOptions {
   readonly explorerThinkMsMax?: number;
   /** The number of the profile's own clients, where a shrinker may lower it. */
   readonly profileClients?: number;
+  /** The clients whose answers the oracle checks. */
+  readonly audit?: AuditOptions;
   readonly timing: RaftTiming;
   readonly tuning: Tuning;
   readonly surroundings: Surroundings;
@@ -38,6 +40,14 @@ export interface WorldOptions {
   readonly maybes: Readonly<Record<string, number>>;
   /** Names of the sizes that are tiny, see `src/base/sizes.ts`. */
   readonly tinySizes: readonly string[];
+}
+
+export interface AuditOptions {
+  readonly clients: number;
+  /** An operator splits and moves shards. */
+  readonly isSplit: boolean;
+  /** The families of commands, by their names in `sim/model`. Default: the seed draws them. */
+  readonly families?: readonly string[];
 }
 
 export interface Tuning {

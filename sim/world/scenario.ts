@@ -7,8 +7,9 @@
  */
 import { assert } from '../../src/base/assert.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
-import { type Batch, describeRequest, type WorkloadRequest } from './clients/workload.ts';
-import type { Sent } from './explorer/conversation.ts';
+import { describeRequest as describeAudited } from '../model/request.ts';
+import type { ClientRequest } from './clients/client_request.ts';
+import { type Batch, describeRequest } from './clients/workload.ts';
 import { faultProblem } from './faults/fault_shape.ts';
 import { describeFault, type TimedFault } from './faults/faults.ts';
 import { completeOptions, type WorldOptions } from './options.ts';
@@ -18,8 +19,7 @@ export const SCENARIO_FORMAT = 1;
 /** The limit on each of nodes, spares, clients, watchers and explorers. */
 const COUNT_MAX = 7;
 
-/** Explorers are numbered after the other clients, and their requests are lists of words. */
-export type ClientRequest = WorkloadRequest | Sent;
+export type { ClientRequest };
 
 export interface Scenario {
   readonly format: typeof SCENARIO_FORMAT;
@@ -141,6 +141,7 @@ function problemOf({ options, strokes, batches }: Scenario): string | null {
 /** @throws Error if the request is malformed. */
 function describe(request: ClientRequest): string {
   if ('words' in request) return request.words.join(' ');
+  if ('action' in request) return describeAudited(request);
   assert(isCount(request.bucket), 'a request names its bucket');
   return describeRequest(request);
 }

@@ -11,7 +11,9 @@ import type { Scheduler } from '../env/scheduler.ts';
 import type { Trace } from '../env/trace.ts';
 import type { Settings } from './checks/power_cut.ts';
 import type { SimClient } from './clients/client.ts';
+import type { ClientRequest } from './clients/client_request.ts';
 import type { Watcher } from './clients/watcher.ts';
+import type { Batch } from './clients/workload.ts';
 import type { FaultAction } from './faults/faults.ts';
 import type { Machine } from './machine.ts';
 import type { Members, MembersWorld } from './members.ts';
@@ -69,6 +71,10 @@ export interface WorldState extends MembersWorld {
   note(label: string, a?: number, b?: number): void;
   /** Applies a fault now and records it for the scenario. */
   inject(action: FaultAction): void;
+  /** Records a client's requests for the scenario. */
+  record(batch: Batch<ClientRequest>): void;
+  /** The requests that the scenario has for this client, or null if the world draws them. */
+  batchesOf<Request extends ClientRequest>(client: number): Batch<Request>[] | null;
   /** Connects a new process, outside the machines, to the network. */
   attachOutside(name: string): Network;
   /** Runs events for `ms`, or until a check fails. */

@@ -6,6 +6,7 @@
 import { toError } from '../../src/base/errors.ts';
 import { type RareProbe, setRareProbe } from '../../src/base/rare.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
+import { setWitness } from '../../src/base/witness.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Address, Network } from '../../src/io/network.ts';
 import { History, type Operation } from '../check/history.ts';
@@ -100,6 +101,7 @@ export class World implements WorldState {
   };
   #isStorm = true;
   #stormMs = 0;
+  #audited = 0;
   #failure: Failure | null = null;
   crashes = 0;
 
@@ -184,9 +186,6 @@ export class World implements WorldState {
       script,
       historyWatch: this.historyWatch,
       stormMs: () => this.#stormMs,
-      onBatch: (batch) => {
-        if (this.isRecorded) this.#batches.push(batch);
-      },
       onMark: (name) => this.#marks.add(name),
     }));
     this.scheduler.afterEach = () => {
@@ -240,6 +239,15 @@ export class World implements WorldState {
     applyFault(this, action);
   }
 
+  record(batch: Batch<ClientRequest>): void {
+    if (this.isRecorded) this.#batches.push(batch);
+  }
+
+  batchesOf<Request extends ClientRequest>(client: number): Batch<Request>[] | null {
+    const batches = this.#script?.batches.filter((batch) => batch.client === client);
+    return (batches as Batch<Request>[] | undefined) ?? null;
+  }
+
   attachOutside(name: string): Network {
     return this.network.attach(new SimProcess(name, this.scheduler), name);
   }
@@ -281,6 +289,7 @@ export class World implements WorldState {
       else this.#runDirected(profile);
     } finally {
       setRareProbe(null);
+      setWitness(null);
       setTinySizes([]);
     }
     if (trials === 'all' && this.#script === null && profile === undefined) this.#runExtras();
@@ -289,7 +298,7 @@ export class World implements WorldState {
       failure: this.#failure,
       simulatedSeconds: this.scheduler.nowUs / 1e6,
       events: this.trace.count,
-      operations: this.history.count,
+      operations: this.history.count + this.#audited,
       operationsHeldMax: this.historyWatch.peak,
       wholeChecks: this.#finalCheck.wholeChecks,
       undecided: !this.failed && this.#finalCheck.isUndecided ? 1 : 0,
@@ -327,6 +336,7 @@ export class World implements WorldState {
     if (!this.failed) this.#phases.blackout();
     if (!this.failed) actor?.afterBlackout?.();
     this.#finalCheck.isUndecided ||= actor?.isUndecided === true;
+    this.#audited = actor?.operations ?? 0;
     if (!this.failed && profile === undefined) this.#phases.steady();
     if (!this.failed) this.#finalCheck.run(this.#phases.mustServe);
     if (!this.failed && profile === undefined && this.#phases.mustServe) checkIdleActivity(this);

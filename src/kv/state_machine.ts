@@ -9,6 +9,7 @@
 
 import { assert } from '../base/assert.ts';
 import { CorruptionError, DiskError } from '../base/errors.ts';
+import { witness } from '../base/witness.ts';
 import type { Index } from '../log/entry.ts';
 import { OK } from './answers.ts';
 import { expires } from './batch.ts';
@@ -401,6 +402,7 @@ export class StateMachine {
     run: (work: Work<Result>) => T,
   ): T | Result | 'due' {
     const keys = this.#keys;
+    witness?.onEvaluated(request, Math.max(groupMs, this.#state.nowMs));
     keys.asOfMs = groupMs;
     keys.metDue = false;
     keys.touchedBytes = 0;

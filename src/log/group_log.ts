@@ -6,7 +6,7 @@
 import { assert } from '../base/assert.ts';
 import type { BatchBuilder } from './batch_builder.ts';
 import type { LogDamage } from './damage.ts';
-import { type Entry, EntryKind, type Index, type Term } from './entry.ts';
+import { type Entry, EntryKind, type GroupId, type Index, type Term } from './entry.ts';
 import type { EntryReader } from './entry_reader.ts';
 import type { GroupState } from './group_state.ts';
 import type { SegmentList } from './segment_list.ts';
@@ -37,6 +37,10 @@ export class GroupLog implements LogDamage {
     this.#reader = reader;
     this.#segments = segments;
     this.#tail = tail;
+  }
+
+  get group(): GroupId {
+    return this.#state.group;
   }
 
   /** The lowest index held. Earlier entries were compacted, or replaced by a raft snapshot. */

@@ -9,6 +9,7 @@
 import { CorruptionError } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import { witness } from '../base/witness.ts';
 import type { RequestOf } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
@@ -124,7 +125,7 @@ export class Applier {
   }
 
   #applyEntry(entry: Entry): boolean {
-    const { stateMachine, proposals, onConfiguration } = this.#options;
+    const { log, stateMachine, proposals, onConfiguration } = this.#options;
     let result: Result | null | 'unfinished' | 'not-begun' = null;
     if (entry.kind === EntryKind.Command) result = this.#applyCommand(entry);
     else if (entry.kind === EntryKind.Configuration) {
@@ -132,16 +133,19 @@ export class Applier {
       onConfiguration(entry);
     } else stateMachine.applyNothing(entry.index);
     if (result === 'not-begun') return false;
-    if (result !== 'unfinished') proposals.onApplied(entry, result);
+    if (result === 'unfinished') return true;
+    witness?.onApplied(log.group, entry.index, entry.term, result, stateMachine.nowMs);
+    proposals.onApplied(entry, result);
     return true;
   }
 
   /** Begins the entry, or resumes it. */
   #applyCommand(entry: Entry): Result | null | 'unfinished' | 'not-begun' {
-    const { store, stateMachine, proposals } = this.#options;
+    const { log, store, stateMachine, proposals } = this.#options;
     let slices = this.#resume()?.slices;
     if (slices === undefined) {
-      const wanted = proposals.holds(entry) ? 'wanted' : 'not-wanted';
+      const isWanted = proposals.holds(entry) || witness?.wantsResult(log.group, entry.index, entry.term);
+      const wanted = isWanted ? 'wanted' : 'not-wanted';
       const timed = decodeWriteInSlices(entry.payload);
       if (!isWork(timed) && timed.write.type === 'shard-split' && !this.#maySplit(entry, timed.write))
         return 'not-begun';

@@ -1,6 +1,7 @@
 /** A replica's write path up to the log: refuses, encodes and proposes writes and scripts. `proposals.ts` answers them. */
 
 import { maybe, rarely, sometimes } from '../base/rare.ts';
+import { witness } from '../base/witness.ts';
 import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
 import { builtBytes } from '../kv/built_bytes.ts';
 import { needsSpace } from '../kv/needs_space.ts';
@@ -126,6 +127,7 @@ export class ReplicaWrites {
         ? this.#append(payload, proposals.bytes + bytes)
         : DISK_FULL;
       if (refusal !== null) break;
+      witness?.onProposed(log.group, log.lastIndex, raft.term, write);
       this.#admission.onProposed(write, log.lastIndex);
       gate?.onProposed(write, log.lastIndex);
       bytes += payload.length;

@@ -14,6 +14,7 @@ import { toError } from '../base/errors.ts';
 import { Queue } from '../base/queue.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import { witness } from '../base/witness.ts';
 import type { Timer } from '../io/clock.ts';
 import { failedEvaluation, resultOfEffects } from '../kv/evaluation.ts';
 import { isWrite } from '../kv/operation.ts';
@@ -323,6 +324,7 @@ export class RunQueue {
     const refused = refusal();
     // Later reads of the run must not see an earlier time than this script.
     job.timeMs = entryTimeOf(timeMs());
+    witness?.onEvaluated(job.run[job.count], job.timeMs);
     if (refused !== null) this.#fail(job, refused);
     // Waiting for the store would hold up all writers, perhaps for this run's own large write.
     else if (job.count > 0 && !this.#forecast.isReady(job.term)) this.#endJob(job, null);
@@ -352,6 +354,7 @@ export class RunQueue {
     if ('type' in evaluated) this.#fail(job, evaluated);
     else if (evaluated.write === null) this.#addPrediction(job, evaluated);
     else {
+      witness?.onDerived(evaluated.write, job.run[job.count]);
       const refused = this.#options.upgradeRefusal?.(evaluated.write) ?? null;
       if (refused === null) this.#write(job, evaluated.write, job.timeMs, evaluated.result);
       else this.#fail(job, refused);

@@ -71,6 +71,7 @@ function onlyReports(node: AnyNode): boolean {
       return node.callee.type === 'Identifier' && node.callee.name.endsWith('Error');
     case 'CallExpression':
       return isReportingCall(node);
+    case 'ChainExpression':
     case 'ExpressionStatement':
       return onlyReports(node.expression);
     case 'BlockStatement':
@@ -94,7 +95,8 @@ function isReportingStatement(node: AnyNode): boolean {
 function isReportingCall({ callee }: CallExpression): boolean {
   if (callee.type === 'Identifier') return SILENT_FUNCTIONS.has(callee.name) || callee.name === 'log';
   if (callee.type !== 'MemberExpression') return false;
-  const { property } = callee;
+  const { object, property } = callee;
+  if (object.type === 'Identifier' && object.name === 'witness') return true;
   return (property.type === 'Identifier' || property.type === 'PrivateIdentifier') && property.name === 'log';
 }
 

@@ -1,5 +1,6 @@
 /** Chooses the moments for the checks in `power_cut.ts` and `promises.ts`. */
 import { setRareProbe } from '../../../src/base/rare.ts';
+import { setWitness } from '../../../src/base/witness.ts';
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { nodeOf } from '../faults/faults.ts';
@@ -58,8 +59,10 @@ export class PowerCutWatch {
       const { node, process, id } = machine;
       if (node === null || !process.alive || this.#world.failed || atlas.isDamaged(id)) return;
       setRareProbe(null);
+      const witness = setWitness(null);
       const loss = lossAtPowerCut(node, machine.disk, this.#world.lifecycle.settings(id));
       setRareProbe(this.#world.rareProbe);
+      setWitness(witness);
       if (loss !== null) this.#world.fail('power cut', `if the power of node ${id} failed now: ${loss}`);
       const intact = machines.filter((other) => !atlas.isDamaged(other.id));
       const difference = compareAtSameIndex(machine, intact);

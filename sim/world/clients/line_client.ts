@@ -34,8 +34,8 @@ export class LineClient {
     this.send(text);
   }
 
-  send(text: string): void {
-    this.#connection.write(utf8(text));
+  send(data: string | Uint8Array): void {
+    this.#connection.write(typeof data === 'string' ? utf8(data) : data);
   }
 
   /** Closes the sending side and keeps reading. */

@@ -5,6 +5,7 @@ import { COLLECTION_SHARDS, COLLECTIONS } from '../collections/profile.ts';
 import { DIRECTED_PROFILES } from '../directed/all.ts';
 import { DRIVER_SHARDS, DRIVERS } from '../drivers/profile.ts';
 import type { WorldOptions } from '../options.ts';
+import { AUDIT, AUDIT_ALONE } from '../oracle/profiles.ts';
 import { SHARDS } from '../shards/profile.ts';
 import { CATCH_UP } from './catch_up.ts';
 import { CLIENT_LIBRARY } from './client_library.ts';
@@ -28,6 +29,8 @@ export const PROFILES: readonly Profile[] = [
   DRIVER_SHARDS,
   COLLECTIONS,
   COLLECTION_SHARDS,
+  AUDIT,
+  AUDIT_ALONE,
   ...DIRECTED_PROFILES,
 ];
 

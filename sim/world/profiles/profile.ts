@@ -28,6 +28,8 @@ export interface Profile {
 export interface Actor {
   /** True if a history of its own was too hard to check. */
   readonly isUndecided?: boolean;
+  /** The answers that it has checked by itself. */
+  readonly operations?: number;
   /** Called when the storm ends. */
   onCalm(): void;
   /** Called once the cluster has recovered. Makes the last checks and closes the actor's connections. */

@@ -4,6 +4,7 @@
  */
 
 import { Queue } from '../../base/queue.ts';
+import { witness } from '../../base/witness.ts';
 import { LANES_MAX } from '../../kv/lanes.ts';
 import { type Message, takeMessages } from '../../kv/messages.ts';
 import { isOnceWrite, isWrite } from '../../kv/operation.ts';
@@ -196,6 +197,7 @@ export class CallExecutor implements RunListener {
     // A driver follows its own map, even after CLUSTER SLOTS.
     client.followsMoved = false;
     const { once } = call;
+    if (once !== undefined && taken !== null) witness?.onCall(client, Number(once.number), taken);
     if (taken !== null && !isRequest(taken)) this.#reply(call, taken);
     else if (taken !== null && this.#isCutOff && !isStaleRead(taken)) this.#fail(call, CUT_OFF);
     else if (taken !== null && once !== undefined && isOnceWrite(taken)) this.#admitOnce(call, once, taken);

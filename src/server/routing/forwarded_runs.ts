@@ -5,7 +5,9 @@
  * that it had not read it. Otherwise its result is `unknown`, and the next fence tells the leader to refuse it if it has not
  * proposed it yet (`late_runs.ts`). Reads may always be sent again.
  */
+
 import { sometimes } from '../../base/rare.ts';
+import { witness } from '../../base/witness.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import type { Run, RunOutcome } from '../../kv/run.ts';
 import type { NodeId } from '../../raft/message.ts';
@@ -65,6 +67,7 @@ export class ForwardedRuns {
     const term = isWriting(job) ? replica.leaderTerm : undefined;
     const abandoned = run[0].type === 'tick' ? this.#abandoned : undefined;
     const frame = isWhole ? runFrame(group, id, run, term, abandoned) : requestFrame(group, id, run);
+    witness?.onSent(id, run);
     if (!send(leader, frame)) return false;
     job.peer = leader;
     job.isCutOff = false;

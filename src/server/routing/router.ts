@@ -16,6 +16,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { rarely, sometimes } from '../../base/rare.ts';
+import { witness } from '../../base/witness.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { Result } from '../../kv/result.ts';
 import { isDamage, type Run, type RunOutcome, unmixedPrefix } from '../../kv/run.ts';
@@ -170,6 +171,7 @@ export class Router {
    */
   onQuestion(frame: Question, answer: (response: PeerFrame) => void): void {
     const run = runOf(frame);
+    witness?.onReceived(frame.id, run);
     const held = this.#held.add(frame, answer);
     const done = (outcome: RunOutcome): void => {
       this.#held.delete(held);

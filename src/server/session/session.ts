@@ -12,6 +12,7 @@ import type { Rights } from '../../access/rights.ts';
 import { toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
+import { witness } from '../../base/witness.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
 import { inPiecesIfLong } from '../../kv/long_answer.ts';
@@ -295,6 +296,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     // A subscriber's messages would come between the pieces.
     const request = !isForGroup ? null : this.#client.isSubscribed ? taken : inPiecesIfLong(taken);
     const reply = isForGroup ? null : taken;
+    witness?.onCommand(this.#client, request);
     this.#run.add(
       { command, dialect, protocol, usesCodes, counts, request, reply },
       kind,

@@ -6,8 +6,10 @@
  * by one in slot order, and wait. So no cycle of waits can form. The client is answered as soon as the home has committed,
  * since the other shards keep the keys locked until they have the writes.
  */
+
 import { addTo } from '../../base/add_to.ts';
 import { maybe, sometimes } from '../../base/rare.ts';
+import { witness } from '../../base/witness.ts';
 import { slotOf } from '../../codec/slots.ts';
 import { answerTooLong } from '../../kv/answers.ts';
 import { isPoint, isWrite } from '../../kv/operation.ts';
@@ -131,6 +133,7 @@ export class CrossShard {
 
   *#try(attempt: Attempt, request: Spanning, once: Once | null): Task<Result> {
     const { txn, shards, asked, requester } = attempt;
+    witness?.onDerived(txn, request);
     const evaluated = yield* this.#evaluate(attempt, request);
     const failure = 'failure' in evaluated ? evaluated.failure : requester.hasGivenUp ? CALLER_GONE : null;
     if (failure !== null || 'failure' in evaluated) {

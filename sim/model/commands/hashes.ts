@@ -1,0 +1,4 @@
+/** Hashes. */
+import type { Family } from '../command.ts';
+
+export const HASHES: Family = { name: 'hash', type: null, slots: {}, commands: [] };

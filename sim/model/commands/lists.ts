@@ -1,0 +1,4 @@
+/** Lists. */
+import type { Family } from '../command.ts';
+
+export const LISTS: Family = { name: 'list', type: null, slots: {}, commands: [] };

@@ -1,0 +1,4 @@
+/** Counters. */
+import type { Family } from '../command.ts';
+
+export const NUMBERS: Family = { name: 'number', type: null, slots: {}, commands: [] };

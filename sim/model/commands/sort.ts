@@ -1,0 +1,4 @@
+/** SORT. */
+import type { Family } from '../command.ts';
+
+export const SORT: Family = { name: 'sort', type: null, slots: {}, commands: [] };

@@ -1,0 +1,4 @@
+/** Streams. */
+import type { Family } from '../command.ts';
+
+export const STREAMS: Family = { name: 'stream', type: null, slots: {}, commands: [] };

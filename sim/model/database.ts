@@ -1,0 +1,133 @@
+/** The model's data: immutable records, and a draft in which one request reads and changes them. */
+import { Refusal } from './reply.ts';
+
+/** What a key of each type holds. Families add their types by declaration merging. */
+export interface Contents {
+  string: string;
+}
+
+export type Type = keyof Contents;
+export type Value = { [Some in Type]: { readonly type: Some; readonly content: Contents[Some] } }[Type];
+
+/** Never changed: a write makes a new one. */
+export type Stored = Value & {
+  readonly database: number;
+  readonly key: string;
+  /** Null: never. */
+  readonly expiresAtMs: number | null;
+  readonly revision: number;
+};
+
+/** By `nameOf`. Expired records may remain. */
+export type Records = ReadonlyMap<string, Stored>;
+
+/** When a request executes. The values depend on the key, since each shard has its own time and log. */
+export interface Moment {
+  nowMs(key: string): number;
+  /** Keys that expire up to this time are gone. At most `nowMs`. */
+  expiredThroughMs(key: string): number;
+  revision(key: string): number;
+  /** The strings that a `random` write has answered. */
+  readonly chosen: readonly string[];
+}
+
+export function nameOf(database: number, key: string): string {
+  return `${database} ${key}`;
+}
+
+export function isLive(stored: Stored | undefined, timeMs: number): stored is Stored {
+  return stored !== undefined && (stored.expiresAtMs === null || stored.expiresAtMs > timeMs);
+}
+
+export class Draft {
+  /** Undefined: deleted. */
+  changes = new Map<string, Stored | undefined>();
+  readonly base: Records;
+  readonly moment: Moment;
+
+  constructor(base: Records, moment: Moment) {
+    this.base = base;
+    this.moment = moment;
+  }
+
+  /** Runs the task, and takes its changes back if it is refused. */
+  attempt<T>(task: () => T): T | Refusal {
+    const before = new Map(this.changes);
+    try {
+      return task();
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      this.changes = before;
+      return error;
+    }
+  }
+
+  find(name: string): Stored | undefined {
+    const stored = (this.changes.has(name) ? this.changes : this.base).get(name);
+    return stored && isLive(stored, this.moment.expiredThroughMs(stored.key)) ? stored : undefined;
+  }
+
+  /** The live records of all databases. */
+  all(): Stored[] {
+    return [...new Set([...this.base.keys(), ...this.changes.keys()])].flatMap(
+      (name) => this.find(name) ?? [],
+    );
+  }
+
+  records(): Records {
+    if (this.changes.size === 0) return this.base;
+    const records = new Map(this.base);
+    for (const [name, stored] of this.changes)
+      if (stored === undefined) records.delete(name);
+      else records.set(name, stored);
+    return records;
+  }
+}
+
+/** One numbered database of a draft, as a command sees it. */
+export class Database {
+  readonly draft: Draft;
+  readonly number: number;
+
+  constructor(draft: Draft, number: number) {
+    this.draft = draft;
+    this.number = number;
+  }
+
+  nowMs(key: string): number {
+    return this.draft.moment.nowMs(key);
+  }
+
+  find(key: string): Stored | undefined {
+    return this.draft.find(nameOf(this.number, key));
+  }
+
+  /** @throws Refusal if the key has another type. */
+  get<Some extends Type>(key: string, type: Some): Contents[Some] | undefined {
+    const stored = this.find(key);
+    if (stored !== undefined && stored.type !== type) throw new Refusal('WRONGTYPE');
+    return stored?.content as Contents[Some] | undefined;
+  }
+
+  /** Gives the key a new revision, so WATCH sees a change. An expiry in the past deletes the key. */
+  put(key: string, { type, content }: Value, expiry: number | null | 'keep' = 'keep'): void {
+    const expiresAtMs = expiry === 'keep' ? (this.find(key)?.expiresAtMs ?? null) : expiry;
+    const revision = this.draft.moment.revision(key);
+    const stored = { type, content, database: this.number, key, expiresAtMs, revision } as Stored;
+    if (isLive(stored, this.nowMs(key))) this.draft.changes.set(nameOf(this.number, key), stored);
+    else this.delete(key);
+  }
+
+  /** Returns whether the key existed. */
+  delete(key: string): boolean {
+    if (this.find(key) === undefined) return false;
+    this.draft.changes.set(nameOf(this.number, key), undefined);
+    return true;
+  }
+
+  /** In byte order of the keys. */
+  all(): Stored[] {
+    const own = this.draft.all().filter(({ database }) => database === this.number);
+    return own.sort((one, other) => (one.key < other.key ? -1 : 1));
+  }
+}

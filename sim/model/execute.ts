@@ -1,0 +1,66 @@
+/** Executes a request on the model: a command, a transaction or a script. */
+import { Database, type Draft } from './database.ts';
+import { ErrorReply, type Expected, Matcher, Refusal } from './reply.ts';
+import { type Action, isWords, type Request, SCRIPT_ERROR, type Script } from './request.ts';
+import type { Words } from './syntax.ts';
+import { parse } from './table.ts';
+
+const ABORTED = 'of the transaction failed';
+
+/**
+ * Returns the reply, and leaves the effects in the draft. A MULTI executes as if no watched key had changed.
+ * @param shards Several shards execute a transaction side by side, so any of its failing commands may be the one named.
+ */
+export function execute({ database, action }: Request, draft: Draft, shards: 'one' | 'several'): Expected {
+  const answer = draft.attempt(() => run(action, new Database(draft, database)));
+  const isAborted = answer instanceof Refusal && answer.phrase.includes(ABORTED);
+  return isAborted && shards === 'several' ? new Refusal(ABORTED) : answer;
+}
+
+/** An error that is returned, not thrown, keeps the effects. */
+function run(action: Action, db: Database): Expected {
+  if (isWords(action)) {
+    const { row, args } = parse(action);
+    return row.run(args, db);
+  }
+  if ('watch' in action) return 'OK';
+  if ('script' in action) return runScript(action, db);
+  if ('multi' in action) return runAll(action.multi, db);
+  const hold = action.guards.every((guard) => holds(guard, db));
+  return [Number(hold), runAll(hold ? action.success : action.failure, db)];
+}
+
+function runAll(steps: readonly Action[], db: Database): Expected[] {
+  return steps.map((step, at) => {
+    const answer = db.draft.attempt(() => run(step, db));
+    if (answer instanceof Refusal) throw new Refusal(`command ${at + 1} ${ABORTED}`);
+    return answer;
+  });
+}
+
+function runScript({ script, through, ending }: Script, db: Database): Expected {
+  const replies = script.map((words) =>
+    throughLua(through === 'call' ? run(words, db) : db.draft.attempt(() => run(words, db))),
+  );
+  if (ending === 'raise') throw new Refusal(SCRIPT_ERROR);
+  return ending === 'error' ? new Refusal(SCRIPT_ERROR) : replies;
+}
+
+/** Lua's numbers are doubles, and do not hold large integers. */
+function throughLua(answer: Expected): Expected {
+  if (Array.isArray(answer)) return answer.map(throughLua);
+  if (typeof answer !== 'bigint' || Number.isSafeInteger(Number(answer))) return answer;
+  return new Matcher(
+    () => `${answer}, rounded`,
+    (reply) => !(reply instanceof ErrorReply) && reply !== null,
+  );
+}
+
+function holds([what, key, comparison, operand]: Words, db: Database): boolean {
+  const stored = db.find(key);
+  if (what === 'EXISTS' || what === 'ABSENT') return (stored !== undefined) === (what === 'EXISTS');
+  if (what === 'VALUE') return (db.get(key, 'string') === operand) === (comparison === '=');
+  const difference = (stored?.revision ?? 0) - Number(operand);
+  if (comparison === '<' || comparison === '>') return comparison === '<' ? difference < 0 : difference > 0;
+  return (difference === 0) === (comparison === '=');
+}

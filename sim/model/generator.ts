@@ -1,0 +1,222 @@
+/**
+ * Draws requests from the model's table: every command and option, alone or in a transaction or script, on a few keys that
+ * all clients share. Each run draws which families take part, which commands and forms dominate, and how large values and
+ * collections get (swarm testing). So a pair of commands that is rare overall is common in some runs.
+ *
+ * It looks at the model's latest state, to name members and revisions that exist, and to send fewer commands that just fail.
+ */
+import { assert } from '../../src/base/assert.ts';
+import type { SimRandom } from '../env/random.ts';
+import { COMMON_SLOTS, DATABASES, type Draws, type Family, KEY_SLOTS, type Trait } from './command.ts';
+import { Database, type Draft, type Stored } from './database.ts';
+import { execute } from './execute.ts';
+import { Refusal } from './reply.ts';
+import { type Action, hasScript, hasTrait, isWords, keysIn, type Request, type Script } from './request.ts';
+import type { WordSource, Words } from './syntax.ts';
+import { FAMILIES, parse, type Row, TABLE } from './table.ts';
+
+type Form = 'command' | 'multi' | 'txn' | 'script' | 'watch';
+
+/** What a client can send. A driver has no connection of its own, and repeats its writes by itself. */
+export type Way = 'connection' | 'session' | 'driver';
+
+export interface GeneratorOptions {
+  readonly random: SimRandom;
+  /** A draft on the model's latest state. */
+  readonly latest: () => Draft;
+  /** Commands with these traits are never sent. */
+  readonly without: readonly Trait[];
+  /** The names of the families to use, instead of a drawn few. */
+  readonly families?: readonly string[] | undefined;
+}
+
+const FORMS: readonly Form[] = ['multi', 'txn', 'script', 'watch'];
+const NOT_NESTED: readonly Trait[] = ['alone', 'random'];
+const NOT_IN_TXN: readonly Trait[] = [...NOT_NESTED, 'not-in-txn', 'scans', 'blocks'];
+const NOT_IN_SCRIPT: readonly Trait[] = [...NOT_NESTED, 'not-in-script'];
+const NOT_IN_SESSION: readonly Trait[] = ['alone', 'not-in-session', 'scans', 'blocks'];
+const FOREIGN_KEY_PERMILLE = 40;
+const REDRAW_PERMILLE = 750;
+const TAG = '{t}';
+
+export class Generator implements Draws, WordSource {
+  readonly random: SimRandom;
+  readonly membersMax: number;
+  readonly #latest: () => Draft;
+  readonly #keys = new Map<Family, string[]>();
+  /** Rows and forms appear as often as their weight says. */
+  readonly #rows: Row[];
+  readonly #forms: Form[];
+  readonly #repeatsMax: number;
+  readonly #paddings: readonly number[];
+  readonly #secondDatabasePermille: number;
+  readonly #levelPermille: number;
+  #count = 0;
+  /** What the current request is drawn for. */
+  #db: Database;
+  #family = FAMILIES[0];
+  #key = '';
+  #hasOneSlot = false;
+
+  constructor({ random, latest, without, families }: GeneratorOptions) {
+    this.random = random;
+    this.#latest = latest;
+    this.#db = new Database(latest(), DATABASES[0]);
+    this.membersMax = random.pick([3, 12, 12, 150]);
+    this.#repeatsMax = random.pick([2, 4, Math.min(40, this.membersMax)]);
+    this.#paddings = random.pick([[0], [0], [0, 0, 40], [0, 0, 0, 250, 700]]);
+    this.#secondDatabasePermille = random.pick([0, 30, 300]);
+    this.#levelPermille = random.pick([0, 100, 500]);
+    const used = FAMILIES.filter(({ name }) => families?.includes(name));
+    if (families === undefined) used.push(...drawFamilies(random));
+    for (const family of used) if (family.type !== null) this.#keys.set(family, drawKeys(family, random));
+    const rows = TABLE.filter((row) => used.includes(row.family) && !hasAny(row, without));
+    this.#rows = rows.flatMap((row) => Array<Row>(weightOf(row, random)).fill(row));
+    this.#forms = FORMS.flatMap((form) => Array<Form>(random.pick([0, 1, 1, 4])).fill(form));
+    this.#forms.push(...Array<Form>(random.pick([3, 12])).fill('command'));
+  }
+
+  get stored(): Stored | undefined {
+    return this.#db.find(this.#key);
+  }
+
+  get nowMs(): number {
+    return this.#db.nowMs(this.#key);
+  }
+
+  unique(): number {
+    return ++this.#count;
+  }
+
+  repeats(): number {
+    return this.random.between(1, this.random.pick([1, 3, this.#repeatsMax]));
+  }
+
+  word(slot: string): string {
+    if (KEY_SLOTS.has(slot)) return this.#drawKey(slot);
+    const draw = this.#family.slots[slot] ?? COMMON_SLOTS[slot];
+    if (draw !== undefined) return draw(this);
+    assert(slot === 'value', 'a slot can be drawn', { slot, family: this.#family.name });
+    return `v${this.unique()}${'_'.repeat(this.random.pick(this.#paddings))}`;
+  }
+
+  /** @param isWatching The connection's next MULTI is conditional, so that is what it sends. */
+  request(way: Way, isWatching = false): Request {
+    const { random } = this;
+    const database = DATABASES[Number(random.chance(this.#secondDatabasePermille))];
+    this.#db = new Database(this.#latest(), database);
+    const action = this.#action(isWatching ? 'multi' : random.pick(this.#forms), way);
+    if (isWords(action) && parse(action).row.access === 'read') {
+      const hasLevel = way !== 'driver' && !hasTrait(action, 'blocks') && random.chance(this.#levelPermille);
+      return { database, action, ...(hasLevel && { level: random.pick(['lease', 20, 1000] as const) }) };
+    }
+    const mayRepeat = !hasScript(action) && !NOT_IN_SESSION.some((trait) => hasTrait(action, trait));
+    const isOnce = way === 'session' && !isWatching && !('watch' in action) && mayRepeat;
+    return { database, action, ...(isOnce && { isOnce }) };
+  }
+
+  #action(form: Form, way: Way): Action {
+    const { random } = this;
+    this.#hasOneSlot = random.chance(form === 'script' ? 750 : 150);
+    if (form === 'command') return this.#command(way === 'driver' ? ['blocks'] : []);
+    if (form === 'script') return this.#script();
+    if (form === 'txn' || way === 'driver') {
+      const guards = this.#some(0, 2, () => this.#guard());
+      const success = this.#some(1, 3, () => this.#command(NOT_IN_TXN));
+      return { guards, success, failure: this.#some(0, guards.length, () => this.#command(NOT_IN_TXN)) };
+    }
+    if (form === 'watch') return { watch: this.#some(1, 2, () => this.#drawKey('anyKey')) };
+    const hasScripts = random.chance(150);
+    this.#hasOneSlot ||= hasScripts && random.chance(750);
+    const step = () => (hasScripts && random.chance(400) ? this.#script() : this.#command(NOT_NESTED));
+    return { multi: this.#some(1, 4, step) };
+  }
+
+  #script(): Script {
+    const { random } = this;
+    const script = this.#some(1, 4, () => this.#command(NOT_IN_SCRIPT));
+    const onlyReads = script.every((words) => parse(words).row.access === 'read');
+    const verb = random.pick(['EVAL', 'EVAL', 'EVALSHA'] as const);
+    return {
+      script,
+      verb: onlyReads && random.chance(500) ? `${verb}_RO` : verb,
+      through: random.pick(['call', 'pcall']),
+      ending: random.chance(850) ? 'return' : random.pick(['raise', 'error']),
+    };
+  }
+
+  #guard(): Words {
+    const { random } = this;
+    const key = this.#drawKey('anyKey');
+    const { stored } = this;
+    const what = random.pick([
+      'EXISTS',
+      'ABSENT',
+      'REV',
+      'REV',
+      stored?.type === 'string' ? 'VALUE' : 'EXISTS',
+    ]);
+    if (what === 'REV')
+      return [what, key, random.pick(['=', '=', '!=', '<', '>']), `${stored?.revision ?? 0}`];
+    if (what !== 'VALUE') return [what, key];
+    return [what, key, random.pick(['=', '=', '!=']), random.chance(800) ? `${stored?.content}` : 'other'];
+  }
+
+  /** Executes the command on the request's draft, so that the next command of a transaction is drawn for its result. */
+  #command(without: readonly Trait[]): Words {
+    for (;;) {
+      const row = this.random.pick(this.#rows);
+      if (hasAny(row, without)) continue;
+      this.#family = row.family;
+      this.#key = '';
+      let words = row.grammar.draw(this);
+      // The words may fit an earlier row of the same verb.
+      if (hasAny(parse(words).row, without)) continue;
+      const answer = execute({ database: this.#db.number, action: words }, this.#db.draft, 'one');
+      if (!(answer instanceof Refusal)) return words;
+      if (answer.phrase === 'WRONGTYPE' && this.random.chance(200)) words = ['DEL', ...keysIn(words)];
+      else if (this.random.chance(REDRAW_PERMILLE)) continue;
+      return words;
+    }
+  }
+
+  #drawKey(slot: string): string {
+    const { random } = this;
+    const families = [...this.#keys.keys()];
+    const open = slot === 'anyKey' ? families : families.filter(({ isIsolated }) => !isIsolated);
+    // A command without keys of its own stays with the family of its first key.
+    const own = slot !== 'anyKey' && this.#keys.has(this.#family) ? this.#family : undefined;
+    const usual = own ?? open.find((family) => this.#keys.get(family)?.includes(this.#key));
+    const isForeign = usual === undefined || (!usual.isIsolated && random.chance(FOREIGN_KEY_PERMILLE));
+    const keys = this.#keys.get(isForeign ? random.pick(open) : usual) ?? [];
+    this.#key = random.pick(this.#hasOneSlot ? keys.filter((key) => key.startsWith(TAG)) : keys);
+    return this.#key;
+  }
+
+  #some<T>(least: number, most: number, draw: () => T): T[] {
+    return Array.from({ length: this.random.between(least, most) }, draw);
+  }
+}
+
+/** The families without keys of their own always take part, and so does one that they may use. */
+function drawFamilies(random: SimRandom): Family[] {
+  const permille = random.pick([0, 150, 400, 1000]);
+  const certain = random.pick(FAMILIES.filter(({ type, isIsolated }) => type !== null && !isIsolated));
+  return FAMILIES.filter((family) => family.type === null || family === certain || random.chance(permille));
+}
+
+/** Keys with the tag share a slot, so that a script may use them together. */
+function drawKeys({ name }: Family, random: SimRandom): string[] {
+  const length = random.pick([2, 3, 3, 6]);
+  return Array.from({ length }, (_none, at) => `${at % 3 === 0 || at === 4 ? TAG : ''}${name}${at}`);
+}
+
+function weightOf(row: Row, random: SimRandom): number {
+  if (row.traits.includes('rare')) return Number(random.chance(400));
+  const weight = random.pick([1, 3, 3, 3, 3, 3, 10, 40]);
+  return row.family.type === null ? Math.ceil(weight / 3) : row.access === 'write' ? 2 * weight : weight;
+}
+
+function hasAny({ traits }: Row, some: readonly Trait[]): boolean {
+  return traits.some((trait) => some.includes(trait));
+}

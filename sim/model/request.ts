@@ -1,0 +1,143 @@
+/** A request of the generator, as a scenario saves it, and the commands that carry it over the wire. */
+import { createHash } from 'node:crypto';
+import type { Trait } from './command.ts';
+import { groupsOf, type Reply } from './reply.ts';
+import type { Words } from './syntax.ts';
+import { parse } from './table.ts';
+
+/** A Lua script that runs these commands and returns their replies. */
+export interface Script {
+  readonly script: readonly Words[];
+  readonly verb: 'EVAL' | 'EVALSHA' | 'EVAL_RO' | 'EVALSHA_RO';
+  readonly through: 'call' | 'pcall';
+  /** After the commands it may raise an error, which discards its writes, or return one, which keeps them. */
+  readonly ending: 'return' | 'raise' | 'error';
+}
+
+export interface Multi {
+  readonly multi: readonly (Words | Script)[];
+}
+
+export interface Txn {
+  /** Comparisons, such as `VALUE key = value`. */
+  readonly guards: readonly Words[];
+  readonly success: readonly Words[];
+  readonly failure: readonly Words[];
+}
+
+/** It applies to the connection's next MULTI. */
+export interface Watch {
+  readonly watch: readonly string[];
+}
+
+export type Action = Words | Script | Multi | Txn | Watch;
+
+export interface Request {
+  readonly database: number;
+  readonly action: Action;
+  /** The level of a read, or its `MAXAGE` if it is stale. */
+  readonly level?: 'lease' | number;
+  /** A write in a session, which is repeated until it is answered. */
+  readonly isOnce?: boolean;
+}
+
+export const SCRIPT_ERROR = 'the script ends with an error';
+/** ARGV has `through`, `ending`, and then each command after the number of its words. */
+const SOURCE = `local replies, at = {}, 3
+while at <= #ARGV do
+  local last = at + tonumber(ARGV[at])
+  replies[#replies + 1] = redis[ARGV[1]](unpack(ARGV, at + 1, last))
+  at = last + 1
+end
+if ARGV[2] == 'raise' then error('${SCRIPT_ERROR}') end
+if ARGV[2] == 'error' then return redis.error_reply('${SCRIPT_ERROR}') end
+return replies`;
+const DIGEST = createHash('sha1').update(SOURCE).digest('hex');
+
+export function isWords(action: Action): action is Words {
+  return Array.isArray(action);
+}
+
+/** Every command in the action, also those of the branch that a TXN does not take. */
+export function commandsIn(action: Action): readonly Words[] {
+  if (isWords(action)) return [action];
+  if ('script' in action) return action.script;
+  if ('multi' in action) return action.multi.flatMap(commandsIn);
+  return 'watch' in action ? [] : [...action.success, ...action.failure];
+}
+
+export function hasTrait(action: Action, trait: Trait): boolean {
+  return commandsIn(action).some((words) => parse(words).row.traits.includes(trait));
+}
+
+export function hasScript(action: Action): boolean {
+  return 'script' in action || ('multi' in action && action.multi.some(hasScript));
+}
+
+export function keysIn(action: Action): string[] {
+  const own =
+    'watch' in action ? action.watch : 'guards' in action ? action.guards.map(([, key]) => key) : [];
+  return [...new Set([...own, ...commandsIn(action).flatMap((words) => parse(words).keys)])];
+}
+
+/** The last command gets the answer. A session wraps only that one. */
+export function wireOf({ action, level }: Request): Words[] {
+  if ('multi' in action) return [['MULTI'], ...action.multi.map(wordsOf), ['EXEC']];
+  if (level === undefined) return [wordsOf(action)];
+  return [['READ', ...(level === 'lease' ? ['LEASE'] : ['STALE', 'MAXAGE', `${level}`]), ...wordsOf(action)]];
+}
+
+function wordsOf(action: Exclude<Action, Multi>): Words {
+  if (isWords(action)) return action;
+  if ('watch' in action) return ['WATCH', ...action.watch];
+  if ('script' in action) {
+    const { verb, through, ending, script } = action;
+    const source = verb.startsWith('EVALSHA') ? DIGEST : SOURCE;
+    return [verb, source, ...counted([keysIn(action)]), through, ending, ...counted(script)];
+  }
+  const { guards, success, failure } = action;
+  return [
+    'TXN',
+    ...guards.flatMap((guard, at) => [at === 0 ? 'IF' : 'AND', ...guard]),
+    ...['THEN', ...counted(success)],
+    ...(failure.length === 0 ? [] : ['ELSE', ...counted(failure)]),
+  ];
+}
+
+function counted(commands: readonly Words[]): string[] {
+  return commands.flatMap((words) => [`${words.length}`, ...words]);
+}
+
+/** Gives a RESP3 reply, whose maps are flat already, the shape that it has in RESP2. */
+export function asResp2(action: Action, reply: Reply): Reply {
+  if (!Array.isArray(reply) || 'script' in action || 'watch' in action) return reply;
+  const each = (steps: readonly Action[], items: readonly Reply[]): Reply[] =>
+    items.map((item, at) => (at < steps.length ? asResp2(steps[at], item) : item));
+  if ('multi' in action) return each(action.multi, reply);
+  if ('guards' in action)
+    return Array.isArray(reply[1])
+      ? [reply[0], each(reply[0] === 1 ? action.success : action.failure, reply[1])]
+      : reply;
+  if (action[0].startsWith('XREAD')) return groupsOf(reply, 2);
+  return action.some((word) => /^(WITHSCORES|WITHVALUES|ZPOPMIN|ZPOPMAX)$/.test(word)) ? reply.flat() : reply;
+}
+
+/** @throws Error if the model does not know one of its commands. */
+export function describeRequest({ database, action, level, isOnce }: Request): string {
+  const way = isOnce ? ' once' : level === undefined ? '' : level === 'lease' ? ' lease' : ` stale ${level}`;
+  return `db${database}${way}: ${describeAction(action)}`.replaceAll(/_{8,}/g, ({ length }) => `_*${length}`);
+}
+
+function describeAction(action: Action): string {
+  const all = (steps: readonly Action[]): string => `{ ${steps.map(describeAction).join('; ')} }`;
+  if (isWords(action)) return parse(action) && action.map(describeWord).join(' ');
+  if ('watch' in action) return `WATCH ${action.watch.join(' ')}`;
+  if ('script' in action) return `${action.verb} ${action.through} ${all(action.script)} ${action.ending}`;
+  if ('multi' in action) return `MULTI ${all(action.multi)}`;
+  const guards = action.guards.map((guard) => guard.map(describeWord).join(' ')).join(' AND ');
+  return `TXN IF ${guards} THEN ${all(action.success)} ELSE ${all(action.failure)}`;
+}
+
+function describeWord(word: string): string {
+  return /^[!-~]+$/.test(word) ? word : JSON.stringify(word);
+}

@@ -1,0 +1,65 @@
+/** All commands of the model. */
+import { type Command, type Family, KEY_SLOTS } from './command.ts';
+import { BITS } from './commands/bits.ts';
+import { HASHES } from './commands/hashes.ts';
+import { JSON_VALUES } from './commands/json.ts';
+import { KEYS } from './commands/keys.ts';
+import { LISTS } from './commands/lists.ts';
+import { NUMBERS } from './commands/numbers.ts';
+import { SCANS } from './commands/scans.ts';
+import { SETS } from './commands/sets.ts';
+import { SKETCHES } from './commands/sketches.ts';
+import { SORT } from './commands/sort.ts';
+import { SORTED_SETS } from './commands/sorted_sets.ts';
+import { STREAMS } from './commands/streams.ts';
+import { STRINGS } from './commands/strings.ts';
+import { VECTORS } from './commands/vectors.ts';
+import { type Arguments, Syntax, type Words } from './syntax.ts';
+
+export const FAMILIES: readonly Family[] = [
+  KEYS,
+  SCANS,
+  STRINGS,
+  NUMBERS,
+  JSON_VALUES,
+  BITS,
+  SKETCHES,
+  HASHES,
+  LISTS,
+  SETS,
+  SORTED_SETS,
+  SORT,
+  STREAMS,
+  VECTORS,
+];
+
+export interface Row extends Command {
+  readonly family: Family;
+  readonly grammar: Syntax;
+}
+
+export const TABLE: readonly Row[] = FAMILIES.flatMap((family) =>
+  family.commands.map((command) => ({ ...command, family, grammar: new Syntax(command.syntax) })),
+);
+
+export interface Parsed {
+  readonly row: Row;
+  readonly args: Arguments;
+  readonly keys: readonly string[];
+}
+
+const parsed = new WeakMap<Words, Parsed>();
+
+/** @throws Error if the model has no such command. */
+export function parse(words: Words): Parsed {
+  const known = parsed.get(words);
+  if (known !== undefined) return known;
+  for (const row of TABLE) {
+    const args = row.grammar.literals.has(words[0]) ? row.grammar.parse(words) : null;
+    if (args === null) continue;
+    const keys = args.list.filter(({ slot }) => KEY_SLOTS.has(slot)).map(({ word }) => word);
+    parsed.set(words, { row, args, keys });
+    return { row, args, keys };
+  }
+  throw new Error(`the model has no command ${words.join(' ')}`);
+}

@@ -1,0 +1,262 @@
+/**
+ * A client whose every answer the oracle checks. It sends the generator's requests in pipelines to any node, in RESP2 or RESP3.
+ * With a session it repeats unanswered writes at other nodes. It sometimes leaves before its answers, also while it is blocked.
+ */
+import type { Network } from '../../../src/io/network.ts';
+import type { SimRandom } from '../../env/random.ts';
+import type { Generator } from '../../model/generator.ts';
+import { bytesOf, describe, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
+import { asResp2, type Request, wireOf } from '../../model/request.ts';
+import type { Words } from '../../model/syntax.ts';
+import { LineClient } from '../clients/line_client.ts';
+import type { Batch } from '../clients/workload.ts';
+import type { WorldState } from '../state.ts';
+import type { Call } from './call.ts';
+import { Connection, type Oracle } from './oracle.ts';
+import { outcomeOf } from './outcome.ts';
+
+const PATIENCE_MS = 3000;
+const IMPATIENT_PERMILLE = 15;
+const RECONNECT_PERMILLE = 50;
+/** A session keeps the answers of this many writes. */
+const SESSION_WINDOW = 64;
+
+export interface Audit {
+  readonly world: WorldState;
+  readonly oracle: Oracle;
+  readonly generator: Generator;
+}
+
+/** Commands whose last answer counts, unless an earlier one is an error. */
+interface Exchange {
+  readonly commands: readonly Words[];
+  readonly call?: Call;
+  readonly onReply?: (reply: Reply) => void;
+  /** An earlier attempt may have taken effect. */
+  readonly isRepeated?: boolean;
+}
+
+/** The state of one connection. */
+interface Line {
+  readonly node: number;
+  readonly client: LineClient;
+  readonly order: Connection;
+  /** By the number of their last command on this connection. */
+  readonly calls: Map<number, Call>;
+  readonly isResp3: boolean;
+  commands: number;
+  database: number;
+  watches: Call[];
+}
+
+export class AuditedClient {
+  readonly #audit: Audit;
+  readonly #id: number;
+  readonly #name: string;
+  readonly #random: SimRandom;
+  readonly #network: Network;
+  /** The batches that are left to replay, or null if it draws them. */
+  readonly #script: Batch<Request>[] | null;
+  /** Null for a client without sessions. */
+  readonly #idleMs: number | null;
+  readonly #thinkMsMax: number;
+  readonly #pipelineMax: number;
+  #session: number | null = null;
+  #sessionWrites = 0;
+  #calls = 0;
+  #lines = 0;
+  #line: Line | null = null;
+  #pending: Exchange[] = [];
+  #toRepeat: Exchange[] = [];
+  /** When the next batch is due, or the pending one is given up. */
+  #dueAtMs = 0;
+
+  constructor(audit: Audit, id: number, name = `client${id}`) {
+    this.#audit = audit;
+    this.#id = id;
+    this.#name = name;
+    this.#random = audit.world.random.fork(name);
+    this.#network = audit.world.attachOutside(name);
+    this.#script = audit.world.batchesOf<Request>(id);
+    this.#idleMs = this.#random.pick([null, null, 1000, 1_000_000]);
+    this.#thinkMsMax = this.#random.pick([10, 40, 120]);
+    this.#pipelineMax = this.#random.pick([1, 4, 12, SESSION_WINDOW / 2]);
+  }
+
+  /** True if no answer can arrive any more. */
+  get isIdle(): boolean {
+    return this.#pending.length === 0 || this.#line?.client.isClosed === true;
+  }
+
+  step(nowMs: number): void {
+    if (this.#pending.length > 0) {
+      if (this.isIdle || nowMs >= this.#dueAtMs) this.leave();
+      return;
+    }
+    const next = this.#script?.[0];
+    const isDue = this.#script === null ? nowMs >= this.#dueAtMs : next && nowMs >= next.atUs / 1000;
+    if (!isDue) return;
+    if (this.#toRepeat.length > 0) this.#repeat();
+    else if (this.#idleMs !== null && this.#session === null && this.#random.chance(500)) this.#openSession();
+    else {
+      const { node, requests } = this.#script?.shift() ?? this.#draw();
+      this.ask(node, requests);
+    }
+    if (this.#random.chance(IMPATIENT_PERMILLE)) this.#dueAtMs = nowMs + this.#random.pick([0, 20]);
+  }
+
+  /** Sends the requests as one pipeline. */
+  ask(node: number, requests: readonly Request[]): Call[] {
+    const line = this.#connect(node);
+    const exchanges = requests.map((request) => this.#begin(line, request));
+    this.#send(line, exchanges);
+    return exchanges.flatMap(({ call }) => call ?? []);
+  }
+
+  leave(): void {
+    this.#line?.client.leave();
+    this.#line = null;
+    for (const exchange of this.#pending.splice(0)) this.#repeatLater(exchange);
+    this.#think();
+  }
+
+  #draw(): Batch<Request> {
+    const { world, generator } = this.#audit;
+    const node = this.#drawNode();
+    const way = this.#session === null ? 'connection' : 'session';
+    const requests = [generator.request(way, node === this.#line?.node && this.#line.watches.length > 0)];
+    // WATCH ends a pipeline, so that other clients have time to change the keys.
+    const isOpen = (): boolean => requests.every(({ action }) => !('watch' in action));
+    for (let left = this.#random.below(this.#pipelineMax); left > 0 && isOpen(); left--)
+      requests.push(generator.request(way));
+    const batch = { atUs: world.scheduler.nowUs, client: this.#id, node, requests };
+    world.record(batch);
+    return batch;
+  }
+
+  #drawNode(): number {
+    const { machines, members } = this.#audit.world;
+    if (this.#line?.client.isClosed === false && !this.#random.chance(RECONNECT_PERMILLE))
+      return this.#line.node;
+    return this.#random.pick(machines.filter(({ id }) => members.isWanted(id))).id;
+  }
+
+  #openSession(): void {
+    const onReply = (reply: Reply): void => {
+      if (typeof reply === 'number') this.#session = reply;
+    };
+    const open = ['SESSION', 'OPEN', 'PX', `${this.#idleMs}`];
+    this.#send(this.#connect(this.#drawNode()), [{ commands: [open], onReply }]);
+  }
+
+  #repeat(): void {
+    // A repeated MULTI must not meet the watches of another.
+    if (this.#line?.watches.length !== 0) this.leave();
+    this.#send(this.#connect(this.#drawNode()), this.#toRepeat.splice(0));
+  }
+
+  #begin(line: Line, asked: Request): Exchange {
+    const isMulti = 'multi' in asked.action;
+    const watches = isMulti ? line.watches.splice(0) : [];
+    const isOnce = asked.isOnce === true && this.#session !== null && watches.length === 0;
+    const call = this.#audit.oracle.begin(`${this.#name}.${++this.#calls}`, { ...asked, isOnce }, watches);
+    if ('watch' in asked.action) line.watches.push(call);
+    const commands = wireOf(asked);
+    if (isOnce)
+      commands.push([
+        'SESSION',
+        'DO',
+        `${this.#session}`,
+        `${++this.#sessionWrites}`,
+        ...(commands.pop() ?? []),
+      ]);
+    return { commands, call };
+  }
+
+  #connect(node: number): Line {
+    if (this.#line?.node === node && !this.#line.client.isClosed) return this.#line;
+    if (this.#line !== null) this.leave();
+    const { world, oracle } = this.#audit;
+    const name = `${this.#name}-${++this.#lines}`;
+    const line: Line = {
+      node,
+      client: new LineClient(this.#network, world.machine(node).host, ''),
+      order: new Connection(),
+      calls: new Map(),
+      isResp3: this.#random.chance(250),
+      commands: 0,
+      database: 0,
+      watches: [],
+    };
+    line.client.onData = () => this.#receive(line);
+    oracle.commitOrder.senders.set(name, line.calls);
+    this.#line = line;
+    const hello = line.isResp3 ? [['HELLO', '3']] : [];
+    this.#send(line, [{ commands: [...hello, ['CLIENT', 'SETNAME', name], ['ERRORS', 'CODES']] }]);
+    return line;
+  }
+
+  #send(line: Line, exchanges: readonly Exchange[]): void {
+    let text = '';
+    const add = (exchange: Exchange): void => {
+      this.#pending.push(exchange);
+      line.commands += exchange.commands.length;
+      if (exchange.call !== undefined) line.calls.set(line.commands - 1, exchange.call);
+      for (const words of exchange.commands)
+        text += `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+    };
+    for (const exchange of exchanges) {
+      const database = exchange.call?.request.database ?? line.database;
+      if (database !== line.database) add({ commands: [['SELECT', `${database}`]] });
+      line.database = database;
+      add(exchange);
+    }
+    this.#dueAtMs = this.#audit.world.scheduler.nowUs / 1000 + PATIENCE_MS;
+    line.client.send(bytesOf(text));
+  }
+
+  #receive(line: Line): void {
+    const { answers } = line.client;
+    while (line === this.#line && answers.length >= (this.#pending[0]?.commands.length ?? Number.NaN)) {
+      const [exchange] = this.#pending.splice(0, 1);
+      const replies = answers.splice(0, exchange.commands.length).map(replyOf);
+      this.#take(
+        line,
+        exchange,
+        replies.find((reply) => reply instanceof ErrorReply) ?? replies.at(-1) ?? null,
+      );
+    }
+    if (this.#pending.length === 0) this.#think();
+  }
+
+  #take(line: Line, exchange: Exchange, reply: Reply): void {
+    const { world, oracle } = this.#audit;
+    const { call, isRepeated } = exchange;
+    const outcome = outcomeOf(this.#audit, call, reply);
+    if (outcome === 'no-session') this.#session = null;
+    if (call === undefined) {
+      if (outcome !== 'answered') this.leave();
+      else if (reply instanceof ErrorReply)
+        world.fail('wrong answer', `${exchange.commands.join('; ')} was answered ${describe(reply)}`);
+      else exchange.onReply?.(reply);
+    } else if (outcome === 'answered') {
+      const answer = line.isResp3 ? asResp2(call.request.action, reply) : reply;
+      oracle.onAnswer(call, answer, isRepeated ? null : line.order);
+    } else if (outcome === 'unknown' || isRepeated) {
+      oracle.onUnknown(call, line.order);
+      if (outcome !== 'no-session') this.#repeatLater(exchange);
+    } else {
+      oracle.onRefused(call, describe(reply));
+      // The next EXEC would be refused too.
+      if ('watch' in call.request.action) this.leave();
+    }
+  }
+
+  #repeatLater(exchange: Exchange): void {
+    if (exchange.call?.isOnce === true) this.#toRepeat.push({ ...exchange, isRepeated: true });
+  }
+
+  #think(): void {
+    this.#dueAtMs = this.#audit.world.scheduler.nowUs / 1000 + this.#random.below(this.#thinkMsMax);
+  }
+}

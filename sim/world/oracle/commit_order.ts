@@ -1,0 +1,164 @@
+/**
+ * Follows each call through the nodes to its log entries, by the reports of `src/base/witness.ts`, and announces those
+ * entries in the order in which they are first applied. A transaction across shards counts at its home's commit.
+ *
+ * It believes the product only about whether, where and at what time a call executed. If the product is wrong about that,
+ * the model's state departs from the real one, and a later answer shows it.
+ */
+import type { Witness } from '../../../src/base/witness.ts';
+import type { Write } from '../../../src/kv/request.ts';
+import type { Result } from '../../../src/kv/result.ts';
+import { shardOfGroup } from '../../../src/kv/shard/shard_group.ts';
+import type { Moment } from '../../model/database.ts';
+import { textOf } from '../../model/reply.ts';
+import type { Call } from './call.ts';
+import { shardAt, slotOfKey, type Timeline } from './timeline.ts';
+
+/** Where and when one shard has executed its part of a request. */
+interface Part {
+  readonly first: number;
+  readonly nowMs: number;
+  readonly index: number;
+}
+
+export interface EntryListener {
+  onExecuted(call: Call, moment: Moment): void;
+  /** The entry has decided the call's answer, and written nothing. */
+  onDecided(call: Call, moment: Moment): void;
+}
+
+/** A session refuses the write with these words, and does not execute it. */
+const REFUSED_BY_SESSION = /is not open|is too old|was given up/;
+
+export class CommitOrder implements Witness {
+  /** For each named connection or driver: its calls, by the number of their command or call. */
+  readonly senders = new Map<string, Map<number, Call>>();
+  readonly #timeline: Timeline;
+  readonly #listener: EntryListener;
+  readonly #commandCounts = new WeakMap<object, number>();
+  readonly #calls = new WeakMap<object, Call>();
+  readonly #scriptEffects = new WeakSet<object>();
+  readonly #transactions = new Map<string, { readonly call: Call; readonly parts: Part[] }>();
+  readonly #frames = new Map<number, readonly (Call | undefined)[]>();
+  /** By group, index and term. */
+  readonly #proposed = new Map<string, Write>();
+  readonly #appliedIndex = new Map<number, number>();
+
+  constructor(timeline: Timeline, listener: EntryListener) {
+    this.#timeline = timeline;
+    this.#listener = listener;
+  }
+
+  onCommand(client: { readonly name: string }, request: object | null): void {
+    const number = this.#commandCounts.get(client) ?? 0;
+    this.#commandCounts.set(client, number + 1);
+    if (request !== null) this.onCall(client, number, request);
+  }
+
+  onCall({ name }: { readonly name: string }, number: number, request: object): void {
+    this.#link(request, this.senders.get(name)?.get(number));
+  }
+
+  onDerived(made: object | string, source: object): void {
+    const call = this.#callOf(source);
+    if (call === undefined) return;
+    if (typeof made === 'string') this.#transactions.set(made, { call, parts: [] });
+    else {
+      this.#link(made, call);
+      this.#scriptEffects.add(made);
+    }
+  }
+
+  onSent(frameId: number, requests: readonly object[]): void {
+    const calls = requests.map((request) => this.#callOf(request));
+    if (calls.some((call) => call !== undefined)) this.#frames.set(frameId, calls);
+  }
+
+  onReceived(frameId: number, requests: readonly object[]): void {
+    const calls = this.#frames.get(frameId) ?? [];
+    this.#frames.delete(frameId);
+    for (const [at, request] of requests.entries()) this.#link(request, calls[at]);
+  }
+
+  onProposed(group: number, index: number, term: number, request: object): void {
+    const write = request as Write;
+    const isOfTransaction = write.type === 'txn-prepare' || write.type === 'txn-commit';
+    if (isOfTransaction || write.type === 'shard-split' || this.#callOf(write) !== undefined)
+      this.#proposed.set(`${group} ${index} ${term}`, write);
+  }
+
+  onEvaluated(request: object, timeMs: number): void {
+    this.#calls.get(request)?.timesMs.push(Math.floor(timeMs));
+  }
+
+  wantsResult(group: number, index: number, term: number): boolean {
+    return index > (this.#appliedIndex.get(group) ?? 0) && this.#proposed.has(`${group} ${index} ${term}`);
+  }
+
+  onApplied(group: number, index: number, term: number, applied: object | null, nowMs: number): void {
+    if (index <= (this.#appliedIndex.get(group) ?? 0)) return;
+    this.#appliedIndex.set(group, index);
+    const timeline = this.#timeline;
+    const first = shardOfGroup(group);
+    timeline.isSplit ||= first !== null;
+    if (first !== null || !timeline.isSplit) timeline.setTime(first ?? 0, nowMs);
+    const name = `${group} ${index} ${term}`;
+    const [write, result] = [this.#proposed.get(name), applied as Result | null];
+    this.#proposed.delete(name);
+    if (write === undefined || result === null || isRefusal(result)) return;
+    this.#onEntry(write, result, { first: first ?? 0, nowMs, index });
+  }
+
+  #onEntry(write: Write, result: Result, part: Part): void {
+    if (write.type === 'shard-split') {
+      this.#timeline.isSplit = true;
+      this.#timeline.setTime(write.at, part.nowMs);
+    } else if (write.type === 'txn-prepare') {
+      if (result.type === 'transaction') this.#transactions.get(write.txn)?.parts.push(part);
+    } else if (write.type === 'txn-commit') {
+      const transaction = this.#transactions.get(write.txn);
+      this.#transactions.delete(write.txn);
+      if (transaction === undefined || result.type !== 'list') return;
+      const [flag] = result.items;
+      const event = flag.type === 'flag' && flag.value ? 'onExecuted' : 'onDecided';
+      this.#listener[event](transaction.call, momentOf(transaction.parts, []));
+    } else {
+      const call = this.#callOf(write);
+      if (call === undefined) return;
+      // TXN has commands for that branch. For MULTI and scripts it means that a key had changed.
+      const hasFailedGuard = result.type === 'transaction' && result.branch === 'failure';
+      if (hasFailedGuard && (this.#scriptEffects.has(write) || 'multi' in call.request.action)) return;
+      this.#listener.onExecuted(call, momentOf([part], stringsIn(result)));
+    }
+  }
+
+  /** Sessions wrap a write anew on its way, so the inner write carries the link. */
+  #link(request: object, call: Call | undefined): void {
+    if (call !== undefined) this.#calls.set(innerOf(request), call);
+  }
+
+  #callOf(request: object): Call | undefined {
+    return this.#calls.get(innerOf(request));
+  }
+}
+
+function innerOf(request: object): object {
+  return 'session' in request && 'write' in request ? (request.write as object) : request;
+}
+
+function isRefusal(result: Result): boolean {
+  return (
+    result.type === 'error' && (result.code === 'unavailable' || REFUSED_BY_SESSION.test(result.message))
+  );
+}
+
+function momentOf(parts: readonly Part[], chosen: readonly string[]): Moment {
+  const sorted = parts.toSorted((one, other) => one.first - other.first);
+  const nowMs = (key: string): number => shardAt(sorted, slotOfKey(key)).nowMs;
+  return { nowMs, expiredThroughMs: nowMs, revision: (key) => shardAt(sorted, slotOfKey(key)).index, chosen };
+}
+
+function stringsIn(result: Result): string[] {
+  if (result.type === 'list') return result.items.flatMap(stringsIn);
+  return result.type === 'value' && result.value !== null ? [textOf(result.value)] : [];
+}

@@ -1,0 +1,131 @@
+/**
+ * Finds a state that explains the answer of a call that wrote nothing, and judges WATCH. The states between a call and its
+ * answer are known, so nothing is searched but that range.
+ */
+import { Draft, type Moment, nameOf, type Records, type Stored } from '../../model/database.ts';
+import { execute } from '../../model/execute.ts';
+import { type Expected, matches, type Reply } from '../../model/reply.ts';
+import { isWords } from '../../model/request.ts';
+import type { Call, Placement } from './call.ts';
+import { liveIn, type State, shardAt, slotOfKey, type Timeline, timeIn } from './timeline.ts';
+
+/** A read of several shards is left unchecked if their states can be combined in more ways than this. */
+const COMBINATIONS_MAX = 2000;
+const TIMELESS: Moment = { nowMs: () => 0, expiredThroughMs: () => 0, revision: () => 0, chosen: [] };
+
+export type Explanation =
+  | { readonly position: number }
+  | 'unchecked'
+  /** What the model answers instead. */
+  | { readonly answers: readonly Expected[] };
+
+/** The first slots of the shards that the call touches. */
+export function shardsOf({ keys }: Call, { shards }: State): number[] {
+  return [...new Set(keys?.map((key) => shardAt(shards, slotOfKey(key))) ?? shards)].map(
+    ({ first }) => first,
+  );
+}
+
+export function executeAt(call: Call, timeline: Timeline, draft: Draft): Expected {
+  return execute(call.request, draft, shardsOf(call, timeline.latest).length > 1 ? 'several' : 'one');
+}
+
+/** @param floors For each shard of the call, the earliest position that it may have seen. */
+export function explain(
+  call: Call,
+  reply: Reply,
+  timeline: Timeline,
+  floors: ReadonlyMap<number, number>,
+): Explanation {
+  const floor = Math.max(call.isStale ? 0 : call.start, ...floors.values());
+  if (Math.min(floor, ...floors.values()) < timeline.oldest) return 'unchecked';
+  const answers: Expected[] = [];
+  const fits = (records: Records, moment: Moment): boolean => {
+    const draft = new Draft(records, moment);
+    const answer = executeAt(call, timeline, draft);
+    answers.push(draft.changes.size === 0 ? answer : ['after a write that is in no log', answer]);
+    return draft.changes.size === 0 && matches(answer, reply);
+  };
+  for (const placement of placementsOf(call, timeline, floor)) {
+    const { position, moment } = placement;
+    if (fits(timeline.at(position).records, moment) && changedWatch(call, timeline, placement) === null)
+      return { position };
+  }
+  // Scans and stale reads take no locks, so each shard shows its own moment.
+  if (floors.size > 1 && isWords(call.request.action) && (call.keys === null || call.isStale)) {
+    const views = [...floors].map(([first, from]) => viewsOf(call, timeline, first, from));
+    if (views.reduce((product, { length }) => product * length, 1) > COMBINATIONS_MAX) return 'unchecked';
+    for (const records of combine(views))
+      if (fits(records, TIMELESS)) return { position: Math.min(...floors.values()) };
+  }
+  return { answers };
+}
+
+function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<Placement> {
+  yield* call.placements.filter(({ position }) => position >= floor);
+  if (call.placements.length > 0) return;
+  const { latest } = timeline;
+  const timesMs = call.timesMs.length > 0 ? [...new Set(call.timesMs)] : [0];
+  for (let position = floor; position <= timeline.position; position++) {
+    const state = timeline.at(position);
+    for (const timeMs of timesMs) {
+      const nowMs = (key: string): number => Math.max(timeIn(state, key), timeMs);
+      // A key may be shown as expired only once an entry has that time. Otherwise it could come back.
+      const expiredThroughMs = (key: string): number => Math.min(nowMs(key), timeIn(latest, key));
+      yield { position, moment: { ...TIMELESS, nowMs, expiredThroughMs } };
+    }
+  }
+}
+
+/** The distinct contents that one shard has had for the call, from that position on. */
+function viewsOf({ keys }: Call, timeline: Timeline, first: number, from: number): Stored[][] {
+  const views: Stored[][] = [];
+  const { shards } = timeline.latest;
+  for (let position = from; position <= timeline.position; position++) {
+    const state = timeline.at(position);
+    const view = [...state.records].flatMap(([name, { key }]) => {
+      const isRead = (keys?.includes(key) ?? true) && shardAt(shards, slotOfKey(key)).first === first;
+      return (isRead && liveIn(state, name)) || [];
+    });
+    const last = views.at(-1);
+    if (last?.length !== view.length || view.some((stored, at) => stored !== last[at])) views.push(view);
+  }
+  return views;
+}
+
+function* combine(
+  [own, ...others]: readonly Stored[][][],
+  before: readonly Stored[] = [],
+): Iterable<Records> {
+  if (own === undefined) yield new Map(before.map((stored) => [nameOf(stored.database, stored.key), stored]));
+  else for (const view of own) yield* combine(others, [...before, ...view]);
+}
+
+/** Names a watched key that has certainly changed between its WATCH and this placement, or returns null. */
+export function changedWatch(call: Call, timeline: Timeline, { position, moment }: Placement): string | null {
+  for (const { request, keys, end } of call.watches) {
+    for (const key of keys ?? []) {
+      const name = nameOf(request.database, key);
+      const last = new Draft(timeline.at(position).records, moment).find(name);
+      for (let at = Math.max(timeline.oldest, end ?? position); at < position; at++) {
+        const state = timeline.at(at);
+        // A transaction across shards has locked the key at an earlier time than that of the state.
+        const timeMs = Math.min(timeIn(state, key), moment.expiredThroughMs(key));
+        if (new Draft(state.records, { ...TIMELESS, expiredThroughMs: () => timeMs }).find(name) !== last)
+          return key;
+      }
+    }
+  }
+  return null;
+}
+
+/** Whether EXEC may answer null. A leader may fail to tell whether a missing key has changed. */
+export function mayAbort({ watches }: Call, timeline: Timeline): boolean {
+  return watches.some(({ request, keys, start }) =>
+    keys?.some((key) => {
+      const name = nameOf(request.database, key);
+      const last = liveIn(timeline.latest, name);
+      return start < timeline.oldest || last === undefined || liveIn(timeline.at(start), name) !== last;
+    }),
+  );
+}

@@ -1,0 +1,199 @@
+/**
+ * Checks every answer exactly, without a search. It replays the clients' requests on the reference model in the order of their
+ * log entries, so a write has one right answer. Any other request must match a state between its call and its answer.
+ *
+ * It also checks what `docs/consistency.md` promises about order and errors: a connection's commands take effect in order
+ * within each shard, a write takes effect at most once, and never after it was refused or overtaken.
+ */
+import { Draft, type Moment, nameOf } from '../../model/database.ts';
+import { describe, type Expected, matches, type Reply } from '../../model/reply.ts';
+import { hasScript, hasTrait, isWords, type Request } from '../../model/request.ts';
+import { Call } from './call.ts';
+import { CommitOrder, type EntryListener } from './commit_order.ts';
+import { changedWatch, executeAt, explain, mayAbort, shardsOf } from './explain.ts';
+import { Timeline, timeIn } from './timeline.ts';
+
+export interface OracleOptions {
+  readonly nowUs: () => number;
+  readonly fail: (message: string) => void;
+  /** A stale read may exceed its `MAXAGE` by this factor, because clocks drift. Infinite if they may stop. */
+  readonly ageFactor: number;
+}
+
+/** What the oracle remembers of one connection. */
+export class Connection {
+  /** Its calls that may still restrict later ones, oldest first. */
+  earlier: Call[] = [];
+  /** For each key, the position that its last stale read saw at least. */
+  readonly stalePositions = new Map<string, number>();
+}
+
+const SHOWN_CALLS = 8;
+const SHOWN_ANSWERS = 4;
+
+export class Oracle implements EntryListener {
+  readonly timeline: Timeline;
+  readonly commitOrder: CommitOrder;
+  /** The answers that were checked exactly. */
+  checked = 0;
+  unchecked = 0;
+  readonly #options: OracleOptions;
+  /** The latest calls that have written, for failure messages. */
+  #writers: Call[] = [];
+
+  constructor(options: OracleOptions) {
+    this.#options = options;
+    this.timeline = new Timeline(options.nowUs);
+    this.commitOrder = new CommitOrder(this.timeline, this);
+  }
+
+  /** A draft on the latest state. */
+  readonly latest = (): Draft => {
+    const { latest } = this.timeline;
+    const nowMs = (key: string): number => timeIn(latest, key);
+    return new Draft(latest.records, { nowMs, expiredThroughMs: nowMs, revision: () => 0, chosen: [] });
+  };
+
+  begin(name: string, request: Request, watches: readonly Call[] = []): Call {
+    return new Call(name, request, this.timeline.position, this.#options.nowUs(), watches);
+  }
+
+  onExecuted(call: Call, moment: Moment): void {
+    const { timeline } = this;
+    if (call.isOnce && call.executed !== null) return;
+    const draft = new Draft(timeline.latest.records, moment);
+    const answer = executeAt(call, timeline, draft);
+    const hasChanged = draft.changes.size > 0;
+    const changedKey = changedWatch(call, timeline, { position: timeline.position, moment });
+    if (call.hasTakenEffect) this.#fail(call, 'was executed twice');
+    if (changedKey !== null) this.#fail(call, `was executed although ${changedKey} had changed`);
+    timeline.addRecords(draft.records());
+    call.executed = { position: timeline.position, answer, hasChanged };
+    if (call.barred !== null && call.hasTakenEffect) this.#fail(call, `took effect after ${call.barred}`);
+    if (hasChanged && this.#writers.push(call) > 2000) this.#writers = this.#writers.slice(1000);
+  }
+
+  onDecided(call: Call, moment: Moment): void {
+    call.placements.push({ position: this.timeline.position, moment });
+  }
+
+  /** The client was told that the call has had no effect, and will have none. */
+  onRefused(call: Call, error: string): void {
+    call.barred = `it was refused with '${error}'`;
+    if (call.hasTakenEffect) this.#fail(call, `took effect, but was refused with '${error}'`);
+  }
+
+  /** Whether the shards are a reason to refuse the call. */
+  mayCrossSlots(call: Call): boolean {
+    const { action } = call.request;
+    const isEvaluated = hasScript(action) || (!isWords(action) && call.keys === null);
+    if (hasTrait(action, 'one-shard')) return this.timeline.isSplit;
+    return (
+      isEvaluated &&
+      (call.keys === null ? this.timeline.latest.shards : shardsOf(call, this.timeline.latest)).length > 1
+    );
+  }
+
+  /** The call's outcome is unknown, and its connection goes on. */
+  onUnknown(call: Call, connection: Connection): void {
+    if (!call.isOnce) connection.earlier.push(call);
+  }
+
+  /** @param connection Null if the call has no place in a connection's order: it was repeated, or is a driver's. */
+  onAnswer(call: Call, reply: Reply, connection: Connection | null): void {
+    const floors = this.#floorsOf(call, connection);
+    call.end = this.timeline.position;
+    call.position = this.#positionOf(call, reply, floors);
+    call.barred = 'it was answered';
+    if (connection === null) return;
+    if (call.isStale) {
+      for (const key of call.keys ?? []) connection.stalePositions.set(key, call.position);
+      return;
+    }
+    for (const earlier of connection.earlier)
+      if (this.#shardsOfBoth(earlier, call).length > 0) earlier.barred ??= `the later ${call} was answered`;
+    // What has ended before this call began restricts no later call.
+    connection.earlier = connection.earlier.filter(
+      (earlier) => earlier.barred === null || positionOf(earlier) > call.start,
+    );
+    connection.earlier.push(call);
+  }
+
+  #positionOf(call: Call, reply: Reply, floors: ReadonlyMap<number, number>): number {
+    const { executed } = call;
+    this.checked++;
+    if (reply === null && 'multi' in call.request.action) {
+      if (call.hasTakenEffect) this.#fail(call, 'took effect, but EXEC answered null');
+      else if (!mayAbort(call, this.timeline))
+        this.#fail(call, 'was aborted, but no watched key has changed');
+      return call.start;
+    }
+    // A blocking command that found nothing may have its answer from an earlier entry than the last.
+    if (executed !== null && (executed.hasChanged || matches(executed.answer, reply))) {
+      if (!matches(executed.answer, reply)) this.#failAnswer(call, reply, [executed.answer]);
+      else if (executed.position <= Math.max(...floors.values()))
+        this.#fail(call, 'took effect before an earlier command of its connection');
+      return executed.position;
+    }
+    const explanation = explain(call, reply, this.timeline, floors);
+    if (explanation === 'unchecked') {
+      this.checked--;
+      this.unchecked++;
+    } else if ('position' in explanation) return explanation.position;
+    else this.#failAnswer(call, reply, executed === null ? explanation.answers : [executed.answer]);
+    return 0;
+  }
+
+  /** For each shard of the call, the earliest state that it may see there. */
+  #floorsOf(call: Call, connection: Connection | null): Map<number, number> {
+    const { level } = call.request;
+    let start = call.start;
+    if (typeof level === 'number') {
+      const aged = this.timeline.positionAt(call.startUs - 1000 * level * this.#options.ageFactor);
+      const seen = call.keys?.length === 1 ? connection?.stalePositions.get(call.keys[0]) : 0;
+      start = Math.max(aged, seen ?? 0);
+    }
+    const floors = new Map(shardsOf(call, this.timeline.latest).map((first) => [first, start]));
+    for (const earlier of call.isStale ? [] : (connection?.earlier ?? []))
+      for (const first of this.#shardsOfBoth(earlier, call))
+        floors.set(first, Math.max(floors.get(first) ?? 0, positionOf(earlier)));
+    return floors;
+  }
+
+  #shardsOfBoth(one: Call, other: Call): number[] {
+    const own = shardsOf(one, this.timeline.latest);
+    return shardsOf(other, this.timeline.latest).filter((first) => own.includes(first));
+  }
+
+  #failAnswer(call: Call, reply: Reply, answers: readonly Expected[]): void {
+    const right = [...new Set(answers.map(describe))].slice(0, SHOWN_ANSWERS);
+    this.#fail(call, `was answered ${describe(reply)}\nthe model answers ${right.join('\nor ')}`);
+  }
+
+  #fail(call: Call, what: string): void {
+    const { keys, request } = call;
+    const writers = this.#writers.filter(
+      (other) => keys === null || other.keys === null || other.keys.some((key) => keys.includes(key)),
+    );
+    const revisions = (keys ?? []).map(
+      (key) =>
+        `${key}: ${this.timeline.latest.records.get(nameOf(request.database, key))?.revision ?? 'none'}`,
+    );
+    const lines = [
+      `${call}\n${what}`,
+      `it began at position ${call.start}, and now is ${this.timeline.position}; revisions ${revisions.join(', ')}`,
+      'the last writes of its keys:',
+      ...writers
+        .slice(-SHOWN_CALLS)
+        .map(
+          (other) => `${other.executed?.position}: ${other} -> ${describe(other.executed?.answer ?? null)}`,
+        ),
+    ];
+    this.#options.fail(lines.join('\n'));
+  }
+}
+
+/** The state that the calls after it on its connection must see. 0 if it has none, or none yet. */
+function positionOf(call: Call): number {
+  return call.position ?? (call.hasTakenEffect ? (call.executed?.position ?? 0) : 0);
+}

@@ -1,0 +1,27 @@
+/** What a reply says about its request, by the error codes of `docs/consistency.md`. */
+import { ErrorReply, type Reply } from '../../model/reply.ts';
+import type { WorldState } from '../state.ts';
+import type { Call } from './call.ts';
+import type { Oracle } from './oracle.ts';
+
+/** `answered` includes the errors that the model must explain. `no-session` is a refusal too. */
+export type Outcome = 'answered' | 'refused' | 'unknown' | 'no-session';
+
+/** RESP3 has Redis' codes. */
+const NOT_EXECUTED =
+  /^(UNAVAILABLE|OVERLOADED|NOSCRIPT|TRYAGAIN|CLUSTERDOWN) |max number of clients|upgrade all nodes first/;
+const DEFECT = /^(CORRUPTION|INTERNAL) /;
+
+export function outcomeOf(
+  { world, oracle }: { readonly world: WorldState; readonly oracle: Oracle },
+  call: Call | undefined,
+  reply: Reply,
+): Outcome {
+  if (!(reply instanceof ErrorReply)) return 'answered';
+  const { text } = reply;
+  if (/^UNKNOWN |deleted, but how many/.test(text)) return 'unknown';
+  if (/session \d+ is not open/.test(text)) return 'no-session';
+  if (DEFECT.test(text) && world.machines.some(({ id }) => world.atlas.isInjured(id))) return 'refused';
+  if (/CROSSSLOT|shard/.test(text) && call !== undefined && oracle.mayCrossSlots(call)) return 'refused';
+  return NOT_EXECUTED.test(text) ? 'refused' : 'answered';
+}

@@ -1,0 +1,102 @@
+/**
+ * The model's states, in the order in which the cluster reached them: each log entry counts when the first replica applies
+ * it. That order agrees with each shard's log and with real time. A **position** is the number of a state.
+ */
+import { slotOf } from '../../../src/codec/slots.ts';
+import { isLive, type Records, type Stored } from '../../model/database.ts';
+import { bytesOf } from '../../model/reply.ts';
+
+export interface ShardTime {
+  readonly first: number;
+  readonly nowMs: number;
+}
+
+export interface State {
+  readonly records: Records;
+  /** In slot order. A cluster that is not split has one. */
+  readonly shards: readonly ShardTime[];
+  readonly atUs: number;
+}
+
+/** Older states are dropped, so that a long run needs no more memory. A read that reaches back that far is not checked. */
+const KEPT_STATES = 30_000;
+
+const slots = new Map<string, number>();
+
+export function slotOfKey(key: string): number {
+  const slot = slots.get(key) ?? slotOf(bytesOf(key));
+  slots.set(key, slot);
+  return slot;
+}
+
+export function shardAt<Some extends { readonly first: number }>(
+  shards: readonly Some[],
+  slot: number,
+): Some {
+  let at = shards.length - 1;
+  while (at > 0 && shards[at].first > slot) at--;
+  return shards[at];
+}
+
+export function timeIn({ shards }: State, key: string): number {
+  return shardAt(shards, slotOfKey(key)).nowMs;
+}
+
+export function liveIn(state: State, name: string): Stored | undefined {
+  const stored = state.records.get(name);
+  return stored && isLive(stored, timeIn(state, stored.key)) ? stored : undefined;
+}
+
+export class Timeline {
+  /** The first group has handed its keys to the shards. */
+  isSplit = false;
+  /** The position of the oldest state that is kept. */
+  oldest = 0;
+  readonly #states: State[] = [{ records: new Map(), shards: [{ first: 0, nowMs: 0 }], atUs: 0 }];
+  readonly #nowUs: () => number;
+
+  constructor(nowUs: () => number) {
+    this.#nowUs = nowUs;
+  }
+
+  get position(): number {
+    return this.oldest + this.#states.length - 1;
+  }
+
+  get latest(): State {
+    return this.#states[this.#states.length - 1];
+  }
+
+  at(position: number): State {
+    return this.#states[position - this.oldest];
+  }
+
+  /** The position at that time, or -1 if it is no longer kept. */
+  positionAt(atUs: number): number {
+    const at = this.#states.findLastIndex((state) => state.atUs <= Math.max(0, atUs));
+    return at < 0 ? -1 : this.oldest + at;
+  }
+
+  addRecords(records: Records): void {
+    this.#add(records, this.latest.shards);
+  }
+
+  /** A shard that is new has split off the one before it. */
+  setTime(first: number, nowMs: number): void {
+    const { records, shards } = this.latest;
+    const known = shardAt(shards, first);
+    if (known.first === first && known.nowMs >= nowMs) return;
+    const others = shards.filter((shard) => shard.first !== first);
+    this.#add(
+      records,
+      [...others, { first, nowMs }].sort((one, other) => one.first - other.first),
+    );
+  }
+
+  #add(records: Records, shards: readonly ShardTime[]): void {
+    this.#states.push({ records, shards, atUs: this.#nowUs() });
+    if (this.#states.length < 2 * KEPT_STATES) return;
+    this.#states.splice(0, KEPT_STATES);
+    this.oldest += KEPT_STATES;
+  }
+}
