@@ -79,6 +79,14 @@ export function aborted(at: number, why: string): Result {
   return errorResult('aborted', `command ${at + 1} of the transaction failed: ${why}`);
 }
 
+/** For a transaction that was made of only some of the client's commands. @param places Where the client had each. */
+export function renumbered(result: Result, places: readonly number[]): Result {
+  if (result.type !== 'error' || result.code !== 'aborted') return result;
+  const [, number, why] = /^command (\d+) of the transaction failed: (.*)/s.exec(result.message) ?? [];
+  const at = places[Number(number) - 1];
+  return at === undefined ? result : aborted(at, why);
+}
+
 function holds(keys: LiveKeys, guard: Guard): boolean {
   const found = keys.find(guard.bucket, guard.key);
   assert(guard.type !== 'missing', 'the leader has decided the guards of missing keys');

@@ -318,6 +318,10 @@ describe('commands', () => {
       ['EXEC', '-EXECABORT command 2 of the transaction failed: value is not an integer or out of range'],
       ['GET a', '$2 11'],
       ['MULTI', '+OK'],
+      ['PING', '+QUEUED'],
+      ['INCR b', '+QUEUED'],
+      ['EXEC', '-EXECABORT command 2 of the transaction failed: value is not an integer or out of range'],
+      ['MULTI', '+OK'],
       ['EXEC', '*0'],
     ]);
   });

@@ -9,6 +9,7 @@ import { isRequestType, isStep, isWrite } from '../../kv/operation.ts';
 import { DEFAULT_BUCKET, type Request } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
+import { renumbered } from '../../kv/transaction.ts';
 import { answer, type Dialect } from '../../protocol/answer.ts';
 import { type ClientCommand, type FoundCommand, nameOf } from '../../protocol/command.ts';
 import { formatTerms, withConsistency } from '../../protocol/read_terms.ts';
@@ -311,7 +312,10 @@ export class Conversation {
     assert(queue !== undefined, 'each EXEC is answered once');
     const { commands, bytes } = queue;
     this.#executingBytes -= bytes;
-    if (result.type !== 'transaction') return answer(dialect, 'plain', result, null);
+    if (result.type !== 'transaction') {
+      const places = commands.flatMap(({ command }, at) => (command.verb === 'ask' ? [at] : []));
+      return answer(dialect, 'plain', renumbered(result, places), null);
+    }
     // A guard failed, so a watched key has changed.
     if (result.branch === 'failure') return NO_LIST;
     const { results } = result;
