@@ -14,6 +14,8 @@ export type Trait =
   | 'flushes-all'
   /** It may wait. Sessions, drivers and TXN do not take it. */
   | 'blocks'
+  /** A session takes it only inside MULTI. */
+  | 'publishes'
   /** A write that picks at random. It is sent alone, and `Moment.chosen` has the pick. */
   | 'random'
   /** MULTI, TXN, scripts and sessions do not take it. */

@@ -76,6 +76,10 @@ export class Generator implements Draws, WordSource {
     this.#forms.push(...Array<Form>(random.pick([3, 12])).fill('command'));
   }
 
+  get keys(): string[] {
+    return [...this.#keys.values()].flat();
+  }
+
   get stored(): Stored | undefined {
     return this.#db.find(this.#key);
   }
@@ -110,7 +114,8 @@ export class Generator implements Draws, WordSource {
       const hasLevel = way !== 'driver' && !hasTrait(action, 'blocks') && random.chance(this.#levelPermille);
       return { database, action, ...(hasLevel && { level: random.pick(['lease', 20, 1000] as const) }) };
     }
-    const mayRepeat = !hasScript(action) && !NOT_IN_SESSION.some((trait) => hasTrait(action, trait));
+    const obstacles: readonly Trait[] = isWords(action) ? [...NOT_IN_SESSION, 'publishes'] : NOT_IN_SESSION;
+    const mayRepeat = !hasScript(action) && !obstacles.some((trait) => hasTrait(action, trait));
     const isOnce = way === 'session' && !isWatching && !('watch' in action) && mayRepeat;
     return { database, action, ...(isOnce && { isOnce }) };
   }
@@ -212,6 +217,7 @@ function drawKeys({ name }: Family, random: SimRandom): string[] {
 }
 
 function weightOf(row: Row, random: SimRandom): number {
+  if (row.traits.includes('publishes')) return random.pick([1, 10, 30]);
   if (row.traits.includes('rare')) return Number(random.chance(400));
   const weight = random.pick([1, 3, 3, 3, 3, 3, 10, 40]);
   return row.family.type === null ? Math.ceil(weight / 3) : row.access === 'write' ? 2 * weight : weight;

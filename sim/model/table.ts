@@ -5,6 +5,7 @@ import { HASHES } from './commands/hashes.ts';
 import { JSON_VALUES } from './commands/json.ts';
 import { KEYS } from './commands/keys.ts';
 import { LISTS } from './commands/lists.ts';
+import { MESSAGES } from './commands/messages.ts';
 import { NUMBERS } from './commands/numbers.ts';
 import { SCANS } from './commands/scans.ts';
 import { SETS } from './commands/sets.ts';
@@ -19,6 +20,7 @@ import { type Arguments, Syntax, type Words } from './syntax.ts';
 export const FAMILIES: readonly Family[] = [
   KEYS,
   SCANS,
+  MESSAGES,
   STRINGS,
   NUMBERS,
   JSON_VALUES,

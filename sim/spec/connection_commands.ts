@@ -49,7 +49,7 @@ export const LEFT_OUT = {
   ROLE: OF_NODE,
   SLOWLOG: OF_NODE,
   BACKUP: 'the backup profile sends it',
-  SHARD: 'the shards profile sends it',
+  SHARD: 'the operator of the audited world sends it',
   FLUSHALL: ACCESS_PROFILE,
   AUTH: LOGIN,
   ACL: LOGIN,

@@ -44,6 +44,7 @@ export interface WorldOptions {
 
 export interface AuditOptions {
   readonly clients: number;
+  readonly drivers: number;
   /** An operator splits and moves shards. */
   readonly isSplit: boolean;
   /** The families of commands, by their names in `sim/model`. Default: the seed draws them. */
@@ -146,6 +147,10 @@ export interface FaultMix {
   readonly carouselPermille: number;
   /** The share of starts that crash during recovery. */
   readonly crashAtBootPermille: number;
+  /** A fault waits for a node to reach one coverage mark, and hits it there: between two steps of a protocol. */
+  readonly aimEveryMs?: number;
+  /** Outages last this share of their usual time, for worlds with short timeouts. Default: 1000. */
+  readonly outagePermille?: number;
 }
 
 export const NO_FAULTS: FaultMix = {

@@ -30,10 +30,14 @@ export function optionsProblem(options: WorldOptions): string | null {
     if (!isCount(permille)) return `\`options.maybes.${name}\` is not a whole number`;
   }
   if (!isCount(options.profileClients ?? 0)) return '`options.profileClients` is not a whole number';
+  const { clients = 0, drivers = 0 } = options.audit ?? {};
+  const { aimEveryMs = 0, outagePermille = 0 } = options.faults;
   const { compaction = 'levelled', digestWindowEntries = 1, largeValueBytes = 1 } = options.tuning;
   const optional = { compaction, digestWindowEntries, largeValueBytes };
   return (
     problemIn({ ...options }, PLAIN, 'options') ??
+    problemIn({ clients, drivers }, { clients: 0, drivers: 0 }, 'options.audit') ??
+    problemIn({ aimEveryMs, outagePermille }, { aimEveryMs: 0, outagePermille: 0 }, 'options.faults') ??
     problemIn(optional, { compaction: '', digestWindowEntries: 0, largeValueBytes: 0 }, 'options.tuning')
   );
 }

@@ -54,6 +54,9 @@ async function dropClients(search: Search): Promise<void> {
     await search.change({ batches: search.best.batches.filter((batch) => batch.client !== client) });
   for (let fewer = 0; fewer < (search.best.options.profileClients ?? 0); fewer++)
     await changeOptions(search, { profileClients: fewer });
+  const { audit } = search.best.options;
+  for (let drivers = 0; audit !== undefined && drivers < audit.drivers; drivers++)
+    if (await changeOptions(search, { audit: { ...audit, drivers } })) break;
 }
 
 function dropFaults(search: Search): Promise<void> {

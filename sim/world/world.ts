@@ -123,11 +123,14 @@ export class World implements WorldState {
     this.#maybeRandom = this.random.fork('maybe');
     this.#powerCuts = new PowerCutWatch(this, this.random.fork('power cut'));
     this.options = script?.options ?? drawWorld(seed, this.random.fork('options'));
-    const { nodes, spares, clients } = this.options;
+    const { nodes, spares, clients, profileClients = 0, audit } = this.options;
     this.#probe =
       makeProbe === null
         ? null
-        : makeProbe({ nodes: nodes + spares, clients: clients + (this.options.profileClients ?? 0) });
+        : makeProbe({
+            nodes: nodes + spares,
+            clients: clients + profileClients + (audit?.clients ?? 0) + (audit?.drivers ?? 0),
+          });
     this.#connectProbe();
     this.members = new Members(this, nodes, spares);
     this.invariants = new Invariants(nodes + spares);
@@ -335,7 +338,6 @@ export class World implements WorldState {
     if (!this.failed) actor?.finish?.();
     if (!this.failed) this.#phases.blackout();
     if (!this.failed) actor?.afterBlackout?.();
-    this.#finalCheck.isUndecided ||= actor?.isUndecided === true;
     this.#audited = actor?.operations ?? 0;
     if (!this.failed && profile === undefined) this.#phases.steady();
     if (!this.failed) this.#finalCheck.run(this.#phases.mustServe);

@@ -1,5 +1,5 @@
 // Sizes are declared when their modules load.
-import { SHARDS } from '../../sim/world/shards/profile.ts';
+import { AUDITED_PROFILES } from '../../sim/world/audit/profiles.ts';
 import '../../src/server/node.ts';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
@@ -56,7 +56,7 @@ describe('the options drawn from a seed', () => {
 
   it('enable each class of faults in some runs only', () => {
     for (const name of Object.keys(NO_FAULTS) as (keyof typeof NO_FAULTS)[]) {
-      const on = share(({ faults }) => faults[name] > 0);
+      const on = share(({ faults }) => (faults[name] ?? 0) > 0);
       expect(on, name).toBeGreaterThan(0.05);
       expect(on, name).toBeLessThan(0.7);
     }
@@ -78,7 +78,7 @@ describe('the options drawn from a seed', () => {
       for (const [, name] of readFileSync(`src/${path}`, 'utf8').matchAll(/\bmaybe\('([^']+)'\)/g))
         inSources.add(name);
     }
-    const sharded = SHARDS.options(drawn[0], new SimRandom('1'));
+    const sharded = AUDITED_PROFILES[0].options(drawn[0], new SimRandom('1'));
     const widened = new Set([...drawn, sharded].flatMap(({ maybes }) => Object.keys(maybes)));
     expect([...widened].sort()).toEqual([...inSources].sort());
   });

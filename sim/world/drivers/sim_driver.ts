@@ -29,7 +29,6 @@ const OUTAGES_MS = [200, 1500];
 const DEAF_MS = [400, 1000, 2000];
 const DEAF_EVERY_MS_MAX = 2500;
 const RECONNECT_MS = 100;
-const LOGIN = { user: '', password: undefined, clientName: '' };
 
 /** How a call ended: with its answer, without any effect, or in doubt. */
 export type Ending<T> = T | 'refused' | 'unknown';
@@ -40,6 +39,8 @@ export class SimDriver {
   readonly random: SimRandom;
   /** The calls that have not ended. */
   pending = 0;
+  /** The calls that may write. The engine numbers them from 1. */
+  writes = 0;
   /** Callers stop, and so do the driver's own faults. */
   isCalm = false;
   readonly #process: SimProcess;
@@ -85,12 +86,21 @@ export class SimDriver {
   }
 
   call<K extends Kind>(body: Body<K>, done: (ending: Ending<Answer<K>>) => void): void {
+    this.callWith<K, Answer<K>>(body, (outcome) => this.endingOf(outcome), done);
+  }
+
+  /** Like `call`, for a caller that expects other errors too. */
+  callWith<K extends Kind, T>(
+    body: Body<K>,
+    endingOf: (outcome: Outcome<Answer<K>>) => Ending<T>,
+    done: (ending: Ending<T>) => void,
+  ): void {
     const { random } = this;
     const timeoutMs = this.isCalm ? TIMEOUT_MS_MAX : random.pick(TIMEOUTS_MS);
     const deadlineUs = this.nowUs + (timeoutMs + 1) * 1000;
     const consistency = random.chance(LEASE_PERMILLE) ? { level: ReadLevel.LEASE } : undefined;
     let hasEnded = false;
-    const end = (ending: Ending<Answer<K>>): void => {
+    const end = (ending: Ending<T>): void => {
       if (hasEnded) this.fail(`a call of ${body.case} ended twice`);
       if (this.nowUs > deadlineUs)
         this.fail(`a call of ${body.case} outlasted its timeout of ${timeoutMs} ms`);
@@ -99,9 +109,8 @@ export class SimDriver {
       done(ending);
     };
     this.pending++;
-    const call = this.#engine.call<K>(body, { timeoutMs, consistency }, (outcome) =>
-      end(this.endingOf(outcome)),
-    );
+    if (canWrite(body)) this.writes++;
+    const call = this.#engine.call<K>(body, { timeoutMs, consistency }, (outcome) => end(endingOf(outcome)));
     if (this.isCalm) return;
     if (canWrite(body) && random.chance(this.#breakPermille))
       this.soon(ANSWERED_MS, () => this.#breakConnections());
@@ -146,7 +155,8 @@ export class SimDriver {
 
   #connect(addresses: readonly Address[], onConnected: (driver: SimDriver) => void): Engine {
     const sessionIdleMs = this.random.pick([1000, 0, 0]);
-    const engine = new Engine({ addresses, login: LOGIN, sessionIdleMs }, this.#seams);
+    const login = { user: '', password: undefined, clientName: this.name };
+    const engine = new Engine({ addresses, login, sessionIdleMs }, this.#seams);
     engine.connect((error) => {
       if (error === null) {
         onConnected(this);

@@ -48,6 +48,9 @@ export class Nemesis {
   #stopped = false;
   /** The routes that were cut to isolate the previous new leader; see `#turnCarousel`. */
   #exiled: readonly Route[] | null = null;
+  /** The marks reached so far. Each is as likely a target as any other, however seldom it is reached. */
+  readonly #marks = new Set<string>();
+  #aimedMark: string | null = null;
 
   constructor(world: WorldState) {
     this.#world = world;
@@ -143,8 +146,11 @@ export class Nemesis {
     this.#repeat(faults.tableRotEveryMs, () => this.#harm(drawTableRot));
     this.#repeat(faults.strayWriteEveryMs, () => this.#harm(drawStrayWrite));
     this.#repeat(faults.diskLostEveryMs, () => this.#harm((node) => ({ kind: 'disk-lost', node })));
+    this.#repeat(faults.aimEveryMs ?? 0, () => {
+      if (this.#marks.size > 0) this.#aimedMark = this.#random.pick([...this.#marks]);
+    });
     // Restart stopped nodes regularly, because a crash inside a disk operation schedules no restart.
-    this.#repeat(BOOT_ALL_EVERY_MS, () => this.#bootAll());
+    this.#repeat(this.#outageMs(BOOT_ALL_EVERY_MS), () => this.#bootAll());
   }
 
   stop(): void {
@@ -201,12 +207,12 @@ export class Nemesis {
 
   #crash(node: number, downMs: number, killPermille = 200): void {
     if (this.#isUp(node)) this.#inject({ kind: this.#random.chance(killPermille) ? 'kill' : 'crash', node });
-    this.#after(downMs, () => this.#boot(node));
+    this.#after(this.#outageMs(downMs), () => this.#boot(node));
   }
 
   #startRestartStorm(): void {
     const node = this.#pick();
-    const leader = this.#world.leader();
+    const leader = this.#leader();
     // Slow the leader down, so that its replies to the node's old process arrive after the node has restarted.
     if (leader !== null && leader !== node && this.#random.chance(500)) {
       const factor = this.#random.pick([10, 100]);
@@ -296,6 +302,8 @@ export class Nemesis {
   /** Sometimes crashes a node on a rare code path, before it can sync or send the result. */
   #onMark(node: number, name: string): void {
     if (this.#stopped) return;
+    this.#marks.add(name);
+    if (name === this.#aimedMark) this.#hit(node);
     const { crashAtMarkPermille } = this.#faults;
     const isHot = HOT_MARKS.has(name);
     if (!this.#random.chance(isHot ? 10 * crashAtMarkPermille : crashAtMarkPermille)) return;
@@ -305,6 +313,34 @@ export class Nemesis {
       ? this.#draw(1, 50)
       : this.#draw(electionTimeoutMs, 4 * electionTimeoutMs);
     this.#afterUs(this.#random.below(this.#roundTripUs()), () => this.#crash(node, downMs));
+  }
+
+  /** Crashes, pauses or isolates the node, within about one message of now. */
+  #hit(node: number): void {
+    const forMs = this.#draw(1, 4 * this.#world.options.timing.electionTimeoutMs);
+    const others = this.#nodes.filter((other) => other !== node);
+    const [outward, inward] = [
+      others.map((to): Route => [node, to]),
+      others.map((from): Route => [from, node]),
+    ];
+    const routes = this.#random.pick([outward, inward, [...outward, ...inward]]);
+    const [fault, undo] = this.#random.pick<readonly [FaultAction, FaultAction | null]>([
+      [{ kind: this.#random.pick(['crash', 'kill']), node }, null],
+      [
+        { kind: 'pause', node },
+        { kind: 'resume', node },
+      ],
+      [
+        { kind: 'cut', routes },
+        { kind: 'join', routes },
+      ],
+    ]);
+    this.#aimedMark = null;
+    this.#afterUs(this.#random.pick([0, this.#random.below(this.#roundTripUs())]), () => {
+      if (!this.#isUp(node) || (fault.kind === 'cut' && routes.length === 0)) return;
+      this.#inject(fault);
+      this.#after(forMs, () => (undo === null ? this.#boot(node) : this.#inject(undo)));
+    });
   }
 
   #onBoot(node: number): void {
@@ -329,7 +365,7 @@ export class Nemesis {
 
   /** Cuts a group of nodes off from the others, clients not included; often the leader alone. */
   #partition(how: 'both ways' | 'one way'): void {
-    const leader = this.#world.leader();
+    const leader = this.#leader();
     const alone = leader !== null && this.#random.chance(500);
     const inside = this.#nodes.filter((node) => (alone ? node === leader : this.#random.chance(500)));
     const outside = this.#nodes.filter((node) => !inside.includes(node));
@@ -375,7 +411,7 @@ export class Nemesis {
   #sickenDisks(): void {
     const random = this.#random;
     const isAll = random.chance(200);
-    const one = (random.chance(500) ? this.#world.leader() : null) ?? this.#pick();
+    const one = (random.chance(500) ? this.#leader() : null) ?? this.#pick();
     const of = random.pick(SICK_SYNCS);
     const syncMs = !isAll && random.chance(600) ? null : random.pick([200, 600, 2000]);
     const forMs = this.#draw(500, 7000);
@@ -387,7 +423,7 @@ export class Nemesis {
   }
 
   #frozenLeader(): void {
-    const node = this.#world.leader();
+    const node = this.#leader();
     if (node === null || this.#nodes.length < 3) return;
     const routes = this.#nodes.flatMap((other): Route[] =>
       other === node
@@ -432,7 +468,19 @@ export class Nemesis {
 
   #injectFor(fault: FaultAction, undo: FaultAction, forMs: number): void {
     this.#inject(fault);
-    this.#after(forMs, () => this.#inject(undo));
+    this.#after(this.#outageMs(forMs), () => this.#inject(undo));
+  }
+
+  #outageMs(usualMs: number): number {
+    return Math.ceil((usualMs * (this.#faults.outagePermille ?? 1000)) / 1000);
+  }
+
+  /** The leader of the first group, or of any shard. */
+  #leader(): number | null {
+    const shards = this.#world.machines.flatMap(({ id, node }) =>
+      (node?.internals.shards.map.all ?? []).filter(({ hosted }) => hosted?.replica.isLeader).map(() => id),
+    );
+    return shards.length === 0 ? this.#world.leader() : this.#random.pick([this.#world.leader(), ...shards]);
   }
 
   #pick(): number {

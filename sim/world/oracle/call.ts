@@ -10,6 +10,18 @@ export interface Placement {
   readonly moment: Moment;
 }
 
+/** What the oracle remembers of one connection. */
+export class Connection {
+  /** Its calls that may still restrict later ones, oldest first. */
+  earlier: Call[] = [];
+  /** Those of its current pipeline. */
+  pipeline: Call[] = [];
+  /** The WATCH commands that apply to its next MULTI. */
+  readonly watches: Call[] = [];
+  /** For each key, the position that its last stale read saw at least. */
+  readonly stalePositions = new Map<string, number>();
+}
+
 export class Call {
   readonly name: string;
   readonly request: Request;
@@ -20,8 +32,14 @@ export class Call {
   readonly watches: readonly Call[];
   /** Null if it scans. */
   readonly keys: readonly string[] | null;
-  /** Its writes are deduplicated, so only its first entry counts. */
-  isOnce: boolean;
+  /** Null for a driver's call, which has no order. */
+  readonly connection: Connection | null;
+  /** The calls before it in its pipeline. */
+  readonly after: readonly Call[];
+  /** It was sent again, so it has lost its place in the connection's order. */
+  isRepeated = false;
+  /** It was refused, or answered with an error, or EXEC was aborted. */
+  hasFailed = false;
   /** What the model answered at its entry. A blocking command may have had several, all but the last with a null. */
   executed: { readonly position: number; readonly answer: Expected; readonly hasChanged: boolean } | null =
     null;
@@ -36,15 +54,24 @@ export class Call {
   /** The timeline's position when it was answered. */
   end: number | null = null;
 
-  constructor(name: string, request: Request, start: number, startUs: number, watches: readonly Call[]) {
+  constructor(name: string, request: Request, start: number, startUs: number, connection: Connection | null) {
+    const { action } = request;
     this.name = name;
     this.request = request;
     this.start = start;
     this.startUs = startUs;
-    this.watches = watches;
-    this.isOnce = request.isOnce === true;
-    const watched = watches.flatMap(({ keys }) => keys ?? []);
-    this.keys = hasTrait(request.action, 'scans') ? null : [...keysIn(request.action), ...watched];
+    this.connection = connection;
+    this.after = connection?.pipeline ?? [];
+    this.watches = ('multi' in action && connection?.watches.splice(0)) || [];
+    const watched = this.watches.flatMap(({ keys }) => keys ?? []);
+    this.keys = hasTrait(action, 'scans') ? null : [...keysIn(action), ...watched];
+    if (connection !== null) connection.pipeline = [...this.after, this];
+    if ('watch' in action) connection?.watches.push(this);
+  }
+
+  /** Its writes are deduplicated, so only its first entry counts. */
+  get isOnce(): boolean {
+    return this.request.isOnce === true;
   }
 
   get isStale(): boolean {

@@ -43,6 +43,8 @@ export class CommitOrder implements Witness {
   /** By group, index and term. */
   readonly #proposed = new Map<string, Write>();
   readonly #appliedIndex = new Map<number, number>();
+  /** The first group has handed its keys to the shards. */
+  #isSplit = false;
 
   constructor(timeline: Timeline, listener: EntryListener) {
     this.#timeline = timeline;
@@ -83,6 +85,7 @@ export class CommitOrder implements Witness {
   onProposed(group: number, index: number, term: number, request: object): void {
     const write = request as Write;
     const isOfTransaction = write.type === 'txn-prepare' || write.type === 'txn-commit';
+    if (write.type === 'shard-split') this.#timeline.addBorder(write.at);
     if (isOfTransaction || write.type === 'shard-split' || this.#callOf(write) !== undefined)
       this.#proposed.set(`${group} ${index} ${term}`, write);
   }
@@ -100,8 +103,8 @@ export class CommitOrder implements Witness {
     this.#appliedIndex.set(group, index);
     const timeline = this.#timeline;
     const first = shardOfGroup(group);
-    timeline.isSplit ||= first !== null;
-    if (first !== null || !timeline.isSplit) timeline.setTime(first ?? 0, nowMs);
+    this.#isSplit ||= first !== null;
+    if (first !== null || !this.#isSplit) timeline.setTime(first ?? 0, nowMs);
     const name = `${group} ${index} ${term}`;
     const [write, result] = [this.#proposed.get(name), applied as Result | null];
     this.#proposed.delete(name);
@@ -111,7 +114,7 @@ export class CommitOrder implements Witness {
 
   #onEntry(write: Write, result: Result, part: Part): void {
     if (write.type === 'shard-split') {
-      this.#timeline.isSplit = true;
+      this.#isSplit = true;
       this.#timeline.setTime(write.at, part.nowMs);
     } else if (write.type === 'txn-prepare') {
       if (result.type === 'transaction') this.#transactions.get(write.txn)?.parts.push(part);

@@ -7,7 +7,7 @@ import { execute } from '../../model/execute.ts';
 import { type Expected, matches, type Reply } from '../../model/reply.ts';
 import { isWords } from '../../model/request.ts';
 import type { Call, Placement } from './call.ts';
-import { liveIn, type State, shardAt, slotOfKey, type Timeline, timeIn } from './timeline.ts';
+import { liveIn, shardAt, slotOfKey, type Timeline, timeIn } from './timeline.ts';
 
 /** A read of several shards is left unchecked if their states can be combined in more ways than this. */
 const COMBINATIONS_MAX = 2000;
@@ -19,15 +19,8 @@ export type Explanation =
   /** What the model answers instead. */
   | { readonly answers: readonly Expected[] };
 
-/** The first slots of the shards that the call touches. */
-export function shardsOf({ keys }: Call, { shards }: State): number[] {
-  return [...new Set(keys?.map((key) => shardAt(shards, slotOfKey(key))) ?? shards)].map(
-    ({ first }) => first,
-  );
-}
-
 export function executeAt(call: Call, timeline: Timeline, draft: Draft): Expected {
-  return execute(call.request, draft, shardsOf(call, timeline.latest).length > 1 ? 'several' : 'one');
+  return execute(call.request, draft, timeline.shardsOf(call.keys).length > 1 ? 'several' : 'one');
 }
 
 /** @param floors For each shard of the call, the earliest position that it may have seen. */
@@ -80,11 +73,11 @@ function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<
 /** The distinct contents that one shard has had for the call, from that position on. */
 function viewsOf({ keys }: Call, timeline: Timeline, first: number, from: number): Stored[][] {
   const views: Stored[][] = [];
-  const { shards } = timeline.latest;
   for (let position = from; position <= timeline.position; position++) {
     const state = timeline.at(position);
     const view = [...state.records].flatMap(([name, { key }]) => {
-      const isRead = (keys?.includes(key) ?? true) && shardAt(shards, slotOfKey(key)).first === first;
+      const isRead =
+        (keys?.includes(key) ?? true) && shardAt(timeline.borders, slotOfKey(key)).first === first;
       return (isRead && liveIn(state, name)) || [];
     });
     const last = views.at(-1);

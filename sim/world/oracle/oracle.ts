@@ -6,11 +6,11 @@
  * within each shard, a write takes effect at most once, and never after it was refused or overtaken.
  */
 import { Draft, type Moment, nameOf } from '../../model/database.ts';
-import { describe, type Expected, matches, type Reply } from '../../model/reply.ts';
+import { describe, ErrorReply, type Expected, matches, type Reply } from '../../model/reply.ts';
 import { hasScript, hasTrait, isWords, type Request } from '../../model/request.ts';
-import { Call } from './call.ts';
+import { Call, type Connection } from './call.ts';
 import { CommitOrder, type EntryListener } from './commit_order.ts';
-import { changedWatch, executeAt, explain, mayAbort, shardsOf } from './explain.ts';
+import { changedWatch, executeAt, explain, mayAbort } from './explain.ts';
 import { Timeline, timeIn } from './timeline.ts';
 
 export interface OracleOptions {
@@ -18,14 +18,6 @@ export interface OracleOptions {
   readonly fail: (message: string) => void;
   /** A stale read may exceed its `MAXAGE` by this factor, because clocks drift. Infinite if they may stop. */
   readonly ageFactor: number;
-}
-
-/** What the oracle remembers of one connection. */
-export class Connection {
-  /** Its calls that may still restrict later ones, oldest first. */
-  earlier: Call[] = [];
-  /** For each key, the position that its last stale read saw at least. */
-  readonly stalePositions = new Map<string, number>();
 }
 
 const SHOWN_CALLS = 8;
@@ -37,6 +29,7 @@ export class Oracle implements EntryListener {
   /** The answers that were checked exactly. */
   checked = 0;
   unchecked = 0;
+  onBegin: (call: Call) => void = () => {};
   readonly #options: OracleOptions;
   /** The latest calls that have written, for failure messages. */
   #writers: Call[] = [];
@@ -54,8 +47,10 @@ export class Oracle implements EntryListener {
     return new Draft(latest.records, { nowMs, expiredThroughMs: nowMs, revision: () => 0, chosen: [] });
   };
 
-  begin(name: string, request: Request, watches: readonly Call[] = []): Call {
-    return new Call(name, request, this.timeline.position, this.#options.nowUs(), watches);
+  begin(name: string, request: Request, connection: Connection | null = null): Call {
+    const call = new Call(name, request, this.timeline.position, this.#options.nowUs(), connection);
+    this.onBegin(call);
+    return call;
   }
 
   onExecuted(call: Call, moment: Moment): void {
@@ -79,6 +74,7 @@ export class Oracle implements EntryListener {
 
   /** The client was told that the call has had no effect, and will have none. */
   onRefused(call: Call, error: string): void {
+    call.hasFailed = true;
     call.barred = `it was refused with '${error}'`;
     if (call.hasTakenEffect) this.#fail(call, `took effect, but was refused with '${error}'`);
   }
@@ -88,19 +84,17 @@ export class Oracle implements EntryListener {
     const { action } = call.request;
     const isEvaluated = hasScript(action) || (!isWords(action) && call.keys === null);
     if (hasTrait(action, 'one-shard')) return this.timeline.isSplit;
-    return (
-      isEvaluated &&
-      (call.keys === null ? this.timeline.latest.shards : shardsOf(call, this.timeline.latest)).length > 1
-    );
+    return isEvaluated && this.timeline.shardsOf(call.keys).length > 1;
   }
 
   /** The call's outcome is unknown, and its connection goes on. */
-  onUnknown(call: Call, connection: Connection): void {
-    if (!call.isOnce) connection.earlier.push(call);
+  onUnknown(call: Call): void {
+    if (!call.isOnce) call.connection?.earlier.push(call);
   }
 
-  /** @param connection Null if the call has no place in a connection's order: it was repeated, or is a driver's. */
-  onAnswer(call: Call, reply: Reply, connection: Connection | null): void {
+  onAnswer(call: Call, reply: Reply): void {
+    const connection = call.isRepeated ? null : call.connection;
+    call.hasFailed = reply instanceof ErrorReply || (reply === null && 'multi' in call.request.action);
     const floors = this.#floorsOf(call, connection);
     call.end = this.timeline.position;
     call.position = this.#positionOf(call, reply, floors);
@@ -153,7 +147,7 @@ export class Oracle implements EntryListener {
       const seen = call.keys?.length === 1 ? connection?.stalePositions.get(call.keys[0]) : 0;
       start = Math.max(aged, seen ?? 0);
     }
-    const floors = new Map(shardsOf(call, this.timeline.latest).map((first) => [first, start]));
+    const floors = new Map(this.timeline.shardsOf(call.keys).map((first) => [first, start]));
     for (const earlier of call.isStale ? [] : (connection?.earlier ?? []))
       for (const first of this.#shardsOfBoth(earlier, call))
         floors.set(first, Math.max(floors.get(first) ?? 0, positionOf(earlier)));
@@ -161,8 +155,8 @@ export class Oracle implements EntryListener {
   }
 
   #shardsOfBoth(one: Call, other: Call): number[] {
-    const own = shardsOf(one, this.timeline.latest);
-    return shardsOf(other, this.timeline.latest).filter((first) => own.includes(first));
+    const own = this.timeline.shardsOf(one.keys);
+    return this.timeline.shardsOf(other.keys).filter((first) => own.includes(first));
   }
 
   #failAnswer(call: Call, reply: Reply, answers: readonly Expected[]): void {

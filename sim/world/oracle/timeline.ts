@@ -48,8 +48,9 @@ export function liveIn(state: State, name: string): Stored | undefined {
 }
 
 export class Timeline {
-  /** The first group has handed its keys to the shards. */
+  /** Whether a split was ever proposed, and the shards as they would be after all of those. Nodes learn of one before it is applied. */
   isSplit = false;
+  borders: readonly { readonly first: number }[] = [{ first: 0 }];
   /** The position of the oldest state that is kept. */
   oldest = 0;
   readonly #states: State[] = [{ records: new Map(), shards: [{ first: 0, nowMs: 0 }], atUs: 0 }];
@@ -75,6 +76,25 @@ export class Timeline {
   positionAt(atUs: number): number {
     const at = this.#states.findLastIndex((state) => state.atUs <= Math.max(0, atUs));
     return at < 0 ? -1 : this.oldest + at;
+  }
+
+  /** Whether any state from that position on passes the test. It tries the latest first. */
+  someSince(position: number, test: (state: State) => boolean): boolean {
+    for (let at = this.position; at >= Math.max(position, this.oldest); at--)
+      if (test(this.at(at))) return true;
+    return false;
+  }
+
+  /** The first slots of the shards that have these keys. Null stands for all keys. */
+  shardsOf(keys: readonly string[] | null): number[] {
+    const shards = keys?.map((key) => shardAt(this.borders, slotOfKey(key))) ?? this.borders;
+    return [...new Set(shards)].map(({ first }) => first);
+  }
+
+  addBorder(first: number): void {
+    const others = this.borders.filter((border) => border.first !== first);
+    this.isSplit = true;
+    this.borders = [...others, { first }].sort((one, other) => one.first - other.first);
   }
 
   addRecords(records: Records): void {

@@ -1,12 +1,10 @@
 /** The list of profiles. */
 
 import type { SimRandom } from '../../env/random.ts';
-import { COLLECTION_SHARDS, COLLECTIONS } from '../collections/profile.ts';
+import { AUDITED_PROFILES } from '../audit/profiles.ts';
 import { DIRECTED_PROFILES } from '../directed/all.ts';
-import { DRIVER_SHARDS, DRIVERS } from '../drivers/profile.ts';
+import { DRIVERS } from '../drivers/profile.ts';
 import type { WorldOptions } from '../options.ts';
-import { AUDIT, AUDIT_ALONE } from '../oracle/profiles.ts';
-import { SHARDS } from '../shards/profile.ts';
 import { CATCH_UP } from './catch_up.ts';
 import { CLIENT_LIBRARY } from './client_library.ts';
 import { COMMANDS } from './commands.ts';
@@ -24,13 +22,8 @@ export const PROFILES: readonly Profile[] = [
   PAUSED_LEADER,
   CATCH_UP,
   COMMANDS,
-  SHARDS,
   DRIVERS,
-  DRIVER_SHARDS,
-  COLLECTIONS,
-  COLLECTION_SHARDS,
-  AUDIT,
-  AUDIT_ALONE,
+  ...AUDITED_PROFILES,
   ...DIRECTED_PROFILES,
 ];
 

@@ -3,6 +3,7 @@
 import type { SimRandom } from '../../env/random.ts';
 import type { DirectedRun } from '../directed/directed_run.ts';
 import {
+  type FaultMix,
   NO_FAULTS,
   PLAIN_SURROUNDINGS,
   PLAIN_TUNING,
@@ -26,8 +27,6 @@ export interface Profile {
 }
 
 export interface Actor {
-  /** True if a history of its own was too hard to check. */
-  readonly isUndecided?: boolean;
   /** The answers that it has checked by itself. */
   readonly operations?: number;
   /** Called when the storm ends. */
@@ -36,6 +35,30 @@ export interface Actor {
   finish?(): void;
   /** Called once the nodes are back from the blackout. */
   afterBlackout?(): void;
+}
+
+/** The actors take their turns in this order, until a check fails. */
+export function allOf(world: WorldState, actors: readonly Actor[]): Actor {
+  const each = (turn: 'onCalm' | 'finish' | 'afterBlackout') => (): void => {
+    for (const actor of actors) if (!world.failed) actor[turn]?.();
+  };
+  return {
+    get operations() {
+      return actors.reduce((sum, { operations = 0 }) => sum + operations, 0);
+    },
+    onCalm: each('onCalm'),
+    finish: each('finish'),
+    afterBlackout: each('afterBlackout'),
+  };
+}
+
+/** Keeps about half of the kinds of faults, at a third of their rate. */
+export function thinned(faults: FaultMix, random: SimRandom): FaultMix {
+  const thin = ([name, value]: [string, number]): [string, number] => {
+    if (random.chance(500)) return [name, 0];
+    return [name, name.endsWith('EveryMs') ? 3 * value : Math.floor(value / 3)];
+  };
+  return { ...faults, ...Object.fromEntries(Object.entries(faults).map(thin)) };
 }
 
 /** Calls `step` at an interval, until the returned function is called. */

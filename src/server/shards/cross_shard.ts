@@ -141,6 +141,7 @@ export class CrossShard {
       return failure ?? AGAIN;
     }
     const [home, others] = [shards[shards.length - 1], shards.slice(0, -1)];
+    sometimes('a coordinator has prepared all shards');
     if (maybe('slow-coordinator')) yield { pauseMs: this.#options.random.below(3 * this.#electionTimeoutMs) };
     const finished = this.#finished.get(home);
     this.#finished.delete(home);
@@ -159,6 +160,7 @@ export class CrossShard {
     }
     const [flag, answer] = itemsOf(decided);
     const hasCommitted = flag?.type === 'flag' && flag.value;
+    sometimes('a coordinator has the decision of the home');
     this.#calls.start(
       finish(txn, isError(decided) ? shards : others, hasCommitted ? 'commit' : 'abort'),
       (isConfirmed) => {

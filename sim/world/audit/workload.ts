@@ -4,17 +4,24 @@
  */
 import { setWitness } from '../../../src/base/witness.ts';
 import { DATABASES } from '../../model/command.ts';
+import { CHANNELS } from '../../model/commands/messages.ts';
 import { Generator } from '../../model/generator.ts';
 import type { Request } from '../../model/request.ts';
 import { FAMILIES } from '../../model/table.ts';
-import { advanceUntil } from '../collections/wire.ts';
-import type { WorldOptions } from '../options.ts';
+import type { AuditOptions, WorldOptions } from '../options.ts';
+import { Oracle } from '../oracle/oracle.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
 import { type Audit, AuditedClient } from './audited_client.ts';
-import { Oracle } from './oracle.ts';
+import { FeedReader } from './feed_reader.ts';
+import { Messages } from './messages.ts';
+import { checkRecords } from './records.ts';
+import { Waiters } from './waiters.ts';
+import { advanceUntil } from './wire.ts';
 
 const STEP_MS = 2;
+const RECONNECT_MS = 100;
+const SLOW_HEARTBEAT_MS = 50;
 const ATTEMPTS_MAX = 20;
 const PATIENCE_MS = 20_000;
 
@@ -22,18 +29,21 @@ export class AuditedWorkload implements Actor {
   readonly audit: Audit;
   readonly #clients: readonly AuditedClient[];
   readonly #reader: AuditedClient;
-  readonly #stopStorm: () => void;
+  readonly #messages: Messages;
+  readonly #feedReader: FeedReader;
+  /** Null on slow machines, where its time bounds do not hold. */
+  readonly #waiters: Waiters | null;
+  readonly #stopStorm: readonly (() => void)[];
 
-  constructor(world: WorldState) {
+  constructor(world: WorldState, { clients, drivers, families }: AuditOptions) {
     const { options, scheduler } = world;
-    const { clients = 0, families } = options.audit ?? {};
     const others = options.clients + options.explorers;
     const oracle = new Oracle({
       nowUs: () => scheduler.nowUs,
       fail: (message) => world.fail('oracle', message),
       ageFactor: ageFactorOf(options),
     });
-    const without = others > 0 ? (['flushes-all'] as const) : [];
+    const without = others + drivers > 0 ? (['flushes-all'] as const) : [];
     const generator = new Generator({
       random: world.random.fork('generator'),
       latest: oracle.latest,
@@ -48,9 +58,19 @@ export class AuditedWorkload implements Actor {
       (_none, at) => new AuditedClient(this.audit, others + at + 1),
     );
     this.#reader = new AuditedClient(this.audit, 0, 'reader');
-    this.#stopStorm = repeat(world, STEP_MS, (nowMs) => {
-      for (const client of this.#clients) client.step(nowMs);
-    });
+    this.#messages = new Messages(world, oracle);
+    this.#feedReader = new FeedReader(world, oracle.timeline);
+    this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
+    this.#stopStorm = [
+      repeat(world, STEP_MS, (nowMs) => {
+        for (const client of this.#clients) client.step(nowMs);
+      }),
+      repeat(world, RECONNECT_MS, (nowMs) => {
+        this.#messages.step();
+        this.#feedReader.step(nowMs);
+        this.#waiters?.step();
+      }),
+    ];
   }
 
   get operations(): number {
@@ -58,21 +78,36 @@ export class AuditedWorkload implements Actor {
   }
 
   onCalm(): void {
-    this.#stopStorm();
-    for (const client of this.#clients) client.leave();
+    for (const stop of this.#stopStorm) stop();
+    for (const client of [...this.#clients, this.#feedReader]) client.leave();
   }
 
   finish(): void {
+    const { world } = this.audit;
     this.#readAll();
+    if (!world.failed) this.#waiters?.check();
+    if (!world.failed) this.#checkDelivery();
+    this.#messages.finish();
   }
 
   afterBlackout(): void {
     this.#readAll();
+    if (!this.audit.world.failed) checkRecords(this.audit.world);
+  }
+
+  /** Without faults, a message reaches the subscribers of all nodes. */
+  #checkDelivery(): void {
+    const { world } = this.audit;
+    const subscribers = world.inService().map((machine) => this.#messages.subscribe(machine));
+    advanceUntil(world, PATIENCE_MS, () => subscribers.every(({ firstSerial }) => firstSerial !== null));
+    this.#askUntilAnswered([{ database: DATABASES[0], action: ['PUBLISH', CHANNELS[0], 'last'] }]);
+    const missing = (): number => subscribers.filter(({ received }) => received.size === 0).length;
+    if (!advanceUntil(world, PATIENCE_MS, () => missing() === 0))
+      world.fail('messages', `in the calm, ${missing()} nodes have not delivered a message`);
   }
 
   #readAll(): void {
-    const { world, oracle } = this.audit;
-    const reads = oracle
+    const reads = this.audit.oracle
       .latest()
       .all()
       .flatMap((stored) => {
@@ -83,7 +118,12 @@ export class AuditedWorkload implements Actor {
           action,
         }));
       });
-    let left: Request[] = [...DATABASES.map((database) => ({ database, action: ['KEYS', '*'] })), ...reads];
+    this.#askUntilAnswered([...DATABASES.map((database) => ({ database, action: ['KEYS', '*'] })), ...reads]);
+  }
+
+  #askUntilAnswered(requests: readonly Request[]): void {
+    const { world } = this.audit;
+    let left = requests;
     for (let attempt = 1; left.length > 0 && !world.failed; attempt++) {
       const machines = world.inService();
       const calls = this.#reader.ask(machines[attempt % machines.length].id, left);

@@ -5,11 +5,11 @@
 import { sometimes } from '../../../src/base/rare.ts';
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { describeAnswer, isRefusal } from '../../spec/answer.ts';
+import { describe, ErrorReply, replyOf } from '../../model/reply.ts';
 import { LineClient } from '../clients/line_client.ts';
 import type { Machine } from '../machine.ts';
 import type { WorldState } from '../state.ts';
-import { advanceUntil, answerOf, knownMachines, textOf } from './wire.ts';
+import { advanceUntil, encode, knownMachines } from './wire.ts';
 
 /** Commands, with `KEY` for the key, `WHO` for the waiter and `ITEM` for the element. */
 interface Wait {
@@ -137,18 +137,15 @@ export class Waiters {
     const left = [...items];
     const isUnordered = this.#isPaged || (wait.maySpanShards && machine.node?.internals.shards.map.isSplit);
     for (const [at, { line }] of waiters.entries()) {
-      const answer = line.answers.length > 0 ? answerOf(line.answers[0]) : 'nothing';
-      if (line.isClosed || isRefusal(answer)) return false;
-      const got = left.findIndex((item) => describeAnswer(answer).includes(`'${item}'`));
+      const answer = line.answers.length > 0 ? replyOf(line.answers[0]) : 'nothing';
+      if (line.isClosed || answer instanceof ErrorReply) return false;
+      const got = left.findIndex((item) => describe(answer).includes(`"${item}"`));
       if (got === 0 || (got > 0 && isUnordered)) {
         left.splice(got, 1);
         continue;
       }
       const who = `waiter ${at + 1} of '${wait.block}' on ${key} at node ${machine.id}`;
-      world.fail(
-        'waiting',
-        `${limitMs} ms after ${items[at]} was added, ${who} has got ${describeAnswer(answer)}`,
-      );
+      world.fail('waiting', `${limitMs} ms after ${items[at]} was added, ${who} has got ${describe(answer)}`);
     }
     return !world.failed;
   }
@@ -169,7 +166,7 @@ export class Waiters {
     const line = new LineClient(
       this.#network,
       this.#random.pick(this.#world.inService()).host,
-      textOf(commands),
+      encode(commands),
     );
     const isAnswered = advanceUntil(this.#world, LATE_MS, () => line.answers.length === commands.length);
     line.leave();
@@ -177,7 +174,7 @@ export class Waiters {
   }
 
   #block(wait: Wait, key: string, machine: Machine): Waiter {
-    const line = new LineClient(this.#network, machine.host, textOf([this.#words(wait.block, key)]));
+    const line = new LineClient(this.#network, machine.host, encode([this.#words(wait.block, key)]));
     return { wait, key, machine, line };
   }
 
@@ -196,7 +193,7 @@ export class Waiters {
       if (reply.type !== 'error')
         this.#world.fail(
           'waiting',
-          `'${wait.block}' on an empty key was answered ${describeAnswer(answerOf(reply))}`,
+          `'${wait.block}' on an empty key was answered ${describe(replyOf(reply))}`,
         );
       line.leave();
       return false;

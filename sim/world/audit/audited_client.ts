@@ -10,12 +10,13 @@ import { asResp2, type Request, wireOf } from '../../model/request.ts';
 import type { Words } from '../../model/syntax.ts';
 import { LineClient } from '../clients/line_client.ts';
 import type { Batch } from '../clients/workload.ts';
+import { type Call, Connection } from '../oracle/call.ts';
+import type { Oracle } from '../oracle/oracle.ts';
 import type { WorldState } from '../state.ts';
-import type { Call } from './call.ts';
-import { Connection, type Oracle } from './oracle.ts';
 import { outcomeOf } from './outcome.ts';
+import { encode, knownMachines } from './wire.ts';
 
-const PATIENCE_MS = 3000;
+const PATIENCE_MS = 1500;
 const IMPATIENT_PERMILLE = 15;
 const RECONNECT_PERMILLE = 50;
 /** A session keeps the answers of this many writes. */
@@ -32,8 +33,6 @@ interface Exchange {
   readonly commands: readonly Words[];
   readonly call?: Call;
   readonly onReply?: (reply: Reply) => void;
-  /** An earlier attempt may have taken effect. */
-  readonly isRepeated?: boolean;
 }
 
 /** The state of one connection. */
@@ -46,7 +45,6 @@ interface Line {
   readonly isResp3: boolean;
   commands: number;
   database: number;
-  watches: Call[];
 }
 
 export class AuditedClient {
@@ -77,7 +75,7 @@ export class AuditedClient {
     this.#name = name;
     this.#random = audit.world.random.fork(name);
     this.#network = audit.world.attachOutside(name);
-    this.#script = audit.world.batchesOf<Request>(id);
+    this.#script = audit.world.options.audit === undefined ? null : audit.world.batchesOf<Request>(id);
     this.#idleMs = this.#random.pick([null, null, 1000, 1_000_000]);
     this.#thinkMsMax = this.#random.pick([10, 40, 120]);
     this.#pipelineMax = this.#random.pick([1, 4, 12, SESSION_WINDOW / 2]);
@@ -108,6 +106,7 @@ export class AuditedClient {
   /** Sends the requests as one pipeline. */
   ask(node: number, requests: readonly Request[]): Call[] {
     const line = this.#connect(node);
+    line.order.pipeline = [];
     const exchanges = requests.map((request) => this.#begin(line, request));
     this.#send(line, exchanges);
     return exchanges.flatMap(({ call }) => call ?? []);
@@ -124,7 +123,9 @@ export class AuditedClient {
     const { world, generator } = this.#audit;
     const node = this.#drawNode();
     const way = this.#session === null ? 'connection' : 'session';
-    const requests = [generator.request(way, node === this.#line?.node && this.#line.watches.length > 0)];
+    const requests = [
+      generator.request(way, node === this.#line?.node && this.#line.order.watches.length > 0),
+    ];
     // WATCH ends a pipeline, so that other clients have time to change the keys.
     const isOpen = (): boolean => requests.every(({ action }) => !('watch' in action));
     for (let left = this.#random.below(this.#pipelineMax); left > 0 && isOpen(); left--)
@@ -135,10 +136,9 @@ export class AuditedClient {
   }
 
   #drawNode(): number {
-    const { machines, members } = this.#audit.world;
     if (this.#line?.client.isClosed === false && !this.#random.chance(RECONNECT_PERMILLE))
       return this.#line.node;
-    return this.#random.pick(machines.filter(({ id }) => members.isWanted(id))).id;
+    return this.#random.pick(knownMachines(this.#audit.world)).id;
   }
 
   #openSession(): void {
@@ -151,16 +151,14 @@ export class AuditedClient {
 
   #repeat(): void {
     // A repeated MULTI must not meet the watches of another.
-    if (this.#line?.watches.length !== 0) this.leave();
+    if (this.#line?.order.watches.length !== 0) this.leave();
     this.#send(this.#connect(this.#drawNode()), this.#toRepeat.splice(0));
   }
 
   #begin(line: Line, asked: Request): Exchange {
-    const isMulti = 'multi' in asked.action;
-    const watches = isMulti ? line.watches.splice(0) : [];
-    const isOnce = asked.isOnce === true && this.#session !== null && watches.length === 0;
-    const call = this.#audit.oracle.begin(`${this.#name}.${++this.#calls}`, { ...asked, isOnce }, watches);
-    if ('watch' in asked.action) line.watches.push(call);
+    const isConditional = 'multi' in asked.action && line.order.watches.length > 0;
+    const isOnce = asked.isOnce === true && this.#session !== null && !isConditional;
+    const call = this.#audit.oracle.begin(`${this.#name}.${++this.#calls}`, { ...asked, isOnce }, line.order);
     const commands = wireOf(asked);
     if (isOnce)
       commands.push([
@@ -186,7 +184,6 @@ export class AuditedClient {
       isResp3: this.#random.chance(250),
       commands: 0,
       database: 0,
-      watches: [],
     };
     line.client.onData = () => this.#receive(line);
     oracle.commitOrder.senders.set(name, line.calls);
@@ -202,8 +199,7 @@ export class AuditedClient {
       this.#pending.push(exchange);
       line.commands += exchange.commands.length;
       if (exchange.call !== undefined) line.calls.set(line.commands - 1, exchange.call);
-      for (const words of exchange.commands)
-        text += `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
+      text += encode(exchange.commands);
     };
     for (const exchange of exchanges) {
       const database = exchange.call?.request.database ?? line.database;
@@ -231,7 +227,7 @@ export class AuditedClient {
 
   #take(line: Line, exchange: Exchange, reply: Reply): void {
     const { world, oracle } = this.#audit;
-    const { call, isRepeated } = exchange;
+    const { call } = exchange;
     const outcome = outcomeOf(this.#audit, call, reply);
     if (outcome === 'no-session') this.#session = null;
     if (call === undefined) {
@@ -241,9 +237,9 @@ export class AuditedClient {
       else exchange.onReply?.(reply);
     } else if (outcome === 'answered') {
       const answer = line.isResp3 ? asResp2(call.request.action, reply) : reply;
-      oracle.onAnswer(call, answer, isRepeated ? null : line.order);
-    } else if (outcome === 'unknown' || isRepeated) {
-      oracle.onUnknown(call, line.order);
+      oracle.onAnswer(call, answer);
+    } else if (outcome === 'unknown' || call.isRepeated) {
+      oracle.onUnknown(call);
       if (outcome !== 'no-session') this.#repeatLater(exchange);
     } else {
       oracle.onRefused(call, describe(reply));
@@ -253,7 +249,9 @@ export class AuditedClient {
   }
 
   #repeatLater(exchange: Exchange): void {
-    if (exchange.call?.isOnce === true) this.#toRepeat.push({ ...exchange, isRepeated: true });
+    if (exchange.call?.isOnce !== true) return;
+    exchange.call.isRepeated = true;
+    this.#toRepeat.push(exchange);
   }
 
   #think(): void {

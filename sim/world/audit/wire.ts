@@ -1,17 +1,12 @@
-/** What the connections of the collections profiles share. */
-import type { ClientReply } from '../../../src/client/reply_reader.ts';
-import { type Answer, answerOfReply } from '../../spec/answer.ts';
-import { format } from '../clients/dialect.ts';
+/** What the connections of the audited workload share. */
+import type { Words } from '../../model/syntax.ts';
 import type { Machine } from '../machine.ts';
 import type { WorldState } from '../state.ts';
 
-export function textOf(commands: readonly (readonly string[])[]): string {
-  return commands.map((words) => format(words, 'resp')).join('');
-}
-
-/** An error keeps its whole text. */
-export function answerOf(reply: ClientReply): Answer {
-  return reply.type === 'error' ? `!${reply.text}` : answerOfReply(reply);
+/** RESP, with one character for each byte. */
+export function encode(commands: readonly Words[]): string {
+  const bulk = (word: string): string => `$${word.length}\r\n${word}\r\n`;
+  return commands.map((words) => `*${words.length}\r\n${words.map(bulk).join('')}`).join('');
 }
 
 /** The machines that a client would know of, whether they are up or not. */

@@ -1,8 +1,8 @@
 /** What a reply says about its request, by the error codes of `docs/consistency.md`. */
 import { ErrorReply, type Reply } from '../../model/reply.ts';
+import type { Call } from '../oracle/call.ts';
+import type { Oracle } from '../oracle/oracle.ts';
 import type { WorldState } from '../state.ts';
-import type { Call } from './call.ts';
-import type { Oracle } from './oracle.ts';
 
 /** `answered` includes the errors that the model must explain. `no-session` is a refusal too. */
 export type Outcome = 'answered' | 'refused' | 'unknown' | 'no-session';

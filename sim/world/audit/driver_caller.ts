@@ -1,0 +1,67 @@
+/** A caller of a driver that sends the generator's requests as generic commands. The oracle checks their answers. */
+import type { Outcome } from '../../../src/base/errors.ts';
+import { DriverError } from '../../../src/client/driver/driver_error.ts';
+import type { Value } from '../../../src/wire/envelopedb_pb.ts';
+import { bytesOf, ErrorReply, type Reply, textOf } from '../../model/reply.ts';
+import { asResp2, hasScript, wireOf } from '../../model/request.ts';
+import type { Ending, SimDriver } from '../drivers/sim_driver.ts';
+import type { Call } from '../oracle/call.ts';
+import type { Audit } from './audited_client.ts';
+import { outcomeOf } from './outcome.ts';
+
+/** The errors that are a command's answer, and how they begin in RESP. */
+const PREFIXES: Readonly<Record<string, string>> = {
+  INVALID: 'ERR',
+  SCRIPT: 'ERR',
+  WRONG_TYPE: 'WRONGTYPE',
+  ABORTED: 'EXECABORT',
+};
+
+export function callThrough(driver: SimDriver, audit: Audit, done: () => void): void {
+  const { oracle, generator } = audit;
+  const request = generator.request('driver');
+  const number = driver.writes + 1;
+  const call = oracle.begin(`${driver.name}.${number}`, { ...request, isOnce: !hasScript(request.action) });
+  const calls = oracle.commitOrder.senders.get(driver.name) ?? new Map<number, Call>();
+  oracle.commitOrder.senders.set(driver.name, calls.set(number, call));
+  const value = { bucket: `db${request.database}`, words: wireOf(request)[0].map(bytesOf) };
+  const endingOf = (outcome: Outcome<Value>): Ending<{ reply: Reply }> => {
+    if (outcome.ok) return { reply: asResp2(request.action, replyOfValue(outcome.value)) };
+    const { error } = outcome;
+    if (!(error instanceof DriverError)) throw error;
+    const { code, message, mayHaveApplied } = error;
+    // A driver cannot repeat a script or PUBLISH, and the node may not know what an earlier attempt did.
+    if (code === 'UNKNOWN_OUTCOME' || (code in PREFIXES && code !== 'SCRIPT' && mayHaveApplied))
+      return 'unknown';
+    if (!(code in PREFIXES)) return driver.endingOf(outcome);
+    const reply = new ErrorReply(message.startsWith('NOSCRIPT') ? message : `${PREFIXES[code]} ${message}`);
+    return outcomeOf(audit, call, reply) === 'answered' ? { reply } : 'refused';
+  };
+  driver.callWith<'command', { reply: Reply }>({ case: 'command', value }, endingOf, (ending) => {
+    if (ending === 'refused') oracle.onRefused(call, "a driver's error");
+    else if (ending !== 'unknown') oracle.onAnswer(call, ending.reply);
+    done();
+  });
+}
+
+function replyOfValue({ kind }: Value): Reply {
+  switch (kind.case) {
+    case undefined:
+      return null;
+    case 'text':
+      return kind.value;
+    case 'data':
+      return textOf(kind.value);
+    case 'error':
+      return new ErrorReply(`${kind.value.message}`);
+    case 'flag':
+      return Number(kind.value);
+    case 'integer':
+      return Number.isSafeInteger(Number(kind.value)) ? Number(kind.value) : kind.value;
+    case 'real':
+      return `${kind.value}`;
+    case 'list':
+    case 'map':
+      return kind.value.items.map(replyOfValue);
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * Follows the change feed of an audited database, at any node. Each change must be a version that the model has had, and a key's
+ * versions must come in order. After a page that is not full, every key that has changed since the feed began must be up to date.
+ */
+import type { Network } from '../../../src/io/network.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { DATABASES } from '../../model/command.ts';
+import { nameOf } from '../../model/database.ts';
+import { describe, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
+import { LineClient } from '../clients/line_client.ts';
+import { liveIn, type State, type Timeline } from '../oracle/timeline.ts';
+import type { WorldState } from '../state.ts';
+import { encode, knownMachines } from './wire.ts';
+
+const [DATABASE] = DATABASES;
+const PATIENCE_MS = 1500;
+const TRANSIENT = /^(UNAVAILABLE|OVERLOADED|CORRUPTION|INTERNAL) |max number of clients|upgrade all nodes/;
+
+type Change = readonly [
+  revision: number,
+  type: string,
+  key: string,
+  value: string | null,
+  keyType: string | null,
+];
+
+interface Feed {
+  /** The timeline's position when it began. */
+  readonly start: number;
+  /** The revision at which each key was last set, or 0 if it was deleted. */
+  readonly copy: Map<string, number>;
+  readonly lastRevisions: Map<string, number>;
+  through: string;
+  wasDropped: boolean;
+}
+
+export class FeedReader {
+  readonly #world: WorldState;
+  readonly #timeline: Timeline;
+  readonly #random: SimRandom;
+  readonly #network: Network;
+  #feed: Feed | null = null;
+  #line: LineClient | null = null;
+  #dueAtMs = 0;
+
+  constructor(world: WorldState, timeline: Timeline) {
+    this.#world = world;
+    this.#timeline = timeline;
+    this.#random = world.random.fork('feed reader');
+    this.#network = world.attachOutside('feed reader');
+  }
+
+  step(nowMs: number): void {
+    if (this.#line?.isClosed === false && nowMs < this.#dueAtMs) return;
+    this.leave();
+    const [limit, start] = [this.#random.pick([2, 100, 100]), this.#timeline.position];
+    const wait = this.#feed !== null && this.#random.chance(300) ? ['WAIT', '200'] : [];
+    const feed = ['FEED', this.#feed?.through ?? '$', 'LIMIT', `${limit}`, ...wait, 'WITHTYPES'];
+    const commands = encode([['ERRORS', 'CODES'], ['SELECT', `${DATABASE}`], feed]);
+    const line = new LineClient(this.#network, this.#random.pick(knownMachines(this.#world)).host, commands);
+    line.onData = () => {
+      if (line.answers.length < 3) return;
+      this.leave();
+      this.#take(replyOf(line.answers[2]), limit, start);
+    };
+    this.#line = line;
+    this.#dueAtMs = nowMs + PATIENCE_MS;
+  }
+
+  leave(): void {
+    this.#line?.leave();
+    this.#line = null;
+  }
+
+  #take(reply: Reply, limit: number, askedAt: number): void {
+    if (reply instanceof ErrorReply) {
+      if (reply.text.includes('read the keys anew')) this.#feed = null;
+      else if (!TRANSIENT.test(reply.text)) this.#fail(`FEED was answered ${reply.text}`);
+      return;
+    }
+    const [through, changes] = reply as readonly [string | number, readonly Change[]];
+    const start = this.#timeline.position;
+    this.#feed ??= { start, copy: new Map(), lastRevisions: new Map(), through: '', wasDropped: false };
+    const feed = this.#feed;
+    feed.through = `${through}`;
+    if (feed.start < this.#timeline.oldest) this.#feed = null;
+    for (const change of changes) this.#apply(feed, change);
+    if (this.#feed !== null && changes.length < limit && askedAt >= feed.start) this.#compare(feed, askedAt);
+  }
+
+  #apply(feed: Feed, change: Change): void {
+    const [revision, type, key, value, keyType] = change;
+    if (type === 'drop') {
+      feed.copy.clear();
+      feed.wasDropped = true;
+      return;
+    }
+    feed.copy.set(key, type === 'set' ? revision : 0);
+    if (type !== 'set') return;
+    if (revision <= (feed.lastRevisions.get(key) ?? 0))
+      this.#fail(`${describe(change)} repeats or goes back`);
+    feed.lastRevisions.set(key, revision);
+    const isIn = ({ records }: State): boolean => {
+      const stored = records.get(nameOf(DATABASE, key));
+      if (stored?.revision !== revision) return false;
+      const isString = keyType === 'string';
+      return isString ? stored.type !== 'string' || stored.content === value : stored.type === keyType;
+    };
+    if (!this.#timeline.someSince(0, isIn)) this.#fail(`the key never had the version ${describe(change)}`);
+  }
+
+  #compare({ start, copy, wasDropped }: Feed, askedAt: number): void {
+    const [first, asked] = [start, askedAt].map((position) => this.#timeline.at(position).records);
+    for (const [name, { database, key }] of [...first, ...asked]) {
+      if (database !== DATABASE || first.get(name) === asked.get(name)) continue;
+      const revision = copy.get(key) ?? (wasDropped ? 0 : null);
+      // An expired key is reported only once it is swept, and never if it expired before the feed saw it.
+      const isIn = (state: State): boolean =>
+        revision ? state.records.get(name)?.revision === revision : liveIn(state, name) === undefined;
+      const isUnreported =
+        revision === null && liveIn(this.#timeline.at(start), name) !== undefined && !asked.has(name);
+      if (isUnreported || !this.#timeline.someSince(askedAt, isIn))
+        this.#fail(
+          `it has ${key} at revision ${revision}, and the model at ${asked.get(name)?.revision ?? 0}`,
+        );
+    }
+  }
+
+  #fail(what: string): void {
+    this.#world.fail('feed', `the feed of database ${DATABASE}: ${what}`);
+  }
+}

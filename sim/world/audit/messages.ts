@@ -1,0 +1,135 @@
+/**
+ * Subscribers that come and go at any node, and get the unique messages of the audited clients. A message arrives at most once,
+ * after the writes before it have committed, and never from a request that failed. A subscriber that gets a message has got the
+ * earlier ones of its connection.
+ */
+import type { Network } from '../../../src/io/network.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { CHANNELS, SHARD_CHANNEL } from '../../model/commands/messages.ts';
+import { describe, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
+import { commandsIn } from '../../model/request.ts';
+import { LineClient } from '../clients/line_client.ts';
+import type { Machine } from '../machine.ts';
+import type { Call } from '../oracle/call.ts';
+import type { Oracle } from '../oracle/oracle.ts';
+import type { WorldState } from '../state.ts';
+import { encode, knownMachines } from './wire.ts';
+
+const SUBSCRIBERS = 2;
+/** Each matches every message of `PUBLISH` once. */
+const SUBSCRIPTIONS = [
+  ['SUBSCRIBE', ...CHANNELS],
+  ['PSUBSCRIBE', 'n*s'],
+];
+
+interface Published {
+  readonly call: Call;
+  readonly channel: string;
+  /** Rises in the order of sending. */
+  readonly serial: number;
+  /** The timeline's position at its first delivery. */
+  deliveredAt: number | null;
+}
+
+export interface Subscriber {
+  readonly line: LineClient;
+  readonly received: Set<Published>;
+  /** The serial of the first message that was sent after the subscriptions were confirmed. */
+  firstSerial: number | null;
+}
+
+export class Messages {
+  readonly #world: WorldState;
+  readonly #oracle: Oracle;
+  readonly #random: SimRandom;
+  readonly #network: Network;
+  readonly #published = new Map<string, Published>();
+  /** By connection, or by call if that has no place in a connection's order. */
+  readonly #sequences = new Map<object, Published[]>();
+  #subscribers: Subscriber[] = [];
+
+  constructor(world: WorldState, oracle: Oracle) {
+    this.#world = world;
+    this.#oracle = oracle;
+    this.#random = world.random.fork('messages');
+    this.#network = world.attachOutside('subscribers');
+    oracle.onBegin = (call) => this.#note(call);
+  }
+
+  /** Replaces subscribers that have lost their node, and now and then one that has not. */
+  step(): void {
+    for (const { line } of this.#subscribers) if (this.#random.chance(50)) line.endSending();
+    this.#subscribers = this.#subscribers.filter(({ line }) => !line.isClosed);
+    if (this.#subscribers.length < SUBSCRIBERS) this.subscribe(this.#random.pick(knownMachines(this.#world)));
+  }
+
+  subscribe({ host }: Machine): Subscriber {
+    const commands = [this.#random.pick(SUBSCRIPTIONS), ['SSUBSCRIBE', SHARD_CHANNEL]];
+    const line = new LineClient(this.#network, host, encode(commands));
+    const subscriber = { line, received: new Set<Published>(), firstSerial: null };
+    line.onData = () => {
+      for (const reply of line.answers.splice(0)) if (!line.isClosed) this.#take(subscriber, replyOf(reply));
+    };
+    this.#subscribers.push(subscriber);
+    return subscriber;
+  }
+
+  /** Call it once all answers are in. */
+  finish(): void {
+    for (const { line } of this.#subscribers.splice(0)) line.leave();
+    for (const { call, deliveredAt } of this.#published.values()) {
+      if (deliveredAt === null) continue;
+      const { action } = call.request;
+      const keepsEffects = 'script' in action && action.ending === 'error';
+      if ((call.hasFailed && !keepsEffects) || ('script' in action && action.ending === 'raise'))
+        this.#fail('was delivered, although its request has failed', call);
+      for (const earlier of [...call.after, call])
+        if (earlier.hasTakenEffect && (earlier.executed?.position ?? 0) > deliveredAt && !earlier.isRepeated)
+          this.#fail(`was delivered before ${earlier} had committed`, call);
+    }
+  }
+
+  #note(call: Call): void {
+    for (const [verb, channel, message] of commandsIn(call.request.action)) {
+      if (!verb.endsWith('PUBLISH')) continue;
+      const published = { call, channel, serial: this.#published.size, deliveredAt: null };
+      const source = call.connection ?? call;
+      this.#published.set(message, published);
+      if (!this.#sequences.has(source)) this.#sequences.set(source, []);
+      this.#sequences.get(source)?.push(published);
+    }
+  }
+
+  #take(subscriber: Subscriber, reply: Reply): void {
+    if (reply instanceof ErrorReply) {
+      subscriber.line.isClosed = true;
+      subscriber.line.leave();
+      return;
+    }
+    const items: readonly Reply[] = Array.isArray(reply) ? reply : [];
+    if (items[0] === 'ssubscribe') subscriber.firstSerial = this.#published.size;
+    if (String(items[0]).endsWith('subscribe')) return;
+    const message = this.#published.get(String(items.at(-1)));
+    if (message === undefined || message.channel !== items.at(-2)) {
+      this.#world.fail('messages', `nobody has published ${describe(reply)}`);
+      return;
+    }
+    const { call } = message;
+    if (subscriber.received.has(message)) this.#fail('was delivered twice', call);
+    for (const other of this.#sequences.get(call.connection ?? call) ?? []) {
+      if (other.call !== call && (call.isRepeated || other.call.isRepeated)) continue;
+      const isReceived = subscriber.received.has(other);
+      if (other.serial > message.serial && isReceived)
+        this.#fail(`was delivered after one of ${other.call}`, call);
+      const isDue = other.deliveredAt !== null && other.serial >= (subscriber.firstSerial ?? message.serial);
+      if (other.serial < message.serial && isDue && !isReceived)
+        this.#fail('was missed by a subscriber that stayed connected', other.call);
+    }
+    subscriber.received.add(message);
+    message.deliveredAt ??= this.#oracle.timeline.position;
+  }
+
+  #fail(what: string, call: Call): void {
+    this.#world.fail('messages', `a message ${what}: ${call}`);
+  }
+}

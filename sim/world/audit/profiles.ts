@@ -1,0 +1,117 @@
+/**
+ * The audited world, and the profiles that weight it. Clients and drivers send the generator's requests under the general faults,
+ * perhaps while an operator splits and moves shards. Blocked clients, subscribers and a feed reader run beside them.
+ */
+import type { SimRandom } from '../../env/random.ts';
+import { Drivers } from '../drivers/drivers.ts';
+import { type AuditOptions, NO_FAULTS, type WorldOptions } from '../options.ts';
+import { type Actor, allOf, type Profile, quietWorld, thinned } from '../profiles/profile.ts';
+import { ShardedCluster } from '../shards/sharded_cluster.ts';
+import type { WorldState } from '../state.ts';
+import { callThrough } from './driver_caller.ts';
+import { AuditedWorkload } from './workload.ts';
+
+interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
+  readonly nodes: readonly number[];
+  readonly clients: number;
+  readonly splitPermille: number;
+  readonly driversPermille: number;
+  /** The share of runs with the general world's slow machines and long outages. They have little time with leaders. */
+  readonly harshPermille: number;
+}
+
+const USUAL = {
+  nodes: [3, 3, 3, 4],
+  clients: 4,
+  splitPermille: 1000,
+  driversPermille: 250,
+  harshPermille: 0,
+};
+const WEIGHTS: readonly Weights[] = [
+  { ...USUAL, name: 'one-node', permille: 500, stormMs: 2000, nodes: [1], splitPermille: 300 },
+  { ...USUAL, name: 'collections', permille: 400, stormMs: 4000, splitPermille: 0 },
+  { ...USUAL, name: 'collection-shards', permille: 400, stormMs: 4000 },
+  { ...USUAL, name: 'driver-shards', permille: 200, stormMs: 5000, clients: 1, driversPermille: 1000 },
+  { ...USUAL, name: 'shards', permille: 150, stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300 },
+];
+const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
+const DRIVER_COUNT = 2;
+
+export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
+  name: weights.name,
+  permille: weights.permille,
+  stormMs: weights.stormMs,
+  options: (general, random) => optionsOf(weights, general, random),
+  // A scenario from before the oracle has no `audit`, and does not list its requests.
+  start: (world) => start(world, world.options.audit ?? auditOf(weights, world.random.fork('audit'))),
+}));
+
+function auditOf({ clients, splitPermille, driversPermille }: Weights, random: SimRandom): AuditOptions {
+  return {
+    clients,
+    isSplit: random.chance(splitPermille),
+    drivers: random.chance(driversPermille) ? DRIVER_COUNT : 0,
+  };
+}
+
+function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): WorldOptions {
+  const audit = auditOf(weights, random);
+  const nodes = random.pick(weights.nodes);
+  // The atlas damages a minority of all nodes. That is a minority of each shard only if it is one node.
+  const mayDamage = nodes <= 4 && random.chance(300);
+  const isHarsh = random.chance(weights.harshPermille);
+  const { timing, tuning, surroundings } = isHarsh ? general : quietWorld(general);
+  const faults = isHarsh ? general.faults : { ...thinned(general.faults, random), sickDiskEveryMs: 0 };
+  const maybes = isHarsh
+    ? general.maybes
+    : {
+        ...general.maybes,
+        'spurious-refusal': random.pick([0, 0, 10]),
+        'unasked-transfer': random.pick([0, 0, 2]),
+      };
+  return {
+    ...general,
+    audit,
+    nodes,
+    spares: mayDamage || !audit.isSplit || nodes === 1 ? 0 : random.below(nodes > 4 ? 3 : 2),
+    clients: 0,
+    watchers: 0,
+    explorers: 0,
+    timing,
+    tuning: {
+      ...tuning,
+      // Tiny memtables cost most of the time, so only some runs have them.
+      ...(random.chance(700) && { memtableBytes: 1 << 16, segmentBytes: 1 << 18 }),
+      clockDriftPpmMax: general.tuning.clockDriftPpmMax,
+    },
+    surroundings: { ...surroundings, ownership: general.surroundings.ownership },
+    faults: {
+      ...(nodes === 1 && random.chance(500) ? NO_FAULTS : faults),
+      aimEveryMs: random.pick([0, 300, 1000]),
+      outagePermille: isHarsh ? 1000 : 200,
+      memberChangeEveryMs: 0,
+      ...(!mayDamage && NO_DAMAGE),
+    },
+    damage: 'recoverable',
+    powerCutPermille: isHarsh ? general.powerCutPermille : 0,
+    maybes: {
+      ...maybes,
+      'slow-coordinator': random.pick([0, 0, 10, 40]),
+      'unreached-shard': random.pick([0, 0, 20, 200]),
+      'slow-scan': random.pick([0, 0, 500]),
+    },
+    tinySizes: [...new Set([...general.tinySizes, ...(random.chance(700) ? ['tree-node-bytes'] : [])])],
+  };
+}
+
+function start(world: WorldState, options: AuditOptions): Actor {
+  const workload = new AuditedWorkload(world, options);
+  const { audit } = workload;
+  const drivers = new Drivers(world, options.clients + 1, options.drivers, (driver) => {
+    const thinkMsMax = driver.random.pick([20, 100]);
+    for (let count = driver.random.between(2, 6); count > 0; count--)
+      driver.loop(thinkMsMax, (next) => callThrough(driver, audit, next));
+  });
+  const cluster = options.isSplit ? [new ShardedCluster(world, audit.generator.keys)] : [];
+  return allOf(world, [drivers, ...cluster, workload]);
+}

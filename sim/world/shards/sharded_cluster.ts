@@ -1,0 +1,117 @@
+/**
+ * An operator who splits shards, moves replicas, and adds, drains and removes nodes during the storm. After the faults, and
+ * again after the blackout, all that work must finish.
+ */
+import { SLOTS } from '../../../src/codec/slots.ts';
+import type { SimRandom } from '../../env/random.ts';
+import type { FaultAction, OperatorCommand } from '../faults/faults.ts';
+import { slotOfKey } from '../oracle/timeline.ts';
+import { type Actor, repeat } from '../profiles/profile.ts';
+import type { WorldState } from '../state.ts';
+import { ShardSafety, unfinishedWork } from './shard_checks.ts';
+
+const MISSED_SPLIT_PERMILLE = 150;
+const SHARDS_MAX = 7;
+const CHECK_MS = 20;
+const SETTLE_TIMEOUTS = 300;
+
+export class ShardedCluster implements Actor {
+  readonly #world: WorldState;
+  readonly #random: SimRandom;
+  readonly #keys: readonly string[];
+  readonly #stopOperator: () => void;
+  readonly #stopChecks: () => void;
+  #isCalm = false;
+
+  /** @param keys Those that the clients use. */
+  constructor(world: WorldState, keys: readonly string[]) {
+    this.#world = world;
+    this.#random = world.random.fork('shards');
+    this.#keys = keys;
+    const safety = new ShardSafety(world);
+    this.#stopChecks = repeat(world, CHECK_MS, () => safety.check());
+    // A scenario lists the operator's commands among its faults.
+    this.#stopOperator = repeat(
+      world,
+      this.#random.pick([100, 300]),
+      () => world.isScripted || this.#operate(),
+    );
+  }
+
+  onCalm(): void {
+    this.#isCalm = true;
+    this.#stopOperator();
+  }
+
+  finish(): void {
+    this.#settle('the faults');
+  }
+
+  afterBlackout(): void {
+    this.#settle('the blackout');
+    this.#stopChecks();
+  }
+
+  #operate(): void {
+    const [world, random] = [this.#world, this.#random];
+    const members = world.members.committed.members.map(({ id }) => id);
+    const [node, other] = [random.pick(members), random.pick(members)];
+    const shards = world.machine(node).node?.internals.shards;
+    if (shards === undefined) return;
+    const { all } = shards.map;
+    const { replicas, draining, splits } = shards.settings.current;
+    const send = (text: OperatorCommand): void => world.inject({ kind: 'command', node, text });
+    const choice = random.below(100);
+    const spare = world.members.nextSpare();
+    if (replicas === 0) send('SHARD SET REPLICAS 3');
+    else if (all.length + splits.length < 3 || (choice < 30 && all.length + splits.length < SHARDS_MAX)) {
+      // A split at a key's own slot tests the border.
+      const slot = random.chance(700)
+        ? slotOfKey(random.pick(this.#keys)) + random.below(2)
+        : random.between(1, SLOTS - 1);
+      send(`SHARD SPLIT AT ${slot}`);
+      if (other !== node && all.length > 0 && random.chance(MISSED_SPLIT_PERMILLE)) this.#missSplit(other);
+    } else if (all.length === 0) return;
+    else if (choice < 65) {
+      const { first, report } = random.pick(all);
+      send(`SHARD MOVE ${first} ${random.pick(report?.voters ?? members)} ${other}`);
+    } else if (choice < 75) send(`MEMBER DRAIN ${other}`);
+    else if (choice < 85 && draining.length > 0) {
+      const subject = random.pick(draining);
+      const isEmpty = world.machine(subject).node?.groups.size === 1;
+      if (isEmpty && random.chance(500)) world.inject({ kind: 'member', node, change: 'remove', subject });
+      else send(`MEMBER DRAIN ${subject} CANCEL`);
+    } else if (choice < 95 && spare !== null) {
+      const actions: FaultAction[] = [
+        { kind: 'member', node, change: 'add', subject: spare },
+        { kind: 'boot', node: spare },
+      ];
+      for (const action of actions) world.inject(action);
+    } else send(random.pick([`SHARD SET DEAD-MS ${random.pick([0, 1000])}`, 'SHARD REBALANCE'] as const));
+  }
+
+  /** Keeps a node down until the others have split and flushed. If they keep a short log, it skips the split by a snapshot. */
+  #missSplit(node: number): void {
+    const world = this.#world;
+    const { electionTimeoutMs } = world.options.timing;
+    const later = (timeouts: number, act: () => void): void => {
+      world.scheduler.after(timeouts * electionTimeoutMs * 1000, () => this.#isCalm || act());
+    };
+    world.inject({ kind: 'crash', node });
+    later(5, () => {
+      for (const { id } of world.inService()) world.inject({ kind: 'command', node: id, text: 'FLUSH' });
+    });
+    later(6, () => world.members.isWanted(node) && world.inject({ kind: 'boot', node }));
+  }
+
+  #settle(after: string): void {
+    const world = this.#world;
+    let problem: string | null = null;
+    for (let timeouts = 0; timeouts < SETTLE_TIMEOUTS && !world.failed; timeouts++) {
+      world.advance(world.options.timing.electionTimeoutMs);
+      problem = unfinishedWork(world);
+      if (problem === null) return;
+    }
+    world.fail('liveness', `${SETTLE_TIMEOUTS} election timeouts after ${after}, ${problem}`);
+  }
+}
