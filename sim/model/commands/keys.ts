@@ -1,26 +1,179 @@
-/** Commands for keys of any type. */
-import { type Family, read, write } from '../command.ts';
+/** Commands for keys of any type, and their expiry. */
+import { type Command, DATABASES, type Draws, type Family, read, type Slots, write } from '../command.ts';
+import { Database, type Stored } from '../database.ts';
+import { type Expected, Matcher, Refusal } from '../reply.ts';
+import type { Arguments } from '../syntax.ts';
+import { parseInteger } from './scalars.ts';
+
+/** No client selects it, so MOVE and COPY can always name it. */
+export const SPARE_DATABASE = 3;
+const EMBEDDED_BYTES_MAX = 44;
+/** Which one applies depends on stored bytes that the model does not know. */
+const ENCODINGS: Readonly<Record<string, readonly string[]>> = {
+  sketch: ['embstr', 'raw'],
+  hash: ['listpack', 'hashtable'],
+  list: ['listpack', 'quicklist'],
+  set: ['listpack', 'hashtable'],
+  zset: ['listpack', 'skiplist'],
+  stream: ['stream'],
+  vectorset: ['raw'],
+};
+
+/** All are positive, as SET requires. The absolute ones may have passed, or equal the key's expiry. */
+export const EXPIRY_SLOTS: Slots = {
+  seconds: ({ random }) => `${random.pick([1, 1, 2, 1000])}`,
+  ms: ({ random }) => `${random.between(1, random.pick([5, 100, 1500, 1_000_000, 1_000_000]))}`,
+  atSeconds: (draws) => `${Math.ceil(drawTimeMs(draws) / 1000)}`,
+  atMs: (draws) => `${drawTimeMs(draws)}`,
+};
+
+const CONDITIONS = '[NX|XX|GT|LT|XX GT|XX LT]';
+
+/** An isolated family lists these too, to draw them for its own keys. */
+export const TRANSFERS: readonly Command[] = [
+  write('RENAME source destination', (args, db) => {
+    rename(args, db);
+    return 'OK';
+  }),
+  write('RENAMENX source destination', (args, db) => {
+    if (db.find(args.one('source')) && db.find(args.one('destination'))) return 0;
+    rename(args, db);
+    return 1;
+  }),
+  // The parser refuses a copy onto itself, and a slot cannot keep the two keys apart.
+  write('COPY source destination [REPLACE]', copy, 'alone'),
+  write('COPY source destination DB otherDatabase [REPLACE]', copy),
+];
+
+/** The parser refuses the current database, which a slot knows only from a record. */
+export const TRANSFER_SLOTS: Slots = {
+  otherDatabase: ({ stored }) =>
+    `${(stored && DATABASES.find((number) => number !== stored.database)) ?? SPARE_DATABASE}`,
+};
 
 export const KEYS: Family = {
   name: 'keys',
   type: null,
-  slots: {},
+  slots: {
+    ...EXPIRY_SLOTS,
+    ...TRANSFER_SLOTS,
+    anySeconds: (draws) => drawDuration(draws, 'seconds'),
+    anyMs: (draws) => drawDuration(draws, 'ms'),
+  },
   commands: [
-    write('DEL anyKey...', (args, db) => args.all('anyKey').filter((key) => db.delete(key)).length),
-    read('KEYS *', (_args, db) => db.all().map(({ key }) => key), 'scans'),
-    write('PEXPIRE anyKey count', (args, db) => {
-      const [key, stored] = [args.one('anyKey'), db.find(args.one('anyKey'))];
-      if (stored !== undefined) db.put(key, stored, db.nowMs(key) + args.number('count'));
-      return Number(stored !== undefined);
+    write('(DEL|UNLINK) anyKey...', (args, db) => args.all('anyKey').filter((key) => db.delete(key)).length),
+    read('(EXISTS|TOUCH) anyKey...', (args, db) => args.all('anyKey').filter((key) => db.find(key)).length),
+    inspect('TYPE anyKey', 'none', typeOf),
+    inspect('OBJECT ENCODING anyKey', null, encodingOf),
+    inspect('MEMORY USAGE anyKey [SAMPLES count]', null, usageOf),
+    ...TRANSFERS,
+    write('MOVE anyKey otherDatabase', (args, db) => {
+      const key = args.one('anyKey');
+      const [stored, target] = [db.find(key), new Database(db.draft, args.number('otherDatabase'))];
+      if (stored === undefined || target.find(key)) return 0;
+      db.delete(key);
+      target.put(key, stored, stored.expiresAtMs);
+      return 1;
     }),
-    read('PEXPIRETIME anyKey', (args, db) => {
+    write(`EXPIRE anyKey seconds:anySeconds ${CONDITIONS}`, expire),
+    write(`PEXPIRE anyKey ms:anyMs ${CONDITIONS}`, expire),
+    write(`EXPIREAT anyKey atSeconds ${CONDITIONS}`, expire),
+    write(`PEXPIREAT anyKey atMs ${CONDITIONS}`, expire),
+    write('PERSIST anyKey', (args, db) => {
       const stored = db.find(args.one('anyKey'));
-      return stored === undefined ? -2 : (stored.expiresAtMs ?? -1);
+      if (stored === undefined || stored.expiresAtMs === null) return 0;
+      db.put(stored.key, stored, null);
+      return 1;
     }),
-    read('PTTL anyKey', (args, db) => {
-      const stored = db.find(args.one('anyKey'));
-      if (stored === undefined) return -2;
-      return stored.expiresAtMs === null ? -1 : stored.expiresAtMs - db.nowMs(stored.key);
+    inspect('(TTL|PTTL) anyKey', -2, ({ key, expiresAtMs }, args, db) => {
+      if (expiresAtMs === null) return -1;
+      return Math.round(Math.max(0, expiresAtMs - db.nowMs(key)) / (args.has('TTL') ? 1000 : 1));
     }),
+    inspect('(EXPIRETIME|PEXPIRETIME) anyKey', -2, ({ expiresAtMs }, args) =>
+      expiresAtMs === null ? -1 : Math.round(expiresAtMs / (args.has('EXPIRETIME') ? 1000 : 1)),
+    ),
   ],
 };
+
+/** What TYPE answers. To the product a HyperLogLog is a string. */
+export function typeOf({ type }: Stored): string {
+  return type === 'sketch' ? 'string' : type;
+}
+
+/** The time that an argument named like one of `EXPIRY_SLOTS` gives, or null if there is none. */
+export function expiryIn(args: Arguments, nowMs: number): number | null {
+  if (args.has('seconds')) return nowMs + 1000 * args.number('seconds');
+  if (args.has('ms')) return nowMs + args.number('ms');
+  if (args.has('atSeconds')) return 1000 * args.number('atSeconds');
+  return args.has('atMs') ? args.number('atMs') : null;
+}
+
+function drawTimeMs({ random, stored, nowMs }: Draws): number {
+  const reach = random.pick([30, 1500, 1_000_000]);
+  const drawn = Math.max(1, Math.floor(nowMs) + random.between(-10, reach));
+  return random.chance(250) ? (stored?.expiresAtMs ?? drawn) : drawn;
+}
+
+function drawDuration(draws: Draws, slot: string): string {
+  return draws.random.chance(60) ? draws.random.pick(['0', '-1']) : draws.word(slot);
+}
+
+function inspect(
+  syntax: string,
+  ifMissing: Expected,
+  answer: (stored: Stored, args: Arguments, db: Database) => Expected,
+): Command {
+  return read(syntax, (args, db) => {
+    const stored = db.find(args.one('anyKey'));
+    return stored === undefined ? ifMissing : answer(stored, args, db);
+  });
+}
+
+function encodingOf(stored: Stored): Expected {
+  if (stored.type === 'string') {
+    if (parseInteger(stored.content) !== null) return 'int';
+    return stored.content.length <= EMBEDDED_BYTES_MAX ? 'embstr' : 'raw';
+  }
+  const encodings = ENCODINGS[stored.type];
+  return new Matcher(
+    () => encodings.join(' or '),
+    (reply) => typeof reply === 'string' && encodings.includes(reply),
+  );
+}
+
+function usageOf(stored: Stored): Expected {
+  const { length } = stored.key;
+  if (stored.type === 'string') return length + stored.content.length;
+  return new Matcher(
+    () => `at least ${length}`,
+    (reply) => typeof reply === 'number' && reply >= length,
+  );
+}
+
+function rename(args: Arguments, db: Database): void {
+  const [stored, destination] = [db.find(args.one('source')), args.one('destination')];
+  if (stored === undefined) throw new Refusal('no such key');
+  if (stored.key === destination) return;
+  db.delete(stored.key);
+  db.put(destination, stored, stored.expiresAtMs);
+}
+
+function copy(args: Arguments, db: Database): number {
+  const [source, destination] = [args.one('source'), args.one('destination')];
+  const [stored, target] = [db.find(source), new Database(db.draft, args.number('otherDatabase', db.number))];
+  if (source === destination && target.number === db.number) throw new Refusal('objects are the same');
+  if (stored === undefined || (target.find(destination) && !args.has('REPLACE'))) return 0;
+  target.put(destination, stored, stored.expiresAtMs);
+  return 1;
+}
+
+function expire(args: Arguments, db: Database): number {
+  const stored = db.find(args.one('anyKey'));
+  if (stored === undefined) return 0;
+  const never = Number.POSITIVE_INFINITY;
+  const [before, after] = [stored.expiresAtMs ?? never, expiryIn(args, db.nowMs(stored.key)) ?? never];
+  const conditions = { NX: before === never, XX: before !== never, GT: after > before, LT: after < before };
+  if (Object.entries(conditions).some(([option, holds]) => args.has(option) && !holds)) return 0;
+  db.put(stored.key, stored, after);
+  return 1;
+}

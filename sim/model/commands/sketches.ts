@@ -1,4 +1,87 @@
-/** HyperLogLog. */
-import type { Family } from '../command.ts';
+/** HyperLogLog. The model has Redis' hash, registers and estimate, so its answers are exact, but not Redis' bytes. */
+import { type Family, read, write } from '../command.ts';
+import type { Database } from '../database.ts';
+import type { Arguments } from '../syntax.ts';
+import { TRANSFER_SLOTS, TRANSFERS } from './keys.ts';
 
-export const SKETCHES: Family = { name: 'sketch', type: null, slots: {}, commands: [] };
+/** The rank of each register that is not zero. */
+type Registers = ReadonlyMap<number, number>;
+
+declare module '../database.ts' {
+  interface Contents {
+    sketch: Registers;
+  }
+}
+
+const REGISTERS = 2 ** 14;
+const RANK_BITS = 50;
+
+export const SKETCHES: Family = {
+  name: 'sketch',
+  type: 'sketch',
+  isIsolated: true,
+  slots: {
+    ...TRANSFER_SLOTS,
+    element: (draws) => draws.word(draws.random.pick(['member', 'value'])),
+  },
+  dump: ({ key }) => [['PFCOUNT', key]],
+  commands: [
+    write('PFADD key element...', add),
+    write('PFADD key', add),
+    read('PFCOUNT key...', (args, db) => estimate(unionOf(db, args.all('key')))),
+    write('PFMERGE key...', (args, db) => {
+      raise(db, args.one('key'), unionOf(db, args.all('key')));
+      return 'OK';
+    }),
+    ...TRANSFERS,
+  ],
+};
+
+function add(args: Arguments, db: Database): number {
+  return Number(raise(db, args.one('key'), highest(args.all('element').map(registerOf))));
+}
+
+/** Returns whether it has created or changed the key. */
+function raise(db: Database, key: string, ranks: Registers): boolean {
+  const before = db.get(key, 'sketch');
+  if (before && [...ranks].every(([index, rank]) => rank <= (before.get(index) ?? 0))) return false;
+  db.put(key, { type: 'sketch', content: highest([...(before ?? []), ...ranks]) });
+  return true;
+}
+
+function unionOf(db: Database, keys: readonly string[]): Registers {
+  return highest([...new Set(keys)].flatMap((key) => [...(db.get(key, 'sketch') ?? [])]));
+}
+
+function highest(ranks: readonly (readonly [index: number, rank: number])[]): Registers {
+  return new Map(ranks.toSorted(([, one], [, other]) => one - other));
+}
+
+function registerOf(element: string): [index: number, rank: number] {
+  const hash = murmur64(element);
+  const rest = ((hash / BigInt(REGISTERS)) | (1n << BigInt(RANK_BITS))).toString(2);
+  return [Number(hash % BigInt(REGISTERS)), rest.length - rest.lastIndexOf('1')];
+}
+
+/** MurmurHash64A, with Redis' seed. */
+function murmur64(text: string): bigint {
+  const multiply = (word: bigint): bigint => BigInt.asUintN(64, word * 0xc6a4a7935bd1e995n);
+  const shift = (word: bigint): bigint => word ^ (word >> 47n);
+  const bytes = Buffer.from(text + '\0'.repeat(7), 'latin1');
+  let hash = 0xadc83b19n ^ multiply(BigInt(text.length));
+  for (let at = 0; at < text.length; at += 8) {
+    const word = bytes.readBigUInt64LE(at);
+    hash = multiply(hash ^ (at + 8 <= text.length ? multiply(shift(multiply(word))) : word));
+  }
+  return shift(multiply(shift(hash)));
+}
+
+/** Ertl 2017, "New cardinality estimation algorithms for HyperLogLog sketches", without the term for full registers. */
+function estimate(registers: Registers): number {
+  if (registers.size === 0) return 0;
+  const empty = 1 - registers.size / REGISTERS;
+  let sum = REGISTERS * empty;
+  for (let step = 1; step < 32; step++) sum += REGISTERS * empty ** (2 ** step) * 2 ** (step - 1);
+  for (const rank of registers.values()) sum += 2 ** -rank;
+  return Math.round(REGISTERS ** 2 / (2 * Math.LN2) / sum);
+}
