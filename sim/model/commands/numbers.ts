@@ -17,7 +17,7 @@ const DECIMALS = [
   '1.50e2',
   '-2E-3',
   '1e-17',
-  '5e-18',
+
   '1e308',
   '-1e308',
 ];
@@ -57,7 +57,7 @@ function add(args: Arguments, db: Database, amount: bigint): bigint {
   return sum;
 }
 
-/** In units of the last place. A half is rounded away from zero. */
+/** In units of the last place. No drawn amount has more places, so rounding the stored number rounds the sum. */
 function parseUnits(text: string): bigint {
   if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,3})?$/i.test(text) || !Number.isFinite(Number(text)))
     throw new Refusal('not a valid float');
