@@ -10,7 +10,7 @@ import type { SimRandom } from '../env/random.ts';
 import { COMMON_SLOTS, DATABASES, type Draws, type Family, KEY_SLOTS, type Trait } from './command.ts';
 import { Database, type Draft, type Stored } from './database.ts';
 import { execute } from './execute.ts';
-import { Refusal } from './reply.ts';
+import { Refusal, UNPARSABLE } from './reply.ts';
 import { type Action, hasScript, hasTrait, isWords, keysIn, type Request, type Script } from './request.ts';
 import type { WordSource, Words } from './syntax.ts';
 import { FAMILIES, parse, type Row, TABLE } from './table.ts';
@@ -178,6 +178,7 @@ export class Generator implements Draws, WordSource {
       // The words may fit an earlier row of the same verb.
       if (hasAny(parse(words).row, without)) continue;
       const answer = execute({ database: this.#db.number, action: words }, this.#db.draft, 'one');
+      if (answer === UNPARSABLE) continue;
       if (!(answer instanceof Refusal)) return words;
       if (answer.phrase === 'WRONGTYPE' && this.random.chance(200)) words = ['DEL', ...keysIn(words)];
       else if (this.random.chance(REDRAW_PERMILLE)) continue;

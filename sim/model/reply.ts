@@ -35,6 +35,9 @@ export class Refusal {
   }
 }
 
+/** A command throws it for words that the parser refuses, which would discard a whole MULTI. They are never sent. */
+export const UNPARSABLE = new Refusal('the parser refuses these words');
+
 export type Expected = string | number | bigint | null | Matcher | Refusal | readonly Expected[];
 
 export function matches(expected: Expected, reply: Reply): boolean {

@@ -1,12 +1,10 @@
 /** Commands for keys of any type, and their expiry. */
-import { type Command, DATABASES, type Draws, type Family, read, type Slots, write } from '../command.ts';
+import { type Command, type Draws, type Family, read, type Slots, write } from '../command.ts';
 import { Database, type Stored } from '../database.ts';
-import { type Expected, Matcher, Refusal } from '../reply.ts';
+import { type Expected, Matcher, Refusal, UNPARSABLE } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 import { parseInteger } from './scalars.ts';
 
-/** No client selects it, so MOVE and COPY can always name it. */
-export const SPARE_DATABASE = 3;
 const EMBEDDED_BYTES_MAX = 44;
 /** Which one applies depends on stored bytes that the model does not know. */
 const ENCODINGS: Readonly<Record<string, readonly string[]>> = {
@@ -40,23 +38,14 @@ export const TRANSFERS: readonly Command[] = [
     rename(args, db);
     return 1;
   }),
-  // The parser refuses a copy onto itself, and a slot cannot keep the two keys apart.
-  write('COPY source destination [REPLACE]', copy, 'alone'),
-  write('COPY source destination DB otherDatabase [REPLACE]', copy),
+  write('COPY source destination [DB database] [REPLACE]', copy),
 ];
-
-/** The parser refuses the current database, which a slot knows only from a record. */
-export const TRANSFER_SLOTS: Slots = {
-  otherDatabase: ({ stored }) =>
-    `${(stored && DATABASES.find((number) => number !== stored.database)) ?? SPARE_DATABASE}`,
-};
 
 export const KEYS: Family = {
   name: 'keys',
   type: null,
   slots: {
     ...EXPIRY_SLOTS,
-    ...TRANSFER_SLOTS,
     anySeconds: (draws) => drawDuration(draws, 'seconds'),
     anyMs: (draws) => drawDuration(draws, 'ms'),
   },
@@ -67,9 +56,10 @@ export const KEYS: Family = {
     inspect('OBJECT ENCODING anyKey', null, encodingOf),
     inspect('MEMORY USAGE anyKey [SAMPLES count]', null, usageOf),
     ...TRANSFERS,
-    write('MOVE anyKey otherDatabase', (args, db) => {
+    write('MOVE anyKey database', (args, db) => {
       const key = args.one('anyKey');
-      const [stored, target] = [db.find(key), new Database(db.draft, args.number('otherDatabase'))];
+      const [stored, target] = [db.find(key), new Database(db.draft, args.number('database'))];
+      if (target.number === db.number) throw UNPARSABLE;
       if (stored === undefined || target.find(key)) return 0;
       db.delete(key);
       target.put(key, stored, stored.expiresAtMs);
@@ -160,8 +150,8 @@ function rename(args: Arguments, db: Database): void {
 
 function copy(args: Arguments, db: Database): number {
   const [source, destination] = [args.one('source'), args.one('destination')];
-  const [stored, target] = [db.find(source), new Database(db.draft, args.number('otherDatabase', db.number))];
-  if (source === destination && target.number === db.number) throw new Refusal('objects are the same');
+  const [stored, target] = [db.find(source), new Database(db.draft, args.number('database', db.number))];
+  if (source === destination && target.number === db.number) throw UNPARSABLE;
   if (stored === undefined || (target.find(destination) && !args.has('REPLACE'))) return 0;
   target.put(destination, stored, stored.expiresAtMs);
   return 1;

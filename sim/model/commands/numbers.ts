@@ -8,19 +8,7 @@ import { GET, setTo } from './strings.ts';
 
 const PLACES = 17;
 const EDGES = [2n ** 31n, 2n ** 53n, 2n ** 63n - 2n, 2n ** 63n - 1n].flatMap((edge) => [edge, -edge - 1n]);
-const DECIMALS = [
-  '0.5',
-  '-0.5',
-  '0.1',
-  '-.25',
-  '+3.',
-  '1.50e2',
-  '-2E-3',
-  '1e-17',
-
-  '1e308',
-  '-1e308',
-];
+const DECIMALS = ['0.5', '-0.5', '0.1', '-.25', '+3.', '1.50e2', '-2E-3', '1e-17', '1e308', '-1e308'];
 const NEAR_INTEGERS = ['', ' 1', '1 ', '01', '+1', '-0', '1.0', '9223372036854775808', 'nan'];
 
 export const NUMBERS: Family = {

@@ -3,11 +3,11 @@ import { DATABASES, type Draws, type Family, read, write } from '../command.ts';
 import { Database, type Stored } from '../database.ts';
 import { describe, type Expected, Matcher, matches } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
-import { SPARE_DATABASE, typeOf } from './keys.ts';
+import { typeOf } from './keys.ts';
 
 const TYPES = ['string', 'string', 'hash', 'list', 'set', 'zset', 'stream', 'vectorset', 'unknown'];
 const WILDCARDS = ['*', '*', '?', '[0-2]', '[^1s]', '[a-m]*', '[t-h{]', '\\*'];
-const BUCKETS = [...DATABASES, SPARE_DATABASE].map((number) => `db${number}`);
+const BUCKETS = DATABASES.map((number) => `db${number}`);
 const SKETCH = new Matcher(
   () => 'a HyperLogLog',
   (reply) => typeof reply === 'string' && reply.startsWith('HYLL'),

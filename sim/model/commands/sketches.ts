@@ -2,7 +2,7 @@
 import { type Family, read, write } from '../command.ts';
 import type { Database } from '../database.ts';
 import type { Arguments } from '../syntax.ts';
-import { TRANSFER_SLOTS, TRANSFERS } from './keys.ts';
+import { TRANSFERS } from './keys.ts';
 
 /** The rank of each register that is not zero. */
 type Registers = ReadonlyMap<number, number>;
@@ -21,7 +21,6 @@ export const SKETCHES: Family = {
   type: 'sketch',
   isIsolated: true,
   slots: {
-    ...TRANSFER_SLOTS,
     element: (draws) => draws.word(draws.random.pick(['member', 'value'])),
   },
   dump: ({ key }) => [['PFCOUNT', key]],

@@ -2,19 +2,11 @@
  * Follows the change feed of an audited database, at any node. Each change must be a version that the model has had, and a key's
  * versions must come in order. After a page that is not full, every key that has changed since the feed began must be up to date.
  */
-import type { Network } from '../../../src/io/network.ts';
-import type { SimRandom } from '../../env/random.ts';
-import { DATABASES } from '../../model/command.ts';
 import { nameOf } from '../../model/database.ts';
-import { describe, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
-import { LineClient } from '../clients/line_client.ts';
+import { describe, ErrorReply, type Reply } from '../../model/reply.ts';
 import { liveIn, type State, type Timeline } from '../oracle/timeline.ts';
 import type { WorldState } from '../state.ts';
-import { encode, knownMachines } from './wire.ts';
-
-const [DATABASE] = DATABASES;
-const PATIENCE_MS = 1500;
-const TRANSIENT = /^(UNAVAILABLE|OVERLOADED|CORRUPTION|INTERNAL) |max number of clients|upgrade all nodes/;
+import { Asker, DATABASE } from './asker.ts';
 
 type Change = readonly [
   revision: number,
@@ -37,45 +29,32 @@ interface Feed {
 export class FeedReader {
   readonly #world: WorldState;
   readonly #timeline: Timeline;
-  readonly #random: SimRandom;
-  readonly #network: Network;
+  readonly #asker: Asker;
   #feed: Feed | null = null;
-  #line: LineClient | null = null;
-  #dueAtMs = 0;
 
   constructor(world: WorldState, timeline: Timeline) {
     this.#world = world;
     this.#timeline = timeline;
-    this.#random = world.random.fork('feed reader');
-    this.#network = world.attachOutside('feed reader');
+    this.#asker = new Asker(world, 'feed reader');
   }
 
-  step(nowMs: number): void {
-    if (this.#line?.isClosed === false && nowMs < this.#dueAtMs) return;
-    this.leave();
-    const [limit, start] = [this.#random.pick([2, 100, 100]), this.#timeline.position];
-    const wait = this.#feed !== null && this.#random.chance(300) ? ['WAIT', '200'] : [];
+  step(): void {
+    const { random, isWaiting } = this.#asker;
+    if (isWaiting) return;
+    const [limit, start] = [random.pick([2, 100, 100]), this.#timeline.position];
+    const wait = this.#feed !== null && random.chance(300) ? ['WAIT', '200'] : [];
     const feed = ['FEED', this.#feed?.through ?? '$', 'LIMIT', `${limit}`, ...wait, 'WITHTYPES'];
-    const commands = encode([['ERRORS', 'CODES'], ['SELECT', `${DATABASE}`], feed]);
-    const line = new LineClient(this.#network, this.#random.pick(knownMachines(this.#world)).host, commands);
-    line.onData = () => {
-      if (line.answers.length < 3) return;
-      this.leave();
-      this.#take(replyOf(line.answers[2]), limit, start);
-    };
-    this.#line = line;
-    this.#dueAtMs = nowMs + PATIENCE_MS;
+    this.#asker.ask(feed, (reply) => this.#take(reply, limit, start));
   }
 
   leave(): void {
-    this.#line?.leave();
-    this.#line = null;
+    this.#asker.leave();
   }
 
   #take(reply: Reply, limit: number, askedAt: number): void {
     if (reply instanceof ErrorReply) {
       if (reply.text.includes('read the keys anew')) this.#feed = null;
-      else if (!TRANSIENT.test(reply.text)) this.#fail(`FEED was answered ${reply.text}`);
+      else this.#fail(`FEED was answered ${reply.text}`);
       return;
     }
     const [through, changes] = reply as readonly [string | number, readonly Change[]];

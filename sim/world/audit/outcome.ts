@@ -18,10 +18,14 @@ export function outcomeOf(
   reply: Reply,
 ): Outcome {
   if (!(reply instanceof ErrorReply)) return 'answered';
-  const { text } = reply;
+  const isAboutSlots = /CROSSSLOT|shard/.test(reply.text);
+  const outcome = outcomeOfError(world, reply);
+  return outcome === 'answered' && isAboutSlots && call && oracle.mayCrossSlots(call) ? 'refused' : outcome;
+}
+
+export function outcomeOfError(world: WorldState, { text }: ErrorReply): Outcome {
   if (/^UNKNOWN |deleted, but how many/.test(text)) return 'unknown';
   if (/session \d+ is not open/.test(text)) return 'no-session';
   if (DEFECT.test(text) && world.machines.some(({ id }) => world.atlas.isInjured(id))) return 'refused';
-  if (/CROSSSLOT|shard/.test(text) && call !== undefined && oracle.mayCrossSlots(call)) return 'refused';
   return NOT_EXECUTED.test(text) ? 'refused' : 'answered';
 }

@@ -13,6 +13,7 @@ import { Oracle } from '../oracle/oracle.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
 import { type Audit, AuditedClient } from './audited_client.ts';
+import { CursorReader } from './cursor_reader.ts';
 import { FeedReader } from './feed_reader.ts';
 import { Messages } from './messages.ts';
 import { checkRecords } from './records.ts';
@@ -30,7 +31,7 @@ export class AuditedWorkload implements Actor {
   readonly #clients: readonly AuditedClient[];
   readonly #reader: AuditedClient;
   readonly #messages: Messages;
-  readonly #feedReader: FeedReader;
+  readonly #followers: readonly (FeedReader | CursorReader)[];
   /** Null on slow machines, where its time bounds do not hold. */
   readonly #waiters: Waiters | null;
   readonly #stopStorm: readonly (() => void)[];
@@ -59,15 +60,15 @@ export class AuditedWorkload implements Actor {
     );
     this.#reader = new AuditedClient(this.audit, 0, 'reader');
     this.#messages = new Messages(world, oracle);
-    this.#feedReader = new FeedReader(world, oracle.timeline);
+    this.#followers = [new FeedReader(world, oracle.timeline), new CursorReader(world, oracle.timeline)];
     this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
     this.#stopStorm = [
       repeat(world, STEP_MS, (nowMs) => {
         for (const client of this.#clients) client.step(nowMs);
       }),
-      repeat(world, RECONNECT_MS, (nowMs) => {
+      repeat(world, RECONNECT_MS, () => {
         this.#messages.step();
-        this.#feedReader.step(nowMs);
+        for (const follower of this.#followers) follower.step();
         this.#waiters?.step();
       }),
     ];
@@ -79,7 +80,7 @@ export class AuditedWorkload implements Actor {
 
   onCalm(): void {
     for (const stop of this.#stopStorm) stop();
-    for (const client of [...this.#clients, this.#feedReader]) client.leave();
+    for (const client of [...this.#clients, ...this.#followers]) client.leave();
   }
 
   finish(): void {
