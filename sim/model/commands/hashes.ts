@@ -1,4 +1,119 @@
 /** Hashes. */
-import type { Family } from '../command.ts';
+import { type Family, read, write } from '../command.ts';
+import type { Contents, Database } from '../database.ts';
+import { type Expected, inAnyOrder, Refusal } from '../reply.ts';
+import type { Arguments } from '../syntax.ts';
+import {
+  firstPage,
+  isInteger,
+  MEMBER_SLOTS,
+  many,
+  randomPick,
+  SCAN,
+  SMALL_MEMBERS_MAX,
+  save,
+} from './members.ts';
 
-export const HASHES: Family = { name: 'hash', type: null, slots: {}, commands: [] };
+declare module '../database.ts' {
+  interface Contents {
+    /** In the order in which the fields were added. */
+    hash: ReadonlyMap<string, string>;
+  }
+}
+
+const PLACES = 17;
+
+export const HASHES: Family = {
+  name: 'hash',
+  type: 'hash',
+  slots: {
+    ...MEMBER_SLOTS,
+    content: (draws) =>
+      draws.random.chance(80)
+        ? draws.random.pick(['', '007', ' 1'])
+        : draws.word(draws.random.pick(['value', 'value', 'integer', 'decimal'])),
+    integer: ({ random }) =>
+      random.chance(150)
+        ? `${random.pick([2n ** 63n - 1n, -(2n ** 63n), 2n ** 53n])}`
+        : `${random.between(-9, 9)}`,
+    decimal: ({ random }) => random.pick(['0', '3', '0.1', '-0.1', '0.5', '-2.50', '0.00000000000000001']),
+  },
+  dump: ({ key }) => [['HGETALL', key]],
+  commands: [
+    write(`HSET key ${many('(member:anyMember content)')}`, setFields),
+    write('(HSET|HMSET) key (member content)...', setFields),
+    write('HSETNX key member content', (args, db) => (fieldOf(args, db) === null ? setFields(args, db) : 0)),
+    write('HDEL key member...', (args, db) => {
+      const content = new Map(hashOf(args, db));
+      const { length } = args.all('member').filter((field) => content.delete(field));
+      if (length > 0) save(db, args.one('key'), { type: 'hash', content });
+      return length;
+    }),
+    write('HINCRBY key member integer', (args, db) => {
+      const before = fieldOf(args, db) ?? '0';
+      if (!isInteger(before)) throw new Refusal('hash value is not an integer');
+      const sum = BigInt(before) + BigInt(args.one('integer'));
+      if (!isInteger(`${sum}`)) throw new Refusal('would overflow');
+      setFields(args, db, [`${sum}`]);
+      return sum;
+    }),
+    write('HINCRBYFLOAT key member decimal', (args, db) => {
+      const units = unitsOf(fieldOf(args, db) ?? '0') + unitsOf(args.one('decimal'));
+      const digits = `${units < 0n ? -units : units}`.padStart(PLACES + 1, '0');
+      const sum = `${units < 0n ? '-' : ''}${digits.slice(0, -PLACES)}.${digits.slice(-PLACES)}`.replace(
+        /\.?0*$/,
+        '',
+      );
+      setFields(args, db, [sum]);
+      return sum;
+    }),
+    read('HGET key member', fieldOf),
+    read('HMGET key member...', (args, db) =>
+      args.all('member').map((field) => hashOf(args, db).get(field) ?? null),
+    ),
+    read('HEXISTS key member', (args, db) => Number(fieldOf(args, db) !== null)),
+    read('HSTRLEN key member', (args, db) => fieldOf(args, db)?.length ?? 0),
+    read('HLEN key', (args, db) => hashOf(args, db).size),
+    read('HGETALL key', (args, db) => listed([...hashOf(args, db)])),
+    read('HKEYS key', (args, db) => listed(fieldsOf(args, db))),
+    read('HVALS key', (args, db) => listed([...hashOf(args, db).values()].map((value) => [value]))),
+    read(`HSCAN key ${SCAN} [NOVALUES]`, (args, db) =>
+      firstPage(args.has('NOVALUES') ? fieldsOf(args, db) : [...hashOf(args, db)], args, listed),
+    ),
+    read('HRANDFIELD key [count:signedCount [WITHVALUES]]', (args, db) =>
+      randomPick(args.has('WITHVALUES') ? [...hashOf(args, db)] : fieldsOf(args, db), args),
+    ),
+  ],
+};
+
+function hashOf(args: Arguments, db: Database): Contents['hash'] {
+  return db.get(args.one('key'), 'hash') ?? new Map();
+}
+
+function fieldOf(args: Arguments, db: Database): string | null {
+  return hashOf(args, db).get(args.one('member')) ?? null;
+}
+
+function fieldsOf(args: Arguments, db: Database): string[][] {
+  return [...hashOf(args, db).keys()].map((field) => [field]);
+}
+
+function listed(groups: readonly (readonly string[])[]): Expected {
+  return groups.length <= SMALL_MEMBERS_MAX ? groups.flat() : inAnyOrder(groups);
+}
+
+/** The key gets a new revision even if all values stay the same. */
+function setFields(args: Arguments, db: Database, values = args.all('content')): Expected {
+  const before = hashOf(args, db);
+  const content = new Map(before);
+  for (const [at, field] of args.all('member').entries()) content.set(field, values[at]);
+  save(db, args.one('key'), { type: 'hash', content });
+  return args.has('HMSET') ? 'OK' : content.size - before.size;
+}
+
+/** In units of the last decimal place. No slot draws more places, or an exponent. */
+function unitsOf(decimal: string): bigint {
+  if (!/^-?\d+(\.\d+)?$/.test(decimal)) throw new Refusal('hash value is not a float');
+  const [whole, fraction = ''] = decimal.split('.');
+  return BigInt(whole + fraction.padEnd(PLACES, '0'));
+}
