@@ -63,7 +63,7 @@ export class Generator implements Draws, WordSource {
     this.#latest = latest;
     this.#db = new Database(latest(), DATABASES[0]);
     this.membersMax = random.pick([3, 12, 12, 150]);
-    this.#repeatsMax = random.pick([2, 4, Math.min(40, this.membersMax)]);
+    this.#repeatsMax = this.membersMax > 100 ? 40 : random.pick([2, 4, this.membersMax]);
     this.#paddings = random.pick([[0], [0], [0, 0, 40], [0, 0, 0, 250, 700]]);
     this.#secondDatabasePermille = random.pick([0, 30, 300]);
     this.#levelPermille = random.pick([0, 100, 500]);

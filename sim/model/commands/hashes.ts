@@ -13,6 +13,7 @@ import {
   SMALL_MEMBERS_MAX,
   save,
 } from './members.ts';
+import { addDecimals } from './numbers.ts';
 
 declare module '../database.ts' {
   interface Contents {
@@ -20,8 +21,6 @@ declare module '../database.ts' {
     hash: ReadonlyMap<string, string>;
   }
 }
-
-const PLACES = 17;
 
 export const HASHES: Family = {
   name: 'hash',
@@ -58,12 +57,7 @@ export const HASHES: Family = {
       return sum;
     }),
     write('HINCRBYFLOAT key member decimal', (args, db) => {
-      const units = unitsOf(fieldOf(args, db) ?? '0') + unitsOf(args.one('decimal'));
-      const digits = `${units < 0n ? -units : units}`.padStart(PLACES + 1, '0');
-      const sum = `${units < 0n ? '-' : ''}${digits.slice(0, -PLACES)}.${digits.slice(-PLACES)}`.replace(
-        /\.?0*$/,
-        '',
-      );
+      const sum = addDecimals(fieldOf(args, db) ?? '0', args.one('decimal'), 'hash value is not a float');
       setFields(args, db, [sum]);
       return sum;
     }),
@@ -109,11 +103,4 @@ function setFields(args: Arguments, db: Database, values = args.all('content')):
   for (const [at, field] of args.all('member').entries()) content.set(field, values[at]);
   save(db, args.one('key'), { type: 'hash', content });
   return args.has('HMSET') ? 'OK' : content.size - before.size;
-}
-
-/** In units of the last decimal place. No slot draws more places, or an exponent. */
-function unitsOf(decimal: string): bigint {
-  if (!/^-?\d+(\.\d+)?$/.test(decimal)) throw new Refusal('hash value is not a float');
-  const [whole, fraction = ''] = decimal.split('.');
-  return BigInt(whole + fraction.padEnd(PLACES, '0'));
 }

@@ -28,8 +28,7 @@ export const NUMBERS: Family = {
     write('DECRBY key integer', (args, db) => add(args, db, -BigInt(args.one('integer')))),
     write('INCRBYFLOAT key decimal', (args, db) => {
       const key = args.one('key');
-      const sum = formatUnits(parseUnits(db.get(key, 'string') ?? '0') + parseUnits(args.one('decimal')));
-      if (!Number.isFinite(Number(sum))) throw new Refusal('would produce NaN or Infinity');
+      const sum = addDecimals(db.get(key, 'string') ?? '0', args.one('decimal'), 'not a valid float');
       putString(db, key, sum);
       return sum;
     }),
@@ -45,10 +44,17 @@ function add(args: Arguments, db: Database, amount: bigint): bigint {
   return sum;
 }
 
+/** @param ifNoNumber The phrase of the error for a stored value that is none. */
+export function addDecimals(stored: string, amount: string, ifNoNumber: string): string {
+  if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,3})?$/i.test(stored) || !Number.isFinite(Number(stored)))
+    throw new Refusal(ifNoNumber);
+  const sum = formatUnits(parseUnits(stored) + parseUnits(amount));
+  if (!Number.isFinite(Number(sum))) throw new Refusal('would produce NaN or Infinity');
+  return sum;
+}
+
 /** In units of the last place. No drawn amount has more places, so rounding the stored number rounds the sum. */
 function parseUnits(text: string): bigint {
-  if (!/^[+-]?(\d+\.?\d*|\.\d+)(e[+-]?\d{1,3})?$/i.test(text) || !Number.isFinite(Number(text)))
-    throw new Refusal('not a valid float');
   const [mantissa, exponent = '0'] = text.split(/e/i);
   const [whole, fraction = ''] = mantissa.replace(/^[+-]/, '').split('.');
   const kept = Math.max(0, whole.length + Number(exponent) + PLACES + 1);

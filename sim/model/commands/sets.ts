@@ -21,7 +21,7 @@ export const SETS: Family = {
   commands: [
     write(`SADD key ${many('member:anyMember')}`, (args, db) => add(db, args.one('key'), args.all('member'))),
     write('SREM key member...', (args, db) => remove(db, args.one('key'), args.all('member'))),
-    write('SPOP key', pop, 'random'),
+    write('SPOP key [count:countOrZero]', pop, 'random'),
     write('SMOVE source destination member', (args, db) => {
       const [source, destination, member] = [args.one('source'), args.one('destination'), args.one('member')];
       // A missing source hides the destination's type, but a missing member does not.

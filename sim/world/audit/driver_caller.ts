@@ -1,7 +1,8 @@
 /** A caller of a driver that sends the generator's requests as generic commands. The oracle checks their answers. */
 import type { Outcome } from '../../../src/base/errors.ts';
 import { DriverError } from '../../../src/client/driver/driver_error.ts';
-import type { Value } from '../../../src/wire/envelopedb_pb.ts';
+import { ErrorCode, type Value } from '../../../src/wire/envelopedb_pb.ts';
+import { formatScore } from '../../model/commands/scores.ts';
 import { bytesOf, ErrorReply, type Reply, textOf } from '../../model/reply.ts';
 import { asResp2, hasScript, wireOf } from '../../model/request.ts';
 import type { Ending, SimDriver } from '../drivers/sim_driver.ts';
@@ -53,13 +54,15 @@ function replyOfValue({ kind }: Value): Reply {
     case 'data':
       return textOf(kind.value);
     case 'error':
-      return new ErrorReply(`${kind.value.message}`);
+      return new ErrorReply(
+        `${kind.value.code === ErrorCode.WRONG_TYPE ? 'WRONGTYPE' : 'ERR'} ${kind.value.message}`,
+      );
     case 'flag':
       return Number(kind.value);
     case 'integer':
       return Number.isSafeInteger(Number(kind.value)) ? Number(kind.value) : kind.value;
     case 'real':
-      return `${kind.value}`;
+      return formatScore(kind.value);
     case 'list':
     case 'map':
       return kind.value.items.map(replyOfValue);

@@ -162,6 +162,6 @@ function momentOf(parts: readonly Part[], chosen: readonly string[]): Moment {
 }
 
 function stringsIn(result: Result): string[] {
-  if (result.type === 'list') return result.items.flatMap(stringsIn);
+  if (result.type === 'list' || result.type === 'map') return result.items.flatMap(stringsIn);
   return result.type === 'value' && result.value !== null ? [textOf(result.value)] : [];
 }
