@@ -162,9 +162,11 @@ export class StateMachine {
     return this.#store.expiredKeys;
   }
 
-  /** Pins the current state for a long read. */
-  reading(): Reading {
-    return new Reading(this.#base, this.#state, this.#indexes);
+  /** Pins the current state for a long read. @param groupMs The time up to which it measures idle times. */
+  reading(groupMs = 0): Reading {
+    const reading = new Reading(this.#base, this.#state, this.#indexes);
+    reading.keys.asOfMs = groupMs;
+    return reading;
   }
 
   /** Executes a request on a fork of the state machine, as part of entry `index`. @throws CorruptionError, DiskError */
@@ -377,7 +379,7 @@ export class StateMachine {
     const result = this.#readPoint(request, groupMs, firstSlice);
     if (result !== null) return result;
     if (this.mayMeetDue(groupMs)) return 'due';
-    const reading = this.reading();
+    const reading = this.reading(groupMs);
     // WATCH answers the index of the state that it has read.
     reading.keys.revision = this.appliedIndex;
     return new GuardedRead(new PinnedRead(reading, request), this.#guarded);

@@ -135,7 +135,7 @@ export class ReadRuns {
         return;
       }
       if ('step' in result) {
-        this.#step(run, isInPieces(read) ? this.#inPieces(read, result) : result);
+        this.#step(run, isInPieces(read) ? this.#inPieces(read, result, run.groupMs) : result);
         return;
       }
       if (!this.#take(run, result)) return;
@@ -144,12 +144,12 @@ export class ReadRuns {
   }
 
   /** Replaces a read that has not begun by one whose result names its source, unless it proves short. */
-  #inPieces(read: Read, whole: SteppedRead): SteppedRead {
+  #inPieces(read: Read, whole: SteppedRead, groupMs: number): SteppedRead {
     const { stateMachine, openAnswers } = this.#options;
     if (openAnswers === undefined || stateMachine.reading === undefined || !(whole instanceof GuardedRead))
       return whole;
     whole.cancel();
-    let answer: LongAnswer | null = new LongAnswer(stateMachine.reading(), read, whole.guarded);
+    let answer: LongAnswer | null = new LongAnswer(stateMachine.reading(groupMs), read, whole.guarded);
     const measure = answer.measure();
     const cancel = (): void => answer?.close();
     const step = (): Result | null => {
