@@ -23,8 +23,10 @@ export type Trait =
   | 'not-in-txn'
   | 'not-in-script'
   | 'not-in-session'
-  /** Once the cluster is split, it may be refused with an error that names slots or shards. */
-  | 'one-shard'
+  /** MULTI treats it as it does a script, so all its keys must lie in one shard. */
+  | 'evaluated'
+  /** Only runs without shards send it. */
+  | 'unsplit'
   /** It destroys much, so it is drawn seldom. */
   | 'rare';
 

@@ -119,6 +119,7 @@ export function asResp2(action: Action, reply: Reply): Reply {
       ? [reply[0], each(reply[0] === 1 ? action.success : action.failure, reply[1])]
       : reply;
   if (action[0].startsWith('XREAD')) return groupsOf(reply, 2);
+  if (action[0] === 'VLINKS') return reply;
   return action.some((word) => /^(WITHSCORES|WITHVALUES|ZPOPMIN|ZPOPMAX)$/.test(word)) ? reply.flat() : reply;
 }
 

@@ -32,10 +32,10 @@ export const SORT: Family = {
   },
   commands: [
     ...readingCommands(PLAIN),
-    ...readingCommands(`${WITH_PATTERNS} [ALPHA]`, 'one-shard'),
+    ...readingCommands(`${WITH_PATTERNS} [ALPHA]`, 'unsplit'),
     write(`SORT key ${PLAIN} STORE destination`, store),
     // With BY and ALPHA the order of equal weights is free, so the model could not tell what is stored.
-    write(`SORT key (${WITH_PATTERNS}|(GET get)... (ASC|DESC) ALPHA) STORE destination`, store, 'one-shard'),
+    write(`SORT key (${WITH_PATTERNS}|(GET get)... (ASC|DESC) ALPHA) STORE destination`, store, 'unsplit'),
   ],
 };
 

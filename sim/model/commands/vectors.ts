@@ -27,7 +27,7 @@ const FORMATS: Readonly<Record<string, string>> = { Q8: 'int8', NOQUANT: 'f32', 
 const VECTOR = '(VALUES 3 x x x|VALUES 2 x x|FP32 blob|FP32 blob)';
 const ADDED = `${VECTOR} member [SETATTR json] [CAS] [quantization] [METRIC metric] [M links] [EF effort]`;
 /** These reads are executed like scripts. */
-const SEARCHES: Trait[] = ['not-in-txn', 'not-in-session', 'one-shard'];
+const SEARCHES: Trait[] = ['not-in-txn', 'not-in-session', 'evaluated'];
 const INTEGER = matcher('an integer', (reply) => typeof reply === 'number');
 
 const SLOTS: Slots = {

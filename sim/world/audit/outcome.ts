@@ -9,7 +9,7 @@ export type Outcome = 'answered' | 'refused' | 'unknown' | 'no-session';
 
 /** RESP3 has Redis' codes. */
 const NOT_EXECUTED =
-  /^(UNAVAILABLE|OVERLOADED|NOSCRIPT|TRYAGAIN|CLUSTERDOWN) |max number of clients|upgrade all nodes first/;
+  /^(UNAVAILABLE|OVERLOADED|NOSCRIPT|TRYAGAIN|CLUSTERDOWN) |max number of clients|upgrade all nodes first|a vector set cannot be copied/;
 const DEFECT = /^(CORRUPTION|INTERNAL) /;
 
 export function outcomeOf(
@@ -18,9 +18,8 @@ export function outcomeOf(
   reply: Reply,
 ): Outcome {
   if (!(reply instanceof ErrorReply)) return 'answered';
-  const isAboutSlots = /CROSSSLOT|shard/.test(reply.text);
-  const outcome = outcomeOfError(world, reply);
-  return outcome === 'answered' && isAboutSlots && call && oracle.mayCrossSlots(call) ? 'refused' : outcome;
+  if (reply.text.includes('CROSSSLOT') && call && oracle.mayCrossSlots(call, reply.text)) return 'refused';
+  return outcomeOfError(world, reply);
 }
 
 export function outcomeOfError(world: WorldState, { text }: ErrorReply): Outcome {

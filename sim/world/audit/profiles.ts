@@ -61,7 +61,9 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
   const mayDamage = nodes <= 4 && random.chance(300);
   const isHarsh = random.chance(weights.harshPermille);
   const { timing, tuning, surroundings } = isHarsh ? general : quietWorld(general);
-  const faults = isHarsh ? general.faults : { ...thinned(general.faults, random), sickDiskEveryMs: 0 };
+  const faults = isHarsh
+    ? general.faults
+    : { ...thinned(general.faults, random, 1), sickDiskEveryMs: 0, crashAtMarkPermille: 0 };
   const maybes = isHarsh
     ? general.maybes
     : {
@@ -87,7 +89,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
     surroundings: { ...surroundings, ownership: general.surroundings.ownership },
     faults: {
       ...(nodes === 1 && random.chance(500) ? NO_FAULTS : faults),
-      aimEveryMs: random.pick([0, 300, 1000]),
+      aimEveryMs: random.pick([0, 300, 600, 1500]),
       outagePermille: isHarsh ? 1000 : 200,
       memberChangeEveryMs: 0,
       ...(!mayDamage && NO_DAMAGE),

@@ -48,6 +48,11 @@ function problemOf(store: Store): string | null {
     const owned = decodeOwner(store.get(ownerKey(key))).collection;
     if (owned !== found.collection) return `${name} holds collection ${found.collection}, and owns ${owned}`;
     owners += Math.sign(owned);
+    // The vectors profile checks the records of a vector set.
+    if (owned > 0 && !isCollectionTag(found.tag)) {
+      const prefix = String(blankMemberKey(owned, 0));
+      for (const name of unused) if (`${name},`.startsWith(`${prefix},`)) unused.delete(name);
+    }
     const problem = isCollectionTag(found.tag) ? claimRecords(store, found, unused) : null;
     if (problem !== null) return `${name} ${problem}`;
   }

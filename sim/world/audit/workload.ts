@@ -3,7 +3,7 @@
  * and again after the blackout, every key is read whole, and those answers are checked like any other.
  */
 import { setWitness } from '../../../src/base/witness.ts';
-import { DATABASES } from '../../model/command.ts';
+import { DATABASES, type Trait } from '../../model/command.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
 import { Generator } from '../../model/generator.ts';
 import type { Request } from '../../model/request.ts';
@@ -36,7 +36,7 @@ export class AuditedWorkload implements Actor {
   readonly #waiters: Waiters | null;
   readonly #stopStorm: readonly (() => void)[];
 
-  constructor(world: WorldState, { clients, drivers, families }: AuditOptions) {
+  constructor(world: WorldState, { clients, drivers, isSplit, families }: AuditOptions) {
     const { options, scheduler } = world;
     const others = options.clients + options.explorers;
     const oracle = new Oracle({
@@ -44,7 +44,8 @@ export class AuditedWorkload implements Actor {
       fail: (message) => world.fail('oracle', message),
       ageFactor: ageFactorOf(options),
     });
-    const without = others + drivers > 0 ? (['flushes-all'] as const) : [];
+    const without: Trait[] = isSplit ? ['unsplit'] : [];
+    if (others + drivers > 0) without.push('flushes-all');
     const generator = new Generator({
       random: world.random.fork('generator'),
       latest: oracle.latest,

@@ -79,12 +79,11 @@ export class Oracle implements EntryListener {
     if (call.hasTakenEffect) this.#fail(call, `took effect, but was refused with '${error}'`);
   }
 
-  /** Whether the shards are a reason to refuse the call. */
-  mayCrossSlots(call: Call): boolean {
-    const { action } = call.request;
-    const isEvaluated = hasScript(action) || (!isWords(action) && call.keys === null);
-    if (hasTrait(action, 'one-shard')) return this.timeline.isSplit;
-    return isEvaluated && this.timeline.shardsOf(call.keys).length > 1;
+  /** Whether the shards explain this CROSSSLOT error. */
+  mayCrossSlots({ request: { action }, keys }: Call, error: string): boolean {
+    const isEvaluated =
+      hasScript(action) || (!isWords(action) && (keys === null || hasTrait(action, 'evaluated')));
+    return (isEvaluated || error.includes('a vector set')) && this.timeline.shardsOf(keys).length > 1;
   }
 
   /** The call's outcome is unknown, and its connection goes on. */

@@ -52,11 +52,11 @@ export function allOf(world: WorldState, actors: readonly Actor[]): Actor {
   };
 }
 
-/** Keeps about half of the kinds of faults, at a third of their rate. */
-export function thinned(faults: FaultMix, random: SimRandom): FaultMix {
+/** Keeps about half of the kinds of faults. They come `rarity` times less often, and at events a third as often. */
+export function thinned(faults: FaultMix, random: SimRandom, rarity = 3): FaultMix {
   const thin = ([name, value]: [string, number]): [string, number] => {
     if (random.chance(500)) return [name, 0];
-    return [name, name.endsWith('EveryMs') ? 3 * value : Math.floor(value / 3)];
+    return [name, name.endsWith('EveryMs') ? rarity * value : Math.floor(value / 3)];
   };
   return { ...faults, ...Object.fromEntries(Object.entries(faults).map(thin)) };
 }
