@@ -1,7 +1,7 @@
 /** `npm run mutants`: plants known bugs, one at a time, and counts how long the simulator takes to find each. */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { findMutant } from '../mutants/find.ts';
+import { findMutant, readMutants } from '../mutants/find.ts';
 import { fileOfName } from '../mutants/generated/generate.ts';
 import { MUTANTS } from '../mutants/index.ts';
 import type { Mutant } from '../mutants/mutant.ts';
@@ -14,6 +14,7 @@ const HELP = `Usage: npm run mutants -- [NAME ...] [options]
 Plants known bugs, one at a time, and runs seeds until one fails. Without names: all of them.
 
   --list           print the names, one a line
+  --file FILE      hunt the bugs of a JSON file instead: a list of {name, file, find, replace}
   --seeds N        seeds per bug, at most                  (default 500)
   --seconds S      time per bug, at most                   (default 60)
   --storm-ms MS    as in a run                             (default 20000)
@@ -41,6 +42,7 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
     allowPositionals: true,
     options: {
       list: { type: 'boolean' },
+      file: { type: 'string' },
       seeds: { type: 'string' },
       seconds: { type: 'string' },
       'storm-ms': { type: 'string' },
@@ -87,7 +89,7 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
     });
   }
   refuse(values, ['draw', 'results', 'no-tests'], 'is for generated bugs: say how many with --generated');
-  const chosen = choose(positionals);
+  const chosen = values.file === undefined ? choose(positionals) : readMutants(values.file, positionals);
   const hunter = new Hunter(chosen);
   const startedAt = performance.now();
   const hunts: Hunt[] = [];

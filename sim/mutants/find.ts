@@ -1,3 +1,5 @@
+import { readFileSync } from 'node:fs';
+import { toError } from '../../src/base/errors.ts';
 import { UsageError } from '../cli/arguments.ts';
 import { findGenerated } from './generated/candidates.ts';
 import { MUTANTS } from './index.ts';
@@ -8,4 +10,23 @@ export function findMutant(name: string): Mutant {
   const found = MUTANTS.find((mutant) => mutant.name === name) ?? findGenerated(name);
   if (found === null) throw new UsageError(`no planted bug '${name}'; npm run mutants -- --list names them`);
   return found;
+}
+
+/** The bugs of a JSON file, or those of them with these names. @throws UsageError */
+export function readMutants(path: string, names: readonly string[]): Mutant[] {
+  let all: unknown;
+  try {
+    all = JSON.parse(readFileSync(path, 'utf8').replace(/^\uFEFF/, ''));
+  } catch (error) {
+    throw new UsageError(`cannot read bugs from ${path}: ${toError(error).message}`);
+  }
+  const fields = ['name', 'file', 'find', 'replace'];
+  const isList =
+    Array.isArray(all) && all.every((bug) => fields.every((field) => typeof bug?.[field] === 'string'));
+  const bugs = isList ? (all as Mutant[]) : [];
+  if (bugs.length === 0)
+    throw new UsageError(`${path} is not a list of bugs, each with the texts ${fields.join(', ')}`);
+  const unknown = names.find((name) => bugs.every((bug) => bug.name !== name));
+  if (unknown !== undefined) throw new UsageError(`${path} has no bug '${unknown}'`);
+  return bugs.filter(({ name }) => names.length === 0 || names.includes(name));
 }

@@ -127,9 +127,9 @@ export class ReplicaWrites {
         ? this.#append(payload, proposals.bytes + bytes)
         : DISK_FULL;
       if (refusal !== null) break;
-      witness?.onProposed(log.group, log.lastIndex, raft.term, write);
       this.#admission.onProposed(write, log.lastIndex);
       gate?.onProposed(write, log.lastIndex);
+      witness?.onProposed(log.group, log.lastIndex, raft.term, write);
       bytes += payload.length;
     }
     const last = log.lastIndex;

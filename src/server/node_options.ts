@@ -86,6 +86,8 @@ export interface NodeOptions {
   readonly clockDriftPpmMax?: number | null;
   /** See `SteadyTimeOptions`. */
   readonly clockSettlingMs?: number;
+  /** The peer revision that a member is taken to know until this node hears its real one. Default: 0. */
+  readonly presumedRevision?: number;
   /** See `StateDigest`. Default: 1024. Nodes with different values do not compare their states. */
   readonly digestWindowEntries?: number;
   readonly limits?: ProtocolLimits;

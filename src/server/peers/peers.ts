@@ -120,10 +120,12 @@ export class Peers {
     return this.watch.inboundAtMs(peer);
   }
 
-  /** The revision that every member is known to understand. A member whose revision nobody has reported counts as 0. */
+  /** The revision that every member is known to understand. A member whose revision nobody has reported counts as `presumedRevision`. */
   commonRevision(): number {
     let common = PEER_REVISION;
-    for (const { main } of this.#links.values()) common = Math.min(common, main.lastRevision ?? 0);
+    const { presumedRevision = 0 } = this.#options;
+    for (const { main } of this.#links.values())
+      common = Math.min(common, main.lastRevision ?? presumedRevision);
     return common;
   }
 

@@ -1,0 +1,90 @@
+import { describe, expect, it } from 'vitest';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { Draft, type Records } from '../../../sim/model/database.ts';
+import { execute } from '../../../sim/model/execute.ts';
+import { Generator } from '../../../sim/model/generator.ts';
+import { commandsIn, type Request, wireOf } from '../../../sim/model/request.ts';
+import { Syntax } from '../../../sim/model/syntax.ts';
+import { TABLE } from '../../../sim/model/table.ts';
+import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
+
+/** The commands that the generator does not draw, by the start of their verb. */
+const EXCUSED: Readonly<Record<string, RegExp>> = {
+  'the audited clients send it themselves': /^(SELECT|ERRORS|HELLO|SESSION|CLIENT SETNAME)$/,
+  'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
+  'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
+  'explorers send it':
+    /^(USE|GROUP|CONSISTENCY|DISCARD|UNWATCH|AUTH|PING|ECHO|TIME|WAIT$|COMMAND|READONLY|READWRITE|ASKING)/,
+  'a directed profile sends it':
+    /^(ACL|BACKUP|VINDEX|VSEARCH|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG)/,
+  'it stores nothing, and test/server has it': /^([PS]?UNSUBSCRIBE|PUBSUB|MODULE|WAITAOF|X\w+ HELP)/,
+};
+
+function draw(seed: number, count: number): Request[] {
+  const moment = { nowMs: () => 1e12, expiredThroughMs: () => 1e12, revision: () => 1, chosen: [] };
+  let records: Records = new Map();
+  const latest = () => new Draft(records, moment);
+  const generator = new Generator({ random: new SimRandom(`${seed}`), latest, without: [] });
+  return Array.from({ length: count }, () => {
+    const [request, draft] = [generator.request('session'), latest()];
+    execute(request, draft, 'one');
+    records = draft.records();
+    return request;
+  });
+}
+
+describe('the generator', () => {
+  const requests = Array.from({ length: 40 }, (_none, seed) => draw(seed, 400)).flat();
+  const commands = requests.flatMap(({ action }) => commandsIn(action));
+
+  it('sends every command of the server that no reason excuses', () => {
+    const sent = new Set(
+      [...requests.flatMap(wireOf), ...commands].flatMap(([verb, next]) => [verb, `${verb} ${next}`]),
+    );
+    const verbs = COMMAND_TABLE.all.flatMap((one) => one.subcommands?.all ?? [one]).map(({ verb }) => verb);
+    const isExcused = (verb: string) => Object.values(EXCUSED).some((pattern) => pattern.test(verb));
+    expect(verbs.filter((verb) => sent.has(verb) === isExcused(verb))).toEqual([]);
+  });
+
+  it('sends every option that the model has', () => {
+    const missing = TABLE.flatMap(({ syntax, grammar }) => {
+      const own = commands.filter((words) => grammar.literals.has(words[0]) && grammar.parse(words));
+      const unsent = [...grammar.literals].filter((word) => !own.some((words) => words.includes(word)));
+      return unsent.map((word) => `${syntax}: ${word}`);
+    });
+    expect(missing).toEqual([]);
+  });
+});
+
+describe('a syntax', () => {
+  const syntax = new Syntax('UNION #(key...) [WEIGHTS weight:number...] [MIN|MAX] timeout');
+
+  it('parses counted, repeated and optional parts', () => {
+    const args = syntax.parse('UNION 2 a b WEIGHTS 1 2 MAX 5'.split(' '));
+    expect([args?.all('key'), args?.all('weight'), args?.has('MAX'), args?.has('MIN')]).toEqual([
+      ['a', 'b'],
+      ['1', '2'],
+      true,
+      false,
+    ]);
+    expect(args?.number('timeout')).toBe(5);
+  });
+
+  it.each([
+    'UNION 2 a 5',
+    'UNION 1 a MIN MAX 5',
+    'UNION 1 a WEIGHTS 5',
+    'UNION 1 a',
+  ])('refuses %s', (text) => {
+    expect(syntax.parse(text.split(' '))).toBeNull();
+  });
+
+  it('parses all that it draws', () => {
+    const random = new SimRandom('1');
+    for (let count = 0; count < 500; count++) {
+      const words = syntax.draw({ random, word: (slot) => slot, repeats: () => random.between(1, 4) });
+      for (const { slot, word } of syntax.parse(words)?.list ?? expect.unreachable(words.join(' ')))
+        expect(slot ?? word).toBe(word);
+    }
+  });
+});
