@@ -5,8 +5,10 @@ import { Worker } from 'node:worker_threads';
 import { Trace } from '../env/trace.ts';
 import { IS_BUILT, ROOT, SIM } from '../root.ts';
 import { explorerMarks } from '../spec/outcomes.ts';
+import { FeaturePairs } from '../world/features.ts';
 import { type Failure, isTrialOrProfileFailure, type RunOptions, type RunResult } from '../world/result.ts';
 import { quoted } from './arguments.ts';
+import { type Block, Branches, countingWorker } from './branches.ts';
 import { compiled, THREAD_OPTIONS } from './compile.ts';
 import { FailureStore } from './failure_store.ts';
 import { declaredMarks } from './marks.ts';
@@ -32,6 +34,8 @@ export interface CampaignOptions {
   readonly failures: string | null;
   /** Fail the campaign if it never reaches one of the coverage marks. */
   readonly requireMarks: boolean;
+  /** Report the branches of `src` that no seed ran. Counting them slows the runs. */
+  readonly coverage?: boolean;
 }
 
 interface FailedSeed extends Failure {
@@ -68,6 +72,10 @@ export interface CampaignSummary {
   /** The coverage marks that every campaign should reach, and that this one did not. */
   readonly marksNeverReached: readonly string[];
   readonly rareMarksNotReached: readonly string[];
+  /** For each feature, the others that never shared a world with it. */
+  readonly featuresNeverMet?: Readonly<Record<string, readonly string[]>>;
+  /** With `coverage`: for each file, the lines at which a branch begins that never ran. */
+  readonly unreachedLines?: Readonly<Record<string, readonly number[]>>;
   /** A hash of all runs' hashes, in seed order. */
   readonly hash: string;
   /** Only for a user's lab. `commands` replay and shrink the first failed seed. */
@@ -110,6 +118,8 @@ export class Campaign {
   readonly #commands = new Map<FailedSeed, string>();
   readonly #undecided: string[] = [];
   readonly #marks = new Map<string, number>();
+  readonly #pairs = new FeaturePairs();
+  #branches: Branches | null = null;
   readonly #total: Record<(typeof SUMMED)[number], number> = {
     simulatedSeconds: 0,
     events: 0,
@@ -138,6 +148,7 @@ export class Campaign {
     const { seeds, jobs } = this.#options;
     const threads = Math.max(1, Math.min(jobs ?? availableParallelism(), seeds ?? Number.MAX_SAFE_INTEGER));
     const worker = IS_BUILT ? join(ROOT, 'sim/cli/worker.js') : await compiled('sim/cli/worker.ts');
+    if (this.#options.coverage) this.#branches = new Branches(worker);
     await Promise.all(Array.from({ length: threads }, () => this.#work(worker)));
     this.#progress.end();
     return this.#summarize(threads);
@@ -150,18 +161,25 @@ export class Campaign {
 
   /** @param file The thread's program. */
   #work(file: string): Promise<void> {
-    const worker = new Worker(file, THREAD_OPTIONS);
+    const worker = this.#branches === null ? new Worker(file, THREAD_OPTIONS) : countingWorker(file);
     return new Promise((resolve, reject) => {
       let order: SeedOrder | null = null;
+      const end = (): void => void worker.terminate().then(() => resolve(), reject);
       const handOut = (): void => {
         order = this.#takeOrder();
-        if (order === null) worker.terminate().then(() => resolve(), reject);
+        if (order === null && this.#branches !== null) worker.postMessage('blocks');
+        else if (order === null) end();
         else {
           const { trials, lab } = this.#options;
           worker.postMessage({ ...order, trials, lab } satisfies WorkerOrder);
         }
       };
-      worker.on('message', (answer: WorkerAnswer) => {
+      worker.on('message', (answer: WorkerAnswer | Block[]) => {
+        if (Array.isArray(answer)) {
+          this.#branches?.add(answer);
+          end();
+          return;
+        }
         if (order !== null) this.#take(order, answer.result);
         handOut();
       });
@@ -200,6 +218,7 @@ export class Campaign {
     for (const name of SUMMED) this.#total[name] += result[name];
     this.#successes += result.lab?.successes ?? 0;
     for (const mark of result.marks) this.#marks.set(mark, (this.#marks.get(mark) ?? 0) + 1);
+    for (const features of result.features ?? []) this.#pairs.add(features);
     if (result.undecided > 0) this.#undecided.push(result.seed);
     if (result.failure === null) this.#store?.held(order);
     else this.#takeFailure(order, result.failure);
@@ -264,6 +283,8 @@ export class Campaign {
       marks: Object.fromEntries([...this.#marks].sort(([a], [b]) => (a < b ? -1 : 1))),
       marksNeverReached,
       rareMarksNotReached,
+      featuresNeverMet: this.#pairs.neverMet(),
+      ...(this.#branches !== null && { unreachedLines: this.#branches.unreachedLines() }),
       hash: trace.hash(),
       ...(lab !== undefined && {
         lab: { successes: this.#successes, commands: this.#commands.get(failed[0]) ?? '' },

@@ -1,6 +1,7 @@
 /** `npm run sim -- [run]`: runs one seed, or a campaign of many. */
+
 import { parseArgs } from 'node:util';
-import { SIM } from '../root.ts';
+import { IS_BUILT, SIM } from '../root.ts';
 import type { RunResult } from '../world/result.ts';
 import { count, quoted, refuse, UsageError } from './arguments.ts';
 import { Campaign } from './campaign.ts';
@@ -23,6 +24,7 @@ ${SUBJECT_HELP}  --seed S         run this one seed (any text) and print what it
   --until-failure  stop at the first failing seed
   --failures FILE  keep failing seeds there, and run them first the next time
   --require-marks  fail when a mark in the code was never reached
+  --coverage       list the branches of src that no seed ran, and the features that never met
   --json           the summary as JSON
 
 With --seed:
@@ -46,6 +48,7 @@ const OF_A_CAMPAIGN = [
   'until-failure',
   'failures',
   'require-marks',
+  'coverage',
   'json',
 ] as const;
 const OF_A_RECORD = ['trace', 'report', 'transcript', 'history'] as const;
@@ -71,6 +74,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
       'until-failure': { type: 'boolean' },
       failures: { type: 'string' },
       'require-marks': { type: 'boolean' },
+      coverage: { type: 'boolean' },
       json: { type: 'boolean' },
       twice: { type: 'boolean' },
       trace: { type: 'boolean' },
@@ -107,9 +111,10 @@ export async function runCommand(args: readonly string[]): Promise<number> {
   }
   refuse(values, ['twice', 'mutant', ...OF_A_RECORD], 'is for one run: name its seed with --seed');
   if (values.lab !== undefined)
-    refuse(values, ['no-trials', 'require-marks'], "is for EnvelopeDB's world, not for a lab");
+    refuse(values, ['no-trials', 'require-marks', 'coverage'], "is for EnvelopeDB's world, not for a lab");
   if (values['no-trials'] === true)
     refuse(values, NEEDS_TRIALS, 'needs the trials, which --no-trials leaves out');
+  if (IS_BUILT) refuse(values, ['coverage'], 'needs a clone of the repository');
   const minutes = count(values.minutes, 'minutes', 0, 1);
   const seconds = 60 * minutes + count(values.seconds, 'seconds', 0, 1);
   const campaign = new Campaign({
@@ -123,6 +128,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     untilFailure: values['until-failure'] === true,
     failures: values.failures ?? null,
     requireMarks: values['require-marks'] === true,
+    coverage: values.coverage === true,
   });
   // The first Ctrl-C ends the campaign with a summary. The second exits at once.
   process.once('SIGINT', () => campaign.stop());

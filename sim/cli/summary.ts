@@ -53,6 +53,23 @@ function worldLines(summary: CampaignSummary): string[] {
   }
   for (const mark of marksNeverReached) lines.push(`  never reached: ${mark}`);
   for (const mark of rareMarksNotReached) lines.push(`  not reached, but rare: ${mark}`);
+  if (summary.unreachedLines !== undefined) lines.push(...coverageLines(summary));
   for (const { seed, check } of failed) lines.push(`seed ${seed} FAILED: ${check}`);
   return lines;
+}
+
+function coverageLines({ unreachedLines = {}, featuresNeverMet = {} }: CampaignSummary): string[] {
+  // A directed profile meets nothing, so it would be named in every row.
+  const isDirected = (feature: string): boolean => feature.endsWith(' profile');
+  const rows = Object.entries(featuresNeverMet).map(([feature, others]) =>
+    isDirected(feature)
+      ? [feature, 'any other feature']
+      : [feature, others.filter((one) => !isDirected(one)).join(', ')],
+  );
+  return [
+    ...Object.entries(unreachedLines).map(
+      ([file, lines]) => `  never run: ${file}, from lines ${lines.join(' ')}`,
+    ),
+    ...rows.flatMap(([feature, others]) => (others === '' ? [] : [`  ${feature} never met ${others}`])),
+  ];
 }

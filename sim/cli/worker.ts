@@ -44,7 +44,9 @@ async function runLabSeed(file: string, { seed, stormMs }: SeedOrder): Promise<R
   return isSame ? result : { ...result, failure: RUNS_DIFFER };
 }
 
-parentPort?.on('message', async (order: WorkerOrder) => {
+parentPort?.on('message', async (order: WorkerOrder | 'blocks') => {
+  // `branches.ts` answers that.
+  if (order === 'blocks') return;
   const { seed, stormMs, trials, lab } = order;
   const result =
     lab === undefined ? runSeed(seed, { stormMs: stormMs ?? 0, trials }) : await runLabSeed(lab, order);

@@ -76,6 +76,11 @@ export class Generator implements Draws, WordSource {
     this.#forms.push(...Array<Form>(random.pick([3, 12])).fill('command'));
   }
 
+  /** The names of the families that have keys in this run. */
+  get families(): string[] {
+    return [...this.#keys.keys()].map(({ name }) => name);
+  }
+
   get keys(): string[] {
     return [...this.#keys.values()].flat();
   }

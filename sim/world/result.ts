@@ -27,6 +27,8 @@ export interface RunResult {
   /** 1 if too many machines were damaged and the cluster did not recover; else 0. */
   readonly waited: number;
   readonly hash: string;
+  /** For the run's world and each of its profiles, the features that it has combined. */
+  readonly features?: readonly (readonly string[])[];
   /** Only for a user's lab. The timeline of faults and operations is empty unless the run failed. */
   readonly lab?: { readonly successes: number; readonly timeline: string };
 }

@@ -33,6 +33,7 @@ import { Atlas } from './faults/atlas.ts';
 import { describeFault, type FaultAction, hostOf, isFault, type TimedFault } from './faults/faults.ts';
 import { applyFault } from './faults/inject.ts';
 import { Nemesis } from './faults/nemesis.ts';
+import { featuresOf } from './features.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { type Machine, makeMachine } from './machine.ts';
 import { makeClients } from './make_clients.ts';
@@ -101,7 +102,9 @@ export class World implements WorldState {
   };
   #isStorm = true;
   #stormMs = 0;
-  #audited = 0;
+  /** The operations that the oracle and the seed's profiles have checked. */
+  #otherOperations = 0;
+  readonly #features: (readonly string[])[] = [];
   #failure: Failure | null = null;
   crashes = 0;
 
@@ -301,7 +304,7 @@ export class World implements WorldState {
       failure: this.#failure,
       simulatedSeconds: this.scheduler.nowUs / 1e6,
       events: this.trace.count,
-      operations: this.history.count + this.#audited,
+      operations: this.history.count + this.#otherOperations,
       operationsHeldMax: this.historyWatch.peak,
       wholeChecks: this.#finalCheck.wholeChecks,
       undecided: !this.failed && this.#finalCheck.isUndecided ? 1 : 0,
@@ -314,6 +317,7 @@ export class World implements WorldState {
       machinesLost: this.machines.filter(({ id }) => this.atlas.isDownForGood(id)).length,
       waited: this.#phases.waited ? 1 : 0,
       hash: this.trace.hash(),
+      features: this.#features,
     };
   }
 
@@ -338,7 +342,8 @@ export class World implements WorldState {
     if (!this.failed) actor?.finish?.();
     if (!this.failed) this.#phases.blackout();
     if (!this.failed) actor?.afterBlackout?.();
-    this.#audited = actor?.operations ?? 0;
+    this.#otherOperations += actor?.operations ?? 0;
+    this.#features.push(featuresOf(this.options, actor?.features ?? []));
     if (!this.failed && profile === undefined) this.#phases.steady();
     if (!this.failed) this.#finalCheck.run(this.#phases.mustServe);
     if (!this.failed && profile === undefined && this.#phases.mustServe) checkIdleActivity(this);
@@ -348,6 +353,8 @@ export class World implements WorldState {
 
   #runDirected(profile: Profile): void {
     const run = new DirectedRun(this);
+    // It takes only its own steps, so it meets no other feature.
+    this.#features.push([`the ${profile.name} profile`]);
     try {
       profile.direct?.(run);
       this.#isStorm = false;
@@ -366,7 +373,9 @@ export class World implements WorldState {
     for (const { name, stormMs } of drawProfiles(this.random)) {
       if (this.failed) return;
       const seed = `${this.#seed}/${name}`;
-      const { failure, marks } = runSeed(seed, { stormMs });
+      const { failure, marks, operations, features = [] } = runSeed(seed, { stormMs });
+      this.#otherOperations += operations;
+      this.#features.push(...features);
       marks.forEach(mark);
       if (failure === null) continue;
       this.fail(

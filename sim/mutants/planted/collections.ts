@@ -22,7 +22,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     file: 'src/server/blocking/blocked_clients.ts',
     find: '    if (!isEmptyAnswer(result)) this.#finish(',
     replace:
-      "    if (result.type === 'error' && result.code === 'unknown') this.#later(() => this.#attempt(waiter));\n    else if (!isEmptyAnswer(result)) this.#finish(",
+      "    if (result.type === 'error' && result.code === 'unknown') this.#locator.later(() => this.#attempt(waiter));\n    else if (!isEmptyAnswer(result)) this.#finish(",
   },
   {
     name: 'waiter-never-woken',

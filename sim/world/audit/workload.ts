@@ -78,6 +78,10 @@ export class AuditedWorkload implements Actor {
     ];
   }
 
+  get features(): string[] {
+    return this.audit.generator.families.map((name) => `${name} commands`);
+  }
+
   get operations(): number {
     return this.audit.oracle.checked;
   }

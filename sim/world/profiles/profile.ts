@@ -29,6 +29,8 @@ export interface Profile {
 export interface Actor {
   /** The answers that it has checked by itself. */
   readonly operations?: number;
+  /** What its clients use, such as the families of their commands. */
+  readonly features?: readonly string[];
   /** Called when the storm ends. */
   onCalm(): void;
   /** Called once the cluster has recovered. Makes the last checks and closes the actor's connections. */
@@ -46,6 +48,7 @@ export function allOf(world: WorldState, actors: readonly Actor[]): Actor {
     get operations() {
       return actors.reduce((sum, { operations = 0 }) => sum + operations, 0);
     },
+    features: actors.flatMap(({ features = [] }) => features),
     onCalm: each('onCalm'),
     finish: each('finish'),
     afterBlackout: each('afterBlackout'),
