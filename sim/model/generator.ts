@@ -226,7 +226,8 @@ function weightOf(row: Row, random: SimRandom): number {
   if (row.traits.includes('publishes')) return random.pick([1, 10, 30]);
   if (row.traits.includes('rare')) return Number(random.chance(400));
   const weight = random.pick([1, 3, 3, 3, 3, 3, 10, 40]);
-  return row.family.type === null ? Math.ceil(weight / 3) : row.access === 'write' ? 2 * weight : weight;
+  if (row.access === 'write') return 2 * weight;
+  return row.family.type === null ? Math.ceil(weight / 3) : weight;
 }
 
 function hasAny({ traits }: Row, some: readonly Trait[]): boolean {

@@ -53,6 +53,7 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'the calls beside a late one are queued again',
   ],
   'driver-shards': ['a shard is forked from its parent', 'a request waits for a lock'],
+  'one-node': ['a member tree has three levels'],
   collections: ['a member tree has three levels', 'a blocked client has waited through the storm'],
   'collection-shards': ['a tick deletes keys of another shard', 'a request waits for a lock'],
   vectors: [

@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { transformSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
 import { MUTANTS } from '../../sim/mutants/index.ts';
 import { type Hunt, huntMutant } from '../../sim/mutants/runner.ts';
@@ -44,10 +45,14 @@ function hunt(name: string, trials: 'all' | 'none'): Promise<Hunt> {
 }
 
 describe('planted bugs', () => {
-  it('each match exactly one place in the sources', () => {
-    for (const { name, file, find } of MUTANTS) {
+  it('each match exactly one place in the sources, and compile', () => {
+    for (const { name, file, find, replace } of MUTANTS) {
       const source = readFileSync(new URL(`../../${file}`, import.meta.url), 'utf8');
       expect(`${name}: ${source.split(find).length - 1}`).toBe(`${name}: 1`);
+      transformSync(
+        source.replace(find, () => replace),
+        { loader: 'ts', sourcefile: name },
+      );
     }
     expect(new Set(MUTANTS.map(({ name }) => name)).size).toBe(MUTANTS.length);
   });

@@ -17,6 +17,8 @@ import { outcomeOf } from './outcome.ts';
 import { encode, knownMachines } from './wire.ts';
 
 const PATIENCE_MS = 1500;
+/** A client sends at most one request in this time, on average. Many short runs find more than a few long ones. */
+const REQUEST_MS = 6;
 const IMPATIENT_PERMILLE = 15;
 const RECONNECT_PERMILLE = 50;
 /** A session keeps the answers of this many writes. */
@@ -68,6 +70,7 @@ export class AuditedClient {
   #toRepeat: Exchange[] = [];
   /** When the next batch is due, or the pending one is given up. */
   #dueAtMs = 0;
+  #restsUntilMs = 0;
 
   constructor(audit: Audit, id: number, name = `client${id}`) {
     this.#audit = audit;
@@ -92,13 +95,17 @@ export class AuditedClient {
       return;
     }
     const next = this.#script?.[0];
-    const isDue = this.#script === null ? nowMs >= this.#dueAtMs : next && nowMs >= next.atUs / 1000;
+    const isDue =
+      this.#script === null
+        ? nowMs >= Math.max(this.#dueAtMs, this.#restsUntilMs)
+        : next && nowMs >= next.atUs / 1000;
     if (!isDue) return;
     if (this.#toRepeat.length > 0) this.#repeat();
     else if (this.#idleMs !== null && this.#session === null && this.#random.chance(500)) this.#openSession();
     else {
       const { node, requests } = this.#script?.shift() ?? this.#draw();
       this.ask(node, requests);
+      this.#restsUntilMs = nowMs + REQUEST_MS * requests.length;
     }
     if (this.#random.chance(IMPATIENT_PERMILLE)) this.#dueAtMs = nowMs + this.#random.pick([0, 20]);
   }

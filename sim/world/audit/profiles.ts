@@ -28,10 +28,10 @@ const USUAL = {
   harshPermille: 0,
 };
 const WEIGHTS: readonly Weights[] = [
-  { ...USUAL, name: 'one-node', permille: 500, stormMs: 2000, nodes: [1], splitPermille: 300 },
-  { ...USUAL, name: 'collections', permille: 400, stormMs: 4000, splitPermille: 0 },
-  { ...USUAL, name: 'collection-shards', permille: 400, stormMs: 4000 },
-  { ...USUAL, name: 'driver-shards', permille: 200, stormMs: 5000, clients: 1, driversPermille: 1000 },
+  { ...USUAL, name: 'one-node', permille: 1000, stormMs: 3000, nodes: [1], splitPermille: 600 },
+  { ...USUAL, name: 'collections', permille: 350, stormMs: 4000, splitPermille: 0 },
+  { ...USUAL, name: 'collection-shards', permille: 600, stormMs: 4000 },
+  { ...USUAL, name: 'driver-shards', permille: 300, stormMs: 4000, clients: 1, driversPermille: 1000 },
   { ...USUAL, name: 'shards', permille: 150, stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300 },
 ];
 const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
