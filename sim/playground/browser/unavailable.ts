@@ -1,6 +1,6 @@
 /**
- * Stands in for what the page imports but never calls: the files of the Lua interpreters, and the simulator's profiles and
- * trials, which would double its size.
+ * Stands in for what the page imports but never calls: the files of the Lua interpreters, and the simulator's profiles,
+ * trials and model of the commands, which would double its size.
  */
 
 export function unavailable(): never {
@@ -11,6 +11,7 @@ export const PROFILES = [];
 
 export {
   unavailable as createRequire,
+  unavailable as describeRequest,
   unavailable as dirname,
   unavailable as drawProfiles,
   unavailable as isDirected,
