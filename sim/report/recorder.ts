@@ -116,7 +116,7 @@ export class Recorder implements Probe {
     if (!isShownOtherwise) this.#mark(lane, 'fault', text);
     switch (fault.kind) {
       case 'pause':
-        if (this.#nodeLog.isUp(lane)) this.#openFault(lane, 'paused', text);
+        if (lane > this.#servers || this.#nodeLog.isUp(lane)) this.#openFault(lane, 'paused', text);
         return;
       case 'resume':
         this.#closeFault(lane, 'paused');

@@ -58,7 +58,8 @@ export function drawSpans(context, scene, palette) {
     const { kind } = item.record;
     if (kind === 'down') drawVeil(context, scene, item, down, palette.bad, palette);
     else if (kind === 'starting') drawVeil(context, scene, item, 'transparent', palette.good, palette);
-    else if (kind === 'paused') drawVeil(context, scene, item, paused, palette.warn, palette);
+    else if (kind === 'paused' && scene.record.lanes[item.lane].kind === 'node')
+      drawVeil(context, scene, item, paused, palette.warn, palette);
     else if (kind === 'phase') drawPhase(context, scene, palette, item);
     else if (item.className === 'fault') drawFault(context, scene, palette, item);
   }

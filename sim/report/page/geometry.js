@@ -95,6 +95,7 @@ export function rectOf(scene, item) {
       case 'down':
       case 'starting':
       case 'paused':
+        if (item.record.kind === 'paused' && scene.record.lanes[item.lane].kind === 'client') break;
         return { x, y: top + ROLE_TOP, width, height: box.height - ROLE_TOP - 3 };
       case 'phase':
         return { x, y: top + 5, width, height: 16 };

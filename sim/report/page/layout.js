@@ -35,8 +35,8 @@ export const SYNC_HEIGHT = 4;
  */
 export function layOut(lanes, items, hidden) {
   const rows = new Int16Array(items.length);
-  const counts = lanes.map((_lane, lane) => {
-    const stacked = items.filter((item) => item.lane === lane && isStacked(item));
+  const counts = lanes.map(({ kind }, lane) => {
+    const stacked = items.filter((item) => item.lane === lane && isStacked(item, kind));
     const syncs = items.filter((item) => item.lane === lane && item.className === 'sync');
     for (const sync of syncs) rows[sync.id] = 0;
     stack(syncs, rows);
@@ -72,11 +72,15 @@ export function stack(items, rows) {
 }
 
 /**
+ * A pause covers a node's whole lane. A client's gets a row, or its operation would hide it.
  * @param {Item} item
+ * @param {Lane['kind']} lane
  */
-function isStacked(item) {
+function isStacked(item, lane) {
   if (item.type === 'operation') return true;
-  return item.type === 'span' && item.className === 'fault' && item.record.kind !== 'paused';
+  return (
+    item.type === 'span' && item.className === 'fault' && (item.record.kind !== 'paused' || lane === 'client')
+  );
 }
 
 /**
