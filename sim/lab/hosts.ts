@@ -7,7 +7,10 @@ import { SimRandom } from '../env/random.ts';
 import { Scheduler } from '../env/scheduler.ts';
 import { Trace } from '../env/trace.ts';
 import type { Recorder } from '../report/recorder.ts';
+import type { FaultAction } from '../world/faults/faults.ts';
+import { damageFile } from '../world/faults/inject.ts';
 import type { LabEnvironment } from './lab.ts';
+import { DRAFT } from './saved_state.ts';
 import { hostNames, type LabFault, type LabScenario, US_PER_MS } from './scenario.ts';
 import type { LabSettings } from './settings.ts';
 
@@ -40,6 +43,13 @@ export interface HostEvents {
   onPanic(host: Host, error: Error): void;
 }
 
+const DAMAGES = {
+  rot: 'has a flipped bit',
+  'lost-write': 'has a zeroed sector',
+  'bad-sector': 'has an unreadable sector',
+  'lost-name': 'vanishes',
+};
+
 export class Hosts {
   readonly scheduler = new Scheduler();
   readonly trace = new Trace();
@@ -54,6 +64,7 @@ export class Hosts {
   readonly #recorder: Recorder | null;
   /** How many faults block each route. */
   readonly #blocks = new Map<string, number>();
+  readonly #drifting = new Set<Host>();
   /** Each ends one current fault. */
   readonly #cures = new Set<() => void>();
 
@@ -121,12 +132,16 @@ export class Hosts {
   }
 
   /** Returns how to end the fault, or null if it does not fit. */
-  #apply({ kind }: LabFault, hosts: readonly Host[]): (() => void) | null {
+  #apply(fault: LabFault, hosts: readonly Host[]): (() => void) | null {
+    const { kind } = fault;
     const [host] = hosts;
     const outside = this.all.filter((other) => other.disk !== null && !hosts.includes(other));
     if (host === undefined) return null;
     if (kind === 'crash') return host.process.alive ? this.#crash(host) : null;
     if (kind === 'pause') return host.process.alive && !host.process.paused ? this.#pause(host) : null;
+    if (kind === 'drift') return this.#drifting.has(host) ? null : this.#drift(host, fault.ppm);
+    if (kind === 'jump') return this.#jump(host, fault.byMs);
+    if (kind === 'damage') return this.#damage(host, fault);
     if (kind === 'stall') return this.#stall(host, hosts.slice(1));
     if (kind === 'disconnect')
       for (const { name } of outside) this.#network.resetConnections(host.name, name);
@@ -149,14 +164,52 @@ export class Hosts {
   #pause(host: Host): () => void {
     const { process, lane, name } = host;
     const { generation } = process;
-    this.#recorder?.onFault({ kind: 'pause', node: lane }, this.#tell(`${labelOf(host)} pauses`));
+    this.#tell(`${labelOf(host)} pauses`, { kind: 'pause', node: lane });
     this.note('pause', name, lane);
     process.pause();
     return () => {
       if (process.generation !== generation) return;
-      this.#recorder?.onFault({ kind: 'resume', node: lane }, this.#tell(`${labelOf(host)} goes on`));
+      this.#tell(`${labelOf(host)} goes on`, { kind: 'resume', node: lane });
       process.resume();
     };
+  }
+
+  #drift(host: Host, ppm: number): () => void {
+    const set = (to: number, how: string): void => {
+      const text = `the clock of ${labelOf(host)} runs ${how}`;
+      this.#tell(text, { kind: 'drift', node: host.lane, ppm: to });
+      this.note('drift', `${host.name} ${to}`, host.lane);
+      host.clock.setDriftPpm(to);
+    };
+    this.#drifting.add(host);
+    set(ppm, `${Math.abs(ppm) / 10_000} % ${ppm > 0 ? 'fast' : 'slow'}`);
+    return () => {
+      this.#drifting.delete(host);
+      set(0, 'at the right rate again');
+    };
+  }
+
+  #jump(host: Host, byMs: number): () => void {
+    const jump = (ms: number): void => {
+      const text = `the wall clock of ${labelOf(host)} jumps ${Math.abs(ms)} ms ${ms > 0 ? 'forward' : 'back'}`;
+      this.#tell(text, { kind: 'wall-jump', node: host.lane, ms });
+      this.note('jump', `${host.name} ${ms}`, host.lane);
+      host.clock.jumpWallMs(ms);
+    };
+    jump(byMs);
+    return () => jump(-byMs);
+  }
+
+  #damage(host: Host, fault: LabFault & { kind: 'damage' }): (() => void) | null {
+    const { disk, lane } = host;
+    // `save` itself would fail if its draft vanished.
+    const paths = disk?.files().filter((path) => path !== DRAFT && disk.sizeOf(path) > 0) ?? [];
+    if (disk === null || paths.length === 0) return null;
+    const path = paths[Math.floor((fault.which * paths.length) / 1000)];
+    const text = `${path} of ${labelOf(host)} ${DAMAGES[fault.how]}`;
+    this.#tell(text, { ...fault, node: lane, file: 'other' });
+    damageFile(disk, path, fault.how, fault.where);
+    return () => {};
   }
 
   #cut(inside: readonly Host[], outside: readonly Host[]): () => void {
@@ -191,9 +244,10 @@ export class Hosts {
     else this.#network.unblock(from, to);
   }
 
-  #tell(text: string): string {
+  /** @param drawn For a fault that the report cannot read from the trace. */
+  #tell(text: string, drawn?: FaultAction): void {
     this.struck.push({ atUs: this.scheduler.nowUs, text });
-    return text;
+    if (drawn !== undefined) this.#recorder?.onFault(drawn, text);
   }
 }
 

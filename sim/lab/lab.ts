@@ -13,6 +13,7 @@ import type { Model, ModelCall } from '../check/own_model.ts';
 export interface LabEnvironment {
   /** The host name: `machine1`, `machine2` and so on, or `client1` and so on. */
   readonly name: string;
+  /** The host's own clock. It shows the true time, unless `faults` make it drift or jump. */
   readonly clock: Clock;
   readonly network: Network;
   readonly random: Random;
@@ -53,7 +54,7 @@ export interface MachineContext extends Omit<MachineEnvironment, 'random'>, Asyn
   readonly serve: <Message>(handler: (message: Message) => unknown) => void;
   /** Makes one JSON value durable on the machine's disk. If the machine crashes before it resolves, the old value may remain. */
   readonly save: (value: unknown) => Promise<void>;
-  /** The value that was saved last, or undefined. */
+  /** The value that was saved last, or undefined. After disk damage it may throw, or return a wrong value. */
   readonly load: <Value = unknown>() => Value | undefined;
 }
 
@@ -77,7 +78,7 @@ export interface DrawContext {
   readonly count: number;
 }
 
-/** The mean time between faults of each kind, in virtual milliseconds. 0 or omitted disables that kind. A fault lasts up to 2 s. */
+/** The mean time between faults of each kind, in virtual milliseconds. 0 or omitted disables that kind. */
 export interface LabFaults {
   /** A machine or node loses power, and may lose unsynced data. */
   readonly crashEveryMs?: number;
@@ -91,6 +92,18 @@ export interface LabFaults {
   readonly clientCrashEveryMs?: number;
   /** What one host sends to some others is held up, for at most 300 ms. */
   readonly stallEveryMs?: number;
+  /** A client's process stops, perhaps in the middle of an operation. Its clock goes on. */
+  readonly clientPauseEveryMs?: number;
+  /** A host's clock and timers run fast or slow, by up to `clockDriftPpmMax` parts per million (default 100000). */
+  readonly clockDriftEveryMs?: number;
+  readonly clockDriftPpmMax?: number;
+  /** A host's wall clock jumps forward or back by up to `clockJumpMsMax` (default 10000). It is set right when the fault ends. */
+  readonly clockJumpEveryMs?: number;
+  readonly clockJumpMsMax?: number;
+  /** A machine's file is damaged for good: a bit flips, a sector is zeroed or unreadable, or the file vanishes. */
+  readonly diskDamageEveryMs?: number;
+  /** The longest duration of a fault, except a stall. Default: 2000. */
+  readonly outageMsMax?: number;
   /** The maximum network latency and sync duration, in milliseconds. The defaults are 5 and 3. */
   readonly networkDelayMsMax?: number;
   readonly syncMsMax?: number;
@@ -121,7 +134,7 @@ export interface Lab<Op = unknown> {
   readonly model?: Model<unknown, Op>;
   /** Runs when all faults are healed and all operations have ended. It fails the run by throwing, or by returning anything but nothing or true. */
   check?(context: CheckContext<Op>): unknown;
-  /** Default: some of every kind. */
+  /** Default: crashes, pauses of machines and nodes, and network faults. */
   readonly faults?: LabFaults;
   /** The virtual time with faults, and then without. Defaults: 5000 and 2000. */
   readonly stormMs?: number;

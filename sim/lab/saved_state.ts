@@ -5,7 +5,7 @@ import { strictJson } from './json.ts';
 
 const DIRECTORY = '/saved';
 const FILE = `${DIRECTORY}/state`;
-const DRAFT = `${DIRECTORY}/draft`;
+export const DRAFT = `${DIRECTORY}/draft`;
 
 export class SavedState {
   readonly #disk: Disk;
@@ -19,9 +19,13 @@ export class SavedState {
   load(): unknown {
     if (!this.#disk.exists(FILE)) return undefined;
     const file = this.#disk.open(FILE);
-    const text = fromUtf8(file.view(0, file.size));
-    file.close();
-    return JSON.parse(text);
+    try {
+      return JSON.parse(fromUtf8(file.view(0, file.size)));
+    } catch (cause) {
+      throw new Error(`the saved value in ${FILE} is damaged`, { cause });
+    } finally {
+      file.close();
+    }
   }
 
   /** Saves take effect in the order of their calls. A crash leaves the old value or the new one. */
@@ -37,7 +41,7 @@ export class SavedState {
     if (disk.exists(DRAFT)) disk.remove(DRAFT);
     const file = disk.create(DRAFT);
     file.append(bytes);
-    // The disks of a lab never fail.
+    // The syncs of a lab never fail.
     await new Promise((done) => file.sync(done));
     file.close();
     disk.rename(DRAFT, FILE);

@@ -7,24 +7,53 @@ import { EnvelopeError, toError } from '../../src/base/errors.ts';
 import { describeModelOp } from '../check/describe_model_op.ts';
 import { SimRandom } from '../env/random.ts';
 import { strictJson } from './json.ts';
-import { HOSTS_MAX, LabError, type LabSettings, NODES_MAX, NUMBER_MAX } from './settings.ts';
+import {
+  DEFAULT_FAULTS,
+  DRIFT_PPM_MAX,
+  HOSTS_MAX,
+  LabError,
+  type LabSettings,
+  NODES_MAX,
+  NUMBER_MAX,
+} from './settings.ts';
 
 export const US_PER_MS = 1000;
 const FORMAT = 1;
-const OUTAGE_MS_MAX = 2000;
 const STALL_MS_MAX = 300;
 /** A scenario is held in memory, and so is the history of its run. */
 const EVENTS_MAX = 1_000_000;
-const FAULT_KINDS = ['crash', 'pause', 'partition', 'disconnect', 'stall'] as const;
+const FAULT_KINDS = [
+  'crash',
+  'pause',
+  'partition',
+  'disconnect',
+  'stall',
+  'drift',
+  'jump',
+  'damage',
+] as const;
+const DAMAGES = ['rot', 'lost-write', 'bad-sector', 'lost-name'] as const;
 
-/** `atUs` counts from the start of the storm, here and in operations. */
-export interface LabFault {
-  readonly atUs: number;
-  readonly kind: (typeof FAULT_KINDS)[number];
+type Effect =
+  | { readonly kind: 'crash' | 'pause' | 'partition' | 'disconnect' | 'stall' }
+  /** Positive is fast. */
+  | { readonly kind: 'drift'; readonly ppm: number }
+  | { readonly kind: 'jump'; readonly byMs: number }
+  /** `which` picks the file and `where` the offset, both in thousandths. Damage stays, whatever `forMs` says. */
+  | {
+      readonly kind: 'damage';
+      readonly how: (typeof DAMAGES)[number];
+      readonly which: number;
+      readonly where: number;
+    };
+
+type Aimed = Effect & {
   /** A partition separates these from the other machines and nodes. A stall names the sender, then the receivers. Others name one host. */
   readonly hosts: readonly string[];
-  readonly forMs: number;
-}
+};
+
+/** `atUs` counts from the start of the storm, here and in operations. */
+export type LabFault = Aimed & { readonly atUs: number; readonly forMs: number };
 
 /** It starts later if its client is still busy. */
 export interface PlannedOperation {
@@ -66,9 +95,16 @@ export function drawScenario(settings: LabSettings, seed: string, stormMs = sett
 }
 
 function drawFaults(settings: LabSettings, stormMs: number, random: SimRandom): LabFault[] {
-  const servers = [...hostNames('node', settings.nodes), ...hostNames('machine', settings.machines)];
+  const machines = hostNames('machine', settings.machines);
+  const servers = [...hostNames('node', settings.nodes), ...machines];
   const clients = hostNames('client', settings.clients);
+  const all = [...servers, ...clients];
   const { faults } = settings;
+  const {
+    outageMsMax = DEFAULT_FAULTS.outageMsMax,
+    clockDriftPpmMax = DEFAULT_FAULTS.clockDriftPpmMax,
+    clockJumpMsMax = DEFAULT_FAULTS.clockJumpMsMax,
+  } = faults;
   const some = (among: readonly string[], countMax: number): string[] => {
     const left = [...among];
     return Array.from(
@@ -77,27 +113,58 @@ function drawFaults(settings: LabSettings, stormMs: number, random: SimRandom): 
     ).sort();
   };
   const route = (): string[] => {
-    const from = random.pick([...servers, ...clients]);
-    const others = from.startsWith('client') ? servers : [...servers, ...clients].filter((to) => to !== from);
+    const from = random.pick(all);
+    const others = from.startsWith('client') ? servers : all.filter((to) => to !== from);
     return [from, ...some(others, others.length)];
   };
   const drawn: LabFault[] = [];
-  const repeat = (kind: LabFault['kind'], everyMs: number | undefined, drawHosts: () => string[]): void => {
+  const repeat = (everyMs: number | undefined, forMsMax: number, draw: () => Aimed, times = random): void => {
     if (!everyMs) return;
-    for (let atMs = random.between(1, 2 * everyMs); atMs < stormMs; atMs += random.between(1, 2 * everyMs)) {
-      const forMs = random.between(1, kind === 'stall' ? STALL_MS_MAX : OUTAGE_MS_MAX);
-      checkCount(drawn.push({ atUs: atMs * US_PER_MS, kind, hosts: drawHosts(), forMs }));
+    for (let atMs = times.between(1, 2 * everyMs); atMs < stormMs; atMs += times.between(1, 2 * everyMs)) {
+      const forMs = times.between(Math.min(1, forMsMax), forMsMax);
+      checkCount(drawn.push({ atUs: atMs * US_PER_MS, ...draw(), forMs }));
     }
   };
-  repeat('crash', faults.crashEveryMs, () => some(servers, 1));
-  repeat('pause', faults.pauseEveryMs, () => some(servers, 1));
+  repeat(faults.crashEveryMs, outageMsMax, () => ({ kind: 'crash', hosts: some(servers, 1) }));
+  repeat(faults.pauseEveryMs, outageMsMax, () => ({ kind: 'pause', hosts: some(servers, 1) }));
   if (servers.length > 1)
-    repeat('partition', faults.partitionEveryMs, () => some(servers, servers.length >> 1));
+    repeat(faults.partitionEveryMs, outageMsMax, () => ({
+      kind: 'partition',
+      hosts: some(servers, servers.length >> 1),
+    }));
   if (clients.length > 0) {
-    repeat('disconnect', faults.disconnectEveryMs, () => some(clients, 1));
-    repeat('crash', faults.clientCrashEveryMs, () => some(clients, 1));
+    repeat(faults.disconnectEveryMs, outageMsMax, () => ({ kind: 'disconnect', hosts: some(clients, 1) }));
+    repeat(faults.clientCrashEveryMs, outageMsMax, () => ({ kind: 'crash', hosts: some(clients, 1) }));
   }
-  if (servers.length + clients.length > 1) repeat('stall', faults.stallEveryMs, route);
+  if (all.length > 1) repeat(faults.stallEveryMs, STALL_MS_MAX, () => ({ kind: 'stall', hosts: route() }));
+
+  // Each further kind has its own stream, so that turning it on moves no other fault of the seed.
+  const repeatApart = (
+    name: keyof typeof faults,
+    among: string[],
+    forMsMax: number,
+    draw: (own: SimRandom) => Effect,
+  ): void => {
+    const own = random.fork(name);
+    if (among.length > 0)
+      repeat(faults[name], forMsMax, () => ({ ...draw(own), hosts: [own.pick(among)] }), own);
+  };
+  const signed = (own: SimRandom, max: number): number => own.pick([-1, 1]) * own.between(1, max);
+  repeatApart('clientPauseEveryMs', clients, outageMsMax, () => ({ kind: 'pause' }));
+  repeatApart('clockDriftEveryMs', all, outageMsMax, (own) => ({
+    kind: 'drift',
+    ppm: signed(own, clockDriftPpmMax),
+  }));
+  repeatApart('clockJumpEveryMs', all, outageMsMax, (own) => ({
+    kind: 'jump',
+    byMs: signed(own, clockJumpMsMax),
+  }));
+  repeatApart('diskDamageEveryMs', machines, 0, (own) => ({
+    kind: 'damage',
+    how: own.pick(DAMAGES),
+    which: own.below(1000),
+    where: own.below(1000),
+  }));
   return drawn.sort(byTime);
 }
 
@@ -206,6 +273,13 @@ function checkScenario(scenario: LabScenario, settings: LabSettings): void {
       throw new Error(
         `\`faults[${at}].hosts\` must list one of ${known.join(', ')}, or several for a partition or stall`,
       );
+    if (fault.kind === 'drift') expect(`faults[${at}].ppm`, fault.ppm, -DRIFT_PPM_MAX, DRIFT_PPM_MAX);
+    if (fault.kind === 'jump') expect(`faults[${at}].byMs`, fault.byMs, -NUMBER_MAX, NUMBER_MAX);
+    if (fault.kind !== 'damage') continue;
+    for (const name of ['which', 'where'] as const) expect(`faults[${at}].${name}`, fault[name], 0, 999);
+    if (!DAMAGES.some((how) => how === fault.how))
+      throw new Error(`\`faults[${at}].how\` is not one of ${DAMAGES.join(', ')}`);
+    if (!hosts[0].startsWith('machine')) throw new Error(`\`faults[${at}].hosts\` must list a machine`);
   }
   for (const [at, planned] of (operations as Partial<PlannedOperation>[]).entries()) {
     expect(`operations[${at}].atUs`, planned?.atUs, 0, 2 * NUMBER_MAX * US_PER_MS);

@@ -20,17 +20,31 @@ export const NUMBER_MAX = 1_000_000_000;
 /** The most nodes of a cluster without shards. */
 export const NODES_MAX = 31;
 export const HOSTS_MAX = 1000;
+/** A simulated clock runs at more than half speed. */
+export const DRIFT_PPM_MAX = 499_999;
 
-const DEFAULT_FAULTS = {
+export const DEFAULT_FAULTS = {
   crashEveryMs: 2000,
   pauseEveryMs: 4000,
   partitionEveryMs: 3000,
   disconnectEveryMs: 3000,
   clientCrashEveryMs: 4000,
   stallEveryMs: 200,
+  clientPauseEveryMs: 0,
+  clockDriftEveryMs: 0,
+  clockJumpEveryMs: 0,
+  diskDamageEveryMs: 0,
+  clockDriftPpmMax: 100_000,
+  clockJumpMsMax: 10_000,
+  outageMsMax: 2000,
   networkDelayMsMax: 5,
   syncMsMax: 3,
 } satisfies Required<LabFaults>;
+const FAULT_RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
+  clockDriftPpmMax: [1, DRIFT_PPM_MAX],
+  clockJumpMsMax: [1, NUMBER_MAX],
+  outageMsMax: [1, NUMBER_MAX],
+};
 const NUMBERS: Readonly<Record<Numbers, readonly [fallback: number, min: number, max: number]>> = {
   nodes: [0, 0, NODES_MAX],
   machines: [0, 0, HOSTS_MAX],
@@ -71,6 +85,7 @@ function problemOf(lab: Lab): string | null {
   const { nodes, machines, startMachine, draw, perform, startClient, model, check, tolerate = [] } = lab;
   if (!nodes && !machines) return 'a lab needs nodes (of EnvelopeDB) or machines (for your own servers)';
   if (!machines !== !startMachine) return 'machines and startMachine go together';
+  if (!machines && lab.faults?.diskDamageEveryMs) return 'faults.diskDamageEveryMs needs machines';
   if (!draw !== !perform) return 'draw and perform go together';
   if (!perform === !startClient) return 'a lab needs either draw and perform, or startClient';
   if (model !== undefined && !perform) return 'a model judges the answers of perform, which is missing';
@@ -84,10 +99,11 @@ function problemOf(lab: Lab): string | null {
 export function checkFaults(faults: LabFaults): void {
   if (typeof faults !== 'object' || faults === null) throw new LabError('faults takes an object');
   const known = Object.keys(DEFAULT_FAULTS);
-  for (const [name, ms] of Object.entries(faults)) {
+  for (const [name, value] of Object.entries(faults)) {
     if (!known.includes(name))
       throw new LabError(`faults.${name} is not known; there are ${known.join(', ')}`);
-    if (ms !== undefined) expectNumber(`faults.${name}`, ms, 0);
+    const [min, max] = FAULT_RANGES[name] ?? [0, NUMBER_MAX];
+    if (value !== undefined) expectNumber(`faults.${name}`, value, min, max);
   }
 }
 

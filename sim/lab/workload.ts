@@ -4,7 +4,7 @@ import { utf8 } from '../../src/codec/bytes.ts';
 import { describeModelOp } from '../check/describe_model_op.ts';
 import type { ModelCall } from '../check/own_model.ts';
 import { outcomeOfError, RefusedByMachine } from './errors.ts';
-import type { Hosts } from './hosts.ts';
+import type { Host, Hosts } from './hosts.ts';
 import { show } from './json.ts';
 import type { ClientContext } from './lab.ts';
 import { type PlannedOperation, US_PER_MS } from './scenario.ts';
@@ -67,7 +67,7 @@ export class Workload {
   }
 
   /** Runs during one life of the client. Rejects with an error that faults do not explain. */
-  async runClient(client: number, context: ClientContext): Promise<void> {
+  async runClient({ number: client, process }: Host, context: ClientContext): Promise<void> {
     const waiting = this.#waiting.get(client) ?? [];
     const { ask } = context;
     const countingAsk: typeof ask = (...args) => {
@@ -82,7 +82,8 @@ export class Workload {
       const dueUs = Math.max(this.startUs + next.atUs, isSaved ? this.#recoveredUs : 0);
       // Even an overdue operation waits a little, so that it starts after the end of the one before.
       const waitUs = Math.max(1, dueUs - context.nowUs());
-      await context.sleep((waitUs - 0.5) / US_PER_MS);
+      // Not `sleep`, since a drifting clock must not move the operations of a scenario.
+      await new Promise<void>((resolve) => this.#hosts.scheduler.after(waitUs, process.guard(resolve)));
       waiting.pop();
       await this.#perform(next, context);
     }

@@ -281,7 +281,7 @@ export class LabWorld {
       this.#operator = context;
       return null;
     }
-    if (lab.startClient === undefined) return this.workload.runClient(host.number, context);
+    if (lab.startClient === undefined) return this.workload.runClient(host, context);
     const started = lab.startClient(context);
     if (!isThenable(started)) return null;
     this.#looping.add(host);

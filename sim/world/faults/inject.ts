@@ -5,6 +5,8 @@ import type { WorldState } from '../state.ts';
 import { type DiskFaultAction, isDiskFault } from './disk_faults.ts';
 import { type FaultAction, hostOf } from './faults.ts';
 
+type Damage = DiskFaultAction & { kind: 'damage' };
+
 export function applyFault(world: WorldState, fault: FaultAction): void {
   switch (fault.kind) {
     case 'cut':
@@ -131,10 +133,14 @@ function aimOf({ after, file }: { readonly after: number; readonly file: FileKin
   return file === 'any' ? { after } : { after, kind: file };
 }
 
-function damage(disk: SimDisk, { how, file, which, where }: DiskFaultAction & { kind: 'damage' }): void {
+function damage(disk: SimDisk, { how, file, which, where }: Damage): void {
   const paths = disk.files().filter((path) => fileKindOf(path) === file);
   const path = paths[Math.floor((which * paths.length) / 1000)];
-  if (path === undefined) return;
+  if (path !== undefined) damageFile(disk, path, how, where);
+}
+
+/** @param where The offset, in thousandths of the file. */
+export function damageFile(disk: SimDisk, path: string, how: Damage['how'], where: number): void {
   if (how === 'lost-name') {
     disk.loseName(path);
     return;

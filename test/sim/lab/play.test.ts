@@ -104,6 +104,84 @@ describe('a lab', () => {
   });
 });
 
+describe('faults of clocks, clients and disks', () => {
+  const FAULTS = {
+    clientPauseEveryMs: 300,
+    clockDriftEveryMs: 300,
+    clockJumpEveryMs: 300,
+    diskDamageEveryMs: 300,
+  };
+
+  it('move no other fault of a seed', () => {
+    const { faults } = counterLab();
+    const drawn = (more: object) =>
+      drawScenario(settingsOf({ ...QUIET, stormMs: 5000, faults: { ...faults, ...more } }), '1').faults;
+    for (const [name, everyMs] of Object.entries(FAULTS))
+      expect(drawn(FAULTS)).toEqual(expect.arrayContaining([...drawn({ [name]: everyMs })]));
+  });
+
+  it.each<[keyof typeof FAULTS, NonNullable<Lab['perform']>, RegExp]>([
+    [
+      'clientPauseEveryMs',
+      async (_op, { clock, sleep }) => {
+        const startMs = clock.monotonicMs();
+        await sleep(100);
+        expect(clock.monotonicMs() - startMs).toBeLessThan(101);
+      },
+      /client 1 pauses/,
+    ],
+    [
+      'clockDriftEveryMs',
+      (_op, { clock, nowUs }) => void expect(clock.monotonicMs()).toBeCloseTo(nowUs() / 1000),
+      /the clock of client 1 runs [\d.]+ % (fast|slow)/,
+    ],
+    [
+      'clockJumpEveryMs',
+      (_op, { clock }) => void expect(clock.wallMs() - clock.monotonicMs()).toBeCloseTo(Date.UTC(2024, 0)),
+      /the wall clock of client 1 jumps \d+ ms (forward|back)/,
+    ],
+    [
+      'diskDamageEveryMs',
+      async (_op, { ask }) => void expect(await ask('machine1', 'load')).toBe('intact'),
+      /\/saved\/state of machine 1 (has a|vanishes)/,
+    ],
+  ])('%s strikes, shrinks to one fault, is saved and is drawn', async (name, perform, shown) => {
+    const lab: Lab = {
+      ...QUIET,
+      stormMs: 2000,
+      faults: { [name]: FAULTS[name] },
+      startMachine: ({ save, load, serve }) => save('intact').then(() => serve(() => load())),
+      setup: ({ sleep }) => sleep(50),
+      perform,
+    };
+    expect(await failureOf({ faults: {} }, lab)).toBe('held');
+    const failed = await play(lab, '1');
+    const options = {
+      check: 'exception',
+      runsMax: 200,
+      noises: 1,
+      isOver: () => false,
+      onProgress: () => {},
+    };
+    const { scenario, result } = (await shrinkLab(lab, failed.scenario, options)) ?? expect.fail('it holds');
+    expect(scenario.faults).toHaveLength(1);
+    expect(result.lab?.timeline).toMatch(shown);
+    const saved = parseScenario(encodeScenario(scenario, 'lab.mjs'), 'saved.json', settingsOf(lab));
+    const recorded = await recordLab(lab, saved, { stormMs: 0, replay: '', commit: null });
+    expect(recorded.result.hash).toBe(result.hash);
+    expect(formatTranscript(recorded.record)).toMatch(shown);
+    expect(recorded.record.spans.some(({ kind }) => kind === 'paused')).toBe(name === 'clientPauseEveryMs');
+  });
+
+  it('start each operation at its time, however the clocks drift', async () => {
+    const starts = async (faults: NonNullable<Lab['faults']>): Promise<number[]> => {
+      const { world } = await play({ ...QUIET, stormMs: 2000, perform() {}, faults }, '1');
+      return world.workload.performed.map(({ startUs }) => startUs);
+    };
+    expect(await starts({ clockDriftEveryMs: 50 })).toEqual(await starts({}));
+  });
+});
+
 describe('a run fails', () => {
   it.each<[string, Partial<Lab>, RegExp]>([
     [
@@ -232,6 +310,10 @@ describe('mistakes', () => {
     [{ perform: undefined }, 'draw and perform go together'],
     [{ startClient() {} }, 'either draw and perform, or startClient'],
     [{ faults: { crashesEveryMs: 5 } }, 'faults.crashesEveryMs is not known'],
+    [
+      { faults: { clockDriftPpmMax: 500_000 } },
+      'faults.clockDriftPpmMax takes a whole number from 1 to 499999',
+    ],
     [{ tolerate: ['Date'] }, 'tolerate takes a list of time, randomness, io'],
     [{ draw: async () => 1 }, 'the result of draw must be JSON, but holds Promise'],
     [{ draw() {} }, 'the result of draw must be JSON, but holds undefined'],
@@ -243,6 +325,11 @@ describe('mistakes', () => {
     [{ format: 2 }, '"format": 1'],
     [{ nodes: 3 }, '`nodes` is not a whole number from 0 to 0'],
     [{ faults: [{ atUs: 500_000, forMs: 1, kind: 'crash', hosts: ['machine1'] }] }, 'comes after the storm'],
+    [{ faults: [{ atUs: 1, forMs: 1, kind: 'drift', hosts: ['client1'] }] }, '`faults[0].ppm` is not'],
+    [
+      { faults: [{ atUs: 1, forMs: 0, kind: 'damage', how: 'rot', which: 0, where: 0, hosts: ['client1'] }] },
+      'must list a machine',
+    ],
     [{ faults: [null] }, '`faults[0].atUs` is not'],
     [
       { faults: [{ atUs: 1, forMs: 1, kind: 'crash', hosts: ['machine2'] }] },
