@@ -31,6 +31,10 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
     what: 'play a saved scenario',
     load: async () => (await import('./replay.ts')).replayCommand,
   },
+  playground: {
+    what: 'serve a page in which a cluster runs, to be broken by hand',
+    load: async () => (await import('../playground/serve_command.ts')).serveCommand,
+  },
   play: {
     what: 'replay a link of the playground',
     load: async () => (await import('../playground/play_command.ts')).playCommand,
@@ -71,7 +75,7 @@ const BROKEN_PIPE_EXIT_CODE = 141;
 function listCommands(): string {
   return Object.entries(COMMANDS)
     .filter(([, { needsClone }]) => !(IS_BUILT && needsClone))
-    .map(([name, { what }]) => `  ${name.padEnd(8)}  ${what}\n`)
+    .map(([name, { what }]) => `  ${name.padEnd(10)}  ${what}\n`)
     .join('');
 }
 

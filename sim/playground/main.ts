@@ -1,72 +1,8 @@
-/** `npm run playground`: builds the page, and serves it on loopback or writes it to a folder. */
-import { once } from 'node:events';
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
-import { extname, join } from 'node:path';
-import { parseArgs } from 'node:util';
-import { messageOf, UsageError } from '../cli/arguments.ts';
-import { buildPlayground } from './build.ts';
+/** `npm run playground`: the same as `sim playground`, without compiling the simulator first. */
+import { messageOf } from '../cli/arguments.ts';
+import { serveCommand } from './serve_command.ts';
 
-const DEFAULT_PORT = 8038;
-const PORT_MAX = 65_535;
-const HOST = '127.0.0.1';
-const TYPES: Readonly<Record<string, string>> = {
-  '.html': 'text/html',
-  '.css': 'text/css',
-  '.js': 'text/javascript',
-};
-
-const HELP = `Usage: npm run playground [-- options]
-
-Serves a page in which a cluster runs, to be broken by hand.
-
-  --port N       the port on ${HOST} (default ${DEFAULT_PORT}; 0 takes a free one)
-  --out FOLDER   write the static files there instead, for any web server
-`;
-
-try {
-  const { values } = parseArgs({
-    options: { port: { type: 'string' }, out: { type: 'string' }, help: { type: 'boolean' } },
-  });
-  if (values.help === true) process.stdout.write(HELP);
-  else if (values.out === undefined) await serve(portOf(values.port));
-  else if (values.port === undefined) await write(values.out);
-  else throw new UsageError('--out writes files and serves nothing, so it takes no --port');
-} catch (error) {
+process.exitCode = await serveCommand(process.argv.slice(2)).catch((error: unknown) => {
   process.stderr.write(`playground: ${messageOf(error)}\n`);
-  process.exitCode = 2;
-}
-
-function portOf(text = String(DEFAULT_PORT)): number {
-  if (/^\d+$/.test(text) && Number(text) <= PORT_MAX) return Number(text);
-  throw new UsageError(`--port takes a number from 0 to ${PORT_MAX}, not '${text}'`);
-}
-
-async function write(folder: string): Promise<void> {
-  const files = await buildPlayground();
-  mkdirSync(folder, { recursive: true });
-  for (const [name, text] of files) writeFileSync(join(folder, name), text);
-  process.stdout.write(`Wrote ${[...files.keys()].join(', ')} to ${folder}\n`);
-}
-
-async function serve(port: number): Promise<void> {
-  const files = await buildPlayground();
-  const server = createServer(({ url = '/' }, response) => {
-    const name = url.split('?')[0].slice(1) || 'index.html';
-    const text = files.get(name);
-    const type = text === undefined ? 'text/plain' : TYPES[extname(name)];
-    response.writeHead(text === undefined ? 404 : 200, {
-      'content-type': `${type}; charset=utf-8`,
-      'cache-control': 'no-cache',
-    });
-    response.end(text ?? 'not found\n');
-  });
-  try {
-    await once(server.listen(port, HOST), 'listening');
-  } catch (error) {
-    throw new UsageError(`${messageOf(error)}; choose another port: npm run playground -- --port N`);
-  }
-  const { port: chosen } = server.address() as AddressInfo;
-  process.stdout.write(`The playground is at http://${HOST}:${chosen}/ (Ctrl-C ends it)\n`);
-}
+  return 2;
+});

@@ -1,8 +1,9 @@
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Consumer, ROOT } from './consumer.ts';
 import { DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
 import { followLabPage, followTutorial } from './lab_pages.ts';
@@ -16,6 +17,7 @@ beforeAll(() => {
   // The step 'types' has checked the sources.
   run('node_modules/typescript/bin/tsc', '--project', 'tsconfig.build.json', '--noCheck');
   run('scripts/copy_pages.mjs');
+  run('--import', 'tsx', 'sim/playground/main.ts', '--out', 'dist/sim/playground/site');
   run('scripts/strip_marks.mjs');
 });
 
@@ -89,7 +91,8 @@ describe('the installed package', () => {
 
   it('finds, shrinks, draws and fixes the bug of docs/tutorial.md', () => followTutorial(consumer));
 
-  it('shrinks the register of docs/lab.md, which holds once it is fixed', () => followLabPage(consumer));
+  it('shrinks the register and the lease of docs/lab.md, which hold once they are fixed', () =>
+    followLabPage(consumer));
 
   it('replays a link of the playground with the hash that a clone gives', () => {
     const link = 'v1/free/seed=2/t=5/4,kill,3';
@@ -99,6 +102,16 @@ describe('the installed package', () => {
     });
     expect(inClone.stdout).toMatch(/hash \w{16}/);
     expect(consumer.shell(`npx envelopedb sim play ${link}`)).toEqual({ status: 0, output: inClone.stdout });
+  });
+
+  it('serves the playground, whose page names the installed command', async () => {
+    const args = [consumer.pathOf('node_modules/.bin/envelopedb'), 'sim', 'playground', '--port', '0'];
+    const server = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+    onTestFinished(() => void server.kill());
+    const greeting = await Promise.race([once(server.stdout, 'data'), once(server, 'exit')]);
+    const [address] = /http:\S+/.exec(String(greeting)) ?? expect.fail('the playground did not start');
+    expect(await (await fetch(address)).text()).toContain('<title>EnvelopeDB playground');
+    expect(await (await fetch(`${address}playground.js`)).text()).toContain('npx envelopedb sim play ');
   });
 
   it('says which commands of the simulator need a clone', () => {

@@ -1,0 +1,86 @@
+/** `sim playground`: serves the page on loopback, or writes it to a folder. A clone builds it first, and the package brings it. */
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { extname, join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { messageOf, UsageError } from '../cli/arguments.ts';
+import { IS_BUILT, ROOT, SIM } from '../root.ts';
+
+const DEFAULT_PORT = 8038;
+const PORT_MAX = 65_535;
+const HOST = '127.0.0.1';
+/** `npm run build` writes the page there. */
+const SITE = join(ROOT, 'sim', 'playground', 'site');
+const TYPES: Readonly<Record<string, string>> = {
+  '.html': 'text/html',
+  '.css': 'text/css',
+  '.js': 'text/javascript',
+};
+
+const HELP = `Usage: ${SIM} playground [options]
+
+Serves a page in which a cluster runs, to be broken by hand.
+
+  --port N       the port on ${HOST} (default ${DEFAULT_PORT}; 0 takes a free one)
+  --out FOLDER   write the static files there instead, for any web server
+`;
+
+export async function serveCommand(args: readonly string[]): Promise<number> {
+  const { values } = parseArgs({
+    args: [...args],
+    options: { port: { type: 'string' }, out: { type: 'string' }, help: { type: 'boolean' } },
+  });
+  if (values.help === true) process.stdout.write(HELP);
+  else if (values.out === undefined) await serve(portOf(values.port));
+  else if (values.port === undefined) await write(values.out);
+  else throw new UsageError('--out writes files and serves nothing, so it takes no --port');
+  return 0;
+}
+
+/** The contents of each file, by its name. */
+async function pageFiles(): Promise<Map<string, string>> {
+  if (!IS_BUILT) return (await import('./build.ts')).buildPlayground();
+  if (!existsSync(SITE))
+    throw new UsageError(
+      'this package was installed without being built, so it has no playground: install a release, or use a clone',
+    );
+  // The page shows the command that replays a link.
+  const read = (name: string): string =>
+    readFileSync(join(SITE, name), 'utf8').replaceAll('npm run sim --', SIM);
+  return new Map(readdirSync(SITE).map((name) => [name, read(name)]));
+}
+
+function portOf(text = String(DEFAULT_PORT)): number {
+  if (/^\d+$/.test(text) && Number(text) <= PORT_MAX) return Number(text);
+  throw new UsageError(`--port takes a number from 0 to ${PORT_MAX}, not '${text}'`);
+}
+
+async function write(folder: string): Promise<void> {
+  const files = await pageFiles();
+  mkdirSync(folder, { recursive: true });
+  for (const [name, text] of files) writeFileSync(join(folder, name), text);
+  process.stdout.write(`Wrote ${[...files.keys()].join(', ')} to ${folder}\n`);
+}
+
+async function serve(port: number): Promise<void> {
+  const files = await pageFiles();
+  const server = createServer(({ url = '/' }, response) => {
+    const name = url.split('?')[0].slice(1) || 'index.html';
+    const text = files.get(name);
+    const type = text === undefined ? 'text/plain' : TYPES[extname(name)];
+    response.writeHead(text === undefined ? 404 : 200, {
+      'content-type': `${type}; charset=utf-8`,
+      'cache-control': 'no-cache',
+    });
+    response.end(text ?? 'not found\n');
+  });
+  try {
+    await once(server.listen(port, HOST), 'listening');
+  } catch (error) {
+    throw new UsageError(`${messageOf(error)}; choose another port with --port N`);
+  }
+  const { port: chosen } = server.address() as AddressInfo;
+  process.stdout.write(`The playground is at http://${HOST}:${chosen}/ (Ctrl-C ends it)\n`);
+}
