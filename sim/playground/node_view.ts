@@ -71,6 +71,21 @@ function replicaOf(
   return { shard: shardOfGroup(group), role, term: raft.term, entries };
 }
 
+/**
+ * The time until the node's first election timer runs out, by its own clock. Null if none runs, as on a leader. While a
+ * replica refetches damaged entries, its deadline may be another timer's, so it is left out.
+ */
+export function electionInMs(world: World, id: number): number | null {
+  const { node, clock } = world.machine(id);
+  const deadlines = [...(node?.groups.values() ?? [])]
+    .filter(
+      ({ replica: { raft, isAsleep } }) => raft.role !== 'leader' && !isAsleep && raft.refetchStatus === null,
+    )
+    .filter(({ replica }) => replica.raft.configuration.voters.includes(id))
+    .map(({ replica }) => replica.raft.deadlineMs);
+  return deadlines.length === 0 ? null : Math.max(0, Math.min(...deadlines) - clock.monotonicMs());
+}
+
 export function tablesOf(world: World, id: number): TableView[] {
   const { disk, node } = world.machine(id);
   const groups = [...(node?.groups.values() ?? [])];

@@ -67,17 +67,18 @@ function see(text: string): Promise<void> {
   return page.locator('#events', { hasText: text }).waitFor();
 }
 
-/** Names the parts that overlap, leave the window, or need scrolling. */
+/** Names the parts that overlap, leave the window, or need scrolling. A narrow page may scroll down. */
 function layoutProblems(): Promise<string[]> {
   return page.evaluate(`(() => {
     const parts = [...document.querySelectorAll('header > *, .bar > *, .card, #scissors button, #clients span, #hint, #legend, #strip, aside > *')]
       .filter((part) => part.checkVisibility()).map((part) => [part.id || part.textContent, part.getBoundingClientRect()]);
+    const height = innerWidth < 1180 ? document.documentElement.scrollHeight : innerHeight;
     const overlap = (a, b) => a.left + 1 < b.right && b.left + 1 < a.right && a.top + 1 < b.bottom && b.top + 1 < a.bottom;
     return [
       ...parts.flatMap(([name, a], at) => parts.slice(at + 1).filter(([, b]) => overlap(a, b)).map(([other]) => name + ' overlaps ' + other)),
-      ...parts.filter(([, { right, bottom }]) => right > innerWidth + 1 || bottom > innerHeight + 1).map(([name]) => name + ' is outside'),
+      ...parts.filter(([, { right, bottom }]) => right > innerWidth + 1 || bottom > height + 1).map(([name]) => name + ' is outside'),
       ...[...document.querySelectorAll('html, #story, #verdict')]
-        .filter((part) => part.scrollHeight > part.clientHeight || part.scrollWidth > part.clientWidth).map((part) => (part.id || 'the page') + ' scrolls'),
+        .filter((part) => part.scrollHeight > (part.id ? part.clientHeight : height) || part.scrollWidth > part.clientWidth).map((part) => (part.id || 'the page') + ' scrolls'),
     ];
   })()`);
 }
@@ -203,6 +204,33 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     for (let repeat = 0; repeat < 3; repeat++) await page.keyboard.down('f');
     await page.keyboard.up('f');
     expect((await rest()).link).toBe(`${address}#v1/free/seed=1/t=3.9/3.9,freeze,1`);
+  });
+
+  it('shows election timers, which run down without a leader and stop with the clock', async () => {
+    const timersAt = async (seconds: number): Promise<number[]> => {
+      await open(`v1/free/t=${seconds}/1,isolate,3/1.1,freeze,2`);
+      const timers = await page.locator('.card .timer:visible').all();
+      return Promise.all(timers.map(async (one) => Number(/\d+/.exec(`${await one.getAttribute('title')}`))));
+    };
+    const [running, frozen, ...ofLeader] = await timersAt(1.1);
+    expect(ofLeader).toEqual([]);
+    expect(await timersAt(1.2)).toEqual([running - 100, frozen]);
+  });
+
+  it('fits a phone and a tablet, also with five nodes and shards', async () => {
+    onTestFinished(() => page.setViewportSize({ width: 1280, height: 720 }));
+    for (const link of ['v1/partition/t=4.5', 'v1/free/t=6/1,add/3,add/4,split']) {
+      await open(link);
+      for (const width of [360, 412, 768, 1024]) {
+        await page.setViewportSize({ width, height: 740 });
+        await page.click('#node-2');
+        await page.evaluate(
+          'new Promise((drawn) => requestAnimationFrame(() => requestAnimationFrame(drawn)))',
+        );
+        expect(await layoutProblems(), `${link} at ${width} px`).toEqual([]);
+      }
+    }
+    expect(await page.locator('.card:has(.shard)').count()).toBe(5);
   });
 
   it('keeps the range of the slider while it is dragged', async () => {

@@ -152,6 +152,8 @@ export class App {
     this.#player.isPlaying = false;
     setText(byId('replay'), playCommandLine(this.#player.link));
     this.#help.showModal();
+    // On a phone the focus on Close has scrolled it to the end.
+    this.#help.scrollTop = 0;
   }
 
   #listenToControls(): void {

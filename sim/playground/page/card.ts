@@ -1,12 +1,15 @@
-/** The inside of a node's box: its role and term, the end of its log, its tables, and what ails it. */
+/** The inside of a node's box: its role, election timer and term, the end of its log, its tables, and what ails it. */
 import { element } from '../../report/page/dom.js';
 import { type Palette, termColour } from '../../report/page/palette.js';
 import { SHARDS_MAX } from '../limits.ts';
 import { ENTRIES_SHOWN, type NodeView, type ReplicaView } from '../node_view.ts';
+import { WORLD_OPTIONS } from '../world_options.ts';
 
 /** For each group, the last index in any node's log. All nodes show the same range, so a lagging log has gaps. */
 export type LogEnds = Readonly<Record<string, number>>;
 
+/** Raft draws each timeout between the configured one and twice that. */
+const TIMER_MS_MAX = 2 * WORLD_OPTIONS.timing.electionTimeoutMs;
 const TABLES_SHOWN = 9;
 const ENTRY_STATES = {
   committed: 'committed',
@@ -29,7 +32,13 @@ export function cardContent(node: NodeView, ends: LogEnds, palette: Palette): HT
   const role = isUp ? (first?.role ?? 'follower') : node.state;
   const badge = element('span', { class: `role ${role}` }, [role === 'leader' ? '★ leader' : role]);
   const term = element('span', { class: 'term' }, isUp && first !== undefined ? [`term ${first.term}`] : []);
-  const head = element('span', { class: 'head' }, [element('b', {}, [`node ${node.id}`]), badge, term]);
+  const timer = element('i', { class: 'timer' });
+  const head = element('span', { class: 'head' }, [
+    element('b', {}, [`node ${node.id}`]),
+    badge,
+    timer,
+    term,
+  ]);
   colour(head, first?.term ?? 0, palette);
   const logs =
     shards.length === 0
@@ -45,6 +54,15 @@ export function cardContent(node: NodeView, ends: LogEnds, palette: Palette): HT
     row('tables', tablesOf(node), 'tables'),
     element('span', { class: 'ailments' }, ailments),
   ];
+}
+
+/** Turns the ring of the election timer. It changes on every frame, so it is not part of `cardContent`. */
+export function showTimer(card: HTMLElement, leftMs: number | null): void {
+  const timer = card.querySelector<HTMLElement>('.timer');
+  if (timer === null) return;
+  timer.hidden = leftMs === null;
+  timer.title = `election timer: ${Math.ceil(leftMs ?? 0)} ms left`;
+  timer.style.setProperty('--left', String((leftMs ?? 0) / TIMER_MS_MAX));
 }
 
 /** The box in one sentence, for a screen reader. */

@@ -4,7 +4,7 @@ import { FONT_BOLD, widthOf } from '../../report/page/draw_text.js';
 import type { Palette } from '../../report/page/palette.js';
 import type { MessageRecord } from '../../report/record.ts';
 import { LATENCY_US } from '../world_options.ts';
-import { type Box, between, type Point } from './places.ts';
+import { type Box, between, overlap, type Point } from './places.ts';
 import { prefersStillness } from './theme.ts';
 
 export interface FlightScene {
@@ -81,8 +81,4 @@ function drawShape(
 function beside({ x, y }: Point, from: Point, to: Point): Point {
   const length = Math.hypot(to.x - from.x, to.y - from.y);
   return { x: x - (SIDE * (to.y - from.y)) / length, y: y + (SIDE * (to.x - from.x)) / length };
-}
-
-function overlap(a: Box, b: Box): boolean {
-  return 2 * Math.abs(a.x - b.x) < a.width + b.width && 2 * Math.abs(a.y - b.y) < a.height + b.height;
 }

@@ -17,6 +17,12 @@ export type Box = Point & Size;
 const MARGIN = 16;
 const CLIENT: Size = { width: 66, height: 24 };
 const CLIENT_GAP = 10;
+const SCISSORS: Size = { width: 26, height: 26 };
+/** Shares of a link's length, the best first. */
+const SCISSORS_SHARES = [0.5, 0.4, 0.6, 0.3, 0.7, 0.2, 0.8, 0.1, 0.9];
+/** On a narrower stage the nodes stand at its sides, and the clients in a row below them. */
+const NARROW_WIDTH = 800;
+const NARROW_MARGIN = 8;
 /** Shares of the room in each direction. The founders keep their sides when others join. */
 const TRIANGLE = [
   [0.5, 0],
@@ -33,9 +39,16 @@ const PENTAGON = [
 
 export function nodeBox(id: number, nodes: number, card: Size, stage: Size): Box {
   const [across, down] = (nodes > FOUNDERS ? PENTAGON : TRIANGLE)[id - 1];
+  const isNarrow = stage.width < NARROW_WIDTH;
+  const side = isNarrow ? NARROW_MARGIN : MARGIN;
+  const share = isNarrow ? Math.round(2 * across) / 2 : across;
+  const height = stage.height - (isNarrow ? CLIENT.height + MARGIN : 0);
   return {
-    x: MARGIN + card.width / 2 + across * (stage.width - card.width - 2 * MARGIN),
-    y: MARGIN + card.height / 2 + down * (stage.height - card.height - 2 * MARGIN),
+    x: side + card.width / 2 + share * (stage.width - card.width - 2 * side),
+    y:
+      MARGIN +
+      card.height / 2 +
+      (isNarrow && id > FOUNDERS ? 0.5 : down) * (height - card.height - 2 * MARGIN),
     ...card,
   };
 }
@@ -43,9 +56,21 @@ export function nodeBox(id: number, nodes: number, card: Size, stage: Size): Box
 /** The three clients stand inside the triangle. A pentagon is full of links, so they move to a corner. */
 export function clientBox(client: number, nodes: number, stage: Size): Box {
   const pitch = CLIENT.width + CLIENT_GAP;
-  if (nodes <= FOUNDERS)
-    return { x: stage.width / 2 + (client - 2) * pitch, y: 0.62 * stage.height, ...CLIENT };
+  const x = stage.width / 2 + (client - 2) * pitch;
+  if (stage.width < NARROW_WIDTH)
+    return { x, y: stage.height - NARROW_MARGIN - CLIENT.height / 2, ...CLIENT };
+  if (nodes <= FOUNDERS) return { x, y: 0.62 * stage.height, ...CLIENT };
   return { x: MARGIN + CLIENT.width / 2 + (client - 1) * pitch, y: MARGIN + CLIENT.height / 2, ...CLIENT };
+}
+
+/** The free place on a link that is nearest to its middle. */
+export function scissorsBox(from: Box, to: Box, taken: readonly Box[]): Box {
+  const places = SCISSORS_SHARES.map((share) => ({ ...between(from, to, share), ...SCISSORS }));
+  return places.find((place) => !taken.some((box) => overlap(place, box))) ?? places[0];
+}
+
+export function overlap(a: Box, b: Box): boolean {
+  return 2 * Math.abs(a.x - b.x) < a.width + b.width && 2 * Math.abs(a.y - b.y) < a.height + b.height;
 }
 
 /** The point at this share of the way from the edge of one box to the edge of the other. */

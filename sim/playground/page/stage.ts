@@ -4,11 +4,12 @@ import type { Palette } from '../../report/page/palette.js';
 import type { Action } from '../actions.ts';
 import type { Cluster } from '../cluster.ts';
 import { FOUNDERS, NODES_MAX } from '../limits.ts';
+import { electionInMs } from '../node_view.ts';
 import type { Recent, Session } from '../session.ts';
-import { cardContent, describeNode, logEnds } from './card.ts';
+import { cardContent, describeNode, logEnds, showTimer } from './card.ts';
 import { fill, typedById } from './elements.ts';
 import { drawFlights } from './flights.ts';
-import { type Box, between, clientBox, nodeBox, type Point } from './places.ts';
+import { type Box, clientBox, nodeBox, type Point, scissorsBox } from './places.ts';
 
 export interface StageEvents {
   readonly onPick: (node: number) => void;
@@ -52,6 +53,7 @@ export class Stage {
     this.#fillCards(cluster, picked, palette);
     const stage = { width: this.#root.clientWidth, height: this.#root.clientHeight };
     const cards = nodes.map((id) => this.#cards[id - 1]);
+    for (const [at, id] of nodes.entries()) showTimer(cards[at], electionInMs(cluster.world, id));
     const sizes = cards.map(({ offsetWidth, offsetHeight }) => ({
       width: offsetWidth,
       height: offsetHeight,
@@ -87,6 +89,7 @@ export class Stage {
   #drawLinks(cluster: Cluster, boxes: ReadonlyMap<number, Box>, palette: Palette): void {
     const { context, width, height } = fitCanvas(this.#links);
     context.clearRect(0, 0, width, height);
+    const taken = [...boxes.values()];
     for (const { node, peer, button } of this.#scissors) {
       const [from, to] = [boxes.get(node), boxes.get(peer)];
       button.hidden = from === undefined || to === undefined;
@@ -94,7 +97,9 @@ export class Stage {
       const isCut = cluster.isCut(node, peer);
       button.ariaPressed = String(isCut);
       button.title = `${isCut ? 'Mend' : 'Cut'} the link between nodes ${node} and ${peer}`;
-      place(button, between(from, to, 0.5));
+      const box = scissorsBox(from, to, taken);
+      taken.push(box);
+      place(button, box);
       context.strokeStyle = isCut ? palette.bad : palette.kinds.control;
       context.lineWidth = 1.5;
       context.setLineDash(isCut ? [3, 6] : []);

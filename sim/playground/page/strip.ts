@@ -94,7 +94,7 @@ export class Strip {
     context.fillRect(x - 6, 0, width, AXIS_HEIGHT - 1);
     context.fillStyle = palette.accent;
     context.fillRect(x, 0, 1.5, height);
-    context.fillText('now', x + 6, 11);
+    if (x + 30 < width) context.fillText('now', x + 6, 11);
   }
 }
 
