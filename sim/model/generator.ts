@@ -35,6 +35,7 @@ const NOT_NESTED: readonly Trait[] = ['alone', 'random'];
 const NOT_IN_TXN: readonly Trait[] = [...NOT_NESTED, 'not-in-txn', 'scans', 'blocks'];
 const NOT_IN_SCRIPT: readonly Trait[] = [...NOT_NESTED, 'not-in-script'];
 const NOT_IN_SESSION: readonly Trait[] = ['alone', 'not-in-session', 'scans', 'blocks'];
+const NO_PLAIN_READ: readonly Trait[] = ['blocks', 'scans', 'unsplit'];
 const FOREIGN_KEY_PERMILLE = 40;
 const REDRAW_PERMILLE = 750;
 const TAG = '{t}';
@@ -57,6 +58,8 @@ export class Generator implements Draws, WordSource {
   #family = FAMILIES[0];
   #key = '';
   #hasOneSlot = false;
+  /** If set, commands name no other key. */
+  #onlyKey: string | null = null;
 
   constructor({ random, latest, without, families }: GeneratorOptions) {
     this.random = random;
@@ -125,6 +128,23 @@ export class Generator implements Draws, WordSource {
     return { database, action, ...(isOnce && { isOnce }) };
   }
 
+  /** A read of just this key, by any command for its type, whatever the weights of the run. */
+  readOf(database: number, key: string): Request {
+    this.#db = new Database(this.#latest(), database);
+    const type = this.#db.find(key)?.type ?? 'string';
+    const rows = TABLE.filter((row) => row.access === 'read' && !hasAny(row, NO_PLAIN_READ));
+    // MGET and EXISTS take keys of every type.
+    const own = rows.filter(
+      ({ family, syntax }) => family.type === type || /^\(?(MGET|EXISTS|TTL)/.test(syntax),
+    );
+    this.#onlyKey = key;
+    // Other families must not meet the key of an isolated one, even while it is missing.
+    const isolated = [...this.#keys].find(([family, keys]) => family.isIsolated && keys.includes(key))?.[0];
+    const action = this.#command([], isolated ? rows.filter(({ family }) => family === isolated) : own);
+    this.#onlyKey = null;
+    return { database, action, ...(this.random.chance(300) && { level: 'lease' }) };
+  }
+
   #action(form: Form, way: Way): Action {
     const { random } = this;
     this.#hasOneSlot = random.chance(form === 'script' ? 750 : 150);
@@ -173,9 +193,9 @@ export class Generator implements Draws, WordSource {
   }
 
   /** Executes the command on the request's draft, so that the next command of a transaction is drawn for its result. */
-  #command(without: readonly Trait[]): Words {
+  #command(without: readonly Trait[], rows = this.#rows): Words {
     for (;;) {
-      const row = this.random.pick(this.#rows);
+      const row = this.random.pick(rows);
       if (hasAny(row, without)) continue;
       this.#family = row.family;
       this.#key = '';
@@ -184,7 +204,7 @@ export class Generator implements Draws, WordSource {
       if (hasAny(parse(words).row, without)) continue;
       const answer = execute({ database: this.#db.number, action: words }, this.#db.draft, 'one');
       if (answer === UNPARSABLE) continue;
-      if (!(answer instanceof Refusal)) return words;
+      if (!(answer instanceof Refusal) || this.#onlyKey !== null) return words;
       if (answer.phrase === 'WRONGTYPE' && this.random.chance(200)) words = ['DEL', ...keysIn(words)];
       else if (this.random.chance(REDRAW_PERMILLE)) continue;
       return words;
@@ -193,6 +213,10 @@ export class Generator implements Draws, WordSource {
 
   #drawKey(slot: string): string {
     const { random } = this;
+    if (this.#onlyKey !== null) {
+      this.#key = this.#onlyKey;
+      return this.#key;
+    }
     const families = [...this.#keys.keys()];
     const open = slot === 'anyKey' ? families : families.filter(({ isIsolated }) => !isIsolated);
     // A command without keys of its own stays with the family of its first key.

@@ -1,9 +1,11 @@
 /**
  * A client whose every answer the oracle checks. It sends the generator's requests in pipelines to any node, in RESP2 or RESP3.
- * With a session it repeats unanswered writes at other nodes. It sometimes leaves before its answers, also while it is blocked.
+ * A **chaser** only reads what has just been written, before all replicas and shards can have it.
+ * With a session a client repeats unanswered writes at other nodes. It sometimes leaves before its answers, also while it is blocked.
  */
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
+import { DATABASES } from '../../model/command.ts';
 import type { Generator } from '../../model/generator.ts';
 import { bytesOf, describe, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
 import { asResp2, type Request, wireOf } from '../../model/request.ts';
@@ -20,6 +22,7 @@ const PATIENCE_MS = 1500;
 /** A client sends at most one request in this time, on average. Many short runs find more than a few long ones. */
 const REQUEST_MS = 6;
 const IMPATIENT_PERMILLE = 15;
+const CHASED_KEYS_MAX = 3;
 const RECONNECT_PERMILLE = 50;
 /** A session keeps the answers of this many writes. */
 const SESSION_WINDOW = 64;
@@ -72,15 +75,20 @@ export class AuditedClient {
   #dueAtMs = 0;
   #restsUntilMs = 0;
 
-  constructor(audit: Audit, id: number, name = `client${id}`) {
+  /** The write that a chaser has last read. Null for other clients. */
+  #chased: Call | undefined | null;
+
+  constructor(audit: Audit, id: number, role: 'client' | 'chaser' | 'reader') {
+    const name = role === 'reader' ? role : `client${id}`;
+    this.#chased = role === 'chaser' ? undefined : null;
     this.#audit = audit;
     this.#id = id;
     this.#name = name;
     this.#random = audit.world.random.fork(name);
     this.#network = audit.world.attachOutside(name);
     this.#script = audit.world.options.audit === undefined ? null : audit.world.batchesOf<Request>(id);
-    this.#idleMs = this.#random.pick([null, null, 1000, 1_000_000]);
-    this.#thinkMsMax = this.#random.pick([10, 40, 120]);
+    this.#idleMs = role === 'client' ? this.#random.pick([null, null, 1000, 1_000_000]) : null;
+    this.#thinkMsMax = role === 'client' ? this.#random.pick([10, 40, 120]) : 1;
     this.#pipelineMax = this.#random.pick([1, 4, 12, SESSION_WINDOW / 2]);
   }
 
@@ -99,7 +107,7 @@ export class AuditedClient {
       this.#script === null
         ? nowMs >= Math.max(this.#dueAtMs, this.#restsUntilMs)
         : next && nowMs >= next.atUs / 1000;
-    if (!isDue) return;
+    if (!isDue || (this.#script === null && this.#chased === this.#audit.oracle.lastWriter)) return;
     if (this.#toRepeat.length > 0) this.#repeat();
     else if (this.#idleMs !== null && this.#session === null && this.#random.chance(500)) this.#openSession();
     else {
@@ -127,8 +135,16 @@ export class AuditedClient {
   }
 
   #draw(): Batch<Request> {
-    const { world, generator } = this.#audit;
+    const { world } = this.#audit;
     const node = this.#drawNode();
+    const requests = this.#chased === null ? this.#drawPipeline(node) : this.#chase();
+    const batch = { atUs: world.scheduler.nowUs, client: this.#id, node, requests };
+    world.record(batch);
+    return batch;
+  }
+
+  #drawPipeline(node: number): Request[] {
+    const { generator } = this.#audit;
     const way = this.#session === null ? 'connection' : 'session';
     const requests = [
       generator.request(way, node === this.#line?.node && this.#line.order.watches.length > 0),
@@ -137,9 +153,15 @@ export class AuditedClient {
     const isOpen = (): boolean => requests.every(({ action }) => !('watch' in action));
     for (let left = this.#random.below(this.#pipelineMax); left > 0 && isOpen(); left--)
       requests.push(generator.request(way));
-    const batch = { atUs: world.scheduler.nowUs, client: this.#id, node, requests };
-    world.record(batch);
-    return batch;
+    return requests;
+  }
+
+  #chase(): Request[] {
+    const { oracle, generator } = this.#audit;
+    this.#chased = oracle.lastWriter;
+    const keys = this.#chased?.keys ?? generator.keys;
+    const database = this.#chased?.request.database ?? DATABASES[0];
+    return keys.slice(0, CHASED_KEYS_MAX).map((key) => generator.readOf(database, key));
   }
 
   #drawNode(): number {

@@ -22,7 +22,7 @@ interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
 
 const USUAL = {
   nodes: [3, 3, 3, 4],
-  clients: 4,
+  clients: 5,
   splitPermille: 1000,
   driversPermille: 250,
   harshPermille: 0,
@@ -31,7 +31,7 @@ const WEIGHTS: readonly Weights[] = [
   { ...USUAL, name: 'one-node', permille: 1000, stormMs: 3000, nodes: [1], splitPermille: 600 },
   { ...USUAL, name: 'collections', permille: 350, stormMs: 4000, splitPermille: 0 },
   { ...USUAL, name: 'collection-shards', permille: 600, stormMs: 4000 },
-  { ...USUAL, name: 'driver-shards', permille: 300, stormMs: 4000, clients: 1, driversPermille: 1000 },
+  { ...USUAL, name: 'driver-shards', permille: 300, stormMs: 4000, clients: 2, driversPermille: 1000 },
   { ...USUAL, name: 'shards', permille: 150, stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300 },
 ];
 const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
@@ -89,7 +89,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
     surroundings: { ...surroundings, ownership: general.surroundings.ownership },
     faults: {
       ...(nodes === 1 && random.chance(500) ? NO_FAULTS : faults),
-      aimEveryMs: random.pick([0, 300, 600, 1500]),
+      aimEveryMs: random.pick([0, 400, 800, 800, 1500]),
       outagePermille: isHarsh ? 1000 : 200,
       memberChangeEveryMs: 0,
       ...(!mayDamage && NO_DAMAGE),
@@ -98,8 +98,8 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
     powerCutPermille: isHarsh ? general.powerCutPermille : 0,
     maybes: {
       ...maybes,
-      'slow-coordinator': random.pick([0, 0, 10, 40]),
-      'unreached-shard': random.pick([0, 0, 20, 200]),
+      'slow-coordinator': random.pick([0, 20, 80]),
+      'unreached-shard': random.pick([0, 20, 100, 500]),
       'slow-scan': random.pick([0, 0, 500]),
     },
     tinySizes: [...new Set([...general.tinySizes, ...(random.chance(700) ? ['tree-node-bytes'] : [])])],

@@ -24,6 +24,7 @@ import { advanceUntil } from './wire.ts';
 const STEP_MS = 2;
 const RECONNECT_MS = 100;
 const SLOW_HEARTBEAT_MS = 50;
+const IDLE_SPELL_PERMILLE = 300;
 const ATTEMPTS_MAX = 20;
 const PATIENCE_MS = 20_000;
 
@@ -60,17 +61,23 @@ export class AuditedWorkload implements Actor {
     setWitness(oracle.commitOrder);
     this.#clients = Array.from(
       { length: clients },
-      (_none, at) => new AuditedClient(this.audit, others + at + 1),
+      (_none, at) => new AuditedClient(this.audit, others + at + 1, at === 1 ? 'chaser' : 'client'),
     );
     this.#reader = new AuditedClient(this.audit, 0, 'reader');
     this.#messages = new Messages(world, oracle);
     this.#followers = [new FeedReader(world, oracle.timeline), new CursorReader(world, oracle.timeline)];
     this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
+    // Idle shards fall asleep, and faults must meet them then too.
+    const spells = world.random.fork('idle spell');
+    const fromMs = spells.chance(IDLE_SPELL_PERMILLE) ? spells.between(1500, 3000) : Number.POSITIVE_INFINITY;
+    const untilMs = fromMs + spells.pick([1200, 5000]);
+    const isQuiet = (nowMs: number): boolean => nowMs >= fromMs && nowMs < untilMs;
     this.#stopStorm = [
       repeat(world, STEP_MS, (nowMs) => {
-        for (const client of this.#clients) client.step(nowMs);
+        if (!isQuiet(nowMs)) for (const client of this.#clients) client.step(nowMs);
       }),
-      repeat(world, RECONNECT_MS, () => {
+      repeat(world, RECONNECT_MS, (nowMs) => {
+        if (isQuiet(nowMs)) return;
         this.#messages.step();
         for (const follower of this.#followers) follower.step();
         this.#waiters?.step();

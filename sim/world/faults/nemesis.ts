@@ -147,6 +147,8 @@ export class Nemesis {
     this.#repeat(faults.strayWriteEveryMs, () => this.#harm(drawStrayWrite));
     this.#repeat(faults.diskLostEveryMs, () => this.#harm((node) => ({ kind: 'disk-lost', node })));
     this.#repeat(faults.aimEveryMs ?? 0, () => {
+      // No node has reached the last target again.
+      if (this.#aimedMark !== null) this.#hit(this.#leader() ?? this.#pick());
       if (this.#marks.size > 0) this.#aimedMark = this.#random.pick([...this.#marks]);
     });
     // Restart stopped nodes regularly, because a crash inside a disk operation schedules no restart.

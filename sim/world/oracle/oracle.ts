@@ -40,6 +40,10 @@ export class Oracle implements EntryListener {
     this.commitOrder = new CommitOrder(this.timeline, this);
   }
 
+  get lastWriter(): Call | undefined {
+    return this.#writers.at(-1);
+  }
+
   /** A draft on the latest state. */
   readonly latest = (): Draft => {
     const { latest } = this.timeline;
