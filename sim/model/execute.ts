@@ -59,7 +59,7 @@ function throughLua(answer: Expected): Expected {
 function holds([what, key, comparison, operand]: Words, db: Database): boolean {
   const stored = db.find(key);
   if (what === 'EXISTS' || what === 'ABSENT') return (stored !== undefined) === (what === 'EXISTS');
-  if (what === 'VALUE') return (db.get(key, 'string') === operand) === (comparison === '=');
+  if (what === 'VALUE') return (stored?.type === 'string' && stored.content === operand) === (comparison === '=');
   const difference = (stored?.revision ?? 0) - Number(operand);
   if (comparison === '<' || comparison === '>') return comparison === '<' ? difference < 0 : difference > 0;
   return (difference === 0) === (comparison === '=');

@@ -21,7 +21,7 @@ import { encode, knownMachines } from './wire.ts';
 const PATIENCE_MS = 1500;
 /** A client sends at most one request in this time, on average. Many short runs find more than a few long ones. */
 const REQUEST_MS = 6;
-const IMPATIENT_PERMILLE = 15;
+const IMPATIENT_PERMILLE = 50;
 const CHASED_KEYS_MAX = 3;
 const RECONNECT_PERMILLE = 50;
 /** A session keeps the answers of this many writes. */
