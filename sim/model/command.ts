@@ -20,6 +20,7 @@ export type Trait =
   | 'random'
   /** MULTI, TXN, scripts and sessions do not take it. */
   | 'alone'
+  | 'only-in-script'
   | 'not-in-txn'
   | 'not-in-script'
   | 'not-in-session'

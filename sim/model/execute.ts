@@ -38,10 +38,12 @@ function runAll(steps: readonly Action[], db: Database): Expected[] {
   });
 }
 
-function runScript({ script, through, ending }: Script, db: Database): Expected {
-  const replies = script.map((words) =>
-    throughLua(through === 'call' ? run(words, db) : db.draft.attempt(() => run(words, db))),
-  );
+function runScript({ script, through, ending }: Script, first: Database): Expected {
+  let db = first;
+  const replies = script.map((words) => {
+    if (words[0] === 'SELECT') db = new Database(db.draft, Number(words[1]));
+    return throughLua(through === 'call' ? run(words, db) : db.draft.attempt(() => run(words, db)));
+  });
   if (ending === 'raise') throw new Refusal(SCRIPT_ERROR);
   return ending === 'error' ? new Refusal(SCRIPT_ERROR) : replies;
 }
@@ -59,7 +61,8 @@ function throughLua(answer: Expected): Expected {
 function holds([what, key, comparison, operand]: Words, db: Database): boolean {
   const stored = db.find(key);
   if (what === 'EXISTS' || what === 'ABSENT') return (stored !== undefined) === (what === 'EXISTS');
-  if (what === 'VALUE') return (stored?.type === 'string' && stored.content === operand) === (comparison === '=');
+  if (what === 'VALUE')
+    return (stored?.type === 'string' && stored.content === operand) === (comparison === '=');
   const difference = (stored?.revision ?? 0) - Number(operand);
   if (comparison === '<' || comparison === '>') return comparison === '<' ? difference < 0 : difference > 0;
   return (difference === 0) === (comparison === '=');

@@ -13,7 +13,7 @@ import { execute } from './execute.ts';
 import { Refusal, UNPARSABLE } from './reply.ts';
 import { type Action, hasScript, hasTrait, isWords, keysIn, type Request, type Script } from './request.ts';
 import type { WordSource, Words } from './syntax.ts';
-import { FAMILIES, parse, type Row, TABLE } from './table.ts';
+import { dumpOf, FAMILIES, parse, type Row, TABLE } from './table.ts';
 
 type Form = 'command' | 'multi' | 'txn' | 'script' | 'watch';
 
@@ -31,13 +31,14 @@ export interface GeneratorOptions {
 }
 
 const FORMS: readonly Form[] = ['multi', 'txn', 'script', 'watch'];
-const NOT_NESTED: readonly Trait[] = ['alone', 'random'];
+const NOT_NESTED: readonly Trait[] = ['alone', 'random', 'only-in-script'];
 const NOT_IN_TXN: readonly Trait[] = [...NOT_NESTED, 'not-in-txn', 'scans', 'blocks'];
-const NOT_IN_SCRIPT: readonly Trait[] = [...NOT_NESTED, 'not-in-script'];
+const NOT_IN_SCRIPT: readonly Trait[] = ['alone', 'random', 'not-in-script'];
 const NOT_IN_SESSION: readonly Trait[] = ['alone', 'not-in-session', 'scans', 'blocks'];
-const NO_PLAIN_READ: readonly Trait[] = ['blocks', 'scans', 'unsplit'];
+const NO_PLAIN_READ: readonly Trait[] = ['blocks', 'scans', 'unsplit', 'only-in-script'];
 const FOREIGN_KEY_PERMILLE = 40;
 const REDRAW_PERMILLE = 750;
+const REDRAW_IDLE_PERMILLE = 600;
 const TAG = '{t}';
 
 export class Generator implements Draws, WordSource {
@@ -52,6 +53,7 @@ export class Generator implements Draws, WordSource {
   readonly #paddings: readonly number[];
   readonly #secondDatabasePermille: number;
   readonly #levelPermille: number;
+  readonly #inspectionPermille: number;
   #count = 0;
   /** What the current request is drawn for. */
   #db: Database;
@@ -70,6 +72,7 @@ export class Generator implements Draws, WordSource {
     this.#paddings = random.pick([[0], [0], [0, 0, 40], [0, 0, 0, 250, 700]]);
     this.#secondDatabasePermille = random.pick([0, 30, 300]);
     this.#levelPermille = random.pick([0, 100, 500]);
+    this.#inspectionPermille = random.pick([100, 400, 900]);
     const used = FAMILIES.filter(({ name }) => families?.includes(name));
     if (families === undefined) used.push(...drawFamilies(random));
     for (const family of used) if (family.type !== null) this.#keys.set(family, drawKeys(family, random));
@@ -128,6 +131,17 @@ export class Generator implements Draws, WordSource {
     return { database, action, ...(isOnce && { isOnce }) };
   }
 
+  /** In some cases, reads of all that the last request is expected to change. A later write could hide a wrong effect. */
+  inspection(): Request[] {
+    if (!this.random.chance(this.#inspectionPermille)) return [];
+    const changed = [...this.#db.draft.changes.values()].flatMap((stored) => stored ?? []).slice(0, 2);
+    return changed.flatMap((stored) =>
+      dumpOf(stored)
+        .slice(0, 2)
+        .map((action) => ({ database: stored.database, action })),
+    );
+  }
+
   /** A read of just this key, by any command for its type, whatever the weights of the run. */
   readOf(database: number, key: string): Request {
     this.#db = new Database(this.#latest(), database);
@@ -148,7 +162,8 @@ export class Generator implements Draws, WordSource {
   #action(form: Form, way: Way): Action {
     const { random } = this;
     this.#hasOneSlot = random.chance(form === 'script' ? 750 : 150);
-    if (form === 'command') return this.#command(way === 'driver' ? ['blocks'] : []);
+    if (form === 'command')
+      return this.#command(way === 'driver' ? ['blocks', 'only-in-script'] : ['only-in-script']);
     if (form === 'script') return this.#script();
     if (form === 'txn' || way === 'driver') {
       const guards = this.#some(0, 2, () => this.#guard());
@@ -164,7 +179,14 @@ export class Generator implements Draws, WordSource {
 
   #script(): Script {
     const { random } = this;
+    const first = this.#db;
     const script = this.#some(1, 4, () => this.#command(NOT_IN_SCRIPT));
+    // The same command again in the other database meets code that merges or caches by key alone.
+    const other = DATABASES.find((number) => number !== this.#db.number);
+    const last = script[script.length - 1];
+    if (random.chance(100) && !/^(MOVE|COPY|PUBLISH)$/.test(last[0]))
+      script.push(['SELECT', `${other}`], last);
+    this.#db = first;
     const onlyReads = script.every((words) => parse(words).row.access === 'read');
     const verb = random.pick(['EVAL', 'EVAL', 'EVALSHA'] as const);
     return {
@@ -202,9 +224,18 @@ export class Generator implements Draws, WordSource {
       let words = row.grammar.draw(this);
       // The words may fit an earlier row of the same verb.
       if (hasAny(parse(words).row, without)) continue;
+      const before = this.#db.find(this.#key);
       const answer = execute({ database: this.#db.number, action: words }, this.#db.draft, 'one');
       if (answer === UNPARSABLE) continue;
-      if (!(answer instanceof Refusal) || this.#onlyKey !== null) return words;
+      if (words[0] === 'SELECT') this.#db = new Database(this.#db.draft, Number(words[1]));
+      if (this.#onlyKey !== null) return words;
+      // Most random writes would change nothing, such as the removal of a member that is not there.
+      const isIdle =
+        row.access === 'write' && row.family.type !== null && this.#db.find(this.#key) === before;
+      if (!(answer instanceof Refusal)) {
+        if (isIdle && this.random.chance(REDRAW_IDLE_PERMILLE)) continue;
+        return words;
+      }
       if (answer.phrase === 'WRONGTYPE' && this.random.chance(200)) words = ['DEL', ...keysIn(words)];
       else if (this.random.chance(REDRAW_PERMILLE)) continue;
       return words;
@@ -248,7 +279,7 @@ function drawKeys({ name }: Family, random: SimRandom): string[] {
 
 function weightOf(row: Row, random: SimRandom): number {
   if (row.traits.includes('publishes')) return random.pick([1, 10, 30]);
-  if (row.traits.includes('rare')) return Number(random.chance(400));
+  if (row.traits.includes('rare')) return random.pick([0, 0, 0, 1, 1, 8]);
   const weight = random.pick([1, 3, 3, 3, 3, 3, 10, 40]);
   if (row.access === 'write') return 2 * weight;
   return row.family.type === null ? Math.ceil(weight / 3) : weight;

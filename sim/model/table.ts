@@ -15,6 +15,7 @@ import { SORTED_SETS } from './commands/sorted_sets.ts';
 import { STREAMS } from './commands/streams.ts';
 import { STRINGS } from './commands/strings.ts';
 import { VECTORS } from './commands/vectors.ts';
+import type { Stored } from './database.ts';
 import { type Arguments, Syntax, type Words } from './syntax.ts';
 
 export const FAMILIES: readonly Family[] = [
@@ -64,4 +65,9 @@ export function parse(words: Words): Parsed {
     return { row, args, keys };
   }
   throw new Error(`the model has no command ${words.join(' ')}`);
+}
+
+/** The reads that show a key whole. */
+export function dumpOf(stored: Stored): readonly Words[] {
+  return FAMILIES.find(({ type, dump }) => type === stored.type && dump)?.dump?.(stored) ?? [];
 }

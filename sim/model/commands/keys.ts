@@ -55,6 +55,8 @@ export const KEYS: Family = {
     inspect('TYPE anyKey', 'none', typeOf),
     inspect('OBJECT ENCODING anyKey', null, encodingOf),
     inspect('MEMORY USAGE anyKey [SAMPLES count]', null, usageOf),
+    // `execute.ts` gives the script's later commands that database.
+    read('SELECT database', () => 'OK', 'only-in-script'),
     ...TRANSFERS,
     write('MOVE anyKey database', (args, db) => {
       const key = args.one('anyKey');

@@ -20,7 +20,8 @@ import { encode, knownMachines } from './wire.ts';
 
 const PATIENCE_MS = 1500;
 /** A client sends at most one request in this time, on average. Many short runs find more than a few long ones. */
-const REQUEST_MS = 6;
+const REQUEST_MS = 4;
+const LONG_WATCH_MS = 700;
 const IMPATIENT_PERMILLE = 50;
 const CHASED_KEYS_MAX = 3;
 const RECONNECT_PERMILLE = 50;
@@ -113,7 +114,9 @@ export class AuditedClient {
     else {
       const { node, requests } = this.#script?.shift() ?? this.#draw();
       this.ask(node, requests);
-      this.#restsUntilMs = nowMs + REQUEST_MS * requests.length;
+      const holdsWatch = requests.some(({ action }) => 'watch' in action) && this.#random.chance(150);
+      this.#restsUntilMs =
+        nowMs + (holdsWatch ? this.#random.below(LONG_WATCH_MS) : REQUEST_MS * requests.length);
     }
     if (this.#random.chance(IMPATIENT_PERMILLE)) this.#dueAtMs = nowMs + this.#random.pick([0, 20]);
   }
@@ -146,13 +149,15 @@ export class AuditedClient {
   #drawPipeline(node: number): Request[] {
     const { generator } = this.#audit;
     const way = this.#session === null ? 'connection' : 'session';
-    const requests = [
-      generator.request(way, node === this.#line?.node && this.#line.order.watches.length > 0),
-    ];
-    // WATCH ends a pipeline, so that other clients have time to change the keys.
-    const isOpen = (): boolean => requests.every(({ action }) => !('watch' in action));
-    for (let left = this.#random.below(this.#pipelineMax); left > 0 && isOpen(); left--)
-      requests.push(generator.request(way));
+    const requests: Request[] = [];
+    let isWatching = node === this.#line?.node && this.#line.order.watches.length > 0;
+    for (let left = this.#random.between(1, this.#pipelineMax); left > 0; left--) {
+      const request = generator.request(way, isWatching);
+      requests.push(request, ...generator.inspection());
+      // WATCH ends a pipeline, so that other clients have time to change the keys.
+      if ('watch' in request.action) break;
+      isWatching = false;
+    }
     return requests;
   }
 

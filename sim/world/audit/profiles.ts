@@ -100,6 +100,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       ...maybes,
       'slow-coordinator': random.pick([0, 20, 80]),
       'unreached-shard': random.pick([0, 20, 100, 500]),
+      'prompt-forget': random.pick([0, 500]),
       'slow-scan': random.pick([0, 0, 500]),
     },
     tinySizes: [...new Set([...general.tinySizes, ...(random.chance(700) ? ['tree-node-bytes'] : [])])],

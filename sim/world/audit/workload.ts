@@ -8,7 +8,7 @@ import { DATABASES, type Trait } from '../../model/command.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
 import { Generator } from '../../model/generator.ts';
 import type { Request } from '../../model/request.ts';
-import { FAMILIES } from '../../model/table.ts';
+import { dumpOf } from '../../model/table.ts';
 import type { AuditOptions, WorldOptions } from '../options.ts';
 import { Oracle } from '../oracle/oracle.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
@@ -127,9 +127,7 @@ export class AuditedWorkload implements Actor {
       .latest()
       .all()
       .flatMap((stored) => {
-        const dump =
-          FAMILIES.find((family) => family.type === stored.type && family.dump)?.dump?.(stored) ?? [];
-        return [['PEXPIRETIME', stored.key], ...dump].map((action) => ({
+        return [['PEXPIRETIME', stored.key], ...dumpOf(stored)].map((action) => ({
           database: stored.database,
           action,
         }));

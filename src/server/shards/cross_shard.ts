@@ -164,7 +164,9 @@ export class CrossShard {
     this.#calls.start(
       finish(txn, isError(decided) ? shards : others, hasCommitted ? 'commit' : 'abort'),
       (isConfirmed) => {
-        if (hasCommitted && isConfirmed && others.length > 0) addTo(this.#finished, home, txn);
+        if (!hasCommitted || !isConfirmed || others.length === 0) return;
+        if (maybe('prompt-forget')) this.#calls.start(forget(home, [txn]));
+        else addTo(this.#finished, home, txn);
       },
     );
     if (answer === undefined) return isError(decided) ? decided : AGAIN;

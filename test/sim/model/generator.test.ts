@@ -10,7 +10,7 @@ import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
 
 /** The commands that the generator does not draw, by the start of their verb. */
 const EXCUSED: Readonly<Record<string, RegExp>> = {
-  'the audited clients send it themselves': /^(SELECT|ERRORS|HELLO|SESSION|CLIENT SETNAME)$/,
+  'the audited clients send it themselves': /^(ERRORS|HELLO|SESSION|CLIENT SETNAME)$/,
   'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
   'explorers send it':
