@@ -89,8 +89,8 @@ export const COMMON_SLOTS: Slots = {
     const reach = random.pick([1, 3, membersMax + 2]);
     return `${random.between(-reach, reach)}`;
   },
-  /** In seconds. */
-  timeout: ({ random }) => random.pick(['0.01', '0.05', '0.3']),
+  /** In seconds. The short ones end about when an attempt is in flight. */
+  timeout: ({ random }) => `${random.between(1, random.pick([10, 40, 300])) / 1000}`,
   database: ({ random }) => `${random.pick(DATABASES)}`,
 };
 

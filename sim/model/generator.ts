@@ -60,6 +60,7 @@ export class Generator implements Draws, WordSource {
   #family = FAMILIES[0];
   #key = '';
   #hasOneSlot = false;
+  #drawn: Row[] = [];
   /** If set, commands name no other key. */
   #onlyKey: string | null = null;
 
@@ -120,6 +121,7 @@ export class Generator implements Draws, WordSource {
     const { random } = this;
     const database = DATABASES[Number(random.chance(this.#secondDatabasePermille))];
     this.#db = new Database(this.#latest(), database);
+    this.#drawn = [];
     const action = this.#action(isWatching ? 'multi' : random.pick(this.#forms), way);
     if (isWords(action) && parse(action).row.access === 'read') {
       const hasLevel = way !== 'driver' && !hasTrait(action, 'blocks') && random.chance(this.#levelPermille);
@@ -152,6 +154,7 @@ export class Generator implements Draws, WordSource {
       ({ family, syntax }) => family.type === type || /^\(?(MGET|EXISTS|TTL)/.test(syntax),
     );
     this.#onlyKey = key;
+    this.#drawn = [];
     // Other families must not meet the key of an isolated one, even while it is missing.
     const isolated = [...this.#keys].find(([family, keys]) => family.isIsolated && keys.includes(key))?.[0];
     const action = this.#command([], isolated ? rows.filter(({ family }) => family === isolated) : own);
@@ -217,7 +220,8 @@ export class Generator implements Draws, WordSource {
   /** Executes the command on the request's draft, so that the next command of a transaction is drawn for its result. */
   #command(without: readonly Trait[], rows = this.#rows): Words {
     for (;;) {
-      const row = this.random.pick(rows);
+      // The commands of one request often repeat, on the same few keys.
+      const row = this.random.pick(this.#drawn.length > 0 && this.random.chance(250) ? this.#drawn : rows);
       if (hasAny(row, without)) continue;
       this.#family = row.family;
       this.#key = '';
@@ -234,6 +238,7 @@ export class Generator implements Draws, WordSource {
         row.access === 'write' && row.family.type !== null && this.#db.find(this.#key) === before;
       if (!(answer instanceof Refusal)) {
         if (isIdle && this.random.chance(REDRAW_IDLE_PERMILLE)) continue;
+        if (row.access === 'write') this.#drawn.push(row);
         return words;
       }
       if (answer.phrase === 'WRONGTYPE' && this.random.chance(200)) words = ['DEL', ...keysIn(words)];

@@ -82,13 +82,19 @@ describe('a campaign', () => {
   it('lists the branches that it never ran, and the features that never met', async () => {
     const summary = await new Campaign({ ...OPTIONS, seeds: 2, trials: 'none', coverage: true }).run();
     const source = readFileSync('src/kv/state_machine.ts', 'utf8').split('\n');
-    const unreached = summary.unreachedLines?.['src/kv/state_machine.ts'].map((line) => source[line - 1]).join('\n');
+    const unreached = summary.unreachedLines?.['src/kv/state_machine.ts']
+      .map((line) => source[line - 1])
+      .join('\n');
     expect(unreached).toContain('inheritJournal(');
     expect(unreached).not.toContain('applyNothing(');
     expect(formatSummary(summary)).toMatch(/never run: src\/kv\/shard\/split.ts, from lines \d+/);
-    const [one, other] = ['1', '2'].map((seed) => runSeed(seed, { stormMs: 200, trials: 'none' }).features?.[0] ?? []);
+    const [one, other] = ['1', '2'].map(
+      (seed) => runSeed(seed, { stormMs: 200, trials: 'none' }).features?.[0] ?? [],
+    );
     const [onlyInOne] = one.filter((feature) => !other.includes(feature));
-    expect(summary.featuresNeverMet?.[onlyInOne]).toEqual(other.filter((feature) => !one.includes(feature)).sort());
+    expect(summary.featuresNeverMet?.[onlyInOne]).toEqual(
+      other.filter((feature) => !one.includes(feature)).sort(),
+    );
   });
 
   it('reports progress after a seed once the reporting interval has passed', async () => {
