@@ -8,6 +8,7 @@
 import { assert } from '../../src/base/assert.ts';
 import type { SimRandom } from '../env/random.ts';
 import { COMMON_SLOTS, DATABASES, type Draws, type Family, KEY_SLOTS, type Trait } from './command.ts';
+import { STRINGS } from './commands/strings.ts';
 import { Database, type Draft, type Stored } from './database.ts';
 import { execute } from './execute.ts';
 import { Refusal, UNPARSABLE } from './reply.ts';
@@ -39,6 +40,8 @@ const NO_PLAIN_READ: readonly Trait[] = ['blocks', 'scans', 'unsplit', 'only-in-
 const FOREIGN_KEY_PERMILLE = 40;
 const REDRAW_PERMILLE = 750;
 const REDRAW_IDLE_PERMILLE = 600;
+/** Strings have the most commands over several keys, and so test transactions across shards best. */
+const STRINGS_PERMILLE = 700;
 const TAG = '{t}';
 
 export class Generator implements Draws, WordSource {
@@ -273,7 +276,12 @@ export class Generator implements Draws, WordSource {
 function drawFamilies(random: SimRandom): Family[] {
   const permille = random.pick([0, 150, 400, 1000]);
   const certain = random.pick(FAMILIES.filter(({ type, isIsolated }) => type !== null && !isIsolated));
-  return FAMILIES.filter((family) => family.type === null || family === certain || random.chance(permille));
+  return FAMILIES.filter(
+    (family) =>
+      family.type === null ||
+      family === certain ||
+      random.chance(family === STRINGS ? STRINGS_PERMILLE : permille),
+  );
 }
 
 /** Keys with the tag share a slot, so that a script may use them together. */

@@ -23,6 +23,8 @@ const PATIENCE_MS = 1500;
 const REQUEST_MS = 4;
 const LONG_WATCH_MS = 700;
 const IMPATIENT_PERMILLE = 50;
+/** The share of a session's answers that the client ignores, and asks for again. */
+const LOST_ANSWER_PERMILLE = 150;
 const CHASED_KEYS_MAX = 3;
 const RECONNECT_PERMILLE = 50;
 /** A session keeps the answers of this many writes. */
@@ -262,7 +264,8 @@ export class AuditedClient {
   #take(line: Line, exchange: Exchange, reply: Reply): void {
     const { world, oracle } = this.#audit;
     const { call } = exchange;
-    const outcome = outcomeOf(this.#audit, call, reply);
+    const isLost = call?.isOnce === true && !call.isRepeated && this.#random.chance(LOST_ANSWER_PERMILLE);
+    const outcome = isLost ? 'unknown' : outcomeOf(this.#audit, call, reply);
     if (outcome === 'no-session') this.#session = null;
     if (call === undefined) {
       if (outcome !== 'answered') this.leave();

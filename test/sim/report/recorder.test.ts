@@ -119,7 +119,7 @@ describe('Recorder', () => {
 });
 
 it('a run with shards shows its clients, and names the shard of each message', () => {
-  const scenario = { ...recordSeed('1/shards', 20_000).scenario, stormMs: 3000 };
+  const scenario = { ...recordSeed('1/collection-shards', 20_000).scenario, stormMs: 3000 };
   const transcript = formatTranscript(recordRun(scenario, RECORDING).record);
   for (const shown of [/client 5 +request/, /shard 0: term \d+, .*txn-prepare \S+/, /shard-split at 0/])
     expect(shown.test(transcript), `${shown}`).toBe(true);
