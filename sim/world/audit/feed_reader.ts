@@ -62,9 +62,12 @@ export class FeedReader {
     this.#feed ??= { start, copy: new Map(), lastRevisions: new Map(), through: '', wasDropped: false };
     const feed = this.#feed;
     feed.through = `${through}`;
-    if (feed.start < this.#timeline.oldest) this.#feed = null;
+    if (feed.start < this.#timeline.oldest) {
+      this.#feed = null;
+      return;
+    }
     for (const change of changes) this.#apply(feed, change);
-    if (this.#feed !== null && changes.length < limit && askedAt >= feed.start) this.#compare(feed, askedAt);
+    if (changes.length < limit && askedAt >= feed.start) this.#compare(feed, askedAt);
   }
 
   #apply(feed: Feed, change: Change): void {

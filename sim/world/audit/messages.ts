@@ -15,6 +15,8 @@ import type { Oracle } from '../oracle/oracle.ts';
 import type { WorldState } from '../state.ts';
 import { encode, knownMachines } from './wire.ts';
 
+/** The calm publishes it until that is answered, so it may arrive twice. */
+export const LAST_MESSAGE = 'last';
 const SUBSCRIBERS = 2;
 /** Each matches every message of `PUBLISH` once. */
 const SUBSCRIPTIONS = [
@@ -115,7 +117,8 @@ export class Messages {
       return;
     }
     const { call } = message;
-    if (subscriber.received.has(message)) this.#fail('was delivered twice', call);
+    if (subscriber.received.has(message) && items.at(-1) !== LAST_MESSAGE)
+      this.#fail('was delivered twice', call);
     for (const other of this.#sequences.get(call.connection ?? call) ?? []) {
       if (other.call !== call && (call.isRepeated || other.call.isRepeated)) continue;
       const isReceived = subscriber.received.has(other);

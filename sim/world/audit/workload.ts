@@ -16,7 +16,7 @@ import type { WorldState } from '../state.ts';
 import { type Audit, AuditedClient } from './audited_client.ts';
 import { CursorReader } from './cursor_reader.ts';
 import { FeedReader } from './feed_reader.ts';
-import { Messages } from './messages.ts';
+import { LAST_MESSAGE, Messages } from './messages.ts';
 import { checkRecords } from './records.ts';
 import { Waiters } from './waiters.ts';
 import { advanceUntil } from './wire.ts';
@@ -116,8 +116,10 @@ export class AuditedWorkload implements Actor {
     const { world } = this.audit;
     const subscribers = world.inService().map((machine) => this.#messages.subscribe(machine));
     advanceUntil(world, PATIENCE_MS, () => subscribers.every(({ firstSerial }) => firstSerial !== null));
-    this.#askUntilAnswered([{ database: DATABASES[0], action: ['PUBLISH', CHANNELS[0], 'last'] }]);
-    const missing = (): number => subscribers.filter(({ received }) => received.size === 0).length;
+    this.#askUntilAnswered([{ database: DATABASES[0], action: ['PUBLISH', CHANNELS[0], LAST_MESSAGE] }]);
+    // A node that has just started may close its first subscribers.
+    const missing = (): number =>
+      subscribers.filter(({ line, received }) => received.size === 0 && !line.isClosed).length;
     if (!advanceUntil(world, PATIENCE_MS, () => missing() === 0))
       world.fail('messages', `in the calm, ${missing()} nodes have not delivered a message`);
   }

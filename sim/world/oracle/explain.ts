@@ -39,17 +39,18 @@ export function explain(
     answers.push(draft.changes.size === 0 ? answer : ['after a write that is in no log', answer]);
     return draft.changes.size === 0 && matches(answer, reply);
   };
+  // Scans and stale reads take no locks, so each shard shows its own moment. Any of those may be as early as its floor.
+  const isPerShard = floors.size > 1 && isWords(call.request.action) && (call.keys === null || call.isStale);
+  const earliest = { position: Math.min(...floors.values()) };
   for (const placement of placementsOf(call, timeline, floor)) {
     const { position, moment } = placement;
     if (fits(timeline.at(position).records, moment) && changedWatch(call, timeline, placement) === null)
-      return { position };
+      return isPerShard ? earliest : { position };
   }
-  // Scans and stale reads take no locks, so each shard shows its own moment.
-  if (floors.size > 1 && isWords(call.request.action) && (call.keys === null || call.isStale)) {
+  if (isPerShard) {
     const views = [...floors].map(([first, from]) => viewsOf(call, timeline, first, from));
     if (views.reduce((product, { length }) => product * length, 1) > COMBINATIONS_MAX) return 'unchecked';
-    for (const records of combine(views))
-      if (fits(records, TIMELESS)) return { position: Math.min(...floors.values()) };
+    for (const records of combine(views)) if (fits(records, TIMELESS)) return earliest;
   }
   return { answers };
 }

@@ -28,7 +28,6 @@ export class Oracle implements EntryListener {
   readonly commitOrder: CommitOrder;
   /** The answers that were checked exactly. */
   checked = 0;
-  unchecked = 0;
   onBegin: (call: Call) => void = () => {};
   readonly #options: OracleOptions;
   /** The latest calls that have written, for failure messages. */
@@ -133,10 +132,8 @@ export class Oracle implements EntryListener {
       return executed.position;
     }
     const explanation = explain(call, reply, this.timeline, floors);
-    if (explanation === 'unchecked') {
-      this.checked--;
-      this.unchecked++;
-    } else if ('position' in explanation) return explanation.position;
+    if (explanation === 'unchecked') this.checked--;
+    else if ('position' in explanation) return explanation.position;
     else this.#failAnswer(call, reply, executed === null ? explanation.answers : [executed.answer]);
     return 0;
   }

@@ -78,6 +78,16 @@ describe('a read', () => {
   });
 });
 
+it('a stale read over several shards does not bind the next one to a moment that one shard has not reached', () => {
+  const [connection, level] = [new Connection(), 1000];
+  nowUs = 1000;
+  oracle.timeline.addBorder(8000);
+  ['SET a 1', 'DEL a', 'SET b 2'].forEach(write);
+  answer(send('MGET a b', connection, { level }), [null, '2']);
+  answer(send('GET a', connection, { level }), '1');
+  expect(failure).toBeNull();
+});
+
 describe('a write', () => {
   it('is not acknowledged without an entry', () => {
     answer(send('SET k v'), 'OK');
