@@ -14,6 +14,7 @@ import {
   isRefusal,
   refused,
   sameAnswer,
+  undoneBy,
 } from '../../spec/answer.ts';
 import { type AnyMeaning, meaningOf, type Terms } from '../../spec/connection_commands.ts';
 import { type Asked, bind, isImmediateAnswer, isPoint, isRead, says as saying } from '../../spec/meaning.ts';
@@ -331,7 +332,11 @@ export class Conversation {
     if (isBroken) return says(refused('Transaction discarded'));
     if (watched.some((key) => this.#user?.mayRead(key) === false)) return says(refused('NOPERM'));
     const steps = queue.flatMap((queued) => ('step' in queued ? [queued.step] : []));
+    // The model counts the steps, and the client all that it has queued.
+    const places = queue.flatMap((queued, at) => ('step' in queued ? [at] : []));
     const form: Form = (right, actual) => {
+      const failed = places.find((_place, step) => right === undoneBy(step));
+      if (failed !== undefined) return undoneBy(failed);
       if (!Array.isArray(right) || right.length !== steps.length || !Array.isArray(actual)) return right;
       const answers = [...right];
       return queue.map((queued, at) =>
@@ -356,7 +361,7 @@ export class Conversation {
         return { type: 'transaction', guards, success: steps as Point[], failure: [] };
       },
       form: (answer, actual) =>
-        Array.isArray(answer) ? (answer[0] === 1 ? form(answer[1], actual) : null) : answer,
+        Array.isArray(answer) ? (answer[0] === 1 ? form(answer[1], actual) : null) : form(answer, actual),
     };
   }
 
