@@ -188,7 +188,9 @@ export class Judge {
   }
 
   #compare(actual: Answer, answer: Answer, form: Form): string | null {
-    const right = isRefusal(answer) ? answer : form(answer, actual);
+    // The number of a failed command depends on the form: MULTI also counts those that are no steps.
+    const isFinal = isRefusal(answer) && !answer.endsWith('of the transaction failed');
+    const right = isFinal ? answer : form(answer, actual);
     if (sameAnswer(actual, right)) return null;
     return `was answered ${describeAnswer(actual)}, and not ${describeAnswer(right)}`;
   }
