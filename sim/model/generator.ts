@@ -27,8 +27,6 @@ export interface GeneratorOptions {
   readonly latest: () => Draft;
   /** Commands with these traits are never sent. */
   readonly without: readonly Trait[];
-  /** The names of the families to use, instead of a drawn few. */
-  readonly families?: readonly string[] | undefined;
 }
 
 const FORMS: readonly Form[] = ['multi', 'txn', 'script', 'watch'];
@@ -67,7 +65,7 @@ export class Generator implements Draws, WordSource {
   /** If set, commands name no other key. */
   #onlyKey: string | null = null;
 
-  constructor({ random, latest, without, families }: GeneratorOptions) {
+  constructor({ random, latest, without }: GeneratorOptions) {
     this.random = random;
     this.#latest = latest;
     this.#db = new Database(latest(), DATABASES[0]);
@@ -77,8 +75,7 @@ export class Generator implements Draws, WordSource {
     this.#secondDatabasePermille = random.pick([0, 30, 300]);
     this.#levelPermille = random.pick([0, 100, 500]);
     this.#inspectionPermille = random.pick([100, 400, 900]);
-    const used = FAMILIES.filter(({ name }) => families?.includes(name));
-    if (families === undefined) used.push(...drawFamilies(random));
+    const used = drawFamilies(random);
     for (const family of used) if (family.type !== null) this.#keys.set(family, drawKeys(family, random));
     const rows = TABLE.filter((row) => used.includes(row.family) && !hasAny(row, without));
     this.#rows = rows.flatMap((row) => Array<Row>(weightOf(row, random)).fill(row));

@@ -47,8 +47,6 @@ export interface AuditOptions {
   readonly drivers: number;
   /** An operator splits and moves shards. */
   readonly isSplit: boolean;
-  /** The families of commands, by their names in `sim/model`. Default: the seed draws them. */
-  readonly families?: readonly string[];
 }
 
 export interface Tuning {

@@ -1,7 +1,8 @@
 /**
  * A client whose every answer the oracle checks. It sends the generator's requests in pipelines to any node, in RESP2 or RESP3.
- * A **chaser** only reads what has just been written, before all replicas and shards can have it.
- * With a session a client repeats unanswered writes at other nodes. It sometimes leaves before its answers, also while it is blocked.
+ * With a session it repeats unanswered writes at other nodes. It sometimes leaves before its answers, also while it is blocked.
+ *
+ * A **chaser** only reads keys that were just written. That catches a replica or shard that answers before it has the write.
  */
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';

@@ -38,7 +38,7 @@ export class AuditedWorkload implements Actor {
   readonly #waiters: Waiters | null;
   readonly #stopStorm: readonly (() => void)[];
 
-  constructor(world: WorldState, { clients, drivers, isSplit, families }: AuditOptions) {
+  constructor(world: WorldState, { clients, drivers, isSplit }: AuditOptions) {
     const { options, scheduler } = world;
     const others = options.clients + options.explorers;
     const oracle = new Oracle({
@@ -52,7 +52,6 @@ export class AuditedWorkload implements Actor {
       random: world.random.fork('generator'),
       latest: oracle.latest,
       without,
-      families,
     });
     this.audit = { world, oracle, generator };
     world.invariants.areValuesUnique = false;

@@ -108,7 +108,7 @@ export class Oracle implements EntryListener {
     }
     for (const earlier of connection.earlier)
       if (this.#shardsOfBoth(earlier, call).length > 0) earlier.barred ??= `the later ${call} was answered`;
-    // What has ended before this call began restricts no later call.
+    // Forget calls that took effect before this one was sent: later calls see them anyway.
     connection.earlier = connection.earlier.filter(
       (earlier) => earlier.barred === null || positionOf(earlier) > call.start,
     );

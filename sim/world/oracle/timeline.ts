@@ -48,8 +48,7 @@ export function liveIn(state: State, name: string): Stored | undefined {
 }
 
 export class Timeline {
-  /** Whether a split was ever proposed, and the shards as they would be after all of those. Nodes learn of one before it is applied. */
-  isSplit = false;
+  /** The shards as they would be after all proposed splits. Nodes may learn of a split before it is applied. */
   borders: readonly { readonly first: number }[] = [{ first: 0 }];
   /** The position of the oldest state that is kept. */
   oldest = 0;
@@ -93,7 +92,6 @@ export class Timeline {
 
   addBorder(first: number): void {
     const others = this.borders.filter((border) => border.first !== first);
-    this.isSplit = true;
     this.borders = [...others, { first }].sort((one, other) => one.first - other.first);
   }
 
