@@ -5,8 +5,8 @@
  *
  * Opening rewrites both copies, because after a kill or a failed sync the data read may exist only in the page cache.
  *
- * Record, 48 bytes, little-endian: u32 magic | u16 version | u16 0 | u32 group | u32 node | u64 generation | u64 term | u64
- * vote (0: none) | u32 0 | u32 crc32 of the preceding 44 bytes.
+ * Record, 48 bytes, little-endian: u32 magic | u16 version | u16 common revision | u32 group | u32 node | u64 generation |
+ * u64 term | u64 vote (0: none) | u32 0 | u32 crc32 of the preceding 44 bytes.
  */
 
 import { assert } from '../base/assert.ts';
@@ -39,6 +39,8 @@ export interface HardStateOptions {
   readonly node: NodeId;
   /** Called if neither copy exists, before they are created. Throws if other files show that this node is not new. */
   readonly assertMayBeNew?: () => void;
+  /** The common revision with which new files begin. Default: 0. */
+  readonly firstRevision?: number;
 }
 
 interface Copy {
@@ -51,7 +53,7 @@ interface Copy {
   readonly lastIsIntact: boolean;
 }
 
-type Newest = HardState & { readonly generation: number; readonly version: number };
+type Newest = HardState & Readonly<Record<'generation' | 'version' | 'commonRevision', number>>;
 
 type SaveCallback = (error: Error | null) => void;
 
@@ -60,6 +62,7 @@ export class HardStateFile {
   readonly initial: HardState;
   #generation: number;
   #version: number;
+  #commonRevision: number;
   readonly #options: HardStateOptions;
   readonly #files: AppendFile[];
   /** For each file, the end offset of the last durable record. */
@@ -79,12 +82,18 @@ export class HardStateFile {
     this.initial = opened;
     this.#generation = opened.generation;
     this.#version = opened.version;
+    this.#commonRevision = opened.commonRevision;
     this.#durable = opened;
   }
 
   /** The last state known to be durable. */
   get durable(): HardState {
     return this.#durable;
+  }
+
+  /** The peer revision that all members understood when this node last knew them all, or 0. */
+  get commonRevision(): number {
+    return this.#commonRevision;
   }
 
   /** Fails with CorruptionError, DiskError, or EnvelopeError `WRONG_NODE` for another node's data. */
@@ -114,7 +123,13 @@ export class HardStateFile {
       rewriteBothCopies(
         options,
         copies,
-        newest ?? { term: 0, vote: null, generation: 1, version: VERSION },
+        newest ?? {
+          term: 0,
+          vote: null,
+          generation: 1,
+          version: VERSION,
+          commonRevision: options.firstRevision ?? 0,
+        },
         done,
       );
     } catch (error) {
@@ -141,12 +156,21 @@ export class HardStateFile {
     const isMarked = this.#version === SHARDED_VERSION;
     this.#version = SHARDED_VERSION;
     if (isMarked) done(null);
-    else this.save(this.#next?.state ?? this.#saving ?? this.#durable, done);
+    else this.#saveAgain(done);
+  }
+
+  saveCommonRevision(revision: number, done: SaveCallback): void {
+    this.#commonRevision = revision;
+    this.#saveAgain(done);
   }
 
   close(): void {
     this.#isClosed = true;
     for (const file of this.#files) file.close();
+  }
+
+  #saveAgain(done: SaveCallback): void {
+    this.save(this.#next?.state ?? this.#saving ?? this.#durable, done);
   }
 
   #startSave(): void {
@@ -159,6 +183,7 @@ export class HardStateFile {
       ...job.state,
       generation: this.#generation,
       version: this.#version,
+      commonRevision: this.#commonRevision,
     });
     this.#write(0, record, job.done);
   }
@@ -328,6 +353,7 @@ function encodeRecord(options: HardStateOptions, state: Newest): Uint8Array {
   const view = new DataView(record.buffer);
   view.setUint32(0, MAGIC, true);
   view.setUint16(4, state.version, true);
+  view.setUint16(6, state.commonRevision, true);
   view.setUint32(8, options.group, true);
   view.setUint32(12, options.node, true);
   view.setBigUint64(16, BigInt(state.generation), true);
@@ -358,6 +384,7 @@ function decodeRecord(
   const vote = Number(view.getBigUint64(32, true));
   return {
     version,
+    commonRevision: view.getUint16(6, true),
     generation: Number(view.getBigUint64(16, true)),
     term: Number(view.getBigUint64(24, true)),
     vote: vote === 0 ? null : vote,

@@ -101,7 +101,9 @@ export class Node {
     this.diskMonitor = diskMonitor;
     this.#log = log;
     const onFailure = (error: Error): void => this.#fail(error);
-    const peers = new Peers(options, this.#groups, this.#routers, onFailure);
+    const firstParts = groups.find(({ group }) => group === FIRST_GROUP);
+    assert(firstParts !== undefined, 'every node has the files of the first group');
+    const peers = new Peers(options, this.#groups, this.#routers, firstParts.hardState, onFailure);
     this.#peers = peers;
     log.onFailure = onFailure;
     log.onRest = () => {

@@ -14,6 +14,7 @@ import type { LinkedReaders } from '../lsm/table_reader.ts';
 import { HardStateFile } from '../replica/hard_state_file.ts';
 import type { GroupParts } from './hosted_group.ts';
 import { FIRST_GROUP, type NodeOptions, type Tuning } from './node_options.ts';
+import { PEER_REVISION } from './peers/peer_protocol.ts';
 import { hasReplica, removeLeftovers, shardsIn } from './shards/shard_files.ts';
 
 export interface NodeParts {
@@ -78,8 +79,11 @@ export function openHardState(
   const assertMayBeNew = (): void => {
     if (state === 'as-found') assertHasNoEntries(options, group);
   };
+  // The founders of a cluster run one version. A node that joins learns the common revision from its peers.
+  const isFounder = group === FIRST_GROUP && options.members.length > 0;
+  const firstRevision = isFounder ? (options.peerRevision ?? PEER_REVISION) : 0;
   HardStateFile.open(
-    { disk, clock, directory: directoryOf(directory, group), group, node, assertMayBeNew },
+    { disk, clock, directory: directoryOf(directory, group), group, node, assertMayBeNew, firstRevision },
     opened,
   );
 }

@@ -86,7 +86,9 @@ export interface NodeOptions {
   readonly clockDriftPpmMax?: number | null;
   /** See `SteadyTimeOptions`. */
   readonly clockSettlingMs?: number;
-  /** The peer revision that a member is taken to know until this node hears its real one. Default: 0. */
+  /** For tests of upgrades: the node announces this earlier peer revision, and proposes no later kind of entry. */
+  readonly peerRevision?: number;
+  /** The least common revision with which the node starts. @deprecated A node stores its common revision. */
   readonly presumedRevision?: number;
   /** See `StateDigest`. Default: 1024. Nodes with different values do not compare their states. */
   readonly digestWindowEntries?: number;

@@ -149,3 +149,36 @@ it('WATCH sees a missing key come and go at a node that restarted while a member
   rig.client(rig.leader()).pipeline(...CREATE_AND_DELETE);
   expect(commits(client)).toBe(false);
 });
+
+describe('WATCH sees a missing key come and go though a member has not been heard', () => {
+  function expectChangeSeen(rig: ShardRig, node: number): void {
+    const client = watching(rig, node);
+    rig.client(rig.leader()).pipeline(...CREATE_AND_DELETE);
+    expect(commits(client)).toBe(false);
+  }
+
+  function restartWithoutNode3(rig: ShardRig): void {
+    for (const id of [1, 2, 3]) rig.crash(id);
+    for (const id of [1, 2]) rig.boot(id);
+    rig.run(3000);
+  }
+
+  it('after all others have restarted', () => {
+    const rig = new ShardRig(3);
+    restartWithoutNode3(rig);
+    for (const id of [1, 2]) expectChangeSeen(rig, id);
+  });
+
+  it('after a member was added that has not started', () => {
+    const rig = new ShardRig(3);
+    rig.client(rig.leader()).ask('MEMBER ADD node4:9000 4');
+    expect(rig.machine(rig.leader()).node?.replica.raft.configuration.members).toHaveLength(4);
+    expectChangeSeen(rig, rig.leader());
+  });
+
+  it('at a node that joins then', () => {
+    const rig = new ShardRig(3);
+    restartWithoutNode3(rig);
+    expectChangeSeen(rig, rig.addNode());
+  });
+});

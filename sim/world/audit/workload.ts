@@ -3,7 +3,6 @@
  * and again after the blackout, every key is read whole, and those answers are checked like any other.
  */
 import { setWitness } from '../../../src/base/witness.ts';
-import { PEER_REVISION } from '../../../src/server/peers/peer_protocol.ts';
 import { DATABASES, type Trait } from '../../model/command.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
 import { Generator } from '../../model/generator.ts';
@@ -55,8 +54,6 @@ export class AuditedWorkload implements Actor {
     });
     this.audit = { world, oracle, generator };
     world.invariants.areValuesUnique = false;
-    // Until a node has heard from all members, some commands behave as in earlier releases, which the model does not know.
-    world.lifecycle.hooks.options = () => ({ presumedRevision: PEER_REVISION });
     setWitness(oracle.commitOrder);
     this.#clients = Array.from(
       { length: clients },

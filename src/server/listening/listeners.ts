@@ -204,6 +204,7 @@ export class Listeners {
     }
     return new PeerAcceptor(connection, {
       self: id,
+      revision: peers.revision,
       exchange:
         security.clusterSecret &&
         new SecretExchange(secretsOf(options), security.clusterSecret.secret, 'acceptor', id),

@@ -33,6 +33,8 @@ export type Answer = (response: PeerFrame) => void;
 
 export interface PeerAcceptorOptions {
   readonly self: NodeId;
+  /** Default: `PEER_REVISION`. */
+  readonly revision?: number;
   /** Returns why the peer is refused, or null. */
   readonly refusalOf: (hello: Hello) => Refusal | null;
   /** Absent if this node has no cluster secret. */
@@ -57,7 +59,6 @@ export interface PeerAcceptorOptions {
   readonly onClose: (connection: Connection, from: NodeId | null) => void;
 }
 
-const PONG = encodePeerFrame({ kind: 'pong', revision: PEER_REVISION });
 /**
  * Bulk data can delay a ping for seconds. So this many received bytes also trigger a pong, at most once per `PROGRESS_MS`.
  */
@@ -70,6 +71,7 @@ export class PeerAcceptor implements ConnectionHandler {
   readonly #reader: FrameReader;
   readonly #requests = new ReadRequests();
   readonly #answers: FrameBatch;
+  readonly #pong: Uint8Array;
   #preambleSeen = 0;
   #from: NodeId | null = null;
   /** The peer accepts responses on this connection. */
@@ -84,6 +86,7 @@ export class PeerAcceptor implements ConnectionHandler {
   constructor(connection: Connection, options: PeerAcceptorOptions) {
     this.#connection = connection;
     this.#options = options;
+    this.#pong = encodePeerFrame({ kind: 'pong', revision: options.revision ?? PEER_REVISION });
     this.#reader = new FrameReader(options.frameBytesMax);
     this.#answers = new FrameBatch(options.clock, connection, () => {
       this.#isOpen = false;
@@ -147,7 +150,7 @@ export class PeerAcceptor implements ConnectionHandler {
     if (nowMs < this.#progressAtMs + PROGRESS_MS) return;
     this.#progressBytes = 0;
     this.#progressAtMs = nowMs;
-    this.#connection.write(PONG);
+    this.#connection.write(this.#pong);
   }
 
   /** A damaged or malformed frame ends the connection, because the bytes after it cannot be trusted. */
@@ -167,7 +170,7 @@ export class PeerAcceptor implements ConnectionHandler {
       if (frame.kind === 'challenge' || frame.kind === 'proof') this.#onExchange(frame);
       else this.#greet(frame);
     } else if (frame.kind === 'ping') {
-      this.#connection.write(PONG);
+      this.#connection.write(this.#pong);
     } else if (isQuestion(frame) && !this.#requests.note(frame.group, frame.id)) {
       this.#refuse(`its request ${frame.id} of group ${frame.group} follows one of a higher id`);
     } else {

@@ -63,6 +63,8 @@ export interface PeerLinkOptions {
    * @param lastRead The last requests that the peer read, if it reported them while shutting down. Otherwise null.
    */
   readonly onDown: (lastRead: LastRead | null) => void;
+  /** `lastRevision` has changed. */
+  readonly onRevision?: () => void;
 }
 
 const PING_MS = 1000;
@@ -261,7 +263,9 @@ export class PeerLink {
       if (frame.kind === 'refused') this.#options.onRefused(frame.why);
       else if (frame.kind === 'pong') {
         this.#revision = frame.revision;
+        if (this.lastRevision === frame.revision) continue;
         this.lastRevision = frame.revision;
+        this.#options.onRevision?.();
       } else if ((isResponse(frame) || frame.kind === 'tally') && !this.#options.onAnswer(frame)) {
         this.#drop(null);
         return;

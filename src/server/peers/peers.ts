@@ -13,11 +13,13 @@ import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type Member, memberOf } from '../../raft/configuration.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import type { NodeId } from '../../raft/message.ts';
+import type { HardStateFile } from '../../replica/hard_state_file.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP, type NodeOptions, secretsOf } from '../node_options.ts';
 import type { Router } from '../routing/router.ts';
 import type { OutdatedMember, Response } from '../routing/run_frames.ts';
 import { SecretExchange } from '../security.ts';
+import { CommonRevision } from './common_revision.ts';
 import { clusterChecksum, describeClusterMismatch } from './founders.ts';
 import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
@@ -37,6 +39,8 @@ import { PeerWatch } from './peer_watch.ts';
 export class Peers {
   /** The number that all nodes of this cluster share. */
   readonly cluster: number;
+  /** The revision that this node announces. */
+  readonly revision: number;
   readonly watch: PeerWatch;
   /** Called when the link to a peer is new, so that earlier frames may have been lost. */
   onLinkUp: (peer: NodeId) => void = () => {};
@@ -50,17 +54,22 @@ export class Peers {
   readonly #onFailure: (error: Error) => void;
   readonly #links = new Map<NodeId, PeerLanes>();
   readonly #identities: IdentityRegistry;
+  readonly #common: CommonRevision;
   /** This node's own address. */
   readonly #address: string;
   /** The address that each peer announced in its hello. */
   readonly #announcedAddresses = new Map<NodeId, string>();
   #hasStarted = false;
 
-  /** @param groups The hosted groups. The owner fills this map and `routers` before it calls any method. */
+  /**
+   * @param groups The hosted groups. The owner fills this map and `routers` before it calls any method.
+   * @param hardState That of the first group.
+   */
   constructor(
     options: NodeOptions,
     groups: ReadonlyMap<GroupId, HostedGroup>,
     routers: ReadonlyMap<GroupId, Router>,
+    hardState: HardStateFile,
     onFailure: (error: Error) => void,
   ) {
     const { id, members, listen, address = members[id - 1] ?? listen, cluster } = options;
@@ -70,6 +79,16 @@ export class Peers {
     this.#routers = routers;
     this.#onFailure = onFailure;
     this.#identities = new IdentityRegistry(options.disk, options.directory, options.clock, onFailure);
+    this.revision = options.peerRevision ?? PEER_REVISION;
+    this.#common = new CommonRevision(
+      {
+        own: this.revision,
+        announced: () => [...this.#links.values()].map(({ main }) => main.lastRevision),
+        knowsAllMembers: () => memberOf(this.#firstGroup.replica.raft.configuration, id) !== undefined,
+        store: (revision) => hardState.saveCommonRevision(revision, (error) => error && onFailure(error)),
+      },
+      Math.max(hardState.commonRevision, options.presumedRevision ?? 0),
+    );
     this.#address = address === undefined ? '' : storedAddress(address);
     this.watch = new PeerWatch({
       node: id,
@@ -120,33 +139,27 @@ export class Peers {
     return this.watch.inboundAtMs(peer);
   }
 
-  /** The revision that every member is known to understand. A member whose revision nobody has reported counts as `presumedRevision`. */
+  /** See `CommonRevision`. */
   commonRevision(): number {
-    let common = PEER_REVISION;
-    const { presumedRevision = 0 } = this.#options;
-    for (const { main } of this.#links.values())
-      common = Math.min(common, main.lastRevision ?? presumedRevision);
-    return common;
+    return this.#common.value;
   }
 
-  /**
-   * Takes the revisions that a peer knows, and ignores messages of other types. Without them, a node that restarts while a
-   * member is down would fall back to the oldest commands until that member returns. @throws EnvelopeError `FORMAT`
-   */
-  onMessage([type, rows]: readonly unknown[]): void {
+  /** Takes the revisions that a peer knows, and ignores messages of other types. @throws EnvelopeError `FORMAT` */
+  onMessage([type, rows, common = 0]: readonly unknown[]): void {
     if (type !== NodeMessage.Revisions) return;
     for (const [id, revision] of decodeList(rows).map(decodeList)) {
       const link = this.#links.get(decodeNumber(id));
       if (link !== undefined) link.main.lastRevision ??= decodeNumber(revision);
     }
+    this.#common.review(decodeNumber(common));
   }
 
   #sendRevisions(to: NodeId): void {
     const rows = [...this.#links].flatMap(([id, { main }]) =>
       id === to || main.lastRevision === null ? [] : [[id, main.lastRevision]],
     );
-    if (rows.length > 0)
-      this.send(to, { kind: 'snapshot', group: FIRST_GROUP, message: [NodeMessage.Revisions, rows] });
+    const message = [NodeMessage.Revisions, rows, this.#common.value];
+    this.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
   }
 
   /** The identity of a member's data directory, or 0 if this node does not know it. */
@@ -157,9 +170,10 @@ export class Peers {
     );
   }
 
-  /** The member with the oldest protocol revision, or null if none is older than this node. */
+  /** The member with the oldest protocol revision, or null if all have the latest. */
   earliestMember(): OutdatedMember | null {
-    let earliest = null as OutdatedMember | null;
+    const self = { id: this.#options.id, revision: this.revision };
+    let earliest = self.revision < PEER_REVISION ? self : null;
     for (const [id, { main }] of this.#links) {
       const revision = main.lastRevision;
       if (revision !== null && revision < (earliest?.revision ?? PEER_REVISION)) earliest = { id, revision };
@@ -191,6 +205,7 @@ export class Peers {
       this.watch.remove(peer);
       link.close('at-once');
     }
+    this.#common.review();
   }
 
   close(how: 'in-order' | 'at-once'): void {
@@ -257,6 +272,7 @@ export class Peers {
     const isMember = memberOf(configuration, this.#options.id) !== undefined;
     const hasConfiguration = configuration.members.length > 0;
     this.watch.onMembership(isMember ? 'member' : hasConfiguration ? 'no-member' : 'unknown');
+    this.#common.review();
   }
 
   /** The other members of the committed configuration and of all later ones. */
@@ -354,7 +370,7 @@ export class Peers {
         to: peer,
         address: this.#address,
         identity,
-        revision: PEER_REVISION,
+        revision: this.revision,
         founders: this.#founders,
       },
       frameBytesMax: frameBytesMax(limits.valueBytes),
@@ -365,6 +381,7 @@ export class Peers {
       logger,
       onRefused: (why) =>
         this.#onFailure(new EnvelopeError('REFUSED', `the group refuses this node: ${why}`)),
+      onRevision: () => this.#common.review(),
       onHeard: () => this.watch.onHeard(peer),
       onAnswered: () => {
         this.watch.onAnswered(peer);
