@@ -8,6 +8,7 @@ import { benchCounts } from './counts.ts';
 import { benchDrivers } from './drivers.ts';
 import { benchEngine } from './engine/main.ts';
 import { benchFailover } from './failover.ts';
+import { benchInstructions } from './instructions/main.ts';
 import { benchMemory } from './memory.ts';
 import { benchMetrics } from './metrics.ts';
 import { benchPaired } from './paired.ts';
@@ -30,6 +31,7 @@ const BENCHES: Readonly<
   drivers: { what: 'each driver against the Redis client of its language', run: benchDrivers },
   paired: { what: 'this checkout against another, in many short turns', run: benchPaired },
   counts: { what: 'system calls, hand-offs, messages and bytes per operation', run: benchCounts },
+  instructions: { what: 'instructions per operation, counted by valgrind', run: benchInstructions },
   scale: { what: 'how cost grows with keys, values, connections and nodes', run: benchScale },
   shards: { what: 'the cost of shards; splits, moves, failover; 3 to 100 simulated nodes', run: benchShards },
   queue: { what: 'the embedded store as a queue, beside classic-level', run: benchQueue },
@@ -45,7 +47,7 @@ const BENCHES: Readonly<
 const [name, ...args] = process.argv.slice(2);
 const bench = name === undefined ? undefined : BENCHES[name];
 if (bench === undefined) {
-  const list = Object.entries(BENCHES).map(([key, { what }]) => `  ${key.padEnd(10)} ${what}\n`);
+  const list = Object.entries(BENCHES).map(([key, { what }]) => `  ${key.padEnd(12)} ${what}\n`);
   process.stderr.write(`Usage: npm run bench -- NAME\n\n${list.join('')}`);
   process.exitCode = name === '--help' ? 0 : 2;
 } else {
