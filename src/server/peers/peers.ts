@@ -175,7 +175,8 @@ export class Peers {
     const self = { id: this.#options.id, revision: this.revision };
     let earliest = self.revision < PEER_REVISION ? self : null;
     for (const [id, { main }] of this.#links) {
-      const revision = main.lastRevision;
+      // A common revision of 0 is unknown: the directory is from before it was stored.
+      const revision = main.lastRevision ?? (this.#common.value || null);
       if (revision !== null && revision < (earliest?.revision ?? PEER_REVISION)) earliest = { id, revision };
     }
     return earliest;
