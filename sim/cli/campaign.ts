@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { Trace } from '../env/trace.ts';
 import { IS_BUILT, ROOT, SIM } from '../root.ts';
-import { explorerMarks } from '../spec/outcomes.ts';
 import { FeaturePairs } from '../world/features.ts';
 import { type Failure, isTrialOrProfileFailure, type RunOptions, type RunResult } from '../world/result.ts';
 import { quoted } from './arguments.ts';
@@ -263,9 +262,7 @@ export class Campaign {
     const trace = new Trace();
     for (const seed of [...this.#hashes.keys()].sort(bySeed)) trace.event(this.#hashes.get(seed) ?? '');
     const isDark = (mark: string): boolean => !this.#marks.has(mark);
-    const marksNeverReached = this.#hasMarks
-      ? [...declaredMarks('sometimes'), ...explorerMarks()].filter(isDark)
-      : [];
+    const marksNeverReached = this.#hasMarks ? declaredMarks('sometimes').filter(isDark) : [];
     const rareMarksNotReached = this.#hasMarks ? declaredMarks('rarely').filter(isDark) : [];
     const failed = this.#failed.sort((a, b) => bySeed(a.seed, b.seed));
     const { lab, requireMarks } = this.#options;

@@ -75,7 +75,6 @@ export interface Family {
   readonly dump?: (stored: Stored) => readonly Words[];
 }
 
-export const KEY_SLOTS: ReadonlySet<string | null> = new Set(['key', 'source', 'destination', 'anyKey']);
 /** The databases that the generator uses. Other clients keep to the default bucket and named ones. */
 export const DATABASES = [1, 2] as const;
 

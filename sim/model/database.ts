@@ -1,5 +1,6 @@
 /** The model's data: immutable records, and a draft in which one request reads and changes them. */
 import { Refusal } from './reply.ts';
+import { Rights } from './rights.ts';
 
 /** What a key of each type holds. Families add their types by declaration merging. */
 export interface Contents {
@@ -42,6 +43,8 @@ export function isLive(stored: Stored | undefined, timeMs: number): stored is St
 export class Draft {
   /** Undefined: deleted. */
   changes = new Map<string, Stored | undefined>();
+  /** Those of the request's user. */
+  rights = Rights.ALL;
   readonly base: Records;
   readonly moment: Moment;
 
@@ -129,5 +132,10 @@ export class Database {
   all(): Stored[] {
     const own = this.draft.all().filter(({ database }) => database === this.number);
     return own.sort((one, other) => (one.key < other.key ? -1 : 1));
+  }
+
+  /** The records that the user's scans show. */
+  visible(): Stored[] {
+    return this.all().filter(({ key }) => this.draft.rights.mayRead(key));
   }
 }

@@ -1,20 +1,37 @@
 /** Executes a request on the model: a command, a transaction or a script. */
 import { Database, type Draft } from './database.ts';
 import { ErrorReply, type Expected, Matcher, Refusal } from './reply.ts';
-import { type Action, isWords, type Request, SCRIPT_ERROR, type Script } from './request.ts';
+import { type Action, commandsIn, isWords, type Request, SCRIPT_ERROR, type Script } from './request.ts';
+import { Rights } from './rights.ts';
 import type { Words } from './syntax.ts';
 import { parse } from './table.ts';
 
 const ABORTED = 'of the transaction failed';
+export const DENIED = new Refusal('NOPERM');
+export const ANY_ERROR = new Refusal('');
 
 /**
- * Returns the reply, and leaves the effects in the draft. A MULTI executes as if no watched key had changed.
+ * Returns the reply to a request that `isAllowed`, and leaves its effects in the draft. A MULTI executes as if no watched key
+ * had changed.
  * @param shards Several shards execute a transaction side by side, so any of its failing commands may be the one named.
  */
-export function execute({ database, action }: Request, draft: Draft, shards: 'one' | 'several'): Expected {
+export function execute(request: Request, draft: Draft, shards: 'one' | 'several'): Expected {
+  const { database, action, rules, isText } = request;
+  draft.rights = Rights.of(rules);
   const answer = draft.attempt(() => run(action, new Database(draft, database)));
+  if (isText && isWords(action) && /^(DEL|UNLINK)$/.test(action[0])) return 'OK';
   const isAborted = answer instanceof Refusal && answer.phrase.includes(ABORTED);
   return isAborted && shards === 'several' ? new Refusal(ABORTED) : answer;
+}
+
+/** A script's commands are checked only when it calls them. */
+export function isAllowed(action: Action, rights: Rights): boolean {
+  if (isWords(action)) return rights.allows(parse(action).args, parse(action).row.access);
+  if ('multi' in action) return action.multi.every((step) => isAllowed(step, rights));
+  if ('watch' in action) return action.watch.every(rights.mayRead);
+  if (!('guards' in action)) return true;
+  const mayCompare = action.guards.every(([, key]) => rights.mayRead(key));
+  return mayCompare && commandsIn(action).every((words) => isAllowed(words, rights));
 }
 
 /** An error that is returned, not thrown, keeps the effects. */
@@ -24,6 +41,7 @@ function run(action: Action, db: Database): Expected {
     return row.run(args, db);
   }
   if ('watch' in action) return 'OK';
+  if ('inert' in action) return action.answer ?? ANY_ERROR;
   if ('script' in action) return runScript(action, db);
   if ('multi' in action) return runAll(action.multi, db);
   const hold = action.guards.every((guard) => holds(guard, db));
@@ -41,8 +59,12 @@ function runAll(steps: readonly Action[], db: Database): Expected[] {
 function runScript({ script, through, ending }: Script, first: Database): Expected {
   let db = first;
   const replies = script.map((words) => {
-    if (words[0] === 'SELECT') db = new Database(db.draft, Number(words[1]));
-    return throughLua(through === 'call' ? run(words, db) : db.draft.attempt(() => run(words, db)));
+    const call = (): Expected => {
+      if (!isAllowed(words, db.draft.rights)) throw ANY_ERROR;
+      if (words[0] === 'SELECT') db = new Database(db.draft, Number(words[1]));
+      return run(words, db);
+    };
+    return throughLua(through === 'call' ? call() : db.draft.attempt(call));
   });
   if (ending === 'raise') throw new Refusal(SCRIPT_ERROR);
   return ending === 'error' ? new Refusal(SCRIPT_ERROR) : replies;

@@ -7,19 +7,30 @@
  */
 import { assert } from '../../src/base/assert.ts';
 import type { SimRandom } from '../env/random.ts';
-import { COMMON_SLOTS, DATABASES, type Draws, type Family, KEY_SLOTS, type Trait } from './command.ts';
+import { COMMON_SLOTS, DATABASES, type Draws, type Family, type Trait } from './command.ts';
 import { STRINGS } from './commands/strings.ts';
 import { Database, type Draft, type Stored } from './database.ts';
-import { execute } from './execute.ts';
+import { execute, isAllowed } from './execute.ts';
+import { drawInert } from './inert.ts';
 import { Refusal, UNPARSABLE } from './reply.ts';
-import { type Action, hasScript, hasTrait, isWords, keysIn, type Request, type Script } from './request.ts';
-import type { WordSource, Words } from './syntax.ts';
+import {
+  type Action,
+  fitsText,
+  hasScript,
+  hasTrait,
+  isWords,
+  keysIn,
+  type Request,
+  type Script,
+} from './request.ts';
+import { drawRules, Rights } from './rights.ts';
+import { KEY_SLOTS, type WordSource, type Words } from './syntax.ts';
 import { dumpOf, FAMILIES, parse, type Row, TABLE } from './table.ts';
 
-type Form = 'command' | 'multi' | 'txn' | 'script' | 'watch';
+type Form = 'command' | 'multi' | 'txn' | 'script' | 'watch' | 'inert';
 
-/** What a client can send. A driver has no connection of its own, and repeats its writes by itself. */
-export type Way = 'connection' | 'session' | 'driver';
+/** What a client can send. A driver has no connection of its own, and repeats its writes by itself. A store runs no scripts. */
+export type Way = 'connection' | 'session' | 'driver' | 'store';
 
 export interface GeneratorOptions {
   readonly random: SimRandom;
@@ -27,6 +38,14 @@ export interface GeneratorOptions {
   readonly latest: () => Draft;
   /** Commands with these traits are never sent. */
   readonly without: readonly Trait[];
+  /** The families that may take part. Default: all. */
+  readonly families?: readonly Family[];
+}
+
+interface Source {
+  readonly random: SimRandom;
+  /** The last unique number. */
+  count: number;
 }
 
 const FORMS: readonly Form[] = ['multi', 'txn', 'script', 'watch'];
@@ -40,11 +59,16 @@ const REDRAW_PERMILLE = 750;
 const REDRAW_IDLE_PERMILLE = 600;
 /** Strings have the most commands over several keys, and so test transactions across shards best. */
 const STRINGS_PERMILLE = 700;
+const FORGET_PERMILLE = 150;
+/** Clients need them to connect, or they stand for several commands. */
+const UNBANNED = /^(SELECT|LIST|DROP)$/;
 const TAG = '{t}';
 
 export class Generator implements Draws, WordSource {
-  readonly random: SimRandom;
   readonly membersMax: number;
+  /** A replay draws only the requests of drivers anew, so they must not depend on those of other clients. */
+  readonly #sources: Readonly<Record<'clients' | 'drivers', Source>>;
+  #source: Source;
   readonly #latest: () => Draft;
   readonly #keys = new Map<Family, string[]>();
   /** Rows and forms appear as often as their weight says. */
@@ -55,18 +79,20 @@ export class Generator implements Draws, WordSource {
   readonly #secondDatabasePermille: number;
   readonly #levelPermille: number;
   readonly #inspectionPermille: number;
-  #count = 0;
+  readonly #textPermille: number;
   /** What the current request is drawn for. */
   #db: Database;
   #family = FAMILIES[0];
   #key = '';
+  #rules: Words | undefined;
   #hasOneSlot = false;
   #drawn: Row[] = [];
   /** If set, commands name no other key. */
   #onlyKey: string | null = null;
 
-  constructor({ random, latest, without }: GeneratorOptions) {
-    this.random = random;
+  constructor({ random, latest, without, families = FAMILIES }: GeneratorOptions) {
+    this.#sources = { clients: { random, count: 0 }, drivers: { random: random.fork('drivers'), count: 1 } };
+    this.#source = this.#sources.clients;
     this.#latest = latest;
     this.#db = new Database(latest(), DATABASES[0]);
     this.membersMax = random.pick([3, 12, 12, 150]);
@@ -75,12 +101,18 @@ export class Generator implements Draws, WordSource {
     this.#secondDatabasePermille = random.pick([0, 30, 300]);
     this.#levelPermille = random.pick([0, 100, 500]);
     this.#inspectionPermille = random.pick([100, 400, 900]);
-    const used = drawFamilies(random);
+    const used = drawFamilies(families, random);
     for (const family of used) if (family.type !== null) this.#keys.set(family, drawKeys(family, random));
     const rows = TABLE.filter((row) => used.includes(row.family) && !hasAny(row, without));
     this.#rows = rows.flatMap((row) => Array<Row>(weightOf(row, random)).fill(row));
     this.#forms = FORMS.flatMap((form) => Array<Form>(random.pick([0, 1, 1, 4])).fill(form));
     this.#forms.push(...Array<Form>(random.pick([3, 12])).fill('command'));
+    if (random.chance(700)) this.#forms.push('inert');
+    this.#textPermille = random.pick([0, 0, 300, 1000]);
+  }
+
+  get random(): SimRandom {
+    return this.#source.random;
   }
 
   /** The names of the families that have keys in this run. */
@@ -101,7 +133,8 @@ export class Generator implements Draws, WordSource {
   }
 
   unique(): number {
-    return ++this.#count;
+    this.#source.count += 2;
+    return this.#source.count;
   }
 
   repeats(): number {
@@ -116,36 +149,70 @@ export class Generator implements Draws, WordSource {
     return `v${this.unique()}${'_'.repeat(this.random.pick(this.#paddings))}`;
   }
 
-  /** @param isWatching The connection's next MULTI is conditional, so that is what it sends. */
-  request(way: Way, isWatching = false): Request {
+  /** The rules of a user whose rights are limited. */
+  user(): Words {
+    const verbs = this.#rows.map(({ grammar }) => [...grammar.literals][0]);
+    return drawRules(
+      this.random,
+      [...new Set(verbs)].filter((verb) => !UNBANNED.test(verb)),
+    );
+  }
+
+  /**
+   * @param isWatching The connection's next MULTI is conditional, so that is what it mostly sends.
+   * @param rules Those of the client's user.
+   */
+  request(way: Way, isWatching = false, rules?: Words): Request {
+    this.#source = this.#sources[way === 'driver' ? 'drivers' : 'clients'];
     const { random } = this;
-    const database = DATABASES[Number(random.chance(this.#secondDatabasePermille))];
+    const mayUseSecond = Rights.of(rules).mayUse(DATABASES[1]);
+    const database = DATABASES[Number(mayUseSecond && random.chance(this.#secondDatabasePermille))];
     this.#db = new Database(this.#latest(), database);
     this.#drawn = [];
-    const action = this.#action(isWatching ? 'multi' : random.pick(this.#forms), way);
+    this.#rules = rules;
+    const isConnected = way === 'connection' || way === 'session';
+    const drawn = isWatching
+      ? random.chance(FORGET_PERMILLE)
+        ? 'inert'
+        : 'multi'
+      : random.pick(this.#forms);
+    const isPossible = drawn === 'inert' ? isConnected && !rules : drawn !== 'script' || way !== 'store';
+    const action = this.#action(isPossible ? drawn : isWatching ? 'multi' : 'command', way);
+    const request = { database, action, ...(rules && { rules }), ...this.#mannerOf(action, way, isWatching) };
+    return isConnected && random.chance(this.#textPermille) && fitsText(request)
+      ? { ...request, isText: true }
+      : request;
+  }
+
+  #mannerOf(action: Action, way: Way, isWatching: boolean): Pick<Request, 'level' | 'isOnce'> {
+    const { random } = this;
+    if (way === 'driver' || way === 'store' || 'watch' in action || 'inert' in action) return {};
     if (isWords(action) && parse(action).row.access === 'read') {
-      const hasLevel = way !== 'driver' && !hasTrait(action, 'blocks') && random.chance(this.#levelPermille);
-      return { database, action, ...(hasLevel && { level: random.pick(['lease', 20, 1000] as const) }) };
+      const hasLevel = !hasTrait(action, 'blocks') && random.chance(this.#levelPermille);
+      return hasLevel ? { level: random.pick(['lease', 20, 1000] as const) } : {};
     }
     const obstacles: readonly Trait[] = isWords(action) ? [...NOT_IN_SESSION, 'publishes'] : NOT_IN_SESSION;
     const mayRepeat = !hasScript(action) && !obstacles.some((trait) => hasTrait(action, trait));
-    const isOnce = way === 'session' && !isWatching && !('watch' in action) && mayRepeat;
-    return { database, action, ...(isOnce && { isOnce }) };
+    return way === 'session' && !isWatching && mayRepeat ? { isOnce: true } : {};
   }
 
   /** In some cases, reads of all that the last request is expected to change. A later write could hide a wrong effect. */
   inspection(): Request[] {
     if (!this.random.chance(this.#inspectionPermille)) return [];
-    const changed = [...this.#db.draft.changes.values()].flatMap((stored) => stored ?? []).slice(0, 2);
+    const rules = this.#rules;
+    const changed = [...this.#db.draft.changes.values()]
+      .flatMap((stored) => (stored && Rights.of(rules).mayUse(stored.database) ? stored : []))
+      .slice(0, 2);
     return changed.flatMap((stored) =>
       dumpOf(stored)
         .slice(0, 2)
-        .map((action) => ({ database: stored.database, action })),
+        .map((action) => ({ database: stored.database, action, ...(rules && { rules }) })),
     );
   }
 
   /** A read of just this key, by any command for its type, whatever the weights of the run. */
   readOf(database: number, key: string): Request {
+    this.#source = this.#sources.clients;
     this.#db = new Database(this.#latest(), database);
     const type = this.#db.find(key)?.type ?? 'string';
     const rows = TABLE.filter((row) => row.access === 'read' && !hasAny(row, NO_PLAIN_READ));
@@ -154,6 +221,7 @@ export class Generator implements Draws, WordSource {
       ({ family, syntax }) => family.type === type || /^\(?(MGET|EXISTS|TTL)/.test(syntax),
     );
     this.#onlyKey = key;
+    this.#rules = undefined;
     this.#drawn = [];
     // Other families must not meet the key of an isolated one, even while it is missing.
     const isolated = [...this.#keys].find(([family, keys]) => family.isIsolated && keys.includes(key))?.[0];
@@ -165,10 +233,12 @@ export class Generator implements Draws, WordSource {
   #action(form: Form, way: Way): Action {
     const { random } = this;
     this.#hasOneSlot = random.chance(form === 'script' ? 750 : 150);
+    const isConnected = way === 'connection' || way === 'session';
     if (form === 'command')
-      return this.#command(way === 'driver' ? ['blocks', 'only-in-script'] : ['only-in-script']);
+      return this.#command(isConnected ? ['only-in-script'] : ['blocks', 'only-in-script']);
+    if (form === 'inert') return drawInert(random, () => this.#command(NOT_IN_TXN));
     if (form === 'script') return this.#script();
-    if (form === 'txn' || way === 'driver') {
+    if (form === 'txn' || !isConnected) {
       const guards = this.#some(0, 2, () => this.#guard());
       const success = this.#some(1, 3, () => this.#command(NOT_IN_TXN));
       return { guards, success, failure: this.#some(0, guards.length, () => this.#command(NOT_IN_TXN)) };
@@ -229,8 +299,13 @@ export class Generator implements Draws, WordSource {
       // The words may fit an earlier row of the same verb.
       if (hasAny(parse(words).row, without)) continue;
       const before = this.#db.find(this.#key);
-      const answer = execute({ database: this.#db.number, action: words }, this.#db.draft, 'one');
+      const request = { database: this.#db.number, action: words };
+      const rights = Rights.of(this.#rules);
+      const isDenied = !isAllowed(words, rights);
+      if (isDenied && this.random.chance(REDRAW_PERMILLE)) continue;
+      const answer = execute(request, this.#db.draft, 'one');
       if (answer === UNPARSABLE) continue;
+      if (isDenied) return words;
       if (words[0] === 'SELECT') this.#db = new Database(this.#db.draft, Number(words[1]));
       if (this.#onlyKey !== null) return words;
       // Most random writes would change nothing, such as the removal of a member that is not there.
@@ -270,10 +345,10 @@ export class Generator implements Draws, WordSource {
 }
 
 /** The families without keys of their own always take part, and so does one that they may use. */
-function drawFamilies(random: SimRandom): Family[] {
+function drawFamilies(families: readonly Family[], random: SimRandom): Family[] {
   const permille = random.pick([0, 150, 400, 1000]);
-  const certain = random.pick(FAMILIES.filter(({ type, isIsolated }) => type !== null && !isIsolated));
-  return FAMILIES.filter(
+  const certain = random.pick(families.filter(({ type, isIsolated }) => type !== null && !isIsolated));
+  return families.filter(
     (family) =>
       family.type === null ||
       family === certain ||

@@ -30,7 +30,14 @@ export interface Watch {
   readonly watch: readonly string[];
 }
 
-export type Action = Words | Script | Multi | Txn | Watch;
+/** Commands that touch no key: a malformed one, a MULTI that is not executed, or one about the connection. */
+export interface Inert {
+  readonly inert: readonly Words[];
+  /** That of the last command. Null if one of them must be answered with an error. */
+  readonly answer: string | null;
+}
+
+export type Action = Words | Script | Multi | Txn | Watch | Inert;
 
 export interface Request {
   readonly database: number;
@@ -39,6 +46,10 @@ export interface Request {
   readonly level?: 'lease' | number;
   /** A write in a session, which is repeated until it is answered. */
   readonly isOnce?: boolean;
+  /** It is sent in the text dialect. */
+  readonly isText?: boolean;
+  /** The rules of its user, unless that is the default user. */
+  readonly rules?: Words;
 }
 
 export const SCRIPT_ERROR = 'the script ends with an error';
@@ -63,7 +74,7 @@ export function commandsIn(action: Action): readonly Words[] {
   if (isWords(action)) return [action];
   if ('script' in action) return action.script;
   if ('multi' in action) return action.multi.flatMap(commandsIn);
-  return 'watch' in action ? [] : [...action.success, ...action.failure];
+  return 'guards' in action ? [...action.success, ...action.failure] : [];
 }
 
 export function hasTrait(action: Action, trait: Trait): boolean {
@@ -72,6 +83,11 @@ export function hasTrait(action: Action, trait: Trait): boolean {
 
 export function hasScript(action: Action): boolean {
   return 'script' in action || ('multi' in action && action.multi.some(hasScript));
+}
+
+/** Whether the connection watches no key afterwards. */
+export function endsWatches(action: Action): boolean {
+  return 'multi' in action || ('inert' in action && /^(MULTI|UNWATCH)$/.test(action.inert[0][0]));
 }
 
 export function keysIn(action: Action): string[] {
@@ -83,11 +99,27 @@ export function keysIn(action: Action): string[] {
 /** The last command gets the answer. A session wraps only that one. */
 export function wireOf({ action, level }: Request): Words[] {
   if ('multi' in action) return [['MULTI'], ...action.multi.map(wordsOf), ['EXEC']];
-  if (level === undefined) return [wordsOf(action)];
-  return [['READ', ...(level === 'lease' ? ['LEASE'] : ['STALE', 'MAXAGE', `${level}`]), ...wordsOf(action)]];
+  if ('inert' in action) return [...action.inert];
+  return [level === undefined ? wordsOf(action) : ['READ', ...levelWords(level), ...wordsOf(action)]];
 }
 
-function wordsOf(action: Exclude<Action, Multi>): Words {
+export function levelWords(level: Request['level']): Words {
+  if (level === undefined) return ['LINEARIZABLE'];
+  return level === 'lease' ? ['LEASE'] : ['STALE', 'MAXAGE', `${level}`];
+}
+
+/** Whether the request means in lines of text what it means in RESP. There, a value is the rest of its line, and DEL takes one key. */
+export function fitsText(request: Request): boolean {
+  const { action } = request;
+  const differs = ([verb, ...args]: Words): boolean =>
+    verb === 'LIST' ||
+    (verb === 'SET' && args.length > 2) ||
+    (/^(DEL|UNLINK|EXISTS|TOUCH)$/.test(verb) && args.length > 1);
+  const isPlain = (word: string): boolean => /^[!#-&(-~][!-~]*$/.test(word);
+  return !('inert' in action) && wireOf(request).flat().every(isPlain) && !commandsIn(action).some(differs);
+}
+
+function wordsOf(action: Exclude<Action, Multi | Inert>): Words {
   if (isWords(action)) return action;
   if ('watch' in action) return ['WATCH', ...action.watch];
   if ('script' in action) {
@@ -110,7 +142,7 @@ function counted(commands: readonly Words[]): string[] {
 
 /** Gives a RESP3 reply, whose maps are flat already, the shape that it has in RESP2. */
 export function asResp2(action: Action, reply: Reply): Reply {
-  if (!Array.isArray(reply) || 'script' in action || 'watch' in action) return reply;
+  if (!Array.isArray(reply) || 'script' in action || 'watch' in action || 'inert' in action) return reply;
   const each = (steps: readonly Action[], items: readonly Reply[]): Reply[] =>
     items.map((item, at) => (at < steps.length ? asResp2(steps[at], item) : item));
   if ('multi' in action) return each(action.multi, reply);
@@ -124,14 +156,19 @@ export function asResp2(action: Action, reply: Reply): Reply {
 }
 
 /** @throws Error if the model does not know one of its commands. */
-export function describeRequest({ database, action, level, isOnce }: Request): string {
+export function describeRequest({ database, action, level, isOnce, isText, rules }: Request): string {
   const way = isOnce ? ' once' : level === undefined ? '' : level === 'lease' ? ' lease' : ` stale ${level}`;
-  return `db${database}${way}: ${describeAction(action)}`.replaceAll(/_{8,}/g, ({ length }) => `_*${length}`);
+  const manner = `${way}${isText ? ' text' : ''}${rules ? ` as ${rules.join(' ')}` : ''}`;
+  return `db${database}${manner}: ${describeAction(action)}`.replaceAll(
+    /_{8,}/g,
+    ({ length }) => `_*${length}`,
+  );
 }
 
 function describeAction(action: Action): string {
   const all = (steps: readonly Action[]): string => `{ ${steps.map(describeAction).join('; ')} }`;
   if (isWords(action)) return parse(action) && action.map(describeWord).join(' ');
+  if ('inert' in action) return action.inert.map((words) => words.map(describeWord).join(' ')).join('; ');
   if ('watch' in action) return `WATCH ${action.watch.join(' ')}`;
   if ('script' in action) return `${action.verb} ${action.through} ${all(action.script)} ${action.ending}`;
   if ('multi' in action) return `MULTI ${all(action.multi)}`;

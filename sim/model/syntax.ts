@@ -34,6 +34,7 @@ export interface WordSource {
   repeats(): number;
 }
 
+export const KEY_SLOTS: ReadonlySet<string | null> = new Set(['key', 'source', 'destination', 'anyKey']);
 const TOKEN = /\.\.\.|#|[[\]()|]|[^\s[\]()|]+?(?=\.\.\.|[\s[\]()|]|$)/g;
 const OPTION_PERMILLE = 400;
 

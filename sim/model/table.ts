@@ -1,5 +1,5 @@
 /** All commands of the model. */
-import { type Command, type Family, KEY_SLOTS } from './command.ts';
+import type { Command, Family } from './command.ts';
 import { BITS } from './commands/bits.ts';
 import { HASHES } from './commands/hashes.ts';
 import { JSON_VALUES } from './commands/json.ts';
@@ -16,7 +16,7 @@ import { STREAMS } from './commands/streams.ts';
 import { STRINGS } from './commands/strings.ts';
 import { VECTORS } from './commands/vectors.ts';
 import type { Stored } from './database.ts';
-import { type Arguments, Syntax, type Words } from './syntax.ts';
+import { type Arguments, KEY_SLOTS, Syntax, type Words } from './syntax.ts';
 
 export const FAMILIES: readonly Family[] = [
   KEYS,
@@ -52,19 +52,29 @@ export interface Parsed {
 }
 
 const parsed = new WeakMap<Words, Parsed>();
+const ROWS_WITH_WORD = new Map<string, Row[]>();
+for (const row of TABLE)
+  for (const word of row.grammar.literals)
+    ROWS_WITH_WORD.set(word, [...(ROWS_WITH_WORD.get(word) ?? []), row]);
 
 /** @throws Error if the model has no such command. */
 export function parse(words: Words): Parsed {
+  const found = tryToParse(words);
+  if (found === null) throw new Error(`the model has no command ${words.join(' ')}`);
+  return found;
+}
+
+export function tryToParse(words: Words): Parsed | null {
   const known = parsed.get(words);
   if (known !== undefined) return known;
-  for (const row of TABLE) {
-    const args = row.grammar.literals.has(words[0]) ? row.grammar.parse(words) : null;
+  for (const row of ROWS_WITH_WORD.get(words[0]) ?? []) {
+    const args = row.grammar.parse(words);
     if (args === null) continue;
     const keys = args.list.filter(({ slot }) => KEY_SLOTS.has(slot)).map(({ word }) => word);
     parsed.set(words, { row, args, keys });
     return { row, args, keys };
   }
-  throw new Error(`the model has no command ${words.join(' ')}`);
+  return null;
 }
 
 /** The reads that show a key whole. */

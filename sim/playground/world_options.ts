@@ -21,7 +21,6 @@ export const WORLD_OPTIONS: WorldOptions = {
   spares: NODES_MAX - FOUNDERS,
   clients: 0,
   watchers: 0,
-  explorers: 0,
   profileClients: VISITOR,
   timing: { heartbeatMs: 100, electionTimeoutMs: 400 },
   tuning: {

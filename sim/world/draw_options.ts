@@ -68,7 +68,7 @@ export function drawOptions(random: SimRandom): WorldOptions {
     spares,
     clients: topology.between(2, 7),
     watchers: random.fork('watchers').pick([0, 0, 1, 1, 3]),
-    explorers: random.fork('explorers').pick([0, 0, 0, 1, 1, 2]),
+    ...drawAudit(random.fork('audit')),
     timing: { heartbeatMs, electionTimeoutMs: heartbeatMs * timing.between(6, 12) },
     tuning: {
       segmentBytes: 1 << tuning.between(12, 18),
@@ -116,6 +116,13 @@ export function drawOptions(random: SimRandom): WorldOptions {
     maybes: drawMaybes(random.fork('maybes')),
     tinySizes: drawTinySizes(random.fork('tiny sizes')),
   };
+}
+
+/** The searched clients cost much time, and a storm is long, so the audited ones beside them are slow. */
+function drawAudit(random: SimRandom): Pick<WorldOptions, 'audit'> {
+  const clients = random.pick([0, 0, 0, 1, 2, 3]);
+  const audit = { clients, drivers: 0, isSplit: false, requestMs: 40, userPermille: random.pick([0, 500]) };
+  return clients === 0 ? {} : { audit };
 }
 
 /** Membership is fixed when any node may be damaged, because a change could leave only damaged nodes. */

@@ -3,12 +3,12 @@ import { NO_FAULTS, type WorldOptions } from './options.ts';
 
 /** @param own The features of the profile's own clients. */
 export function featuresOf(options: WorldOptions, own: readonly string[]): string[] {
-  const { audit, faults, tuning, workload, clients, explorers, spares, watchers } = options;
+  const { audit, faults, tuning, workload, clients, spares, watchers } = options;
   const drawn = {
     shards: audit?.isSplit === true,
     drivers: (audit?.drivers ?? 0) > 0 || options.profile === 'drivers',
-    users: explorers > 0,
-    'text dialect': explorers > 0 || (clients > 0 && workload.respPermille < 1000),
+    users: (audit?.userPermille ?? 0) > 0,
+    'text dialect': audit !== undefined || (clients > 0 && workload.respPermille < 1000),
     'membership changes': spares > 0,
     feeds: watchers > 0 || audit !== undefined,
     leases: tuning.clockDriftPpmMax !== null,

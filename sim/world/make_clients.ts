@@ -1,4 +1,4 @@
-/** Creates the clients, watchers and explorers of a world, each in a process of its own. */
+/** Creates the searched clients and the watchers of a world, each in a process of its own. */
 import { SimClock } from '../env/clock.ts';
 import { SimProcess } from '../env/process.ts';
 import { expirySkewMsMax } from './checks/expiry.ts';
@@ -7,26 +7,20 @@ import { keepsTime } from './checks/kept_time.ts';
 import { SimClient } from './clients/client.ts';
 import { Watcher } from './clients/watcher.ts';
 import type { Batch, WorkloadRequest } from './clients/workload.ts';
-import type { Sent } from './explorer/conversation.ts';
-import { EntryLog } from './explorer/entry_log.ts';
-import { Explorer } from './explorer/explorer.ts';
 import type { ClientRequest, Scenario } from './scenario.ts';
 import type { WorldState } from './state.ts';
-
-const EXPLORER_THINK_MS_MAX = 800;
 
 interface ClientHooks {
   /** The scenario to replay, or null if clients draw their requests. */
   readonly script: Scenario | null;
   readonly historyWatch: HistoryWatch;
   readonly stormMs: () => number;
-  readonly onMark: (name: string) => void;
 }
 
 export function makeClients(
   world: WorldState,
-  { script, historyWatch, stormMs, onMark }: ClientHooks,
-): { clients: SimClient[]; watchers: Watcher[]; explorers: Explorer[] } {
+  { script, historyWatch, stormMs }: ClientHooks,
+): { clients: SimClient[]; watchers: Watcher[] } {
   const { options, scheduler, invariants } = world;
   const { workload } = options;
   const turnsAway = options.spares > 0;
@@ -82,24 +76,7 @@ export function makeClients(
         onWrongAnswer: (what) => world.fail('feed', `watcher ${id}: ${what}`),
       }),
   );
-  const entries = new EntryLog(invariants.committedTermAt);
-  if (options.explorers > 0) invariants.onWrite = (...write) => entries.note(...write);
-  const explorers = idsUpTo(options.explorers).map(
-    (id) =>
-      new Explorer({
-        ...environmentOf(`explorer${id}`),
-        id,
-        entries,
-        nowUs,
-        onBatch,
-        onMark,
-        client: options.clients + id,
-        thinkMsMax: options.explorerThinkMsMax ?? EXPLORER_THINK_MS_MAX,
-        script: world.batchesOf<Sent>(options.clients + id),
-        onWrongAnswer: (what) => world.fail('command', `explorer ${id}: ${what}`),
-      }),
-  );
-  return { clients, watchers, explorers };
+  return { clients, watchers };
 }
 
 function idsUpTo(count: number): number[] {

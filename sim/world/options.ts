@@ -19,10 +19,8 @@ export interface WorldOptions {
   readonly clients: number;
   /** Clients that each follow the change feed of one bucket. */
   readonly watchers: number;
-  /** Clients that send every kind of command, each to its own buckets. */
-  readonly explorers: number;
-  /** An explorer's longest pause between two batches. Default: 800. */
-  readonly explorerThinkMsMax?: number;
+  /** Only in the scenarios of earlier versions; see `explorer_replay.ts`. */
+  readonly explorers?: number;
   /** The number of the profile's own clients, where a shrinker may lower it. */
   readonly profileClients?: number;
   /** The clients whose answers the oracle checks. */
@@ -47,6 +45,19 @@ export interface AuditOptions {
   readonly drivers: number;
   /** An operator splits and moves shards. */
   readonly isSplit: boolean;
+  /** A client sends at most one request in this time, on average. Default: 4. */
+  readonly requestMs?: number;
+  /** The share of clients that are users with limited rights. */
+  readonly userPermille?: number;
+  readonly hasBackups?: boolean;
+  readonly upgrade?: UpgradeOptions;
+}
+
+export interface UpgradeOptions {
+  /** The peer revision at which the nodes begin. */
+  readonly from: number;
+  /** A node that starts after this time is upgraded. */
+  readonly atMs: number;
 }
 
 export interface Tuning {
@@ -262,7 +273,6 @@ export function completeOptions(options: WorldOptions): WorldOptions {
     damage: options.damage ?? 'recoverable',
     spares: options.spares ?? 0,
     watchers: options.watchers ?? 0,
-    explorers: options.explorers ?? 0,
     powerCutPermille: options.powerCutPermille ?? 0,
     maybes: options.maybes ?? {},
     tinySizes: options.tinySizes ?? [],

@@ -65,7 +65,7 @@ export class Phases {
     assert(this.#mustServe || this.#world.options.damage === 'unrecoverable', 'a minority is harmed at most');
     this.#world.network.healAll();
     this.#world.network.setFaults({ longTailPermille: 0, bitFlipPerMillion: 0 });
-    for (const client of [...this.#world.clients, ...this.#world.explorers]) client.stop();
+    for (const client of this.#world.clients) client.stop();
     for (const machine of this.#world.machines) {
       const { id, process, clock, disk } = machine;
       if (!this.#world.members.isWanted(id)) continue;

@@ -111,7 +111,7 @@ export function parseScenario(text: string, file = 'the text'): Scenario {
 function problemOf({ options, strokes, batches }: Scenario): string | null {
   for (const name of ['nodes', 'spares', 'clients', 'watchers', 'explorers'] as const) {
     const min = name === 'nodes' ? 1 : 0;
-    if (!isWithin(options[name], min, COUNT_MAX))
+    if (!isWithin(name === 'explorers' ? (options[name] ?? 0) : options[name], min, COUNT_MAX))
       return `\`options.${name}\` is not a whole number from ${min} to ${COUNT_MAX}`;
   }
   for (const name of ['heartbeatMs', 'electionTimeoutMs'] as const) {

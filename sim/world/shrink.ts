@@ -110,7 +110,12 @@ async function simplifyOptions(search: Search): Promise<void> {
   for (const name of now().tinySizes)
     await attempt({ tinySizes: now().tinySizes.filter((other) => other !== name) });
   await attempt({ watchers: 0 });
-  await attempt({ explorers: 0 });
+  const { audit, ...unaudited } = now();
+  if (audit !== undefined && now().profile === undefined) await search.change({ options: unaudited });
+  for (const plain of [{ hasBackups: false }, { drivers: 0 }, { userPermille: 0 }]) {
+    const { audit: drawn } = now();
+    if (drawn !== undefined) await attempt({ audit: { ...drawn, ...plain } });
+  }
   for (const name of Object.keys(now().maybes)) {
     const { [name]: _left, ...maybes } = now().maybes;
     await attempt({ maybes });

@@ -50,7 +50,6 @@ export interface WorldState extends MembersWorld {
   readonly history: History;
   readonly clients: readonly SimClient[];
   readonly watchers: readonly Watcher[];
-  readonly explorers: readonly { stop(): void }[];
   readonly members: Members;
   readonly lifecycle: NodeControl;
   readonly rareProbe: RareProbe;

@@ -18,17 +18,18 @@ import { Scheduler } from '../env/scheduler.ts';
 import { Trace } from '../env/trace.ts';
 import type { Probe } from '../report/probe.ts';
 import { runTrials } from '../trials/all.ts';
+import { startAudit } from './audit/profiles.ts';
 import { FinalCheck } from './checks/final_check.ts';
 import { HistoryWatch } from './checks/history_watch.ts';
 import { Invariants } from './checks/invariants.ts';
 import { PowerCutWatch } from './checks/power_cut_watch.ts';
 import { checkIdleActivity } from './checks/rest.ts';
 import type { SimClient } from './clients/client.ts';
+import { replayExplorers } from './clients/explorer_replay.ts';
 import type { Watcher } from './clients/watcher.ts';
 import type { Batch } from './clients/workload.ts';
 import { DirectedRun } from './directed/directed_run.ts';
 import { drawOptions } from './draw_options.ts';
-import type { Explorer } from './explorer/explorer.ts';
 import { Atlas } from './faults/atlas.ts';
 import { describeFault, type FaultAction, hostOf, isFault, type TimedFault } from './faults/faults.ts';
 import { applyFault } from './faults/inject.ts';
@@ -81,7 +82,6 @@ export class World implements WorldState {
   readonly #script: Scenario | null;
   readonly clients: readonly SimClient[];
   readonly watchers: readonly Watcher[];
-  readonly explorers: readonly Explorer[];
   readonly #operator: { readonly process: SimProcess; readonly network: Network; readonly clock: SimClock };
   readonly members: Members;
   readonly lifecycle: Lifecycle;
@@ -184,15 +184,10 @@ export class World implements WorldState {
       network: this.network.attach(operator, 'operator'),
       clock: new SimClock(this.scheduler, operator, { offsetMs: 0, driftPpm: 0 }),
     };
-    ({
-      clients: this.clients,
-      watchers: this.watchers,
-      explorers: this.explorers,
-    } = makeClients(this, {
+    ({ clients: this.clients, watchers: this.watchers } = makeClients(this, {
       script,
       historyWatch: this.historyWatch,
       stormMs: () => this.#stormMs,
-      onMark: (name) => this.#marks.add(name),
     }));
     this.scheduler.afterEach = () => {
       this.#checkInvariants();
@@ -335,13 +330,14 @@ export class World implements WorldState {
   }
 
   #runPhases(profile: Profile | undefined): void {
-    const actor = profile?.start?.(this);
+    const { audit } = this.options;
+    const actor = profile === undefined ? audit && startAudit(this, audit) : profile.start?.(this);
     this.#storm(this.#stormMs);
     actor?.onCalm();
     if (!this.failed) this.#phases.calm();
-    if (!this.failed) actor?.finish?.();
+    if (!this.failed && this.#phases.mustServe) actor?.finish?.();
     if (!this.failed) this.#phases.blackout();
-    if (!this.failed) actor?.afterBlackout?.();
+    if (!this.failed && this.#phases.mustServe) actor?.afterBlackout?.();
     this.#otherOperations += actor?.operations ?? 0;
     this.#features.push(featuresOf(this.options, actor?.features ?? []));
     if (!this.failed && profile === undefined) this.#phases.steady();
@@ -391,7 +387,7 @@ export class World implements WorldState {
     for (const machine of this.machines) if (this.members.isWanted(machine.id)) this.lifecycle.boot(machine);
     for (const client of this.clients) client.start();
     for (const watcher of this.watchers) watcher.start();
-    for (const explorer of this.explorers) explorer.start();
+    const explorers = replayExplorers(this);
     const nemesis = this.#script === null ? new Nemesis(this) : null;
     nemesis?.start();
     for (const { atUs, ...action } of this.#script?.strokes ?? []) {
@@ -400,6 +396,7 @@ export class World implements WorldState {
     }
     this.advance(stormMs);
     nemesis?.stop();
+    explorers.stop();
     // Heal every disk, even on machines that the calm skips. A node cannot stop while its disk hangs.
     for (const { disk } of this.machines) disk.setSickness(null);
     this.#isStorm = false;

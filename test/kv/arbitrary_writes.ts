@@ -1,9 +1,9 @@
 /** Random logs with every kind of write. Keys are few and expiry times short, so that the writes interact. */
 import fc from 'fast-check';
-import type { Edit } from '../../sim/spec/model.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { BatchWriter } from '../../src/kv/batch.ts';
 import type { Guard, LongRead, OnceWrite, PointRead, PointWrite, Write } from '../../src/kv/request.ts';
+import type { Edit } from './model.ts';
 
 export interface LogEntry {
   /** The leader's clock. It may go backwards, as after a change of leader. */

@@ -2,8 +2,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Answer, answerOfResult } from '../../sim/spec/answer.ts';
-import { ReferenceModel } from '../../sim/spec/model.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { ReferenceModel } from './model.ts';
 import '../../src/kinds/index.ts';
 import type { LongRead, PointRead } from '../../src/kv/request.ts';
 import type { Result } from '../../src/kv/result.ts';

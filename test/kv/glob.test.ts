@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { matchesGlob } from '../../sim/spec/glob.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { Glob } from '../../src/kv/glob.ts';
 import { runs } from '../long.ts';
+import { matchesGlob } from './model_glob.ts';
 
 const textOf = (signs: string, maxLength: number) =>
   fc.string({ unit: fc.constantFrom(...signs), maxLength });

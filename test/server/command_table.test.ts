@@ -1,8 +1,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
-import { Draws } from '../../sim/spec/draws.ts';
-import { STORE_COMMANDS } from '../../sim/spec/store_commands.ts';
+import { Draft } from '../../sim/model/database.ts';
+import { Generator } from '../../sim/model/generator.ts';
+import { commandsIn } from '../../sim/model/request.ts';
+import { FAMILIES } from '../../sim/model/table.ts';
 import { leafCommands } from '../../src/access/command_rules.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { COMMAND_TABLE, COMMANDS, type Verb } from '../../src/kinds/index.ts';
@@ -44,38 +46,36 @@ describe('the command table', () => {
   });
 
   it('declares for each command the same access and keys as its parsed request', () => {
-    const draws = new Draws(new SimRandom('table'), 'resp');
+    const moment = { nowMs: () => 1e12, expiredThroughMs: () => 1e12, revision: () => 1, chosen: [] };
+    const latest = () => new Draft(new Map(), moment);
+    const families = FAMILIES.filter(({ name }) => /^(keys|scans|string|number|json|hash)$/.test(name));
     const checked = new Set();
-    for (const [verb, { draw }] of Object.entries(STORE_COMMANDS)) {
-      const { access, keys } = COMMANDS[verb as Verb];
-      for (let n = 0; n < 20; n++) {
-        const args = draw(draws).map((word) => (word.startsWith('<') ? '1' : word));
+    for (let seed = 0; seed < 20; seed++) {
+      const generator = new Generator({ random: new SimRandom(`${seed}`), latest, families, without: [] });
+      const drawn = Array.from({ length: 200 }, () => commandsIn(generator.request('store').action));
+      for (const [verb, ...args] of drawn.flat()) {
+        const { access, keys } = COMMANDS[verb as Verb];
         const command = makeCommand(utf8(verb), args.map(utf8), CONTEXT);
-        if (command.verb !== 'ask') continue;
+        if (command.verb !== 'ask') throw new Error(`${verb} ${args} is no request`);
         const { request } = command;
-        const pairs = args.filter((_word, at) => at % 2 === 0);
         const told = {
           none: [],
-          carried: [],
           first: args.slice(0, 1),
           second: args.slice(1, 2),
           two: args.slice(0, 2),
           all: args,
-          'all-but-first': args.slice(1),
-          'all-but-last': args.slice(0, -1),
-          pairs,
-        }[keys];
-        const named = !isPoint(request) ? [] : keysOf(request).map(({ key }) => key);
-        expect([verb, access, told]).toEqual([
+          pairs: args.filter((_word, at) => at % 2 === 0),
+        }[keys as string];
+        const named = !isPoint(request) ? [] : keysOf(request).map(({ key }) => fromUtf8(key));
+        expect([verb, access, new Set(told)]).toEqual([
           verb,
           isWrite(request) ? 'write' : 'read',
-          named.map(fromUtf8),
+          new Set(named),
         ]);
         checked.add(verb);
       }
     }
-    const unchecked = Object.keys(STORE_COMMANDS).filter((verb) => !checked.has(verb));
-    expect(unchecked).toEqual(['PING', 'ECHO', 'CONFIG', 'COMMAND']);
+    expect(checked.size).toBeGreaterThan(60);
   });
 
   it('agrees with the tables of the manual on commands and their options', () => {

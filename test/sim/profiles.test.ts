@@ -23,7 +23,6 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'a stale read is refused because nothing proves how old it is',
     'a stale read is refused because its revision is not here',
   ],
-  commands: ['an explorer is denied a command'],
   divergence: [
     'a replica has diverged',
     'the leader has diverged',
@@ -53,7 +52,7 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'the calls beside a late one are queued again',
   ],
   'driver-shards': ['a shard is forked from its parent', 'a request waits for a lock'],
-  'one-node': ['a member tree has three levels'],
+  'one-node': ['a member tree has three levels', 'a backup of the audited world is checked'],
   collections: ['a member tree has three levels', 'a blocked client has waited through the storm'],
   'collection-shards': ['a tick deletes keys of another shard', 'a request waits for a lock'],
   vectors: [

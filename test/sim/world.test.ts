@@ -67,7 +67,7 @@ describe('planted bugs', () => {
   // The general world must find these without profiles and trials.
   for (const [name, check] of [
     ['configuration-lost-with-restart', 'invariant'],
-    ['reads-of-a-follower-unasked', expect.stringMatching(/^(linearizability|feed|service)$/)],
+    ['reads-of-a-follower-unasked', expect.stringMatching(/^(linearizability|oracle|feed|service)$/)],
   ] as const) {
     it(`like ${name} are found by cluster runs alone`, async () => {
       expect(await hunt(name, 'none')).toMatchObject({ found: true, check });

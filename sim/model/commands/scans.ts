@@ -1,6 +1,7 @@
 /** Commands that list, count or empty whole databases. */
 import { DATABASES, type Draws, type Family, read, write } from '../command.ts';
 import { Database, type Stored } from '../database.ts';
+import { globOf } from '../glob.ts';
 import { describe, type Expected, Matcher, matches } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 import { typeOf } from './keys.ts';
@@ -23,10 +24,10 @@ export const SCANS: Family = {
     bucket: ({ random }) => random.pick(BUCKETS),
   },
   commands: [
-    read('KEYS pattern', (args, db) => keysOf(db.all()).filter(globOf(args.one('pattern'))), 'scans'),
+    read('KEYS pattern', (args, db) => keysOf(db.visible()).filter(globOf(args.one('pattern'))), 'scans'),
     read('SCAN 0 [MATCH pattern] [COUNT count] [TYPE type]', scan, 'scans'),
     read('RANGE (-|from:bound) (+|to:bound) [LIMIT count] [REVERSE]', range, 'scans'),
-    read('DBSIZE', (_args, db) => db.all().length, 'scans'),
+    read('DBSIZE', (_args, db) => db.visible().length, 'scans'),
     read('RANDOMKEY', randomKey, 'scans'),
     read('LIST BUCKETS', listBuckets, 'scans'),
     write('FLUSHDB [ASYNC|SYNC]', (_args, db) => drop(db, db.all()), 'scans', 'rare'),
@@ -46,18 +47,6 @@ export const SCANS: Family = {
     ),
   ],
 };
-
-/** The test for one of Redis' patterns. Its brackets must be closed, and contain no escapes. */
-export function globOf(pattern: string): (text: string) => boolean {
-  const quote = (byte: string): string => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`;
-  const quoteRange = (range: string): string => [range[0], range.at(-1) ?? ''].sort().map(quote).join('-');
-  const source = pattern.replaceAll(/\[(\^?)([^\]]*)\]|\\?./gs, (part, not: string, set?: string) => {
-    if (set !== undefined) return `[${not}${set.replaceAll(/.-.|./gs, quoteRange)}]`;
-    return part === '*' ? '.*' : part === '?' ? '.' : quote(part.slice(-1));
-  });
-  const expression = new RegExp(`^${source}$`, 's');
-  return (text) => expression.test(text);
-}
 
 /** A key in which a part is replaced by a wildcard, or escaped. */
 function drawPattern(draws: Draws): string {
@@ -80,7 +69,7 @@ function scan(args: Arguments, db: Database): Expected {
   const [isRead, isMatch] = [globOf(`${prefix}*`), globOf(pattern)];
   const isWanted = (stored: Stored): boolean =>
     isMatch(stored.key) && (!args.has('type') || typeOf(stored) === args.one('type'));
-  const records = db.all().filter(({ key }) => isRead(key));
+  const records = db.visible().filter(({ key }) => isRead(key));
   const wanted = keysOf(records.filter(isWanted));
   if (records.length <= count) return ['0', wanted];
   const least = records.slice(0, count).filter(isWanted).length;
@@ -97,7 +86,7 @@ function scan(args: Arguments, db: Database): Expected {
 
 function range(args: Arguments, db: Database): Expected {
   const [from, to, limit] = [args.optional('from') ?? '', args.optional('to'), args.number('count', 100)];
-  const records = db.all().filter(({ key }) => key >= from && (to === undefined || key < to));
+  const records = db.visible().filter(({ key }) => key >= from && (to === undefined || key < to));
   if (args.has('REVERSE')) records.reverse();
   // In reverse the next key becomes `to`, which is exclusive.
   const next = records.length > limit ? records[args.has('REVERSE') ? limit - 1 : limit].key : null;
@@ -107,7 +96,7 @@ function range(args: Arguments, db: Database): Expected {
 }
 
 function randomKey(_args: Arguments, db: Database): Expected {
-  const keys = keysOf(db.all());
+  const keys = keysOf(db.visible());
   if (keys.length === 0) return null;
   return new Matcher(
     () => `one of ${describe(keys)}`,
@@ -117,7 +106,10 @@ function randomKey(_args: Arguments, db: Database): Expected {
 
 /** The model does not know the buckets of other clients. */
 function listBuckets(_args: Arguments, db: Database): Expected {
-  const own = [...new Set(db.draft.all().map(({ database }) => `db${database}`)), 'default'].sort();
+  const { rights } = db.draft;
+  const shown = db.draft.all().filter(({ database, key }) => rights.mayUse(database) && rights.mayRead(key));
+  const always = rights.mayUse(0) ? ['default'] : [];
+  const own = [...new Set(shown.map(({ database }) => `db${database}`)), ...always].sort();
   const isKnown = (name: string): boolean => name === 'default' || BUCKETS.includes(name);
   return new Matcher(
     () => `${describe(own)} and the buckets of other clients`,

@@ -1,30 +1,35 @@
 /**
  * Applies a log to the state machine alone, on a store with tiny memtables, through kills and crashes. Entries carry the
- * times of leaders whose clocks disagree. Every answer is compared with the reference model. There are two workloads:
+ * times of leaders whose clocks disagree. Every answer, and a copy made from the change feed, is compared with the reference model. There are two workloads:
  *
- * - `commands`: the key commands of `sim/spec`, alone, in transactions and repeated in sessions, with a change feed.
- * - `time`: up to 400 expiring keys in two buckets, which are sometimes dropped.
+ * - `commands`: the generator's commands, alone, in transactions and repeated in sessions.
+ * - `time`: up to 400 expiring keys in two databases, which are sometimes dropped.
  *
  * A key that has expired by the reader's clock may be read only after a tick. The final sweep must remove every expired or
  * dropped key. Sometimes a read fails in the middle of an entry, which is then rolled back and applied again. The digests
  * must still equal those of a replica that applies the whole log without failures.
  */
 import { CorruptionError } from '../../../src/base/errors.ts';
-import { equalBytes } from '../../../src/codec/bytes.ts';
+import { keysIn } from '../../../src/kv/collections.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../src/kv/journal.ts';
-import { bucketRange, isExpiryKey, isUserKey, timeKey } from '../../../src/kv/key_space.ts';
-import type { PointRead, Write } from '../../../src/kv/request.ts';
+import { bucketRange, sessionRange } from '../../../src/kv/key_space.ts';
+import { isOnceWrite, isPoint, isWrite } from '../../../src/kv/operation.ts';
+import type { OnceWrite, PointRead, Write } from '../../../src/kv/request.ts';
+import { isEvaluated } from '../../../src/kv/request.ts';
 import type { Result } from '../../../src/kv/result.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import { encodeWrite } from '../../../src/kv/write_codec.ts';
 import type { Store, StoreOptions } from '../../../src/lsm/store.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { type Answer, answerOfResult, describeAnswer, sameAnswer } from '../../spec/answer.ts';
-import { feedProblem } from '../../spec/feed.ts';
-import { isRead } from '../../spec/meaning.ts';
-import { ReferenceModel } from '../../spec/model.ts';
-import { CommandWorkload, TimeWorkload, type Workload } from './command_workloads.ts';
+import { DATABASES } from '../../model/command.ts';
+import { isLive, nameOf } from '../../model/database.ts';
+import { ErrorReply } from '../../model/reply.ts';
+import type { Request } from '../../model/request.ts';
+import { dumpOf } from '../../model/table.ts';
+import { problemOfRecords } from '../../world/audit/records.ts';
+import { answerAgain, askOf, CommandModel, compare, replyTo, type Session } from './command_model.ts';
+import { commandWorkload, timeWorkload, type Workload } from './command_workloads.ts';
 import { DigestWatch, FailingReads } from './digest_watch.ts';
 import { StoreMachine, SYNC_US } from './store_machine.ts';
 
@@ -38,14 +43,17 @@ const ROUND_MS_MAX = 40;
 const FINAL_TICKS_MAX = 20;
 const FAILING_PERMILLE = 100;
 const READS_BEFORE_MAX = 4;
+/** Long enough that no session expires. */
+const IDLE_MS = 1_000_000;
+const [FED_DATABASE] = DATABASES;
 const EMPTY = new Uint8Array(0);
 
 export function tryCommands(random: SimRandom): string | null {
-  return new CommandTrial(random, new CommandWorkload(random)).run();
+  return new CommandTrial(random, commandWorkload).run();
 }
 
 export function tryTime(random: SimRandom): string | null {
-  return new CommandTrial(random, new TimeWorkload(random)).run();
+  return new CommandTrial(random, timeWorkload).run();
 }
 
 interface OpenComponents {
@@ -65,7 +73,10 @@ class CommandTrial {
   readonly #windowEntries: number;
   /** The log: entry `i` is at position `i - 1`. */
   readonly #entries: Uint8Array[] = [];
-  readonly #model = new ReferenceModel();
+  readonly #model = new CommandModel();
+  readonly #sessions: Session[] = [];
+  /** The revisions of the keys, by the feed. */
+  #copy = new Map<string, number>();
   readonly #digests = new DigestWatch();
   #elapsedMs = 0;
   /** The offset of the current leader's clock. */
@@ -73,9 +84,9 @@ class CommandTrial {
   /** The revision at which the last feed page ended. */
   #since = 0;
 
-  constructor(random: SimRandom, workload: Workload) {
+  constructor(random: SimRandom, makeWorkload: typeof commandWorkload) {
     this.#random = random;
-    this.#workload = workload;
+    this.#workload = makeWorkload(random, this.#model.latest);
     this.#machine = new StoreMachine(random);
     this.#journal = random.pick([DEFAULT_JOURNAL_LIMITS, { changes: 12, keyBytes: 1000 }]);
     this.#windowEntries = random.between(1, 6);
@@ -126,6 +137,8 @@ class CommandTrial {
   #replay(live: OpenComponents): void {
     for (let index = live.store.flushedIndex + 1; index <= this.#entries.length; index++)
       this.#apply(live, index, 'not-wanted');
+    // A tick starts the state machine's clock.
+    if (this.#entries.length === 0) this.#append(live, { type: 'tick' });
     this.#checkDigests(live);
     this.#readAll(live);
   }
@@ -134,31 +147,58 @@ class CommandTrial {
     const random = this.#random;
     this.#elapsedMs += random.below(ROUND_MS_MAX);
     if (random.chance(200)) this.#offsetMs = random.pick(CLOCKS);
-    for (let count = random.between(0, this.#workload.batchMax); count > 0 && live.store.writable; count--) {
-      const request = this.#workload.draw(this.#model, this.#wallMs);
-      if (isRead(request)) this.#read(live, request as PointRead, 0);
-      else this.#append(live, request);
-    }
+    for (let count = random.between(0, this.#workload.batchMax); count > 0 && live.store.writable; count--)
+      this.#send(live, this.#workload.draw());
     for (let count = random.between(0, 3); count > 0; count--) this.#readAsLeader(live);
     if (random.chance(300) && live.machine.isTickDue(this.#wallMs)) this.#append(live, { type: 'tick' });
     if (random.chance(100) && live.store.writable) this.#append(live, { type: 'tick', pruneFrom: EMPTY });
     if (random.chance(200)) this.#readAll(live);
-    if (this.#workload.type === 'commands' && random.chance(600)) this.#readFeed(live);
+    if (random.chance(600)) this.#readFeed(live);
     this.#checkDigests(live);
     if (random.chance(200)) live.store.flush(() => {});
   }
 
-  #append(live: OpenComponents, write: Write): void {
+  #send(live: OpenComponents, request: Request): void {
+    const random = this.#random;
+    const asked = askOf(request)?.request;
+    if (random.chance(30)) {
+      this.#append(live, { type: 'session-open', idleMs: IDLE_MS });
+      this.#sessions.push({ id: this.#model.revision, writes: [] });
+    } else if (asked === undefined || isEvaluated(asked)) return;
+    else if (!isWrite(asked)) {
+      if (isPoint(asked)) this.#read(live, request, 0);
+    } else if (isOnceWrite(asked) && this.#sessions.length > 0 && random.chance(500)) {
+      this.#sendOnce(live, random.pick(this.#sessions), request);
+    } else {
+      const { failures } = live.reads;
+      const result = this.#append(live, asked as Write);
+      const right = this.#model.execute(request, result);
+      // A delete whose read has failed does not know its count.
+      if (asked.type !== 'delete' || live.reads.failures === failures) compare(request, result, right);
+    }
+  }
+
+  /** A client that got no reply repeats an earlier write instead. Numbers may jump to the edge of the session's window. */
+  #sendOnce(live: OpenComponents, session: Session, next: Request): void {
+    const [random, { id, writes }] = [this.#random, session];
+    const earlier = writes.length > 0 && random.chance(400) ? random.pick(writes.slice(-4)) : undefined;
+    const number = earlier?.number ?? (writes.at(-1)?.number ?? 0) + random.pick([1, 1, 1, 1, 63, 64]);
+    const request = earlier?.request ?? next;
+    const write = askOf(request)?.request as OnceWrite;
+    const result = this.#append(live, { type: 'session-write', session: id, number, write });
+    const answer = earlier ? answerAgain(session, earlier) : this.#model.execute(request, result);
+    if (earlier === undefined) writes.push({ number, request, answer });
+    compare(request, result, answer);
+  }
+
+  #append(live: OpenComponents, write: Write): Result {
     // From protocol revision 6 on, drops and ticks may erase ranges.
     const revision = this.#random.pick([5, 6]);
     const index = this.#entries.push(encodeWrite(write, this.#wallMs, () => revision).slice());
-    const failures = live.reads.failures;
     const result = this.#apply(live, index, 'wanted');
-    const expected = this.#model.apply(index, this.#wallMs, write);
-    // Skip two results that the model cannot predict: where a tick stopped pruning, and the count of a delete whose read
-    // failed.
-    if (write.type === 'tick' || (write.type === 'delete' && live.reads.failures > failures)) return;
-    this.#compare(write.type, result, expected);
+    this.#model.onEntry(this.#wallMs);
+    if (result === null) throw new Error(`entry ${index} has no result`);
+    return result;
   }
 
   /** Rolls back a failed entry in the same order as `src/replica/applier.ts`. */
@@ -180,81 +220,95 @@ class CommandTrial {
     }
   }
 
-  #compare(what: string, result: Result | 'due' | null, expected: Answer): void {
-    const answer = result === null || result === 'due' ? result : answerOfResult(result);
-    if (sameAnswer(answer, expected)) return;
-    const [actual, right] = [answer, expected].map(describeAnswer);
-    throw new Error(`${what} at entry ${this.#entries.length} returned ${actual}, expected ${right}`);
-  }
-
   /** @param wallMs The reader's clock, or 0 for a stale read. */
-  #read({ machine }: OpenComponents, read: PointRead, wallMs: number): void {
-    this.#compare(read.type, machine.read(read, wallMs), this.#model.read(read));
+  #read({ machine }: OpenComponents, request: Request, wallMs: number): void {
+    const result = machine.read(askOf(request)?.request as PointRead, wallMs);
+    compare(request, result, this.#model.execute(request, { type: 'ok' }));
   }
 
   #readAsLeader(live: OpenComponents): void {
-    const { buckets, keys } = this.#workload;
-    const get = { type: 'get', bucket: this.#random.pick(buckets), key: this.#random.pick(keys) } as const;
-    const held = this.#model.find(get);
-    if (held !== null && held.expiresAtMs <= this.#wallMs) {
-      this.#compare('get of a key that is due to expire', live.machine.read(get, this.#wallMs), 'due');
+    const [database, key] = [this.#random.pick(DATABASES), this.#random.pick(this.#workload.keys)];
+    const request = { database, action: ['EXISTS', key] };
+    const stored = this.#model.latest().find(nameOf(database, key));
+    if (stored !== undefined && !isLive(stored, this.#wallMs)) {
+      compare(request, live.machine.read(askOf(request)?.request as PointRead, this.#wallMs), 'due');
       this.#append(live, { type: 'tick' });
     }
-    this.#read(live, get, this.#wallMs);
+    this.#read(live, request, this.#wallMs);
   }
 
   #readAll(live: OpenComponents): void {
-    for (const bucket of this.#workload.buckets) {
-      for (const key of this.#workload.keys) {
-        this.#read(live, { type: 'get', bucket, key }, 0);
-        if (this.#model.find({ bucket, key }) !== null)
-          this.#read(live, { type: 'expiry', bucket, key, from: 'epoch', unit: 'ms' }, 0);
-      }
-    }
+    const { keys } = this.#workload;
+    for (const database of DATABASES) this.#read(live, { database, action: ['EXISTS', ...keys] }, 0);
+    for (const stored of this.#model.latest().all())
+      for (const action of [['PEXPIRETIME', stored.key], ...dumpOf(stored)])
+        this.#read(live, { database: stored.database, action }, 0);
   }
 
+  /** Reads a page. Once the feed has caught up, the copy must be the database. */
   #readFeed({ machine }: OpenComponents): void {
-    const [since, revision, limit] = [this.#since, this.#entries.length, this.#random.pick([1, 3, 100])];
-    const read = { type: 'feed', bucket: this.#workload.buckets[0], since, prefix: EMPTY, limit } as const;
-    const page = machine.readLong(read, 0);
+    const [since, { revision, records }, limit] = [
+      this.#since,
+      this.#model,
+      this.#random.pick([1, 3, 100, 100]),
+    ];
+    const page = machine.readLong(
+      { type: 'feed', bucket: `db${FED_DATABASE}`, since, prefix: EMPTY, limit },
+      0,
+    );
     if (page === 'due' || 'step' in page) throw new Error('a feed page was not returned at once');
-    this.#since = revision;
-    // The feed may refuse the request: it forgets changes when the state machine restarts or its buffer overflows.
-    if (page.type === 'error' && page.code === 'invalid') return;
-    const answer = answerOfResult(page);
-    const window = { askedAt: revision, answeredAt: revision, atMs: this.#model.nowMs };
-    const problem = feedProblem(this.#model, read, answer, window);
-    if (problem !== null) throw new Error(`the feed from ${since} ${problem}: ${describeAnswer(answer)}`);
-    this.#since = Number((answer as Answer[])[0]);
-    if (this.#since === since && since < revision)
-      throw new Error(`the feed is stuck at ${since} of ${revision}`);
+    const stored = this.#model
+      .latest()
+      .all()
+      .filter(({ database }) => database === FED_DATABASE);
+    const reply = replyTo(page);
+    // The feed forgets changes when the state machine restarts or its buffer overflows.
+    if (reply instanceof ErrorReply) {
+      if (Number(/only those after (\d+):/.exec(reply.text)?.[1] ?? 0) <= since) throw new Error(reply.text);
+      this.#since = revision;
+      this.#copy = new Map(stored.map((one) => [one.key, one.revision]));
+      return;
+    }
+    const [through, changes] = reply as [number, [number, string, string][]];
+    for (const [at, type, key] of changes) {
+      if (at <= since || at > through) throw new Error(`the feed from ${since} to ${through} reports ${at}`);
+      if (type === 'drop') this.#copy.clear();
+      else if (type === 'set') this.#copy.set(key, at);
+      else this.#copy.delete(key);
+    }
+    this.#since = through;
+    if (through < revision) {
+      if (through === since || changes.length < limit)
+        throw new Error(`the feed stops at ${through} of ${revision}`);
+      return;
+    }
+    // An expired key stays in the copy until it is swept.
+    const wrong =
+      stored.find((one) => this.#copy.get(one.key) !== one.revision)?.key ??
+      [...this.#copy].find(([key, at]) => records.get(nameOf(FED_DATABASE, key))?.revision !== at)?.[0];
+    if (wrong !== undefined) throw new Error(`the feed has ${wrong} at revision ${this.#copy.get(wrong)}`);
   }
 
   /** Closes the sessions and sweeps. The store must then hold no dead key and no session. */
   #checkLeftovers(live: OpenComponents): void {
     const { store, machine } = live;
-    for (const { id } of this.#workload.sessions) {
+    for (const { id } of this.#sessions) {
       if (!store.writable) return;
       this.#append(live, { type: 'session-close', session: id });
     }
-    if (this.#workload.type === 'commands') {
-      const left = keysIn(store).find(
-        (key) => !isUserKey(key) && !isExpiryKey(key) && !equalBytes(key, timeKey),
-      );
-      if (left !== undefined)
-        throw new Error(`all sessions are closed, but the store has the key ${left.join(' ')}`);
-    }
+    if (keysIn(store, sessionRange).length > 0)
+      throw new Error('all sessions are closed, but the store has one');
     for (let ticks = 0; machine.hasBacklog; ticks++) {
       if (!store.writable) return;
       if (ticks === FINAL_TICKS_MAX) throw new Error(`${ticks} ticks did not finish the sweep`);
       this.#append(live, { type: 'tick' });
     }
     this.#readAll(live);
-    for (const bucket of this.#workload.buckets) {
-      const [count, expected] = [keysIn(store, bucket).length, this.#model.keysOf(bucket).length];
-      if (count !== expected)
-        throw new Error(`bucket ${bucket} has ${expected} keys, but the store holds ${count}`);
-    }
+    const count = DATABASES.flatMap((database) => keysIn(store, bucketRange(`db${database}`))).length;
+    const right = this.#model.latest().all().length;
+    const problem =
+      count === right ? problemOfRecords(store) : `there are ${right} keys, but the store holds ${count}`;
+    if (problem !== null) throw new Error(problem);
   }
 
   #checkDigests({ digest }: OpenComponents): void {
@@ -274,13 +328,4 @@ class CommandTrial {
       }
     });
   }
-}
-
-/** The raw keys of one bucket, or of the whole store. */
-function keysIn(store: Store, bucket?: string): Uint8Array[] {
-  const iterator = store.iterator(bucket === undefined ? {} : bucketRange(bucket));
-  const keys: Uint8Array[] = [];
-  while (iterator.next()) keys.push(iterator.key().slice());
-  iterator.close();
-  return keys;
 }

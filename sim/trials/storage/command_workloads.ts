@@ -1,106 +1,51 @@
 /** The two workloads of `command_trial.ts`. */
-import { utf8 } from '../../../src/codec/bytes.ts';
-import type { OnceWrite, Point, Read, Write } from '../../../src/kv/request.ts';
 import type { SimRandom } from '../../env/random.ts';
-import { drawKeyCommand, drawWords, meaningOf } from '../../spec/connection_commands.ts';
-import { ALL_KEYS, Draws } from '../../spec/draws.ts';
-import { bind, isRead } from '../../spec/meaning.ts';
-import type { ReferenceModel } from '../../spec/model.ts';
-import { resolveFromModel } from '../../spec/placeholders.ts';
+import { DATABASES } from '../../model/command.ts';
+import type { Draft } from '../../model/database.ts';
+import { Generator } from '../../model/generator.ts';
+import type { Request } from '../../model/request.ts';
+import type { Words } from '../../model/syntax.ts';
+import { FAMILIES } from '../../model/table.ts';
 
-/** Long enough that no session expires. */
-const IDLE_MS = 1_000_000;
 const TTL_MS_MAX = 60;
 
 export interface Workload {
-  readonly type: 'commands' | 'time';
-  readonly buckets: readonly string[];
-  readonly keys: readonly Uint8Array[];
+  readonly keys: readonly string[];
   /** The most requests in one round. */
   readonly batchMax: number;
-  readonly sessions: readonly { readonly id: number }[];
-  /** Draws a point read, or the write of the next log entry. */
-  draw(model: ReferenceModel, wallMs: number): Write | Read;
+  draw(): Request;
 }
 
-export class CommandWorkload implements Workload {
-  readonly type = 'commands';
-  readonly buckets = ['b'];
-  readonly keys = ALL_KEYS.map(utf8);
-  readonly batchMax = 16;
-  readonly sessions: { readonly id: number; last: number }[] = [];
-  readonly #random: SimRandom;
-  readonly #draws: Draws;
-
-  constructor(random: SimRandom) {
-    this.#random = random;
-    this.#draws = new Draws(random, 'resp');
-  }
-
-  draw(model: ReferenceModel, wallMs: number): Write | Read {
-    const random = this.#random;
-    if (random.chance(30)) {
-      this.sessions.push({ id: model.revision + 1, last: 0 });
-      return { type: 'session-open', idleMs: IDLE_MS };
-    }
-    const request = this.#drawCommand(model, wallMs);
-    if (isRead(request) || this.sessions.length === 0 || random.chance(500)) return request;
-    const session = random.pick(this.sessions);
-    // A client that got no reply repeats the write under the same number.
-    const number = session.last > 0 && random.chance(400) ? random.between(1, session.last) : ++session.last;
-    return { type: 'session-write', session: session.id, number, write: request as OnceWrite };
-  }
-
-  /** Skips the commands that the server refuses before they reach the state machine. */
-  #drawCommand(model: ReferenceModel, wallMs: number): Write | Read {
-    const [bucket] = this.buckets;
-    for (;;) {
-      const words = this.#random.chance(400) ? drawWords('TXN', this.#draws) : drawKeyCommand(this.#draws);
-      const resolved = words.map((word) => resolveFromModel(word, model, bucket, wallMs));
-      const meaning = meaningOf(resolved, 'resp');
-      if ('type' in meaning) return bind(meaning, bucket);
-    }
-  }
+export function commandWorkload(random: SimRandom, latest: () => Draft): Workload {
+  // Vector sets need the indexes of a node.
+  const families = FAMILIES.filter(({ type }) => type !== 'vectorset');
+  const generator = new Generator({ random, latest, families, without: ['publishes'] });
+  return { keys: generator.keys, batchMax: 40, draw: () => generator.request('store') };
 }
 
-export class TimeWorkload implements Workload {
-  readonly type = 'time';
-  readonly buckets = ['a', 'b'];
-  readonly keys: Uint8Array[];
-  readonly batchMax = 8;
-  readonly sessions = [];
-  readonly #random: SimRandom;
-
-  constructor(random: SimRandom) {
-    this.#random = random;
-    this.keys = Array.from({ length: random.pick([3, 10, 400]) }, (_none, at) => utf8(`k${at}`));
-  }
-
-  draw(model: ReferenceModel): Write {
-    const random = this.#random;
-    const [bucket, key, value] = [
-      random.pick(this.buckets),
-      random.pick(this.keys),
-      utf8(`${model.revision + 1}`.padEnd(random.pick([0, 60]), `${model.revision}`)),
-    ];
+export function timeWorkload(random: SimRandom): Workload {
+  const keys = Array.from({ length: random.pick([3, 10, 400]) }, (_none, at) => `k${at}`);
+  let writes = 0;
+  const action = (): Request['action'] => {
+    const [key, value] = [random.pick(keys), `${++writes}`.padEnd(random.pick([0, 60]), '_')];
     const draw = random.below(1000);
     if (draw < 150) {
-      const expiry = { type: 'after' as const, ms: random.between(1, 4 * TTL_MS_MAX) };
-      const write: Point =
-        draw < 40
-          ? { type: 'persist', bucket, key }
-          : { type: 'expire', bucket, key, expiry, when: 'always' };
-      if (random.chance(700)) return write;
-      return { type: 'transaction', guards: [], success: [write, { type: 'get', bucket, key }], failure: [] };
+      const change: Words =
+        draw < 40 ? ['PERSIST', key] : ['PEXPIRE', key, `${random.between(1, 4 * TTL_MS_MAX)}`];
+      return random.chance(700) ? change : { guards: [], success: [change, ['GET', key]], failure: [] };
     }
-    if (draw < 500) {
-      const condition = { type: random.chance(300) ? ('absent' as const) : ('always' as const) };
-      const expiry = { type: 'after' as const, ms: random.between(1, TTL_MS_MAX) };
-      return { type: 'set-if', bucket, key, value, condition, expiry, answer: 'status' };
-    }
-    if (draw < 580) return { type: 'delete', bucket, keys: [key] };
-    if (draw < 590) return { type: 'delete', bucket, keys: this.keys };
-    if (draw < 600) return { type: 'drop-all' };
-    return draw < 620 ? { type: 'drop-bucket', bucket } : { type: 'set', bucket, key, value };
-  }
+    if (draw < 500)
+      return [
+        'SET',
+        key,
+        value,
+        ...(random.chance(300) ? ['NX'] : []),
+        'PX',
+        `${random.between(1, TTL_MS_MAX)}`,
+      ];
+    if (draw < 590) return draw < 580 ? ['DEL', key] : ['DEL', ...keys];
+    if (draw < 620) return [draw < 600 ? 'FLUSHALL' : 'FLUSHDB'];
+    return ['SET', key, value];
+  };
+  return { keys, batchMax: 8, draw: () => ({ database: random.pick(DATABASES), action: action() }) };
 }

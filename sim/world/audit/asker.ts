@@ -1,11 +1,13 @@
-/** Sends one read at a time to the first audited database, each over a new connection to any node. */
+/** Sends one read at a time to the first audited database, each over a new connection to any node, perhaps as a user with limited rights. */
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { DATABASES } from '../../model/command.ts';
 import { ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
+import { drawRules, loginOf, Rights } from '../../model/rights.ts';
 import type { Words } from '../../model/syntax.ts';
 import { LineClient } from '../clients/line_client.ts';
 import type { WorldState } from '../state.ts';
+import type { Audit } from './audited_client.ts';
 import { outcomeOfError } from './outcome.ts';
 import { encode, knownMachines } from './wire.ts';
 
@@ -14,14 +16,19 @@ const PATIENCE_US = 1_500_000;
 
 export class Asker {
   readonly random: SimRandom;
+  readonly rights: Rights;
+  readonly #preamble: readonly Words[];
   readonly #world: WorldState;
   readonly #network: Network;
   #line: LineClient | null = null;
   #askedAtUs = 0;
 
-  constructor(world: WorldState, name: string) {
+  constructor({ world, options }: Audit, name: string) {
     this.#world = world;
     this.random = world.random.fork(name);
+    const rules = this.random.chance(options.userPermille) ? drawRules(this.random, []) : undefined;
+    this.rights = Rights.of(rules);
+    this.#preamble = [['ERRORS', 'CODES'], ['SELECT', `${DATABASE}`], ...(rules ? loginOf(rules) : [])];
     this.#network = world.attachOutside(name);
   }
 
@@ -32,11 +39,12 @@ export class Asker {
   /** `onReply` is not called if the read is refused or gets no answer. */
   ask(words: Words, onReply: (reply: Reply) => void): void {
     const world = this.#world;
-    const commands = encode([['ERRORS', 'CODES'], ['SELECT', `${DATABASE}`], words]);
+    const commands = encode([...this.#preamble, words]);
     const line = new LineClient(this.#network, this.random.pick(knownMachines(world)).host, commands);
     line.onData = () => {
-      if (line.answers.length < 3) return;
-      const reply = replyOf(line.answers[2]);
+      if (line.answers.length <= this.#preamble.length) return;
+      const replies = line.answers.map(replyOf);
+      const reply = replies.find((one) => one instanceof ErrorReply) ?? replies[this.#preamble.length];
       this.leave();
       if (!(reply instanceof ErrorReply) || outcomeOfError(world, reply) === 'answered') onReply(reply);
     };

@@ -1,5 +1,6 @@
 /**
- * A client whose every answer the oracle checks. It sends the generator's requests in pipelines to any node, in RESP2 or RESP3.
+ * A client whose every answer the oracle checks. It sends the generator's requests in pipelines to any node, in RESP2, RESP3 or
+ * text, perhaps as a user with limited rights.
  * With a session it repeats unanswered writes at other nodes. It sometimes leaves before its answers, also while it is blocked.
  *
  * A **chaser** only reads keys that were just written. That catches a replica or shard that answers before it has the write.
@@ -9,19 +10,19 @@ import type { SimRandom } from '../../env/random.ts';
 import { DATABASES } from '../../model/command.ts';
 import type { Generator } from '../../model/generator.ts';
 import { bytesOf, describe, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
-import { asResp2, type Request, wireOf } from '../../model/request.ts';
+import { asResp2, levelWords, type Request, wireOf } from '../../model/request.ts';
+import { loginOf } from '../../model/rights.ts';
 import type { Words } from '../../model/syntax.ts';
 import { LineClient } from '../clients/line_client.ts';
 import type { Batch } from '../clients/workload.ts';
+import type { AuditOptions } from '../options.ts';
 import { type Call, Connection } from '../oracle/call.ts';
 import type { Oracle } from '../oracle/oracle.ts';
 import type { WorldState } from '../state.ts';
 import { outcomeOf } from './outcome.ts';
-import { encode, knownMachines } from './wire.ts';
+import { knownMachines, spell } from './wire.ts';
 
 const PATIENCE_MS = 1500;
-/** A client sends at most one request in this time, on average. Many short runs find more than a few long ones. */
-const REQUEST_MS = 4;
 const LONG_WATCH_MS = 700;
 const IMPATIENT_PERMILLE = 50;
 /** The share of a session's answers that the client ignores, and asks for again. */
@@ -35,6 +36,7 @@ export interface Audit {
   readonly world: WorldState;
   readonly oracle: Oracle;
   readonly generator: Generator;
+  readonly options: Required<Pick<AuditOptions, 'requestMs' | 'userPermille'>>;
 }
 
 /** Commands whose last answer counts, unless an earlier one is an error. */
@@ -52,8 +54,15 @@ interface Line {
   /** By the number of their last command on this connection. */
   readonly calls: Map<number, Call>;
   readonly isResp3: boolean;
+  /** Those of its user. */
+  readonly rules: Words | undefined;
+  /** It sets the read level with CONSISTENCY, and not with READ. */
+  readonly keepsLevel: boolean;
+  /** What waits for the login's answer, or null. */
+  held: string | null;
   commands: number;
   database: number;
+  level: Request['level'];
 }
 
 export class AuditedClient {
@@ -61,6 +70,8 @@ export class AuditedClient {
   readonly #id: number;
   readonly #name: string;
   readonly #random: SimRandom;
+  /** Draws what a scenario lists, so a replay does not use it. */
+  readonly #draws: SimRandom;
   readonly #network: Network;
   /** The batches that are left to replay, or null if it draws them. */
   readonly #script: Batch<Request>[] | null;
@@ -68,6 +79,7 @@ export class AuditedClient {
   readonly #idleMs: number | null;
   readonly #thinkMsMax: number;
   readonly #pipelineMax: number;
+  #rules: Words | undefined;
   #session: number | null = null;
   #sessionWrites = 0;
   #calls = 0;
@@ -89,10 +101,13 @@ export class AuditedClient {
     this.#id = id;
     this.#name = name;
     this.#random = audit.world.random.fork(name);
+    this.#draws = this.#random.fork('batches');
     this.#network = audit.world.attachOutside(name);
     this.#script = audit.world.options.audit === undefined ? null : audit.world.batchesOf<Request>(id);
     this.#idleMs = role === 'client' ? this.#random.pick([null, null, 1000, 1_000_000]) : null;
-    this.#thinkMsMax = role === 'client' ? this.#random.pick([10, 40, 120]) : 1;
+    const { requestMs, userPermille } = audit.options;
+    if (role === 'client' && this.#random.chance(userPermille)) this.#rules = audit.generator.user();
+    this.#thinkMsMax = Math.ceil(requestMs * (role === 'client' ? this.#random.pick([2.5, 10, 30]) : 0.25));
     this.#pipelineMax = this.#random.pick([1, 4, 12, SESSION_WINDOW / 2]);
   }
 
@@ -106,26 +121,26 @@ export class AuditedClient {
       if (this.isIdle || nowMs >= this.#dueAtMs) this.leave();
       return;
     }
-    const next = this.#script?.[0];
-    const isDue =
-      this.#script === null
-        ? nowMs >= Math.max(this.#dueAtMs, this.#restsUntilMs)
-        : next && nowMs >= next.atUs / 1000;
-    if (!isDue || (this.#script === null && this.#chased === this.#audit.oracle.lastWriter)) return;
+    const isDue = nowMs >= Math.max(this.#dueAtMs, this.#restsUntilMs);
+    const isListed = nowMs >= (this.#script?.[0]?.atUs ?? Number.POSITIVE_INFINITY) / 1000;
+    if (!isDue && !isListed) return;
     if (this.#toRepeat.length > 0) this.#repeat();
     else if (this.#idleMs !== null && this.#session === null && this.#random.chance(500)) this.#openSession();
     else {
+      if (this.#script === null ? this.#chased === this.#audit.oracle.lastWriter : !isListed) return;
       const { node, requests } = this.#script?.shift() ?? this.#draw();
       this.ask(node, requests);
       const holdsWatch = requests.some(({ action }) => 'watch' in action) && this.#random.chance(150);
       this.#restsUntilMs =
-        nowMs + (holdsWatch ? this.#random.below(LONG_WATCH_MS) : REQUEST_MS * requests.length);
+        nowMs +
+        (holdsWatch ? this.#random.below(LONG_WATCH_MS) : this.#audit.options.requestMs * requests.length);
     }
     if (this.#random.chance(IMPATIENT_PERMILLE)) this.#dueAtMs = nowMs + this.#random.pick([0, 20]);
   }
 
   /** Sends the requests as one pipeline. */
   ask(node: number, requests: readonly Request[]): Call[] {
+    this.#rules = requests[0]?.rules;
     const line = this.#connect(node);
     line.order.pipeline = [];
     const exchanges = requests.map((request) => this.#begin(line, request));
@@ -142,7 +157,7 @@ export class AuditedClient {
 
   #draw(): Batch<Request> {
     const { world } = this.#audit;
-    const node = this.#drawNode();
+    const node = this.#drawNode(this.#draws);
     const requests = this.#chased === null ? this.#drawPipeline(node) : this.#chase();
     const batch = { atUs: world.scheduler.nowUs, client: this.#id, node, requests };
     world.record(batch);
@@ -154,8 +169,8 @@ export class AuditedClient {
     const way = this.#session === null ? 'connection' : 'session';
     const requests: Request[] = [];
     let isWatching = node === this.#line?.node && this.#line.order.watches.length > 0;
-    for (let left = this.#random.between(1, this.#pipelineMax); left > 0; left--) {
-      const request = generator.request(way, isWatching);
+    for (let left = this.#draws.between(1, this.#pipelineMax); left > 0; left--) {
+      const request = generator.request(way, isWatching, this.#rules);
       requests.push(request, ...generator.inspection());
       // WATCH ends a pipeline, so that other clients have time to change the keys.
       if ('watch' in request.action) break;
@@ -172,10 +187,9 @@ export class AuditedClient {
     return keys.slice(0, CHASED_KEYS_MAX).map((key) => generator.readOf(database, key));
   }
 
-  #drawNode(): number {
-    if (this.#line?.client.isClosed === false && !this.#random.chance(RECONNECT_PERMILLE))
-      return this.#line.node;
-    return this.#random.pick(knownMachines(this.#audit.world)).id;
+  #drawNode(random = this.#random): number {
+    if (this.#line?.client.isClosed === false && !random.chance(RECONNECT_PERMILLE)) return this.#line.node;
+    return random.pick(knownMachines(this.#audit.world)).id;
   }
 
   #openSession(): void {
@@ -196,7 +210,7 @@ export class AuditedClient {
     const isConditional = 'multi' in asked.action && line.order.watches.length > 0;
     const isOnce = asked.isOnce === true && this.#session !== null && !isConditional;
     const call = this.#audit.oracle.begin(`${this.#name}.${++this.#calls}`, { ...asked, isOnce }, line.order);
-    const commands = wireOf(asked);
+    const commands = wireOf(line.keepsLevel ? { database: asked.database, action: asked.action } : asked);
     if (isOnce)
       commands.push([
         'SESSION',
@@ -209,7 +223,9 @@ export class AuditedClient {
   }
 
   #connect(node: number): Line {
-    if (this.#line?.node === node && !this.#line.client.isClosed) return this.#line;
+    const rules = this.#rules;
+    const old = this.#line;
+    if (old?.node === node && !old.client.isClosed && `${old.rules}` === `${rules}`) return old;
     if (this.#line !== null) this.leave();
     const { world, oracle } = this.#audit;
     const name = `${this.#name}-${++this.#lines}`;
@@ -219,14 +235,26 @@ export class AuditedClient {
       order: new Connection(),
       calls: new Map(),
       isResp3: this.#random.chance(250),
+      rules,
+      keepsLevel: this.#random.chance(250),
+      held: null,
       commands: 0,
       database: 0,
+      level: undefined,
     };
     line.client.onData = () => this.#receive(line);
     oracle.commitOrder.senders.set(name, line.calls);
     this.#line = line;
     const hello = line.isResp3 ? [['HELLO', '3']] : [];
     this.#send(line, [{ commands: [...hello, ['CLIENT', 'SETNAME', name], ['ERRORS', 'CODES']] }]);
+    if (rules === undefined) return line;
+    // After a login that fails, the requests would run as the default user.
+    const release = (): void => {
+      line.client.send(bytesOf(line.held ?? ''));
+      line.held = null;
+    };
+    this.#send(line, [{ commands: loginOf(rules), onReply: release }]);
+    line.held = '';
     return line;
   }
 
@@ -236,16 +264,20 @@ export class AuditedClient {
       this.#pending.push(exchange);
       line.commands += exchange.commands.length;
       if (exchange.call !== undefined) line.calls.set(line.commands - 1, exchange.call);
-      text += encode(exchange.commands);
+      const dialect = exchange.call?.request.isText ? 'text' : 'resp';
+      for (const words of exchange.commands) text += spell(words, dialect, this.#random);
     };
     for (const exchange of exchanges) {
-      const database = exchange.call?.request.database ?? line.database;
-      if (database !== line.database) add({ commands: [['SELECT', `${database}`]] });
-      line.database = database;
+      const { database, level } = exchange.call?.request ?? line;
+      if (database !== line.database)
+        add({ commands: [this.#random.chance(800) ? ['SELECT', `${database}`] : ['USE', `db${database}`]] });
+      if (line.keepsLevel && level !== line.level) add({ commands: [['CONSISTENCY', ...levelWords(level)]] });
+      Object.assign(line, { database, level });
       add(exchange);
     }
     this.#dueAtMs = this.#audit.world.scheduler.nowUs / 1000 + PATIENCE_MS;
-    line.client.send(bytesOf(text));
+    if (line.held === null) line.client.send(bytesOf(text));
+    else line.held += text;
   }
 
   #receive(line: Line): void {
@@ -281,8 +313,6 @@ export class AuditedClient {
       if (outcome !== 'no-session') this.#repeatLater(exchange);
     } else {
       oracle.onRefused(call, describe(reply));
-      // The next EXEC would be refused too.
-      if ('watch' in call.request.action) this.leave();
     }
   }
 

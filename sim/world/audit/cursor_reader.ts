@@ -7,6 +7,7 @@ import { ErrorReply, type Reply } from '../../model/reply.ts';
 import { liveIn, type State, type Timeline } from '../oracle/timeline.ts';
 import type { WorldState } from '../state.ts';
 import { Asker, DATABASE } from './asker.ts';
+import type { Audit } from './audited_client.ts';
 
 const VERBS: Readonly<Record<string, string>> = { hash: 'HSCAN', set: 'SSCAN', zset: 'ZSCAN' };
 
@@ -24,17 +25,17 @@ export class CursorReader {
   readonly #asker: Asker;
   #scan: Scan | null = null;
 
-  constructor(world: WorldState, timeline: Timeline) {
-    this.#world = world;
-    this.#timeline = timeline;
-    this.#asker = new Asker(world, 'cursor reader');
+  constructor(audit: Audit) {
+    this.#world = audit.world;
+    this.#timeline = audit.oracle.timeline;
+    this.#asker = new Asker(audit, 'cursor reader');
   }
 
   step(): void {
-    const { random, isWaiting } = this.#asker;
+    const { random, isWaiting, rights } = this.#asker;
     if (isWaiting) return;
     const collections = [...this.#timeline.latest.records.values()]
-      .filter(({ database, type }) => database === DATABASE && type in VERBS)
+      .filter(({ database, type, key }) => database === DATABASE && type in VERBS && rights.mayRead(key))
       .map(({ type, key }) => [VERBS[type], key]);
     const start = this.#timeline.position;
     this.#scan ??= { words: random.pick([['SCAN'], ...collections]), start, names: [], cursor: '0' };
@@ -68,7 +69,8 @@ export class CursorReader {
     const timeline = this.#timeline;
     const has = (state: State, name: string): boolean => {
       const stored = liveIn(state, nameOf(DATABASE, words[1] ?? name));
-      if (stored === undefined || words.length === 1) return stored !== undefined;
+      if (stored === undefined) return false;
+      if (words.length === 1) return this.#asker.rights.mayRead(name);
       return VERBS[stored.type] === words[0] && (stored.content as unknown as ReadonlySet<string>).has(name);
     };
     const { records } = timeline.latest;

@@ -7,6 +7,7 @@ import { describe, ErrorReply, type Reply } from '../../model/reply.ts';
 import { liveIn, type State, type Timeline } from '../oracle/timeline.ts';
 import type { WorldState } from '../state.ts';
 import { Asker, DATABASE } from './asker.ts';
+import type { Audit } from './audited_client.ts';
 
 type Change = readonly [
   revision: number,
@@ -31,11 +32,13 @@ export class FeedReader {
   readonly #timeline: Timeline;
   readonly #asker: Asker;
   #feed: Feed | null = null;
+  /** Where the next feed begins: now, or at the oldest revision that a node has offered. */
+  #first = '$';
 
-  constructor(world: WorldState, timeline: Timeline) {
-    this.#world = world;
-    this.#timeline = timeline;
-    this.#asker = new Asker(world, 'feed reader');
+  constructor(audit: Audit) {
+    this.#world = audit.world;
+    this.#timeline = audit.oracle.timeline;
+    this.#asker = new Asker(audit, 'feed reader');
   }
 
   step(): void {
@@ -43,20 +46,28 @@ export class FeedReader {
     if (isWaiting) return;
     const [limit, start] = [random.pick([2, 100, 100]), this.#timeline.position];
     const wait = this.#feed !== null && random.chance(300) ? ['WAIT', '200'] : [];
-    const feed = ['FEED', this.#feed?.through ?? '$', 'LIMIT', `${limit}`, ...wait, 'WITHTYPES'];
-    this.#asker.ask(feed, (reply) => this.#take(reply, limit, start));
+    const since = this.#feed?.through ?? this.#first;
+    const feed = ['FEED', since, 'LIMIT', `${limit}`, ...wait, 'WITHTYPES'];
+    this.#asker.ask(feed, (reply) =>
+      reply instanceof ErrorReply ? this.#takeRefusal(reply.text, since) : this.#take(reply, limit, start),
+    );
   }
 
   leave(): void {
     this.#asker.leave();
   }
 
+  #takeRefusal(text: string, since: string): void {
+    const oldest = /only those after (\d+):/.exec(text)?.[1];
+    if (!text.includes('read the keys anew') || oldest === since)
+      this.#fail(`FEED ${since} was answered ${text}`);
+    // With shards, a position is no number.
+    this.#first = oldest !== undefined && /^\d+$/.test(since) && this.#first === '$' ? oldest : '$';
+    this.#feed = null;
+  }
+
   #take(reply: Reply, limit: number, askedAt: number): void {
-    if (reply instanceof ErrorReply) {
-      if (reply.text.includes('read the keys anew')) this.#feed = null;
-      else this.#fail(`FEED was answered ${reply.text}`);
-      return;
-    }
+    this.#first = '$';
     const [through, changes] = reply as readonly [string | number, readonly Change[]];
     const start = this.#timeline.position;
     this.#feed ??= { start, copy: new Map(), lastRevisions: new Map(), through: '', wasDropped: false };
@@ -77,6 +88,7 @@ export class FeedReader {
       feed.wasDropped = true;
       return;
     }
+    if (!this.#asker.rights.mayRead(key)) this.#fail(`it shows ${key}, which its user may not read`);
     feed.copy.set(key, type === 'set' ? revision : 0);
     if (type !== 'set') return;
     if (revision <= (feed.lastRevisions.get(key) ?? 0))
@@ -95,6 +107,7 @@ export class FeedReader {
     const [first, asked] = [start, askedAt].map((position) => this.#timeline.at(position).records);
     for (const [name, { database, key }] of [...first, ...asked]) {
       if (database !== DATABASE || first.get(name) === asked.get(name)) continue;
+      if (!this.#asker.rights.mayRead(key)) continue;
       const revision = copy.get(key) ?? (wasDropped ? 0 : null);
       // An expired key is reported only once it is swept, and never if it expired before the feed saw it.
       const isIn = (state: State): boolean =>

@@ -8,12 +8,15 @@ import { type AuditOptions, NO_FAULTS, type WorldOptions } from '../options.ts';
 import { type Actor, allOf, type Profile, quietWorld, thinned } from '../profiles/profile.ts';
 import { ShardedCluster } from '../shards/sharded_cluster.ts';
 import type { WorldState } from '../state.ts';
+import { Backups } from './backups.ts';
 import { callThrough } from './driver_caller.ts';
+import { startUpgrade } from './upgrade.ts';
 import { AuditedWorkload } from './workload.ts';
 
 interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
   readonly nodes: readonly number[];
   readonly clients: number;
+  readonly requestMs: readonly number[];
   readonly splitPermille: number;
   readonly driversPermille: number;
   /** The share of runs with the general world's slow machines and long outages. They have little time with leaders. */
@@ -23,12 +26,15 @@ interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
 const USUAL = {
   nodes: [3, 3, 3, 4],
   clients: 5,
+  requestMs: [4],
   splitPermille: 1000,
   driversPermille: 250,
   harshPermille: 0,
 };
 const WEIGHTS: readonly Weights[] = [
   { ...USUAL, name: 'one-node', permille: 1000, stormMs: 3000, nodes: [1], splitPermille: 600 },
+  // No seed draws it: it keeps the name of an earlier profile valid.
+  { ...USUAL, name: 'commands', permille: 0, stormMs: 600, nodes: [1], splitPermille: 0 },
   { ...USUAL, name: 'collections', permille: 350, stormMs: 4000, splitPermille: 0 },
   { ...USUAL, name: 'collection-shards', permille: 600, stormMs: 4000 },
   { ...USUAL, name: 'driver-shards', permille: 300, stormMs: 4000, clients: 2, driversPermille: 1000 },
@@ -36,6 +42,10 @@ const WEIGHTS: readonly Weights[] = [
 ];
 const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
 const DRIVER_COUNT = 2;
+const BACKUPS_PERMILLE = 150;
+const UPGRADE_PERMILLE = 100;
+/** Drivers need revision 9, and collections 11. */
+const EARLIER_REVISIONS = [9, 10, 11, 11, 11];
 
 export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   name: weights.name,
@@ -43,14 +53,19 @@ export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   stormMs: weights.stormMs,
   options: (general, random) => optionsOf(weights, general, random),
   // A scenario from before the oracle has no `audit`, and does not list its requests.
-  start: (world) => start(world, world.options.audit ?? auditOf(weights, world.random.fork('audit'))),
+  start: (world) => startAudit(world, world.options.audit ?? auditOf(weights, world.random.fork('audit'))),
 }));
 
-function auditOf({ clients, splitPermille, driversPermille }: Weights, random: SimRandom): AuditOptions {
+function auditOf(weights: Weights, random: SimRandom): AuditOptions {
+  const upgrade = { from: random.pick(EARLIER_REVISIONS), atMs: random.between(1, weights.stormMs / 2) };
   return {
-    clients,
-    isSplit: random.chance(splitPermille),
-    drivers: random.chance(driversPermille) ? DRIVER_COUNT : 0,
+    clients: weights.clients,
+    isSplit: random.chance(weights.splitPermille),
+    drivers: random.chance(weights.driversPermille) ? DRIVER_COUNT : 0,
+    requestMs: random.pick(weights.requestMs),
+    userPermille: random.pick([0, 0, 400]),
+    hasBackups: random.chance(BACKUPS_PERMILLE),
+    ...(random.chance(UPGRADE_PERMILLE) && { upgrade }),
   };
 }
 
@@ -78,7 +93,6 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
     spares: mayDamage || !audit.isSplit || nodes === 1 ? 0 : random.below(nodes > 4 ? 3 : 2),
     clients: 0,
     watchers: 0,
-    explorers: 0,
     timing,
     tuning: {
       ...tuning,
@@ -92,6 +106,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       aimEveryMs: random.pick([0, 400, 800, 800, 1500]),
       outagePermille: isHarsh ? 1000 : 200,
       memberChangeEveryMs: 0,
+      ...(audit.upgrade && { upgradeEveryMs: random.between(500, 2000) }),
       ...(!mayDamage && NO_DAMAGE),
     },
     damage: 'recoverable',
@@ -107,7 +122,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
   };
 }
 
-function start(world: WorldState, options: AuditOptions): Actor {
+export function startAudit(world: WorldState, options: AuditOptions): Actor {
   const workload = new AuditedWorkload(world, options);
   const { audit } = workload;
   const drivers = new Drivers(world, options.clients + 1, options.drivers, (driver) => {
@@ -116,5 +131,7 @@ function start(world: WorldState, options: AuditOptions): Actor {
       driver.loop(thinkMsMax, (next) => callThrough(driver, audit, next));
   });
   const cluster = options.isSplit ? [new ShardedCluster(world, audit.generator.keys)] : [];
-  return allOf(world, [drivers, ...cluster, workload]);
+  const upgrade = options.upgrade ? [startUpgrade(world, audit.oracle, options.upgrade)] : [];
+  const backups = options.hasBackups ? [new Backups(audit)] : [];
+  return allOf(world, [...upgrade, drivers, ...cluster, ...backups, workload]);
 }

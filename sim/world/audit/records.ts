@@ -29,7 +29,7 @@ export function checkRecords(world: WorldState): void {
     disk.setLookedAt(true);
     for (const [group, { store }] of node?.groups ?? []) {
       try {
-        const problem = problemOf(store);
+        const problem = problemOfRecords(store);
         if (problem !== null) world.fail('leftover', `group ${group} of node ${id}: ${problem}`);
       } catch (error) {
         if (!(error instanceof CorruptionError && world.atlas.isInjured(id))) throw error;
@@ -39,7 +39,7 @@ export function checkRecords(world: WorldState): void {
   }
 }
 
-function problemOf(store: Store): string | null {
+export function problemOfRecords(store: Store): string | null {
   const unused = new Set(keysIn(store, rangeOf(Owner.Members)).map(String));
   let owners = 0;
   for (const key of keysIn(store, userRange)) {

@@ -7,7 +7,7 @@ import { DATABASES, type Trait } from '../../model/command.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
 import { Generator } from '../../model/generator.ts';
 import type { Request } from '../../model/request.ts';
-import { dumpOf } from '../../model/table.ts';
+import { dumpOf, FAMILIES } from '../../model/table.ts';
 import type { AuditOptions, WorldOptions } from '../options.ts';
 import { Oracle } from '../oracle/oracle.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
@@ -20,8 +20,10 @@ import { checkRecords } from './records.ts';
 import { Waiters } from './waiters.ts';
 import { advanceUntil } from './wire.ts';
 
-const STEP_MS = 2;
-const RECONNECT_MS = 100;
+const REQUEST_MS = 4;
+/** Subscribers, feeds, cursors and waiters take a step once in so many times `requestMs`, and at most every 100 ms. */
+const FOLLOWER_REQUESTS = 10;
+const FOLLOWER_MS_MIN = 100;
 const SLOW_HEARTBEAT_MS = 50;
 const IDLE_SPELL_PERMILLE = 300;
 const ATTEMPTS_MAX = 20;
@@ -37,9 +39,10 @@ export class AuditedWorkload implements Actor {
   readonly #waiters: Waiters | null;
   readonly #stopStorm: readonly (() => void)[];
 
-  constructor(world: WorldState, { clients, drivers, isSplit }: AuditOptions) {
+  constructor(world: WorldState, audited: AuditOptions) {
+    const { clients, drivers, isSplit, upgrade, requestMs = REQUEST_MS, userPermille = 0 } = audited;
     const { options, scheduler } = world;
-    const others = options.clients + options.explorers;
+    const others = options.clients + (options.explorers ?? 0);
     const oracle = new Oracle({
       nowUs: () => scheduler.nowUs,
       fail: (message) => world.fail('oracle', message),
@@ -51,9 +54,10 @@ export class AuditedWorkload implements Actor {
       random: world.random.fork('generator'),
       latest: oracle.latest,
       without,
+      // The model has only the second versions of the commands on streams.
+      families: FAMILIES.filter(({ type }) => upgrade === undefined || type !== 'stream'),
     });
-    this.audit = { world, oracle, generator };
-    world.invariants.areValuesUnique = false;
+    this.audit = { world, oracle, generator, options: { requestMs, userPermille } };
     setWitness(oracle.commitOrder);
     this.#clients = Array.from(
       { length: clients },
@@ -61,7 +65,7 @@ export class AuditedWorkload implements Actor {
     );
     this.#reader = new AuditedClient(this.audit, 0, 'reader');
     this.#messages = new Messages(world, oracle);
-    this.#followers = [new FeedReader(world, oracle.timeline), new CursorReader(world, oracle.timeline)];
+    this.#followers = [new FeedReader(this.audit), new CursorReader(this.audit)];
     this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
     // Idle shards fall asleep, and faults must meet them then too.
     const spells = world.random.fork('idle spell');
@@ -69,13 +73,15 @@ export class AuditedWorkload implements Actor {
     const untilMs = fromMs + spells.pick([1200, 5000]);
     const isQuiet = (nowMs: number): boolean => nowMs >= fromMs && nowMs < untilMs;
     this.#stopStorm = [
-      repeat(world, STEP_MS, (nowMs) => {
+      repeat(world, Math.max(1, requestMs / 2), (nowMs) => {
         if (!isQuiet(nowMs)) for (const client of this.#clients) client.step(nowMs);
       }),
-      repeat(world, RECONNECT_MS, (nowMs) => {
+      repeat(world, Math.max(FOLLOWER_MS_MIN, FOLLOWER_REQUESTS * requestMs), (nowMs) => {
         if (isQuiet(nowMs)) return;
-        this.#messages.step();
         for (const follower of this.#followers) follower.step();
+        // Earlier revisions promise subscribers and blocked clients less.
+        if (upgrade !== undefined) return;
+        this.#messages.step();
         this.#waiters?.step();
       }),
     ];

@@ -21,7 +21,6 @@ interface CheckedWorld {
   readonly historyWatch: HistoryWatch;
   readonly invariants: Invariants;
   readonly scheduler: { readonly nowUs: number };
-  readonly explorers: readonly { findLeft(): string | null }[];
   fail(check: string, message: string): void;
   onOffending(operations: readonly Operation[]): void;
 }
@@ -53,10 +52,6 @@ export class FinalCheck {
     const find = invariants.committedIndexOf.bind(invariants);
     const wronged = refusedButCommitted(historyWatch.refused, find) ?? historyWatch.findReturned();
     if (wronged !== null) this.#world.fail('wrong answer', wronged);
-    for (const explorer of this.#world.explorers) {
-      const left = explorer.findLeft();
-      if (left !== null) this.#world.fail('wrong answer', left);
-    }
     const fateOf = hasSettled ? this.#fateOf : this.#fateInWaiting;
     // Order matters: `history.narrow` fills in unknown outcomes, and `finish` must see the operations unchanged.
     const verdict = historyWatch.finish(scheduler.nowUs, fateOf);

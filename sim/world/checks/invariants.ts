@@ -19,7 +19,7 @@
 import { CorruptionError, DiskError } from '../../../src/base/errors.ts';
 import { equalBytes } from '../../../src/codec/bytes.ts';
 import { crc32 } from '../../../src/codec/crc32.ts';
-import { decodeWrite, type TimedWrite } from '../../../src/kv/write_codec.ts';
+import { decodeWrite } from '../../../src/kv/write_codec.ts';
 import { type Entry, EntryKind } from '../../../src/log/entry.ts';
 import type { GroupLog } from '../../../src/log/group_log.ts';
 import type { Store } from '../../../src/lsm/store.ts';
@@ -121,8 +121,6 @@ export class Invariants {
   mayBeDamaged: (id: number) => boolean = () => false;
   /** Called when a node casts a vote. */
   onVote: (id: number) => void = () => {};
-  /** Called when a write first appears in any log. The payload is valid only during the call. */
-  onWrite: (index: number, term: number, payload: Uint8Array, write: TimedWrite) => void = () => {};
   /** Called when a leader commits a configuration. */
   onConfiguration: (configuration: Configuration, leader: number) => void = () => {};
 
@@ -312,9 +310,8 @@ export class Invariants {
   }
 
   #checkWrite(id: number, { index, term, payload }: Entry): void {
-    const timed = decodeWrite(payload);
-    this.onWrite(index, term, payload, timed);
-    const problem = this.#writes.onEntry(index, term, timed.write, this.committedTermAt, this.commitIndex);
+    const { write } = decodeWrite(payload);
+    const problem = this.#writes.onEntry(index, term, write, this.committedTermAt, this.commitIndex);
     if (problem !== null && this.areValuesUnique) fail('each write is proposed once', { id, problem });
   }
 

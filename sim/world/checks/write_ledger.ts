@@ -4,8 +4,6 @@
  * index or an entry of a later term before it. Otherwise one request could take effect twice.
  */
 import { SYSTEM_BUCKET, type Write } from '../../../src/kv/request.ts';
-import { isExplorerBucket } from '../explorer/buckets.ts';
-import { bucketsOf } from '../explorer/entry_log.ts';
 
 export interface Place {
   readonly index: number;
@@ -51,10 +49,14 @@ export class WriteLedger {
   }
 }
 
+/** Audited clients, explorers and changes of users repeat their values. */
+function isSearchedBucket(bucket: string): boolean {
+  return bucket !== SYSTEM_BUCKET && !/^(db|e)\d/.test(bucket);
+}
+
 /** Identifies a write by its bucket, key and unique value. Returns null if it has no unique value. */
 function nameOf(write: Write): string | null {
-  // Skip the explorer clients' writes, including their user changes: they repeat values and are checked separately.
-  if (bucketsOf(write).some((bucket) => isExplorerBucket(bucket) || bucket === SYSTEM_BUCKET)) return null;
+  if ('bucket' in write && !isSearchedBucket(write.bucket)) return null;
   switch (write.type) {
     case 'set':
     case 'set-if':

@@ -2,10 +2,9 @@
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
 import type { Operation, OperationKind } from '../../check/history.ts';
-import type { Dialect } from '../../spec/draws.ts';
 import { bucketName, type WorkloadRequest } from './workload.ts';
 
-export type { Dialect };
+export type Dialect = 'text' | 'resp';
 
 /** The reply that a command expects: the operation's answer, or a fixed word. */
 export type Expected = 'answer' | 'OK' | 'QUEUED';

@@ -18,7 +18,6 @@ export const DRIVERS: Profile = {
       ...general,
       clients: 1,
       watchers: Math.min(general.watchers, 1),
-      explorers: 0,
       profileClients: DRIVER_COUNT,
       timing,
       tuning,

@@ -1,7 +1,14 @@
 /** The oracle's record of one request, from its first sending to its last answer. */
 import type { Moment } from '../../model/database.ts';
 import type { Expected } from '../../model/reply.ts';
-import { describeRequest, hasTrait, isWords, keysIn, type Request } from '../../model/request.ts';
+import {
+  describeRequest,
+  endsWatches,
+  hasTrait,
+  isWords,
+  keysIn,
+  type Request,
+} from '../../model/request.ts';
 
 /** A place in the timeline at which a request has executed. */
 export interface Placement {
@@ -38,6 +45,8 @@ export class Call {
   readonly after: readonly Call[];
   /** It was sent again, so it has lost its place in the connection's order. */
   isRepeated = false;
+  /** Some node still ran an earlier version when it was sent. */
+  isBeforeUpgrade = false;
   /** It was refused, or answered with an error, or EXEC was aborted. */
   hasFailed = false;
   /** What the model answered at its entry. A blocking command may have had several, all but the last with a null. */
@@ -62,7 +71,8 @@ export class Call {
     this.startUs = startUs;
     this.connection = connection;
     this.after = connection?.pipeline ?? [];
-    this.watches = ('multi' in action && connection?.watches.splice(0)) || [];
+    const ended = (endsWatches(action) && connection?.watches.splice(0)) || [];
+    this.watches = 'multi' in action ? ended : [];
     const watched = this.watches.flatMap(({ keys }) => keys ?? []);
     this.keys = hasTrait(action, 'scans') ? null : [...keysIn(action), ...watched];
     if (connection !== null) connection.pipeline = [...this.after, this];

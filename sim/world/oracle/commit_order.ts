@@ -33,6 +33,7 @@ const REFUSED_BY_SESSION = /is not open|is too old|was given up/;
 export class CommitOrder implements Witness {
   /** For each named connection or driver: its calls, by the number of their command or call. */
   readonly senders = new Map<string, Map<number, Call>>();
+  onProposal: (write: Write) => void = () => {};
   readonly #timeline: Timeline;
   readonly #listener: EntryListener;
   readonly #commandCounts = new WeakMap<object, number>();
@@ -84,6 +85,7 @@ export class CommitOrder implements Witness {
 
   onProposed(group: number, index: number, term: number, request: object): void {
     const write = request as Write;
+    this.onProposal(write);
     const isOfTransaction = write.type === 'txn-prepare' || write.type === 'txn-commit';
     if (write.type === 'shard-split') this.#timeline.addBorder(write.at);
     if (isOfTransaction || write.type === 'shard-split' || this.#callOf(write) !== undefined)
@@ -103,20 +105,20 @@ export class CommitOrder implements Witness {
     this.#appliedIndex.set(group, index);
     const timeline = this.#timeline;
     const first = shardOfGroup(group);
-    this.#isSplit ||= first !== null;
-    if (first !== null || !this.#isSplit) timeline.setTime(first ?? 0, nowMs);
     const name = `${group} ${index} ${term}`;
     const [write, result] = [this.#proposed.get(name), applied as Result | null];
     this.#proposed.delete(name);
-    if (write === undefined || result === null || isRefusal(result)) return;
-    this.#onEntry(write, result, { first: first ?? 0, nowMs, index });
+    const isDone = write !== undefined && result !== null && !isRefusal(result);
+    const isSplit = isDone && write.type === 'shard-split';
+    // The new shard begins with the state before this entry.
+    if (isSplit) timeline.setTime(write.at, shardAt(timeline.latest.shards, write.at).nowMs);
+    this.#isSplit ||= isSplit || first !== null;
+    if (first !== null || !this.#isSplit) timeline.setTime(first ?? 0, nowMs);
+    if (isDone && !isSplit) this.#onEntry(write, result, { first: first ?? 0, nowMs, index });
   }
 
   #onEntry(write: Write, result: Result, part: Part): void {
-    if (write.type === 'shard-split') {
-      this.#isSplit = true;
-      this.#timeline.setTime(write.at, part.nowMs);
-    } else if (write.type === 'txn-prepare') {
+    if (write.type === 'txn-prepare') {
       if (result.type === 'transaction') this.#transactions.get(write.txn)?.parts.push(part);
     } else if (write.type === 'txn-commit') {
       const transaction = this.#transactions.get(write.txn);
@@ -161,7 +163,7 @@ function momentOf(parts: readonly Part[], chosen: readonly string[]): Moment {
   return { nowMs, expiredThroughMs: nowMs, revision: (key) => shardAt(sorted, slotOfKey(key)).index, chosen };
 }
 
-function stringsIn(result: Result): string[] {
+export function stringsIn(result: Result): string[] {
   if (result.type === 'list' || result.type === 'map') return result.items.flatMap(stringsIn);
   return result.type === 'value' && result.value !== null ? [textOf(result.value)] : [];
 }

@@ -3,9 +3,10 @@
  * answer are known, so nothing is searched but that range.
  */
 import { Draft, type Moment, nameOf, type Records, type Stored } from '../../model/database.ts';
-import { execute } from '../../model/execute.ts';
-import { type Expected, matches, type Reply } from '../../model/reply.ts';
+import { ANY_ERROR, DENIED, execute, isAllowed } from '../../model/execute.ts';
+import { type Expected, matches, type Refusal, type Reply } from '../../model/reply.ts';
 import { isWords } from '../../model/request.ts';
+import { Rights } from '../../model/rights.ts';
 import type { Call, Placement } from './call.ts';
 import { liveIn, shardAt, slotOfKey, type Timeline, timeIn } from './timeline.ts';
 
@@ -18,6 +19,12 @@ export type Explanation =
   | 'unchecked'
   /** What the model answers instead. */
   | { readonly answers: readonly Expected[] };
+
+/** The error with which the call's own node must answer it, whatever the state. Null if the call reaches a group. */
+export function refusalOf({ watches, request }: Call): Refusal | null {
+  if (watches.some(({ hasFailed }) => hasFailed)) return ANY_ERROR;
+  return isAllowed(request.action, Rights.of(request.rules)) ? null : DENIED;
+}
 
 export function executeAt(call: Call, timeline: Timeline, draft: Draft): Expected {
   return execute(call.request, draft, timeline.shardsOf(call.keys).length > 1 ? 'several' : 'one');
@@ -97,10 +104,11 @@ function* combine(
 
 /** Names a watched key that has certainly changed between its WATCH and this placement, or returns null. */
 export function changedWatch(call: Call, timeline: Timeline, { position, moment }: Placement): string | null {
-  for (const { request, keys, end } of call.watches) {
+  for (const { request, keys, end, isBeforeUpgrade } of call.watches) {
     for (const key of keys ?? []) {
       const name = nameOf(request.database, key);
       const last = new Draft(timeline.at(position).records, moment).find(name);
+      if (last === undefined && isBeforeUpgrade) continue;
       for (let at = Math.max(timeline.oldest, end ?? position); at < position; at++) {
         const state = timeline.at(at);
         // A transaction across shards has locked the key at an earlier time than that of the state.

@@ -10,7 +10,7 @@ import { describe, ErrorReply, type Expected, matches, type Reply } from '../../
 import { hasScript, hasTrait, isWords, type Request } from '../../model/request.ts';
 import { Call, type Connection } from './call.ts';
 import { CommitOrder, type EntryListener } from './commit_order.ts';
-import { changedWatch, executeAt, explain, mayAbort } from './explain.ts';
+import { changedWatch, executeAt, explain, mayAbort, refusalOf } from './explain.ts';
 import { Timeline, timeIn } from './timeline.ts';
 
 export interface OracleOptions {
@@ -28,6 +28,8 @@ export class Oracle implements EntryListener {
   readonly commitOrder: CommitOrder;
   /** The answers that were checked exactly. */
   checked = 0;
+  /** Before peer revision 12, WATCH misses a key that is created and deleted again. */
+  isBeforeUpgrade = false;
   onBegin: (call: Call) => void = () => {};
   readonly #options: OracleOptions;
   /** The latest calls that have written, for failure messages. */
@@ -52,6 +54,7 @@ export class Oracle implements EntryListener {
 
   begin(name: string, request: Request, connection: Connection | null = null): Call {
     const call = new Call(name, request, this.timeline.position, this.#options.nowUs(), connection);
+    call.isBeforeUpgrade = this.isBeforeUpgrade;
     this.onBegin(call);
     return call;
   }
@@ -63,6 +66,7 @@ export class Oracle implements EntryListener {
     const answer = executeAt(call, timeline, draft);
     const hasChanged = draft.changes.size > 0;
     const changedKey = changedWatch(call, timeline, { position: timeline.position, moment });
+    if (refusalOf(call) !== null) this.#fail(call, 'was executed, although it must be refused');
     if (call.hasTakenEffect) this.#fail(call, 'was executed twice');
     if (changedKey !== null) this.#fail(call, `was executed although ${changedKey} had changed`);
     timeline.addRecords(draft.records());
@@ -91,10 +95,18 @@ export class Oracle implements EntryListener {
 
   /** The call's outcome is unknown, and its connection goes on. */
   onUnknown(call: Call): void {
+    if ('watch' in call.request.action) call.hasFailed = true;
     if (!call.isOnce) call.connection?.earlier.push(call);
   }
 
   onAnswer(call: Call, reply: Reply): void {
+    const refusal = refusalOf(call);
+    if (refusal !== null) {
+      this.checked++;
+      if (!matches(refusal, reply)) this.#failAnswer(call, reply, [refusal]);
+      this.onRefused(call, describe(reply));
+      return;
+    }
     const connection = call.isRepeated ? null : call.connection;
     call.hasFailed = reply instanceof ErrorReply || (reply === null && 'multi' in call.request.action);
     const floors = this.#floorsOf(call, connection);

@@ -7,7 +7,6 @@ import { DRIVERS } from '../drivers/profile.ts';
 import type { WorldOptions } from '../options.ts';
 import { CATCH_UP } from './catch_up.ts';
 import { CLIENT_LIBRARY } from './client_library.ts';
-import { COMMANDS } from './commands.ts';
 import { MEMBERSHIP } from './membership.ts';
 import { PAUSED_LEADER } from './paused_leader.ts';
 import type { Profile } from './profile.ts';
@@ -21,7 +20,6 @@ export const PROFILES: readonly Profile[] = [
   CLIENT_LIBRARY,
   PAUSED_LEADER,
   CATCH_UP,
-  COMMANDS,
   DRIVERS,
   ...AUDITED_PROFILES,
   ...DIRECTED_PROFILES,

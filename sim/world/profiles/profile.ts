@@ -88,14 +88,13 @@ export function planFaults(world: WorldState, atMs: number, inject: () => void):
 }
 
 /** Three fast nodes, one slow client and no faults. Keeps the drawn tuning, rare paths and tiny sizes. */
-export function quietWorld(general: WorldOptions): WorldOptions {
+export function quietWorld({ audit: _audit, ...general }: WorldOptions): WorldOptions {
   return {
     ...general,
     nodes: 3,
     spares: 0,
     clients: 1,
     watchers: 0,
-    explorers: 0,
     timing: { heartbeatMs: 30, electionTimeoutMs: 180 },
     tuning: {
       ...general.tuning,

@@ -10,14 +10,13 @@ import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
 
 /** The commands that the generator does not draw, by the start of their verb. */
 const EXCUSED: Readonly<Record<string, RegExp>> = {
-  'the audited clients send it themselves': /^(ERRORS|HELLO|SESSION|CLIENT SETNAME)$/,
+  'the audited clients send it themselves': /^(ERRORS|HELLO|SESSION|CLIENT SETNAME|USE|CONSISTENCY|AUTH)$/,
   'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
-  'explorers send it':
-    /^(USE|GROUP|CONSISTENCY|DISCARD|UNWATCH|AUTH|PING|ECHO|TIME|WAIT$|COMMAND|READONLY|READWRITE|ASKING)/,
   'a directed profile sends it':
     /^(ACL|BACKUP|VINDEX|VSEARCH|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG)/,
-  'it stores nothing, and test/server has it': /^([PS]?UNSUBSCRIBE|PUBSUB|MODULE|WAITAOF|X\w+ HELP)/,
+  'it stores nothing, and test/server has it':
+    /^([PS]?UNSUBSCRIBE|PUBSUB|MODULE|WAIT|GROUP|TIME|COMMAND|X\w+ HELP)/,
 };
 
 function draw(seed: number, count: number): Request[] {
@@ -34,12 +33,15 @@ function draw(seed: number, count: number): Request[] {
 }
 
 describe('the generator', () => {
-  const requests = Array.from({ length: 40 }, (_none, seed) => draw(seed, 400)).flat();
+  const requests = Array.from({ length: 60 }, (_none, seed) => draw(seed, 400)).flat();
   const commands = requests.flatMap(({ action }) => commandsIn(action));
 
   it('sends every command of the server that no reason excuses', () => {
     const sent = new Set(
-      [...requests.flatMap(wireOf), ...commands].flatMap(([verb, next]) => [verb, `${verb} ${next}`]),
+      [
+        ...requests.filter(({ action }) => !('inert' in action) || action.answer !== null).flatMap(wireOf),
+        ...commands,
+      ].flatMap(([verb, next]) => [verb, `${verb} ${next}`]),
     );
     const verbs = COMMAND_TABLE.all.flatMap((one) => one.subcommands?.all ?? [one]).map(({ verb }) => verb);
     const isExcused = (verb: string) => Object.values(EXCUSED).some((pattern) => pattern.test(verb));

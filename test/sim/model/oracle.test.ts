@@ -1,6 +1,6 @@
 /** Plays the cluster's part by hand: `execute` stands for a log entry. The planted bugs test the oracle against the real one. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Reply } from '../../../sim/model/reply.ts';
+import { ErrorReply, type Reply } from '../../../sim/model/reply.ts';
 import type { Action } from '../../../sim/model/request.ts';
 import { type Call, Connection } from '../../../sim/world/oracle/call.ts';
 import { Oracle } from '../../../sim/world/oracle/oracle.ts';
@@ -141,5 +141,41 @@ describe('EXEC', () => {
     write('SET k v');
     answer(watchAndQueue('SET other v'), null);
     expect(failure).toMatch(/no watched key has changed/);
+  });
+});
+
+describe('a user with limited rights', () => {
+  const rules = ['%R~r*', '%W~w*', '~both', '-APPEND'];
+  const DENIAL = new ErrorReply('NOPERM');
+
+  it.each([
+    ['GET w', true],
+    ['GET r', false],
+    ['SET w v', false],
+    ['SET w v GET', true],
+    ['DEL w', true],
+    ['COPY r w', false],
+    ['RENAME r w', true],
+    ['APPEND both v', true],
+    ['FLUSHDB', true],
+  ])('who sends %s is denied: %s', (words, isDenied) => {
+    answer(send(words, null, { rules }), DENIAL);
+    expect(failure === null).toBe(isDenied);
+  });
+
+  it('scans only the keys that it may read', () => {
+    write('MSET r 1 w 2');
+    answer(send('KEYS *', null, { rules }), ['r']);
+    expect(failure).toBeNull();
+    answer(send('KEYS *', null, { rules }), ['r', 'w']);
+    expect(failure).toMatch(/the model answers \["r"\]/);
+  });
+
+  it('must not execute a MULTI after a WATCH that was denied', () => {
+    const connection = new Connection();
+    answer(send({ watch: ['w'] }, connection, { rules }), DENIAL);
+    expect(failure).toBeNull();
+    execute(send({ multi: [['SET', 'w', 'v']] }, connection, { rules }));
+    expect(failure).toMatch(/must be refused/);
   });
 });

@@ -5,6 +5,7 @@
  * An expired key stays in the map and reads skip it. The model has no sweep and no encoding.
  */
 
+import { type Answer, integerAnswer, isRefusal, refused, undoneBy } from '../../sim/spec/answer.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { isOnceWrite } from '../../src/kv/operation.ts';
 import type {
@@ -18,9 +19,8 @@ import type {
   PointWrite,
   Write,
 } from '../../src/kv/request.ts';
-import { type Answer, integerAnswer, isRefusal, refused, undoneBy } from './answer.ts';
-import { matchesGlob } from './glob.ts';
-import { addToPart, deletePart, getPart, type JsonEdit, setPart } from './json.ts';
+import { matchesGlob } from './model_glob.ts';
+import { addToPart, deletePart, getPart, type JsonEdit, setPart } from './model_json.ts';
 
 /** A key's value or tombstone. */
 export interface Cell {

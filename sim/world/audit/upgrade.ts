@@ -1,0 +1,37 @@
+/**
+ * The nodes begin at an earlier peer revision. From a drawn time on, a node that starts is upgraded, and the calm upgrades the
+ * rest. No leader may propose an entry that a member does not know.
+ */
+import { revisionNeeded } from '../../../src/kv/operation.ts';
+import { PEER_REVISION } from '../../../src/server/peers/peer_protocol.ts';
+import type { UpgradeOptions } from '../options.ts';
+import type { Oracle } from '../oracle/oracle.ts';
+import type { Actor } from '../profiles/profile.ts';
+import type { WorldState } from '../state.ts';
+
+export function startUpgrade(world: WorldState, oracle: Oracle, { from, atMs }: UpgradeOptions): Actor {
+  const earlier = new Set<number>();
+  let isCalm = false;
+  oracle.isBeforeUpgrade = true;
+  world.lifecycle.hooks.options = ({ id }) => {
+    const isEarlier = !isCalm && world.scheduler.nowUs < 1000 * atMs;
+    if (isEarlier) earlier.add(id);
+    else earlier.delete(id);
+    return { peerRevision: isEarlier ? from : PEER_REVISION };
+  };
+  oracle.commitOrder.onProposal = (write) => {
+    // A spare may start before the leader knows of it.
+    const member = [...earlier].find(
+      (id) => id <= world.options.nodes && world.members.committed.voters.includes(id),
+    );
+    if (member !== undefined && revisionNeeded(write) > from)
+      world.fail('upgrade', `${write.type} was proposed while node ${member} has peer revision ${from}`);
+  };
+  return {
+    features: ['upgrades'],
+    onCalm() {
+      isCalm = true;
+      for (const id of earlier) if (world.machine(id).process.alive) world.lifecycle.kill(world.machine(id));
+    },
+  };
+}
