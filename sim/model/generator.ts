@@ -9,12 +9,13 @@ import { assert } from '../../src/base/assert.ts';
 import type { SimRandom } from '../env/random.ts';
 import { COMMON_SLOTS, DATABASES, type Draws, type Family, type Trait } from './command.ts';
 import { STRINGS } from './commands/strings.ts';
-import { Database, type Draft, type Stored } from './database.ts';
+import { Database, type Draft, nameOf, type Stored } from './database.ts';
 import { execute, isAllowed } from './execute.ts';
 import { drawInert } from './inert.ts';
-import { Refusal, UNPARSABLE } from './reply.ts';
+import { type Expected, Refusal, shapeOf, UNPARSABLE } from './reply.ts';
 import {
   type Action,
+  commandsIn,
   fitsText,
   hasScript,
   hasTrait,
@@ -46,8 +47,19 @@ interface Source {
   readonly random: SimRandom;
   /** The last unique number. */
   count: number;
+  /** How often each row has had each shape of answer. */
+  readonly shapes: Map<Row, Map<string, number>>;
 }
 
+interface Candidate {
+  readonly words: Words;
+  /** The record of its last key, before it ran. */
+  readonly before: Stored | undefined;
+  readonly answer: Expected;
+  readonly changes: Draft['changes'];
+}
+
+const CANDIDATES_MAX = 3;
 const FORMS: readonly Form[] = ['multi', 'txn', 'script', 'watch'];
 const NOT_NESTED: readonly Trait[] = ['alone', 'random', 'only-in-script'];
 const NOT_IN_TXN: readonly Trait[] = [...NOT_NESTED, 'not-in-txn', 'scans', 'blocks'];
@@ -62,6 +74,9 @@ const STRINGS_PERMILLE = 700;
 const FORGET_PERMILLE = 150;
 /** Clients need them to connect, or they stand for several commands. */
 const UNBANNED = /^(SELECT|LIST|DROP)$/;
+const WAKER_ATTEMPTS = 10;
+const DELETING_PERMILLE = 150;
+const DELETE = parse(['DEL', 'key']).row;
 const TAG = '{t}';
 
 export class Generator implements Draws, WordSource {
@@ -80,6 +95,9 @@ export class Generator implements Draws, WordSource {
   readonly #levelPermille: number;
   readonly #inspectionPermille: number;
   readonly #textPermille: number;
+  /** The most commands of a MULTI or script. */
+  readonly #stepsMax: number;
+  #repeatPermille = 0;
   /** What the current request is drawn for. */
   #db: Database;
   #family = FAMILIES[0];
@@ -91,7 +109,10 @@ export class Generator implements Draws, WordSource {
   #onlyKey: string | null = null;
 
   constructor({ random, latest, without, families = FAMILIES }: GeneratorOptions) {
-    this.#sources = { clients: { random, count: 0 }, drivers: { random: random.fork('drivers'), count: 1 } };
+    this.#sources = {
+      clients: { random, count: 0, shapes: new Map() },
+      drivers: { random: random.fork('drivers'), count: 1, shapes: new Map() },
+    };
     this.#source = this.#sources.clients;
     this.#latest = latest;
     this.#db = new Database(latest(), DATABASES[0]);
@@ -108,6 +129,7 @@ export class Generator implements Draws, WordSource {
     this.#forms = FORMS.flatMap((form) => Array<Form>(random.pick([0, 1, 1, 4])).fill(form));
     this.#forms.push(...Array<Form>(random.pick([3, 12])).fill('command'));
     if (random.chance(700)) this.#forms.push('inert');
+    this.#stepsMax = random.pick([3, 4, 8]);
     this.#textPermille = random.pick([0, 0, 300, 1000]);
   }
 
@@ -169,6 +191,7 @@ export class Generator implements Draws, WordSource {
     const database = DATABASES[Number(mayUseSecond && random.chance(this.#secondDatabasePermille))];
     this.#db = new Database(this.#latest(), database);
     this.#drawn = [];
+    this.#repeatPermille = random.pick([100, 250, 600]);
     this.#rules = rules;
     const isConnected = way === 'connection' || way === 'session';
     const drawn = isWatching
@@ -213,21 +236,45 @@ export class Generator implements Draws, WordSource {
   /** A read of just this key, by any command for its type, whatever the weights of the run. */
   readOf(database: number, key: string): Request {
     this.#source = this.#sources.clients;
-    this.#db = new Database(this.#latest(), database);
-    const type = this.#db.find(key)?.type ?? 'string';
+    const type = this.#latest().find(nameOf(database, key))?.type ?? 'string';
     const rows = TABLE.filter((row) => row.access === 'read' && !hasAny(row, NO_PLAIN_READ));
     // MGET and EXISTS take keys of every type.
     const own = rows.filter(
       ({ family, syntax }) => family.type === type || /^\(?(MGET|EXISTS|TTL)/.test(syntax),
     );
+    // Other families must not meet the key of an isolated one, even while it is missing.
+    const isolated = [...this.#keys].find(([family, keys]) => family.isIsolated && keys.includes(key))?.[0];
+    const action = this.#commandOn(
+      database,
+      key,
+      isolated ? rows.filter(({ family }) => family === isolated) : own,
+      [],
+    );
+    return { database, action, ...(this.random.chance(300) && { level: 'lease' }) };
+  }
+
+  /** A write after which the blocked request has an answer, or null. */
+  wakerOf(blocked: Request): Request | null {
+    this.#source = this.#sources.clients;
+    const { database, action } = blocked;
+    const [key, { row }] = [this.random.pick(keysIn(action)), parse(commandsIn(action)[0])];
+    const rows = TABLE.filter((one) => one.family === row.family && one.access === 'write');
+    for (let left = WAKER_ATTEMPTS; left > 0; left--) {
+      const words = this.#commandOn(database, key, rows, ['blocks', 'random', 'unsplit']);
+      const answer = execute(blocked, this.#db.draft, 'one');
+      if (answer !== null && !(answer instanceof Refusal)) return { database, action: words };
+    }
+    return null;
+  }
+
+  #commandOn(database: number, key: string, rows: Row[], without: readonly Trait[]): Words {
+    this.#db = new Database(this.#latest(), database);
     this.#onlyKey = key;
     this.#rules = undefined;
     this.#drawn = [];
-    // Other families must not meet the key of an isolated one, even while it is missing.
-    const isolated = [...this.#keys].find(([family, keys]) => family.isIsolated && keys.includes(key))?.[0];
-    const action = this.#command([], isolated ? rows.filter(({ family }) => family === isolated) : own);
+    const words = this.#command(without, rows);
     this.#onlyKey = null;
-    return { database, action, ...(this.random.chance(300) && { level: 'lease' }) };
+    return words;
   }
 
   #action(form: Form, way: Way): Action {
@@ -237,6 +284,8 @@ export class Generator implements Draws, WordSource {
     if (form === 'command')
       return this.#command(isConnected ? ['only-in-script'] : ['blocks', 'only-in-script']);
     if (form === 'inert') return drawInert(random, () => this.#command(NOT_IN_TXN));
+    // A key that is deleted and made anew within one request meets code that remembers keys.
+    if (random.chance(DELETING_PERMILLE)) this.#drawn.push(DELETE);
     if (form === 'script') return this.#script();
     if (form === 'txn' || !isConnected) {
       const guards = this.#some(0, 2, () => this.#guard());
@@ -247,13 +296,13 @@ export class Generator implements Draws, WordSource {
     const hasScripts = random.chance(150);
     this.#hasOneSlot ||= hasScripts && random.chance(750);
     const step = () => (hasScripts && random.chance(400) ? this.#script() : this.#command(NOT_NESTED));
-    return { multi: this.#some(1, 4, step) };
+    return { multi: this.#some(1, this.#stepsMax, step) };
   }
 
   #script(): Script {
     const { random } = this;
     const first = this.#db;
-    const script = this.#some(1, 4, () => this.#command(NOT_IN_SCRIPT));
+    const script = this.#some(1, this.#stepsMax, () => this.#command(NOT_IN_SCRIPT));
     // The same command again in the other database meets code that merges or caches by key alone.
     const other = DATABASES.find((number) => number !== this.#db.number);
     const last = script[script.length - 1];
@@ -291,21 +340,18 @@ export class Generator implements Draws, WordSource {
   #command(without: readonly Trait[], rows = this.#rows): Words {
     for (;;) {
       // The commands of one request often repeat, on the same few keys.
-      const row = this.random.pick(this.#drawn.length > 0 && this.random.chance(250) ? this.#drawn : rows);
+      const isRepeat = this.#drawn.length > 0 && this.random.chance(this.#repeatPermille);
+      const row = this.random.pick(isRepeat ? this.#drawn : rows);
       if (hasAny(row, without)) continue;
-      this.#family = row.family;
-      this.#key = '';
-      let words = row.grammar.draw(this);
+      const { before, answer, ...drawn } = this.#unusual(row);
+      let { words } = drawn;
       // The words may fit an earlier row of the same verb.
-      if (hasAny(parse(words).row, without)) continue;
-      const before = this.#db.find(this.#key);
-      const request = { database: this.#db.number, action: words };
-      const rights = Rights.of(this.#rules);
-      const isDenied = !isAllowed(words, rights);
-      if (isDenied && this.random.chance(REDRAW_PERMILLE)) continue;
-      const answer = execute(request, this.#db.draft, 'one');
-      if (answer === UNPARSABLE) continue;
-      if (isDenied) return words;
+      if (answer === UNPARSABLE || hasAny(parse(words).row, without)) continue;
+      if (!isAllowed(words, Rights.of(this.#rules))) {
+        if (this.random.chance(REDRAW_PERMILLE)) continue;
+        return words;
+      }
+      this.#db.draft.changes = drawn.changes;
       if (words[0] === 'SELECT') this.#db = new Database(this.#db.draft, Number(words[1]));
       if (this.#onlyKey !== null) return words;
       // Most random writes would change nothing, such as the removal of a member that is not there.
@@ -319,6 +365,32 @@ export class Generator implements Draws, WordSource {
       if (answer.phrase === 'WRONGTYPE' && this.random.chance(200)) words = ['DEL', ...keysIn(words)];
       else if (this.random.chance(REDRAW_PERMILLE)) continue;
       return words;
+    }
+  }
+
+  /**
+   * Draws the row a few times, until its answer has a shape that it has seldom had. So a rare case, such as a page that is not the
+   * last, comes up whenever the state allows it. The draft stays as it was.
+   */
+  #unusual(row: Row): Candidate {
+    const { draft, number: database } = this.#db;
+    const counts = this.#source.shapes.get(row) ?? new Map<string, number>();
+    this.#source.shapes.set(row, counts);
+    this.#family = row.family;
+    for (let left = CANDIDATES_MAX; ; left--) {
+      this.#key = '';
+      const words = row.grammar.draw(this);
+      const [before, earlier] = [this.stored, draft.changes];
+      draft.changes = new Map(earlier);
+      const answer = execute({ database, action: words }, draft, 'one');
+      const { changes } = draft;
+      draft.changes = earlier;
+      const shape = shapeOf(answer);
+      const count = counts.get(shape) ?? 0;
+      const isUsual = answer instanceof Refusal || count > Math.min(...counts.values()) || counts.size === 1;
+      if (isUsual && left > 1 && this.#onlyKey === null) continue;
+      counts.set(shape, count + 1);
+      return { words, before, answer, changes };
     }
   }
 

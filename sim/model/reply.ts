@@ -104,3 +104,12 @@ function describeWhole(value: Expected | Reply): string {
   if (Array.isArray(value)) return `[${value.map(describeWhole).join(', ')}]`;
   return typeof value === 'string' ? JSON.stringify(value) : String(value);
 }
+
+/** Tells answers apart by their kind: empty or not, none, one or more, and so for the first items of a list. */
+export function shapeOf(answer: Expected, depth = 0): string {
+  if (answer instanceof Refusal) return answer.phrase;
+  if (typeof answer === 'number') return `${Math.max(-2, Math.min(2, answer))}`;
+  if (typeof answer === 'string') return /^(|0|0-0)$/.test(answer) ? answer : 'text';
+  if (!Array.isArray(answer)) return answer === null ? 'null' : 'other';
+  return `[${answer.slice(0, depth === 0 ? 3 : 1).map((item) => shapeOf(item, depth + 1))}]`;
+}

@@ -85,6 +85,13 @@ export function hasScript(action: Action): boolean {
   return 'script' in action || ('multi' in action && action.multi.some(hasScript));
 }
 
+/** How long the action may block. */
+export function waitMsOf(action: Action): number {
+  if (!isWords(action) || !hasTrait(action, 'blocks')) return 0;
+  const { args } = parse(action);
+  return 1000 * args.number('timeout', 0) + args.number('blockMs', 0);
+}
+
 /** Whether the connection watches no key afterwards. */
 export function endsWatches(action: Action): boolean {
   return 'multi' in action || ('inert' in action && /^(MULTI|UNWATCH)$/.test(action.inert[0][0]));

@@ -33,6 +33,7 @@ import { commandWorkload, timeWorkload, type Workload } from './command_workload
 import { DigestWatch, FailingReads } from './digest_watch.ts';
 import { StoreMachine, SYNC_US } from './store_machine.ts';
 
+const COMMAND_RUNS = 3;
 const LIVES_MAX = 4;
 const ROUNDS_MAX = 10;
 const START_MS = 1_700_000_000_000;
@@ -49,7 +50,12 @@ const [FED_DATABASE] = DATABASES;
 const EMPTY = new Uint8Array(0);
 
 export function tryCommands(random: SimRandom): string | null {
-  return new CommandTrial(random, commandWorkload).run();
+  // Each run draws its own few commands.
+  for (let run = 0; run < COMMAND_RUNS; run++) {
+    const failure = new CommandTrial(random.fork(`${run}`), commandWorkload).run();
+    if (failure !== null) return failure;
+  }
+  return null;
 }
 
 export function tryTime(random: SimRandom): string | null {

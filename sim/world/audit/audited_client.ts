@@ -3,14 +3,15 @@
  * text, perhaps as a user with limited rights.
  * With a session it repeats unanswered writes at other nodes. It sometimes leaves before its answers, also while it is blocked.
  *
- * A **chaser** only reads keys that were just written. That catches a replica or shard that answers before it has the write.
+ * A **chaser** reads keys that were just written. That catches a replica or shard that answers before it has the write. It
+ * also wakes blocked clients, just as their time ends.
  */
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { DATABASES } from '../../model/command.ts';
 import type { Generator } from '../../model/generator.ts';
 import { bytesOf, describe, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
-import { asResp2, levelWords, type Request, wireOf } from '../../model/request.ts';
+import { asResp2, levelWords, type Request, waitMsOf, wireOf } from '../../model/request.ts';
 import { loginOf } from '../../model/rights.ts';
 import type { Words } from '../../model/syntax.ts';
 import { LineClient } from '../clients/line_client.ts';
@@ -27,6 +28,7 @@ const LONG_WATCH_MS = 700;
 const IMPATIENT_PERMILLE = 50;
 /** The share of a session's answers that the client ignores, and asks for again. */
 const LOST_ANSWER_PERMILLE = 150;
+const WAKE_AHEAD_US = 5000;
 const CHASED_KEYS_MAX = 3;
 const RECONNECT_PERMILLE = 50;
 /** A session keeps the answers of this many writes. */
@@ -36,6 +38,10 @@ export interface Audit {
   readonly world: WorldState;
   readonly oracle: Oracle;
   readonly generator: Generator;
+  /** Clients send nothing now. */
+  readonly isQuiet: () => boolean;
+  /** The calls that may be blocked, and about when they time out. */
+  readonly blocked: Map<Call, number>;
   readonly options: Required<Pick<AuditOptions, 'requestMs' | 'userPermille'>>;
 }
 
@@ -127,7 +133,7 @@ export class AuditedClient {
     if (this.#toRepeat.length > 0) this.#repeat();
     else if (this.#idleMs !== null && this.#session === null && this.#random.chance(500)) this.#openSession();
     else {
-      if (this.#script === null ? this.#chased === this.#audit.oracle.lastWriter : !isListed) return;
+      if (this.#script === null ? !this.#hasWork() : !isListed) return;
       const { node, requests } = this.#script?.shift() ?? this.#draw();
       this.ask(node, requests);
       const holdsWatch = requests.some(({ action }) => 'watch' in action) && this.#random.chance(150);
@@ -153,6 +159,19 @@ export class AuditedClient {
     this.#line = null;
     for (const exchange of this.#pending.splice(0)) this.#repeatLater(exchange);
     this.#think();
+  }
+
+  #hasWork(): boolean {
+    return this.#chased !== this.#audit.oracle.lastWriter || this.#timingOut() !== undefined;
+  }
+
+  #timingOut(): Call | undefined {
+    const nowUs = this.#audit.world.scheduler.nowUs;
+    for (const [call, endUs] of this.#audit.blocked) {
+      if (call.end !== null || nowUs > endUs) this.#audit.blocked.delete(call);
+      else if (nowUs > endUs - WAKE_AHEAD_US) return call;
+    }
+    return undefined;
   }
 
   #draw(): Batch<Request> {
@@ -181,6 +200,10 @@ export class AuditedClient {
 
   #chase(): Request[] {
     const { oracle, generator } = this.#audit;
+    const blocked = this.#timingOut();
+    const waker = blocked && generator.wakerOf(blocked.request);
+    if (blocked) this.#audit.blocked.delete(blocked);
+    if (waker) return [waker];
     this.#chased = oracle.lastWriter;
     const keys = this.#chased?.keys ?? generator.keys;
     const database = this.#chased?.request.database ?? DATABASES[0];
@@ -210,6 +233,8 @@ export class AuditedClient {
     const isConditional = 'multi' in asked.action && line.order.watches.length > 0;
     const isOnce = asked.isOnce === true && this.#session !== null && !isConditional;
     const call = this.#audit.oracle.begin(`${this.#name}.${++this.#calls}`, { ...asked, isOnce }, line.order);
+    const waitMs = waitMsOf(asked.action);
+    if (waitMs > 0) this.#audit.blocked.set(call, call.startUs + 1000 * waitMs);
     const commands = wireOf(line.keepsLevel ? { database: asked.database, action: asked.action } : asked);
     if (isOnce)
       commands.push([

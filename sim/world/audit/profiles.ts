@@ -16,7 +16,6 @@ import { AuditedWorkload } from './workload.ts';
 interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
   readonly nodes: readonly number[];
   readonly clients: number;
-  readonly requestMs: readonly number[];
   readonly splitPermille: number;
   readonly driversPermille: number;
   /** The share of runs with the general world's slow machines and long outages. They have little time with leaders. */
@@ -26,7 +25,6 @@ interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
 const USUAL = {
   nodes: [3, 3, 3, 4],
   clients: 5,
-  requestMs: [4],
   splitPermille: 1000,
   driversPermille: 250,
   harshPermille: 0,
@@ -42,6 +40,7 @@ const WEIGHTS: readonly Weights[] = [
 ];
 const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
 const DRIVER_COUNT = 2;
+const LEAN_PERMILLE = 750;
 const BACKUPS_PERMILLE = 150;
 const UPGRADE_PERMILLE = 100;
 /** Drivers need revision 9, and collections 11. */
@@ -62,7 +61,6 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     clients: weights.clients,
     isSplit: random.chance(weights.splitPermille),
     drivers: random.chance(weights.driversPermille) ? DRIVER_COUNT : 0,
-    requestMs: random.pick(weights.requestMs),
     userPermille: random.pick([0, 0, 400]),
     hasBackups: random.chance(BACKUPS_PERMILLE),
     ...(random.chance(UPGRADE_PERMILLE) && { upgrade }),
@@ -75,6 +73,8 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
   // The atlas damages a minority of all nodes. That is a minority of each shard only if it is one node.
   const mayDamage = nodes <= 4 && random.chance(300);
   const isHarsh = random.chance(weights.harshPermille);
+  // Tiny memtables, chunks and slices cost most of the time, so only some runs have them.
+  const isLean = random.chance(LEAN_PERMILLE);
   const { timing, tuning, surroundings } = isHarsh ? general : quietWorld(general);
   const faults = isHarsh
     ? general.faults
@@ -82,7 +82,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
   const maybes = isHarsh
     ? general.maybes
     : {
-        ...general.maybes,
+        ...(isLean ? rarer(general.maybes) : general.maybes),
         'spurious-refusal': random.pick([0, 0, 10]),
         'unasked-transfer': random.pick([0, 0, 2]),
       };
@@ -96,8 +96,8 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
     timing,
     tuning: {
       ...tuning,
-      // Tiny memtables cost most of the time, so only some runs have them.
-      ...(random.chance(700) && { memtableBytes: 1 << 16, segmentBytes: 1 << 18 }),
+      ...(isLean && { memtableBytes: 1 << 16, segmentBytes: 1 << 18, blockBytes: 1 << 10, stepBytes: 1 << 14 }),
+      ...(isLean && { snapshots: { ...tuning.snapshots, chunkBytes: 1 << 14 } }),
       clockDriftPpmMax: general.tuning.clockDriftPpmMax,
     },
     surroundings: { ...surroundings, ownership: general.surroundings.ownership },
@@ -115,11 +115,16 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       ...maybes,
       'slow-coordinator': random.pick([0, 20, 80]),
       'unreached-shard': random.pick([0, 20, 100, 500]),
+      'late-call': random.pick([0, 0, 10, 40]),
       'prompt-forget': random.pick([0, 500]),
       'slow-scan': random.pick([0, 0, 500]),
     },
     tinySizes: [...new Set([...general.tinySizes, ...(random.chance(700) ? ['tree-node-bytes'] : [])])],
   };
+}
+
+function rarer(maybes: WorldOptions['maybes']): WorldOptions['maybes'] {
+  return Object.fromEntries(Object.entries(maybes).map(([name, permille]) => [name, Math.ceil(permille / 20)]));
 }
 
 export function startAudit(world: WorldState, options: AuditOptions): Actor {
@@ -128,7 +133,7 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
   const drivers = new Drivers(world, options.clients + 1, options.drivers, (driver) => {
     const thinkMsMax = driver.random.pick([20, 100]);
     for (let count = driver.random.between(2, 6); count > 0; count--)
-      driver.loop(thinkMsMax, (next) => callThrough(driver, audit, next));
+      driver.loop(thinkMsMax, (next) => (audit.isQuiet() ? next() : callThrough(driver, audit, next)));
   });
   const cluster = options.isSplit ? [new ShardedCluster(world, audit.generator.keys)] : [];
   const upgrade = options.upgrade ? [startUpgrade(world, audit.oracle, options.upgrade)] : [];

@@ -26,6 +26,7 @@ const FOLLOWER_REQUESTS = 10;
 const FOLLOWER_MS_MIN = 100;
 const SLOW_HEARTBEAT_MS = 50;
 const IDLE_SPELL_PERMILLE = 300;
+const BUSY_EVENTS_MAX = 25_000;
 const ATTEMPTS_MAX = 20;
 const PATIENCE_MS = 20_000;
 
@@ -57,7 +58,8 @@ export class AuditedWorkload implements Actor {
       // The model has only the second versions of the commands on streams.
       families: FAMILIES.filter(({ type }) => upgrade === undefined || type !== 'stream'),
     });
-    this.audit = { world, oracle, generator, options: { requestMs, userPermille } };
+    const isQuiet = quietTimes(world);
+    this.audit = { isQuiet, world, oracle, generator, blocked: new Map(), options: { requestMs, userPermille } };
     setWitness(oracle.commitOrder);
     this.#clients = Array.from(
       { length: clients },
@@ -67,17 +69,12 @@ export class AuditedWorkload implements Actor {
     this.#messages = new Messages(world, oracle);
     this.#followers = [new FeedReader(this.audit), new CursorReader(this.audit)];
     this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
-    // Idle shards fall asleep, and faults must meet them then too.
-    const spells = world.random.fork('idle spell');
-    const fromMs = spells.chance(IDLE_SPELL_PERMILLE) ? spells.between(1500, 3000) : Number.POSITIVE_INFINITY;
-    const untilMs = fromMs + spells.pick([1200, 5000]);
-    const isQuiet = (nowMs: number): boolean => nowMs >= fromMs && nowMs < untilMs;
     this.#stopStorm = [
       repeat(world, Math.max(1, requestMs / 2), (nowMs) => {
-        if (!isQuiet(nowMs)) for (const client of this.#clients) client.step(nowMs);
+        if (!isQuiet()) for (const client of this.#clients) client.step(nowMs);
       }),
-      repeat(world, Math.max(FOLLOWER_MS_MIN, FOLLOWER_REQUESTS * requestMs), (nowMs) => {
-        if (isQuiet(nowMs)) return;
+      repeat(world, Math.max(FOLLOWER_MS_MIN, FOLLOWER_REQUESTS * requestMs), () => {
+        if (isQuiet()) return;
         for (const follower of this.#followers) follower.step();
         // Earlier revisions promise subscribers and blocked clients less.
         if (upgrade !== undefined) return;
@@ -154,6 +151,15 @@ export class AuditedWorkload implements Actor {
       world.advance(world.options.timing.electionTimeoutMs);
     }
   }
+}
+
+/** Idle shards fall asleep, and faults must meet them then too. Many short runs find more than one that is very busy. */
+function quietTimes({ random, scheduler, trace, options }: WorldState): () => boolean {
+  const spells = random.fork('idle spell');
+  const fromMs = spells.chance(IDLE_SPELL_PERMILLE) ? spells.between(1500, 3000) : Number.POSITIVE_INFINITY;
+  const untilMs = fromMs + spells.pick([1200, 5000]);
+  const eventsMax = options.profile === undefined ? Number.POSITIVE_INFINITY : BUSY_EVENTS_MAX;
+  return () => (scheduler.nowUs >= 1000 * fromMs && scheduler.nowUs < 1000 * untilMs) || trace.count > eventsMax;
 }
 
 function ageFactorOf({ faults, surroundings }: WorldOptions): number {

@@ -4,6 +4,7 @@ import type { Machine } from '../machine.ts';
 import type { WorldState } from '../state.ts';
 import { type DiskFaultAction, isDiskFault } from './disk_faults.ts';
 import { type FaultAction, hostOf } from './faults.ts';
+import { slowGroup } from './slow_group.ts';
 
 type Damage = DiskFaultAction & { kind: 'damage' };
 
@@ -21,6 +22,9 @@ export function applyFault(world: WorldState, fault: FaultAction): void {
     case 'slow-network':
       world.network.setFaults({ longTailPermille: fault.longTailPermille });
       return;
+    case 'slow-group':
+      slowGroup(world, fault.group, fault.ms);
+      return;
     default:
       if (isDiskFault(fault)) applyDiskFault(world, world.machine(fault.node), fault);
       else applyToMachine(world, world.machine(fault.node), fault);
@@ -30,7 +34,10 @@ export function applyFault(world: WorldState, fault: FaultAction): void {
 function applyToMachine(
   world: WorldState,
   machine: Machine,
-  fault: Exclude<FaultAction, DiskFaultAction | { kind: 'cut' | 'join' | 'reset' | 'slow-network' }>,
+  fault: Exclude<
+    FaultAction,
+    DiskFaultAction | { kind: 'cut' | 'join' | 'reset' | 'slow-network' | 'slow-group' }
+  >,
 ): void {
   const { process, clock, disk } = machine;
   switch (fault.kind) {

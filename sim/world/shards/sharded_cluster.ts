@@ -3,6 +3,7 @@
  * again after the blackout, all that work must finish.
  */
 import { SLOTS } from '../../../src/codec/slots.ts';
+import { groupOfShard } from '../../../src/kv/shard/shard_group.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { FaultAction, OperatorCommand } from '../faults/faults.ts';
 import { slotOfKey } from '../oracle/timeline.ts';
@@ -12,6 +13,9 @@ import { ShardSafety, unfinishedWork } from './shard_checks.ts';
 
 const MISSED_SPLIT_PERMILLE = 150;
 const SHARDS_MAX = 7;
+/** The operator splits quickly until it has this many shards, so that most of a storm has them. */
+const FIRST_SHARDS = [3, 3, 4, 6];
+const SPLIT_MS = 40;
 const CHECK_MS = 20;
 const SETTLE_TIMEOUTS = 300;
 
@@ -21,6 +25,9 @@ export class ShardedCluster implements Actor {
   readonly #keys: readonly string[];
   readonly #stopOperator: () => void;
   readonly #stopChecks: () => void;
+  readonly #firstShards: number;
+  readonly #slowGroupPermille: number;
+  #isStarting = true;
   #isCalm = false;
 
   /** @param keys Those that the clients use. */
@@ -31,11 +38,15 @@ export class ShardedCluster implements Actor {
     const safety = new ShardSafety(world);
     this.#stopChecks = repeat(world, CHECK_MS, () => safety.check());
     // A scenario lists the operator's commands among its faults.
-    this.#stopOperator = repeat(
-      world,
-      this.#random.pick([100, 300]),
-      () => world.isScripted || this.#operate(),
-    );
+    const everyMs = this.#random.pick([100, 300]);
+    let dueAtMs = 0;
+    this.#firstShards = this.#random.pick(FIRST_SHARDS);
+    this.#slowGroupPermille = this.#random.pick([0, 0, 300]);
+    this.#stopOperator = repeat(world, SPLIT_MS, (nowMs) => {
+      if (world.isScripted || nowMs < dueAtMs) return;
+      dueAtMs = nowMs + (this.#isStarting ? 0 : everyMs);
+      this.#operate();
+    });
   }
 
   onCalm(): void {
@@ -63,14 +74,17 @@ export class ShardedCluster implements Actor {
     const send = (text: OperatorCommand): void => world.inject({ kind: 'command', node, text });
     const choice = random.below(100);
     const spare = world.members.nextSpare();
+    this.#isStarting &&= all.length + splits.length < this.#firstShards;
+    if (all.length > 0 && !this.#isStarting && random.chance(this.#slowGroupPermille))
+      this.#slowDown(random.pick(all).first);
     if (replicas === 0) send('SHARD SET REPLICAS 3');
-    else if (all.length + splits.length < 3 || (choice < 30 && all.length + splits.length < SHARDS_MAX)) {
+    else if (this.#isStarting || (choice < 30 && all.length + splits.length < SHARDS_MAX)) {
       // A split at a key's own slot tests the border.
       const slot = random.chance(700)
         ? slotOfKey(random.pick(this.#keys)) + random.below(2)
         : random.between(1, SLOTS - 1);
       send(`SHARD SPLIT AT ${slot}`);
-      if (other !== node && all.length > 0 && random.chance(MISSED_SPLIT_PERMILLE)) this.#missSplit(other);
+      if (other !== node && !this.#isStarting && random.chance(MISSED_SPLIT_PERMILLE)) this.#missSplit(other);
     } else if (all.length === 0) return;
     else if (choice < 65) {
       const { first, report } = random.pick(all);
@@ -88,6 +102,12 @@ export class ShardedCluster implements Actor {
       ];
       for (const action of actions) world.inject(action);
     } else send(random.pick([`SHARD SET DEAD-MS ${random.pick([0, 1000])}`, 'SHARD REBALANCE'] as const));
+  }
+
+  #slowDown(shard: number): void {
+    const { electionTimeoutMs } = this.#world.options.timing;
+    const ms = this.#random.between(1, this.#random.pick([1, 4]) * electionTimeoutMs);
+    this.#world.inject({ kind: 'slow-group', group: groupOfShard(shard), ms });
   }
 
   /** Keeps a node down until the others have split and flushed. If they keep a short log, it skips the split by a snapshot. */

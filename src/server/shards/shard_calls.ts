@@ -3,6 +3,7 @@
  * resumed with their results.
  */
 import { toError } from '../../base/errors.ts';
+import { maybe } from '../../base/rare.ts';
 import { formatSlots } from '../../codec/slots.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import type { Request } from '../../kv/request.ts';
@@ -27,6 +28,9 @@ export type Task<T> = Generator<
   T,
   readonly (readonly Result[])[]
 >;
+
+/** In the simulator, one of the calls of a step is sometimes this late. */
+const LATE_CALL_MS = 700;
 
 export class ShardCalls {
   readonly #clock: Clock;
@@ -54,7 +58,7 @@ export class ShardCalls {
     }
     if (next.done === true) done(next.value);
     else if ('pauseMs' in next.value) this.pause(next.value.pauseMs, () => this.start(task, done));
-    else sendAll(next.value, (results) => this.start(task, done, results));
+    else this.#sendAll(next.value, (results) => this.start(task, done, results));
   }
 
   /** Once stopped, it resumes at once. The routers then refuse every run, which ends the work. */
@@ -79,6 +83,28 @@ export class ShardCalls {
     }
     this.#pauses.clear();
   }
+
+  #sendAll(calls: readonly Call[], done: (results: Result[][]) => void): void {
+    const all = calls.map((): Result[] => []);
+    let left = calls.length;
+    const send = ({ target, run, requester = null }: Call, results: Result[]): void =>
+      target.router.route(
+        run.slice(results.length),
+        (more) => {
+          for (const result of more) results.push(withShardName(target, result));
+          const failed = results.findIndex(isError);
+          if (failed >= 0) results.length = failed + 1;
+          if (failed < 0 && results.length < run.length) send({ target, run, requester }, results);
+          else if (--left === 0) done(all);
+        },
+        'nearest',
+        requester,
+      );
+    if (left === 0) done(all);
+    for (const [at, one] of calls.entries())
+      if (calls.length > 1 && maybe('late-call')) this.pause(LATE_CALL_MS, () => send(one, all[at]));
+      else send(one, all[at]);
+  }
 }
 
 /** Sends one request, and returns its result. */
@@ -94,24 +120,4 @@ export function isError(result: Result): boolean {
 export function withShardName(target: Target, result: Result): Result {
   if (result !== NO_LEADER || !(target instanceof Shard)) return result;
   return errorResult('unavailable', `no leader in shard ${target.first} (slots ${formatSlots(target)})`);
-}
-
-function sendAll(calls: readonly Call[], done: (results: Result[][]) => void): void {
-  const all = calls.map((): Result[] => []);
-  let left = calls.length;
-  const send = ({ target, run, requester = null }: Call, results: Result[]): void =>
-    target.router.route(
-      run.slice(results.length),
-      (more) => {
-        for (const result of more) results.push(withShardName(target, result));
-        const failed = results.findIndex(isError);
-        if (failed >= 0) results.length = failed + 1;
-        if (failed < 0 && results.length < run.length) send({ target, run, requester }, results);
-        else if (--left === 0) done(all);
-      },
-      'nearest',
-      requester,
-    );
-  if (left === 0) done(all);
-  for (const [at, one] of calls.entries()) send(one, all[at]);
 }
