@@ -1,17 +1,16 @@
 /**
  * Draws requests from the model's table: every command and option, alone or in a transaction or script, on a few keys that
- * all clients share. Each run draws which families take part, which commands and forms dominate, and how large values and
- * collections get (swarm testing). So a pair of commands that is rare overall is common in some runs.
+ * all clients share. Each run draws its `Mix`, which forms dominate, and how large values and collections get.
  *
  * It looks at the model's latest state, to name members and revisions that exist, and to send fewer commands that just fail.
  */
 import { assert } from '../../src/base/assert.ts';
 import type { SimRandom } from '../env/random.ts';
 import { COMMON_SLOTS, DATABASES, type Draws, type Family, type Trait } from './command.ts';
-import { STRINGS } from './commands/strings.ts';
 import { Database, type Draft, nameOf, type Stored } from './database.ts';
 import { execute, isAllowed } from './execute.ts';
 import { drawInert } from './inert.ts';
+import { drawMix, Episodes, hasAny, type Mix, TAG } from './mix.ts';
 import { type Expected, Refusal, shapeOf, UNPARSABLE } from './reply.ts';
 import {
   type Action,
@@ -47,6 +46,7 @@ interface Source {
   readonly random: SimRandom;
   /** The last unique number. */
   count: number;
+  readonly episodes: Episodes;
   /** How often each row has had each shape of answer. */
   readonly shapes: Map<Row, Map<string, number>>;
 }
@@ -69,15 +69,12 @@ const NO_PLAIN_READ: readonly Trait[] = ['blocks', 'scans', 'unsplit', 'only-in-
 const FOREIGN_KEY_PERMILLE = 40;
 const REDRAW_PERMILLE = 750;
 const REDRAW_IDLE_PERMILLE = 600;
-/** Strings have the most commands over several keys, and so test transactions across shards best. */
-const STRINGS_PERMILLE = 700;
 const FORGET_PERMILLE = 150;
 /** Clients need them to connect, or they stand for several commands. */
 const UNBANNED = /^(SELECT|LIST|DROP)$/;
 const WAKER_ATTEMPTS = 10;
 const DELETING_PERMILLE = 150;
 const DELETE = parse(['DEL', 'key']).row;
-const TAG = '{t}';
 
 export class Generator implements Draws, WordSource {
   readonly membersMax: number;
@@ -85,9 +82,8 @@ export class Generator implements Draws, WordSource {
   readonly #sources: Readonly<Record<'clients' | 'drivers', Source>>;
   #source: Source;
   readonly #latest: () => Draft;
-  readonly #keys = new Map<Family, string[]>();
-  /** Rows and forms appear as often as their weight says. */
-  readonly #rows: Row[];
+  readonly #mix: Mix;
+  /** Each appears as often as its weight says. */
   readonly #forms: Form[];
   readonly #repeatsMax: number;
   readonly #paddings: readonly number[];
@@ -109,10 +105,14 @@ export class Generator implements Draws, WordSource {
   #onlyKey: string | null = null;
 
   constructor({ random, latest, without, families = FAMILIES }: GeneratorOptions) {
-    this.#sources = {
-      clients: { random, count: 0, shapes: new Map() },
-      drivers: { random: random.fork('drivers'), count: 1, shapes: new Map() },
-    };
+    this.#mix = drawMix(families, without, random);
+    const source = (own: SimRandom, count: number): Source => ({
+      random: own,
+      count,
+      shapes: new Map(),
+      episodes: new Episodes(this.#mix, own),
+    });
+    this.#sources = { clients: source(random, 0), drivers: source(random.fork('drivers'), 1) };
     this.#source = this.#sources.clients;
     this.#latest = latest;
     this.#db = new Database(latest(), DATABASES[0]);
@@ -122,10 +122,6 @@ export class Generator implements Draws, WordSource {
     this.#secondDatabasePermille = random.pick([0, 30, 300]);
     this.#levelPermille = random.pick([0, 100, 500]);
     this.#inspectionPermille = random.pick([100, 400, 900]);
-    const used = drawFamilies(families, random);
-    for (const family of used) if (family.type !== null) this.#keys.set(family, drawKeys(family, random));
-    const rows = TABLE.filter((row) => used.includes(row.family) && !hasAny(row, without));
-    this.#rows = rows.flatMap((row) => Array<Row>(weightOf(row, random)).fill(row));
     this.#forms = FORMS.flatMap((form) => Array<Form>(random.pick([0, 1, 1, 4])).fill(form));
     this.#forms.push(...Array<Form>(random.pick([3, 12])).fill('command'));
     if (random.chance(700)) this.#forms.push('inert');
@@ -139,11 +135,11 @@ export class Generator implements Draws, WordSource {
 
   /** The names of the families that have keys in this run. */
   get families(): string[] {
-    return [...this.#keys.keys()].map(({ name }) => name);
+    return [...this.#mix.keys.keys()].map(({ name }) => name);
   }
 
   get keys(): string[] {
-    return [...this.#keys.values()].flat();
+    return [...this.#mix.keys.values()].flat();
   }
 
   get stored(): Stored | undefined {
@@ -173,7 +169,7 @@ export class Generator implements Draws, WordSource {
 
   /** The rules of a user whose rights are limited. */
   user(): Words {
-    const verbs = this.#rows.map(({ grammar }) => [...grammar.literals][0]);
+    const verbs = this.#mix.rows.map(({ grammar }) => [...grammar.literals][0]);
     return drawRules(
       this.random,
       [...new Set(verbs)].filter((verb) => !UNBANNED.test(verb)),
@@ -186,6 +182,7 @@ export class Generator implements Draws, WordSource {
    */
   request(way: Way, isWatching = false, rules?: Words): Request {
     this.#source = this.#sources[way === 'driver' ? 'drivers' : 'clients'];
+    this.#source.episodes.onRequest();
     const { random } = this;
     const mayUseSecond = Rights.of(rules).mayUse(DATABASES[1]);
     const database = DATABASES[Number(mayUseSecond && random.chance(this.#secondDatabasePermille))];
@@ -243,7 +240,9 @@ export class Generator implements Draws, WordSource {
       ({ family, syntax }) => family.type === type || /^\(?(MGET|EXISTS|TTL)/.test(syntax),
     );
     // Other families must not meet the key of an isolated one, even while it is missing.
-    const isolated = [...this.#keys].find(([family, keys]) => family.isIsolated && keys.includes(key))?.[0];
+    const isolated = [...this.#mix.keys].find(
+      ([family, keys]) => family.isIsolated && keys.includes(key),
+    )?.[0];
     const action = this.#commandOn(
       database,
       key,
@@ -337,11 +336,12 @@ export class Generator implements Draws, WordSource {
   }
 
   /** Executes the command on the request's draft, so that the next command of a transaction is drawn for its result. */
-  #command(without: readonly Trait[], rows = this.#rows): Words {
+  #command(without: readonly Trait[], rows?: readonly Row[]): Words {
     for (;;) {
       // The commands of one request often repeat, on the same few keys.
       const isRepeat = this.#drawn.length > 0 && this.random.chance(this.#repeatPermille);
-      const row = this.random.pick(isRepeat ? this.#drawn : rows);
+      const among = isRepeat ? this.#drawn : rows;
+      const row = among === undefined ? this.#source.episodes.row() : this.random.pick(among);
       if (hasAny(row, without)) continue;
       const { before, answer, ...drawn } = this.#unusual(row);
       let { words } = drawn;
@@ -400,48 +400,19 @@ export class Generator implements Draws, WordSource {
       this.#key = this.#onlyKey;
       return this.#key;
     }
-    const families = [...this.#keys.keys()];
+    const families = [...this.#mix.keys.keys()];
     const open = slot === 'anyKey' ? families : families.filter(({ isIsolated }) => !isIsolated);
     // A command without keys of its own stays with the family of its first key.
-    const own = slot !== 'anyKey' && this.#keys.has(this.#family) ? this.#family : undefined;
-    const usual = own ?? open.find((family) => this.#keys.get(family)?.includes(this.#key));
+    const own = slot !== 'anyKey' && this.#mix.keys.has(this.#family) ? this.#family : undefined;
+    const usual = own ?? open.find((family) => this.#mix.keys.get(family)?.includes(this.#key));
     const isForeign = usual === undefined || (!usual.isIsolated && random.chance(FOREIGN_KEY_PERMILLE));
-    const keys = this.#keys.get(isForeign ? random.pick(open) : usual) ?? [];
-    this.#key = random.pick(this.#hasOneSlot ? keys.filter((key) => key.startsWith(TAG)) : keys);
+    const keys = this.#mix.keys.get(isForeign ? random.pick(open) : usual) ?? [];
+    const candidates = this.#hasOneSlot ? keys.filter((key) => key.startsWith(TAG)) : keys;
+    this.#key = random.pick(this.#source.episodes.keysAmong(candidates));
     return this.#key;
   }
 
   #some<T>(least: number, most: number, draw: () => T): T[] {
     return Array.from({ length: this.random.between(least, most) }, draw);
   }
-}
-
-/** The families without keys of their own always take part, and so does one that they may use. */
-function drawFamilies(families: readonly Family[], random: SimRandom): Family[] {
-  const permille = random.pick([0, 150, 400, 1000]);
-  const certain = random.pick(families.filter(({ type, isIsolated }) => type !== null && !isIsolated));
-  return families.filter(
-    (family) =>
-      family.type === null ||
-      family === certain ||
-      random.chance(family === STRINGS ? STRINGS_PERMILLE : permille),
-  );
-}
-
-/** Keys with the tag share a slot, so that a script may use them together. */
-function drawKeys({ name }: Family, random: SimRandom): string[] {
-  const length = random.pick([2, 3, 3, 6]);
-  return Array.from({ length }, (_none, at) => `${at % 3 === 0 || at === 4 ? TAG : ''}${name}${at}`);
-}
-
-function weightOf(row: Row, random: SimRandom): number {
-  if (row.traits.includes('publishes')) return random.pick([1, 10, 30]);
-  if (row.traits.includes('rare')) return random.pick([0, 0, 0, 1, 1, 8]);
-  const weight = random.pick([1, 3, 3, 3, 3, 3, 10, 40]);
-  if (row.access === 'write') return 2 * weight;
-  return row.family.type === null ? Math.ceil(weight / 3) : weight;
-}
-
-function hasAny({ traits }: Row, some: readonly Trait[]): boolean {
-  return traits.some((trait) => some.includes(trait));
 }

@@ -96,7 +96,12 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
     timing,
     tuning: {
       ...tuning,
-      ...(isLean && { memtableBytes: 1 << 16, segmentBytes: 1 << 18, blockBytes: 1 << 10, stepBytes: 1 << 14 }),
+      ...(isLean && {
+        memtableBytes: 1 << 16,
+        segmentBytes: 1 << 18,
+        blockBytes: 1 << 10,
+        stepBytes: 1 << 14,
+      }),
       ...(isLean && { snapshots: { ...tuning.snapshots, chunkBytes: 1 << 14 } }),
       clockDriftPpmMax: general.tuning.clockDriftPpmMax,
     },
@@ -124,7 +129,9 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
 }
 
 function rarer(maybes: WorldOptions['maybes']): WorldOptions['maybes'] {
-  return Object.fromEntries(Object.entries(maybes).map(([name, permille]) => [name, Math.ceil(permille / 20)]));
+  return Object.fromEntries(
+    Object.entries(maybes).map(([name, permille]) => [name, Math.ceil(permille / 20)]),
+  );
 }
 
 export function startAudit(world: WorldState, options: AuditOptions): Actor {

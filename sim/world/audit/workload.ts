@@ -59,7 +59,14 @@ export class AuditedWorkload implements Actor {
       families: FAMILIES.filter(({ type }) => upgrade === undefined || type !== 'stream'),
     });
     const isQuiet = quietTimes(world);
-    this.audit = { isQuiet, world, oracle, generator, blocked: new Map(), options: { requestMs, userPermille } };
+    this.audit = {
+      isQuiet,
+      world,
+      oracle,
+      generator,
+      blocked: new Map(),
+      options: { requestMs, userPermille },
+    };
     setWitness(oracle.commitOrder);
     this.#clients = Array.from(
       { length: clients },
@@ -159,7 +166,8 @@ function quietTimes({ random, scheduler, trace, options }: WorldState): () => bo
   const fromMs = spells.chance(IDLE_SPELL_PERMILLE) ? spells.between(1500, 3000) : Number.POSITIVE_INFINITY;
   const untilMs = fromMs + spells.pick([1200, 5000]);
   const eventsMax = options.profile === undefined ? Number.POSITIVE_INFINITY : BUSY_EVENTS_MAX;
-  return () => (scheduler.nowUs >= 1000 * fromMs && scheduler.nowUs < 1000 * untilMs) || trace.count > eventsMax;
+  return () =>
+    (scheduler.nowUs >= 1000 * fromMs && scheduler.nowUs < 1000 * untilMs) || trace.count > eventsMax;
 }
 
 function ageFactorOf({ faults, surroundings }: WorldOptions): number {

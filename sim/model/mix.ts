@@ -1,0 +1,113 @@
+/**
+ * Which families, keys and commands a run uses, and how often (swarm testing). So a pair of commands that is rare overall is common
+ * in some runs.
+ */
+import type { SimRandom } from '../env/random.ts';
+import type { Family, Trait } from './command.ts';
+import { STRINGS } from './commands/strings.ts';
+import { type Row, TABLE } from './table.ts';
+
+/** Keys with this tag share a slot, so that a script may use them together. */
+export const TAG = '{t}';
+/** Strings have the most commands over several keys, and so test transactions across shards best. */
+const STRINGS_PERMILLE = 700;
+const EPISODE_REQUESTS = [0, 60, 150, 150];
+const SUBJECT_PERMILLE = 900;
+
+export interface Mix {
+  readonly keys: ReadonlyMap<Family, readonly string[]>;
+  /** Each appears as often as its weight says. */
+  readonly rows: readonly Row[];
+  /** 0 if the run has no episodes. */
+  readonly episodeRequests: number;
+}
+
+export function drawMix(families: readonly Family[], without: readonly Trait[], random: SimRandom): Mix {
+  const used = drawFamilies(families, random);
+  return {
+    keys: new Map(
+      used.flatMap((family) => (family.type === null ? [] : [[family, drawKeys(family, random)]])),
+    ),
+    rows: weighted(
+      TABLE.filter((row) => used.includes(row.family) && !hasAny(row, without)),
+      random,
+    ),
+    episodeRequests: random.pick(EPISODE_REQUESTS),
+  };
+}
+
+/**
+ * For a while most commands are of one family, on one or two of its keys. Only then do they build on each other, as an entry that is
+ * added, delivered and claimed.
+ */
+export class Episodes {
+  readonly #mix: Mix;
+  readonly #random: SimRandom;
+  #rows: readonly Row[] = [];
+  #keys: readonly string[] = [];
+  #left = 0;
+
+  constructor(mix: Mix, random: SimRandom) {
+    this.#mix = mix;
+    this.#random = random;
+  }
+
+  onRequest(): void {
+    const [{ rows, keys, episodeRequests }, random] = [this.#mix, this.#random];
+    if (episodeRequests === 0 || this.#left-- > 0) return;
+    const keyed = [...new Set(rows)].filter(({ family }) => keys.has(family));
+    const { family } = random.pick(keyed);
+    const own = keys.get(family) ?? [];
+    this.#left = episodeRequests;
+    this.#rows = weighted(
+      keyed.filter((row) => row.family === family),
+      random,
+    );
+    this.#keys = random.chance(700) ? [random.pick(own), random.pick(own)] : own;
+  }
+
+  row(): Row {
+    return this.#random.pick(
+      this.#rows.length > 0 && this.#random.chance(SUBJECT_PERMILLE) ? this.#rows : this.#mix.rows,
+    );
+  }
+
+  /** Mostly those of the candidates that the episode is about. */
+  keysAmong(candidates: readonly string[]): readonly string[] {
+    const own = candidates.filter((key) => this.#keys.includes(key));
+    return own.length > 0 && this.#random.chance(SUBJECT_PERMILLE) ? own : candidates;
+  }
+}
+
+function weighted(rows: readonly Row[], random: SimRandom): Row[] {
+  return rows.flatMap((row) => Array<Row>(weightOf(row, random)).fill(row));
+}
+
+/** The families without keys of their own always take part, and so does one that they may use. */
+function drawFamilies(families: readonly Family[], random: SimRandom): Family[] {
+  const permille = random.pick([0, 200, 500, 1000, 1000]);
+  const certain = random.pick(families.filter(({ type, isIsolated }) => type !== null && !isIsolated));
+  return families.filter(
+    (family) =>
+      family.type === null ||
+      family === certain ||
+      random.chance(family === STRINGS ? STRINGS_PERMILLE : permille),
+  );
+}
+
+function drawKeys({ name }: Family, random: SimRandom): string[] {
+  const length = random.pick([2, 3, 3, 6]);
+  return Array.from({ length }, (_none, at) => `${at % 3 === 0 || at === 4 ? TAG : ''}${name}${at}`);
+}
+
+function weightOf(row: Row, random: SimRandom): number {
+  if (row.traits.includes('publishes')) return random.pick([1, 10, 30]);
+  if (row.traits.includes('rare')) return random.pick([0, 0, 0, 1, 1, 8]);
+  const weight = random.pick([1, 3, 3, 3, 3, 3, 10, 40]);
+  if (row.access === 'write') return 2 * weight;
+  return row.family.type === null ? Math.ceil(weight / 3) : weight;
+}
+
+export function hasAny({ traits }: Row, some: readonly Trait[]): boolean {
+  return traits.some((trait) => some.includes(trait));
+}
