@@ -2,16 +2,18 @@
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { findMutant, readMutants } from '../mutants/find.ts';
+import { finderOf } from '../mutants/finders.ts';
 import { fileOfName } from '../mutants/generated/generate.ts';
 import { MUTANTS } from '../mutants/index.ts';
 import type { Mutant } from '../mutants/mutant.ts';
-import { type Hunt, Hunter } from '../mutants/runner.ts';
+import { type Hunt, Hunter, type HuntLimits } from '../mutants/runner.ts';
 import { count, refuse, UsageError } from './arguments.ts';
 import { generatedCommand } from './generated.ts';
 
 const HELP = `Usage: npm run mutants -- [NAME ...] [options]
 
 Plants known bugs, one at a time, and runs seeds until one fails. Without names: all of them.
+The part that is known to find a bug goes first (sim/mutants/finders.ts), and all parts then get the same limits again.
 
   --list           print the names, one a line
   --file FILE      hunt the bugs of a JSON file instead: a list of {name, file, find, replace}
@@ -97,7 +99,7 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
   let next = 0;
   const work = async (): Promise<void> => {
     while (next < chosen.length) {
-      const hunt = await hunter.hunt(chosen[next++], limits);
+      const hunt = await huntOne(hunter, chosen[next++], limits);
       hunts.push(hunt);
       if (values.json !== true) process.stdout.write(`${formatHunt(hunt, width)}\n`);
     }
@@ -106,6 +108,16 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
   if (values.json === true) process.stdout.write(`${JSON.stringify(hunts, null, 2)}\n`);
   else process.stdout.write(summarize(hunts, (performance.now() - startedAt) / 1000));
   return hunts.every(({ found }) => found) ? 0 : 1;
+}
+
+async function huntOne(hunter: Hunter, mutant: Mutant, limits: HuntLimits): Promise<Hunt> {
+  // Only the general world can be shrunk.
+  const isFree = limits.trials === 'all' && limits.shrinkSeconds === null && MUTANTS.includes(mutant);
+  const part = isFree ? finderOf(mutant.name) : undefined;
+  const first = part === undefined ? null : await hunter.hunt(mutant, { ...limits, part });
+  if (first?.found) return first;
+  const hunt = await hunter.hunt(mutant, limits);
+  return { ...hunt, seconds: hunt.seconds + (first?.seconds ?? 0) };
 }
 
 function choose(names: readonly string[]): readonly Mutant[] {

@@ -25,6 +25,8 @@ export interface HuntLimits {
   readonly stormMs: number;
   /** `none` runs only each seed's general cluster simulation, without its profiles and component trials. */
   readonly trials: 'all' | 'none';
+  /** Runs only this part of each seed that has it, such as `core trial`. */
+  readonly part?: string;
   /** Time for shrinking the failing run. Null skips shrinking. */
   readonly shrinkSeconds: number | null;
 }
@@ -170,8 +172,8 @@ export class Hunter {
 
   async #partsOf(seed: number, limits: HuntLimits): Promise<Part[]> {
     const names = limits.trials === 'none' ? [GENERAL_WORLD] : partsOf(String(seed));
-    if (this.#mutants.length < SURVEYED_BUGS_MIN)
-      return names.map((name) => ({ name, ms: 0, entered: null }));
+    if (limits.part !== undefined || this.#mutants.length < SURVEYED_BUGS_MIN)
+      return names.filter((name) => name === (limits.part ?? name)).map((name) => ({ name, ms: 0, entered: null }));
     const key = `${seed} ${limits.stormMs} ${limits.trials}`;
     const survey = this.#surveys.get(key) ?? this.#survey(seed, names, limits);
     this.#surveys.set(key, survey);

@@ -1,0 +1,135 @@
+/**
+ * The part of a seed that is known to find each planted bug. A hunt tries it first, which saves hours. A bug that is not listed,
+ * or that its part misses, is hunted in all parts.
+ */
+export const FINDERS: Readonly<Record<string, string>> = {
+  'access profile': `
+    rule-unchecked-at-exec rule-unchecked-in-multi session-of-another-user`,
+  'backup profile': `
+    backup-at-applied-index backup-holds-for-ever backup-holds-no-tables backup-of-a-lagging-node
+    backup-piece-unchecked backup-table-unsynced backup-without-flush restore-keeps-members`,
+  'bulk profile': `
+    page-backwards-repeats`,
+  'collections profile': `
+    messages-reversed`,
+  'command trial': `
+    append-forgets-its-expiry counted-only-where-asked counter-forgets-its-expiry expiry-rounded-down
+    failed-command-passed-over feed-passes-over-the-rest getex-only-prolongs guard-ignored json-array-closed
+    later-than-never members-outlive-their-key msetnx-looks-at-the-first transaction-reads-the-past
+    value-digest-without-tail`,
+  'copy trial': `
+    buffered-never-synced copied-table-not-synced copy-forgets-the-log copy-lets-go-of-the-log
+    copy-told-before-its-name salvage-loses-value-silently`,
+  'core trial': `
+    address-of-another another-terms-answer change-before-the-last-is-committed commit-beyond-match
+    configuration-at-commit configuration-lost-with-restart configuration-not-rolled-back
+    early-acknowledgement heartbeat-commit-uncapped joint-commit-by-one-half joint-election-by-one-half
+    last-voter-forgets-promise leader-never-leaves leads-before-its-vote-is-durable learner-counts
+    learners-removed-along lease-reads-overtake lease-survives-transfer lease-too-long not-sticky
+    number-given-twice offer-matched-by-index old-heartbeat-promises old-term-commit probe-never-repeated
+    promoted-along read-before-own-commit read-requests-restart read-round-reused
+    reads-of-a-follower-unasked removed-leader-counts-itself restart-forgets-promise
+    round-outlives-its-quorum second-vote small-majority snapshot-keeps-wrong-suffix
+    snapshot-without-configuration stale-log-vote superseded-is-refused transfer-never-given-up
+    truncation-without-conflict unchecked-previous-entry unconfirmed-read unsynced-acknowledgement
+    unsynced-own-copy`,
+  'damage trial': `
+    damaged-copy-counted damaged-identity-forgotten damaged-middle-cut discard-and-lead-on discard-never
+    discard-on-one-word durable-survives-truncation entries-over-a-find fence-keeps-the-term
+    fenced-candidate fenced-vote forgotten-for-never-had log-payload-unchecked mended-before-durable
+    segment-name-not-synced suffix-behind-a-gap-believed`,
+  'dial trial': `
+    repeated-in-another-session repeated-under-another-number`,
+  'divergence profile': `
+    odd-one-forgotten odd-state-shown`,
+  'drift profile': `
+    deletes-not-digested keys-not-digested odd-by-one-vote`,
+  'drivers profile': `
+    driver-forgets-lost-attempt driver-frees-lane-early driver-renews-session-in-doubt
+    driver-renumbers-retry driver-restarts-scan driver-resumes-feed-at-now expired-session-settles-write
+    lane-answer-ignored`,
+  'embedded trial': `
+    expired-counts-for-the-limit seek-leaves-the-range snapshot-expires-by-now`,
+  'install trial': `
+    chunk-border-twice feed-passes-over-a-snapshot snapshot-not-synced snapshot-replaced-before-its-entry
+    snapshot-replaced-too-early`,
+  'log trial': `
+    ahead-of-the-file failed-sync-ignored log-tail-not-cut replaced-from-the-first sync-covers-later-appends
+    synced-again-alone tail-trusted-as-read`,
+  'login profile': `
+    any-proof-will-do flushall-drops-users users-not-flushed users-trusted-for-ever
+    users-unasked-after-start`,
+  'long-work profile': `
+    long-entry-in-one-turn long-read-in-one-turn short-answers-cost-nothing`,
+  'lost-disk profile': `
+    apply-before-durable identities-in-memory timer-left unsynced-vote votes-made-beside-a-log`,
+  'membership profile': `
+    configuration-not-in-the-store earlier-ids-of-a-new-life leaving-members-unlisted newcomers-unheard
+    no-links-to-new-members removal-told-while-joint`,
+  'one-node profile': `
+    change-of-member-clears-expiry element-popped-twice entry-delivered-twice inner-count-unsaved
+    separator-too-short waiter-never-woken watch-of-the-first-key`,
+  'pipelines profile': `
+    answers-out-of-order forecast-adopts-nothing leader-leaves-again-and-again pipeline-pays-per-write
+    predicted-expiry-uncommitted reading-script-before-commit reading-script-unconfirmed rest-of-a-run-lost
+    rider-at-an-old-time rider-misses-own-write rider-of-a-lost-write rider-of-an-unknown-write
+    runs-overtake-each-other script-misses-pending-writes`,
+  'reads trial': `
+    heartbeat-for-a-proof minimum-revision-ignored proof-dated-by-its-answer proof-not-applied
+    read-before-applied reads-of-a-run-without-those-before`,
+  'repair trial': `
+    block-border-skipped bloom-false-negative copy-overwritten-backwards current-before-manifest
+    current-not-synced deepest-level-first file-left-open half-covered-table-deleted hint-too-new
+    iterator-old-memtable-first jump-over-later-writes manifest-edit-not-synced memtable-clue-ties
+    mended-away mended-range-keeps-the-past mended-run-too-new merge-keeps-old
+    node-cache-keeps-abandoned-write old-memtable-first old-table-first overlap-forgotten
+    range-tombstone-dropped-early reference-copied-during-repair reference-read-as-value
+    refused-iterator-holds-tables snapshot-ignored-by-compaction snapshot-too-new suspended-entry-is-read
+    table-name-not-synced table-not-synced tombstone-dropped-early value-keeps-old-head
+    value-table-removed-by-narrow-repair value-table-unsynced versions-torn-apart`,
+  'retries profile': `
+    proposed-write-waits-on request-ids-restart wait-begins-anew wait-used-up-by-work
+    write-outlives-its-client`,
+  'router trial': `
+    goodbye-counts-too-few goodbye-for-earlier-connections goodbye-unheard lost-write-repeated
+    returned-forgotten-at-stop returned-run-repeated write-of-the-old-leader-repeated`,
+  'scripts profile': `
+    effects-after-conflict effects-of-failed-script long-script-holds-the-loop unknown-outcome-invites-retry
+    writes-starve-long-script`,
+  'shards profile': `
+    abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
+    members-left-by-a-split missed-split-stays-missing scan-past-a-lock split-before-fork
+    split-under-an-intent stale-map-trusted`,
+  'slow-link profile': `
+    chunks-pile-up heartbeats-behind-bulk long-entries-repeated pings-behind-bulk`,
+  'steady time trial': `
+    time-jumps-with-the-clock time-waits-for-the-clock`,
+  'store trial': `
+    backwards-to-an-older-version below-ignores-runs covered-table-ignores-snapshots empty-range-found-late
+    empty-range-hides-past empty-range-hides-put expired-ahead-of-tables expired-dropped-uncovered
+    expired-table-alone expiry-ignores-snapshots flush-covers-too-much hint-over-a-version
+    iterator-ends-with-block lookup-trusts-restarts memtable-cut-keeps-border memtable-used-under-iterator
+    mixed-up-waiters obsolete-table-removed-early overlap-moves-down packed-block-too-long
+    range-tombstone-hides-its-entry range-tombstone-lost-at-border value-collected-under-snapshot
+    value-tables-joined-under-last-id view-kept`,
+  'time trial': `
+    carried-out-where-answered condition-ignored deleted-only-where-asked drop-forgotten-with-restart
+    erase-clears-all-expiries expired-is-there expiry-by-own-clock feed-from-before-the-start
+    feed-refused-at-the-oldest feed-without-deletes half-an-entry-digested persisted-anyway
+    prune-takes-live-entries repetition-carried-out session-window-one-too-wide sweep-of-the-rewritten
+    window-begun-in-its-middle`,
+  'vectors profile': `
+    vector-arena-never-released vector-checkpoint-orphaned vector-checkpoint-unchecked
+    vector-checkpoint-while-building vector-estimate-ignores-removal vector-expired-key-found
+    vector-failed-index-stays-down vector-failed-survey-not-repeated vector-graph-depends-on-threads
+    vector-graph-depends-on-timing vector-index-behind-snapshot vector-overwritten-set-stays
+    vector-range-not-erased vector-removed-element-found vector-search-keeps-pin
+    vector-search-repeats-element vector-search-skips-backlog`,
+  'vote trial': `
+    directory-name-not-synced failed-vote-sync-ignored named-before-durable one-vote-copy-enough
+    vote-never-synced votes-written-together`,
+};
+
+export function finderOf(bug: string): string | undefined {
+  return Object.keys(FINDERS).find((part) => FINDERS[part].split(/\s+/).includes(bug));
+}
