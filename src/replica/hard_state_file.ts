@@ -91,7 +91,7 @@ export class HardStateFile {
     return this.#durable;
   }
 
-  /** The peer revision that all members understood when this node last knew them all, or 0. */
+  /** The peer revision that all members are presumed to understand, or 0. */
   get commonRevision(): number {
     return this.#commonRevision;
   }

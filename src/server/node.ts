@@ -142,7 +142,9 @@ export class Node {
       const hosted = hostGroup(parts, shared);
       hosted.replica.onLeaderChange = () => {
         hosted.router.onLeaderChange();
-        if (parts.group === FIRST_GROUP) this.#door.users.refresh();
+        if (parts.group !== FIRST_GROUP) return;
+        this.#door.users.refresh();
+        peers.onLeaderChange();
       };
       hosted.replica.onMembersChange = () => this.#onMembersChange();
       this.#groups.set(parts.group, hosted);

@@ -61,3 +61,23 @@ it('presumedRevision still raises the revision with which a node starts', () => 
   rig.run(100);
   expect(commonRevisions(rig)[0]).toBe(PEER_REVISION);
 });
+
+it('a node that has missed the addition of an earlier member does not presume that member upgraded', () => {
+  const rig = startEarlierCluster();
+  rig.crash(3);
+  rig.run(1500);
+  expect(rig.connect(rig.leader()).askUntilAnswered('MEMBER ADD node4:9000 4\r\n')).toBe(':4\r\n');
+  for (const id of [1, 2, 3]) restart(rig, id, PEER_REVISION);
+  rig.run(2000);
+  expect(rig.machine(3).node?.replica.raft.configuration.members).toHaveLength(4);
+  expect(commonRevisions(rig)).toEqual([EARLIER, EARLIER, EARLIER]);
+});
+
+it('a refusal names the member that was heard to be earlier', () => {
+  const rig = startEarlierCluster();
+  restart(rig, 2, PEER_REVISION);
+  for (const id of [1, 2]) rig.crash(id);
+  restart(rig, 3, EARLIER);
+  restart(rig, 1, PEER_REVISION);
+  expect(rig.machine(1).node?.internals.peers.earliestMember()).toEqual({ id: 3, revision: EARLIER });
+});

@@ -1,8 +1,9 @@
 /**
  * The peer revision that every member is known to understand. It decides which kinds of log entries a node may use.
  *
- * A member that has not been heard counts as the last common revision, which the node stores and its peers report. Otherwise
- * a restart, a dead member or a new one would bring back the behaviour of the oldest commands.
+ * A member that has not been heard counts as the **presumed** revision, which the node stores and its peers report. Otherwise
+ * a restart, a dead member or a new one would bring back the behaviour of the oldest commands. Only a leader raises it by
+ * itself, since another node may not know all members.
  */
 
 export interface CommonRevisionOptions {
@@ -10,35 +11,42 @@ export interface CommonRevisionOptions {
   readonly own: number;
   /** The last revision that each other member has announced, or null if it has not been heard. */
   readonly announced: () => Iterable<number | null>;
-  /** A node that is still joining knows only some of the members. */
-  readonly knowsAllMembers: () => boolean;
-  readonly store: (revision: number) => void;
+  readonly isLeader: () => boolean;
+  readonly onPresumed: (revision: number) => void;
 }
 
 export class CommonRevision {
   readonly #options: CommonRevisionOptions;
   #value: number;
+  #presumed: number;
 
   constructor(options: CommonRevisionOptions, stored: number) {
     this.#options = options;
-    this.#value = Math.min(stored, options.own);
+    this.#presumed = Math.min(stored, options.own);
+    this.#value = this.#presumed;
   }
 
   get value(): number {
     return this.#value;
   }
 
+  /** 0 if it is unknown. */
+  get presumed(): number {
+    return this.#presumed;
+  }
+
   /**
-   * Call it whenever the members or their revisions have changed.
-   * @param reported A peer's common revision.
+   * Call it whenever the leader, the members or their revisions have changed.
+   * @param reported The revision that a peer presumes.
    */
   review(reported = 0): void {
-    const { own, announced, knowsAllMembers, store } = this.#options;
-    const presumed = Math.max(this.#value, reported);
-    let common = knowsAllMembers() ? own : Math.min(own, presumed);
-    for (const revision of announced()) common = Math.min(common, revision ?? presumed);
-    if (common === this.#value) return;
-    this.#value = common;
-    store(common);
+    const { own, announced, isLeader, onPresumed } = this.#options;
+    const highest = Math.max(this.#presumed, reported);
+    this.#value = own;
+    for (const revision of announced()) this.#value = Math.min(this.#value, revision ?? highest);
+    const presumed = isLeader() ? this.#value : Math.min(this.#value, highest);
+    if (presumed === this.#presumed) return;
+    this.#presumed = presumed;
+    onPresumed(presumed);
   }
 }

@@ -83,9 +83,15 @@ export class Peers {
     this.#common = new CommonRevision(
       {
         own: this.revision,
-        announced: () => [...this.#links.values()].map(({ main }) => main.lastRevision),
-        knowsAllMembers: () => memberOf(this.#firstGroup.replica.raft.configuration, id) !== undefined,
-        store: (revision) => hardState.saveCommonRevision(revision, (error) => error && onFailure(error)),
+        announced: () => {
+          const ids = [...this.#known().map((member) => member.id), ...this.#links.keys()];
+          return ids.map((peer) => this.lastRevisionOf(peer));
+        },
+        isLeader: () => this.#firstGroup.replica.isLeader,
+        onPresumed: (revision) => {
+          hardState.saveCommonRevision(revision, (error) => error && onFailure(error));
+          for (const peer of this.#links.keys()) this.#sendRevisions(peer);
+        },
       },
       Math.max(hardState.commonRevision, options.presumedRevision ?? 0),
     );
@@ -144,12 +150,18 @@ export class Peers {
     return this.#common.value;
   }
 
+  onLeaderChange(): void {
+    this.#common.review();
+  }
+
   /** Takes the revisions that a peer knows, and ignores messages of other types. @throws EnvelopeError `FORMAT` */
   onMessage([type, rows, common = 0]: readonly unknown[]): void {
     if (type !== NodeMessage.Revisions) return;
     for (const [id, revision] of decodeList(rows).map(decodeList)) {
       const link = this.#links.get(decodeNumber(id));
-      if (link !== undefined) link.main.lastRevision ??= decodeNumber(revision);
+      // A lower revision was heard before that member's upgrade.
+      if (link !== undefined && decodeNumber(revision) >= this.#common.presumed)
+        link.main.lastRevision ??= decodeNumber(revision);
     }
     this.#common.review(decodeNumber(common));
   }
@@ -158,7 +170,7 @@ export class Peers {
     const rows = [...this.#links].flatMap(([id, { main }]) =>
       id === to || main.lastRevision === null ? [] : [[id, main.lastRevision]],
     );
-    const message = [NodeMessage.Revisions, rows, this.#common.value];
+    const message = [NodeMessage.Revisions, rows, this.#common.presumed];
     this.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
   }
 
@@ -172,14 +184,19 @@ export class Peers {
 
   /** The member with the oldest protocol revision, or null if all have the latest. */
   earliestMember(): OutdatedMember | null {
+    // An unheard member is not blamed while nothing is presumed: the directory may be from a release that did not store it.
+    const { presumed, value } = this.#common;
+    if (value === PEER_REVISION) return null;
+    const links = [...this.#links].map(([id, { main }]) => ({ id, revision: main.lastRevision }));
+    const heard = links.flatMap(({ id, revision }) => (revision === null ? [] : { id, revision }));
+    const unheard = links.flatMap(({ id, revision }) =>
+      revision === null && presumed > 0 ? { id, revision: presumed } : [],
+    );
     const self = { id: this.#options.id, revision: this.revision };
-    let earliest = self.revision < PEER_REVISION ? self : null;
-    for (const [id, { main }] of this.#links) {
-      // A common revision of 0 is unknown: the directory is from before it was stored.
-      const revision = main.lastRevision ?? (this.#common.value || null);
-      if (revision !== null && revision < (earliest?.revision ?? PEER_REVISION)) earliest = { id, revision };
-    }
-    return earliest;
+    const earliest = [...heard, self, ...unheard].reduce((one, other) =>
+      other.revision < one.revision ? other : one,
+    );
+    return earliest.revision < PEER_REVISION ? earliest : null;
   }
 
   /**
@@ -386,12 +403,12 @@ export class Peers {
       onHeard: () => this.watch.onHeard(peer),
       onAnswered: () => {
         this.watch.onAnswered(peer);
-        this.#sendRevisions(peer);
         this.onLinkAdmitted(peer);
       },
       onFailed: (why) => this.#onLinkFailed(peer, why),
       onAnswer: (response) => this.#onAnswer(peer, response),
       onUp: () => {
+        this.#sendRevisions(peer);
         for (const { replica } of this.#groups.values()) replica.onPeerReset(peer);
         this.onLinkUp(peer);
       },
