@@ -13,6 +13,9 @@ export const TAG = '{t}';
 const STRINGS_PERMILLE = 700;
 const EPISODE_REQUESTS = [0, 60, 150, 150];
 const SUBJECT_PERMILLE = 900;
+/** The share of episodes with a second family, which has no keys of its own, and the share of commands that it gets. */
+const GUEST_PERMILLE = 700;
+const GUEST_COMMAND_PERMILLE = 300;
 
 export interface Mix {
   readonly keys: ReadonlyMap<Family, readonly string[]>;
@@ -43,7 +46,8 @@ export function drawMix(families: readonly Family[], without: readonly Trait[], 
 export class Episodes {
   readonly #mix: Mix;
   readonly #random: SimRandom;
-  #rows: readonly Row[] = [];
+  /** Those of each of its families. */
+  #rows: readonly (readonly Row[])[] = [];
   #keys: readonly string[] = [];
   #left = 0;
 
@@ -55,21 +59,27 @@ export class Episodes {
   onRequest(): void {
     const [{ rows, keys, episodeRequests }, random] = [this.#mix, this.#random];
     if (episodeRequests === 0 || this.#left-- > 0) return;
-    const keyed = [...new Set(rows)].filter(({ family }) => keys.has(family));
-    const { family } = random.pick(keyed);
+    const all = [...new Set(rows)];
+    const { family } = random.pick(all.filter((row) => keys.has(row.family)));
     const own = keys.get(family) ?? [];
+    // Such as the commands that rename keys, scan them or publish.
+    const keyless = [...new Set(all.map((row) => row.family))].filter((other) => !keys.has(other));
+    const subjects = [family, ...(random.chance(GUEST_PERMILLE) ? [random.pick(keyless)] : [])];
     this.#left = episodeRequests;
-    this.#rows = weighted(
-      keyed.filter((row) => row.family === family),
-      random,
+    this.#rows = subjects.map((subject) =>
+      weighted(
+        all.filter((row) => row.family === subject),
+        random,
+      ),
     );
     this.#keys = random.chance(700) ? [random.pick(own), random.pick(own)] : own;
   }
 
   row(): Row {
-    return this.#random.pick(
-      this.#rows.length > 0 && this.#random.chance(SUBJECT_PERMILLE) ? this.#rows : this.#mix.rows,
-    );
+    const random = this.#random;
+    const [own, guests = own] = this.#rows;
+    if (own === undefined || !random.chance(SUBJECT_PERMILLE)) return random.pick(this.#mix.rows);
+    return random.pick(guests.length > 0 && random.chance(GUEST_COMMAND_PERMILLE) ? guests : own);
   }
 
   /** Mostly those of the candidates that the episode is about. */

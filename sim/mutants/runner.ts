@@ -173,7 +173,9 @@ export class Hunter {
   async #partsOf(seed: number, limits: HuntLimits): Promise<Part[]> {
     const names = limits.trials === 'none' ? [GENERAL_WORLD] : partsOf(String(seed));
     if (limits.part !== undefined || this.#mutants.length < SURVEYED_BUGS_MIN)
-      return names.filter((name) => name === (limits.part ?? name)).map((name) => ({ name, ms: 0, entered: null }));
+      return names
+        .filter((name) => name === (limits.part ?? name))
+        .map((name) => ({ name, ms: 0, entered: null }));
     const key = `${seed} ${limits.stormMs} ${limits.trials}`;
     const survey = this.#surveys.get(key) ?? this.#survey(seed, names, limits);
     this.#surveys.set(key, survey);

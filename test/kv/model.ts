@@ -1,6 +1,6 @@
 /**
  * The reference model: the effect and answer of every request, over a plain map. It is written from docs/commands.md, not
- * from the code. Unit tests, trials and explorers compare the server's answers with it.
+ * from the code. Unit tests compare the state machine's answers with it.
  *
  * An expired key stays in the map and reads skip it. The model has no sweep and no encoding.
  */

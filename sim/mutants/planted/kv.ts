@@ -277,11 +277,11 @@ export const KV_MUTANTS: readonly Mutant[] = [
     replace: '',
   },
   {
-    name: 'script-cursor-stays-at-leader',
-    what: 'only the leader knows a cursor that a script has returned',
+    name: 'script-cursor-goes-back',
+    what: 'a cursor that a script has returned continues before the end of its page',
     file: 'src/script/script_cursors.ts',
-    find: '      this.#given.add(cursor, key);\n',
-    replace: '',
+    find: '    return (key) => {\n',
+    replace: '    return (next) => {\n      const key = next.subarray(0, -1);\n',
   },
   {
     name: 'long-read-in-one-turn',

@@ -24,6 +24,7 @@ import type { Store, StoreOptions } from '../../../src/lsm/store.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { DATABASES } from '../../model/command.ts';
 import { isLive, nameOf } from '../../model/database.ts';
+import { ANY_ERROR } from '../../model/execute.ts';
 import { ErrorReply } from '../../model/reply.ts';
 import type { Request } from '../../model/request.ts';
 import { dumpOf } from '../../model/table.ts';
@@ -227,9 +228,13 @@ class CommandTrial {
   }
 
   /** @param wallMs The reader's clock, or 0 for a stale read. */
-  #read({ machine }: OpenComponents, request: Request, wallMs: number): void {
+  #read({ machine, reads }: OpenComponents, request: Request, wallMs: number): void {
+    const { failures } = reads;
+    if (this.#random.chance(FAILING_PERMILLE)) reads.failSoon(this.#random.below(READS_BEFORE_MAX));
     const result = machine.read(askOf(request)?.request as PointRead, wallMs);
-    compare(request, result, this.#model.execute(request, { type: 'ok' }));
+    reads.failNoMore();
+    const right = this.#model.execute(request, { type: 'ok' });
+    compare(request, result, reads.failures > failures ? ANY_ERROR : right);
   }
 
   #readAsLeader(live: OpenComponents): void {

@@ -45,6 +45,11 @@ export class FailingReads implements KeyValueStore {
     this.#leftNext = readsBefore;
   }
 
+  /** Like `failNext`, outside of an entry. */
+  failSoon(readsBefore: number): void {
+    this.#left = readsBefore;
+  }
+
   failNoMore(): void {
     this.#left = Number.POSITIVE_INFINITY;
     this.#leftNext = Number.POSITIVE_INFINITY;

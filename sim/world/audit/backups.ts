@@ -44,8 +44,8 @@ interface Seams {
 /** What a backup holds of one key. */
 interface Held {
   readonly name: string;
-  /** 0 if the key is missing. */
-  readonly revision: number;
+  /** 0 if the key is missing. Null if a transaction has locked it, which the restored cluster would finish. */
+  readonly revision: number | null;
   /** The time of its shard. */
   readonly nowMs: number;
 }
@@ -147,14 +147,17 @@ export class Backups implements Actor {
   }
 
   #check(held: readonly Held[], start: number): void {
-    const { world, oracle } = this.#audit;
+    const { world, oracle, generator } = this.#audit;
     const revisionIn = ({ records }: State, { name, nowMs }: Held): number => {
       const stored = records.get(name);
       return isLive(stored, nowMs) ? stored.revision : 0;
     };
-    const isState = (state: State): boolean => held.every((key) => revisionIn(state, key) === key.revision);
+    const isState = (state: State): boolean =>
+      held.every((key) => key.revision === null || revisionIn(state, key) === key.revision);
     this.#isRunning = false;
     sometimes('a backup of the audited world is checked');
+    if (held.length !== DATABASES.length * generator.keys.length)
+      world.fail('backup', `its shards do not cover each key once: ${held.map(({ name }) => name)}`);
     if (start < oracle.timeline.oldest || oracle.timeline.someSince(start, isState)) return;
     const first = oracle.timeline.at(start);
     const keys = held.map((key) => `${key.name}: ${key.revision} (${revisionIn(first, key)})`);
@@ -162,20 +165,18 @@ export class Backups implements Actor {
   }
 }
 
-/** Leaves out the keys that a transaction has locked: the restored cluster would finish it. */
 function heldBy(store: Store, keys: readonly string[]): Held[] {
   const machine = new StateMachine(store);
   const { shard, nowMs } = machine;
   return DATABASES.flatMap((database) =>
-    keys.flatMap((text) => {
+    keys.flatMap((text): Held | Held[] => {
       const [bucket, key] = [`db${database}`, bytesOf(text)];
-      if (shard !== null && (!hasKey(shard, key) || isLocked(shard, lockName({ bucket, key })))) return [];
+      const name = nameOf(database, text);
+      if (shard !== null && !hasKey(shard, key)) return [];
+      if (shard !== null && isLocked(shard, lockName({ bucket, key })))
+        return { name, revision: null, nowMs };
       const record = machine.has(bucket, key) ? store.get(storeKey(bucket, key)) : null;
-      return {
-        name: nameOf(database, text),
-        revision: record === null ? 0 : decodeStored(record).revision,
-        nowMs,
-      };
+      return { name, revision: record === null ? 0 : decodeStored(record).revision, nowMs };
     }),
   );
 }

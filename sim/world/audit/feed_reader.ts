@@ -62,7 +62,8 @@ export class FeedReader {
     if (!text.includes('read the keys anew') || oldest === since)
       this.#fail(`FEED ${since} was answered ${text}`);
     // With shards, a position is no number.
-    this.#first = oldest !== undefined && /^\d+$/.test(since) && this.#first === '$' ? oldest : '$';
+    const isNumbered = this.#world.options.audit?.isSplit === false;
+    this.#first = oldest !== undefined && isNumbered && this.#first === '$' ? oldest : '$';
     this.#feed = null;
   }
 

@@ -8,8 +8,8 @@ import type { WorldState } from '../state.ts';
 export type Outcome = 'answered' | 'refused' | 'unknown' | 'no-session';
 
 /** RESP3 has Redis' codes. */
-const NOT_EXECUTED =
-  /^(UNAVAILABLE|OVERLOADED|NOSCRIPT|TRYAGAIN|CLUSTERDOWN) |max number of clients|upgrade all nodes first|a vector set cannot be copied/;
+const NOT_EXECUTED = /^(UNAVAILABLE|OVERLOADED|NOSCRIPT|TRYAGAIN|CLUSTERDOWN) |max number of clients/;
+const NEEDS_UPGRADE = /upgrade all nodes first|a vector set cannot be copied/;
 const DEFECT = /^(CORRUPTION|INTERNAL) /;
 
 export function outcomeOf(
@@ -25,6 +25,11 @@ export function outcomeOf(
 export function outcomeOfError(world: WorldState, { text }: ErrorReply): Outcome {
   if (/^UNKNOWN |deleted, but how many/.test(text)) return 'unknown';
   if (/session \d+ is not open/.test(text)) return 'no-session';
-  if (DEFECT.test(text) && world.machines.some(({ id }) => world.atlas.isInjured(id))) return 'refused';
+  if (NEEDS_UPGRADE.test(text) && world.options.audit?.upgrade !== undefined) return 'refused';
+  if (DEFECT.test(text)) {
+    if (!world.machines.some(({ id }) => world.atlas.isInjured(id)))
+      world.fail('wrong answer', `no fault explains '${text}'`);
+    return 'refused';
+  }
   return NOT_EXECUTED.test(text) ? 'refused' : 'answered';
 }

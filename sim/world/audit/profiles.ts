@@ -61,7 +61,7 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     clients: weights.clients,
     isSplit: random.chance(weights.splitPermille),
     drivers: random.chance(weights.driversPermille) ? DRIVER_COUNT : 0,
-    userPermille: random.pick([0, 0, 400]),
+    userPermille: random.pick([0, 0, 300, 600]),
     hasBackups: random.chance(BACKUPS_PERMILLE),
     ...(random.chance(UPGRADE_PERMILLE) && { upgrade }),
   };

@@ -29,6 +29,19 @@ export function startUpgrade(world: WorldState, oracle: Oracle, { from, atMs }: 
   };
   return {
     features: ['upgrades'],
+    finish() {
+      oracle.isBeforeUpgrade = false;
+      const behind = world
+        .inService()
+        .find(({ node }) => node?.internals.peers.commonRevision() !== PEER_REVISION);
+      // A member that is lost for good is never upgraded.
+      if (
+        behind !== undefined &&
+        earlier.size === 0 &&
+        world.machines.every(({ id }) => !world.atlas.isInjured(id))
+      )
+        world.fail('upgrade', `all nodes are upgraded, but node ${behind.id} does not know it`);
+    },
     onCalm() {
       isCalm = true;
       for (const id of earlier) if (world.machine(id).process.alive) world.lifecycle.kill(world.machine(id));

@@ -48,6 +48,7 @@ const SETTLE_MS = 50;
 const RENEWAL_MS = 1200;
 /** Far below the second after which a node looks again by itself. */
 const PROMPT_MS = 200;
+const ABANDONED_TIMEOUTS = 10;
 /** The bound after a change of leader. */
 const LATE_MS = 15_000;
 
@@ -138,7 +139,11 @@ export class Waiters {
     const isUnordered = this.#isPaged || (wait.maySpanShards && machine.node?.internals.shards.map.isSplit);
     for (const [at, { line }] of waiters.entries()) {
       const answer = line.answers.length > 0 ? replyOf(line.answers[0]) : 'nothing';
-      if (line.isClosed || answer instanceof ErrorReply) return false;
+      if (line.isClosed || answer instanceof ErrorReply) {
+        // A move across shards that was refused may keep its locks until they time out.
+        world.advance(ABANDONED_TIMEOUTS * world.options.timing.electionTimeoutMs);
+        return false;
+      }
       const got = left.findIndex((item) => describe(answer).includes(`"${item}"`));
       if (got === 0 || (got > 0 && isUnordered)) {
         left.splice(got, 1);

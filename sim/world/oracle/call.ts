@@ -45,7 +45,7 @@ export class Call {
   readonly after: readonly Call[];
   /** It was sent again, so it has lost its place in the connection's order. */
   isRepeated = false;
-  /** Some node still ran an earlier version when it was sent. */
+  /** It was sent in the storm of a run with an upgrade. */
   isBeforeUpgrade = false;
   /** It was refused, or answered with an error, or EXEC was aborted. */
   hasFailed = false;
