@@ -66,6 +66,10 @@ export class Conversation {
     this.publisher = new Publisher(door.pubsub);
   }
 
+  onClosed(): void {
+    this.#renewal.stop();
+  }
+
   /** Memory of the watched keys and queued commands. */
   get heldBytes(): number {
     return (this.#transaction?.bytes ?? 0) + this.#executingBytes;

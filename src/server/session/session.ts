@@ -472,6 +472,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   }
 
   #release(): void {
+    this.#conversation.onClosed();
     this.#sender.stop();
     this.#door.pubsub.subscriptions.removeAll(this.#client.subscriber);
   }

@@ -4,6 +4,7 @@
  */
 
 import { addTo } from '../../base/add_to.ts';
+import type { Timer } from '../../io/clock.ts';
 import type { Guard, RequestOf } from '../../kv/request.ts';
 import { countOf, itemsOf } from '../../kv/shard/division.ts';
 import type { ClientState } from '../front/client_state.ts';
@@ -28,6 +29,8 @@ export class WatchRenewal {
   readonly #door: FrontDoor;
   readonly #current: () => TransactionQueue | null;
   #isPlanned = false;
+  #timer: Timer | null = null;
+  #isStopped = false;
 
   constructor(client: ClientState, door: FrontDoor, current: () => TransactionQueue | null) {
     this.#client = client;
@@ -37,19 +40,25 @@ export class WatchRenewal {
 
   /** Call it after each WATCH. One timer serves all transactions of the connection, since most end before it fires. */
   plan(): void {
-    if (this.#isPlanned) return;
+    if (this.#isPlanned || this.#isStopped) return;
     this.#isPlanned = true;
-    this.#door.clock.after(RENEWAL_MS, () => {
+    this.#timer = this.#door.clock.after(RENEWAL_MS, () => {
       const queue = this.#current();
-      const reads = queue === null || !this.#door.clients.has(this.#client) ? [] : readsFor(queue.watched);
+      const reads = queue === null ? [] : readsFor(queue.watched);
       if (queue === null || reads.length === 0) this.#isPlanned = false;
       else this.#renew(queue, reads, 0);
     });
   }
 
+  /** Call it when the connection closes. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
   #renew(queue: TransactionQueue, reads: readonly (readonly Watch[])[], next: number): void {
     const { clock, node } = this.#door;
-    if (next === reads.length || queue !== this.#current()) {
+    if (this.#isStopped || next === reads.length || queue !== this.#current()) {
       this.#isPlanned = false;
       this.plan();
       return;
