@@ -101,7 +101,7 @@ function needsOfWrite(args: Arguments, name: string, at: number): 'R' | 'W' | 'R
   if (verb === 'SET' || verb === 'SETX') return REVEALING_OPTIONS.some((word) => args.has(word)) ? 'RW' : 'W';
   if (verb === 'SORT' || (verb === 'PFMERGE' && at > 0)) return 'R';
   if (verb === 'BITFIELD' && !args.has('SET') && !args.has('INCRBY')) return 'R';
-  return BLIND.test(verb) ? 'W' : 'RW';
+  return (BLIND.test(verb) && !args.has('INCR')) || args.has('JUSTID') ? 'W' : 'RW';
 }
 
 function anyOf(patterns: readonly string[]): Test {

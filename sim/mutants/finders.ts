@@ -7,16 +7,22 @@ export const FINDERS: Readonly<Record<string, string>> = {
     rule-unchecked-at-exec rule-unchecked-in-multi session-of-another-user`,
   'backup profile': `
     backup-at-applied-index backup-holds-for-ever backup-holds-no-tables backup-of-a-lagging-node
-    backup-piece-unchecked backup-table-unsynced backup-without-flush restore-keeps-members`,
+    backup-piece-unchecked backup-table-unsynced backup-trusts-sizes backup-without-flush
+    restore-keeps-members`,
   'bulk profile': `
     page-backwards-repeats`,
+  'catch-up profile': `
+    log-ahead-of-the-snapshot`,
+  'collection-shards profile': `
+    borrowed-key-stays commit-reported-as-abort decided-twice pop-from-two-shards read-past-a-lock
+    sleeps-on-a-restarted-leader`,
   'collections profile': `
-    messages-reversed`,
+    message-before-its-writes messages-reversed remote-waiter-never-woken`,
   'command trial': `
-    append-forgets-its-expiry counted-only-where-asked counter-forgets-its-expiry expiry-rounded-down
-    failed-command-passed-over feed-passes-over-the-rest getex-only-prolongs guard-ignored json-array-closed
-    later-than-never members-outlive-their-key msetnx-looks-at-the-first transaction-reads-the-past
-    value-digest-without-tail`,
+    append-forgets-its-expiry counted-only-where-asked counter-forgets-its-expiry damage-is-absence
+    expiry-rounded-down failed-command-passed-over feed-passes-over-the-rest getex-only-prolongs
+    guard-ignored json-array-closed later-than-never members-outlive-their-key msetnx-looks-at-the-first
+    old-score-stays transaction-reads-the-past value-digest-without-tail`,
   'copy trial': `
     buffered-never-synced copied-table-not-synced copy-forgets-the-log copy-lets-go-of-the-log
     copy-told-before-its-name salvage-loses-value-silently`,
@@ -25,9 +31,9 @@ export const FINDERS: Readonly<Record<string, string>> = {
     configuration-at-commit configuration-lost-with-restart configuration-not-rolled-back
     early-acknowledgement heartbeat-commit-uncapped joint-commit-by-one-half joint-election-by-one-half
     last-voter-forgets-promise leader-never-leaves leads-before-its-vote-is-durable learner-counts
-    learners-removed-along lease-reads-overtake lease-survives-transfer lease-too-long not-sticky
-    number-given-twice offer-matched-by-index old-heartbeat-promises old-term-commit probe-never-repeated
-    promoted-along read-before-own-commit read-requests-restart read-round-reused
+    learners-removed-along lease-from-the-answer lease-reads-overtake lease-survives-transfer lease-too-long
+    not-sticky number-given-twice offer-matched-by-index old-heartbeat-promises old-term-commit
+    probe-never-repeated promoted-along read-before-own-commit read-requests-restart read-round-reused
     reads-of-a-follower-unasked removed-leader-counts-itself restart-forgets-promise
     round-outlives-its-quorum second-vote small-majority snapshot-keeps-wrong-suffix
     snapshot-without-configuration stale-log-vote superseded-is-refused transfer-never-given-up
@@ -44,6 +50,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
     odd-one-forgotten odd-state-shown`,
   'drift profile': `
     deletes-not-digested keys-not-digested odd-by-one-vote`,
+  'driver-shards profile': `
+    lane-dropped-across-shards lanes-lost-in-split session-commits-again`,
   'drivers profile': `
     driver-forgets-lost-attempt driver-frees-lane-early driver-renews-session-in-doubt
     driver-renumbers-retry driver-restarts-scan driver-resumes-feed-at-now expired-session-settles-write
@@ -51,8 +59,10 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'embedded trial': `
     expired-counts-for-the-limit seek-leaves-the-range snapshot-expires-by-now`,
   'install trial': `
-    chunk-border-twice feed-passes-over-a-snapshot snapshot-not-synced snapshot-replaced-before-its-entry
-    snapshot-replaced-too-early`,
+    applied-while-installing chunk-border-twice feed-passes-over-a-snapshot snapshot-not-synced
+    snapshot-replaced-before-its-entry snapshot-replaced-too-early`,
+  'limits profile': `
+    committed-bytes-still-count long-values-taken refused-clients-count`,
   'log trial': `
     ahead-of-the-file failed-sync-ignored log-tail-not-cut replaced-from-the-first sync-covers-later-appends
     synced-again-alone tail-trusted-as-read`,
@@ -62,13 +72,19 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'long-work profile': `
     long-entry-in-one-turn long-read-in-one-turn short-answers-cost-nothing`,
   'lost-disk profile': `
-    apply-before-durable identities-in-memory timer-left unsynced-vote votes-made-beside-a-log`,
+    apply-before-durable identities-in-memory lost-disk-not-noticed timer-left unsynced-vote
+    votes-made-beside-a-log`,
   'membership profile': `
     configuration-not-in-the-store earlier-ids-of-a-new-life leaving-members-unlisted newcomers-unheard
     no-links-to-new-members removal-told-while-joint`,
   'one-node profile': `
-    change-of-member-clears-expiry element-popped-twice entry-delivered-twice inner-count-unsaved
-    separator-too-short waiter-never-woken watch-of-the-first-key`,
+    aborted-script-publishes aborted-transaction-publishes acknowledgement-unsaved
+    change-of-member-clears-expiry copy-shares-members discard-keeps-watches element-popped-twice
+    entry-delivered-twice inner-count-unsaved long-member-stays merged-node-stays newest-waiter-first
+    repeated-exec-publishes-again rule-unchecked-in-else rule-unchecked-in-feed rule-unchecked-in-script
+    script-scans-hidden-keys separator-too-short waiter-never-woken watch-of-the-first-key`,
+  'paused-leader profile': `
+    another-window-compared old-leader-awaited`,
   'pipelines profile': `
     answers-out-of-order forecast-adopts-nothing leader-leaves-again-and-again pipeline-pays-per-write
     predicted-expiry-uncommitted reading-script-before-commit reading-script-unconfirmed rest-of-a-run-lost
@@ -88,18 +104,18 @@ export const FINDERS: Readonly<Record<string, string>> = {
     table-name-not-synced table-not-synced tombstone-dropped-early value-keeps-old-head
     value-table-removed-by-narrow-repair value-table-unsynced versions-torn-apart`,
   'retries profile': `
-    proposed-write-waits-on request-ids-restart wait-begins-anew wait-used-up-by-work
+    proposed-write-waits-on request-ids-restart uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
     write-outlives-its-client`,
   'router trial': `
     goodbye-counts-too-few goodbye-for-earlier-connections goodbye-unheard lost-write-repeated
     returned-forgotten-at-stop returned-run-repeated write-of-the-old-leader-repeated`,
   'scripts profile': `
-    effects-after-conflict effects-of-failed-script long-script-holds-the-loop unknown-outcome-invites-retry
-    writes-starve-long-script`,
+    effects-after-conflict effects-of-failed-script long-script-holds-the-loop script-cursor-goes-back
+    unknown-outcome-invites-retry writes-starve-long-script`,
   'shards profile': `
     abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
-    members-left-by-a-split missed-split-stays-missing scan-past-a-lock split-before-fork
-    split-under-an-intent stale-map-trusted`,
+    members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard scan-past-a-lock
+    split-before-fork split-under-an-intent stale-map-trusted`,
   'slow-link profile': `
     chunks-pile-up heartbeats-behind-bulk long-entries-repeated pings-behind-bulk`,
   'steady time trial': `
@@ -111,7 +127,9 @@ export const FINDERS: Readonly<Record<string, string>> = {
     iterator-ends-with-block lookup-trusts-restarts memtable-cut-keeps-border memtable-used-under-iterator
     mixed-up-waiters obsolete-table-removed-early overlap-moves-down packed-block-too-long
     range-tombstone-hides-its-entry range-tombstone-lost-at-border value-collected-under-snapshot
-    value-tables-joined-under-last-id view-kept`,
+    value-tables-joined-under-last-id value-versions-all-kept view-kept`,
+  'table-repair profile': `
+    failed-entry-skipped mended-as-of-another-entry writes-behind-a-refused-one`,
   'time trial': `
     carried-out-where-answered condition-ignored deleted-only-where-asked drop-forgotten-with-restart
     erase-clears-all-expiries expired-is-there expiry-by-own-clock feed-from-before-the-start
@@ -119,15 +137,20 @@ export const FINDERS: Readonly<Record<string, string>> = {
     prune-takes-live-entries repetition-carried-out session-window-one-too-wide sweep-of-the-rewritten
     window-begun-in-its-middle`,
   'vectors profile': `
-    vector-arena-never-released vector-checkpoint-orphaned vector-checkpoint-unchecked
-    vector-checkpoint-while-building vector-estimate-ignores-removal vector-expired-key-found
-    vector-failed-index-stays-down vector-failed-survey-not-repeated vector-graph-depends-on-threads
+    vector-arena-never-released vector-checkpoint-of-old-generation vector-checkpoint-orphaned
+    vector-checkpoint-unchecked vector-checkpoint-unsynced vector-checkpoint-while-building
+    vector-estimate-ignores-removal vector-expired-key-found vector-failed-index-stays-down
+    vector-failed-survey-not-repeated vector-flushed-key-found vector-graph-depends-on-threads
     vector-graph-depends-on-timing vector-index-behind-snapshot vector-overwritten-set-stays
     vector-range-not-erased vector-removed-element-found vector-search-keeps-pin
     vector-search-repeats-element vector-search-skips-backlog`,
   'vote trial': `
     directory-name-not-synced failed-vote-sync-ignored named-before-durable one-vote-copy-enough
     vote-never-synced votes-written-together`,
+  world: `
+    compaction-beyond-tables damage-stops-a-node elections-outrun-slow-disks heartbeats-too-often
+    hung-leader-stays leader-with-a-time-of-its-own new-files-not-metered other-disks-taken-for-fast
+    sick-node-campaigns suspended-entry-is-digested`,
 };
 
 export function finderOf(bug: string): string | undefined {
