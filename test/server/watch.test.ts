@@ -186,7 +186,7 @@ describe('WATCH sees a missing key come and go though a member has not been hear
 it('a node that stops just after a WATCH leaves no timer', () => {
   const rig = new ShardRig(1);
   const { node, process } = rig.machine(1);
-  watching(rig, 1);
+  watching(rig, 1).raw.end();
   let timers: number | null = null;
   node?.stop(() => {
     timers = process.holdings.timers;
