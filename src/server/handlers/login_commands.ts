@@ -72,7 +72,8 @@ export function checkPassword(
     return hashes === null || (matched !== null && hashes?.includes(matched) === true);
   };
   door.logins.add(`${host} ${name}`, {
-    guess: secretsOf(door.node.options).sha256(password),
+    // A password that was wrong may be right once the users have changed.
+    guess: `${users.revision} ${secretsOf(door.node.options).sha256(password)}`,
     isAbandoned,
     check: (report) =>
       passwords.match(password, users.rightsOf(name)?.user.hashes ?? [], (hash) => {
