@@ -61,6 +61,10 @@ function spoil(words: Words, random: SimRandom): Words {
   const numbers = parse(words).args.list.flatMap(({ slot }, at) => (NUMBERS.test(slot ?? '') ? [at] : []));
   if (numbers.length > 0 && random.chance(500))
     return words.with(random.pick(numbers), random.pick(NO_NUMBERS));
-  const changed = random.pick([words.slice(0, 1), words.slice(0, 2), [...words, 'MORE', 'WORDS']]);
+  const changed = random.pick([
+    words.slice(0, 1),
+    words.slice(0, 2),
+    [...words, 'MORE', 'WORDS', 'THAN', 'IT', 'TAKES'],
+  ]);
   return tryToParse(changed) === null ? changed : words.with(0, `${words[0]}_`);
 }

@@ -6,7 +6,7 @@
  * A tick is an entry that only carries the time. The leader proposes one when a read waits for it, or to delete expired
  * keys.
  */
-import { rarely, sometimes } from '../base/rare.ts';
+import { maybe, rarely, sometimes } from '../base/rare.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Logger } from '../io/logger.ts';
 import { ClockAlarm } from '../kv/clock_alarm.ts';
@@ -135,7 +135,8 @@ export class GroupTime {
     }
     const { shard } = stateMachine;
     if (shard !== null && shard.sweepFrom !== null) {
-      if (shard.end !== this.#slots.end) this.#slots = { end: shard.end, sinceMs: nowMs };
+      if (shard.end !== this.#slots.end || maybe('slow-sweep'))
+        this.#slots = { end: shard.end, sinceMs: nowMs };
       if (nowMs < this.#slots.sinceMs + SPLIT_PAUSE_MS) return;
     }
     if (!stateMachine.hasBacklog) {

@@ -29,6 +29,7 @@ import { ErrorReply } from '../../model/reply.ts';
 import type { Request } from '../../model/request.ts';
 import { dumpOf } from '../../model/table.ts';
 import { problemOfRecords } from '../../world/audit/records.ts';
+import { type Mark, runWithTinySizes } from '../trial.ts';
 import { answerAgain, askOf, CommandModel, compare, replyTo, type Session } from './command_model.ts';
 import { commandWorkload, timeWorkload, type Workload } from './command_workloads.ts';
 import { DigestWatch, FailingReads } from './digest_watch.ts';
@@ -50,10 +51,11 @@ const IDLE_MS = 1_000_000;
 const [FED_DATABASE] = DATABASES;
 const EMPTY = new Uint8Array(0);
 
-export function tryCommands(random: SimRandom): string | null {
+export function tryCommands(random: SimRandom, mark?: Mark): string | null {
   // Each run draws its own few commands.
   for (let run = 0; run < COMMAND_RUNS; run++) {
-    const failure = new CommandTrial(random.fork(`${run}`), commandWorkload).run();
+    const own = random.fork(`${run}`);
+    const failure = runWithTinySizes(own, mark, () => new CommandTrial(own, commandWorkload).run());
     if (failure !== null) return failure;
   }
   return null;

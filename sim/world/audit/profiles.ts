@@ -121,6 +121,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       'slow-coordinator': random.pick([0, 20, 80]),
       'unreached-shard': random.pick([0, 20, 100, 500]),
       'late-call': random.pick([0, 0, 10, 40]),
+      'slow-sweep': random.pick([0, 1000]),
       'prompt-forget': random.pick([0, 500]),
       'slow-scan': random.pick([0, 0, 500]),
     },

@@ -27,10 +27,17 @@ const WAITS: readonly Wait[] = [
   { block: 'BRPOP nothing KEY 0', add: 'LPUSH KEY ITEM', maySpanShards: true },
   { block: 'BLMOVE KEY taken LEFT RIGHT 0', add: 'RPUSH KEY ITEM', maySpanShards: true },
   { block: 'BLMPOP 0 2 {KEY}x KEY LEFT', add: 'RPUSH KEY ITEM' },
+  { block: 'BLPOP nothing none KEY no 0', add: 'RPUSH KEY ITEM', maySpanShards: true },
   { block: 'BZPOPMIN KEY 0', add: 'ZADD KEY 1 ITEM' },
   {
     prepare: 'XADD KEY * f old',
     block: 'XREAD BLOCK 0 STREAMS KEY $',
+    add: 'XADD KEY * f ITEM',
+    isShared: true,
+  },
+  {
+    prepare: 'XADD KEY * f old',
+    block: 'XREAD BLOCK 0 STREAMS {KEY}x KEY 0 $',
     add: 'XADD KEY * f ITEM',
     isShared: true,
   },

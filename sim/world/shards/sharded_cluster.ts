@@ -4,6 +4,7 @@
  */
 import { SLOTS } from '../../../src/codec/slots.ts';
 import { groupOfShard } from '../../../src/kv/shard/shard_group.ts';
+import { FIRST_GROUP } from '../../../src/server/node_options.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { FaultAction, OperatorCommand } from '../faults/faults.ts';
 import { slotOfKey } from '../oracle/timeline.ts';
@@ -14,7 +15,7 @@ import { ShardSafety, unfinishedWork } from './shard_checks.ts';
 const MISSED_SPLIT_PERMILLE = 150;
 const SHARDS_MAX = 7;
 /** The operator splits quickly until it has this many shards, so that most of a storm has them. */
-const FIRST_SHARDS = [3, 3, 4, 6];
+const FIRST_SHARDS = [2, 2, 3, 5];
 const SPLIT_MS = 40;
 const CHECK_MS = 20;
 const SETTLE_TIMEOUTS = 300;
@@ -76,7 +77,7 @@ export class ShardedCluster implements Actor {
     const spare = world.members.nextSpare();
     this.#isStarting &&= all.length + splits.length < this.#firstShards;
     if (all.length > 0 && !this.#isStarting && random.chance(this.#slowGroupPermille))
-      this.#slowDown(random.pick(all).first);
+      this.#slowDown(random.pick([FIRST_GROUP, ...all.map(({ first }) => groupOfShard(first))]));
     if (replicas === 0) send('SHARD SET REPLICAS 3');
     else if (this.#isStarting || (choice < 30 && all.length + splits.length < SHARDS_MAX)) {
       // A split at a key's own slot tests the border.
@@ -104,10 +105,10 @@ export class ShardedCluster implements Actor {
     } else send(random.pick([`SHARD SET DEAD-MS ${random.pick([0, 1000])}`, 'SHARD REBALANCE'] as const));
   }
 
-  #slowDown(shard: number): void {
+  #slowDown(group: number): void {
     const { electionTimeoutMs } = this.#world.options.timing;
     const ms = this.#random.between(1, this.#random.pick([1, 4]) * electionTimeoutMs);
-    this.#world.inject({ kind: 'slow-group', group: groupOfShard(shard), ms });
+    this.#world.inject({ kind: 'slow-group', group, ms });
   }
 
   /** Keeps a node down until the others have split and flushed. If they keep a short log, it skips the split by a snapshot. */
