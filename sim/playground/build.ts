@@ -12,6 +12,7 @@ const STAND_INS: readonly (readonly [imported: RegExp, file: string])[] = [
   [/^node:crypto$/, 'crypto.ts'],
   [/^node:(fs|module|path)$/, 'unavailable.ts'],
   [/\/(trials|profiles)\/all\.ts$/, 'unavailable.ts'],
+  [/\/audit\/profiles\.ts$/, 'unavailable.ts'],
   [/\/model\/request\.ts$/, 'unavailable.ts'],
 ];
 

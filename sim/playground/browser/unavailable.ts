@@ -18,4 +18,5 @@ export {
   unavailable as profileOfSeed,
   unavailable as readFileSync,
   unavailable as runTrials,
+  unavailable as startAudit,
 };
