@@ -99,7 +99,11 @@ describe.each([1, 4])("a lock's waiters in a cluster of %i shards", (shards) => 
     const work = async (name: string, at: number): Promise<void> => {
       while (rig.turns.length < 13) await rig.takeTurn(drivers[at], name);
     };
-    await rig.until(Promise.all(names.map(work)), 500);
+    // All stand in the queue before the first turn. Otherwise a driver that is slow to open its session would miss one.
+    const holder = await rig.hold();
+    const working = Promise.all(names.map(work));
+    await rig.pass(100);
+    await rig.until(Promise.all([holder.release(), working]), 500);
     expect(rig.turns.slice(0, 4).toSorted()).toEqual(names);
     expect(rig.turns).toEqual(Array.from({ length: 16 }, (_none, at) => rig.turns[at % 4]));
     expect(rig.tokens).toEqual([...new Set(rig.tokens)].sort((one, other) => one - other));
