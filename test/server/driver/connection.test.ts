@@ -121,12 +121,16 @@ describe('a driver connection', () => {
     const leader = rig.leader();
     const driver = new RawDriver(rig, (leader % 3) + 1);
     driver.call(get('warm'));
-    rig.kill(leader);
-    rig.run(20);
+    // Without the third node, no election can end before the timeout.
+    const third = ((leader + 1) % 3) + 1;
+    for (const id of [leader, third]) rig.kill(id);
+    // A connection may die silently.
+    rig.run(1000);
     const requests = [put('late', 'x', { timeoutMs: 30 }), put('kept', 'x'), put('cancelled', 'x')];
     driver.connection.write(concatBytes(requests.map((one, at) => encodeRequest({ ...one, id: 100 + at }))));
     driver.send(ask('cancel', {}, { id: 102 }));
     expect(driver.next(100).error).toMatchObject({ code: 'TIMEOUT', mayHaveApplied: false });
+    rig.boot(third);
     expect(driver.next(101).result.ok).toBe(true);
     expect(['late', 'kept', 'cancelled'].map((key) => driver.call(get(key)).result.ok)).toEqual([
       false,
