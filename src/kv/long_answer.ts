@@ -35,7 +35,9 @@ export interface Piece {
 
 /** Marks a read whose sender can take the answer in pieces. */
 export function inPiecesIfLong<Some extends Request>(request: Some): Some {
-  return operationOf(request).list === null ? request : { ...request, inPieces: true };
+  return request.type === 'get' || operationOf(request).list === null
+    ? request
+    : { ...request, inPieces: true };
 }
 
 /** For a read whose result is processed further. */

@@ -21,6 +21,7 @@ export class CursorLookup {
   }
 
   isNeeded(command: ClientCommand): boolean {
+    if (command.verb === 'ask') return false;
     return this.#unknownIn(command).length > 0 && command !== this.#asked && this.#client.rights !== null;
   }
 

@@ -41,6 +41,9 @@ export function isBlocking(command: ClientCommand): boolean {
 }
 
 function classOfRequest(request: Request): CommandClass {
+  // Fast path for the two most common requests.
+  if (request.type === 'get') return 'read';
+  if (request.type === 'set') return 'write';
   if (request.type === 'session-write') return classOfRequest(request.write);
   if (isPoint(request)) return isWrite(request) ? 'write' : 'read';
   if (isCollectionScan(request)) return maxItemsOfScan(request) <= SCAN_ITEMS_MAX ? 'read' : 'alone';

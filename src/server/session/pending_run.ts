@@ -94,7 +94,7 @@ export class PendingRun {
     } else if (kind === 'read') {
       this.#hasReads = true;
       this.#terms = terms;
-      if (isLongRead(request)) this.#longReads++;
+      if (request.type !== 'get' && isLongRead(request)) this.#longReads++;
     }
     this.#bytes += bytesOfRequest(request);
     this.requests.push(request);
