@@ -28,7 +28,7 @@ const VALGRIND = [
 ];
 /** V8 compiles and collects garbage at moments that any change of the code moves. `bench -- counts` has the allocations. */
 const LEFT_OUT =
-  /compiler::|Zone|Assembler|baseline|Parser|interpreter::|Scaveng|Mark|Sweep|Heap|Evacu|Visit|Iterate/;
+  /compiler::|Zone|Assembler|baseline|Parser|interpreter::|Scaveng|Mark|Sweep|Heap|Evacu|Visit|Iterate|FreeList|Space/;
 /** Incremental marking would make writes dearer while it runs. A small budget optimises functions sooner. */
 const NODE = ['--single-threaded', '--predictable', '--no-incremental-marking', '--interrupt-budget=16384'];
 
