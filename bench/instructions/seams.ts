@@ -7,7 +7,7 @@ type Task = () => void;
 
 const START_MS = Date.UTC(2026, 0, 1);
 
-/** An event loop whose time passes only when it is told to. */
+/** An event loop with a virtual clock. Each `step` advances it by 1 ms. */
 export class Loop implements Clock {
   #nowMs = 0;
   #tasks: Task[] = [];

@@ -32,6 +32,9 @@ export interface Moment {
   readonly chosen: readonly string[];
 }
 
+/** A moment at which nothing has expired. */
+export const TIMELESS: Moment = { nowMs: () => 0, expiredThroughMs: () => 0, revision: () => 0, chosen: [] };
+
 export function nameOf(database: number, key: string): string {
   return `${database} ${key}`;
 }

@@ -35,6 +35,7 @@ export interface Piece {
 
 /** Marks a read whose sender can take the answer in pieces. */
 export function inPiecesIfLong<Some extends Request>(request: Some): Some {
+  // The most common request skips the lookup.
   return request.type === 'get' || operationOf(request).list === null
     ? request
     : { ...request, inPieces: true };

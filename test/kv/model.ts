@@ -41,12 +41,7 @@ export interface Edit {
 }
 
 /** A command of a transaction or a script. `calls` is a script that runs its steps and returns their answers. `denied` is a call that the user may not make. */
-export type ModelStep =
-  | Point
-  | Exclude<LongRead, { type: 'feed' }>
-  | Extract<Write, { type: 'drop-bucket' }>
-  | { readonly type: 'denied' }
-  | { readonly type: 'calls'; readonly steps: readonly ModelStep[] };
+export type ModelStep = Point | Exclude<LongRead, { type: 'feed' }> | Extract<Write, { type: 'drop-bucket' }>;
 
 interface Session {
   /** Absent for the default user. */
@@ -183,17 +178,7 @@ export class ReferenceModel {
     return answers;
   }
 
-  /** Calls `task`, and undoes its writes. Time that it has advanced stays. */
-  withoutEffect<T>(task: () => T): T {
-    const cells = new Map(this.#cells);
-    const result = task();
-    this.#cells = cells;
-    return result;
-  }
-
   #step(step: ModelStep): Answer {
-    if (step.type === 'denied') return refused('NOPERM');
-    if (step.type === 'calls') return this.run(this.#revision, step.steps);
     if (step.type !== 'drop-bucket') return isRead(step) ? this.read(step) : this.#write(step);
     for (const key of this.keysOf(step.bucket)) this.#remove(step.bucket, key);
     return 'OK';

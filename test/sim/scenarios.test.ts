@@ -7,7 +7,7 @@ import { ROOT } from '../../sim/root.ts';
 import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
 import { describeScenario, encodeScenario, eventCount, parseScenario } from '../../sim/world/scenario.ts';
 import { withoutNode } from '../../sim/world/shrink.ts';
-import { recordSeed, runScenario } from '../../sim/world/world.ts';
+import { recordSeed, runScenario, World } from '../../sim/world/world.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { runs } from '../long.ts';
 
@@ -160,4 +160,21 @@ describe('a scenario', () => {
       { numRuns: runs(2), seed: 1 },
     );
   });
+});
+
+it('a scenario of an earlier version still sends the commands of its explorers', () => {
+  const file = new URL('scenarios/reads_of_a_follower_ask_the_leader.json', import.meta.url);
+  const plain = parseScenario(readFileSync(file, 'utf8'));
+  const requests = [{ as: 'text', words: ['SET', 'explored', '<main>'] }];
+  const batch = { atUs: 1_600_000, client: plain.options.clients + 1, node: 2, requests };
+  const old = { ...plain, options: { ...plain.options, explorers: 1 }, batches: [...plain.batches, batch] };
+  const world = new World(plain.seed, parseScenario(JSON.stringify(old)), null);
+  let answer = '';
+  world.scheduler.at(2_000_000, () =>
+    world.operate(2, 'LIST BUCKETS', (text) => {
+      answer = text;
+    }),
+  );
+  expect(world.run(plain.stormMs).failure).toBeNull();
+  expect(answer).toContain('e1.main');
 });

@@ -3,7 +3,7 @@
  * denied, and ACL LOG must count them. The audited world checks the answers of users, but never changes their rules.
  */
 import { DATABASES } from '../../model/command.ts';
-import { Draft } from '../../model/database.ts';
+import { Draft, TIMELESS } from '../../model/database.ts';
 import { isAllowed } from '../../model/execute.ts';
 import { Generator } from '../../model/generator.ts';
 import { isWords } from '../../model/request.ts';
@@ -17,7 +17,6 @@ import type { DirectedRun } from './directed_run.ts';
 
 const STEPS = 40;
 const DENIED = refused('NOPERM');
-const NO_TIME = { nowMs: () => 0, expiredThroughMs: () => 0, revision: () => 0, chosen: [] };
 /** ACL rules to append to `+@all`, each with a pattern for the commands that it forbids. */
 const BANS: readonly (readonly [string, RegExp])[] = [
   ['+get', /^$/],
@@ -46,7 +45,7 @@ class AccessTest {
     this.#run = run;
     this.#generator = new Generator({
       random: run.random,
-      latest: () => new Draft(new Map(), NO_TIME),
+      latest: () => new Draft(new Map(), TIMELESS),
       families: FAMILIES.filter(({ name }) => /^(keys|string|number|json)$/.test(name)),
       without: [],
     });

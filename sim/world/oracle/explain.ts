@@ -2,7 +2,7 @@
  * Finds a state that explains the answer of a call that wrote nothing, and judges WATCH. The states between a call and its
  * answer are known, so nothing is searched but that range.
  */
-import { Draft, type Moment, nameOf, type Records, type Stored } from '../../model/database.ts';
+import { Draft, type Moment, nameOf, type Records, type Stored, TIMELESS } from '../../model/database.ts';
 import { ANY_ERROR, DENIED, execute, isAllowed } from '../../model/execute.ts';
 import { type Expected, matches, type Refusal, type Reply } from '../../model/reply.ts';
 import { isWords } from '../../model/request.ts';
@@ -12,7 +12,6 @@ import { liveIn, shardAt, slotOfKey, type Timeline, timeIn } from './timeline.ts
 
 /** A read of several shards is left unchecked if their states can be combined in more ways than this. */
 const COMBINATIONS_MAX = 2000;
-const TIMELESS: Moment = { nowMs: () => 0, expiredThroughMs: () => 0, revision: () => 0, chosen: [] };
 
 export type Explanation =
   | { readonly position: number }
