@@ -66,6 +66,8 @@ export interface Follower {
    * @param held The collections that the written keys refer to. Add those that this call has dealt with.
    */
   settle(writtenKeys: readonly Uint8Array[], held: Set<number>): Work<void>;
+  /** Called after the entry's last pause. An index that was woken earlier would not see the entry's writes. */
+  onSettled(): void;
   /** Forgets what it has noted during the previous entry. */
   reset(): void;
   /** Whether `catchUp` has work. */

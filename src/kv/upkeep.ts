@@ -123,6 +123,7 @@ export class Upkeep implements FollowerHost {
       yield* eraseCollection(this.unwatched, id);
       yield ERASE_COST;
     }
+    for (const follower of this.followers) follower.onSettled();
   }
 
   #matters(key: Uint8Array): boolean {

@@ -70,6 +70,19 @@ describe('the vector of a document', () => {
   });
 });
 
+it('an index hears of a deleted set only when the entry can pause no more, also if it deletes a hash too', () => {
+  const { store, machine, apply, add } = opened();
+  add('set', 'a', 1);
+  const pairs = Array.from({ length: 400 }, (_none, at) => utf8(`${at}`.padEnd(50, '.')));
+  apply({ type: 'hash-set', bucket, key: utf8('hash'), pairs, mode: 'ok' });
+  const woken: number[] = [];
+  machine.useIndexes({ wake: (id) => woken.push(id), reload: () => {} });
+  const write: Write = { type: 'delete', bucket, keys: [utf8('set'), utf8('hash')] };
+  const started = machine.begin(store.appliedIndex + 1, { timeMs: 1, write }, 'wanted');
+  for (const _cost of isWork(started) ? started : expect.fail()) expect(woken).toEqual([]);
+  expect(woken).toEqual([1]);
+});
+
 it.each(['dropped', 'expired'])('sweeps a few %s sets per tick, and eventually all', (how) => {
   const { store, apply, add, sweep, leftOver } = opened();
   for (let n = 0; n < 30; n++) {

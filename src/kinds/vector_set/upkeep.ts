@@ -98,12 +98,12 @@ export class VectorUpkeep implements Follower {
       yield recordCost(0, 0);
     }
     yield* Collection.destroy(this.#store, orphans);
-    // Wake the indexes only after the last yield. Before that, they would not see this entry's writes.
-    for (const id of this.#changed) {
-      owned.add(id);
-      this.#store.indexes?.wake(id);
-    }
+    for (const id of this.#changed) owned.add(id);
+  }
+
+  onSettled(): void {
     const { indexes } = this.#store;
+    for (const id of this.#changed) indexes?.wake(id);
     for (let at = 0; indexes instanceof VectorIndexes && at < this.#written.length; at += 2)
       indexes.onElementWritten(this.#written[at], this.#written[at + 1]);
   }
