@@ -130,12 +130,16 @@ export class WaiterGate implements WriteGate {
     this.#review();
   }
 
-  /** An attempt directly follows its announcement. Taking another client's equal request for it would only change their order. */
+  /**
+   * A node sends its attempts soon after their announcements, and in the same order. Taking another client's equal request for one
+   * would only change their order.
+   */
   #identify(request: Request): void {
     if (!isPoint(request) || this.#attempts.has(request)) return;
     const isAlike = (place: Place): boolean =>
       place.request.type === request.type && equalBytes(keysOf(place.request)[0].key, keysOf(request)[0].key);
-    const place = [...this.#lines.coming].findLast(isAlike);
+    const alike = [...this.#lines.coming].filter(isAlike);
+    const place = alike.find(({ node }) => node === alike[alike.length - 1].node);
     if (place === undefined) return;
     this.#lines.coming.delete(place);
     this.#attempts.set(request, place);
