@@ -123,6 +123,17 @@ describe('a plain PUBLISH', () => {
     expect([client.ask('PUBLISH c alone'), heard([follower])]).toEqual([1, ['before', 'alone']]);
   });
 
+  it.each([
+    'READ STALE MAXAGE 100000 GET k',
+    'DBSIZE',
+  ])('stays withheld after %s, which does not reach a leader', (read) => {
+    const { rig, client, leader, other } = cluster();
+    for (const id of [leader, other]) rig.crash(id);
+    rig.run(2000);
+    client.send('SET k 1', read, 'PUBLISH c after');
+    expect([1, 2, 3].map(() => client.next()).at(-1)).toMatch('not published, because an earlier write');
+  });
+
   it('leaves only after the write before it has committed, also under a new leader', () => {
     const { rig, client, heard, leader, follower, other } = cluster();
     rig.network.block(`node${follower}`, `node${leader}`);

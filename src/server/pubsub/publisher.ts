@@ -11,6 +11,7 @@ import { countOf } from '../../kv/shard/division.ts';
 import { footprintOf } from '../../kv/shard/footprint.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import { failureReply, type Reply, replyOf } from '../../protocol/reply.ts';
+import { isStaleRead } from '../routing/router_job.ts';
 import type { Slot } from '../session/pending_run.ts';
 import type { TransactionQueue } from '../session/transaction_queue.ts';
 import type { PubSub } from './pubsub.ts';
@@ -35,8 +36,12 @@ export function withStamp(write: Transaction, seed: number): Transaction {
   return { ...write, success: [...write.success, stamp] };
 }
 
+function isClusterFailure(result: Result): boolean {
+  return result.type === 'error' && ['unknown', 'unavailable', 'overloaded'].includes(result.code);
+}
+
 export class Publisher {
-  /** If set, PUBLISH gets this reply and publishes nothing. The session clears it at the next results, or when the pipeline ends. */
+  /** If set, PUBLISH gets this reply and publishes nothing. It lasts until a leader is reached, or the pipeline ends. */
   refusal: Reply | null = null;
   readonly #pubsub: PubSub;
   readonly #replies = new Map<ClientCommand, Reply>();
@@ -52,6 +57,13 @@ export class Publisher {
     const reply = this.#replies.get(command) ?? NOBODY;
     this.#replies.delete(command);
     return reply;
+  }
+
+  /** Call it first when a run has ended. A stale read does not wait for the writes before it, so it proves nothing. */
+  reviewRefusal(requests: readonly Request[], results: readonly Result[]): void {
+    if (this.refusal === null) return;
+    if (results.some((result, at) => !isClusterFailure(result) && !isStaleRead(requests[at])))
+      this.refusal = null;
   }
 
   /** Takes the results of a run that cannot publish. */
@@ -95,8 +107,7 @@ export class Publisher {
 
   /** A write that the cluster has failed to take has not committed, or not yet. A message must not announce it. */
   #onResult(request: Request, result: Result): void {
-    if (result.type !== 'error' || !isWrite(request)) return;
-    if (['unknown', 'unavailable', 'overloaded'].includes(result.code)) this.refusal = WITHHELD;
+    if (isClusterFailure(result) && isWrite(request)) this.refusal = WITHHELD;
   }
 
   #onExecuted({ commands }: TransactionQueue, request: Request, result: Result): Result {

@@ -404,9 +404,9 @@ export class Session implements ConnectionHandler, MemoryHolder {
 
   readonly #onResults = (results: readonly Result[]): void => {
     this.#inFlight = 'nothing';
-    if (results.length > 0) this.#conversation.publisher.refusal = null;
     const { rights, parser } = this.#client;
     const { requests } = this.#run;
+    this.#conversation.publisher.reviewRefusal(requests, results);
     // Stale reads and feeds may wait for a long time, so the user's rights may have changed meanwhile.
     if (rights !== this.#rights && requests.some(isStaleOrFeed))
       this.#answer(requests.map(() => RIGHTS_CHANGED));
