@@ -132,11 +132,12 @@ function candidateFilterOf(reading: Reading, bucket: string, { filter, visible }
   const visibility = new Visibility(visible);
   const matches = filter === null ? () => true : matcherOf(reading, filter);
   return ({ name, attributes }) => {
-    if (!hasKey(reading.keys.state.shard, name)) return false;
-    // Attributes stored next to the vector are short, so `matches` returns a boolean here and not a generator.
-    if (!visibility.shows(name) || (attributes.length > 0 && matches(attributes) === false)) return false;
+    if (!hasKey(reading.keys.state.shard, name) || !visibility.shows(name)) return false;
+    // Attributes that are stored next to the vector may spare the lookup.
+    const matched = attributes.length > 0 ? matches(attributes) : null;
+    if (matched === false) return false;
     const found = reading.keys.find(bucket, name);
     reading.spend(LOOKUP_WORK + (found?.length ?? 0));
-    return found !== null && (attributes.length > 0 || matches(found.value));
+    return found !== null && (matched ?? matches(found.value));
   };
 }
