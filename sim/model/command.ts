@@ -18,7 +18,7 @@ export type Trait =
   | 'publishes'
   /** A write that picks at random. It is sent alone, and `Moment.chosen` has the pick. */
   | 'random'
-  /** MULTI, TXN, scripts and sessions do not take it. */
+  /** It is sent alone, since MULTI, TXN and scripts do not take it. */
   | 'alone'
   | 'only-in-script'
   | 'not-in-txn'
@@ -67,7 +67,7 @@ export interface Family {
   readonly name: string;
   /** The type of its keys. Null if it has no keys of its own, and uses those of the other families. */
   readonly type: Type | null;
-  /** The model does not know the bytes of its values, so its keys and those of others are kept apart. */
+  /** The model does not know what other commands make of its values, so its keys and those of others are kept apart. */
   readonly isIsolated?: boolean;
   readonly slots: Slots;
   readonly commands: readonly Command[];

@@ -35,6 +35,9 @@ export interface Moment {
 /** A moment at which nothing has expired. */
 export const TIMELESS: Moment = { nowMs: () => 0, expiredThroughMs: () => 0, revision: () => 0, chosen: [] };
 
+/** This database holds the definitions of vector indexes. They are no keys. */
+export const CATALOGUE = -1;
+
 export function nameOf(database: number, key: string): string {
   return `${database} ${key}`;
 }
@@ -75,9 +78,8 @@ export class Draft {
 
   /** The live records of all databases. */
   all(): Stored[] {
-    return [...new Set([...this.base.keys(), ...this.changes.keys()])].flatMap(
-      (name) => this.find(name) ?? [],
-    );
+    const names = [...new Set([...this.base.keys(), ...this.changes.keys()])];
+    return names.flatMap((name) => this.find(name) ?? []).filter(({ database }) => database !== CATALOGUE);
   }
 
   records(): Records {

@@ -11,7 +11,9 @@ import { type Row, TABLE } from './table.ts';
 export const TAG = '{t}';
 /** Strings have the most commands over several keys, and so test transactions across shards best. */
 const STRINGS_PERMILLE = 700;
+const LARGE_PERMILLE = 250;
 const EPISODE_REQUESTS = [0, 60, 150, 150];
+const AIMED_EPISODE_REQUESTS = 25;
 const SUBJECT_PERMILLE = 900;
 /** The share of episodes with a second family, which has no keys of its own, and the share of commands that it gets. */
 const GUEST_PERMILLE = 700;
@@ -23,11 +25,33 @@ export interface Mix {
   readonly rows: readonly Row[];
   /** 0 if the run has no episodes. */
   readonly episodeRequests: number;
+  /** About how many members a collection has at most. */
+  readonly membersMax: number;
+  /** How often a part of one command repeats at most. */
+  readonly repeatsMax: number;
+  /** What may be added to the length of a value. */
+  readonly paddings: readonly number[];
+  /** The share of requests that fill or drain a collection. */
+  readonly bulkPermille: number;
 }
 
-export function drawMix(families: readonly Family[], without: readonly Trait[], random: SimRandom): Mix {
-  const used = drawFamilies(families, random);
+export function drawMix(
+  families: readonly Family[],
+  subjects: readonly string[],
+  without: readonly Trait[],
+  random: SimRandom,
+): Mix {
+  const isAimed = subjects.length > 0;
+  const used = isAimed
+    ? families.filter(({ name }) => subjects.includes(name))
+    : drawFamilies(families, random);
+  const isLarge = isAimed || random.chance(LARGE_PERMILLE);
+  const membersMax = isLarge ? 150 : random.pick([3, 12, 12]);
   return {
+    membersMax,
+    repeatsMax: isLarge ? 40 : random.pick([2, 4, membersMax]),
+    paddings: random.pick([[0], [0], [0, 0, 40], [0, 0, 0, 250, 700]]),
+    bulkPermille: isLarge ? random.pick([10, isAimed ? 80 : 30]) : 0,
     keys: new Map(
       used.flatMap((family) => (family.type === null ? [] : [[family, drawKeys(family, random)]])),
     ),
@@ -35,7 +59,7 @@ export function drawMix(families: readonly Family[], without: readonly Trait[], 
       TABLE.filter((row) => used.includes(row.family) && !hasAny(row, without)),
       random,
     ),
-    episodeRequests: random.pick(EPISODE_REQUESTS),
+    episodeRequests: isAimed ? AIMED_EPISODE_REQUESTS : random.pick(EPISODE_REQUESTS),
   };
 }
 

@@ -44,6 +44,8 @@ export interface Request {
   readonly action: Action;
   /** The level of a read, or its `MAXAGE` if it is stale. */
   readonly level?: 'lease' | number;
+  /** A stale read of one key names the revision that the key has when it is sent. */
+  readonly hasMinRevision?: boolean;
   /** A write in a session, which is repeated until it is answered. */
   readonly isOnce?: boolean;
   /** It is sent in the text dialect. */
@@ -103,11 +105,13 @@ export function keysIn(action: Action): string[] {
   return [...new Set([...own, ...commandsIn(action).flatMap((words) => parse(words).keys)])];
 }
 
-/** The last command gets the answer. A session wraps only that one. */
-export function wireOf({ action, level }: Request): Words[] {
+/** The last command gets the answer. A session wraps only that one. `terms` follow a read's level. */
+export function wireOf({ action, level }: Request, terms: Words = []): Words[] {
   if ('multi' in action) return [['MULTI'], ...action.multi.map(wordsOf), ['EXEC']];
   if ('inert' in action) return [...action.inert];
-  return [level === undefined ? wordsOf(action) : ['READ', ...levelWords(level), ...wordsOf(action)]];
+  return [
+    level === undefined ? wordsOf(action) : ['READ', ...levelWords(level), ...terms, ...wordsOf(action)],
+  ];
 }
 
 export function levelWords(level: Request['level']): Words {
@@ -120,6 +124,7 @@ export function fitsText(request: Request): boolean {
   const { action } = request;
   const differs = ([verb, ...args]: Words): boolean =>
     verb === 'LIST' ||
+    args[0] === 'LIST' ||
     (verb === 'SET' && args.length > 2) ||
     (/^(DEL|UNLINK|EXISTS|TOUCH)$/.test(verb) && args.length > 1);
   const isPlain = (word: string): boolean => /^[!#-&(-~][!-~]*$/.test(word);

@@ -10,7 +10,8 @@ const BLIND =
 /** They change their source. */
 const MOVING = /^(RENAME(NX)?|B?LMOVE|B?RPOPLPUSH|SMOVE)$/;
 const REVEALING_OPTIONS = ['NX', 'XX', 'IFEQ', 'IFREV', 'GET'];
-const FLUSHING = /^(FLUSHDB|FLUSHALL|DROP)$/;
+/** The writes with these verbs need the right to write all keys. */
+const SWEEPING = /^(FLUSHDB|FLUSHALL|DROP|VINDEX)$/;
 
 type Test = (name: string) => boolean;
 
@@ -79,10 +80,15 @@ export class Rights {
     const named = args.optional('database') ?? args.optional('bucket')?.slice('db'.length);
     if (!this.mayRun(verb) || (named !== undefined && !this.mayUse(Number(named)))) return false;
     const readsByPattern = [...args.all('by'), ...args.all('get')].some((pattern) => pattern.includes('*'));
-    if (readsByPattern && !this.#rules.some((rule) => /^(%RW?)?~\*$/.test(rule))) return false;
-    if (FLUSHING.test(verb))
+    if (
+      (readsByPattern || (verb === 'VINDEX' && args.has('INFO'))) &&
+      !this.#rules.some((rule) => /^(%RW?)?~\*$/.test(rule))
+    )
+      return false;
+    if (SWEEPING.test(verb) && access === 'write')
       return (
-        this.#rules.some((rule) => /^(%R?W)?~\*$/.test(rule)) && (verb !== 'FLUSHALL' || this.#mayUse('*'))
+        this.#rules.some((rule) => /^(%R?W)?~\*$/.test(rule)) &&
+        (!/^(FLUSHALL|VINDEX)$/.test(verb) || this.#mayUse('*'))
       );
     return args.list
       .filter(({ slot }) => KEY_SLOTS.has(slot))

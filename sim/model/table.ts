@@ -1,6 +1,7 @@
 /** All commands of the model. */
 import type { Command, Family } from './command.ts';
 import { BITS } from './commands/bits.ts';
+import { DOCUMENTS } from './commands/documents.ts';
 import { HASHES } from './commands/hashes.ts';
 import { JSON_VALUES } from './commands/json.ts';
 import { KEYS } from './commands/keys.ts';
@@ -34,6 +35,7 @@ export const FAMILIES: readonly Family[] = [
   SORT,
   STREAMS,
   VECTORS,
+  DOCUMENTS,
 ];
 
 export interface Row extends Command {

@@ -14,7 +14,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'catch-up profile': `
     log-ahead-of-the-snapshot`,
   'collection-shards profile': `
-    borrowed-key-stays commit-reported-as-abort decided-twice pop-from-two-shards read-past-a-lock
+    borrowed-key-stays commit-reported-as-abort parent-serves-reads pop-from-two-shards
     sleeps-on-a-restarted-leader`,
   'collections profile': `
     message-before-its-writes messages-reversed remote-waiter-never-woken`,
@@ -51,7 +51,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'drift profile': `
     deletes-not-digested keys-not-digested odd-by-one-vote`,
   'driver-shards profile': `
-    lane-dropped-across-shards lanes-lost-in-split session-commits-again`,
+    lane-dropped-across-shards lanes-lost-in-split scan-past-a-lock session-commits-again`,
   'drivers profile': `
     driver-forgets-lost-attempt driver-frees-lane-early driver-renews-session-in-doubt
     driver-renumbers-retry driver-restarts-scan driver-resumes-feed-at-now expired-session-settles-write
@@ -79,10 +79,12 @@ export const FINDERS: Readonly<Record<string, string>> = {
     no-links-to-new-members removal-told-while-joint`,
   'one-node profile': `
     aborted-script-publishes aborted-transaction-publishes acknowledgement-unsaved
-    change-of-member-clears-expiry copy-shares-members discard-keeps-watches element-popped-twice
-    entry-delivered-twice inner-count-unsaved long-member-stays merged-node-stays newest-waiter-first
-    repeated-exec-publishes-again rule-unchecked-in-else rule-unchecked-in-feed rule-unchecked-in-script
-    script-scans-hidden-keys separator-too-short waiter-never-woken watch-of-the-first-key`,
+    change-of-member-clears-expiry copy-shares-members decided-twice discard-keeps-watches
+    element-popped-twice entry-delivered-twice inner-count-unsaved long-member-stays merged-node-stays
+    moved-collection-lasts newest-waiter-first read-past-a-lock repeated-exec-publishes-again
+    rule-unchecked-in-else rule-unchecked-in-feed rule-unchecked-in-script scan-shows-both-halves
+    script-scans-hidden-keys separator-too-short unknown-write-unfenced waiter-never-woken
+    watch-of-the-first-key`,
   'paused-leader profile': `
     another-window-compared old-leader-awaited`,
   'pipelines profile': `
@@ -114,8 +116,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
     unknown-outcome-invites-retry writes-starve-long-script`,
   'shards profile': `
     abandoned-intent-stays border-slot-in-both-halves decision-forgotten-early gone-client-takes-element
-    members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard scan-past-a-lock
-    split-before-fork split-under-an-intent stale-map-trusted`,
+    members-left-by-a-split missed-split-stays-missing scan-misses-a-new-shard split-before-fork
+    split-under-an-intent stale-map-trusted`,
   'slow-link profile': `
     chunks-pile-up heartbeats-behind-bulk long-entries-repeated pings-behind-bulk`,
   'steady time trial': `
@@ -137,13 +139,14 @@ export const FINDERS: Readonly<Record<string, string>> = {
     prune-takes-live-entries repetition-carried-out session-window-one-too-wide sweep-of-the-rewritten
     window-begun-in-its-middle`,
   'vectors profile': `
-    vector-arena-never-released vector-checkpoint-of-old-generation vector-checkpoint-orphaned
-    vector-checkpoint-unchecked vector-checkpoint-unsynced vector-checkpoint-while-building
-    vector-estimate-ignores-removal vector-expired-key-found vector-failed-index-stays-down
-    vector-failed-survey-not-repeated vector-flushed-key-found vector-graph-depends-on-threads
-    vector-graph-depends-on-timing vector-index-behind-snapshot vector-overwritten-set-stays
-    vector-range-not-erased vector-removed-element-found vector-search-keeps-pin
-    vector-search-repeats-element vector-search-skips-backlog`,
+    vector-arena-never-released vector-centre-depends-on-timing vector-checkpoint-of-old-generation
+    vector-checkpoint-orphaned vector-checkpoint-unchecked vector-checkpoint-unsynced
+    vector-checkpoint-while-building vector-estimate-ignores-removal vector-expired-key-found
+    vector-failed-index-stays-down vector-failed-survey-not-repeated vector-flushed-key-found
+    vector-graph-depends-on-threads vector-graph-depends-on-timing vector-index-behind-snapshot
+    vector-overwritten-set-stays vector-range-not-erased vector-removed-element-found
+    vector-search-keeps-pin vector-search-repeats-element vector-search-skips-backlog
+    vector-search-wrong-direction`,
   'vote trial': `
     directory-name-not-synced failed-vote-sync-ignored named-before-durable one-vote-copy-enough
     vote-never-synced votes-written-together`,

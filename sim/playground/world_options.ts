@@ -20,7 +20,6 @@ export const WORLD_OPTIONS: WorldOptions = {
   nodes: FOUNDERS,
   spares: NODES_MAX - FOUNDERS,
   clients: 0,
-  watchers: 0,
   profileClients: VISITOR,
   timing: { heartbeatMs: 100, electionTimeoutMs: 400 },
   tuning: {

@@ -67,7 +67,6 @@ export function drawOptions(random: SimRandom): WorldOptions {
     nodes: random.fork('six nodes').chance(SIX_NODES_PERMILLE) ? 6 : nodes,
     spares,
     clients: topology.between(2, 7),
-    watchers: random.fork('watchers').pick([0, 0, 1, 1, 3]),
     ...drawAudit(random.fork('audit')),
     timing: { heartbeatMs, electionTimeoutMs: heartbeatMs * timing.between(6, 12) },
     tuning: {
@@ -121,7 +120,13 @@ export function drawOptions(random: SimRandom): WorldOptions {
 /** The searched clients cost much time, and a storm is long, so the audited ones beside them are slow. */
 function drawAudit(random: SimRandom): Pick<WorldOptions, 'audit'> {
   const clients = random.pick([0, 0, 0, 1, 2, 3]);
-  const audit = { clients, drivers: 0, isSplit: false, requestMs: 40, userPermille: random.pick([0, 500]) };
+  const audit = {
+    clients,
+    drivers: random.pick([0, 0, 1]),
+    isSplit: false,
+    requestMs: 40,
+    userPermille: random.pick([0, 500]),
+  };
   return clients === 0 ? {} : { audit };
 }
 

@@ -3,14 +3,14 @@ import { NO_FAULTS, type WorldOptions } from './options.ts';
 
 /** @param own The features of the profile's own clients. */
 export function featuresOf(options: WorldOptions, own: readonly string[]): string[] {
-  const { audit, faults, tuning, workload, clients, spares, watchers } = options;
+  const { audit, faults, tuning, workload, clients, spares } = options;
   const drawn = {
     shards: audit?.isSplit === true,
-    drivers: (audit?.drivers ?? 0) > 0 || options.profile === 'drivers',
+    drivers: (audit?.drivers ?? 0) > 0,
     users: (audit?.userPermille ?? 0) > 0,
     'text dialect': audit !== undefined || (clients > 0 && workload.respPermille < 1000),
     'membership changes': spares > 0,
-    feeds: watchers > 0 || audit !== undefined,
+    feeds: audit !== undefined,
     leases: tuning.clockDriftPpmMax !== null,
   };
   const names = Object.keys(NO_FAULTS) as (keyof typeof NO_FAULTS)[];

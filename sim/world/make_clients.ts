@@ -1,11 +1,10 @@
-/** Creates the searched clients and the watchers of a world, each in a process of its own. */
+/** Creates the searched clients of a world, each in a process of its own. */
 import { SimClock } from '../env/clock.ts';
 import { SimProcess } from '../env/process.ts';
 import { expirySkewMsMax } from './checks/expiry.ts';
 import type { HistoryWatch } from './checks/history_watch.ts';
 import { keepsTime } from './checks/kept_time.ts';
 import { SimClient } from './clients/client.ts';
-import { Watcher } from './clients/watcher.ts';
 import type { Batch, WorkloadRequest } from './clients/workload.ts';
 import type { ClientRequest, Scenario } from './scenario.ts';
 import type { WorldState } from './state.ts';
@@ -17,16 +16,12 @@ interface ClientHooks {
   readonly stormMs: () => number;
 }
 
-export function makeClients(
-  world: WorldState,
-  { script, historyWatch, stormMs }: ClientHooks,
-): { clients: SimClient[]; watchers: Watcher[] } {
+export function makeClients(world: WorldState, { script, historyWatch, stormMs }: ClientHooks): SimClient[] {
   const { options, scheduler, invariants } = world;
   const { workload } = options;
   const turnsAway = options.spares > 0;
   const values = new Map<string, string>();
   const nowUs = (): number => scheduler.nowUs;
-  let acknowledgedIndex = 0;
 
   const environmentOf = (host: string) => {
     const process = new SimProcess(host, scheduler);
@@ -36,12 +31,12 @@ export function makeClients(
       network: world.network.attach(process, host),
       clock: new SimClock(scheduler, process, { offsetMs: 0, driftPpm: 0 }),
       random: world.random.fork(host),
-      mayBeDamaged: () => world.machines.some(({ id }) => world.atlas.isInjured(id)),
+      mayBeDamaged: () => world.atlas.isAnyInjured,
     };
   };
   const onBatch = (batch: Batch<ClientRequest>): void => world.record(batch);
 
-  const clients = idsUpTo(options.clients).map(
+  return idsUpTo(options.clients).map(
     (id) =>
       new SimClient({
         ...environmentOf(`client${id}`),
@@ -56,9 +51,6 @@ export function makeClients(
         script: world.batchesOf<WorkloadRequest>(id),
         findCommitted: (...write) => invariants.committedIndexOf(...write),
         onOvertaken: (write) => historyWatch.forbid(write, 'after a later command of its connection'),
-        onAcknowledged: (index) => {
-          acknowledgedIndex = Math.max(acknowledgedIndex, index);
-        },
         expirySkewMsMax: () =>
           invariants.hasOneTime || !keepsTime(options, script)
             ? expirySkewMsMax(options, script, stormMs())
@@ -66,17 +58,6 @@ export function makeClients(
         onWrongAnswer: (what) => world.fail('wrong answer', `client ${id}: ${what}`),
       }),
   );
-  const watchers = idsUpTo(options.watchers).map(
-    (id) =>
-      new Watcher({
-        ...environmentOf(`watcher${id}`),
-        turnsAway,
-        bucket: (id - 1) % workload.buckets,
-        acknowledgedIndex: () => acknowledgedIndex,
-        onWrongAnswer: (what) => world.fail('feed', `watcher ${id}: ${what}`),
-      }),
-  );
-  return { clients, watchers };
 }
 
 function idsUpTo(count: number): number[] {

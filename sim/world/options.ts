@@ -17,11 +17,9 @@ export interface WorldOptions {
   /** Machines that an operator may add to the group. */
   readonly spares: number;
   readonly clients: number;
-  /** Clients that each follow the change feed of one bucket. */
-  readonly watchers: number;
   /** Only in the scenarios of earlier versions; see `explorer_replay.ts`. */
   readonly explorers?: number;
-  /** The number of the profile's own clients, where a shrinker may lower it. */
+  /** The number of further clients that a report draws. */
   readonly profileClients?: number;
   /** The clients whose answers the oracle checks. */
   readonly audit?: AuditOptions;
@@ -50,6 +48,8 @@ export interface AuditOptions {
   /** The share of clients that are users with limited rights. */
   readonly userPermille?: number;
   readonly hasBackups?: boolean;
+  /** See `GeneratorOptions`. */
+  readonly subjects?: readonly string[];
   readonly upgrade?: UpgradeOptions;
 }
 
@@ -272,7 +272,6 @@ export function completeOptions(options: WorldOptions): WorldOptions {
     workload: { ...PLAIN_WORKLOAD, ...options.workload },
     damage: options.damage ?? 'recoverable',
     spares: options.spares ?? 0,
-    watchers: options.watchers ?? 0,
     powerCutPermille: options.powerCutPermille ?? 0,
     maybes: options.maybes ?? {},
     tinySizes: options.tinySizes ?? [],

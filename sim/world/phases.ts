@@ -274,7 +274,11 @@ export class Phases {
     for (const { id, disk, node } of this.#world.machines) {
       const { atlas } = this.#world;
       if (node === null || atlas.isDamaged(id) || atlas.isDownForGood(id)) continue;
-      const useless = uselessFiles(disk, DATA, node.store.statistics().backgroundJobs);
+      // Reads that failed after the blackout make a node fetch a snapshot.
+      const hasFetched = atlas.injuries(id).some(({ kind }) => kind === 'failed-read');
+      const useless = uselessFiles(disk, DATA, node.store.statistics().backgroundJobs).filter(
+        (path) => !(hasFetched && path.endsWith('/snapshot')),
+      );
       if (useless.length > 0)
         this.#world.fail(
           'leftover',
@@ -300,14 +304,7 @@ export class Phases {
     const keys = this.#world.history.keys();
     const [reader] = this.#world.clients;
     let unfinished = reader === undefined ? 0 : 1;
-    reader?.readAll(keys, () => {
-      unfinished--;
-      // Writes have ended, so the watchers can finish.
-      for (const watcher of this.#world.watchers) {
-        unfinished++;
-        watcher.finish(() => unfinished--);
-      }
-    });
+    reader?.readAll(keys, () => unfinished--);
     const boundMs = this.#boundMs();
     if (!this.#mustServe) {
       this.#world.advance(boundMs >> 2);
@@ -330,9 +327,7 @@ export class Phases {
       .join(', ');
     const group = this.#world.members.describe();
     const state = `the replicas had applied ${applied}, and of their tables ${damaged} were damaged; ${group}`;
-    const behind = this.#world.watchers.map((watcher) => watcher.difference).join('; ');
-    const what =
-      unfinished > 0 ? `not every key could be read, or a feed's copy is behind: ${behind}; ${state}` : state;
+    const what = unfinished > 0 ? `not every key could be read; ${state}` : state;
     this.#world.fail('liveness', `${boundMs} ms after ${after} ${what}`);
   }
 

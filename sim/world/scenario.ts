@@ -16,7 +16,7 @@ import { completeOptions, type WorldOptions } from './options.ts';
 import { optionsProblem } from './options_shape.ts';
 
 export const SCENARIO_FORMAT = 1;
-/** The limit on each of nodes, spares, clients, watchers and explorers. */
+/** The limit on each of nodes, spares, clients and explorers. */
 const COUNT_MAX = 7;
 
 export type { ClientRequest };
@@ -109,7 +109,7 @@ export function parseScenario(text: string, file = 'the text'): Scenario {
 
 /** Describes a field that would break the world, or returns null. Faults without effect are allowed. */
 function problemOf({ options, strokes, batches }: Scenario): string | null {
-  for (const name of ['nodes', 'spares', 'clients', 'watchers', 'explorers'] as const) {
+  for (const name of ['nodes', 'spares', 'clients', 'explorers'] as const) {
     const min = name === 'nodes' ? 1 : 0;
     if (!isWithin(name === 'explorers' ? (options[name] ?? 0) : options[name], min, COUNT_MAX))
       return `\`options.${name}\` is not a whole number from ${min} to ${COUNT_MAX}`;

@@ -52,8 +52,6 @@ async function shortenStorm(search: Search): Promise<void> {
 async function dropClients(search: Search): Promise<void> {
   for (const client of new Set(search.best.batches.map((batch) => batch.client)))
     await search.change({ batches: search.best.batches.filter((batch) => batch.client !== client) });
-  for (let fewer = 0; fewer < (search.best.options.profileClients ?? 0); fewer++)
-    await changeOptions(search, { profileClients: fewer });
   const { audit } = search.best.options;
   for (let drivers = 0; audit !== undefined && drivers < audit.drivers; drivers++)
     if (await changeOptions(search, { audit: { ...audit, drivers } })) break;
@@ -109,7 +107,6 @@ async function simplifyOptions(search: Search): Promise<void> {
   await attempt({ tinySizes: [] });
   for (const name of now().tinySizes)
     await attempt({ tinySizes: now().tinySizes.filter((other) => other !== name) });
-  await attempt({ watchers: 0 });
   const { audit, ...unaudited } = now();
   if (audit !== undefined && now().profile === undefined) await search.change({ options: unaudited });
   for (const plain of [{ hasBackups: false }, { drivers: 0 }, { userPermille: 0 }]) {

@@ -12,13 +12,12 @@ import type { Trace } from '../env/trace.ts';
 import type { Settings } from './checks/power_cut.ts';
 import type { SimClient } from './clients/client.ts';
 import type { ClientRequest } from './clients/client_request.ts';
-import type { Watcher } from './clients/watcher.ts';
 import type { Batch } from './clients/workload.ts';
 import type { FaultAction } from './faults/faults.ts';
 import type { Machine } from './machine.ts';
 import type { Members, MembersWorld } from './members.ts';
 
-/** A directed profile replaces these to configure and observe the nodes. */
+/** A profile replaces these to configure and observe the nodes. */
 export interface NodeHooks {
   /** Overrides the world's options, at each start of a node. */
   options: (machine: Machine) => Partial<NodeOptions>;
@@ -49,7 +48,6 @@ export interface WorldState extends MembersWorld {
   readonly addresses: readonly Address[];
   readonly history: History;
   readonly clients: readonly SimClient[];
-  readonly watchers: readonly Watcher[];
   readonly members: Members;
   readonly lifecycle: NodeControl;
   readonly rareProbe: RareProbe;

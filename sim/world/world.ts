@@ -26,7 +26,6 @@ import { PowerCutWatch } from './checks/power_cut_watch.ts';
 import { checkIdleActivity } from './checks/rest.ts';
 import type { SimClient } from './clients/client.ts';
 import { replayExplorers } from './clients/explorer_replay.ts';
-import type { Watcher } from './clients/watcher.ts';
 import type { Batch } from './clients/workload.ts';
 import { DirectedRun } from './directed/directed_run.ts';
 import { drawOptions } from './draw_options.ts';
@@ -81,7 +80,6 @@ export class World implements WorldState {
   readonly #seed: string;
   readonly #script: Scenario | null;
   readonly clients: readonly SimClient[];
-  readonly watchers: readonly Watcher[];
   readonly #operator: { readonly process: SimProcess; readonly network: Network; readonly clock: SimClock };
   readonly members: Members;
   readonly lifecycle: Lifecycle;
@@ -184,11 +182,11 @@ export class World implements WorldState {
       network: this.network.attach(operator, 'operator'),
       clock: new SimClock(this.scheduler, operator, { offsetMs: 0, driftPpm: 0 }),
     };
-    ({ clients: this.clients, watchers: this.watchers } = makeClients(this, {
+    this.clients = makeClients(this, {
       script,
       historyWatch: this.historyWatch,
       stormMs: () => this.#stormMs,
-    }));
+    });
     this.scheduler.afterEach = () => {
       this.#checkInvariants();
       this.#finalCheck.look();
@@ -386,7 +384,6 @@ export class World implements WorldState {
   #storm(stormMs: number): void {
     for (const machine of this.machines) if (this.members.isWanted(machine.id)) this.lifecycle.boot(machine);
     for (const client of this.clients) client.start();
-    for (const watcher of this.watchers) watcher.start();
     const explorers = replayExplorers(this);
     const nemesis = this.#script === null ? new Nemesis(this) : null;
     nemesis?.start();

@@ -7,7 +7,7 @@ export interface Witness {
   onCommand(client: { readonly name: string }, request: object | null): void;
   /** A driver's call has become this request. */
   onCall(client: { readonly name: string }, number: number, request: object): void;
-  /** `made` acts for `source`: it is a script's effects, or the id of a transaction across shards. */
+  /** `made` acts for `source`: it is a script's effects, a read at another level, or the id of a transaction across shards. */
   onDerived(made: object | string, source: object): void;
   onSent(frameId: number, requests: readonly object[]): void;
   onReceived(frameId: number, requests: readonly object[]): void;

@@ -14,6 +14,7 @@
  */
 
 import { decode, encode } from '@msgpack/msgpack';
+import { size } from '../base/sizes.ts';
 import { concatBytes } from '../codec/bytes.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { VarintReader, varintSize, writeVarint } from '../codec/varint.ts';
@@ -26,8 +27,8 @@ import type { Head } from './stored_value.ts';
 import { PLAIN } from './stored_value.ts';
 import type { Work } from './work.ts';
 
-/** Fewer records than this are deleted one by one, because many range tombstones slow every read. */
-export const RANGE_RECORDS = 1024;
+/** Fewer records than this are deleted one by one, because many range tombstones slow every read. Replicas must agree on it. */
+export const RANGE_RECORDS = size('erased-range-records', 1024, 8);
 /** The type tag assumed when an owner record has none. The first format had no tag, as only one type had members. */
 const IMPLIED_TAG = 1;
 
@@ -64,7 +65,9 @@ export function markLarge(cells: Cells, id: number): void {
 
 export function eraseCollection(store: KeyValueStore, id: number): Work<void> {
   const range = memberRange(id);
-  return store.has(range.gte) ? eraseRecords(store, range, RANGE_RECORDS) : eraseUncounted(store, range);
+  return store.has(range.gte)
+    ? eraseRecords(store, range, RANGE_RECORDS.value)
+    : eraseUncounted(store, range);
 }
 
 export function ownerKey(key: Uint8Array): Uint8Array {
@@ -104,7 +107,7 @@ export function* eraseRecords(
   range: Required<KeyRange>,
   recordsMax: number,
 ): Work<void> {
-  if (recordsMax >= RANGE_RECORDS) {
+  if (recordsMax >= RANGE_RECORDS.value) {
     store.deleteRange(range.gte, range.lt);
     return;
   }
@@ -123,7 +126,7 @@ export function* eraseRecords(
 
 /** Deletes a range whose size is not known. */
 export function eraseUncounted(store: KeyValueStore, range: Required<KeyRange>): Work<void> {
-  return eraseRecords(store, range, keysIn(store, range, RANGE_RECORDS).length);
+  return eraseRecords(store, range, keysIn(store, range, RANGE_RECORDS.value).length);
 }
 
 /** Copies of the first keys of a range. */

@@ -7,6 +7,7 @@
  */
 
 import { CorruptionError } from '../base/errors.ts';
+import { size } from '../base/sizes.ts';
 import type { Index } from '../log/entry.ts';
 import type { ValueOrLarge } from '../lsm/large_value.ts';
 import { loadCatalogue } from './collections.ts';
@@ -33,6 +34,8 @@ import { decodeStored, encodeStored, hasCollection, NEVER } from './stored_value
 import type { Upkeep } from './upkeep.ts';
 
 const SWEPT_KEYS_MAX = 256;
+/** It decides what a tick writes, so all replicas must have the same value. */
+export const SWEPT_EXPIRED_KEYS = size('swept-expired-keys', SWEPT_KEYS_MAX, 1);
 /** A value with members counts as this many keys, because its members are freed in the same entry. */
 const COLLECTION_KEYS = 64;
 /** Under the newer rules the sweep charges one extra key per this many bytes of a value, since it may have to read them. */
@@ -104,24 +107,24 @@ export function storedBuckets(store: KeyValueStore): string[] {
 
 /** Deletes a bounded number of expired and dropped keys. Each `bytesPerKey` bytes of a value count as one more key. */
 export function sweep(store: Upkeep, keys: LiveKeys, bytesPerKey = Number.POSITIVE_INFINITY): void {
-  const left = sweepExpired(store, keys, SWEPT_KEYS_MAX, bytesPerKey);
+  const left = sweepExpired(store, keys, bytesPerKey);
   if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
 }
 
 /** @returns how many more keys this tick may sweep. */
-function sweepExpired(store: Upkeep, keys: LiveKeys, keysMax: number, bytesPerKey: number): number {
+function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number): number {
   const { nowMs } = keys.state;
   const due: Uint8Array[] = [];
   const iterator = store.iterator(expiryRange);
   try {
-    while (due.length < keysMax && iterator.next()) {
+    while (due.length < SWEPT_EXPIRED_KEYS.value && iterator.next()) {
       if (parseExpiryKey(iterator.key()).expiresAtMs > nowMs) break;
       due.push(iterator.key().slice());
     }
   } finally {
     iterator.close();
   }
-  let left = keysMax;
+  let left = SWEPT_KEYS_MAX;
   for (const entry of due) {
     if (left <= 0) break;
     const { key } = parseExpiryKey(entry);

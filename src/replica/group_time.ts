@@ -129,14 +129,14 @@ export class GroupTime {
       this.tick(() => {});
       return;
     }
+    if (maybe('slow-sweep')) return;
     if (stateMachine.isIndexing && !this.#isIndexingPaused) {
       this.#tickForIndex();
       return;
     }
     const { shard } = stateMachine;
     if (shard !== null && shard.sweepFrom !== null) {
-      if (shard.end !== this.#slots.end || maybe('slow-sweep'))
-        this.#slots = { end: shard.end, sinceMs: nowMs };
+      if (shard.end !== this.#slots.end) this.#slots = { end: shard.end, sinceMs: nowMs };
       if (nowMs < this.#slots.sinceMs + SPLIT_PAUSE_MS) return;
     }
     if (!stateMachine.hasBacklog) {

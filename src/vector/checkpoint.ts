@@ -9,6 +9,7 @@
  */
 
 import { toError } from '../base/errors.ts';
+import { sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import type { Clock } from '../io/clock.ts';
@@ -73,6 +74,7 @@ export function writeCheckpoint(
   const finish = guarded(() => {
     file?.close();
     disk.rename(fresh, path);
+    sometimes('a vector checkpoint gets its name');
     end();
     done(null);
   });

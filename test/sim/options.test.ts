@@ -42,7 +42,7 @@ describe('the options drawn from a seed', () => {
   it('vary in every field that the general world uses', () => {
     const constant = [...valuesByPath()].filter(([, values]) => values.size < 2).map(([path]) => path);
     // The profiles of the audited world vary these.
-    expect(constant).toEqual(['audit.drivers', 'audit.isSplit', 'audit.requestMs']);
+    expect(constant).toEqual(['audit.isSplit', 'audit.requestMs']);
   });
 
   it('have one to seven nodes, most often three', () => {

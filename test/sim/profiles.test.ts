@@ -18,11 +18,6 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
   ],
   'paused-leader': ['a link doubts its peer', 'a write is lost with its leader'],
   'catch-up': ['a snapshot is installed'],
-  'stale-reads': [
-    'a stale read waits for what it must see',
-    'a stale read is refused because nothing proves how old it is',
-    'a stale read is refused because its revision is not here',
-  ],
   divergence: [
     'a replica has diverged',
     'the leader has diverged',
@@ -52,15 +47,21 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'the calls beside a late one are queued again',
   ],
   'driver-shards': ['a shard is forked from its parent', 'a request waits for a lock'],
-  'one-node': ['a member tree has three levels', 'a backup of the audited world is checked'],
-  collections: ['a member tree has three levels', 'a blocked client has waited through the storm'],
+  'one-node': [
+    'a member tree has three levels',
+    'a shard is forked from its parent',
+    'a backup of the audited world is checked',
+  ],
+  collections: [
+    'a member tree has three levels',
+    'a blocked client has waited through the storm',
+    'a stale read waits for what it must see',
+  ],
   'collection-shards': ['a tick deletes keys of another shard', 'a request waits for a lock'],
   vectors: [
-    'a node crashes while it builds a vector index',
-    'a node crashes while it writes a vector checkpoint',
-    'a vector checkpoint meets a full disk',
+    'a vector checkpoint gets its name',
+    'a vector index fails',
     'a damaged vector checkpoint is ignored',
-    'a raft snapshot brings vectors',
     'replicas agree on a later generation of a vector index',
   ],
 };

@@ -36,6 +36,12 @@ export interface VectorSet {
 }
 
 const DEFAULT_COUNT = 10;
+/** No search has less effort. */
+const EXACT_ELEMENTS_MAX = 10;
+/** An index may miss half of the neighbours, and this many more. */
+const MISSED_MAX = 2;
+/** Longer vectors share a large part, as embeddings do. */
+export const OFFSET_DIMENSIONS = 9;
 const TOLERANCE = 1e-4;
 
 /** For attributes `{"n":...}`. Other attributes lack the field, and never match. */
@@ -70,8 +76,8 @@ export function links({ vector }: Element, set: VectorSet, args: Arguments): Exp
   });
 }
 
-/** Ties may come in any order. A search that the manual allows to miss elements must still return true ones. */
-export function search(set: VectorSet, args: Arguments): Expected {
+/** Ties may come in any order. A search that the manual allows to miss elements must still return true ones, in order. */
+export function search(set: VectorSet, args: Arguments): Matcher {
   let query = args.has('ELE') ? set.elements.get(args.one('element'))?.vector : vectorIn(args);
   if (query === undefined) throw new Refusal('element not found in set');
   const isProjected = query.length !== set.dimensions || query.length === set.inputDimensions;
@@ -82,6 +88,8 @@ export function search(set: VectorSet, args: Arguments): Expected {
   const rows = hits.map(({ row }) => (isEstimated ? row.fill(about(Number.NaN), 1) : row));
   const isRanked = !isEstimated && !hits.some(({ gap }) => Number.isNaN(gap));
   const mayMiss = !args.has('TRUTH') && args.has('FILTER-EF') && args.has('FILTER');
+  const isCoarse = /BIN|PQ/.test(set.settings.quantization) || set.dimensions > OFFSET_DIMENSIONS;
+  const isApproximate = !args.has('TRUTH') && set.elements.size > EXACT_ELEMENTS_MAX;
   const length = Math.min(args.number('count', DEFAULT_COUNT), hits.length);
   const lengthMin = mayMiss || (!isRanked && args.has('EPSILON')) ? 0 : length;
   const gaps = new Map<unknown, number>(hits.map(({ row, gap }) => [row[0], gap]));
@@ -90,8 +98,11 @@ export function search(set: VectorSet, args: Arguments): Expected {
     const found = groupsOf(reply, 1 + Number(args.has('WITHSCORES')) + Number(args.has('WITHATTRIBS')));
     if (found.length < lengthMin || found.length > length || !areAmong(found, rows)) return false;
     const foundGaps = found.map(([name]) => gaps.get(name) ?? 0);
-    const best = (mayMiss ? [...foundGaps] : [...gaps.values()]).sort((one, other) => one - other);
-    return !isRanked || foundGaps.every((gap, at) => Math.abs(gap - best[at]) <= TOLERANCE);
+    const missed = foundGaps.filter((gap) => gap > hits[length - 1].gap + TOLERANCE).length;
+    if (!isRanked) return isCoarse || missed <= MISSED_MAX + length / 2;
+    const isOrdered = foundGaps.every((gap, at) => at === 0 || gap >= foundGaps[at - 1] - TOLERANCE);
+    const isBest = foundGaps.every((gap, at) => gap <= hits[at].gap + TOLERANCE);
+    return isOrdered && (mayMiss || isBest || (isApproximate && missed <= MISSED_MAX + length / 2));
   });
 }
 

@@ -12,6 +12,7 @@ import {
   FILTERS,
   links,
   matcher,
+  OFFSET_DIMENSIONS,
   projected,
   search,
   type Vector,
@@ -28,14 +29,19 @@ const VECTOR = '(VALUES 3 x x x|VALUES 2 x x|FP32 blob|FP32 blob)';
 const ADDED = `${VECTOR} member [SETATTR json] [CAS] [quantization] [METRIC metric] [M links] [EF effort]`;
 /** These reads are executed like scripts. */
 const SEARCHES: Trait[] = ['not-in-txn', 'not-in-session', 'evaluated'];
+const SEARCHED_ELEMENTS = 4;
+const OFFSET = 8;
 const INTEGER = matcher('an integer', (reply) => typeof reply === 'number');
 
 const SLOTS: Slots = {
   x: ({ random }) => `${random.between(-3, 3)}`,
   blob: (draws) => {
     const set = setOf(draws);
-    const length = set?.inputDimensions || set?.dimensions || draws.random.pick([1, 2, 3, 9]);
-    return textOf(new Uint8Array(Float32Array.from({ length }, () => Number(draws.word('x'))).buffer));
+    const length = set?.inputDimensions || set?.dimensions || draws.random.pick([1, 2, 3, 9, 17, 33]);
+    const offset = length > OFFSET_DIMENSIONS ? OFFSET : 0;
+    return textOf(
+      new Uint8Array(Float32Array.from({ length }, () => offset + Number(draws.word('x'))).buffer),
+    );
   },
   element: (draws) => {
     const names = [...(setOf(draws)?.elements.keys() ?? [])];
@@ -61,9 +67,12 @@ export const VECTORS: Family = {
   dump: (stored) => [
     ['VINFO', stored.key],
     ['VRANGE', stored.key, '-', '+'],
-    ...(stored.type === 'vectorset' ? [...stored.content.elements.keys()] : []).flatMap((name) => [
+    ...(stored.type === 'vectorset' ? [...stored.content.elements.keys()] : []).flatMap((name, at) => [
       ['VEMB', stored.key, name],
       ['VGETATTR', stored.key, name],
+      ...(at < SEARCHED_ELEMENTS
+        ? [['VSIM', stored.key, 'ELE', name, at % 2 === 0 ? 'NORERANK' : 'WITHSCORES']]
+        : []),
     ]),
   ],
   commands: [

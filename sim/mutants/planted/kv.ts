@@ -419,10 +419,10 @@ export const KV_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'vector-search-wrong-direction',
-    what: 'the index proposes the farthest elements',
+    what: 'a search without re-ranking answers the farthest elements',
     file: 'src/kinds/vector_set/search.ts',
-    find: '.search(this.#query,',
-    replace: '.search(this.#query.map((x) => -x),',
+    find: '.searchPlaces?.(this.#query,',
+    replace: '.searchPlaces?.(this.#query.map((x) => -x),',
   },
   {
     name: 'vector-checkpoint-while-building',

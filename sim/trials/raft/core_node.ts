@@ -44,6 +44,8 @@ export class CoreNode {
   lastRead = 0;
   /** When the node last answered a heartbeat, by its own clock. This survives restarts. */
   #promisedAtMs = Number.NEGATIVE_INFINITY;
+  /** The sender of the last request for a vote, if its log was behind. */
+  #unfitCandidate: NodeId | null = null;
   isUp = false;
   /** The node is the only voter in its configuration. */
   isLastVoter = false;
@@ -87,8 +89,19 @@ export class CoreNode {
     this.observed = this.#observe();
   }
 
-  /** Leases require that a node backs no other candidate for an election timeout after it answers a leader. */
-  checkSent(message: Message, nowMs: number): void {
+  /** Call it before the core sees the request. */
+  onCandidate(from: NodeId, { lastTerm, lastIndex }: Message & { type: 'vote' }): void {
+    const isBehind = (lastTerm - this.log.lastTerm || lastIndex - this.log.lastIndex) < 0;
+    this.#unfitCandidate = isBehind ? from : null;
+  }
+
+  /**
+   * A node votes for no log that is behind its own. Leases require that it backs no other candidate for an election timeout after
+   * it answers a leader.
+   */
+  checkSent(to: NodeId, message: Message, nowMs: number): void {
+    if (message.type === 'vote-reply' && message.granted && to === this.#unfitCandidate)
+      throw new Error(`node ${this.id} votes for node ${to}, whose log is behind its own`);
     if (this.#options.clockDriftPpmMax === null) return;
     if (message.type === 'heartbeat-reply' && message.sentAtMs !== null) this.#promisedAtMs = nowMs;
     if (

@@ -390,7 +390,7 @@ class CoreTrial {
     }
     for (const { to, message } of output.messages) {
       if (message.type === 'heartbeat-reply') this.#checkPromise(node.id, to, message);
-      node.checkSent(message, node.nowMs(this.#scheduler.nowUs));
+      node.checkSent(to, message, node.nowMs(this.#scheduler.nowUs));
       node.heldBack.push({ to, message });
     }
     if (output.hardState !== null) this.#save(node, output.hardState);
@@ -471,6 +471,7 @@ class CoreTrial {
       if (losesSent && sender.life !== life) return;
       if (message.type === 'heartbeat')
         this.#heard.add(heartbeatOf(from, to, message.term, message.sentAtMs));
+      if (message.type === 'vote') target.onCandidate(from, message);
       target.raft.step(from, message, target.nowMs(this.#scheduler.nowUs));
     });
   }

@@ -19,6 +19,7 @@ import { isEvaluated } from '../../../src/kv/request.ts';
 import type { Result } from '../../../src/kv/result.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
+import { SWEPT_EXPIRED_KEYS } from '../../../src/kv/sweep.ts';
 import { encodeWrite } from '../../../src/kv/write_codec.ts';
 import type { Store, StoreOptions } from '../../../src/lsm/store.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -42,7 +43,7 @@ const START_MS = 1_700_000_000_000;
 /** The offsets of leaders' clocks, in milliseconds. */
 const CLOCKS = [-40, 0, 25, 300] as const;
 const ROUND_MS_MAX = 40;
-/** The most clock entries ("ticks") that the final sweep may need. Each deletes up to 256 expired keys. */
+/** The most clock entries ("ticks") that the final sweep may need, in addition to one for each full batch of expired keys. */
 const FINAL_TICKS_MAX = 20;
 const FAILING_PERMILLE = 100;
 const READS_BEFORE_MAX = 4;
@@ -311,9 +312,10 @@ class CommandTrial {
     }
     if (keysIn(store, sessionRange).length > 0)
       throw new Error('all sessions are closed, but the store has one');
+    const ticksMax = FINAL_TICKS_MAX + Math.floor(keysIn(store, {}).length / SWEPT_EXPIRED_KEYS.value);
     for (let ticks = 0; machine.hasBacklog; ticks++) {
       if (!store.writable) return;
-      if (ticks === FINAL_TICKS_MAX) throw new Error(`${ticks} ticks did not finish the sweep`);
+      if (ticks === ticksMax) throw new Error(`${ticks} ticks did not finish the sweep`);
       this.#append(live, { type: 'tick' });
     }
     this.#readAll(live);

@@ -23,7 +23,8 @@ import type { WorldState } from '../state.ts';
 import { outcomeOf } from './outcome.ts';
 import { knownMachines, spell } from './wire.ts';
 
-const PATIENCE_MS = 1500;
+/** If all clients were patient, none would send anything while a node is away. */
+const PATIENCES_MS = [100, 350, 1500];
 const LONG_WATCH_MS = 700;
 const IMPATIENT_PERMILLE = 50;
 /** The share of a session's answers that the client ignores, and asks for again. */
@@ -205,7 +206,7 @@ export class AuditedClient {
     if (blocked) this.#audit.blocked.delete(blocked);
     if (waker) return [waker];
     this.#chased = oracle.lastWriter;
-    const keys = this.#chased?.keys ?? generator.keys;
+    const keys = this.#chased?.keys ?? [this.#draws.pick(generator.keys), this.#draws.pick(generator.keys)];
     const database = this.#chased?.request.database ?? DATABASES[0];
     return keys.slice(0, CHASED_KEYS_MAX).map((key) => generator.readOf(database, key));
   }
@@ -235,7 +236,9 @@ export class AuditedClient {
     const call = this.#audit.oracle.begin(`${this.#name}.${++this.#calls}`, { ...asked, isOnce }, line.order);
     const waitMs = waitMsOf(asked.action);
     if (waitMs > 0) this.#audit.blocked.set(call, call.startUs + 1000 * waitMs);
-    const commands = wireOf(line.keepsLevel ? { database: asked.database, action: asked.action } : asked);
+    const terms = call.minimum === null ? [] : ['MINREV', `${call.minimum.revision}`];
+    const { database, action } = asked;
+    const commands = wireOf(line.keepsLevel && terms.length === 0 ? { database, action } : asked, terms);
     if (isOnce)
       commands.push([
         'SESSION',
@@ -300,7 +303,7 @@ export class AuditedClient {
       Object.assign(line, { database, level });
       add(exchange);
     }
-    this.#dueAtMs = this.#audit.world.scheduler.nowUs / 1000 + PATIENCE_MS;
+    this.#dueAtMs = this.#audit.world.scheduler.nowUs / 1000 + this.#random.pick(PATIENCES_MS);
     if (line.held === null) line.client.send(bytesOf(text));
     else line.held += text;
   }

@@ -86,7 +86,7 @@ export class Backups implements Actor {
     this.#process.restart();
     this.#seams = this.#attach();
     this.#start(this.#random.pick(world.inService()).host);
-    const isExcused = world.machines.some(({ id }) => world.atlas.isInjured(id));
+    const isExcused = world.atlas.isAnyInjured;
     if ((!hasEnded() || this.#error !== null) && !isExcused)
       world.fail('backup', `a backup in the calm ${this.#error?.stack ?? 'does not end'}`);
   }

@@ -1,15 +1,18 @@
-/** A caller of a driver that sends the generator's requests as generic commands. The oracle checks their answers. */
+/** A caller of a driver that sends the generator's requests as typed calls or generic commands. The oracle checks their answers. */
 import type { Outcome } from '../../../src/base/errors.ts';
 import { DriverError } from '../../../src/client/driver/driver_error.ts';
+import { type Answer, canWrite, type Kind } from '../../../src/client/driver/engine/requests.ts';
 import { ErrorCode, type Value } from '../../../src/wire/envelopedb_pb.ts';
 import { formatScore } from '../../model/commands/scores.ts';
 import { bytesOf, ErrorReply, type Reply, textOf } from '../../model/reply.ts';
-import { asResp2, hasScript, wireOf } from '../../model/request.ts';
+import { asResp2, hasScript, type Request, wireOf } from '../../model/request.ts';
 import type { Ending, SimDriver } from '../drivers/sim_driver.ts';
 import type { Call } from '../oracle/call.ts';
 import type { Audit } from './audited_client.ts';
 import { outcomeOf } from './outcome.ts';
+import { TYPED_ROWS, type TypedCall, typedCallOf } from './typed_calls.ts';
 
+const TYPED_PERMILLE = 400;
 /** The errors that are a command's answer, and how they begin in RESP. */
 const PREFIXES: Readonly<Record<string, string>> = {
   INVALID: 'ERR',
@@ -20,14 +23,17 @@ const PREFIXES: Readonly<Record<string, string>> = {
 
 export function callThrough(driver: SimDriver, audit: Audit, done: () => void): void {
   const { oracle, generator } = audit;
-  const request = generator.request('driver');
-  const number = driver.writes + 1;
+  const request = driver.random.chance(TYPED_PERMILLE)
+    ? generator.requestAmong(TYPED_ROWS)
+    : generator.request('driver');
+  const { body, replyOf } = typedCallOf(request) ?? genericCallOf(request);
+  // Reads have no number.
+  const number = canWrite(body) ? driver.writes + 1 : 0;
   const call = oracle.begin(`${driver.name}.${number}`, { ...request, isOnce: !hasScript(request.action) });
   const calls = oracle.commitOrder.senders.get(driver.name) ?? new Map<number, Call>();
   oracle.commitOrder.senders.set(driver.name, calls.set(number, call));
-  const value = { bucket: `db${request.database}`, words: wireOf(request)[0].map(bytesOf) };
-  const endingOf = (outcome: Outcome<Value>): Ending<{ reply: Reply }> => {
-    if (outcome.ok) return { reply: asResp2(request.action, replyOfValue(outcome.value)) };
+  const endingOf = (outcome: Outcome<Answer<Kind>>): Ending<{ reply: Reply }> => {
+    if (outcome.ok) return { reply: replyOf(outcome.value) };
     const { error } = outcome;
     if (!(error instanceof DriverError)) throw error;
     const { code, message, mayHaveApplied } = error;
@@ -38,11 +44,21 @@ export function callThrough(driver: SimDriver, audit: Audit, done: () => void): 
     const reply = new ErrorReply(message.startsWith('NOSCRIPT') ? message : `${PREFIXES[code]} ${message}`);
     return outcomeOf(audit, call, reply) === 'answered' ? { reply } : 'refused';
   };
-  driver.callWith<'command', { reply: Reply }>({ case: 'command', value }, endingOf, (ending) => {
+  driver.callWith<Kind, { reply: Reply }>(body, endingOf, (ending) => {
     if (ending === 'refused') oracle.onRefused(call, "a driver's error");
     else if (ending !== 'unknown') oracle.onAnswer(call, ending.reply);
     done();
   });
+}
+
+function genericCallOf(request: Request): TypedCall {
+  return {
+    body: {
+      case: 'command',
+      value: { bucket: `db${request.database}`, words: wireOf(request)[0].map(bytesOf) },
+    },
+    replyOf: (value: Value) => asResp2(request.action, replyOfValue(value)),
+  };
 }
 
 function replyOfValue({ kind }: Value): Reply {

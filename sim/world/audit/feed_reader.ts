@@ -49,7 +49,9 @@ export class FeedReader {
     const since = this.#feed?.through ?? this.#first;
     const feed = ['FEED', since, 'LIMIT', `${limit}`, ...wait, 'WITHTYPES'];
     this.#asker.ask(feed, (reply) =>
-      reply instanceof ErrorReply ? this.#takeRefusal(reply.text, since) : this.#take(reply, limit, start),
+      reply instanceof ErrorReply
+        ? this.#takeRefusal(reply.text, since)
+        : this.#take(reply, since, limit, start),
     );
   }
 
@@ -67,9 +69,12 @@ export class FeedReader {
     this.#feed = null;
   }
 
-  #take(reply: Reply, limit: number, askedAt: number): void {
+  #take(reply: Reply, since: string, limit: number, askedAt: number): void {
     this.#first = '$';
     const [through, changes] = reply as readonly [string | number, readonly Change[]];
+    const [from, to] = [Number(since), typeof through === 'number' ? through : Number.NaN];
+    if (to < from || (to >= from && changes.some(([at]) => at <= from || at > to)))
+      this.#fail(`the page from ${since} is ${describe(reply)}`);
     const start = this.#timeline.position;
     this.#feed ??= { start, copy: new Map(), lastRevisions: new Map(), through: '', wasDropped: false };
     const feed = this.#feed;

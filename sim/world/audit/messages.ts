@@ -85,9 +85,15 @@ export class Messages {
       const keepsEffects = 'script' in action && action.ending === 'error';
       if ((call.hasFailed && !keepsEffects) || ('script' in action && action.ending === 'raise'))
         this.#fail('was delivered, although its request has failed', call);
-      for (const earlier of [...call.after, call])
-        if (earlier.hasTakenEffect && (earlier.executed?.position ?? 0) > deliveredAt && !earlier.isRepeated)
+      // A write of unknown outcome holds a message back only until a leader has answered a later command.
+      const reached = call.after.findLastIndex(
+        ({ end, isStale, keys }) => end !== null && !isStale && keys?.length !== 0,
+      );
+      for (const [at, earlier] of [...call.after, call].entries()) {
+        if (earlier.isRepeated || (earlier.end === null && at < reached)) continue;
+        if (earlier.hasTakenEffect && (earlier.executed?.position ?? 0) > deliveredAt)
           this.#fail(`was delivered before ${earlier} had committed`, call);
+      }
     }
   }
 

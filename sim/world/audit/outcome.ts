@@ -27,8 +27,7 @@ export function outcomeOfError(world: WorldState, { text }: ErrorReply): Outcome
   if (/session \d+ is not open/.test(text)) return 'no-session';
   if (NEEDS_UPGRADE.test(text) && world.options.audit?.upgrade !== undefined) return 'refused';
   if (DEFECT.test(text)) {
-    if (!world.machines.some(({ id }) => world.atlas.isInjured(id)))
-      world.fail('wrong answer', `no fault explains '${text}'`);
+    if (!world.atlas.isAnyInjured) world.fail('wrong answer', `no fault explains '${text}'`);
     return 'refused';
   }
   return NOT_EXECUTED.test(text) ? 'refused' : 'answered';

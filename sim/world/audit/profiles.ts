@@ -2,8 +2,12 @@
  * The audited world, and the profiles that weight it. Clients and drivers send the generator's requests under the general faults,
  * perhaps while an operator splits and moves shards. Blocked clients, subscribers and a feed reader run beside them.
  */
+import { DEFAULT_FLOW } from '../../../src/raft/flow.ts';
 import type { SimRandom } from '../../env/random.ts';
+import { DOCUMENTS } from '../../model/commands/documents.ts';
+import { VECTORS } from '../../model/commands/vectors.ts';
 import { Drivers } from '../drivers/drivers.ts';
+import { OnceWriters } from '../drivers/once_writers.ts';
 import { type AuditOptions, NO_FAULTS, type WorldOptions } from '../options.ts';
 import { type Actor, allOf, type Profile, quietWorld, thinned } from '../profiles/profile.ts';
 import { ShardedCluster } from '../shards/sharded_cluster.ts';
@@ -11,6 +15,7 @@ import type { WorldState } from '../state.ts';
 import { Backups } from './backups.ts';
 import { callThrough } from './driver_caller.ts';
 import { startUpgrade } from './upgrade.ts';
+import { VectorIndexes } from './vector_indexes.ts';
 import { AuditedWorkload } from './workload.ts';
 
 interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
@@ -20,6 +25,9 @@ interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
   readonly driversPermille: number;
   /** The share of runs with the general world's slow machines and long outages. They have little time with leaders. */
   readonly harshPermille: number;
+  /** The share of runs without tiny memtables, chunks and slices, which cost most of the time. */
+  readonly leanPermille: number;
+  readonly subjects?: readonly string[];
 }
 
 const USUAL = {
@@ -28,19 +36,37 @@ const USUAL = {
   splitPermille: 1000,
   driversPermille: 250,
   harshPermille: 0,
+  leanPermille: 750,
 };
+const DRIVEN = { stormMs: 4000, clients: 2, driversPermille: 1000 };
 const WEIGHTS: readonly Weights[] = [
   { ...USUAL, name: 'one-node', permille: 1000, stormMs: 3000, nodes: [1], splitPermille: 600 },
-  // No seed draws it: it keeps the name of an earlier profile valid.
-  { ...USUAL, name: 'commands', permille: 0, stormMs: 600, nodes: [1], splitPermille: 0 },
   { ...USUAL, name: 'collections', permille: 350, stormMs: 4000, splitPermille: 0 },
   { ...USUAL, name: 'collection-shards', permille: 600, stormMs: 4000 },
-  { ...USUAL, name: 'driver-shards', permille: 300, stormMs: 4000, clients: 2, driversPermille: 1000 },
+  { ...USUAL, ...DRIVEN, name: 'driver-shards', permille: 300 },
   { ...USUAL, name: 'shards', permille: 150, stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300 },
+  { ...USUAL, ...DRIVEN, name: 'drivers', permille: 250, splitPermille: 0, harshPermille: 200 },
+  {
+    ...USUAL,
+    name: 'vectors',
+    permille: 250,
+    stormMs: 2000,
+    nodes: [3],
+    splitPermille: 200,
+    leanPermille: 500,
+    subjects: ['vector', 'document', 'keys', 'scans'],
+  },
+  // No seed draws these: they keep the names of earlier profiles valid.
+  { ...USUAL, name: 'commands', permille: 0, stormMs: 600, nodes: [1], splitPermille: 0 },
+  { ...USUAL, name: 'stale-reads', permille: 0, stormMs: 600, splitPermille: 0 },
+  { ...USUAL, ...DRIVEN, name: 'client-library', permille: 0, stormMs: 600, splitPermille: 0 },
 ];
 const NO_DAMAGE = { damageEveryMs: 0, tableRotEveryMs: 0, strayWriteEveryMs: 0, diskLostEveryMs: 0 };
+/** The longest interval that a node allows for this timeout, because heartbeats dominate a run with shards. */
+const TIMING = { heartbeatMs: 45, electionTimeoutMs: 180 };
 const DRIVER_COUNT = 2;
-const LEAN_PERMILLE = 750;
+const HASTY_PERMILLE = 250;
+const HASTY_ANSWER_MS = 60;
 const BACKUPS_PERMILLE = 150;
 const UPGRADE_PERMILLE = 100;
 /** Drivers need revision 9, and collections 11. */
@@ -63,7 +89,7 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     drivers: random.chance(weights.driversPermille) ? DRIVER_COUNT : 0,
     userPermille: random.pick([0, 0, 300, 600]),
     hasBackups: random.chance(BACKUPS_PERMILLE),
-    ...(random.chance(UPGRADE_PERMILLE) && { upgrade }),
+    ...(weights.subjects ? { subjects: weights.subjects } : random.chance(UPGRADE_PERMILLE) && { upgrade }),
   };
 }
 
@@ -73,8 +99,8 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
   // The atlas damages a minority of all nodes. That is a minority of each shard only if it is one node.
   const mayDamage = nodes <= 4 && random.chance(300);
   const isHarsh = random.chance(weights.harshPermille);
-  // Tiny memtables, chunks and slices cost most of the time, so only some runs have them.
-  const isLean = random.chance(LEAN_PERMILLE);
+  const isLean = random.chance(weights.leanPermille);
+  const isHasty = !isHarsh && random.chance(HASTY_PERMILLE);
   const { timing, tuning, surroundings } = isHarsh ? general : quietWorld(general);
   const faults = isHarsh
     ? general.faults
@@ -92,8 +118,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
     nodes,
     spares: mayDamage || !audit.isSplit || nodes === 1 ? 0 : random.below(nodes > 4 ? 3 : 2),
     clients: 0,
-    watchers: 0,
-    timing,
+    timing: isHarsh ? timing : TIMING,
     tuning: {
       ...tuning,
       ...(isLean && {
@@ -101,16 +126,20 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
         segmentBytes: 1 << 18,
         blockBytes: 1 << 10,
         stepBytes: 1 << 14,
+        flow: DEFAULT_FLOW,
       }),
       ...(isLean && { snapshots: { ...tuning.snapshots, chunkBytes: 1 << 14 } }),
+      // A write that is given up early is still on its way when its connection goes on.
+      ...(isHasty && { answerMs: HASTY_ANSWER_MS }),
       clockDriftPpmMax: general.tuning.clockDriftPpmMax,
     },
     surroundings: { ...surroundings, ownership: general.surroundings.ownership },
     faults: {
-      ...(nodes === 1 && random.chance(500) ? NO_FAULTS : faults),
+      ...(random.chance(nodes === 1 ? 500 : 250) ? NO_FAULTS : faults),
       aimEveryMs: random.pick([0, 400, 800, 800, 1500]),
       outagePermille: isHarsh ? 1000 : 200,
       memberChangeEveryMs: 0,
+      ...(isHasty && { slowDiskEveryMs: Math.ceil(1500 / nodes) }),
       ...(audit.upgrade && { upgradeEveryMs: random.between(500, 2000) }),
       ...(!mayDamage && NO_DAMAGE),
     },
@@ -122,6 +151,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       'unreached-shard': random.pick([0, 20, 100, 500]),
       'late-call': random.pick([0, 0, 10, 40]),
       'slow-sweep': random.pick([0, 1000]),
+      'late-finish': random.pick([0, 500]),
       'prompt-forget': random.pick([0, 500]),
       'slow-scan': random.pick([0, 0, 500]),
     },
@@ -138,13 +168,33 @@ function rarer(maybes: WorldOptions['maybes']): WorldOptions['maybes'] {
 export function startAudit(world: WorldState, options: AuditOptions): Actor {
   const workload = new AuditedWorkload(world, options);
   const { audit } = workload;
-  const drivers = new Drivers(world, options.clients + 1, options.drivers, (driver) => {
-    const thinkMsMax = driver.random.pick([20, 100]);
-    for (let count = driver.random.between(2, 6); count > 0; count--)
-      driver.loop(thinkMsMax, (next) => (audit.isQuiet() ? next() : callThrough(driver, audit, next)));
-  });
+  const drivers = new Drivers(
+    world,
+    world.options.clients + options.clients + 1,
+    options.drivers,
+    (driver) => {
+      const thinkMsMax = driver.random.pick([20, 100]);
+      for (let count = driver.random.between(2, 6); count > 0; count--)
+        driver.loop(thinkMsMax, (next) => (audit.isQuiet() ? next() : callThrough(driver, audit, next)));
+    },
+  );
   const cluster = options.isSplit ? [new ShardedCluster(world, audit.generator.keys)] : [];
   const upgrade = options.upgrade ? [startUpgrade(world, audit.oracle, options.upgrade)] : [];
   const backups = options.hasBackups ? [new Backups(audit)] : [];
-  return allOf(world, [...upgrade, drivers, ...cluster, ...backups, workload]);
+  // The searched clients scan and drop the bucket that these use.
+  const writers = options.drivers > 0 && world.options.clients === 0 ? [new OnceWriters(world)] : [];
+  const hasVectors = audit.generator.families.some(
+    (name) => name === VECTORS.name || name === DOCUMENTS.name,
+  );
+  const indexes = hasVectors ? [new VectorIndexes(world)] : [];
+  return allOf(world, [
+    ...upgrade,
+    drivers,
+    ...writers,
+    ...cluster,
+    ...backups,
+    ...indexes,
+    workload,
+    ...indexes.map(({ pins }) => pins),
+  ]);
 }

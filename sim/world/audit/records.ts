@@ -21,6 +21,7 @@ import { keyInStoreKey, Owner, rangeOf, userRange } from '../../../src/kv/key_sp
 import { decodeStored, type StoredValue } from '../../../src/kv/stored_value.ts';
 import type { Store } from '../../../src/lsm/store.ts';
 import type { WorldState } from '../state.ts';
+import { vectorCollectionsOf } from './vector_checks.ts';
 
 /** Call it when the nodes are at rest. */
 export function checkRecords(world: WorldState): void {
@@ -42,20 +43,26 @@ export function checkRecords(world: WorldState): void {
 export function problemOfRecords(store: Store): string | null {
   const unused = new Set(keysIn(store, rangeOf(Owner.Members)).map(String));
   let owners = 0;
+  let vectorSets = loadCatalogue(store).indexes.length;
   for (const key of keysIn(store, userRange)) {
     const found = decodeStored(new Uint8Array(store.get(key) ?? []));
     const name = fromUtf8(keyInStoreKey(key));
     const owned = decodeOwner(store.get(ownerKey(key))).collection;
     if (owned !== found.collection) return `${name} holds collection ${found.collection}, and owns ${owned}`;
     owners += Math.sign(owned);
-    // The vectors profile checks the records of a vector set.
-    if (owned > 0 && !isCollectionTag(found.tag)) {
-      const prefix = String(blankMemberKey(owned, 0));
-      for (const name of unused) if (`${name},`.startsWith(`${prefix},`)) unused.delete(name);
-    }
+    if (owned > 0 && !isCollectionTag(found.tag)) vectorSets++;
     const problem = isCollectionTag(found.tag) ? claimRecords(store, found, unused) : null;
     if (problem !== null) return `${name} ${problem}`;
   }
+  for (const { id, size, removals } of vectorCollectionsOf(store)) {
+    const prefix = `${blankMemberKey(id, 0)},`;
+    const own = [...unused].filter((name) => `${name},`.startsWith(prefix) && unused.delete(name));
+    // A live element has a name record and an addition record. A removed one has an addition record and a removal record.
+    if (own.length !== 2 * (size + removals))
+      return `vector collection ${id} has ${own.length} records for ${size} elements and ${removals} removals`;
+    vectorSets--;
+  }
+  if (vectorSets !== 0) return `${-vectorSets} vector collections belong to no key or index`;
   if (unused.size > 0) return `${unused.size} member records belong to no key, such as [${[...unused][0]}]`;
   const ownerRecords = keysIn(store, { gte: keyAfter(catalogueKey), lt: rangeOf(Owner.Catalogue).lt }).length;
   const { sets } = loadCatalogue(store);

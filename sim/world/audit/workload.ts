@@ -4,7 +4,9 @@
  */
 import { setWitness } from '../../../src/base/witness.ts';
 import { DATABASES, type Trait } from '../../model/command.ts';
+import { searchOf } from '../../model/commands/documents.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
+import { CATALOGUE } from '../../model/database.ts';
 import { Generator } from '../../model/generator.ts';
 import type { Request } from '../../model/request.ts';
 import { dumpOf, FAMILIES } from '../../model/table.ts';
@@ -27,6 +29,9 @@ const FOLLOWER_MS_MIN = 100;
 const SLOW_HEARTBEAT_MS = 50;
 const IDLE_SPELL_PERMILLE = 300;
 const BUSY_EVENTS_MAX = 25_000;
+/** Before these peer revisions, some commands of a type mean something else than in the model. */
+const MODELLED_FROM: Readonly<Record<string, number>> = { vectorset: 10, stream: 12 };
+const STALE_MS = 1000;
 const ATTEMPTS_MAX = 20;
 const PATIENCE_MS = 20_000;
 
@@ -55,8 +60,10 @@ export class AuditedWorkload implements Actor {
       random: world.random.fork('generator'),
       latest: oracle.latest,
       without,
-      // The model has only the second versions of the commands on streams.
-      families: FAMILIES.filter(({ type }) => upgrade === undefined || type !== 'stream'),
+      subjects: audited.subjects,
+      families: FAMILIES.filter(
+        ({ type }) => (upgrade?.from ?? Number.POSITIVE_INFINITY) >= (MODELLED_FROM[`${type}`] ?? 0),
+      ),
     });
     const isQuiet = quietTimes(world);
     this.audit = {
@@ -140,7 +147,11 @@ export class AuditedWorkload implements Actor {
           action,
         }));
       });
-    this.#askUntilAnswered([...DATABASES.map((database) => ({ database, action: ['KEYS', '*'] })), ...reads]);
+    const lists = DATABASES.map((database) => ({ database, action: ['KEYS', '*'] }));
+    const searches = [...this.audit.oracle.timeline.latest.records.values()]
+      .filter(({ database }) => database === CATALOGUE)
+      .map(({ key }) => ({ database: DATABASES[0], action: searchOf(key) }));
+    this.#askUntilAnswered([...lists, ...reads, ...searches, { ...lists[0], level: STALE_MS }]);
   }
 
   #askUntilAnswered(requests: readonly Request[]): void {

@@ -50,11 +50,6 @@ export class AcknowledgedWrites {
     this.#onOvertaken = onOvertaken;
   }
 
-  /** The log index of the last write acknowledged on this connection. */
-  get lastIndex(): number {
-    return this.#lastIndex;
-  }
-
   addUnknown(write: Operation): void {
     this.#unknown.push(write);
   }

@@ -12,7 +12,6 @@ const LOOKS = 2;
 const SLACK = 3;
 
 export function checkIdleActivity(world: WorldState): void {
-  for (const watcher of world.watchers) watcher.stop();
   world.advance(SETTLED_MS);
   const nodes = world.machines.filter(({ process }) => process.alive).length;
   const beats = 2 * (nodes - 1) * (WATCHED_MS / world.options.timing.heartbeatMs);

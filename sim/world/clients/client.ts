@@ -53,8 +53,6 @@ export interface SimClientOptions {
   /** Whether a disk fault has been injected, which makes disk errors acceptable replies. */
   readonly mayBeDamaged: () => boolean;
   readonly findCommitted: FindCommitted;
-  /** Called with the log index of each acknowledged write. */
-  readonly onAcknowledged: (index: number) => void;
   /** See `AcknowledgedWrites`. */
   readonly onOvertaken: (write: Operation) => void;
   /** Called for a reply that no correct server gives. */
@@ -403,7 +401,6 @@ export class SimClient {
     history.ok(operation, isField && result !== null ? this.#valueOf(operation, result) : result, nowUs());
     const problem = this.#acknowledged.add(operation);
     if (problem !== null) this.#options.onWrongAnswer(problem);
-    this.#options.onAcknowledged(this.#acknowledged.lastIndex);
   }
 
   /** Returns the written JSON value whose field `v` equals `word`. */

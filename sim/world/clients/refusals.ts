@@ -6,7 +6,7 @@ const REFETCHING = 'ERR the leader waits for damaged entries';
 const REBUILDING = 'ERR the leader can apply nothing';
 const OUT_OF_SPACE = 'ERR the disk of the leader has no space';
 /** A node serves no reads from a state that is about to be replaced. */
-export const STATE_REFUSED = 'ERR what this node holds ';
+const STATE_REFUSED = 'ERR what this node holds ';
 
 /** Matches the errors that a disk causes. */
 const ABOUT_A_DISK =

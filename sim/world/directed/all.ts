@@ -19,7 +19,6 @@ import { testPipelines } from './pipelines.ts';
 import { testRetries } from './retries.ts';
 import { testScripts } from './scripts.ts';
 import { testSlowLink } from './slow_link.ts';
-import { testVectors } from './vectors/vectors.ts';
 
 /** Small sizes, because allocating and copying at starts and crashes dominates a short run. */
 const TUNING = {
@@ -41,7 +40,6 @@ export const DIRECTED_PROFILES: readonly Profile[] = [
   directed('pipelines', 300, testPipelines, () => ({
     tuning: { ...TUNING, segmentBytes: 1 << 18, memtableBytes: 1 << 18 },
   })),
-  directed('vectors', 500, testVectors, (random) => ({ maybes: drawMaybes(REPLICATION_MAYBES, random) })),
   directed('lost-disk', 400, testLostDisk),
   directed('divergence', 500, testDivergence, (random) => ({
     nodes: random.pick([3, 3, 5]),

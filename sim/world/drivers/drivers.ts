@@ -10,6 +10,9 @@ import { StreamCheck } from './stream_check.ts';
 
 const STEP_MS = 20;
 const LOCK_THINK_MS_MAX = 100;
+const OUTAGE_PERMILLE = 250;
+const SHORT_OUTAGE_MS = 400;
+const LONG_OUTAGE_MS = 12_000;
 const RECOVERY_MS_MAX = 60_000;
 
 export class Drivers implements Actor {
@@ -24,7 +27,7 @@ export class Drivers implements Actor {
     world: WorldState,
     firstClient: number,
     count: number,
-    startCallers: (driver: SimDriver, client: number) => void,
+    startCallers: (driver: SimDriver) => void,
   ) {
     this.#world = world;
     this.#drivers = Array.from(
@@ -35,7 +38,7 @@ export class Drivers implements Actor {
           const contender = new LockCaller(driver, this.#tokens);
           this.#contenders.set(driver, contender);
           driver.loop(LOCK_THINK_MS_MAX, (next) => contender.step(next));
-          startCallers(driver, firstClient + at);
+          startCallers(driver);
         }),
     );
   }
@@ -52,6 +55,7 @@ export class Drivers implements Actor {
       this.#await(driver, RECOVERY_MS_MAX, () => (this.#checks.has(driver) ? null : 'it has not connected'));
       const check = this.#checks.get(driver);
       if (check === undefined || this.#world.failed) return;
+      if (driver.random.chance(OUTAGE_PERMILLE)) this.#cutOff(driver, check);
       let hasWritten = false;
       const write = (): void =>
         check.write((isAcknowledged) => {
@@ -64,6 +68,21 @@ export class Drivers implements Actor {
       check.finish();
       driver.close();
     }
+  }
+
+  /** After a short outage a lone write must end before its timeout. A long one outlasts every timeout, and the driver must recover. */
+  #cutOff(driver: SimDriver, check: StreamCheck): void {
+    const outageMs = driver.random.pick([SHORT_OUTAGE_MS, SHORT_OUTAGE_MS, LONG_OUTAGE_MS]);
+    let hasEnded = false;
+    driver.cutOff(outageMs);
+    driver.soon(STEP_MS, () =>
+      check.write(() => {
+        hasEnded = true;
+      }),
+    );
+    this.#world.advance(outageMs);
+    const msMax = this.#world.atlas.isAnyInjured ? TIMEOUT_MS_MAX : TIMEOUT_MS_MAX - 2 * SHORT_OUTAGE_MS;
+    this.#await(driver, msMax, () => (hasEnded ? null : `a write hangs after an outage of ${outageMs} ms`));
   }
 
   #awaitTurn(driver: SimDriver): void {

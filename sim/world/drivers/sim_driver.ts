@@ -130,9 +130,20 @@ export class SimDriver {
     const isAboutADisk = code === 'CORRUPTION' || code === 'INTERNAL';
     if (code === 'NO_SESSION' && mayHaveApplied)
       sometimes('the session of a driver expires while a write is in doubt');
-    else if (code !== 'TIMEOUT' && !(isAboutADisk && this.#mayBeDamaged()))
+    else if (code !== 'TIMEOUT' && !(isAboutADisk && this.world.atlas.isAnyInjured))
       this.fail(`${code}: ${error.message}`);
     return mayHaveApplied ? 'unknown' : 'refused';
+  }
+
+  /** Breaks its connections. For that long it cannot make new ones. */
+  cutOff(outageMs: number): void {
+    const { network, machines, scheduler } = this.world;
+    for (const { host } of machines) {
+      network.resetConnections(this.name, host);
+      if (outageMs === 0) continue;
+      network.block(this.name, host);
+      scheduler.after(outageMs * 1000, () => network.unblock(this.name, host));
+    }
   }
 
   fail(what: string): void {
@@ -175,15 +186,7 @@ export class SimDriver {
   }
 
   #breakConnections(): void {
-    const { network, machines } = this.world;
-    const outageMs = this.random.chance(100) ? this.random.pick(OUTAGES_MS) : 0;
-    if (this.isCalm) return;
-    for (const { host } of machines) {
-      network.resetConnections(this.name, host);
-      if (outageMs === 0) continue;
-      network.block(this.name, host);
-      this.world.scheduler.after(outageMs * 1000, () => network.unblock(this.name, host));
-    }
+    if (!this.isCalm) this.cutOff(this.random.chance(100) ? this.random.pick(OUTAGES_MS) : 0);
   }
 
   /** For a while requests arrive, but no answer does. Then the connections break. */
@@ -197,9 +200,5 @@ export class SimDriver {
       }
       done();
     });
-  }
-
-  #mayBeDamaged(): boolean {
-    return this.world.machines.some(({ id }) => this.world.atlas.isInjured(id));
   }
 }

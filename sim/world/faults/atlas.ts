@@ -123,6 +123,10 @@ export class Atlas {
     return this.injuries(machine).length > 0;
   }
 
+  get isAnyInjured(): boolean {
+    return this.#injuries.size > 0;
+  }
+
   /** False when the process of the machine must not be started any more. */
   mayStart(machine: number): boolean {
     return !this.#downForGood.has(machine) && !this.#has(machine, 'amnesia');
@@ -277,7 +281,8 @@ function isTransientInjury(
  * attest to earlier ones.
  */
 export function costOf({ kind, path }: Injury, files: readonly string[]): Cost {
-  if (isTransientInjury(kind)) return 'passing';
+  // A vector index is built again without its checkpoint.
+  if (isTransientInjury(kind) || /\/vectors-\d+$/.test(path)) return 'passing';
   if (kind === 'wiped') return 'amnesia';
   const file = fileKindOf(path);
   switch (kind) {

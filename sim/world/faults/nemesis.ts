@@ -38,6 +38,7 @@ const HOT_MARKS: ReadonlySet<string> = new Set([
   'a shard is forked from its parent',
   'a node creates an empty replica of a shard',
   'a node removes its replica of a shard',
+  'a vector checkpoint gets its name',
 ]);
 
 export class Nemesis {
@@ -149,7 +150,9 @@ export class Nemesis {
     this.#repeat(faults.aimEveryMs ?? 0, () => {
       // No node has reached the last target again.
       if (this.#aimedMark !== null) this.#hit(this.#leader() ?? this.#pick());
-      if (this.#marks.size > 0) this.#aimedMark = this.#random.pick([...this.#marks]);
+      const hot = [...this.#marks].filter((name) => HOT_MARKS.has(name));
+      const targets = hot.length > 0 && this.#random.chance(200) ? hot : [...this.#marks];
+      if (targets.length > 0) this.#aimedMark = this.#random.pick(targets);
     });
     // Restart stopped nodes regularly, because a crash inside a disk operation schedules no restart.
     this.#repeat(this.#outageMs(BOOT_ALL_EVERY_MS), () => this.#bootAll());

@@ -43,6 +43,8 @@ export class Call {
   readonly connection: Connection | null;
   /** The calls before it in its pipeline. */
   readonly after: readonly Call[];
+  /** Its `MINREV`, and the position at which its key got that revision. */
+  minimum: { readonly revision: number; readonly position: number } | null = null;
   /** It was sent again, so it has lost its place in the connection's order. */
   isRepeated = false;
   /** It was sent in the storm of a run with an upgrade. */

@@ -2,7 +2,15 @@
  * Finds a state that explains the answer of a call that wrote nothing, and judges WATCH. The states between a call and its
  * answer are known, so nothing is searched but that range.
  */
-import { Draft, type Moment, nameOf, type Records, type Stored, TIMELESS } from '../../model/database.ts';
+import {
+  CATALOGUE,
+  Draft,
+  type Moment,
+  nameOf,
+  type Records,
+  type Stored,
+  TIMELESS,
+} from '../../model/database.ts';
 import { ANY_ERROR, DENIED, execute, isAllowed } from '../../model/execute.ts';
 import { type Expected, matches, type Refusal, type Reply } from '../../model/reply.ts';
 import { isWords } from '../../model/request.ts';
@@ -55,6 +63,7 @@ export function explain(
   }
   if (isPerShard) {
     const views = [...floors].map(([first, from]) => viewsOf(call, timeline, first, from));
+    views.push(viewsOf(call, timeline, CATALOGUE, earliest.position));
     if (views.reduce((product, { length }) => product * length, 1) > COMBINATIONS_MAX) return 'unchecked';
     for (const records of combine(views)) if (fits(records, TIMELESS)) return earliest;
   }
@@ -77,14 +86,14 @@ function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<
   }
 }
 
-/** The distinct contents that one shard has had for the call, from that position on. */
+/** The distinct contents that one shard, or the `CATALOGUE`, has had for the call, from that position on. */
 function viewsOf({ keys }: Call, timeline: Timeline, first: number, from: number): Stored[][] {
   const views: Stored[][] = [];
   for (let position = from; position <= timeline.position; position++) {
     const state = timeline.at(position);
-    const view = [...state.records].flatMap(([name, { key }]) => {
-      const isRead =
-        (keys?.includes(key) ?? true) && shardAt(timeline.borders, slotOfKey(key)).first === first;
+    const view = [...state.records].flatMap(([name, { database, key }]) => {
+      const home = database === CATALOGUE ? CATALOGUE : shardAt(timeline.borders, slotOfKey(key)).first;
+      const isRead = (keys?.includes(key) ?? true) && home === first;
       return (isRead && liveIn(state, name)) || [];
     });
     const last = views.at(-1);

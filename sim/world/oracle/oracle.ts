@@ -55,6 +55,8 @@ export class Oracle implements EntryListener {
   begin(name: string, request: Request, connection: Connection | null = null): Call {
     const call = new Call(name, request, this.timeline.position, this.#options.nowUs(), connection);
     call.isBeforeUpgrade = this.isBeforeUpgrade;
+    if (request.hasMinRevision)
+      call.minimum = this.timeline.lastWriteOf(nameOf(request.database, call.keys?.[0] ?? ''));
     this.onBegin(call);
     return call;
   }
@@ -157,7 +159,7 @@ export class Oracle implements EntryListener {
     if (typeof level === 'number') {
       const aged = this.timeline.positionAt(call.startUs - 1000 * level * this.#options.ageFactor);
       const seen = call.keys?.length === 1 ? connection?.stalePositions.get(call.keys[0]) : 0;
-      start = Math.max(aged, seen ?? 0);
+      start = Math.max(aged, seen ?? 0, call.minimum?.position ?? 0);
     }
     const floors = new Map(this.timeline.shardsOf(call.keys).map((first) => [first, start]));
     for (const earlier of call.isStale ? [] : (connection?.earlier ?? []))

@@ -77,6 +77,14 @@ export class Timeline {
     return at < 0 ? -1 : this.oldest + at;
   }
 
+  /** The revision of that record, and the position at which it was written. Null if there is none. */
+  lastWriteOf(name: string): { readonly revision: number; readonly position: number } | null {
+    const stored = this.latest.records.get(name);
+    if (stored === undefined) return null;
+    const before = this.#states.findLastIndex(({ records }) => records.get(name) !== stored);
+    return { revision: stored.revision, position: this.oldest + before + 1 };
+  }
+
   /** Whether any state from that position on passes the test. It tries the latest first. */
   someSince(position: number, test: (state: State) => boolean): boolean {
     for (let at = this.position; at >= Math.max(position, this.oldest); at--)

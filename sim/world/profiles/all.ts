@@ -3,24 +3,18 @@
 import type { SimRandom } from '../../env/random.ts';
 import { AUDITED_PROFILES } from '../audit/profiles.ts';
 import { DIRECTED_PROFILES } from '../directed/all.ts';
-import { DRIVERS } from '../drivers/profile.ts';
 import type { WorldOptions } from '../options.ts';
 import { CATCH_UP } from './catch_up.ts';
-import { CLIENT_LIBRARY } from './client_library.ts';
 import { MEMBERSHIP } from './membership.ts';
 import { PAUSED_LEADER } from './paused_leader.ts';
 import type { Profile } from './profile.ts';
-import { STALE_READS } from './stale_reads.ts';
 import { TABLE_REPAIR } from './table_repair.ts';
 
 export const PROFILES: readonly Profile[] = [
   MEMBERSHIP,
   TABLE_REPAIR,
-  STALE_READS,
-  CLIENT_LIBRARY,
   PAUSED_LEADER,
   CATCH_UP,
-  DRIVERS,
   ...AUDITED_PROFILES,
   ...DIRECTED_PROFILES,
 ];

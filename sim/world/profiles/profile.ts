@@ -94,7 +94,6 @@ export function quietWorld({ audit: _audit, ...general }: WorldOptions): WorldOp
     nodes: 3,
     spares: 0,
     clients: 1,
-    watchers: 0,
     timing: { heartbeatMs: 30, electionTimeoutMs: 180 },
     tuning: {
       ...general.tuning,

@@ -12,7 +12,8 @@ import { type Actor, repeat } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
 import { ShardSafety, unfinishedWork } from './shard_checks.ts';
 
-const MISSED_SPLIT_PERMILLE = 150;
+const MISSED_SPLIT_PERMILLE = 400;
+const REPLICAS = 3;
 const SHARDS_MAX = 7;
 /** The operator splits quickly until it has this many shards, so that most of a storm has them. */
 const FIRST_SHARDS = [2, 2, 3, 5];
@@ -40,7 +41,8 @@ export class ShardedCluster implements Actor {
     this.#stopChecks = repeat(world, CHECK_MS, () => safety.check());
     // A scenario lists the operator's commands among its faults.
     const everyMs = this.#random.pick([100, 300]);
-    let dueAtMs = 0;
+    // The first splits meet an empty store, or one with data.
+    let dueAtMs = this.#random.pick([0, 0, 400]);
     this.#firstShards = this.#random.pick(FIRST_SHARDS);
     this.#slowGroupPermille = this.#random.pick([0, 0, 300]);
     this.#stopOperator = repeat(world, SPLIT_MS, (nowMs) => {
@@ -78,7 +80,7 @@ export class ShardedCluster implements Actor {
     this.#isStarting &&= all.length + splits.length < this.#firstShards;
     if (all.length > 0 && !this.#isStarting && random.chance(this.#slowGroupPermille))
       this.#slowDown(random.pick([FIRST_GROUP, ...all.map(({ first }) => groupOfShard(first))]));
-    if (replicas === 0) send('SHARD SET REPLICAS 3');
+    if (replicas === 0) send(`SHARD SET REPLICAS ${Math.min(REPLICAS, members.length)}`);
     else if (this.#isStarting || (choice < 30 && all.length + splits.length < SHARDS_MAX)) {
       // A split at a key's own slot tests the border.
       const slot = random.chance(700)
@@ -111,13 +113,21 @@ export class ShardedCluster implements Actor {
     this.#world.inject({ kind: 'slow-group', group, ms });
   }
 
-  /** Keeps a node down until the others have split and flushed. If they keep a short log, it skips the split by a snapshot. */
+  /**
+   * Pauses a node, which then takes requests with an outdated map. Or keeps it down until the others have split and flushed: if they
+   * keep a short log, it skips the split by a snapshot.
+   */
   #missSplit(node: number): void {
     const world = this.#world;
     const { electionTimeoutMs } = world.options.timing;
     const later = (timeouts: number, act: () => void): void => {
       world.scheduler.after(timeouts * electionTimeoutMs * 1000, () => this.#isCalm || act());
     };
+    if (this.#random.chance(650)) {
+      world.inject({ kind: 'pause', node });
+      later(this.#random.between(1, 4), () => world.inject({ kind: 'resume', node }));
+      return;
+    }
     world.inject({ kind: 'crash', node });
     later(5, () => {
       for (const { id } of world.inService()) world.inject({ kind: 'command', node: id, text: 'FLUSH' });

@@ -121,7 +121,7 @@ export class TreeRecords {
     if (this.#changed === null) return;
     const { cells } = this.#keys;
     this.id ||= newCollectionId(cells);
-    if (this.#storedLast < RANGE_RECORDS && this.last >= RANGE_RECORDS) markLarge(cells, this.id);
+    if (this.#storedLast < RANGE_RECORDS.value && this.last >= RANGE_RECORDS.value) markLarge(cells, this.id);
     let written = 0;
     for (const [number, record] of this.#changed) {
       written += record?.length ?? VISIT_BYTES;

@@ -142,7 +142,7 @@ export class CrossShard {
     }
     const [home, others] = [shards[shards.length - 1], shards.slice(0, -1)];
     sometimes('a coordinator has prepared all shards');
-    if (maybe('slow-coordinator')) yield { pauseMs: this.#options.random.below(3 * this.#electionTimeoutMs) };
+    if (maybe('slow-coordinator')) yield { pauseMs: this.#options.random.below(4) * this.#electionTimeoutMs };
     const finished = this.#finished.get(home);
     this.#finished.delete(home);
     if (finished !== undefined) this.#calls.start(forget(home, finished));
@@ -161,6 +161,7 @@ export class CrossShard {
     const [flag, answer] = itemsOf(decided);
     const hasCommitted = flag?.type === 'flag' && flag.value;
     sometimes('a coordinator has the decision of the home');
+    if (maybe('late-finish')) yield { pauseMs: this.#electionTimeoutMs >> 4 };
     this.#calls.start(
       finish(txn, isError(decided) ? shards : others, hasCommitted ? 'commit' : 'abort'),
       (isConfirmed) => {

@@ -6,6 +6,7 @@
  */
 
 import { maybe } from '../../base/rare.ts';
+import { witness } from '../../base/witness.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { SLOTS } from '../../codec/slots.ts';
 import { answerTooLong } from '../../kv/answers.ts';
@@ -54,6 +55,7 @@ interface Answered {
 export function readFor(shard: Shard, read: Read): Read {
   if (read.terms?.consistency !== 'stale') return read;
   const { terms, ...plain } = { ...read, terms: read.terms };
+  witness?.onDerived(plain, read);
   const { minPosition, minRevision, maxAgeMs } = terms;
   const index =
     minPosition === undefined ? (minRevision > 0 ? 'narrower' : 'none') : indexIn(minPosition, shard);

@@ -13,8 +13,7 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
   'the audited clients send it themselves': /^(ERRORS|HELLO|SESSION|CLIENT SETNAME|USE|CONSISTENCY|AUTH)$/,
   'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
-  'a directed profile sends it':
-    /^(ACL|BACKUP|VINDEX|VSEARCH|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG)/,
+  'a directed profile sends it': /^(ACL|BACKUP|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG)/,
   'it stores nothing, and test/server has it':
     /^([PS]?UNSUBSCRIBE|PUBSUB|MODULE|WAIT|GROUP|TIME|COMMAND|X\w+ HELP)/,
 };
@@ -39,7 +38,9 @@ describe('the generator', () => {
   it('sends every command of the server that no reason excuses', () => {
     const sent = new Set(
       [
-        ...requests.filter(({ action }) => !('inert' in action) || action.answer !== null).flatMap(wireOf),
+        ...requests
+          .filter(({ action }) => !('inert' in action) || action.answer !== null)
+          .flatMap((one) => wireOf(one)),
         ...commands,
       ].flatMap(([verb, next]) => [verb, `${verb} ${next}`]),
     );

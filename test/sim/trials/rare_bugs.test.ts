@@ -44,7 +44,12 @@ beforeAll(async () => {
 });
 
 /** These need many seeds of a whole cluster. */
-const LATE: readonly string[] = ['vector-failed-index-stays-down', 'backup-of-a-lagging-node'];
+const LATE: readonly string[] = [
+  'vector-failed-index-stays-down',
+  'vector-failed-survey-not-repeated',
+  'vector-arena-never-released',
+  'backup-of-a-lagging-node',
+];
 
 it.each(
   BUGS.filter(([, bug]) => IS_LONG || !LATE.includes(bug)),

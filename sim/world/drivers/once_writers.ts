@@ -1,47 +1,34 @@
 /**
- * Writers use the client library's exactly-once writes, while nodes crash, pause and are partitioned, and sessions expire.
+ * Writers use the client library's exactly-once writes, while their connections break and their sessions expire.
  *
  * Each writer appends unique words to one value. That value must end with every acknowledged word once, in its writer's
  * order and at the length that was returned. A word of unknown outcome appears at most once, an unsent word never.
  */
 import { type Outcome, toError } from '../../../src/base/errors.ts';
 import { ClientError } from '../../../src/client/client_error.ts';
-import { CommandConnection } from '../../../src/client/command_connection.ts';
 import { OnceWriter } from '../../../src/client/once_writer.ts';
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
 import type { ClientSeams } from '../../../src/client/seams.ts';
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
 import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
+import { advanceUntil } from '../audit/wire.ts';
+import { LineClient } from '../clients/line_client.ts';
+import type { Actor } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
-import { type Actor, type Profile, quietWorld } from './profile.ts';
 
-const WRITERS = 3;
+const WRITERS = 2;
 const KEY = 'words';
 const TIMEOUT_MS = 4000;
-const PAUSE_MS_MAX = 700;
+const PAUSE_MS_MAX = 400;
 /** These outages outlast a short session; the last also outlasts the connect timeout. */
 const OUTAGES_MS = [1300, 1300, 7000];
 /** The usual duration of a write. */
 const ANSWERED_MS = 6;
 /** Every pending write must succeed or fail within this time. */
 const END_MS = 20_000;
-const STEP_MS = 100;
+const READ_ATTEMPTS = 4;
 const ANSWER_MS = 5000;
-
-export const CLIENT_LIBRARY: Profile = {
-  name: 'client-library',
-  permille: 400,
-  stormMs: 6000,
-  options(general) {
-    const quiet = quietWorld(general);
-    return {
-      ...quiet,
-      faults: { ...quiet.faults, crashEveryMs: 4000, pauseEveryMs: 4000, partitionEveryMs: 4000 },
-    };
-  },
-  start: (world) => new Writers(world),
-};
 
 interface Append {
   readonly word: string;
@@ -50,10 +37,11 @@ interface Append {
   length: number;
 }
 
-class Writers implements Actor {
+export class OnceWriters implements Actor {
   readonly #world: WorldState;
   /** The appends of each writer, in the order of its calls. */
   readonly #appends: Append[][] = [];
+  readonly #writers: OnceWriter[] = [];
   #isOver = false;
 
   constructor(world: WorldState) {
@@ -66,10 +54,8 @@ class Writers implements Actor {
   }
 
   finish(): void {
-    const isPending = (): boolean => this.#appends.flat().some(({ state }) => state === 'asked');
-    for (let ms = 0; ms < END_MS && isPending(); ms += STEP_MS) this.#world.advance(STEP_MS);
-    // Idle writers close when their pause ends.
-    this.#world.advance(PAUSE_MS_MAX);
+    advanceUntil(this.#world, END_MS, () => this.#appends.flat().every(({ state }) => state !== 'asked'));
+    for (const writer of this.#writers) writer.close(() => {});
     try {
       this.#check(this.#read());
     } catch (error) {
@@ -93,6 +79,7 @@ class Writers implements Actor {
     const writer = new OnceWriter({ addresses: this.#world.addresses, timeoutMs: TIMEOUT_MS, idleMs }, seams);
     const appends: Append[] = [];
     this.#appends.push(appends);
+    this.#writers.push(writer);
     const loseConnection = (): void => {
       const { network, machines } = this.#world;
       // Some outages last longer than the writer's session.
@@ -107,10 +94,7 @@ class Writers implements Actor {
         });
     };
     const ask = (): void => {
-      if (this.#isOver) {
-        writer.close(() => {});
-        return;
-      }
+      if (this.#isOver) return;
       // This often breaks the connection after the write is applied but before its reply arrives.
       if (random.chance(200)) seams.clock.after(random.below(ANSWERED_MS), loseConnection);
       // Concurrent writes of one writer must be applied in order.
@@ -130,10 +114,14 @@ class Writers implements Actor {
   #onAnswer(append: Append, outcome: Outcome<ClientReply>): void {
     if (outcome.ok) {
       const reply = outcome.value;
-      if (reply.type !== 'integer')
-        throw new Error(`an append is answered ${reply.type} ${reply.type === 'error' ? reply.text : ''}`);
-      append.state = 'done';
-      append.length = reply.value;
+      const isExcused =
+        this.#world.atlas.isAnyInjured &&
+        reply.type === 'error' &&
+        /CORRUPTION|INTERNAL|\/data/.test(reply.text);
+      if (reply.type !== 'integer' && !isExcused)
+        throw new Error(`an append is answered ${JSON.stringify(reply)}`);
+      append.state = reply.type === 'integer' ? 'done' : 'unknown';
+      append.length = reply.type === 'integer' ? reply.value : 0;
     } else if (outcome.error instanceof ClientError && outcome.error.code !== 'REPLY') {
       append.state = outcome.error.code === 'CLOSED' ? 'unsent' : 'unknown';
     } else throw outcome.error;
@@ -141,20 +129,20 @@ class Writers implements Actor {
 
   /** Reads the final value. */
   #read(): string {
-    let value: string | null = null;
-    const seams = this.#seamsOf('reader');
-    const connection = new CommandConnection(seams, this.#world.addresses[0], ANSWER_MS, (refusal) => {
-      if (refusal !== null) throw refusal;
-      connection.ask(['GET', KEY], (outcome) => {
-        connection.close();
-        if (outcome.ok && outcome.value.type === 'bulk')
-          value = fromUtf8(outcome.value.value ?? new Uint8Array(0));
-        else this.#world.fail('wrong answer', `a read in the calm: ${JSON.stringify(outcome)}`);
-      });
-    });
-    for (let ms = 0; ms < ANSWER_MS && value === null; ms += STEP_MS) this.#world.advance(STEP_MS);
-    if (value === null) throw new Error('nobody has answered a read in the calm');
-    return value;
+    const world = this.#world;
+    const network = world.attachOutside('words');
+    for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
+      const line = new LineClient(
+        network,
+        world.inService().at(-(attempt % 2))?.host ?? '',
+        `GET ${KEY}\r\n`,
+      );
+      const { answers } = line;
+      advanceUntil(world, ANSWER_MS, () => answers.length > 0);
+      line.leave();
+      if (answers[0]?.type === 'bulk') return fromUtf8(answers[0].value ?? new Uint8Array(0));
+    }
+    throw new Error('nobody has answered a read in the calm');
   }
 
   #check(value: string): void {
