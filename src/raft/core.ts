@@ -225,7 +225,7 @@ export class Core {
     this.log.damage.discard(index);
   }
 
-  /** Called when damaged entries were restored or replaced, since one of them may hold a configuration. */
+  /** Called when damaged entries may have been restored or replaced, since one of them may hold a configuration. */
   onDamageRepaired(): void {
     if (!this.#lacksConfigurations || this.#isConfigurationDamaged) return;
     this.#memberships.truncate(this.#memberships.firstIndex + 1);
@@ -262,9 +262,14 @@ export class Core {
     this.#memberships.onCommit(index);
   }
 
-  /** See `Memberships.learn`. */
-  learn(configuration: Configuration): void {
+  /** See `Raft.learn`. */
+  learn(configuration: Configuration, index: Index): void {
     this.#memberships.learn(configuration);
+    if (!this.#lacksConfigurations || index < this.#memberships.firstIndex) return;
+    // The damaged entries up to `index` will be compacted away, and never be read.
+    this.#memberships = new Memberships(configuration, index, this.#addresses);
+    this.#readConfigurations();
+    this.#memberships.onCommit(this.commitIndex);
   }
 
   /** A random delay that keeps candidates apart: `steps` times an eighth of the election timeout, plus jitter. */

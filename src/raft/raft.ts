@@ -238,17 +238,21 @@ export class Raft {
   }
 
   /**
-   * Supplies the configuration of a node that started with `UNKNOWN_CONFIGURATION`, as of any committed index. Does nothing
-   * if the node already knows its configuration.
+   * Supplies the configuration at a committed index. It is needed by a node that started with `UNKNOWN_CONFIGURATION`, or whose
+   * log may hold a configuration in a damaged entry. Any other node ignores it.
    */
-  learn(configuration: Configuration): void {
-    this.#core.learn(configuration);
+  learn(configuration: Configuration, index: Index): void {
+    this.#core.learn(configuration, index);
   }
 
   /** The log has become durable up to `durableIndex`. */
   onDurable(durableIndex: Index, nowMs: number): void {
     this.#setTime(nowMs);
-    if (this.#core.log.damage.firstDamaged !== this.#firstDamaged) this.#onDamageRepaired();
+    const { firstDamaged } = this.#core.log.damage;
+    if (firstDamaged !== this.#firstDamaged) this.#refetch.onDamageRepaired();
+    this.#firstDamaged = firstDamaged;
+    // Damage may have been found and repaired since the last call, which leaves `firstDamaged` as it was.
+    this.#core.onDamageRepaired();
     if (this.#role.role === 'follower') this.#role.onDurable(durableIndex);
     else if (this.#role.role === 'leader') this.#role.onDurable();
     this.#stepDownIfRemoved();
@@ -404,12 +408,6 @@ export class Raft {
       this.#becomeFollower(null);
     }
     core.send(from, { type: 'vote-reply', term: core.term, granted });
-  }
-
-  #onDamageRepaired(): void {
-    this.#firstDamaged = this.#core.log.damage.firstDamaged;
-    this.#refetch.onDamageRepaired();
-    this.#core.onDamageRepaired();
   }
 
   /**

@@ -327,7 +327,7 @@ export class Maintenance {
       const configuration = this.#configurationInstalled(index, term);
       if (configuration === null) return;
       raft.restore(index, term, clock.monotonicMs(), configuration);
-      raft.learn(configuration);
+      raft.learn(configuration, index);
       this.comparison?.onReplaced();
       this.tableRepair.onInstalled();
       this.repair.onInstalled(index);
