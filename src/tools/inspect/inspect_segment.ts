@@ -16,6 +16,7 @@ import { nextRecord } from './salvage_log.ts';
 import '../../kinds/index.ts';
 
 const KIND_NAMES = ['no-op', 'command', 'configuration'] as const;
+const BAD_PAYLOAD = 'the payload does not match its checksum, or is cut off';
 
 /** @param number The segment number from the file's name. If null, the header's is used. */
 export function* inspectSegment(
@@ -69,17 +70,20 @@ function* describeRecord(
   if (recordKind === RecordKind.Marker) {
     yield record('marker', offset, { durableSegment: term, durableBelow: index });
   } else if (recordKind === RecordKind.Reset) yield record('reset', offset, { ...owner, index, term });
-  else if (recordKind === RecordKind.Entry) {
+  else if (recordKind === RecordKind.Fence && isIntact)
+    yield record('fence', offset, { ...owner, index, term });
+  else if (recordKind === RecordKind.Fence) yield damageAt(offset, BAD_PAYLOAD, { ...owner, index, term });
+  else if (recordKind === RecordKind.Entry || recordKind === RecordKind.Refetch) {
     const kind = KIND_NAMES[entryKind] ?? `unknown-${entryKind}`;
     const identity: Fields = { ...owner, index, term, kind, payloadBytes };
     if (!isIntact) {
-      yield damageAt(offset, 'the payload does not match its checksum, or is cut off', identity);
+      yield damageAt(offset, BAD_PAYLOAD, identity);
       return;
     }
     const start = offset + RECORD_HEADER_BYTES;
     const payload = bytes.subarray(start, start + payloadBytes);
     const details = entryKind === EntryKind.Command ? describeCommand(payload, options) : {};
-    yield record('entry', offset, { ...identity, ...details });
+    yield record(recordKind === RecordKind.Entry ? 'entry' : 'refetch', offset, { ...identity, ...details });
   } else yield damageAt(offset, `a record of unknown kind ${recordKind}, version ${version}`);
 }
 

@@ -50,7 +50,7 @@ export interface LogSalvage {
   /** 0 if the log is empty. */
   readonly lastIndex: Index;
   readonly lost: readonly LostEntries[];
-  /** Damage that cost no entry: in markers, in other groups' records, or in superseded entries. */
+  /** Damage that cost no entry: in markers, in other groups' records, or in superseded or refetched entries. */
   readonly harmless: readonly DamagedRegion[];
   /**
    * Returns a copy of the entry, or null if it is lost.
@@ -174,6 +174,17 @@ class Salvage {
       this.#lastIndex = index;
       return;
     }
+    if (recordKind === RecordKind.Fence) {
+      // A shard that returns to a node begins with a fence at index 0.
+      if (index > 0) this.#note(scan.path, offset, 'the node has found damage here before');
+      return;
+    }
+    const place = { segment: scan.segment, offset, kind: reader.entryKind as EntryKind, payloadBytes };
+    if (recordKind === RecordKind.Refetch) {
+      if (isIntact) this.#restore(index, place);
+      else this.#harmless.push(bad);
+      return;
+    }
     if (this.#firstIndex === 0) this.#begin(scan.segment, index);
     if (index > this.#lastIndex + GAP_MAX || index < 1) {
       this.#note(scan.path, offset, `entry ${index} cannot follow entry ${this.#lastIndex}`);
@@ -182,11 +193,24 @@ class Salvage {
     if (index > this.#lastIndex + 1) this.#lose(this.#lastIndex + 1, index - 1);
     else this.#dismissDamage();
     if (index <= this.#lastIndex) this.#supersede(index);
-    if (isIntact) {
-      const kind = reader.entryKind as EntryKind;
-      this.#places.set(index, { segment: scan.segment, offset, kind, payloadBytes });
-    } else this.#lost.push({ from: index, to: index, ...bad });
+    if (isIntact) this.#places.set(index, place);
+    else this.#lost.push({ from: index, to: index, ...bad });
     this.#lastIndex = index;
+  }
+
+  /** Takes the good copy of an entry that the node has fetched from a peer. It supersedes no other entry. */
+  #restore(index: Index, place: Place): void {
+    if (index < this.#firstIndex || index > this.#lastIndex) return;
+    this.#places.set(index, place);
+    this.#lost = this.#lost.flatMap((lost) => {
+      const { from, to, path, offset, what } = lost;
+      if (to === null || index < from || index > to) return lost;
+      if (from === to) this.#harmless.push({ path, offset, what });
+      return [
+        ...(from < index ? [{ ...lost, to: index - 1 }] : []),
+        ...(index < to ? [{ ...lost, from: index + 1 }] : []),
+      ];
+    });
   }
 
   /** Handles the first entry found. A truncated log may start at any index. */
