@@ -29,6 +29,11 @@ export const THREAD_OPTIONS = {
 
 const NO_CHANGE: SourceChange = { filter: /^$/, change: (_file, text) => text };
 
+/** @param file Its path from the root of the project. */
+export function readSource(file: string): string {
+  return readFileSync(join(ROOT, file), 'utf8');
+}
+
 /** @throws Error, from `bundle`, unless the mutant's text occurs exactly once in its file */
 export function planting(mutant: Mutant, root = ROOT): SourceChange {
   const path = join(root, ...mutant.file.split('/'));

@@ -6,8 +6,9 @@ import type { GeneratedMutant } from '../mutants/generated/generate.ts';
 import { testReach } from '../mutants/generated/reach.ts';
 import { formatScoreboard, formatVerdict } from '../mutants/generated/scoreboard.ts';
 import { TestTree } from '../mutants/generated/test_tree.ts';
-import { judgeBySimulator, judgeByTests, needsTestRun, type Verdict } from '../mutants/generated/verdict.ts';
+import { judgeByTests, needsTestRun, type Verdict, verdictOf } from '../mutants/generated/verdict.ts';
 import { VerdictFile } from '../mutants/generated/verdict_file.ts';
+import { runInParallel } from '../mutants/in_parallel.ts';
 import { Hunter, type HuntLimits } from '../mutants/runner.ts';
 import { ProgressLine } from './progress_line.ts';
 
@@ -40,9 +41,9 @@ export async function generatedCommand(options: GeneratedOptions): Promise<numbe
 
   const unseen = hunted.filter(({ name }) => verdicts.of(name) === undefined);
   const hunter = new Hunter(unseen);
-  const judge = async (mutant: GeneratedMutant): Promise<void> =>
-    add(await judgeBySimulator(mutant, hunter, limits));
-  await runInParallel(unseen, jobs, judge).finally(() => hunter.end());
+  await hunter
+    .huntTogether(unseen, { ...limits, jobs }, (mutant, end) => add(verdictOf(mutant, end)))
+    .finally(() => hunter.end());
 
   const left = hunted.flatMap((mutant) => {
     const verdict = verdicts.of(mutant.name);
@@ -74,19 +75,6 @@ export async function generatedCommand(options: GeneratedOptions): Promise<numbe
 async function choose(choice: GeneratedOptions['choice']): Promise<readonly GeneratedMutant[]> {
   if (!('count' in choice)) return choice.map((name) => findGenerated(name)).filter((one) => one !== null);
   return drawFromSources(choice.count, choice.draw);
-}
-
-/** Gives each item to the next free job. */
-async function runInParallel<T>(
-  items: readonly T[],
-  jobs: number,
-  work: (item: T, job: number) => Promise<void>,
-): Promise<void> {
-  let next = 0;
-  const run = async (_none: unknown, job: number): Promise<void> => {
-    while (next < items.length) await work(items[next++], job);
-  };
-  await Promise.all(Array.from({ length: Math.min(jobs, items.length) }, run));
 }
 
 /** Verdicts on bugs given by name are not cached. */

@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util';
 import { findMutant, readMutants } from '../mutants/find.ts';
 import { finderOf } from '../mutants/finders.ts';
 import { fileOfName } from '../mutants/generated/generate.ts';
+import { runInParallel } from '../mutants/in_parallel.ts';
 import { MUTANTS } from '../mutants/index.ts';
 import type { Mutant } from '../mutants/mutant.ts';
 import { type Hunt, Hunter, type HuntLimits } from '../mutants/runner.ts';
@@ -26,7 +27,7 @@ The part that is known to find a bug goes first (sim/mutants/finders.ts), and al
   --json           the scoreboard as JSON
 
 With --generated, bugs that nobody thought of: small changes drawn from the sources. What the simulator does not find is
-left to the tests that reach the place, for the same time again.
+left to the tests that reach the place, for the same time again. In the simulator they run together and pool their time.
 
   --generated N    so many
   --draw D         which: the same ones each time for a D (any text)  (default 1)
@@ -96,15 +97,11 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
   const startedAt = performance.now();
   const hunts: Hunt[] = [];
   const width = Math.max(...chosen.map(({ name }) => name.length));
-  let next = 0;
-  const work = async (): Promise<void> => {
-    while (next < chosen.length) {
-      const hunt = await huntOne(hunter, chosen[next++], limits);
-      hunts.push(hunt);
-      if (values.json !== true) process.stdout.write(`${formatHunt(hunt, width)}\n`);
-    }
-  };
-  await Promise.all(Array.from({ length: Math.min(jobs, chosen.length) }, work)).finally(() => hunter.end());
+  await runInParallel(chosen, jobs, async (mutant) => {
+    const hunt = await huntOne(hunter, mutant, limits);
+    hunts.push(hunt);
+    if (values.json !== true) process.stdout.write(`${formatHunt(hunt, width)}\n`);
+  }).finally(() => hunter.end());
   if (values.json === true) process.stdout.write(`${JSON.stringify(hunts, null, 2)}\n`);
   else process.stdout.write(summarize(hunts, (performance.now() - startedAt) / 1000));
   return hunts.every(({ found }) => found) ? 0 : 1;

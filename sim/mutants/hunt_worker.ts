@@ -1,4 +1,4 @@
-/** The worker thread of a bug hunt. It runs parts of seeds with one bug switched on, and shrinks failing worlds. */
+/** The worker thread of a bug hunt. It runs parts of seeds with some bugs switched on, and shrinks failing worlds. */
 import { parentPort } from 'node:worker_threads';
 import { runPart } from '../world/parts.ts';
 import { eventCount } from '../world/scenario.ts';
@@ -8,8 +8,8 @@ import { recordSeed } from '../world/world.ts';
 export interface HuntOrder {
   readonly seed: string;
   readonly stormMs: number;
-  /** The number of the bug to switch on, see `switches.ts`. */
-  readonly bug: number;
+  /** The numbers of the bugs to switch on, see `switches.ts`. */
+  readonly bugs: readonly number[];
   readonly part: string;
   /** Null runs the part. A number shrinks the failing world for at most that many seconds. */
   readonly shrinkSeconds: number | null;
@@ -35,18 +35,22 @@ export interface HuntAnswer {
 /** Each shortened schedule is tried with this many different sets of random latencies. */
 const NOISES = 6;
 
+const { $bugs = new Uint8Array(), $entered = new Uint8Array() } = globalThis as {
+  $bugs?: Uint8Array;
+  $entered?: Uint8Array;
+};
 const enteredAtLoad = takeEntered();
 
 parentPort?.on('message', async (order: HuntOrder) => {
-  const { seed, stormMs, bug, part, shrinkSeconds } = order;
-  Object.assign(globalThis, { $bug: bug });
+  const { seed, stormMs, bugs, part, shrinkSeconds } = order;
+  $bugs.fill(0);
+  for (const bug of bugs) $bugs[bug] = 1;
   const check = shrinkSeconds === null ? runPart(seed, part, stormMs) : '';
   const shrunk = shrinkSeconds === null ? null : await shrink(seed, stormMs, shrinkSeconds);
   parentPort?.postMessage({ check, shrunk, entered: takeEntered(), enteredAtLoad } satisfies HuntAnswer);
 });
 
 function takeEntered(): number[] {
-  const { $entered = new Uint8Array() } = globalThis as { $entered?: Uint8Array };
   const entered = [...$entered.keys()].filter((bug) => $entered[bug] === 1);
   $entered.fill(0);
   return entered;

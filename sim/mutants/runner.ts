@@ -4,23 +4,31 @@
  *
  * A hunt of many bugs first surveys each seed without a bug. Runs are deterministic, so a part of the seed that never enters
  * a bug's function cannot find it, and is skipped. The other parts run cheapest first.
+ *
+ * Bugs that have survived a few parts mostly survive the next, so they run together (group testing). A group that fails is
+ * halved, and a bug counts as found only when it fails alone. One bug may mask another, which can only lower the score.
  */
-import { bundle, planting, type SourceChange } from '../cli/compile.ts';
+import { toError } from '../../src/base/errors.ts';
+import { bundle, readSource, type SourceChange } from '../cli/compile.ts';
+import { plantIn } from '../model_check/planting.ts';
 import { GENERAL_WORLD, partsOf } from '../world/parts.ts';
 import { isTrialOrProfileFailure } from '../world/result.ts';
 import { HuntThread, ThreadFailure } from './hunt_thread.ts';
 import type { HuntAnswer, HuntOrder, Shrunk } from './hunt_worker.ts';
+import { runInParallel } from './in_parallel.ts';
 import type { Mutant } from './mutant.ts';
-import { insertBugSwitches, switchGlobals } from './switches.ts';
+import { hiddenMutants, insertBugSwitches, switchGlobals } from './switches.ts';
 
 const WORKER = 'sim/mutants/hunt_worker.ts';
-const NO_BUG = 0;
+/** Roughly the share of bugs that fail in the second part that enters them. */
+const SECOND_PART_RISK = 0.1;
+const IDLE_THREADS_MAX = 8;
 /** A survey costs one run of the seed, which fewer bugs would not earn back. */
 const SURVEYED_BUGS_MIN = 8;
 
 export interface HuntLimits {
   readonly seeds: number;
-  /** No new seed starts after this wall time. */
+  /** No new seed starts after this time of one job. Bugs that are hunted together pool their time. */
   readonly seconds: number;
   readonly stormMs: number;
   /** `none` runs only each seed's general cluster simulation, without its profiles and component trials. */
@@ -46,7 +54,15 @@ export interface Hunt {
 /** The mutated sources throw outside of any check. */
 export class MutantDoesNotRun extends Error {}
 
-type Outcome = Pick<Hunt, 'seeds' | 'check' | 'shrunk'>;
+/** A bug that has not been found yet. */
+interface Suspect {
+  readonly mutant: Mutant;
+  /** The number of its switch. Null if it is compiled into a program of its own instead. */
+  bug: number | null;
+  partsSurvived: number;
+}
+
+type Failure = Pick<Hunt, 'check' | 'shrunk'> | MutantDoesNotRun;
 
 /** A part of a seed. `entered` is null if the seed was not surveyed. */
 interface Part {
@@ -67,10 +83,11 @@ export async function huntMutant(mutant: Mutant, limits: HuntLimits): Promise<Hu
 
 export class Hunter {
   readonly #mutants: readonly Mutant[];
-  /** The value of `$bug` for each mutant that can be switched on, by name. */
+  /** The number of the switch of each mutant that has one, by name. */
   readonly #numbers: Map<string, number>;
   #bundled: Promise<string> | null = null;
-  readonly #idle: HuntThread[] = [];
+  /** `planted` names the bugs that are compiled into the thread's program. It is '' for the program with switches. */
+  readonly #idle: { planted: string; thread: HuntThread }[] = [];
   /** By seed and length of the storm. */
   readonly #surveys = new Map<string, Promise<Part[]>>();
 
@@ -86,24 +103,58 @@ export class Hunter {
    * @throws Error if the mutant's text does not occur exactly once in its file, or the result does not compile
    */
   async hunt(mutant: Mutant, limits: HuntLimits): Promise<Hunt> {
+    const ends: (Hunt | MutantDoesNotRun)[] = [];
+    await this.huntTogether([mutant], { ...limits, jobs: 1 }, (_mutant, end) => ends.push(end));
+    if (ends[0] instanceof MutantDoesNotRun) throw ends[0];
+    return ends[0];
+  }
+
+  /** For bugs of which many will survive. `onEnd` is called once for each. */
+  async huntTogether(
+    mutants: readonly Mutant[],
+    limits: HuntLimits & { readonly jobs: number },
+    onEnd: (mutant: Mutant, end: Hunt | MutantDoesNotRun) => void,
+  ): Promise<void> {
     const startedAt = performance.now();
+    const seconds = (): number => (performance.now() - startedAt) / 1000;
     await this.#program();
-    const bug = this.#numbers.get(mutant.name);
-    try {
-      const outcome =
-        (bug === undefined ? null : await this.#huntSwitched(bug, limits)) ??
-        (await this.#huntAlone(mutant, limits));
-      const seconds = (performance.now() - startedAt) / 1000;
-      return { mutant: mutant.name, found: outcome.check !== '', seconds, ...outcome };
-    } catch (error) {
-      if (error instanceof SeedFails) throw error;
-      const why = error instanceof Error ? error.message : String(error);
-      throw new MutantDoesNotRun(`the mutant ${mutant.name} does not run: ${why}`, { cause: error });
+    const left = new Set(this.#suspects(mutants));
+    for (let seed = 1; left.size > 0; seed++) {
+      const end = (suspect: Suspect, failure: Failure): void => {
+        if (!left.delete(suspect)) return;
+        const { mutant } = suspect;
+        const hunt = { mutant: mutant.name, seeds: seed, seconds: seconds() };
+        onEnd(mutant, 'check' in failure ? { ...hunt, ...failure, found: failure.check !== '' } : failure);
+      };
+      await runInParallel(await this.#partsOf(seed, limits), limits.jobs, async (part) => {
+        const groups = groupsOf(
+          [...left].filter(({ bug }) => bug === null || part.entered?.has(bug) !== false),
+        );
+        for (let group = groups.pop(); group !== undefined; group = groups.pop()) {
+          group = group.filter((suspect) => left.has(suspect));
+          const failure = group.length === 0 ? null : await this.#try(group, seed, part, limits);
+          if (failure === null) for (const suspect of group) suspect.partsSurvived++;
+          else if (group.length === 1) end(group[0], failure);
+          else groups.push(group.splice(group.length >> 1), group);
+        }
+      });
+      if (seed >= limits.seeds || seconds() * limits.jobs > limits.seconds * left.size)
+        for (const suspect of [...left]) end(suspect, { check: '', shrunk: null });
     }
   }
 
   end(): void {
-    for (const thread of this.#idle.splice(0)) thread.end();
+    for (const { thread } of this.#idle.splice(0)) thread.end();
+  }
+
+  #suspects(mutants: readonly Mutant[]): Suspect[] {
+    const files = new Set(mutants.length > 1 ? mutants.map(({ file }) => file) : []);
+    const hidden = [...files].flatMap((file) => hiddenMutants(readSource(file), inFile(mutants, file)));
+    return mutants.map((mutant) => ({
+      mutant,
+      bug: hidden.includes(mutant) ? null : (this.#numbers.get(mutant.name) ?? null),
+      partsSurvived: 0,
+    }));
   }
 
   #program(): Promise<string> {
@@ -116,58 +167,35 @@ export class Hunter {
       filter: /\.ts$/,
       before: switchGlobals(this.#mutants.length),
       change: (file, text) => {
-        const mutants = this.#mutants.filter((mutant) => mutant.file === file);
+        const mutants = inFile(this.#mutants, file);
         return mutants.length === 0 ? text : insertBugSwitches(text, mutants, this.#numbers);
       },
     };
   }
 
-  /** Hunts in a program that has only this bug, from its start. */
-  async #huntAlone(mutant: Mutant, limits: HuntLimits): Promise<Outcome> {
-    const thread = new HuntThread(await bundle(WORKER, planting(mutant)));
+  /** Runs one part of a seed with these bugs. Returns null if it holds. */
+  async #try(group: Suspect[], seed: number, part: Part, limits: HuntLimits): Promise<Failure | null> {
+    const bugs = group.flatMap(({ bug }) => bug ?? []);
+    const planted = bugs.length === group.length ? [] : group.map(({ mutant }) => mutant);
+    const order = orderOf(seed, part.name, planted.length === 0 ? bugs : [], limits);
     try {
-      const endMs = performance.now() + limits.seconds * 1000;
-      for (let seed = 1; ; seed++) {
-        for (const { name } of await this.#partsOf(seed, limits)) {
-          const order = orderOf(seed, name, NO_BUG, limits);
-          const { check } = await run(thread, order);
-          if (check !== '') return { seeds: seed, check, shrunk: await shrink(thread, order, check, limits) };
-        }
-        if (seed >= limits.seeds || performance.now() > endMs)
-          return { seeds: seed, check: '', shrunk: null };
-      }
-    } finally {
-      thread.end();
+      const outcome = await this.#inThread(planted, async (thread) => {
+        const answer = await run(thread, order);
+        const { check } = answer;
+        if (order.bugs.length === 1 && !(await isSwitchTrue(thread, order, part, answer)))
+          return 'needs planting';
+        if (check === '') return null;
+        return { check, shrunk: group.length === 1 ? await shrink(thread, order, check, limits) : null };
+      });
+      if (outcome !== 'needs planting') return outcome;
+    } catch (error) {
+      const why = toError(error).message;
+      return new MutantDoesNotRun(`the mutant ${group[0].mutant.name} does not run: ${why}`, {
+        cause: error,
+      });
     }
-  }
-
-  /**
-   * Returns null if a switch cannot judge the bug: its function ran before the switch was on, so that the program may have
-   * kept the right result, or the thread fails even without the bug.
-   */
-  async #huntSwitched(bug: number, limits: HuntLimits): Promise<Outcome | null> {
-    const endMs = performance.now() + limits.seconds * 1000;
-    for (let seed = 1; ; seed++) {
-      for (const { name, entered } of await this.#partsOf(seed, limits)) {
-        if (entered?.has(bug) === false) continue;
-        const order = orderOf(seed, name, bug, limits);
-        const outcome = await this.#inThread(async (thread) => {
-          const { check, ...answer } = await run(thread, order);
-          if (check === '') {
-            const isCached = entered !== null && !answer.entered.includes(bug);
-            return isCached || answer.enteredAtLoad.includes(bug) ? null : undefined;
-          }
-          // An earlier bug may have left the thread in a bad state.
-          if (!thread.hasEnded && (await run(thread, { ...order, bug: NO_BUG })).check !== '') {
-            thread.end();
-            return null;
-          }
-          return { seeds: seed, check, shrunk: await shrink(thread, order, check, limits) };
-        });
-        if (outcome !== undefined) return outcome;
-      }
-      if (seed >= limits.seeds || performance.now() > endMs) return { seeds: seed, check: '', shrunk: null };
-    }
+    group[0].bug = null;
+    return await this.#try(group, seed, part, limits);
   }
 
   async #partsOf(seed: number, limits: HuntLimits): Promise<Part[]> {
@@ -185,16 +213,15 @@ export class Hunter {
   async #survey(seed: number, names: readonly string[], limits: HuntLimits): Promise<Part[]> {
     const parts: Part[] = [];
     for (const name of names) {
-      const order = orderOf(seed, name, NO_BUG, limits);
+      const order = orderOf(seed, name, [], limits);
       const startedAt = performance.now();
-      let answer = await this.#inThread((thread) => runOrEnd(thread, order));
+      let answer = await this.#inThread([], (thread) => runOrEnd(thread, order));
       if (answer.check !== '') {
         // Only a new thread proves that no earlier bug is to blame.
         this.end();
-        answer = await this.#inThread((thread) => runOrEnd(thread, order));
+        answer = await this.#inThread([], (thread) => runOrEnd(thread, order));
       }
-      if (answer.check !== '')
-        throw new SeedFails(`seed ${seed} fails without a planted bug: ${answer.check}`);
+      if (answer.check !== '') throw new Error(`seed ${seed} fails without a planted bug: ${answer.check}`);
       const entered = new Set([...answer.entered, ...answer.enteredAtLoad]);
       parts.push({ name, ms: performance.now() - startedAt, entered });
     }
@@ -202,23 +229,68 @@ export class Hunter {
     return limits.shrinkSeconds === null ? parts.sort((a, b) => a.ms - b.ms) : parts;
   }
 
-  /** Lends an idle thread, or a new one. */
-  async #inThread<T>(work: (thread: HuntThread) => Promise<T>): Promise<T> {
-    const program = await this.#program();
-    const thread = this.#idle.pop() ?? new HuntThread(program);
+  /** Lends an idle thread, or a new one. Without planted bugs it runs the program with switches. */
+  async #inThread<T>(mutants: readonly Mutant[], work: (thread: HuntThread) => Promise<T>): Promise<T> {
+    const planted = mutants.map(({ name }) => name).join();
+    const change = (file: string, text: string): string => inFile(mutants, file).reduce(plantIn, text);
+    const at = this.#idle.findLastIndex((idle) => idle.planted === planted);
+    const thread =
+      at >= 0
+        ? this.#idle.splice(at, 1)[0].thread
+        : new HuntThread(
+            await (planted === '' ? this.#program() : bundle(WORKER, { filter: /\.ts$/, change })),
+          );
     try {
       return await work(thread);
     } finally {
-      if (!thread.hasEnded) this.#idle.push(thread);
+      if (!thread.hasEnded) this.#idle.push({ planted, thread });
+      const cold = this.#idle.filter((idle) => idle.planted !== '');
+      if (cold.length > IDLE_THREADS_MAX) this.#idle.splice(this.#idle.indexOf(cold[0]), 1)[0].thread.end();
     }
   }
 }
 
-/** A seed fails on its own, so it would find every bug. */
-class SeedFails extends Error {}
+function inFile(mutants: readonly Mutant[], path: string): Mutant[] {
+  return mutants.filter(({ file }) => file === path);
+}
 
-function orderOf(seed: number, part: string, bug: number, { stormMs }: HuntLimits): HuntOrder {
-  return { seed: String(seed), stormMs, bug, part, shrinkSeconds: null };
+/**
+ * Fills each group until one of its bugs can be expected to fail. A bug's first part runs alone, to test its switch. Bugs without a
+ * switch share one program.
+ */
+function groupsOf(suspects: readonly Suspect[]): Suspect[][] {
+  const groups = [suspects.filter(({ bug }) => bug === null)];
+  let risk = 1;
+  for (const suspect of suspects.toSorted((a, b) => a.partsSurvived - b.partsSurvived)) {
+    if (suspect.bug === null) continue;
+    if (risk >= 1) {
+      groups.push([]);
+      risk = 0;
+    }
+    groups[groups.length - 1].push(suspect);
+    risk += suspect.partsSurvived === 0 ? 1 : SECOND_PART_RISK / suspect.partsSurvived;
+  }
+  return groups;
+}
+
+/**
+ * Whether the answer is the same as if the bug were in the source. It may not be if the bug's function ran before the switch
+ * was on, so that the program kept the right result, or if an earlier bug left the thread in a bad state.
+ */
+async function isSwitchTrue(
+  thread: HuntThread,
+  order: HuntOrder,
+  part: Part,
+  answer: HuntAnswer,
+): Promise<boolean> {
+  if (answer.check !== '')
+    return thread.hasEnded || (await runOrEnd(thread, { ...order, bugs: [] })).check === '';
+  const [bug] = order.bugs;
+  return !answer.enteredAtLoad.includes(bug) && (part.entered === null || answer.entered.includes(bug));
+}
+
+function orderOf(seed: number, part: string, bugs: readonly number[], { stormMs }: HuntLimits): HuntOrder {
+  return { seed: String(seed), stormMs, bugs, part, shrinkSeconds: null };
 }
 
 /** A hang or a lack of memory is reported like a failed check. */

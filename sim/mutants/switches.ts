@@ -1,7 +1,7 @@
 /**
- * Compiles many bugs into one program, with one active at a time. A function with bugs gets a copy of its body for each, and
- * the global `$bug` selects the copy. A thread thus keeps its optimised code from one bug to the next. The function
- * also notes in `$entered` that it ran, which shows which runs its bugs can affect.
+ * Compiles many bugs into one program. A function with bugs gets a copy of its body for each, and the global `$bugs` says
+ * which are switched on. A thread thus keeps its optimised code from one bug to the next. The function also notes in
+ * `$entered` that it ran, which shows which runs its bugs can affect.
  */
 import type { AnyNode } from 'acorn';
 import { plantIn } from '../model_check/planting.ts';
@@ -25,11 +25,11 @@ interface Body extends TextSpan {
 
 /** Declares the globals of a program with switches for bugs 1 to `bugs`. */
 export function switchGlobals(bugs: number): string {
-  return `globalThis.$bug = 0; globalThis.$entered = new Uint8Array(${bugs + 1});`;
+  return `globalThis.$bugs = new Uint8Array(${bugs + 1}); globalThis.$entered = new Uint8Array(${bugs + 1});`;
 }
 
 /**
- * @param numbers The value of `$bug` for each mutant, from 1, by name. Mutants outside any function cannot be switched, and
+ * @param numbers The place in `$bugs` of each mutant, from 1, by name. Mutants outside any function cannot be switched, and
  * are removed from this map.
  */
 export function insertBugSwitches(
@@ -40,9 +40,7 @@ export function insertBugSwitches(
   const bodies = bodiesOf(text);
   const switched = new Set<Body>();
   for (const mutant of mutants) {
-    const change = changeOf(text, mutant);
-    // The innermost body around the change, since bodies are sorted by their start.
-    const body = bodies.findLast(({ start, end }) => start < change.start && change.end < end);
+    const body = bodyAround(bodies, changeOf(text, mutant));
     const number = numbers.get(mutant.name) ?? 0;
     if (body === undefined) {
       numbers.delete(mutant.name);
@@ -60,14 +58,34 @@ export function insertBugSwitches(
   );
 }
 
-/** Returns a span of the source, with a branch on `$bug` inserted in each function body that has bugs. */
+/** The mutants that an earlier one would hide if all were switched on, since a function runs only one copy of its body. */
+export function hiddenMutants(text: string, mutants: readonly Mutant[]): Mutant[] {
+  const bodies = bodiesOf(text);
+  const spans = mutants.map((mutant) => changeOf(text, mutant));
+  return mutants.filter((_mutant, at) =>
+    spans.some((other, place) => {
+      const body = bodyAround(bodies, other);
+      if (body === undefined || bodyAround([body], spans[at]) === undefined) return false;
+      return place < at || body !== bodyAround(bodies, spans[at]);
+    }),
+  );
+}
+
+/** The innermost one, since bodies are sorted by their start. */
+function bodyAround(bodies: readonly Body[], change: TextSpan): Body | undefined {
+  return bodies.findLast(({ start, end }) => start < change.start && change.end < end);
+}
+
+/** Returns a span of the source, with a branch on `$bugs` inserted in each function body that has bugs. */
 function write(text: string, { start, end }: TextSpan, bodies: readonly Body[]): string {
   let written = '';
   let at = start;
   for (const body of bodies) {
     if (body.start < at || body.end > end) continue;
     const inside = { start: body.start + 1, end: body.end - 1 };
-    const others = body.alternatives.map((other) => `if ($bug === ${other.number}) {${other.text}} else `);
+    const others = body.alternatives.map(
+      (other) => `if ($bugs[${other.number}] === 1) {${other.text}} else `,
+    );
     const notes = body.alternatives.map((other) => `$entered[${other.number}] = 1; `);
     written += `${text.slice(at, body.start)}{${notes.join('')}${others.join('')}{${write(text, inside, bodies)}}}`;
     at = body.end;

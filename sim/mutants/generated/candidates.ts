@@ -1,8 +1,6 @@
 /** Generates bugs for the sources that the simulator runs. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { UsageError } from '../../cli/arguments.ts';
-import { ROOT } from '../../root.ts';
+import { readSource } from '../../cli/compile.ts';
 import { EQUIVALENT, type Equivalent } from '../equivalent.ts';
 import { cached, stateOf } from './cache.ts';
 import { drawMutants } from './draw.ts';
@@ -12,10 +10,6 @@ import { keepRealisticMutants } from './soundness.ts';
 
 /** Files that get no bugs: the simulator does not run `io/node`, and it relies on assertions and coverage marks. */
 const LEFT_OUT = /^src\/(io\/node\/|base\/(assert|rare)\.ts$)/;
-
-export function readSource(file: string): string {
-  return readFileSync(join(ROOT, file), 'utf8');
-}
 
 export function drawFromSources(count: number, draw: string): Promise<readonly GeneratedMutant[]> {
   const generator = stateOf(['sim/mutants/generated']);

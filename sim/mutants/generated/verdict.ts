@@ -1,5 +1,6 @@
 /** Judges a generated bug: first the simulator hunts it, then the tests that reach its region. */
-import { type Hunt, type Hunter, type HuntLimits, MutantDoesNotRun } from '../runner.ts';
+import type { Mutant } from '../mutant.ts';
+import { type Hunt, MutantDoesNotRun } from '../runner.ts';
 import type { GeneratedMutant } from './generate.ts';
 import type { TestReach, TestTree } from './test_tree.ts';
 
@@ -20,21 +21,11 @@ export function needsTestRun({ killedBy, tests }: Verdict): boolean {
   return killedBy === null && tests === null;
 }
 
-export async function judgeBySimulator(
-  mutant: GeneratedMutant,
-  hunter: Hunter,
-  limits: HuntLimits,
-): Promise<Verdict> {
-  const startedAt = performance.now();
-  const { found, seeds, check } = await hunt(mutant, hunter, limits);
-  return {
-    mutant: mutant.name,
-    killedBy: found ? 'simulator' : null,
-    check,
-    seeds,
-    tests: null,
-    seconds: secondsSince(startedAt),
-  };
+/** A crash at startup is a mistake in a hand-written bug, but a generated bug that crashes counts as found. */
+export function verdictOf({ name }: Mutant, end: Hunt | MutantDoesNotRun): Verdict {
+  const { found, seeds, check, seconds } =
+    end instanceof MutantDoesNotRun ? { found: true, seeds: 1, check: 'does not run', seconds: 0 } : end;
+  return { mutant: name, killedBy: found ? 'simulator' : null, check, seeds, tests: null, seconds };
 }
 
 /**
@@ -55,7 +46,7 @@ export async function judgeByTests(
     killedBy: failed === null ? null : 'tests',
     check: failed ?? '',
     tests: tests.length,
-    seconds: verdict.seconds + secondsSince(startedAt),
+    seconds: verdict.seconds + (performance.now() - startedAt) / 1000,
   };
 }
 
@@ -74,22 +65,4 @@ function testsFor(
     ms += test.ms;
     return ms <= msMax;
   });
-}
-
-async function hunt(
-  mutant: GeneratedMutant,
-  hunter: Hunter,
-  limits: HuntLimits,
-): Promise<Pick<Hunt, 'found' | 'seeds' | 'check'>> {
-  try {
-    return await hunter.hunt(mutant, limits);
-  } catch (error) {
-    // For a hand-written bug, a crash at startup is a mistake in the bug. A generated bug that crashes counts as found.
-    if (error instanceof MutantDoesNotRun) return { found: true, seeds: 1, check: 'does not run' };
-    throw error;
-  }
-}
-
-function secondsSince(startedAt: number): number {
-  return (performance.now() - startedAt) / 1000;
 }

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { readSource } from '../../../sim/cli/compile.ts';
 import { plantIn } from '../../../sim/model_check/planting.ts';
-import { readSource } from '../../../sim/mutants/generated/candidates.ts';
 import { drawMutants } from '../../../sim/mutants/generated/draw.ts';
 import {
   fileOfName,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readSource } from '../../../sim/mutants/generated/candidates.ts';
+import { readSource } from '../../../sim/cli/compile.ts';
 import { generateMutants } from '../../../sim/mutants/generated/generate.ts';
 import { formatScoreboard } from '../../../sim/mutants/generated/scoreboard.ts';
 import type { Verdict } from '../../../sim/mutants/generated/verdict.ts';

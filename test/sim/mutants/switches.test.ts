@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Mutant } from '../../../sim/mutants/mutant.ts';
-import { insertBugSwitches } from '../../../sim/mutants/switches.ts';
+import { hiddenMutants, insertBugSwitches } from '../../../sim/mutants/switches.ts';
 
 const SOURCE = `const FIRST = 1;
 class Counter {
@@ -26,10 +26,11 @@ const MUTANTS = [
   mutant('of the module', 'FIRST = 1', 'FIRST = 10'),
 ];
 
-/** Evaluates the source with bug number `bug` switched on. */
-function run(text: string, bug: number, entered = new Uint8Array(5)): unknown {
+/** Evaluates the source with these bugs switched on. */
+function run(text: string, bugs: number[], entered = new Uint8Array(5)): unknown {
   const code = text.replaceAll(/: (number|void)(?= (=>|\{)|\))/g, '');
-  return new Function('$bug', '$entered', code)(bug, entered);
+  const switches = [0, 1, 2, 3].map((bug) => Number(bugs.includes(bug)));
+  return new Function('$bugs', '$entered', code)(switches, entered);
 }
 
 describe('a source with a switch for each bug', () => {
@@ -39,12 +40,19 @@ describe('a source with a switch for each bug', () => {
   const text = insertBugSwitches(SOURCE.slice(0, end), MUTANTS, numbers) + SOURCE.slice(end);
 
   it('behaves like the original, or like the mutant that is switched on', () => {
-    expect([0, 1, 2, 3].map((bug) => run(text, bug))).toEqual([3, -1, 4, 1]);
+    expect([0, 1, 2, 3].map((bug) => run(text, [bug]))).toEqual([3, -1, 4, 1]);
+  });
+
+  it('names the bugs that another in the same or an outer function would hide', () => {
+    const hidden = (mutants: Mutant[]) =>
+      hiddenMutants(SOURCE.slice(0, end), mutants).map(({ name }) => name);
+    expect(hidden(MUTANTS)).toEqual(['inner', 'left out']);
+    expect(hidden([MUTANTS[0], MUTANTS[3]])).toEqual([]);
   });
 
   it('notes the bugs whose function has run', () => {
     const entered = new Uint8Array(5);
-    run(text, 3, entered);
+    run(text, [3], entered);
     expect([...entered]).toEqual([0, 0, 1, 1, 0]);
   });
 

@@ -1,12 +1,12 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { readSource } from '../../../sim/mutants/generated/candidates.ts';
+import { readSource } from '../../../sim/cli/compile.ts';
 import { type GeneratedMutant, generateMutants } from '../../../sim/mutants/generated/generate.ts';
 import { type TestReach, TestTree } from '../../../sim/mutants/generated/test_tree.ts';
 import {
-  judgeBySimulator,
   judgeByTests,
   needsTestRun,
   type Verdict,
+  verdictOf,
 } from '../../../sim/mutants/generated/verdict.ts';
 import { Hunter, type HuntLimits } from '../../../sim/mutants/runner.ts';
 
@@ -19,7 +19,7 @@ function mutantOf(file: string, after: string): GeneratedMutant {
 async function judgeAlone(mutant: GeneratedMutant, limits: HuntLimits): Promise<Verdict> {
   const hunter = new Hunter([mutant]);
   onTestFinished(() => hunter.end());
-  return await judgeBySimulator(mutant, hunter, limits);
+  return verdictOf(mutant, await hunter.hunt(mutant, limits));
 }
 
 const LIMITS = { seeds: 1, seconds: 20, stormMs: 500, trials: 'none', shrinkSeconds: null } as const;
@@ -29,6 +29,25 @@ describe('a generated bug', () => {
     const mutant = mutantOf('src/raft/quorum.ts', 'return Math.floor(voters / 2) + 0;');
     const verdict = await judgeAlone(mutant, { ...LIMITS, seeds: 5, trials: 'all' });
     expect(verdict).toMatchObject({ mutant: mutant.name, killedBy: 'simulator' });
+  });
+
+  it('has the same verdict among others as alone, also in a constant or beside a bug of its function', async () => {
+    const quorum = 'src/raft/quorum.ts';
+    const bugs = [
+      mutantOf('src/base/address.ts', 'if (!(addresses.some((other) => isSameAddress(other, value)))) {'),
+      { name: 'harmless', what: '', file: quorum, find: 'voters / 2', replace: 'voters * 0.5' },
+      { name: 'no majority', what: '', file: quorum, find: '/ 2) + 1', replace: '/ 2) + 9' },
+      mutantOf('src/codec/bytes.ts', 'const CALL_BYTES_MIN = 15;'),
+    ];
+    const hunter = new Hunter(bugs);
+    onTestFinished(() => hunter.end());
+    const ends: [string, string | null, number][] = [];
+    await hunter.huntTogether(bugs, { ...LIMITS, seeds: 3, jobs: 2 }, (mutant, end) => {
+      const { killedBy, seeds } = verdictOf(mutant, end);
+      ends.push([mutant.name, killedBy, seeds]);
+    });
+    const survivors = [0, 1, 3].map((at) => [bugs[at].name, null, 3]);
+    expect(ends).toEqual([['no majority', 'simulator', 1], ...survivors]);
   });
 
   it('is found by a test that reaches it, when the simulator does not', async () => {

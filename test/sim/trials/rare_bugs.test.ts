@@ -33,13 +33,13 @@ const program = { exports: {} as typeof Program & { switchOn(bug: number): void 
 beforeAll(async () => {
   const text = await bundle('test/sim/trials/program.ts', {
     filter: /\.ts$/,
-    before: 'let $bug = 0; const $entered = [];',
+    before: 'let $bugs = []; const $entered = [];',
     change: (file, source) => {
       const mutants = MUTANTS.filter((mutant) => mutant.file === file && numbers.has(mutant.name));
       return mutants.length === 0 ? source : insertBugSwitches(source, mutants, numbers);
     },
   });
-  const body = `${text}\nmodule.exports.switchOn = (bug) => { $bug = bug; };`;
+  const body = `${text}\nmodule.exports.switchOn = (bug) => { $bugs = []; $bugs[bug] = 1; };`;
   compileFunction(body, ['module', 'require'])(program, createRequire(import.meta.url));
 });
 
