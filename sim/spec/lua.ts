@@ -49,6 +49,7 @@ const FIXED: readonly LuaCall[] = [
   [`('a.b'):gsub('%.', '%-') .. tonumber('inf') .. ('abc'):sub(2, 1e10)`, 'a-binfbc'],
   [`cjson.encode(cmsgpack.unpack(cmsgpack.pack({ 1, -200, 0.5, { k = 'v' } })))`, '[1,-200,0.5,{"k":"v"}]'],
   [`table.concat({ struct.unpack('>hs', struct.pack('>hs', -2, 'ab')) }, ' ')`, '-2 ab 6'],
+  [`#struct.pack('!4bi', 1, 2) .. struct.size('!bd') .. struct.unpack('!2xh', 'a.\\1\\0')`, '8161'],
   // Replies become Lua values, and Lua values replies.
   [`{ 1.9, -1.9, true, false, { 'a', nil, 'b' }, { ok = 'FINE' } }`, [1, -1, 1, null, ['a'], 'FINE']],
   [

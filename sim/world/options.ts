@@ -48,6 +48,7 @@ export interface AuditOptions {
   /** The share of clients that are users with limited rights. */
   readonly userPermille?: number;
   readonly hasBackups?: boolean;
+  readonly hasRepairs?: boolean;
   /** See `GeneratorOptions`. */
   readonly subjects?: readonly string[];
   readonly upgrade?: UpgradeOptions;

@@ -17,6 +17,7 @@
  */
 
 import { sometimes } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { coveredTables } from './covered_tables.ts';
@@ -36,7 +37,7 @@ const MOVED_PART = 8;
 /** A table is rewritten when 1/4 of its records have expired. */
 const EXPIRED_PART = 4;
 /** A table that overlaps no more than this many is not cut to save space. */
-const OVERLAP_UNCUT_MAX = 2;
+const OVERLAP_UNCUT_MAX = size('uncut-overlap-tables', 2, 1);
 
 export interface Compaction {
   /** One list of tables for each input run, newest first. */
@@ -138,7 +139,7 @@ export function fitCompaction(
 }
 
 function halve({ inputs: [[table], overlapped] }: Compaction, runs: readonly Run[]): Compaction | null {
-  if (overlapped.length <= OVERLAP_UNCUT_MAX) return null;
+  if (overlapped.length <= OVERLAP_UNCUT_MAX.value) return null;
   sometimes('a table is cut so that its merge fits the disk');
   const at = runs.findIndex(({ tables }) => tables.includes(table));
   return { ...rewrite(table, runs, at), cutAt: overlapped[overlapped.length >> 1].low };

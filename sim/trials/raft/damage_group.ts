@@ -64,6 +64,8 @@ export class DamageGroup {
   readonly cut = new Set<string>();
   /** The term and checksum of each entry that any node has applied, by index. */
   readonly #applied: string[] = [];
+  /** The learners of each configuration that a leader has appended, in order. */
+  readonly #changes: { index: Index; term: number; learners: string }[] = [];
   failure: string | null = null;
   /** Called before a node acts. */
   onAct: (node: DamageNode) => void = () => {};
@@ -118,6 +120,25 @@ export class DamageGroup {
 
   fail(what: string): void {
     this.failure ??= what;
+  }
+
+  /** Adds or removes a learner that never starts, so that damage hits configurations too. */
+  changeLearners(): void {
+    if (this.leader === null) return;
+    this.act(this.leader, (raft, nowMs) => {
+      const { lastId, learners } = raft.configuration;
+      const added = { type: 'add', address: `node${lastId + 1}`, identity: lastId + 1 } as const;
+      const answer = raft.changeMembership(
+        learners.length > 0 ? { type: 'remove', id: learners[0] } : added,
+        nowMs,
+      );
+      if (answer.type !== 'begun') return;
+      this.#changes.push({
+        index: answer.index,
+        term: raft.term,
+        learners: `${raft.configuration.learners}`,
+      });
+    });
   }
 
   /** Writes a node's initial log durably. `term` is the node's current term. */
@@ -266,8 +287,18 @@ export class DamageGroup {
       node.applied++;
       this.#apply(node, entry);
     }
+    if (groupLog.damagedCount === 0) this.#checkLearners(node.id, raft, groupLog);
     this.#watchClock(node, raft);
     if (output.isUnfinished && node.raft === raft) this.#turn(node, raft);
+  }
+
+  /** A node without damage uses the last configuration of its log. */
+  #checkLearners(id: NodeId, { configuration }: Raft, log: GroupLog): void {
+    const last = this.#changes.findLast(
+      ({ index, term }) => index <= log.lastIndex && log.termAt(index) === term,
+    );
+    if (`${configuration.learners}` !== (last?.learners ?? ''))
+      this.fail(`node ${id} has the learners [${configuration.learners}], and its log [${last?.learners}]`);
   }
 
   #apply(node: DamageNode, { index, term, payload }: Entry): void {

@@ -145,6 +145,7 @@ class DamageTrial {
     const random = this.#random;
     const node = random.pick(this.#group.nodes);
     for (let count = random.between(0, 4); count > 0; count--) this.#propose();
+    if (random.chance(100)) this.#group.changeLearners();
     if (random.chance(150)) this.#crash(node);
     if (random.chance(150)) this.#cutLinks(node);
     if (this.#mode === 'any' && random.chance(DISASTER_PERMILLE)) this.#strikeTwo();

@@ -7,6 +7,7 @@
  * the operations that span many events.
  */
 import { CorruptionError } from '../../../src/base/errors.ts';
+import { SharedSpace } from '../../../src/lsm/shared_space.ts';
 import { Store } from '../../../src/lsm/store.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { type Mark, runWithTinySizes } from '../trial.ts';
@@ -49,7 +50,9 @@ function runLives(random: SimRandom, profile: Profile): string | null {
   const lives = isShort ? 1 : random.between(2, LIVES_MAX);
   for (let life = 0; life < lives; life++) {
     for (let left = random.below(6); left > 0; left--) interruptStart(run);
-    const store = machine.openSoundStore(DIRECTORY, workload.options);
+    // Merges that would not fit are made in smaller steps.
+    const space = Object.assign(new SharedSpace(), { freeBytes: random.pick([1e9, 100]) });
+    const store = machine.openSoundStore(DIRECTORY, { ...workload.options, space });
     if (store === null) break;
     const client = new StoreClient(run, store);
     runRounds(client);

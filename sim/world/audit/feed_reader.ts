@@ -31,6 +31,7 @@ export class FeedReader {
   readonly #world: WorldState;
   readonly #timeline: Timeline;
   readonly #asker: Asker;
+  readonly #prefix: string;
   #feed: Feed | null = null;
   /** Where the next feed begins: now, or at the oldest revision that a node has offered. */
   #first = '$';
@@ -39,6 +40,8 @@ export class FeedReader {
     this.#world = audit.world;
     this.#timeline = audit.oracle.timeline;
     this.#asker = new Asker(audit, 'feed reader');
+    const { random } = this.#asker;
+    this.#prefix = random.pick(audit.generator.keys).slice(0, random.pick([0, 0, 0, 1, 2, 100]));
   }
 
   step(): void {
@@ -47,7 +50,8 @@ export class FeedReader {
     const [limit, start] = [random.pick([2, 100, 100]), this.#timeline.position];
     const wait = this.#feed !== null && random.chance(300) ? ['WAIT', '200'] : [];
     const since = this.#feed?.through ?? this.#first;
-    const feed = ['FEED', since, 'LIMIT', `${limit}`, ...wait, 'WITHTYPES'];
+    const prefix = this.#prefix === '' ? [] : ['PREFIX', this.#prefix];
+    const feed = ['FEED', since, ...prefix, 'LIMIT', `${limit}`, ...wait, 'WITHTYPES'];
     this.#asker.ask(feed, (reply) =>
       reply instanceof ErrorReply
         ? this.#takeRefusal(reply.text, since)
@@ -94,7 +98,7 @@ export class FeedReader {
       feed.wasDropped = true;
       return;
     }
-    if (!this.#asker.rights.mayRead(key)) this.#fail(`it shows ${key}, which its user may not read`);
+    if (!this.#shows(key)) this.#fail(`it shows ${key}, against its prefix or its user's rights`);
     feed.copy.set(key, type === 'set' ? revision : 0);
     if (type !== 'set') return;
     if (revision <= (feed.lastRevisions.get(key) ?? 0))
@@ -113,7 +117,7 @@ export class FeedReader {
     const [first, asked] = [start, askedAt].map((position) => this.#timeline.at(position).records);
     for (const [name, { database, key }] of [...first, ...asked]) {
       if (database !== DATABASE || first.get(name) === asked.get(name)) continue;
-      if (!this.#asker.rights.mayRead(key)) continue;
+      if (!this.#shows(key)) continue;
       const revision = copy.get(key) ?? (wasDropped ? 0 : null);
       // An expired key is reported only once it is swept, and never if it expired before the feed saw it.
       const isIn = (state: State): boolean =>
@@ -125,6 +129,10 @@ export class FeedReader {
           `it has ${key} at revision ${revision}, and the model at ${asked.get(name)?.revision ?? 0}`,
         );
     }
+  }
+
+  #shows(key: string): boolean {
+    return key.startsWith(this.#prefix) && this.#asker.rights.mayRead(key);
   }
 
   #fail(what: string): void {

@@ -14,6 +14,7 @@ import { ShardedCluster } from '../shards/sharded_cluster.ts';
 import type { WorldState } from '../state.ts';
 import { Backups } from './backups.ts';
 import { callThrough } from './driver_caller.ts';
+import { startRepairs } from './repairs.ts';
 import { startUpgrade } from './upgrade.ts';
 import { VectorIndexes } from './vector_indexes.ts';
 import { AuditedWorkload } from './workload.ts';
@@ -68,6 +69,7 @@ const DRIVER_COUNT = 2;
 const HASTY_PERMILLE = 250;
 const HASTY_ANSWER_MS = 60;
 const BACKUPS_PERMILLE = 150;
+const REPAIRS_PERMILLE = 300;
 const UPGRADE_PERMILLE = 100;
 /** Drivers need revision 9, and collections 11. */
 const EARLIER_REVISIONS = [9, 10, 11, 11, 11];
@@ -89,6 +91,7 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     drivers: random.chance(weights.driversPermille) ? DRIVER_COUNT : 0,
     userPermille: random.pick([0, 0, 300, 600]),
     hasBackups: random.chance(BACKUPS_PERMILLE),
+    hasRepairs: random.fork('repairs').chance(REPAIRS_PERMILLE),
     ...(weights.subjects ? { subjects: weights.subjects } : random.chance(UPGRADE_PERMILLE) && { upgrade }),
   };
 }
@@ -193,6 +196,7 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
     ...writers,
     ...cluster,
     ...backups,
+    ...(options.hasRepairs ? [startRepairs(audit)] : []),
     ...indexes,
     workload,
     ...indexes.map(({ pins }) => pins),

@@ -49,6 +49,7 @@ const WAITS: readonly Wait[] = [
 ];
 const SLEEPERS = 3;
 const QUEUES = 3;
+const PASSING_PERMILLE = 300;
 /** Enough for a command to arrive and find nothing. */
 const SETTLE_MS = 50;
 /** Within this time a node has asked a new leader to watch its keys. */
@@ -127,9 +128,29 @@ export class Waiters {
     gone.line.leave();
     world.advance(SETTLE_MS);
     const queue = all.filter((waiter) => waiter !== gone);
+    const mayPass = wait.prepare === undefined && this.#random.chance(PASSING_PERMILLE);
+    if (mayPass && !this.#missElement(queue)) {
+      for (const { line } of queue) line.leave();
+      return;
+    }
     if (wait.isShared || this.#isPaged) this.#wake(queue);
     else if (this.#wake(queue.slice(0, 1))) this.#wake(queue.slice(1));
     for (const { line } of queue) line.leave();
+  }
+
+  /** Adds an element that expires at once, and must cost no waiter its place. Returns whether all have missed it. */
+  #missElement(queue: readonly Waiter[]): boolean {
+    const [{ wait, key }] = queue;
+    const isWritten = this.#write([
+      ['MULTI'],
+      this.#words(wait.add, key, 'x'),
+      ['PEXPIRE', key, '1'],
+      ['EXEC'],
+    ]);
+    this.#world.advance(PROMPT_MS);
+    const isGone = this.#write([['DEL', key]]);
+    this.#world.advance(SETTLE_MS);
+    return isWritten && isGone && queue.every(({ line }) => line.answers.length === 0);
   }
 
   /** Adds elements for these waiters in one write. Each must get its own. Returns false if an error has spoilt the check. */

@@ -4,6 +4,10 @@
  *
  * A real crash reveals such a bug only if the lost data is needed later.
  */
+import type { Outcome } from '../../../src/base/errors.ts';
+import { type RareProbe, setRareProbe } from '../../../src/base/rare.ts';
+import { setWitness } from '../../../src/base/witness.ts';
+import { silentLogger } from '../../../src/io/logger.ts';
 import type { HostedGroup } from '../../../src/server/hosted_group.ts';
 import { Node, type NodeOptions } from '../../../src/server/node.ts';
 import { FIRST_GROUP } from '../../../src/server/node_options.ts';
@@ -23,12 +27,16 @@ export type Settings = Omit<NodeOptions, 'disk' | 'clock' | 'network' | 'random'
 
 /** Describes the supposedly durable data that a power cut would lose now, or returns null. */
 export function lossAtPowerCut(node: Node, disk: SimDisk, settings: Settings): string | null {
-  const world = new RecoveryMachine(disk, settings);
-  try {
-    return lossBetween(node, world.recover());
-  } finally {
-    world.end();
-  }
+  return lossBetween(node, new RecoveryMachine(disk).recover(settings));
+}
+
+/** Runs code of the product outside the world, whose marks and oracle must not see it. */
+export function unobserved(world: { readonly rareProbe: RareProbe }, task: () => void): void {
+  setRareProbe(null);
+  const witness = setWitness(null);
+  task();
+  setRareProbe(world.rareProbe);
+  setWitness(witness);
 }
 
 function lossBetween(node: Node, found: Node | Error): string | null {
@@ -67,52 +75,49 @@ function lossInGroup(running: HostedGroup, found: HostedGroup): string | null {
   return null;
 }
 
-/** An isolated machine that recovers from the copied disk. */
-class RecoveryMachine {
+/** An isolated machine with the copied disk. */
+export class RecoveryMachine {
+  readonly disk: SimDisk;
+  readonly seams: Pick<NodeOptions, 'disk' | 'clock' | 'random' | 'logger' | 'onFailure'>;
   readonly #scheduler = new Scheduler();
-  readonly #process: SimProcess;
-  readonly #options: NodeOptions;
+  readonly #process = new SimProcess('survivor', this.#scheduler);
+  readonly #network: SimNetwork;
   #failure: Error | null = null;
 
-  constructor(disk: SimDisk, settings: Settings) {
-    const scheduler = this.#scheduler;
-    const random = new SimRandom('after the power cut');
-    const trace = new Trace();
-    const syncUs = { min: 100, max: 100 };
-    const left = disk.survivor({ scheduler, random, trace, faults: { syncUs } });
-    const network = new SimNetwork({ scheduler, random, trace, faults: {} });
-    const process = new SimProcess('survivor', scheduler);
+  constructor(disk: SimDisk) {
+    const [scheduler, process] = [this.#scheduler, this.#process];
+    const shared = { scheduler, random: new SimRandom('after the power cut'), trace: new Trace() };
+    this.disk = disk.survivor({ ...shared, faults: { syncUs: { min: 100, max: 100 } } });
+    this.#network = new SimNetwork({ ...shared, faults: {} });
     process.onPanic = (error) => {
       this.#failure = error;
     };
-    this.#process = process;
-    this.#options = {
-      ...settings,
-      disk: left.attach(process),
+    this.seams = {
+      disk: this.disk.attach(process),
       clock: new SimClock(scheduler, process, { offsetMs: 0, driftPpm: 0 }),
-      network: network.attach(process, (settings.listen ?? settings.members[settings.id - 1])?.host ?? ''),
-      random,
-      logger: { log: () => {} },
-      onFailure: (error) => {
-        this.#failure = error;
-      },
+      random: shared.random,
+      logger: silentLogger,
+      onFailure: process.onPanic,
     };
   }
 
-  recover(): Node | Error {
-    let found: Node | Error | null = null;
-    this.#process.run(() =>
-      Node.open(this.#options, (outcome) => {
-        found = outcome.ok ? outcome.value : outcome.error;
-      }),
-    );
-    while (found === null && this.#failure === null && this.#scheduler.stepUntil(RECOVERY_US)) {
-      // Run until the node has opened.
-    }
-    return this.#failure ?? found ?? new Error('it did not come to an end of its recovery');
+  recover(settings: Settings): Node | Error {
+    const host = (settings.listen ?? settings.members[settings.id - 1])?.host ?? '';
+    const network = this.#network.attach(this.#process, host);
+    return this.finish((done) => Node.open({ ...settings, ...this.seams, network }, done));
   }
 
-  end(): void {
-    this.#process.crash();
+  /** Runs a task to its end. */
+  finish<T>(start: (done: (outcome: Outcome<T>) => void) => void): T | Error {
+    const ends: (T | Error)[] = [];
+    this.#process.run(() => start((outcome) => ends.push(outcome.ok ? outcome.value : outcome.error)));
+    return this.runUntil(() => ends.length > 0) ?? ends[0];
+  }
+
+  runUntil(isDone: () => boolean): Error | null {
+    while (this.#failure === null && !isDone())
+      if (!this.#scheduler.stepUntil(RECOVERY_US))
+        return new Error('it did not come to an end of its recovery');
+    return this.#failure;
   }
 }

@@ -1,12 +1,10 @@
 /** Chooses the moments for the checks in `power_cut.ts` and `promises.ts`. */
-import { setRareProbe } from '../../../src/base/rare.ts';
-import { setWitness } from '../../../src/base/witness.ts';
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { nodeOf } from '../faults/faults.ts';
 import type { Machine } from '../machine.ts';
 import type { WorldState } from '../state.ts';
-import { lossAtPowerCut } from './power_cut.ts';
+import { lossAtPowerCut, unobserved } from './power_cut.ts';
 import { findMessageBeforeDurable, WatchedNetwork } from './promises.ts';
 import { compareAtSameIndex } from './replica_equality.ts';
 
@@ -58,12 +56,10 @@ export class PowerCutWatch {
     this.#world.scheduler.atEndOfEvent(() => {
       const { node, process, id } = machine;
       if (node === null || !process.alive || this.#world.failed || atlas.isDamaged(id)) return;
-      setRareProbe(null);
-      const witness = setWitness(null);
-      const loss = lossAtPowerCut(node, machine.disk, this.#world.lifecycle.settings(id));
-      setRareProbe(this.#world.rareProbe);
-      setWitness(witness);
-      if (loss !== null) this.#world.fail('power cut', `if the power of node ${id} failed now: ${loss}`);
+      unobserved(this.#world, () => {
+        const loss = lossAtPowerCut(node, machine.disk, this.#world.lifecycle.settings(id));
+        if (loss !== null) this.#world.fail('power cut', `if the power of node ${id} failed now: ${loss}`);
+      });
       const intact = machines.filter((other) => !atlas.isDamaged(other.id));
       const difference = compareAtSameIndex(machine, intact);
       if (difference !== null) this.#world.fail('replica equality', difference);

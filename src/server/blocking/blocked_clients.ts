@@ -223,7 +223,10 @@ export class BlockedClients {
         return waiter.isGone;
       },
     };
-    const onResults: Done = ([result]) => this.#onAttempted(waiter, result, startedAtMs);
+    const onResults: Done = ([result]) => {
+      if (cause === 'called' && isEmptyAnswer(result)) sometimes('a woken client finds nothing');
+      this.#onAttempted(waiter, result, startedAtMs);
+    };
     const anchor = operationOf(request).anchor(request);
     if (anchor === null) from.client.route([request], onResults, requester);
     else {
@@ -244,7 +247,6 @@ export class BlockedClients {
     if (!isEmptyAnswer(result)) this.#finish(waiter, result, startedAtMs);
     else if (waiter.ending !== null) this.#finish(waiter, waiter.ending);
     else {
-      if (waiter.wasEmpty) sometimes('a woken client finds nothing');
       waiter.wasEmpty = true;
       waiter.confirmedAtMs = startedAtMs;
       if (waiter.isInLine) this.#tickets.join(waiter);

@@ -8,14 +8,18 @@ import { Syntax } from '../../../sim/model/syntax.ts';
 import { TABLE } from '../../../sim/model/table.ts';
 import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
 
-/** The commands that the generator does not draw, by the start of their verb. */
+/** The commands that the generator does not draw, by the start of their verb. The first reason that matches counts. */
 const EXCUSED: Readonly<Record<string, RegExp>> = {
+  'no seed sends it: it is a fixed text': / HELP$|^(COMMAND|MODULE LIST|ACL (CAT|GENPASS))$/,
+  'no seed sends it: it only reports, and the tests of the server have it':
+    /^(CONFIG GET|SLOWLOG LEN|CLIENT INFO|CLUSTER (SHARDS|MYSHARDID|REPLICAS)|ACL (GETUSER|USERS|DRYRUN)|SHARD (LIST|STATUS)|PUBSUB .*)$/,
+  'no seed sends it: it changes nothing that is stored, and the tests of the server have it':
+    /^(SLOWLOG RESET|CLIENT (NO-EVICT|NO-TOUCH|UNBLOCK)|[PS]?UNSUBSCRIBE)$/,
   'the audited clients send it themselves': /^(ERRORS|HELLO|SESSION|CLIENT SETNAME|USE|CONSISTENCY|AUTH)$/,
   'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
-  'a directed profile sends it': /^(ACL|BACKUP|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG)/,
-  'it stores nothing, and test/server has it':
-    /^([PS]?UNSUBSCRIBE|PUBSUB|MODULE|WAIT|GROUP|TIME|COMMAND|X\w+ HELP)/,
+  'a directed profile sends it':
+    /^(ACL|BACKUP|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|GROUP|TIME|COMMAND )/,
 };
 
 function draw(seed: number, count: number): Request[] {
