@@ -83,6 +83,7 @@ describe('a plain PUBLISH', () => {
       ),
     ).toEqual([5, 2, ['c', 3, 'own1', 1, 'no', 0], 1, ['c', 2]]);
     expect(client.ask('PUBSUB CHANNELS').sort()).toEqual(['c', 'own1', 'own2']);
+    expect(client.ask('PUBSUB SHARDCHANNELS')).toEqual(['c']);
     subscribers[0].raw.end();
     rig.run(50);
     expect(client.ask('PUBSUB NUMSUB c')).toEqual(['c', 2]);

@@ -2,11 +2,13 @@
  * An operator who splits shards, moves replicas, and adds, drains and removes nodes during the storm. After the faults, and
  * again after the blackout, all that work must finish.
  */
+import { sometimes } from '../../../src/base/rare.ts';
 import { SLOTS } from '../../../src/codec/slots.ts';
 import { groupOfShard } from '../../../src/kv/shard/shard_group.ts';
 import { FIRST_GROUP } from '../../../src/server/node_options.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { FaultAction, OperatorCommand } from '../faults/faults.ts';
+import type { Machine } from '../machine.ts';
 import { slotOfKey } from '../oracle/timeline.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
@@ -20,6 +22,8 @@ const FIRST_SHARDS = [2, 2, 3, 5];
 const SPLIT_MS = 40;
 const CHECK_MS = 20;
 const SETTLE_TIMEOUTS = 300;
+/** Only one restart in ten is quick enough that the followers sleep on. */
+const RESTARTS_IN_SLEEP = [0, 0, 6];
 
 export class ShardedCluster implements Actor {
   readonly #world: WorldState;
@@ -63,6 +67,8 @@ export class ShardedCluster implements Actor {
 
   afterBlackout(): void {
     this.#settle('the blackout');
+    for (let left = this.#random.pick(RESTARTS_IN_SLEEP); left > 0 && !this.#world.failed; left--)
+      this.#restartInSleep();
     this.#stopChecks();
   }
 
@@ -133,6 +139,20 @@ export class ShardedCluster implements Actor {
       for (const { id } of world.inService()) world.inject({ kind: 'command', node: id, text: 'FLUSH' });
     });
     later(6, () => world.members.isWanted(node) && world.inject({ kind: 'boot', node }));
+  }
+
+  /** Restarts the leader of a sleeping shard at once. No request wakes its followers, and they must still elect a leader. */
+  #restartInSleep(): void {
+    const world = this.#world;
+    const leadsInSleep = ({ node }: Machine): boolean =>
+      [...(node?.groups.values() ?? [])].some(({ replica }) => replica.isLeader && replica.isAsleep);
+    world.advance(3 * world.options.timing.electionTimeoutMs);
+    const machine = world.inService().find(leadsInSleep);
+    if (machine === undefined || world.atlas.isAnyInjured) return;
+    sometimes('the leader of a sleeping shard restarts');
+    world.lifecycle.crash(machine);
+    world.lifecycle.boot(machine);
+    this.#settle('the leader of a sleeping shard restarted');
   }
 
   #settle(after: string): void {
