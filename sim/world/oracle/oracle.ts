@@ -7,7 +7,7 @@
  */
 import { Draft, type Moment, nameOf } from '../../model/database.ts';
 import { describe, ErrorReply, type Expected, matches, type Reply } from '../../model/reply.ts';
-import { hasScript, hasTrait, isWords, type Request } from '../../model/request.ts';
+import { hasScript, hasTrait, isWords, keysIn, type Request } from '../../model/request.ts';
 import { Call, type Connection } from './call.ts';
 import { CommitOrder, type EntryListener } from './commit_order.ts';
 import { changedWatch, executeAt, explain, mayAbort, refusalOf } from './explain.ts';
@@ -161,7 +161,7 @@ export class Oracle implements EntryListener {
       const seen = call.keys?.length === 1 ? connection?.stalePositions.get(call.keys[0]) : 0;
       start = Math.max(aged, seen ?? 0, call.minimum?.position ?? 0);
     }
-    const floors = new Map(this.timeline.shardsOf(call.keys).map((first) => [first, start]));
+    const floors = new Map(this.#shardsOf(call).map((first) => [first, start]));
     for (const earlier of call.isStale ? [] : (connection?.earlier ?? []))
       for (const first of this.#shardsOfBoth(earlier, call))
         floors.set(first, Math.max(floors.get(first) ?? 0, positionOf(earlier)));
@@ -169,8 +169,14 @@ export class Oracle implements EntryListener {
   }
 
   #shardsOfBoth(one: Call, other: Call): number[] {
-    const own = this.timeline.shardsOf(one.keys);
-    return this.timeline.shardsOf(other.keys).filter((first) => own.includes(first));
+    const own = this.#shardsOf(one);
+    return this.#shardsOf(other).filter((first) => own.includes(first));
+  }
+
+  /** A script is routed by the keys that it names. If it was not refused, it has ended before a scan of several shards. */
+  #shardsOf({ keys, request: { action } }: Call): number[] {
+    const shards = this.timeline.shardsOf(keys);
+    return shards.length > 1 && hasScript(action) ? this.timeline.shardsOf(keysIn(action)) : shards;
   }
 
   #failAnswer(call: Call, reply: Reply, answers: readonly Expected[]): void {
