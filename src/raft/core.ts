@@ -20,6 +20,8 @@ import type { Message, NodeId } from './message.ts';
 import type { Output } from './output.ts';
 import type { RaftLog } from './raft_log.ts';
 
+const NONE = Number.POSITIVE_INFINITY;
+
 export interface RaftTiming {
   /** Interval between a leader's heartbeats. */
   readonly heartbeatMs: number;
@@ -91,8 +93,8 @@ export class Core {
   readonly #founders: Configuration;
   readonly #addresses: Addresses;
   #memberships: Memberships;
-  /** A damaged entry may hold a configuration, so the membership is unknown until that entry is refetched. */
-  #lacksConfigurations = false;
+  /** The first damaged entry that may hold a configuration, when the log was last read. `NONE` if all could be read. */
+  #unreadIndex: Index = NONE;
 
   /** Never decreases. It is durable before any message of this term is sent. */
   term: Term;
@@ -126,7 +128,7 @@ export class Core {
     this.#addresses = options.addresses ?? NO_ADDRESSES;
     const configuration = options.configuration ?? this.#founders;
     this.#memberships = new Memberships(configuration, commitIndex, this.#addresses);
-    this.#readConfigurations();
+    this.#readConfigurations(commitIndex + 1);
   }
 
   /** The active configuration: the latest in the log, committed or not. */
@@ -151,7 +153,7 @@ export class Core {
   get mayCampaign(): boolean {
     if (this.diskAdvice.abstains) return false;
     // A node that lost entries must not lead, and a node that does not know the members cannot count votes.
-    return this.#memberships.mayVote(this.id) && !this.log.damage.isFenced && !this.#lacksConfigurations;
+    return this.#memberships.mayVote(this.id) && !this.log.damage.isFenced && this.#unreadIndex === NONE;
   }
 
   /** Appends an entry, replacing a conflicting suffix if there is one. @throws EnvelopeError `FORMAT` */
@@ -227,9 +229,15 @@ export class Core {
 
   /** Called when damaged entries may have been restored or replaced, since one of them may hold a configuration. */
   onDamageRepaired(): void {
-    if (!this.#lacksConfigurations || this.#isConfigurationDamaged) return;
-    this.#memberships.truncate(this.#memberships.firstIndex + 1);
-    this.#readConfigurations();
+    const { log } = this;
+    const index = this.#unreadIndex;
+    if (index === NONE) return;
+    // An entry that was compacted unread is in a snapshot, whose configuration `learn` will bring.
+    if (index > this.#memberships.firstIndex && (index < log.firstIndex || log.damage.isDamaged(index)))
+      return;
+    // Earlier entries may have been applied, and new damage to them must not count.
+    this.#memberships.truncate(index);
+    this.#readConfigurations(index);
     this.#memberships.onCommit(this.commitIndex);
   }
 
@@ -265,10 +273,10 @@ export class Core {
   /** See `Raft.learn`. */
   learn(configuration: Configuration, index: Index): void {
     this.#memberships.learn(configuration);
-    if (!this.#lacksConfigurations || index < this.#memberships.firstIndex) return;
+    if (this.#unreadIndex === NONE || index < this.#memberships.firstIndex) return;
     // The damaged entries up to `index` will be compacted away, and never be read.
     this.#memberships = new Memberships(configuration, index, this.#addresses);
-    this.#readConfigurations();
+    this.#readConfigurations(index + 1);
     this.#memberships.onCommit(this.commitIndex);
   }
 
@@ -285,13 +293,16 @@ export class Core {
     return this.nowMs + timeout + this.random.below(timeout);
   }
 
-  /** Reloads the configurations from the log, skipping damaged entries. */
-  #readConfigurations(): void {
+  /** Reads the configurations of the log from `start` on, skipping damaged entries. */
+  #readConfigurations(start: Index): void {
     const { log } = this;
-    this.#lacksConfigurations = false;
-    for (let from = Math.max(this.#memberships.firstIndex + 1, log.firstIndex); from <= log.lastIndex; ) {
+    this.#unreadIndex = NONE;
+    for (
+      let from = Math.max(start, this.#memberships.firstIndex + 1, log.firstIndex);
+      from <= log.lastIndex;
+    ) {
       if (log.damage.isDamaged(from)) {
-        this.#lacksConfigurations ||= log.damage.mayBeConfiguration(from);
+        if (log.damage.mayBeConfiguration(from)) this.#unreadIndex = Math.min(this.#unreadIndex, from);
         from++;
         continue;
       }
@@ -302,13 +313,6 @@ export class Core {
       }
       from += entries.length;
     }
-  }
-
-  get #isConfigurationDamaged(): boolean {
-    const { damage, lastIndex } = this.log;
-    let index = damage.damagedFrom(this.#memberships.firstIndex + 1);
-    while (index <= lastIndex && !damage.mayBeConfiguration(index)) index = damage.damagedFrom(index + 1);
-    return index <= lastIndex;
   }
 
   #persist(): void {

@@ -58,14 +58,14 @@ describe('a node with a damaged configuration entry', () => {
   });
 
   it('learns the members once the entry is repaired, also if it found the damage while it read the log again', () => {
-    const { raft, log, damaged } = start([4]);
+    const { raft, log, damaged } = start([1]);
     const entries = log.entries.bind(log);
     log.entries = () => {
       log.entries = entries;
       damaged.add(1).add(2);
       return [];
     };
-    damaged.delete(4);
+    damaged.delete(1);
     raft.onDurable(0, 1);
     damaged.clear();
     raft.onDurable(4, 1);
@@ -79,6 +79,28 @@ describe('a node with a damaged configuration entry', () => {
     log.compact(3);
     damaged.clear();
     raft.onDurable(4, 1);
+    expect(askedForVotes(raft)).toEqual([2, 3, 4, 5]);
+  });
+
+  it('reads the repaired entry before it is compacted, although a later one is still damaged', () => {
+    const { raft, log, damaged } = start([2, 4]);
+    damaged.delete(2);
+    raft.onDurable(3, 1);
+    raft.restore(3, 1, 1);
+    log.compact(3);
+    damaged.clear();
+    raft.onDurable(4, 1);
+    expect(askedForVotes(raft)).toEqual([2, 3, 4, 5]);
+  });
+
+  it('waits for the members of a snapshot that has already replaced the entry', () => {
+    const { raft, log, damaged } = start([2]);
+    log.compact(3);
+    damaged.clear();
+    raft.onDurable(4, 1);
+    expect(askedForVotes(raft)).toEqual([]);
+    raft.restore(3, 1, 1, FIVE);
+    raft.learn(FIVE, 3);
     expect(askedForVotes(raft)).toEqual([2, 3, 4, 5]);
   });
 });

@@ -256,8 +256,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     name: 'configuration-lost-with-restart',
     what: 'a node that starts does not look for configurations in its log',
     file: 'src/raft/core.ts',
-    find: '    this.#readConfigurations();\n  }\n\n  /** The active',
-    replace: '    if (commitIndex < 0) this.#readConfigurations();\n  }\n\n  /** The active',
+    find: '    this.#readConfigurations(commitIndex + 1);\n  }\n\n  /** The active',
+    replace: '    if (commitIndex < 0) this.#readConfigurations(commitIndex + 1);\n  }\n\n  /** The active',
   },
   {
     name: 'snapshot-without-configuration',
@@ -340,8 +340,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     name: 'fenced-candidate',
     what: 'a node that lost entries campaigns',
     file: 'src/raft/core.ts',
-    find: '!this.log.damage.isFenced && !this.#lacksConfigurations;',
-    replace: '!this.#lacksConfigurations;',
+    find: '!this.log.damage.isFenced && this.#unreadIndex === NONE;',
+    replace: 'this.#unreadIndex === NONE;',
   },
   {
     name: 'fence-keeps-the-term',
