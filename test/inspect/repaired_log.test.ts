@@ -9,21 +9,26 @@ import { DIRECTORY, entry, Machine } from '../log/harness.ts';
 const SEGMENT = `${DIRECTORY}/000001.log`;
 const ALL = ['1/1', '2/1', '3/1', '4/1'];
 
-/** Entries 1 to 4, of which the log's owner then changes something. */
-function logAfter(damaged: 'payload' | 'header' | 'nothing', change: (log: GroupLog) => void) {
+type Change = (log: GroupLog) => void;
+
+/** Entries 1 to 4. Each step is then a life of the log's owner, or damage to a record. */
+function logAfter(...steps: (Change | { record: number; part: 'header' | 'payload' })[]) {
   const machine = new Machine({ damage: 'name' });
-  let log = machine.open();
-  for (const index of [1, 2, 3, 4]) log.group(1).append(entry(index, 1));
-  log.flush();
-  machine.settle();
-  machine.close(log);
-  const second = itemsOf(machine).find(({ fields }) => fields.index === 2)?.offset ?? 0;
-  if (damaged !== 'nothing') machine.disk.flipBit(SEGMENT, second + (damaged === 'header' ? 16 : 40));
-  log = machine.open();
-  change(log.group(1));
-  log.flush();
-  machine.settle();
-  machine.close(log);
+  const fill: Change = (log) => {
+    for (const index of [1, 2, 3, 4]) log.append(entry(index, 1));
+  };
+  for (const step of [fill, ...steps]) {
+    if (typeof step === 'object') {
+      const { offset } = itemsOf(machine).filter(({ type }) => type === 'entry')[step.record - 1];
+      machine.disk.flipBit(SEGMENT, offset + (step.part === 'header' ? 16 : 40));
+      continue;
+    }
+    const log = machine.open();
+    step(log.group(1));
+    log.flush();
+    machine.settle();
+    machine.close(log);
+  }
   return machine;
 }
 
@@ -48,7 +53,7 @@ describe('a refetched entry', () => {
     'payload',
     'header',
   ] as const)('replaces one with a damaged %s, and keeps the later ones', (where) => {
-    const machine = logAfter(where, (log) => log.repair(entry(2, 1)));
+    const machine = logAfter({ record: 2, part: where }, (log) => log.repair(entry(2, 1)));
     expect(salvaged(machine)).toEqual({ entries: ALL, lost: [] });
     expect(itemsOf(machine).filter(({ type }) => type === 'refetch')).toMatchObject([
       { fields: { index: 2 } },
@@ -56,19 +61,47 @@ describe('a refetched entry', () => {
   });
 });
 
+describe('an entry that a later leader has replaced', () => {
+  it('is reported as lost, and not used, if its replacement is destroyed', () => {
+    const replace: Change = (log) => {
+      log.append(entry(4, 2));
+      log.append(entry(5, 2));
+    };
+    const machine = logAfter(replace, { record: 5, part: 'header' });
+    expect(salvaged(machine)).toEqual({ entries: ['1/1', '2/1', '3/1', null, '5/2'], lost: [[4, 4]] });
+  });
+
+  it('is not lost, although it was destroyed', () => {
+    const destroyed = { record: 2, part: 'header' } as const;
+    const machine = logAfter((log) => log.append(entry(3, 2)), destroyed, destroyed);
+    expect(salvaged(machine)).toEqual({ entries: ['1/1', null, '3/2'], lost: [[2, 2]] });
+  });
+});
+
+describe('a refetched last entry', () => {
+  it('is used, although the record before it no longer shows its index', () => {
+    const machine = logAfter({ record: 4, part: 'payload' }, (log) => log.repair(entry(4, 1)));
+    machine.disk.flipBit(SEGMENT, (itemsOf(machine).find(({ type }) => type === 'damage')?.offset ?? 0) + 16);
+    expect(salvaged(machine).entries).toEqual(ALL);
+  });
+});
+
 describe('a fence', () => {
   it('replaces no entry, and says that later ones may be lost', () => {
-    const machine = logAfter('nothing', (log) => log.fence(3));
+    const machine = logAfter((log) => log.fence(3));
     expect(salvaged(machine)).toEqual({ entries: ALL, lost: [[5, null]] });
     const items = itemsOf(machine).filter(({ type }) => type === 'fence' || type === 'damage');
     expect(items).toMatchObject([{ type: 'fence', fields: { index: 4, term: 3 } }]);
   });
 
-  it('means no loss once entries follow it', () => {
-    const machine = logAfter('nothing', (log) => {
+  it.each([
+    [3, [[6, null]]],
+    [4, []],
+  ])('holds until an entry of a later term follows: %i', (term, lost) => {
+    const machine = logAfter((log) => {
       log.fence(3);
-      log.append(entry(5, 4));
+      log.append(entry(5, term));
     });
-    expect(salvaged(machine)).toEqual({ entries: [...ALL, '5/4'], lost: [] });
+    expect(salvaged(machine)).toEqual({ entries: [...ALL, `5/${term}`], lost });
   });
 });

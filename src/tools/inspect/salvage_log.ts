@@ -7,8 +7,8 @@
 
 import { lastNonZero } from '../../codec/zeros.ts';
 import type { Disk } from '../../io/disk.ts';
-import type { EntryKind, GroupId, Index } from '../../log/entry.ts';
-import { RECORD_ALIGNMENT_BYTES, RECORD_HEADER_BYTES, RecordKind } from '../../log/record.ts';
+import type { EntryKind, GroupId, Index, Term } from '../../log/entry.ts';
+import { RECORD_ALIGNMENT_BYTES, RECORD_HEADER_BYTES, RecordKind, termMark } from '../../log/record.ts';
 import { RecordReader } from '../../log/record_reader.ts';
 import {
   readSegmentHeader,
@@ -35,6 +35,7 @@ interface Place {
   readonly segment: number;
   readonly offset: number;
   readonly kind: EntryKind;
+  readonly term: Term;
   readonly payloadBytes: number;
 }
 
@@ -75,6 +76,8 @@ class Salvage {
   readonly #harmless: DamagedRegion[] = [];
   /** The latest damage. The next entry's index will show whether it cost any entries. */
   #pendingDamage: DamagedRegion | null = null;
+  /** Entries may be missing at the end until one of a later term follows, as in `LogDamage.isFenced`. */
+  #fence: { readonly term: Term; readonly region: DamagedRegion } | null = null;
   #firstIndex: Index = 0;
   #lastIndex: Index = 0;
   /** Caches the last segment read, since entries are read in order. */
@@ -95,9 +98,8 @@ class Salvage {
       this.#readSegment(number, numbers[0], number === numbers.at(-1), numbers.includes(number + 1));
       expected = number + 1;
     }
-    if (this.#pendingDamage !== null) {
-      this.#lost.push({ from: this.#lastIndex + 1, to: null, ...this.#pendingDamage });
-    }
+    const atEnd = this.#pendingDamage ?? this.#fence?.region;
+    if (atEnd !== undefined) this.#lost.push({ from: this.#lastIndex + 1, to: null, ...atEnd });
     return {
       firstIndex: this.#firstIndex,
       lastIndex: this.#lastIndex,
@@ -156,7 +158,7 @@ class Salvage {
   }
 
   #take(reader: RecordReader, scan: SegmentScan, offset: number, isIntact: boolean): void {
-    const { recordKind, index, payloadBytes } = reader;
+    const { recordKind, index, term, termBefore, payloadBytes } = reader;
     const bad = {
       path: scan.path,
       offset,
@@ -166,6 +168,7 @@ class Salvage {
       if (!isIntact) this.#harmless.push(bad);
       return;
     }
+    if (term > (this.#fence?.term ?? term)) this.#fence = null;
     if (recordKind === RecordKind.Reset) {
       this.#places.clear();
       this.#lost = [];
@@ -176,10 +179,11 @@ class Salvage {
     }
     if (recordKind === RecordKind.Fence) {
       // A shard that returns to a node begins with a fence at index 0.
-      if (index > 0) this.#note(scan.path, offset, 'the node has found damage here before');
+      if (index > 0)
+        this.#fence = { term, region: { ...bad, what: 'the node has found damage here before' } };
       return;
     }
-    const place = { segment: scan.segment, offset, kind: reader.entryKind as EntryKind, payloadBytes };
+    const place = { segment: scan.segment, offset, kind: reader.entryKind as EntryKind, term, payloadBytes };
     if (recordKind === RecordKind.Refetch) {
       if (isIntact) this.#restore(index, place);
       else this.#harmless.push(bad);
@@ -190,9 +194,14 @@ class Salvage {
       this.#note(scan.path, offset, `entry ${index} cannot follow entry ${this.#lastIndex}`);
       return;
     }
-    if (index > this.#lastIndex + 1) this.#lose(this.#lastIndex + 1, index - 1);
-    else this.#dismissDamage();
     if (index <= this.#lastIndex) this.#supersede(index);
+    const before = this.#places.get(index - 1);
+    if (index > this.#lastIndex + 1) this.#lose(this.#lastIndex + 1, index - 1);
+    else if (before !== undefined && termBefore !== 0 && termBefore !== termMark(before.term)) {
+      // The damage hides an entry that had replaced this one.
+      this.#places.delete(index - 1);
+      this.#lose(index - 1, index - 1);
+    } else this.#dismissDamage();
     if (isIntact) this.#places.set(index, place);
     else this.#lost.push({ from: index, to: index, ...bad });
     this.#lastIndex = index;
@@ -200,7 +209,8 @@ class Salvage {
 
   /** Takes the good copy of an entry that the node has fetched from a peer. It supersedes no other entry. */
   #restore(index: Index, place: Place): void {
-    if (index < this.#firstIndex || index > this.#lastIndex) return;
+    if (this.#firstIndex === 0 || index < this.#firstIndex || index > this.#lastIndex + 1) return;
+    this.#lastIndex = Math.max(this.#lastIndex, index);
     this.#places.set(index, place);
     this.#lost = this.#lost.flatMap((lost) => {
       const { from, to, path, offset, what } = lost;
@@ -225,7 +235,9 @@ class Salvage {
     if (this.#lastIndex - index < this.#places.size) {
       for (let at = index; at <= this.#lastIndex; at++) this.#places.delete(at);
     } else for (const at of this.#places.keys()) if (at >= index) this.#places.delete(at);
-    this.#lost = this.#lost.filter(({ from }) => from < index);
+    this.#lost = this.#lost
+      .filter(({ from }) => from < index)
+      .map((lost) => ({ ...lost, to: lost.to && Math.min(lost.to, index - 1) }));
     this.#firstIndex = Math.min(this.#firstIndex, index);
   }
 
