@@ -4,11 +4,16 @@
  * with the writing thread.
  *
  * Node, in 32-bit words: key length | value length | low 32 bits of the sequence | high bits of the sequence, and kind |
- * word address of the next node, or 0. The key and the value follow, padded to a word. A long value starts at a
- * multiple of eight bytes.
+ * link | version. The key and the value follow, padded to a word. A long value starts at a multiple of eight bytes.
  *
- * Versions of a key are ordered newest first. Only the links of a node ever change, and addresses survive when the arena
- * grows, so cursors stay valid during writes.
+ * Only a key's first node, its anchor, is in the list and in the index. So overwriting a key searches and shifts nothing.
+ *
+ *     node            link                          version
+ *     anchor          the next key's anchor, or 0   the key's newest node, perhaps itself
+ *     later version   the version before it         the key's anchor
+ *
+ * Readers see the versions of a key newest first. Only these two words of an anchor ever change, and addresses survive when
+ * the arena grows, so cursors stay valid during writes.
  */
 
 import { assert } from '../base/assert.ts';
@@ -17,6 +22,7 @@ import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { hashKey } from './bloom_filter.ts';
 import { KeyAbbreviator, keysForCommonPrefix } from './key_abbreviator.ts';
+import { aligned, arenaBytes } from './memtable_arena.ts';
 import { MemtableFilter } from './memtable_filter.ts';
 import { MemtableRanges } from './memtable_ranges.ts';
 import { NodeCache } from './node_cache.ts';
@@ -25,39 +31,29 @@ import type { RangeTombstone } from './range_tombstones.ts';
 import { RecordKind } from './record.ts';
 import type { ValuePlace } from './value_place.ts';
 
-const NODE_WORDS = 5;
+const NODE_WORDS = 6;
 const LINK = 4;
+const VERSION = 5;
 const WORD_BYTES = 4;
 const WORD_SHIFT = 2;
 /** The head node, which has no key. Address 0 means "no node". */
 const HEAD = 1;
 const KIND_SHIFT = 24;
 const HIGH_BITS_MASK = (1 << KIND_SHIFT) - 1;
-/** Approximate index bytes per node, allowing for partly filled leaves. */
+/** Approximate index bytes per key, allowing for partly filled leaves. */
 const INDEX_BYTES = 16;
 const TWO_TO_32 = 0x1_0000_0000;
-/**
- * Extra room, as a fraction of the capacity, so that the entry that fills the memtable fits without copying the arena.
- * Untouched pages cost no memory.
- */
-const HEADROOM = 0.25;
-/**
- * Arenas of 1 MiB or more get at least this size. Below 32 MiB glibc may reuse memory and zero it at once, which blocks for
- * milliseconds. Larger allocations come from the kernel, which zeroes each page on first use.
- */
-const LAZY_BYTES = 33 * 1024 * 1024;
-const LAZY_FROM_BYTES = 1024 * 1024;
 /** The filter and the cache begin at this share of their size, since a node may have hundreds of idle stores. */
 const SMALL_SHARE = 1 / 128;
 /** `addRange` scans the current log entry's nodes if they take at most this many words. Otherwise it scans the key range. */
 const SHORT_ENTRY_WORDS = size('memtable-short-entry-words', 4096, 16);
 const EMPTY = new Uint8Array(0);
 /**
- * The index leaves out the keys' common prefix. That prefix is first chosen when the memtable has this many nodes, and again
+ * The index leaves out the keys' common prefix. That prefix is first chosen when the memtable has this many keys, and again
  * whenever it has grown by a quarter.
  */
 const FIRST_FIT_NODES = size('memtable-first-fit-nodes', 64, 4);
-/** The keys' common prefix is estimated from at most this many keys, picked evenly from every `SAMPLE_STEP`th node. */
+/** The keys' common prefix is estimated from at most this many keys, picked evenly from every `SAMPLE_STEP`th key. */
 const SAMPLES = 32;
 const SAMPLE_STEP = 61;
 /** For up to this many bytes, copying in a loop is faster than calling `set`. */
@@ -65,8 +61,6 @@ const LOOP_BYTES_MAX = 32;
 /** V8 copies into shared memory byte by byte, ten times slower, unless source and target are aligned alike. */
 const ALIGNED_BYTES_MIN = 64;
 const ALIGNMENT = 8;
-const REALIGNED_BYTES_MIN = 256;
-const realigned = new Uint8Array(16 * 1024);
 
 /** An immutable memtable in a form that can be sent to another thread without copying its bytes. */
 export interface SharedMemtable {
@@ -93,7 +87,8 @@ export class Memtable implements NodeKeys {
   readonly #abbrevs = new KeyAbbreviator();
   readonly #samples: number[] = [];
   #tailAbbrev = 0;
-  /** The number of nodes at which the keys' common prefix is next recomputed. */
+  #keys = 0;
+  /** The number of keys at which their common prefix is next recomputed. */
   #nextFit = FIRST_FIT_NODES.value;
   #holds = 0;
   /** The arena's initial size. */
@@ -132,6 +127,7 @@ export class Memtable implements NodeKeys {
     this.rangeTombstones.removeFrom(0);
     this.lastIndex = 0;
     this.entries = 0;
+    this.#keys = 0;
   }
 
   /** Registers an iterator, which must call `release` when it closes. */
@@ -171,7 +167,7 @@ export class Memtable implements NodeKeys {
   }
 
   get usedBytes(): number {
-    return this.#end * WORD_BYTES + this.entries * INDEX_BYTES + this.rangeTombstones.bytes;
+    return this.#end * WORD_BYTES + this.#keys * INDEX_BYTES + this.rangeTombstones.bytes;
   }
 
   get isEmpty(): boolean {
@@ -207,41 +203,62 @@ export class Memtable implements NodeKeys {
     this.#reserve(key.length + value.length);
     if (this.#end > this.#growsAt) this.#growLookups();
 
-    const abbrev = this.#abbrevs.of(key, 0, key.length);
-    const hash = hashKey(key);
-    this.#filter.add(hash);
-    this.#newest.set(hash, this.#end);
-    const index = this.#index;
-    // Insert before all older versions of the key, so that readers find the newest first.
-    let before = this.#tail;
-    if (this.#isAboveAll(abbrev, key)) index.locateEnd();
-    else {
-      index.locate(abbrev, key);
-      before = index.before || HEAD;
-    }
     const words = this.#words;
     const node = this.#end;
     words[node] = key.length;
     words[node + 1] = value.length;
     words[node + 2] = sequence | 0;
     words[node + 3] = Math.floor(sequence / TWO_TO_32) | (kind << KIND_SHIFT);
-    // Take the next node from the index. Reading the previous node's link would be a cache miss.
-    words[node + LINK] = index.after;
-    words[before + LINK] = node;
-    const keyStart = (node + NODE_WORDS) * WORD_BYTES;
-    this.#put(key, keyStart);
+    this.#put(key, (node + NODE_WORDS) * WORD_BYTES);
     this.#put(value, this.#valueStart(node));
     this.#end = node + nodeWords(key.length, value.length);
-    index.insert(abbrev, node);
-    if (before === this.#tail) {
-      this.#tail = node;
-      this.#tailAbbrev = abbrev;
-    }
     if (sequence !== this.lastIndex) this.#entryStart = node;
     this.lastIndex = sequence;
     this.entries++;
-    if (this.entries % SAMPLE_STEP === 0) this.#samples.push(node);
-    if (this.entries >= this.#nextFit) this.#fitAbbrevs();
+
+    const hash = hashKey(key);
+    const mayBeKnown = this.#filter.mayHold(hash);
+    const cached = mayBeKnown ? this.#newest.get(hash) : 0;
+    this.#newest.set(hash, node);
+    if (this.#hasKey(cached, key)) {
+      this.#addVersion(Math.min(cached, words[cached + VERSION]), node);
+      return;
+    }
+    const abbrev = this.#abbrevs.of(key, 0, key.length);
+    const index = this.#index;
+    if (this.#isAboveAll(abbrev, key)) index.locateEnd();
+    else index.locate(abbrev, key);
+    if (mayBeKnown && this.#hasKey(index.after, key)) this.#addVersion(index.after, node);
+    else {
+      this.#filter.add(hash);
+      this.#addAnchor(abbrev, node);
+    }
+  }
+
+  #addVersion(anchor: number, node: number): void {
+    const words = this.#words;
+    words[node + LINK] = words[anchor + VERSION];
+    words[node + VERSION] = anchor;
+    words[anchor + VERSION] = node;
+  }
+
+  /** Inserts the node at the index's position. */
+  #addAnchor(abbrev: number, node: number): void {
+    const words = this.#words;
+    const index = this.#index;
+    // Take both neighbours from the index. Reading the previous node's link would be a cache miss.
+    const next = index.after;
+    words[node + LINK] = next;
+    words[node + VERSION] = node;
+    words[(index.before || HEAD) + LINK] = node;
+    index.insert(abbrev, node);
+    if (next === 0) {
+      this.#tail = node;
+      this.#tailAbbrev = abbrev;
+    }
+    this.#keys++;
+    if (this.#keys % SAMPLE_STEP === 0) this.#samples.push(node);
+    if (this.#keys >= this.#nextFit) this.#fitAbbrevs();
   }
 
   /**
@@ -280,15 +297,22 @@ export class Memtable implements NodeKeys {
     this.#index.clear();
     this.#newest.clear();
     this.#tail = HEAD;
-    this.entries = 0;
-    for (let node = words[HEAD + LINK]; node !== 0; node = words[node + LINK]) {
-      if (this.sequenceAt(node) === sequence) continue;
-      this.#tailAbbrev = this.#abbrevAt(node);
-      words[this.#tail + LINK] = node;
-      this.#tail = node;
+    this.#keys = 0;
+    for (let anchor = words[HEAD + LINK]; anchor !== 0; anchor = words[anchor + LINK]) {
+      let newest = words[anchor + VERSION];
+      for (; newest !== anchor && this.sequenceAt(newest) === sequence; newest = words[newest + LINK])
+        this.entries--;
+      words[anchor + VERSION] = newest;
+      if (this.sequenceAt(anchor) === sequence) {
+        this.entries--;
+        continue;
+      }
+      this.#tailAbbrev = this.#abbrevAt(anchor);
+      words[this.#tail + LINK] = anchor;
+      this.#tail = anchor;
       this.#index.locateEnd();
-      this.#index.insert(this.#tailAbbrev, node);
-      this.entries++;
+      this.#index.insert(this.#tailAbbrev, anchor);
+      this.#keys++;
     }
     words[this.#tail + LINK] = 0;
     this.rangeTombstones.removeFrom(sequence);
@@ -313,33 +337,41 @@ export class Memtable implements NodeKeys {
   /** Address of the key's newest version at or below `visible`, or 0. */
   findVisible(key: Uint8Array, visible: Index, hash = hashKey(key)): number {
     let node = this.find(key, hash);
-    while (node !== 0 && this.sequenceAt(node) > visible) {
-      node = this.after(node);
-      if (node !== 0 && this.compareKey(node, key) !== 0) node = 0;
-    }
+    while (node !== 0 && this.sequenceAt(node) > visible)
+      node = this.#isAnchor(node) ? 0 : this.#words[node + LINK];
     return node;
   }
 
   /** Address of the newest version of the last key before `key`, or 0. */
   below(key: Uint8Array): number {
     this.#locate(key);
-    const oldest = this.#index.before;
-    return oldest === 0 ? 0 : this.seek(this.keyAt(oldest));
+    return this.#newestOf(this.#index.before);
   }
 
   last(): number {
-    return this.#tail === HEAD ? 0 : this.seek(this.keyAt(this.#tail));
+    return this.#tail === HEAD ? 0 : this.#newestOf(this.#tail);
   }
 
   /** Address of the first node at or after `key`, or 0. */
   seek(key: Uint8Array): number {
     this.#locate(key);
-    return this.#index.after;
+    return this.#newestOf(this.#index.after);
   }
 
   /** Address of the next node. For 0, the address of the first node. */
   after(node: number): number {
-    return this.#words[(node === 0 ? HEAD : node) + LINK];
+    if (node === 0) return this.#newestOf(this.#words[HEAD + LINK]);
+    const link = this.#words[node + LINK];
+    return this.#isAnchor(node) ? this.#newestOf(link) : link;
+  }
+
+  /** Later nodes have higher addresses. */
+  #isAnchor(node: number): boolean {
+    return this.#words[node + VERSION] >= node;
+  }
+
+  #newestOf(anchor: number): number {
+    return anchor === 0 ? 0 : this.#words[anchor + VERSION];
   }
 
   keyAt(node: number): Uint8Array {
@@ -410,7 +442,7 @@ export class Memtable implements NodeKeys {
   }
 
   #fitAbbrevs(): void {
-    this.#nextFit = this.entries + Math.ceil(this.entries / 4);
+    this.#nextFit = this.#keys + Math.ceil(this.#keys / 4);
     const step = Math.ceil(this.#samples.length / SAMPLES);
     const samples = this.#samples.filter((_node, at) => at % step === 0).map((node) => this.keyAt(node));
     if (
@@ -445,24 +477,7 @@ export class Memtable implements NodeKeys {
   }
 }
 
-/** Two fast copies cost less than one slow one, unless the bytes are few or no longer fit into the processor's cache. */
-function aligned(bytes: Uint8Array): Uint8Array {
-  if (
-    bytes.length < REALIGNED_BYTES_MIN ||
-    bytes.length > realigned.length ||
-    bytes.byteOffset % ALIGNMENT === 0
-  )
-    return bytes;
-  realigned.set(bytes);
-  return realigned.subarray(0, bytes.length);
-}
-
 function nodeWords(keyBytes: number, valueBytes: number): number {
   const bytes = keyBytes + valueBytes + (valueBytes < ALIGNED_BYTES_MIN ? 0 : ALIGNMENT);
   return NODE_WORDS + ((bytes + WORD_BYTES - 1) >>> WORD_SHIFT);
-}
-
-function arenaBytes(capacityBytes: number): number {
-  const bytes = Math.ceil((capacityBytes * (1 + HEADROOM)) / WORD_BYTES) * WORD_BYTES + 1024;
-  return bytes < LAZY_FROM_BYTES ? bytes : Math.max(bytes, LAZY_BYTES);
 }

@@ -1,5 +1,5 @@
 /**
- * Indexes a memtable's nodes by key: a two-level B+ tree in typed arrays. A leaf holds up to `LEAF_NODES` nodes with their
+ * Indexes a memtable's keys, each by its first node: a two-level B+ tree in typed arrays. A leaf holds up to `LEAF_NODES` nodes with their
  * abbreviated keys (`key_abbreviator.ts`), and the directory lists the leaves in order. A search compares the densely packed
  * abbreviations. It reads a full key, which is a cache miss, only on a tie.
  *

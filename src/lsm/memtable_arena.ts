@@ -1,0 +1,29 @@
+/** The shared memory of a memtable: how large it begins, and how bytes are copied into it quickly. */
+
+/**
+ * Extra room, as a fraction of the capacity, so that the entry that fills the memtable fits without copying the arena.
+ * Untouched pages cost no memory.
+ */
+const HEADROOM = 0.25;
+/**
+ * Arenas of 1 MiB or more get at least this size. Below 32 MiB glibc may reuse memory and zero it at once, which blocks for
+ * milliseconds. Larger allocations come from the kernel, which zeroes each page on first use.
+ */
+const LAZY_BYTES = 33 * 1024 * 1024;
+const LAZY_FROM_BYTES = 1024 * 1024;
+const REALIGNED_BYTES_MIN = 256;
+const realigned = new Uint8Array(16 * 1024);
+
+/** A whole number of 32-bit words. */
+export function arenaBytes(capacityBytes: number): number {
+  const bytes = 4 * Math.ceil((capacityBytes * (1 + HEADROOM)) / 4) + 1024;
+  return bytes < LAZY_FROM_BYTES ? bytes : Math.max(bytes, LAZY_BYTES);
+}
+
+/** Two fast copies cost less than one slow one, unless the bytes are few or no longer fit into the processor's cache. */
+export function aligned(bytes: Uint8Array): Uint8Array {
+  if (bytes.length < REALIGNED_BYTES_MIN || bytes.length > realigned.length || bytes.byteOffset % 8 === 0)
+    return bytes;
+  realigned.set(bytes);
+  return realigned.subarray(0, bytes.length);
+}
