@@ -1,11 +1,12 @@
 // Takes the simulator's marks out of the built server code: `sometimes('...')`, `rarely('...')` and `touches(...)`
 // statements go, `maybe('...')` is false.
-// The simulator's own part of the package keeps them.
+// The simulator's own part of the package keeps them. An argument names another directory than `dist`.
 import { readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-const built = fileURLToPath(new URL('../dist/src', import.meta.url));
+const dist = process.argv[2] ?? fileURLToPath(new URL('../dist', import.meta.url));
+const built = join(dist, 'src');
 let marks = 0;
 for (const path of readdirSync(built, { recursive: true, encoding: 'utf8' })) {
   if (!path.endsWith('.js') || path.endsWith('rare.js')) continue;
@@ -22,7 +23,7 @@ for (const path of readdirSync(built, { recursive: true, encoding: 'utf8' })) {
 if (marks === 0) throw new Error('no marks were found in dist: has the build changed?');
 // Who imports the package from this folder looks whether a source is newer than the build: see `entry/built.js`.
 const now = new Date();
-for (const part of ['src', 'sim']) utimesSync(new URL(`../dist/${part}`, import.meta.url), now, now);
+for (const part of ['src', 'sim']) utimesSync(join(dist, part), now, now);
 process.stdout.write(`${marks} marks taken out\n`);
 
 function count(replacement) {

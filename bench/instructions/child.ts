@@ -1,29 +1,37 @@
 /**
- * Runs workloads on three nodes of a built package, in this process and in fixed batches. It runs under callgrind, which
- * counts only after the warm-up, and ends a part of the count at each call of `os.getPriority`.
+ * Runs one workload on three nodes of a built package, in this process and in fixed batches. It runs under callgrind, which
+ * counts only after the warm-up, and ends a part of the count at each call of `os.getPriority`. Each part is one turn of a node
+ * or of the clients. The output lists whose they were.
  *
- * Arguments: the URL of the package's index, and the names of the workloads.
+ * Arguments: the URL of the package's index, the name of the workload, and the `node_modules` that has BullMQ.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { getPriority } from 'node:os';
 import type { Node } from '../../src/index.ts';
 import type { Connection } from '../../src/io/network.ts';
-import { Loop, MemoryDisk, MemoryNetwork } from './seams.ts';
-import { LIMITER, WORKLOADS, type Workload } from './workloads.ts';
+import { Loops, MemoryDisk, MemoryNetwork, type Ports } from './seams.ts';
+import type { Words } from './traffic.ts';
+import { PASSES, WORKLOADS } from './workloads.ts';
+
+export type Role = 'leader' | 'follower' | 'clients';
 
 const MEMBERS = [1, 2, 3].map((port) => ({ host: 'memory', port }));
-const WARM_PASSES = 4;
 const START_STEPS = 3000;
+/** Enough to split, and to spread the leaders. */
+const SPLIT_STEPS = 30_000;
 const ANSWER_STEPS_MAX = 10_000;
-const END = Buffer.from('+PONG\r\n');
-const LINE_FEED = 0x0a;
-const MINUS = 0x2d;
+const PING = encode([['PING']]);
+const PONG = Buffer.from('+PONG\r\n');
+/** An error, or the negative number by which a script of BullMQ refuses. */
+const FAILURE = /(^|\n):?-.*/;
 
-const [index, ...names] = process.argv.slice(2);
+const [index, name, libraries] = process.argv.slice(2);
+const workload = WORKLOADS.find((one) => one.name === name) ?? fail(new Error(`no workload '${name}'`));
 const built: { Node: typeof Node } = await import(index);
-const loop = new Loop();
-const network = new MemoryNetwork(loop);
+const loops = new Loops();
+const ports: Ports = new Map();
+const clients = loops.add();
 
 function fail(error: Error): never {
   throw error;
@@ -38,10 +46,11 @@ function startCluster(): number {
     return state % bound;
   };
   for (const { port: id } of MEMBERS) {
+    const clock = loops.add();
     const seams = {
-      disk: new MemoryDisk(loop),
-      clock: loop,
-      network,
+      disk: new MemoryDisk(clock),
+      clock,
+      network: new MemoryNetwork(clock, ports),
       random: { below },
       logger: { log() {} },
     };
@@ -49,13 +58,16 @@ function startCluster(): number {
       opened.ok ? nodes.push(opened.value) : fail(opened.error),
     );
   }
-  for (let step = 0; step < START_STEPS; step++) loop.step();
+  for (let step = 0; step < START_STEPS; step++) loops.step();
   return nodes.find((node) => node.status().role === 'leader')?.port ?? fail(new Error('no leader'));
 }
 
-function encode(commands: readonly (readonly string[])[]): Buffer {
+function encode(commands: readonly Words[]): Buffer {
   const bulk = (word: string): string => `$${word.length}\r\n${word}\r\n`;
-  return Buffer.from(commands.map((words) => `*${words.length}\r\n${words.map(bulk).join('')}`).join(''));
+  return Buffer.from(
+    commands.map((words) => `*${words.length}\r\n${words.map(bulk).join('')}`).join(''),
+    'latin1',
+  );
 }
 
 class Caller {
@@ -64,27 +76,28 @@ class Caller {
   readonly #received: Uint8Array[] = [];
 
   constructor(port: number) {
-    this.#connection = network.connect(MEMBERS[port - 1], {
-      onData: (bytes) => this.#received.push(bytes),
+    this.#connection = new MemoryNetwork(clients, ports).connect(MEMBERS[port - 1], {
+      onData: (bytes) => this.#received.push(bytes.slice()),
       onClose: () => fail(new Error('a node closed a connection')),
     });
-    loop.step();
+    loops.step();
   }
 
   send(bytes: Uint8Array): void {
     this.#connection.write(bytes);
   }
 
-  /** Waits for all earlier answers. @throws Error if one of them is an error. */
-  check(): void {
-    this.send(encode([['PING']]));
-    for (let step = 0; !Buffer.from(this.#received.at(-1) ?? []).includes(END); step++) {
-      if (step === ANSWER_STEPS_MAX) fail(new Error('a node does not answer'));
-      loop.step();
-    }
-    const all = Buffer.concat(this.#received.splice(0));
-    const at = all[0] === MINUS ? 0 : all.indexOf(Buffer.of(LINE_FEED, MINUS));
-    if (at >= 0) fail(new Error(all.toString('utf8', at, at + 200)));
+  /** Waits for all earlier answers, and returns how many steps that took. @throws Error if one of them is an error. */
+  check(): number {
+    this.send(PING);
+    let steps = 0;
+    do {
+      if (steps++ === ANSWER_STEPS_MAX) fail(new Error('a node does not answer'));
+      loops.step();
+    } while (!Buffer.from(this.#received.at(-1) ?? []).includes(PONG));
+    const [failure] = FAILURE.exec(Buffer.concat(this.#received.splice(0)).toString('latin1')) ?? [];
+    if (failure !== undefined) fail(new Error(failure));
+    return steps;
   }
 }
 
@@ -95,29 +108,38 @@ async function setCounting(state: 'on' | 'off'): Promise<void> {
   clearInterval(busy);
 }
 
-async function run({ connections, pipeline, operations, commands }: Workload, port: number): Promise<void> {
-  const callers = Array.from({ length: connections }, () => new Caller(port));
-  const requests = Array.from({ length: operations / pipeline }, (_none, at) =>
-    encode(Array.from({ length: pipeline }, (_one, n) => commands(at * pipeline + n)).flat()),
-  );
-  const pass = (): void => {
-    for (const [at, request] of requests.entries()) {
-      callers[at % connections].send(request);
-      if ((at + 1) % connections === 0) loop.step();
-    }
-  };
-  for (let count = 0; count < WARM_PASSES; count++) pass();
-  await setCounting('on');
-  getPriority();
-  pass();
-  getPriority();
-  await setCounting('off');
-  for (const caller of callers) caller.check();
-}
-
 const leader = startCluster();
-const loader = new Caller(leader);
-loader.send(encode([['SCRIPT', 'LOAD', LIMITER]]));
-loader.check();
-for (const workload of WORKLOADS) if (names.includes(workload.name)) await run(workload, leader);
-process.exit(0);
+const { connections, pipeline, operations, at, shards } = workload;
+const { setUp = [], commands } = workload.traffic(libraries);
+const callers = Array.from(
+  { length: connections },
+  () => new Caller(at === 'follower' ? (leader % 3) + 1 : leader),
+);
+callers[0].send(encode(shards === undefined ? setUp : [['SHARD', 'SPLIT', 'INTO', `${shards}`], ...setUp]));
+callers[0].check();
+for (let step = 0; shards !== undefined && step < SPLIT_STEPS; step++) loops.step();
+
+const roles: Role[] = [];
+for (let pass = 1; pass <= PASSES; pass++) {
+  const requests = Array.from({ length: operations / pipeline }, (_none, at) => {
+    const first = (pass - 1) * operations + at * pipeline;
+    return encode(Array.from({ length: pipeline }, (_one, n) => commands(first + n)).flat());
+  });
+  if (pass === PASSES) {
+    await setCounting('on');
+    loops.onTurn = (loop) => {
+      getPriority();
+      roles.push(loop === clients ? 'clients' : loop === loops.all[leader] ? 'leader' : 'follower');
+    };
+  }
+  for (const [at, request] of requests.entries()) {
+    callers[at % connections].send(request);
+    if ((at + 1) % connections > 0) continue;
+    loops.onTurn(clients);
+    loops.step();
+  }
+}
+loops.onTurn = () => {};
+await setCounting('off');
+if (callers.some((caller) => caller.check() > 1)) fail(new Error('answers came after the count had ended'));
+process.stdout.write(JSON.stringify(roles), () => process.exit(0));

@@ -7,31 +7,66 @@ type Task = () => void;
 
 const START_MS = Date.UTC(2026, 0, 1);
 
-/** An event loop with a virtual clock. Each `step` advances it by 1 ms. */
+/** The event loop of one process. It shares a virtual clock with the others. */
 export class Loop implements Clock {
-  #nowMs = 0;
   #tasks: Task[] = [];
+  readonly #time: Loops;
   readonly #timers = new Set<{ readonly atMs: number; readonly task: Task }>();
 
-  monotonicMs = (): number => this.#nowMs;
-  wallMs = (): number => START_MS + this.#nowMs;
+  constructor(time: Loops) {
+    this.#time = time;
+  }
+
+  monotonicMs = (): number => this.#time.nowMs;
+  wallMs = (): number => START_MS + this.#time.nowMs;
   later = (task: Task): void => void this.#tasks.push(task);
   after: Clock['after'] = (delayMs, task) => {
-    const timer = { atMs: this.#nowMs + delayMs, task };
+    const timer = { atMs: this.#time.nowMs + delayMs, task };
     this.#timers.add(timer);
     return { cancel: () => void this.#timers.delete(timer) };
   };
 
-  /** Runs tasks until none is left, then lets a millisecond pass. */
-  step(): void {
+  get isBusy(): boolean {
+    return this.#tasks.length > 0;
+  }
+
+  queueTimers(): void {
+    for (const timer of this.#timers)
+      if (timer.atMs <= this.#time.nowMs) this.later(() => this.#timers.delete(timer) && timer.task());
+  }
+
+  runUntilIdle(): void {
     while (this.#tasks.length > 0) {
       const tasks = this.#tasks;
       this.#tasks = [];
       for (const task of tasks) task();
     }
-    this.#nowMs++;
-    for (const timer of [...this.#timers])
-      if (timer.atMs <= this.#nowMs && this.#timers.delete(timer)) timer.task();
+  }
+}
+
+/** Runs the processes in turns, so that a count can be divided among them. */
+export class Loops {
+  nowMs = 0;
+  readonly all: Loop[] = [];
+  /** Called after each turn. */
+  onTurn: (loop: Loop) => void = () => {};
+
+  add(): Loop {
+    this.all.push(new Loop(this));
+    return this.all[this.all.length - 1];
+  }
+
+  /** Runs tasks until none is left, then lets a millisecond pass. */
+  step(): void {
+    while (this.all.some((loop) => loop.isBusy)) {
+      for (const loop of this.all) {
+        if (!loop.isBusy) continue;
+        loop.runUntilIdle();
+        this.onTurn(loop);
+      }
+    }
+    this.nowMs++;
+    for (const loop of this.all) loop.queueTimers();
   }
 }
 
@@ -50,7 +85,7 @@ class Pipe implements Connection {
   }
 
   write(bytes: Uint8Array): boolean {
-    this.#loop.later(() => this.other.#receive(bytes));
+    this.other.#loop.later(() => this.other.#receive(bytes));
     return true;
   }
 
@@ -67,7 +102,7 @@ class Pipe implements Connection {
   }
 
   close(): void {
-    for (const end of [this, this.other]) this.#loop.later(() => end.#end());
+    for (const end of [this, this.other]) end.#loop.later(() => end.#end());
   }
 
   destroy(): void {
@@ -86,28 +121,31 @@ class Pipe implements Connection {
   }
 }
 
-/** Tells listeners apart by their ports. */
+/** The listeners of all processes, by port. */
+export type Ports = Map<number, { readonly loop: Loop; readonly accept: (connection: Connection) => void }>;
+
 export class MemoryNetwork implements Network {
   readonly #loop: Loop;
-  readonly #listeners = new Map<number, (connection: Connection) => void>();
+  readonly #ports: Ports;
 
-  constructor(loop: Loop) {
+  constructor(loop: Loop, ports: Ports) {
     this.#loop = loop;
+    this.#ports = ports;
   }
 
-  listen({ port }: Address, onConnection: (connection: Connection) => void): Listener {
-    this.#listeners.set(port, onConnection);
-    return { port, close: () => void this.#listeners.delete(port) };
+  listen({ port }: Address, accept: (connection: Connection) => void): Listener {
+    this.#ports.set(port, { loop: this.#loop, accept });
+    return { port, close: () => void this.#ports.delete(port) };
   }
 
   connect({ port }: Address, handler: ConnectionHandler): Connection {
-    const [near, far] = [new Pipe(this.#loop), new Pipe(this.#loop)];
+    const listener = this.#ports.get(port);
+    const [near, far] = [new Pipe(this.#loop), new Pipe(listener?.loop ?? this.#loop)];
     [near.other, far.other, near.handler] = [far, near, handler];
-    this.#loop.later(() => {
-      const accept = this.#listeners.get(port);
-      if (accept === undefined) return handler.onClose(new Error('nobody listens'));
-      accept(far);
-      handler.onOpen?.();
+    if (listener === undefined) this.#loop.later(() => handler.onClose(new Error('nobody listens')));
+    listener?.loop.later(() => {
+      listener.accept(far);
+      this.#loop.later(() => handler.onOpen?.());
     });
     return near;
   }
