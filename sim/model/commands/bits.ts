@@ -131,8 +131,9 @@ function accessFields(args: Arguments, db: Database): Expected {
         .padStart(width, '0'),
     );
     answers.push(verb === 'SET' && after !== null ? before : after);
+    // As in Redis, a change counts even if a later one undoes it.
+    putIfChanged(db, key, bits);
   }
-  putIfChanged(db, key, bits);
   return answers;
 }
 
