@@ -17,6 +17,7 @@ export interface Workload {
   readonly traffic: (libraries: string) => Traffic;
 }
 
+/** Only the last pass is counted. The others let V8 optimise the code. */
 export const PASSES = 4;
 const LIMITER = `local count = redis.call('INCR', KEYS[1])
 if count == 1 then redis.call('PEXPIRE', KEYS[1], ARGV[1]) end

@@ -22,7 +22,8 @@ import { hiddenMutants, insertBugSwitches, switchGlobals } from './switches.ts';
 const WORKER = 'sim/mutants/hunt_worker.ts';
 /** Roughly the share of bugs that fail in the second part that enters them. */
 const SECOND_PART_RISK = 0.1;
-const IDLE_THREADS_MAX = 8;
+/** Each set of bugs without switches needs a program and a thread of its own. Only so many wait for reuse. */
+const PLANTED_THREADS_MAX = 8;
 /** A survey costs one run of the seed, which fewer bugs would not earn back. */
 const SURVEYED_BUGS_MIN = 8;
 
@@ -245,7 +246,8 @@ export class Hunter {
     } finally {
       if (!thread.hasEnded) this.#idle.push({ planted, thread });
       const cold = this.#idle.filter((idle) => idle.planted !== '');
-      if (cold.length > IDLE_THREADS_MAX) this.#idle.splice(this.#idle.indexOf(cold[0]), 1)[0].thread.end();
+      if (cold.length > PLANTED_THREADS_MAX)
+        this.#idle.splice(this.#idle.indexOf(cold[0]), 1)[0].thread.end();
     }
   }
 }

@@ -20,6 +20,7 @@ import type { Message, NodeId } from './message.ts';
 import type { Output } from './output.ts';
 import type { RaftLog } from './raft_log.ts';
 
+/** No entry is unread. It is above every index, so that the lowest unread one is a minimum. */
 const NONE = Number.POSITIVE_INFINITY;
 
 export interface RaftTiming {
