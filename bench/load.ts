@@ -10,14 +10,14 @@ import { connect as connectTls } from 'node:tls';
 /** One socket write of requests, and the replies that it must get. */
 export interface Exchange<Reply = Buffer> {
   readonly request: Buffer;
-  /** A pattern suits only a reply that is short enough to arrive in one piece. */
+  /** A pattern suits only a reply that is short enough to arrive in one piece. A number counts lines that are no errors. */
   readonly reply: Reply;
   readonly operations: number;
 }
 
 /** Gives a connection's next request, or null when it is done. @param step How many exchanges it has completed. */
 export type Script<Reply = Buffer> = (step: number) => Exchange<Reply> | null;
-export type AnyScript = Script<Buffer | RegExp>;
+export type AnyScript = Script<Buffer | RegExp | number>;
 
 export interface LoadResult {
   readonly operations: number;
@@ -31,6 +31,7 @@ interface Client {
   onBytes: (length: number) => void;
 }
 
+const LINE_FEED = 0x0a;
 const HOST = '127.0.0.1';
 const incoming = Buffer.alloc(256 * 1024);
 
@@ -112,8 +113,9 @@ function drive(
         reject(new Error(`unexpected answer: ${incoming.toString('latin1', 0, Math.min(length, 200))}`));
         return;
       }
-      received += length;
-      if (!(exchange.reply instanceof RegExp) && received < exchange.reply.length) return;
+      const { reply } = exchange;
+      received += typeof reply === 'number' ? countLines(length) : length;
+      if (!(reply instanceof RegExp) && received < (typeof reply === 'number' ? reply : reply.length)) return;
       const nowMs = performance.now();
       tally.operations += exchange.operations;
       tally.latenciesMs.push(nowMs - sentAtMs);
@@ -125,9 +127,16 @@ function drive(
 }
 
 /** Whether the bytes that have just arrived continue the reply. */
-function fits(reply: Buffer | RegExp, received: number, length: number): boolean {
+function fits(reply: Buffer | RegExp | number, received: number, length: number): boolean {
+  if (typeof reply === 'number') return !/(^|\n)\$?-[A-Z1]/.test(incoming.toString('latin1', 0, length));
   if (reply instanceof RegExp) return reply.test(incoming.toString('latin1', 0, length));
   return (
     received + length <= reply.length && reply.compare(incoming, 0, length, received, received + length) === 0
   );
+}
+
+function countLines(length: number): number {
+  let lines = 0;
+  for (let at = 0; at < length; at++) if (incoming[at] === LINE_FEED) lines++;
+  return lines;
 }

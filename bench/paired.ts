@@ -9,9 +9,11 @@ import { ProcessCluster } from '../test/process/cluster.ts';
 import { APP_WORKLOADS, fillForApps, runApp } from './app_load.ts';
 import { BUILT_MAIN } from './built.ts';
 import { DataSet } from './data_set.ts';
-import { type LoadResult, type Script, withLoad } from './load.ts';
+import { type AnyScript, type LoadResult, withLoad } from './load.ts';
 import { processorUs, type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
+import { runJobs } from './types/bullmq.ts';
+import { exchangeOf, fill, memberOf, randomBelow } from './types/commands.ts';
 
 const USAGE = `Usage: npm run bench -- paired --against BUILT_CHECKOUT [--pairs 4] [--turns 16] [--only PATTERN]
 
@@ -21,10 +23,18 @@ Each figure is this checkout's divided by the other's: the geometric mean of the
 `;
 const TURN_SECONDS = 0.2;
 const WARM_UP_SECONDS = 4;
+const PIPELINE = 16;
+const MEMBERS = 5000;
+const MEMBER = 'm'.repeat(20);
+/** A turn of BullMQ is a fixed number of jobs. */
+const JOBS_PER_SECOND = 1000;
 const DATA = new DataSet({ keys: 20_000, valueBytes: 100 });
 
 interface Workload {
   readonly name: string;
+  /** By default the clients connect to the leader. */
+  readonly at?: 'follower';
+  readonly setUp?: (port: number) => Promise<void>;
   readonly run: (port: number, seconds: number) => Promise<LoadResult>;
 }
 
@@ -41,6 +51,28 @@ const WORKLOADS: readonly Workload[] = [
     }),
   ),
   onConnections(8, 'SET of 1 MiB', new DataSet({ keys: 500, valueBytes: 1024 * 1024 }).sets()),
+  pipelined('HSET', 1, () => ['HSET', 'hash', memberOf(randomBelow(MEMBERS)), MEMBER]),
+  pipelined('HSET, a million hashes', 1, () => [
+    'HSET',
+    `hash:${randomBelow(1e6)}`,
+    `f${randomBelow(4)}`,
+    MEMBER,
+  ]),
+  pipelined('LPUSH', 1, () => ['LPUSH', 'list', MEMBER]),
+  { ...pipelined('RPOP', 2, () => ['RPOP', 'queue']), setUp: (port) => fill(port, 'list', 'queue', 2e6) },
+  pipelined('SADD', 1, () => ['SADD', 'set', memberOf(randomBelow(100_000_000))]),
+  pipelined('ZADD', 1, () => ['ZADD', 'zset', randomBelow(1e6), memberOf(randomBelow(MEMBERS))]),
+  pipelined('XADD', 2, () => ['XADD', 'stream', '*', 'field', MEMBER]),
+  {
+    ...onConnections(50, 'LRANGE of 100', () => ({ ...exchangeOf(['LRANGE', 'range', 0, 99]), reply: 201 })),
+    setUp: (port) => fill(port, 'list', 'range', 1000),
+  },
+  { name: 'a BullMQ job', run: (port, seconds) => runJobs(port, JOBS_PER_SECOND * seconds) },
+  {
+    name: 'a BullMQ job at a follower',
+    at: 'follower',
+    run: (port, seconds) => runJobs(port, JOBS_PER_SECOND * seconds),
+  },
 ];
 
 export async function benchPaired(args: readonly string[]): Promise<void> {
@@ -87,14 +119,18 @@ export async function benchPaired(args: readonly string[]): Promise<void> {
 /** Returns each server's figures. Its processor time includes the other's turns, in which its compactions go on. */
 async function measurePair(
   servers: readonly Server[],
-  { run }: Workload,
+  { at: place, setUp, run }: Workload,
   turns: number,
 ): Promise<number[][]> {
-  for (const { ports } of servers) await run(ports[0], WARM_UP_SECONDS);
+  const ports = servers.map((server) => server.ports[place === 'follower' ? 1 : 0]);
+  for (const port of ports) {
+    await setUp?.(port);
+    await run(port, WARM_UP_SECONDS);
+  }
   const totals = servers.map(({ pids }) => ({ operations: 0, seconds: 0, beforeUs: pids.map(processorUs) }));
   for (let turn = 0; turn < turns; turn++) {
     for (const at of turn % 2 === 0 ? [0, 1] : [1, 0]) {
-      const { operations, seconds } = await run(servers[at].ports[0], TURN_SECONDS);
+      const { operations, seconds } = await run(ports[at], TURN_SECONDS);
       totals[at].operations += operations;
       totals[at].seconds += seconds;
     }
@@ -107,8 +143,17 @@ async function measurePair(
   });
 }
 
-function onConnections(connections: number, name: string, script: Script): Workload {
+function onConnections(connections: number, name: string, script: AnyScript): Workload {
   return { name, run: (port, seconds) => withLoad([port], connections, (load) => load.run(script, seconds)) };
+}
+
+/** @param lines Of each reply. */
+function pipelined(name: string, lines: number, draw: () => (string | number)[]): Workload {
+  return onConnections(50, name, () => ({
+    request: Buffer.concat(Array.from({ length: PIPELINE }, () => exchangeOf(draw()).request)),
+    reply: PIPELINE * lines,
+    operations: PIPELINE,
+  }));
 }
 
 function describeMean(ratios: readonly number[]): string {

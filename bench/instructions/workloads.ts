@@ -35,6 +35,9 @@ const key = (prefix: string, n: number): string => `${prefix}:${(n * 7919) % KEY
 const set = (n: number): Words => ['SET', key('key', n), VALUE];
 const get = (n: number): Words => ['GET', key('key', n)];
 const ALL_KEYS = Array.from({ length: KEYS }, (_none, n) => set(n));
+const COLD_HASHES = 13_001;
+const FIELDS = Array.from({ length: 5 }, (_none, n) => [`f${n}`, MEMBER]).flat();
+const ALL_HASHES = Array.from({ length: COLD_HASHES }, (_none, n): Words => ['HSET', `hash:${n}`, ...FIELDS]);
 const filled = (count: number): Words[] => [['RPUSH', 'list', ...Array<string>(count).fill(MEMBER)]];
 
 /** One command an operation. */
@@ -56,6 +59,16 @@ export const WORKLOADS: readonly Workload[] = [
   { name: 'GET pipelined', ...PIPELINED, ...each(get, ALL_KEYS) },
   { name: 'half SET, half GET', ...SHARED, ...each((n) => (n % 2 === 0 ? set(n) : get(n)), ALL_KEYS) },
   { name: 'HSET', ...PIPELINED, ...each((n) => ['HSET', 'hash', key('field', n), MEMBER]) },
+  {
+    name: 'HSET, new hashes',
+    ...PIPELINED,
+    ...each((n) => ['HSET', `hash:${(n * 7919) % 1_000_003}`, 'field', MEMBER]),
+  },
+  {
+    name: 'HSET, cold hashes',
+    ...PIPELINED,
+    ...each((n) => ['HSET', `hash:${(n * 7919) % COLD_HASHES}`, 'f3', MEMBER], ALL_HASHES),
+  },
   { name: 'LPUSH', ...PIPELINED, ...each(() => ['LPUSH', 'list', MEMBER]) },
   {
     name: 'RPOP',

@@ -29,12 +29,11 @@ const JOBS = 5000;
 let queues = 0;
 
 export const measureBullMq: Part = async (servers, { rounds }) => {
-  const library: BullMq = createRequire(join(await nodeLibraries(), 'bench.js'))('bullmq');
   const targets = servers.flatMap((server) => server.ports.slice(0, 2).map((port) => ({ server, port })));
   const names = ['leader', 'follower', 'Redis'];
   const rows = targets.map(({ server, port }, at) => ({
     name: `BullMQ: ${names[at]}`,
-    run: () => measure(server, () => runJobs(library, port)),
+    run: () => measure(server, () => runJobs(port, JOBS)),
   }));
   const figures = await measureInTurns(rows, rounds);
   const lines = figures.map(({ rate, leaderUs, followerUs }, at) => [
@@ -46,23 +45,24 @@ export const measureBullMq: Part = async (servers, { rounds }) => {
   return [['BullMQ', 'jobs added and done/s', 'x Redis', 'leader us', 'follower us'], ...lines];
 };
 
-async function runJobs({ Queue, Worker }: BullMq, port: number): Promise<LoadResult> {
+export async function runJobs(port: number, jobs: number): Promise<LoadResult> {
+  const { Queue, Worker }: BullMq = createRequire(join(await nodeLibraries(), 'bench.js'))('bullmq');
   const [name, connection] = [`bench${queues++}`, { host: '127.0.0.1', port }];
   const queue = new Queue(name, { connection });
   const worker = new Worker(name, async () => {}, { connection, concurrency: CONCURRENCY });
   let [added, done] = [0, 0];
   const finished = new Promise<void>((resolve, reject) => {
-    worker.on('completed', () => ++done === JOBS && resolve());
+    worker.on('completed', () => ++done === jobs && resolve());
     worker.on('error', reject);
   });
   try {
     await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
     const startMs = performance.now();
     const produce = async (): Promise<void> => {
-      while (added++ < JOBS) await queue.add('job', { number: added });
+      while (added++ < jobs) await queue.add('job', { number: added });
     };
     await Promise.all([finished, ...Array.from({ length: CONCURRENCY }, produce)]);
-    return { operations: JOBS, seconds: (performance.now() - startMs) / 1000, latenciesMs: [] };
+    return { operations: jobs, seconds: (performance.now() - startMs) / 1000, latenciesMs: [] };
   } finally {
     await Promise.all([queue.close(), worker.close()]);
   }

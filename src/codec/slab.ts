@@ -10,6 +10,7 @@ export class Slab {
   /** The current slab, zeroed at first. `reserve` may replace it. */
   buffer: ArrayBuffer;
   bytes: Uint8Array;
+  view: DataView;
   readonly #size: number;
   #used = 0;
 
@@ -17,6 +18,7 @@ export class Slab {
     this.#size = size;
     this.buffer = new ArrayBuffer(size);
     this.bytes = new Uint8Array(this.buffer);
+    this.view = new DataView(this.buffer);
   }
 
   /** Reserves `length` bytes, at most the slab's size, and returns their offset in `buffer`. */
@@ -24,6 +26,7 @@ export class Slab {
     if (this.#used + length > this.#size) {
       this.buffer = new ArrayBuffer(this.#size);
       this.bytes = new Uint8Array(this.buffer);
+      this.view = new DataView(this.buffer);
       this.#used = 0;
     }
     this.#used += length;

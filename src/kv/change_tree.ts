@@ -4,12 +4,12 @@
  */
 
 import { compareBytes } from '../codec/bytes.ts';
-import type { ValueOrLarge } from '../lsm/large_value.ts';
+import type { AnyValue } from '../lsm/large_value.ts';
 
 export interface Change {
   readonly key: Uint8Array;
   /** Null for a delete. */
-  readonly value: ValueOrLarge | null;
+  readonly value: AnyValue | null;
   /** The position of this change among the transaction's uncommitted writes. */
   readonly sequence: number;
 }

@@ -15,7 +15,7 @@
 
 import { decode, encode } from '@msgpack/msgpack';
 import { size } from '../base/sizes.ts';
-import { concatBytes } from '../codec/bytes.ts';
+import { concatBytes, copyRange } from '../codec/bytes.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { VarintReader, varintSize, writeVarint } from '../codec/varint.ts';
 import { Owner, systemKey } from './key_space.ts';
@@ -73,6 +73,17 @@ export function eraseCollection(store: KeyValueStore, id: number): Work<void> {
 export function ownerKey(key: Uint8Array): Uint8Array {
   const whole = systemKey(Owner.Catalogue, key.length);
   whole.set(key, 2);
+  return whole;
+}
+
+/** One reusable buffer for each common key length. */
+const lentOwnerKeys = Array.from({ length: 128 }, (_none, length) => systemKey(Owner.Catalogue, length));
+
+/** As `ownerKey`, in memory that the next call may write over. */
+export function lentOwnerKey(key: Uint8Array): Uint8Array {
+  if (key.length >= lentOwnerKeys.length) return ownerKey(key);
+  const whole = lentOwnerKeys[key.length];
+  copyRange(whole, 2, key, 0, key.length);
   return whole;
 }
 

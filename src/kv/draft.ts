@@ -10,7 +10,8 @@ import { compareBytes } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import { slabCopy } from '../codec/slab.ts';
 import type { Index } from '../log/entry.ts';
-import { LargeValue, type ValueOrLarge, wholeOf } from '../lsm/large_value.ts';
+import { DecodedRecord } from '../lsm/decoded_record.ts';
+import { type AnyValue, LargeValue, wholeOf } from '../lsm/large_value.ts';
 import { type Change, type ChangeTree, withItem } from './change_tree.ts';
 import { DraftIterator } from './draft_iterator.ts';
 import { type DeletedRanges, isHidden, rangeContaining, withRange } from './draft_ranges.ts';
@@ -65,7 +66,7 @@ export class Draft implements KeyValueStore {
     return value === null ? null : wholeOf(value);
   }
 
-  peek(key: Uint8Array): ValueOrLarge | null {
+  peek(key: Uint8Array): AnyValue | null {
     const change = this.#changes.get(key);
     if (change !== undefined) return this.#valueOf(change);
     return rangeContaining(this.#deleted, key) === null ? this.#base.peek(key) : null;
@@ -75,11 +76,10 @@ export class Draft implements KeyValueStore {
     return this.peek(key) !== null;
   }
 
-  put(key: Uint8Array, value: ValueOrLarge): void {
-    this.#write(
-      key,
-      value instanceof LargeValue ? this.#readingFromBase(key.slice(), value) : this.#copy(value),
-    );
+  put(key: Uint8Array, value: AnyValue): void {
+    if (value instanceof DecodedRecord) this.#write(key, value);
+    else if (value instanceof LargeValue) this.#write(key, this.#readingFromBase(key.slice(), value));
+    else this.#write(key, this.#copy(value));
   }
 
   /** A draft outlives the turn in which a large value can be read. So it reads the tail from its base, which still has it. */
@@ -140,11 +140,11 @@ export class Draft implements KeyValueStore {
     }
   }
 
-  #valueOf(change: Change): ValueOrLarge | null {
+  #valueOf(change: Change): AnyValue | null {
     return isHidden(change, this.#deleted) ? null : change.value;
   }
 
-  #write(key: Uint8Array, value: ValueOrLarge | null): void {
+  #write(key: Uint8Array, value: AnyValue | null): void {
     const change = { key: this.#copy(key), value, sequence: ++this.#sequence };
     const replaced = this.#changes.set(change);
     const bytes = bytesOf(change);
@@ -170,5 +170,5 @@ export class Draft implements KeyValueStore {
 
 /** A large value stays in the base. */
 function bytesOf({ key, value }: Change): number {
-  return CHANGE_BYTES + key.length + (value instanceof Uint8Array ? value.length : 0);
+  return CHANGE_BYTES + key.length + (value === null || value instanceof LargeValue ? 0 : value.length);
 }

@@ -1,7 +1,7 @@
 /** Merges the changes of a draft with an iterator of its base. It sees the draft as it was when it was created. */
 
 import { compareBytes } from '../codec/bytes.ts';
-import { LargeValue, type ValueOrLarge, wholeOf } from '../lsm/large_value.ts';
+import { type AnyValue, wholeOf } from '../lsm/large_value.ts';
 import { type Change, type ChangeTree, findIn, itemAbove, itemBelow } from './change_tree.ts';
 import { type DeletedRanges, isHidden, rangeContaining } from './draft_ranges.ts';
 import type { IteratorRange, KeyValueIterator } from './key_value_store.ts';
@@ -21,7 +21,7 @@ export class DraftIterator implements KeyValueIterator {
   /** The base iterator's state: on a `key` that has not been returned yet, at its `end`, or needing `more` steps. */
   #baseState: 'key' | 'end' | 'more' = 'more';
   /** A copy of the base iterator's value, kept while earlier uncommitted writes are returned. A view could go stale. */
-  #heldValue: ValueOrLarge | null = null;
+  #heldValue: AnyValue | null = null;
   /** The current entry, or null if it comes from the base iterator. */
   #change: Change | null = null;
 
@@ -76,7 +76,7 @@ export class DraftIterator implements KeyValueIterator {
     return wholeOf(this.peek());
   }
 
-  peek(): ValueOrLarge {
+  peek(): AnyValue {
     return this.#change?.value ?? this.#heldValue ?? this.#base.peek();
   }
 
@@ -124,6 +124,6 @@ export class DraftIterator implements KeyValueIterator {
 }
 
 /** The large value of an iterator needs no copy: it can be read until the iterator is closed. */
-function heldCopy(value: ValueOrLarge): ValueOrLarge {
-  return value instanceof LargeValue ? value : value.slice();
+function heldCopy(value: AnyValue): AnyValue {
+  return value instanceof Uint8Array ? value.slice() : value;
 }

@@ -7,7 +7,7 @@
 
 import { sometimes } from '../base/rare.ts';
 import { compareBytes } from '../codec/bytes.ts';
-import type { ValueOrLarge } from '../lsm/large_value.ts';
+import type { AnyValue } from '../lsm/large_value.ts';
 import { keyAfter, keysIn } from './collections.ts';
 import { expiryRange, isUserKey, parseExpiryKey, sessionRange, userRange } from './key_space.ts';
 import type { KeyValueStore } from './key_value_store.ts';
@@ -74,7 +74,7 @@ export function isWorthPruning(store: KeyValueStore): boolean {
 }
 
 /** A session moves its expiry without a new entry, so its entry is never stale. */
-function isStale(entry: Uint8Array, value: ValueOrLarge | null): boolean {
+function isStale(entry: Uint8Array, value: AnyValue | null): boolean {
   const { key, expiresAtMs } = parseExpiryKey(entry);
   return isUserKey(key) && (value === null || decodeStored(value).expiresAtMs !== expiresAtMs);
 }

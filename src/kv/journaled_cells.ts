@@ -2,7 +2,8 @@
 
 import { assert } from '../base/assert.ts';
 import type { Index } from '../log/entry.ts';
-import type { ValueOrLarge } from '../lsm/large_value.ts';
+import type { DecodedRecord } from '../lsm/decoded_record.ts';
+import type { AnyValue } from '../lsm/large_value.ts';
 import { ChangeKind, type Journal } from './journal.ts';
 import { isUserKey } from './key_space.ts';
 import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
@@ -30,11 +31,15 @@ export class JournaledCells implements Cells {
     return this.#store.get(key);
   }
 
-  peek(key: Uint8Array): ValueOrLarge | null {
+  peek(key: Uint8Array): AnyValue | null {
     return this.#store.peek(key);
   }
 
-  put(key: Uint8Array, value: ValueOrLarge): void {
+  keep(key: Uint8Array, record: DecodedRecord): void {
+    this.#store.keep?.(key, record);
+  }
+
+  put(key: Uint8Array, value: AnyValue): void {
     this.#store.put(key, value);
     this.#note(key, ChangeKind.Key);
   }

@@ -8,7 +8,7 @@
 
 import { EnvelopeError } from '../base/errors.ts';
 import type { Index } from '../log/entry.ts';
-import type { ValueOrLarge } from '../lsm/large_value.ts';
+import type { AnyValue } from '../lsm/large_value.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
 import type { Listing } from './listing.ts';
@@ -16,6 +16,7 @@ import type { Result } from './result.ts';
 import { errorResult, FAILURES, failure } from './result.ts';
 import type { ShardState } from './shard/shard_state.ts';
 import {
+  type DecodedValue,
   decodeStored,
   encodeStoredRange,
   encodeWithExpiry,
@@ -108,7 +109,7 @@ export class LiveKeys {
   }
 
   /** Decodes the record of a key of `bucket`; null if the key has expired or was dropped. */
-  live(bucket: string, bytes: ValueOrLarge): StoredValue | null {
+  live(bucket: string, bytes: AnyValue): StoredValue | null {
     const stored = decodeStored(bytes);
     if (stored.tag !== 0 && !KNOWN_TAGS.has(stored.tag)) throw unknownKind(stored.tag);
     const { drops, nowMs } = this.state;
@@ -125,12 +126,16 @@ export class LiveKeys {
     this.#put(bucket, key, encodeWithHead(head, value, this.revision, expiresAtMs), expiresAtMs);
   }
 
+  putDecoded(bucket: string, key: Uint8Array, value: DecodedValue): void {
+    this.#put(bucket, key, value, value.header.expiresAtMs);
+  }
+
   /** Like `put` of the key's current value, `found`. It does not read a large value. */
   setExpiry(bucket: string, key: Uint8Array, found: StoredValue, expiresAtMs: number): void {
     this.#put(bucket, key, encodeWithExpiry(found, this.revision, expiresAtMs), expiresAtMs);
   }
 
-  #put(bucket: string, key: Uint8Array, stored: ValueOrLarge, expiresAtMs: number): void {
+  #put(bucket: string, key: Uint8Array, stored: AnyValue, expiresAtMs: number): void {
     const name = lentStoreKey(bucket, key, 0, key.length);
     if (expiresAtMs === NEVER) {
       this.cells.put(name, stored);

@@ -17,7 +17,8 @@
 import { assert } from '../base/assert.ts';
 import { crc32 } from '../codec/crc32.ts';
 import type { Index } from '../log/entry.ts';
-import { LargeValue, type ValueOrLarge } from '../lsm/large_value.ts';
+import { DecodedRecord } from '../lsm/decoded_record.ts';
+import { type AnyValue, LargeValue } from '../lsm/large_value.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 
 export const DEFAULT_DIGEST_WINDOW_ENTRIES = 1024;
@@ -39,6 +40,8 @@ export interface WindowDigest {
 export class StateDigest {
   /** How many log entries one digest covers. It must be the same on all replicas that are compared. */
   readonly windowEntries: number;
+  /** The current entry's decoded records count by their checksums, so they need not be encoded. See `write_codec.ts`. */
+  takesChecksums = false;
   /** Digests of the latest complete windows, in ascending order. */
   #windows: WindowDigest[] = [];
   #isActive = true;
@@ -77,7 +80,7 @@ export class StateDigest {
     if (this.#isWhole) this.#digest = mix(this.#digest, index);
   }
 
-  put(key: Uint8Array, value: ValueOrLarge): void {
+  put(key: Uint8Array, value: AnyValue): void {
     if (this.#isWhole) this.#add(Mutation.Put, key, value);
   }
 
@@ -125,12 +128,14 @@ export class StateDigest {
     this.#digest = 0;
   }
 
-  #add(kind: number, key: Uint8Array, value: ValueOrLarge): void {
+  #add(kind: number, key: Uint8Array, value: AnyValue): void {
     // Mixes in the lengths, so that moving a byte between key and value changes the digest.
     const seed = mix(mix(this.#digest, kind + 4 * key.length), value.length);
     const ofKey = crc32(key, seed);
+    if (value instanceof DecodedRecord)
+      this.#digest = this.takesChecksums ? mix(ofKey, value.checksum) : crc32(value.lendBytes(), ofKey);
     // Replicas differ in which values they have moved to value tables, so both ways must give the same digest.
-    this.#digest = value instanceof LargeValue ? value.crc(ofKey) : crc32(value, ofKey);
+    else this.#digest = value instanceof LargeValue ? value.crc(ofKey) : crc32(value, ofKey);
   }
 }
 
@@ -158,7 +163,7 @@ export class DigestedStore implements KeyValueStore {
     this.#store.beginEntry(index);
   }
 
-  put(key: Uint8Array, value: ValueOrLarge): void {
+  put(key: Uint8Array, value: AnyValue): void {
     this.#digest.put(key, value);
     this.#store.put(key, value);
   }
@@ -177,8 +182,16 @@ export class DigestedStore implements KeyValueStore {
     return this.#store.get(key);
   }
 
-  peek(key: Uint8Array): ValueOrLarge | null {
+  peek(key: Uint8Array): AnyValue | null {
     return this.#store.peek(key);
+  }
+
+  keep(key: Uint8Array, record: DecodedRecord): void {
+    this.#store.keep?.(key, record);
+  }
+
+  cached(key: Uint8Array): DecodedRecord | null {
+    return this.#store.cached?.(key) ?? null;
   }
 
   has(key: Uint8Array): boolean {

@@ -294,12 +294,13 @@ export class StateMachine {
     return isWork(started) ? yield* started : started;
   }
 
-  #start({ timeMs, write, isErasing }: TimedWrite, result: Wanted): Started {
+  #start({ timeMs, write, isErasing, takesChecksums }: TimedWrite, result: Wanted): Started {
     const store = this.#store;
     const index = this.#keys.revision;
     const refusal = this.shardRefusal(write);
     if (refusal !== null) return result === 'wanted' ? refusal : null;
     this.#isErasing = isErasing === true;
+    if (this.digest !== null) this.digest.takesChecksums = takesChecksums === true;
     this.#moveTime(timeMs, write);
     if (write.type === 'set') {
       const key = lentStoreKey(write.bucket, write.key, 0, write.key.length);

@@ -9,13 +9,15 @@
  * | rest   | the value. For a tag other than 0, the kind decides what it means |
  */
 
+import { assert } from '../base/assert.ts';
 import { CorruptionError } from '../base/errors.ts';
 import { concatBytes, copyRange, copyWords, WORDS_BYTES_MAX } from '../codec/bytes.ts';
 import { Scratch } from '../codec/scratch.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { VARINT_BYTES_MAX, VarintReader, varintSize, writeVarint } from '../codec/varint.ts';
 import type { Index } from '../log/entry.ts';
-import { headOf, LargeValue, type ValueOrLarge } from '../lsm/large_value.ts';
+import { DecodedRecord } from '../lsm/decoded_record.ts';
+import { type AnyValue, headOf, LargeValue, wholeOf } from '../lsm/large_value.ts';
 import type { ValuePlace } from '../lsm/value_place.ts';
 
 const Form = { Lasting: 1, Expiring: 2 } as const;
@@ -46,6 +48,38 @@ export interface Head {
 /** The header of a plain string value, which has no type tag and no collection. */
 export const PLAIN: Head = { tag: 0, collection: 0 };
 
+export interface Header extends Head {
+  readonly revision: Index;
+  /** `NEVER` or a point in time. */
+  readonly expiresAtMs: number;
+}
+
+/** The record of a key, as its kind works with it. Its tag is not 0. */
+export abstract class DecodedValue extends DecodedRecord {
+  readonly header: Header;
+  /** The length of the encoded header. */
+  readonly start: number;
+
+  constructor(header: Header) {
+    super();
+    const { revision, expiresAtMs, collection } = header;
+    this.header = header;
+    this.start =
+      1 +
+      varintSize(revision) +
+      (expiresAtMs === NEVER ? 0 : varintSize(expiresAtMs)) +
+      varintSize(collection);
+  }
+
+  /** Writes the header at the start of `bytes`, and returns its end. */
+  protected writeHeader(bytes: Uint8Array): number {
+    const { tag, revision, expiresAtMs, collection } = this.header;
+    const end = writeVarint(bytes, writePlainHeader(bytes, revision, expiresAtMs), collection);
+    bytes[0] |= tag << TAG_SHIFT;
+    return end;
+  }
+}
+
 export class StoredValue implements Head {
   readonly revision: Index;
   /** `NEVER` or a point in time. */
@@ -55,12 +89,12 @@ export class StoredValue implements Head {
   readonly end: number;
   /** Set if the record is large. It is read when `bytes` are first needed. */
   readonly large: LargeValue | null;
-  #record: ValueOrLarge;
+  #record: AnyValue;
   readonly tag: number;
   readonly collection: number;
 
   constructor(
-    record: ValueOrLarge,
+    record: AnyValue,
     start: number,
     end: number,
     revision: Index,
@@ -80,8 +114,14 @@ export class StoredValue implements Head {
 
   /** @throws CorruptionError, DiskError if the record is large, as do `value` and `copy`. */
   get bytes(): Uint8Array {
-    if (this.#record instanceof LargeValue) this.#record = this.#record.read();
-    return this.#record;
+    const bytes = wholeOf(this.#record);
+    this.#record = bytes;
+    return bytes;
+  }
+
+  /** The record as its kind last saved it, if the store or a draft still has it in that form. */
+  get decoded(): DecodedValue | null {
+    return this.#record instanceof DecodedValue ? this.#record : null;
   }
 
   get length(): number {
@@ -122,15 +162,19 @@ export function encodeStoredRange(
   const length = end - start;
   const size = HEADER_BYTES_MAX + length;
   const bytes = size <= SCRATCH_BYTES ? scratch : longScratch.lend(size);
-  bytes[0] = expiresAtMs === NEVER ? Form.Lasting : Form.Expiring;
-  let at = writeVarint(bytes, 1, revision);
-  if (expiresAtMs !== NEVER) at = writeVarint(bytes, at, expiresAtMs);
+  let at = writePlainHeader(bytes, revision, expiresAtMs);
   if (view !== null && length <= WORDS_BYTES_MAX) copyWords(scratchView, at, view, start, end);
   else copyRange(bytes, at, source, start, end);
   at += length;
   if (bytes !== scratch) return bytes.subarray(0, at);
   if (lent.length !== at) lent = scratch.subarray(0, at);
   return lent;
+}
+
+function writePlainHeader(bytes: Uint8Array, revision: Index, expiresAtMs: number): number {
+  bytes[0] = expiresAtMs === NEVER ? Form.Lasting : Form.Expiring;
+  const at = writeVarint(bytes, 1, revision);
+  return expiresAtMs === NEVER ? at : writeVarint(bytes, at, expiresAtMs);
 }
 
 /** As `encodeStored`, for a value of any kind. */
@@ -149,7 +193,7 @@ export function encodeWithHead(
 }
 
 /** The record of `found` with another revision and expiry. It is valid until the next call. A large one is not read. */
-export function encodeWithExpiry(found: StoredValue, revision: Index, expiresAtMs: number): ValueOrLarge {
+export function encodeWithExpiry(found: StoredValue, revision: Index, expiresAtMs: number): AnyValue {
   const { large } = found;
   if (large === null) return encodeWithHead(found, found.value, revision, expiresAtMs);
   const header = encodeWithHead(found, EMPTY, revision, expiresAtMs);
@@ -157,13 +201,14 @@ export function encodeWithExpiry(found: StoredValue, revision: Index, expiresAtM
 }
 
 /** Whether the record has a type tag, that is, holds something other than a plain string. */
-export function isTagged(record: ValueOrLarge): boolean {
-  return headOf(record)[0] > FORM_MASK;
+export function isTagged(record: AnyValue): boolean {
+  return record instanceof DecodedRecord || headOf(record)[0] > FORM_MASK;
 }
 
-/** Whether the value has members outside its record. */
-export function hasCollection(record: ValueOrLarge): boolean {
-  return isTagged(record) && decodeStored(record).collection !== 0;
+/** The id of the collection that holds the value's members, or 0 if it has none outside its record. */
+export function collectionOf(record: AnyValue): number {
+  if (record instanceof DecodedValue) return record.header.collection;
+  return isTagged(record) ? decodeStored(record).collection : 0;
 }
 
 /** Whether the record has an expiry time. */
@@ -172,8 +217,11 @@ export function mayExpire(bytes: Uint8Array): boolean {
 }
 
 /** @throws CorruptionError if the header is invalid. */
-export function decodeStored(record: ValueOrLarge): StoredValue {
-  return decodeRange(record, headOf(record), 0, record.length);
+export function decodeStored(record: AnyValue): StoredValue {
+  if (!(record instanceof DecodedRecord)) return decodeRange(record, headOf(record), 0, record.length);
+  assert(record instanceof DecodedValue, 'the record of a key has a header');
+  const { revision, expiresAtMs, tag, collection } = record.header;
+  return new StoredValue(record, record.start, record.length, revision, expiresAtMs, tag, collection);
 }
 
 /** Like `decodeStored(place.peeked)`, without creating a view. */
@@ -185,7 +233,7 @@ export function decodePlaced({ large, bytes, start, end }: ValuePlace): StoredVa
  * Decodes `record[start, end)`, whose header is in `bytes`. The varints are decoded inline, because every read of a key runs
  * this.
  */
-function decodeRange(record: ValueOrLarge, bytes: Uint8Array, start: number, end: number): StoredValue {
+function decodeRange(record: AnyValue, bytes: Uint8Array, start: number, end: number): StoredValue {
   const form = start < end ? bytes[start] & FORM_MASK : 0;
   const headerEnd = Math.min(end, start + HEADER_BYTES_MAX);
   let at = start + 1;

@@ -9,7 +9,7 @@
 import { CorruptionError } from '../base/errors.ts';
 import { size } from '../base/sizes.ts';
 import type { Index } from '../log/entry.ts';
-import type { ValueOrLarge } from '../lsm/large_value.ts';
+import type { AnyValue } from '../lsm/large_value.ts';
 import { loadCatalogue } from './collections.ts';
 import { nameOf } from './key_name.ts';
 import {
@@ -30,7 +30,7 @@ import type { LiveKeys, MachineState } from './live_keys.ts';
 import { SYSTEM_BUCKET } from './request.ts';
 import { forgetSession } from './sessions.ts';
 import { isLocked, isShard, loadShardState } from './shard/shard_state.ts';
-import { decodeStored, encodeStored, hasCollection, NEVER } from './stored_value.ts';
+import { collectionOf, decodeStored, encodeStored, NEVER } from './stored_value.ts';
 import type { Upkeep } from './upkeep.ts';
 
 const SWEPT_KEYS_MAX = 256;
@@ -45,8 +45,8 @@ export const SWEPT_BYTES_PER_KEY = 16 * 1024;
 const LOCKED_PAUSE_MS = 1000;
 
 /** How many keys the sweep counts for freeing a value's members; 0 if it has none. */
-export function memberWeight(record: ValueOrLarge): number {
-  if (!hasCollection(record)) return 0;
+export function memberWeight(record: AnyValue): number {
+  if (collectionOf(record) === 0) return 0;
   const found = decodeStored(record);
   return Math.min(COLLECTION_KEYS, kindOfValue(found).sweptKeys?.(found) ?? COLLECTION_KEYS);
 }
@@ -139,7 +139,7 @@ function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number): numbe
   return left;
 }
 
-function sweepKey(store: Upkeep, keys: LiveKeys, key: Uint8Array, bytes: ValueOrLarge): void {
+function sweepKey(store: Upkeep, keys: LiveKeys, key: Uint8Array, bytes: AnyValue): void {
   const { expiresAtMs } = decodeStored(bytes);
   if (expiresAtMs === NEVER) return;
   const session = sessionOfKey(key);

@@ -8,7 +8,8 @@
 
 import { equalBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
-import { type ValueOrLarge, wholeOf } from '../lsm/large_value.ts';
+import type { DecodedRecord } from '../lsm/decoded_record.ts';
+import { type AnyValue, wholeOf } from '../lsm/large_value.ts';
 import {
   decodeOwner,
   encodeOwner,
@@ -16,6 +17,7 @@ import {
   keysIn,
   lastIdKey,
   leadingVarint,
+  lentOwnerKey,
   ownerKey,
   saveCatalogue,
 } from './collections.ts';
@@ -27,7 +29,7 @@ import type { Catalogue, MachineState } from './live_keys.ts';
 import type { DerivedIndexes } from './reading.ts';
 import { recordCost } from './slices.ts';
 import type { Head } from './stored_value.ts';
-import { decodeStored, hasCollection, PLAIN } from './stored_value.ts';
+import { collectionOf, DecodedValue, decodeStored, PLAIN } from './stored_value.ts';
 import type { Work } from './work.ts';
 
 /** Freeing a collection may pass a thousand tombstones, or add a range tombstone. */
@@ -61,24 +63,25 @@ export class Upkeep implements FollowerHost {
   }
 
   beginEntry(index: Index): void {
+    if (this.#keys.length > 0) this.#keys = [];
     if (this.needsSettling) {
       this.needsSettling = false;
-      this.#keys = [];
       this.#loose = [];
       for (const follower of this.followers) follower.reset();
     }
     this.unwatched.beginEntry(index);
   }
 
-  put(key: Uint8Array, value: ValueOrLarge): void {
-    if (!isUserKey(key)) this.#noteRecord(key, wholeOf(value));
-    else if (hasCollection(value) || this.#matters(key)) this.#noteKey(key);
+  put(key: Uint8Array, value: AnyValue): void {
+    if (!isUserKey(key)) this.#noteRecord(key, value);
+    else if (this.#isWatched(key)) this.#noteKey(key);
+    else this.#notePut(key, value);
     this.unwatched.put(key, value);
   }
 
   delete(key: Uint8Array): void {
     this.unwatched.delete(key);
-    if (isUserKey(key) && this.#matters(key)) this.#noteKey(key);
+    if (isUserKey(key) && (this.#isWatched(key) || this.#hasOwner(key))) this.#noteKey(key);
   }
 
   /** Followers do not see the deleted keys. Only embedded stores delete ranges of user keys this way, and they have no indexes. */
@@ -91,8 +94,12 @@ export class Upkeep implements FollowerHost {
     return this.unwatched.get(key);
   }
 
-  peek(key: Uint8Array): ValueOrLarge | null {
+  peek(key: Uint8Array): AnyValue | null {
     return this.unwatched.peek(key);
+  }
+
+  keep(key: Uint8Array, record: DecodedRecord): void {
+    this.unwatched.keep?.(key, record);
   }
 
   has(key: Uint8Array): boolean {
@@ -126,10 +133,24 @@ export class Upkeep implements FollowerHost {
     for (const follower of this.followers) follower.onSettled();
   }
 
-  #matters(key: Uint8Array): boolean {
+  #isWatched(key: Uint8Array): boolean {
     const { followers } = this;
     for (let at = 0; at < followers.length; at++) if (followers[at].watches(key)) return true;
-    return this.state.catalogue.sets > 0 && this.unwatched.has(ownerKey(key));
+    return false;
+  }
+
+  #notePut(key: Uint8Array, value: AnyValue): void {
+    const collection = collectionOf(value);
+    const before = value instanceof DecodedValue ? this.unwatched.cached?.(key) : null;
+    if (!(before instanceof DecodedValue && before.header.collection === collection)) {
+      if (collection !== 0 || this.#hasOwner(key)) this.#noteKey(key);
+    }
+    // The key keeps its collection. If the entry is settled all the same, the order of its keys must not depend on the cache.
+    else if (collection !== 0) this.#keys.push(new Uint8Array(key));
+  }
+
+  #hasOwner(key: Uint8Array): boolean {
+    return this.state.catalogue.sets > 0 && this.unwatched.has(lentOwnerKey(key));
   }
 
   #noteKey(key: Uint8Array): void {
@@ -137,11 +158,11 @@ export class Upkeep implements FollowerHost {
     this.needsSettling = true;
   }
 
-  #noteRecord(key: Uint8Array, value: Uint8Array): void {
+  #noteRecord(key: Uint8Array, value: AnyValue): void {
     for (const follower of this.followers) follower.onRecordWritten(key);
     if (!equalBytes(key, lastIdKey)) return;
     // A transaction can create a collection and delete its key again, so that no owner record ever names it.
-    for (let id = leadingVarint(this.get(lastIdKey)) + 1; id <= leadingVarint(value); id++)
+    for (let id = leadingVarint(this.get(lastIdKey)) + 1; id <= leadingVarint(wholeOf(value)); id++)
       this.#loose.push(id);
     this.needsSettling = true;
   }

@@ -10,7 +10,9 @@
  *   revision 6. A drop erases its keys at once (`erase.ts`). A tick (the entry that sweeps
  *   expired keys) stops early when it has read many bytes of values, and may prune
  *   the expiry index;
- * - `06 time session number lane openIndex bucket key value`: a driver's plain put (`lanes.ts`; the value runs to the end).
+ * - `06 time session number lane openIndex bucket key value`: a driver's plain put (`lanes.ts`; the value runs to the end);
+ * - `07 time request`: as `03`, from peer revision 13 on. It writes the same, but digests take the checksums of its decoded
+ *   records in place of their bytes (`state_digest.ts`).
  */
 
 import { Decoder, Encoder } from '@msgpack/msgpack';
@@ -26,9 +28,10 @@ import { BUCKET_BYTES_MAX, isEvaluated, type Request, TIME_MS_MAX, type Write } 
 import { decodeRequest, encodeRequest } from './request_codec.ts';
 import type { Work } from './work.ts';
 
-const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4, Erasing: 5, LanePut: 6 } as const;
+const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4, Erasing: 5, LanePut: 6, Checksummed: 7 } as const;
 /** Nodes before this peer revision cannot apply an erasing entry. */
 export const ERASING_REVISION = 6;
+const CHECKSUMS_REVISION = 13;
 
 /** Returns the highest peer protocol revision that all replicas understand. */
 type CommonRevision = () => number;
@@ -39,6 +42,7 @@ export interface TimedWrite {
   readonly timeMs: number;
   readonly write: Write;
   readonly isErasing?: boolean;
+  readonly takesChecksums?: boolean;
 }
 
 const encoder = new Encoder();
@@ -122,12 +126,17 @@ function encode(
     default: {
       const packed = encoder.encodeSharedRef(encodeRequest(write));
       const bytes = allocate(1 + VARINT_BYTES_MAX + packed.length);
-      bytes[0] = mayErase(write) && revision() >= ERASING_REVISION ? OpCode.Erasing : OpCode.Other;
+      bytes[0] = opCodeOf(write, revision());
       const at = writeVarint(bytes, 1, time);
       bytes.set(packed, at);
       return bytes.subarray(0, at + packed.length);
     }
   }
+}
+
+function opCodeOf(write: Write, revision: number): number {
+  if (revision >= ERASING_REVISION && mayErase(write)) return OpCode.Erasing;
+  return revision >= CHECKSUMS_REVISION ? OpCode.Checksummed : OpCode.Other;
 }
 
 /**
@@ -172,6 +181,7 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
     }
     case OpCode.Other:
     case OpCode.Erasing:
+    case OpCode.Checksummed:
       return toTimedWrite(bytes[0], timeMs, decodeRequest(unpack(bytes.subarray(reader.offset))));
     default:
       throw malformed(`unknown operation ${bytes[0]}`);
@@ -180,9 +190,8 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
 
 /** As `decodeWrite`. A long payload is returned as work. */
 export function decodeWriteInSlices(bytes: Uint8Array): TimedWrite | Work<TimedWrite> {
-  return bytes[0] === OpCode.Other && bytes.length > CHUNK_BYTES.value
-    ? decodeLong(bytes)
-    : decodeWrite(bytes);
+  const isRequest = bytes[0] === OpCode.Other || bytes[0] === OpCode.Checksummed;
+  return isRequest && bytes.length > CHUNK_BYTES.value ? decodeLong(bytes) : decodeWrite(bytes);
 }
 
 function* decodeLong(bytes: Uint8Array): Work<TimedWrite> {
@@ -209,6 +218,7 @@ function toTimedWrite(opCode: number, timeMs: number, request: Request): TimedWr
     throw malformed(`'${request.type}' is no write`);
   if (request.type === 'batch') throw malformed('a batch has a form of its own');
   if (opCode === OpCode.Other) return { timeMs, write: request };
+  if (opCode === OpCode.Checksummed) return { timeMs, write: request, takesChecksums: true };
   if (!mayErase(request)) throw malformed(`'${request.type}' erases nothing`);
   return { timeMs, write: request, isErasing: true };
 }

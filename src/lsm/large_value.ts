@@ -5,9 +5,12 @@
 import { concatBytes, equalBytes } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import { crc32Combine } from '../codec/crc32_combine.ts';
+import { slabCopy } from '../codec/slab.ts';
+import { DecodedRecord } from './decoded_record.ts';
 
-/** A value as a store hands it out and takes it back. */
 export type ValueOrLarge = Uint8Array | LargeValue;
+/** A value as a store hands it out and takes it back. */
+export type AnyValue = ValueOrLarge | DecodedRecord;
 
 /** The bytes of a large value after its head. They never change. */
 export interface Tail {
@@ -51,7 +54,8 @@ export class LargeValue {
 }
 
 /** @throws CorruptionError, DiskError */
-export function wholeOf(value: ValueOrLarge): Uint8Array {
+export function wholeOf(value: AnyValue): Uint8Array {
+  if (value instanceof DecodedRecord) return slabCopy(value.lendBytes());
   return value instanceof LargeValue ? value.read() : value;
 }
 

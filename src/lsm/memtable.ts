@@ -194,12 +194,8 @@ export class Memtable implements NodeKeys {
     return false;
   }
 
-  /** `sequence` must not decrease. Within one sequence number, the later write of a key wins. */
-  add(key: Uint8Array, sequence: Index, kind: RecordKind, value: Uint8Array): void {
-    // Test before calling `assert`, so that this hot path does not allocate the assertion's details object.
-    if (sequence < this.lastIndex) {
-      assert(false, 'entries are applied in order', { sequence, last: this.lastIndex });
-    }
+  /** A key's sequence numbers must not decrease. Within one sequence number, the later write of a key wins. */
+  add(key: Uint8Array, sequence: Index, kind: RecordKind, value: Uint8Array, hash = hashKey(key)): void {
     this.#reserve(key.length + value.length);
     if (this.#end > this.#growsAt) this.#growLookups();
 
@@ -212,11 +208,12 @@ export class Memtable implements NodeKeys {
     this.#put(key, (node + NODE_WORDS) * WORD_BYTES);
     this.#put(value, this.#valueStart(node));
     this.#end = node + nodeWords(key.length, value.length);
-    if (sequence !== this.lastIndex) this.#entryStart = node;
-    this.lastIndex = sequence;
+    if (sequence > this.lastIndex) {
+      this.#entryStart = node;
+      this.lastIndex = sequence;
+    }
     this.entries++;
 
-    const hash = hashKey(key);
     const mayBeKnown = this.#filter.mayHold(hash);
     const cached = mayBeKnown ? this.#newest.get(hash) : 0;
     this.#newest.set(hash, node);
@@ -237,7 +234,11 @@ export class Memtable implements NodeKeys {
 
   #addVersion(anchor: number, node: number): void {
     const words = this.#words;
-    words[node + LINK] = words[anchor + VERSION];
+    const newest = words[anchor + VERSION];
+    // Test before calling `assert`, so that this hot path does not allocate the assertion's details object.
+    if (this.sequenceAt(node) < this.sequenceAt(newest))
+      assert(false, 'the versions of a key are added in order', { sequence: this.sequenceAt(node) });
+    words[node + LINK] = newest;
     words[node + VERSION] = anchor;
     words[anchor + VERSION] = node;
   }

@@ -3,6 +3,9 @@
  *
  * Every write belongs to a log entry. An entry never spans two memtables, so a flush covers whole entries. An entry is
  * closed to further writes once its memtable is immutable or a snapshot sees it.
+ *
+ * The cache of decoded records (`record_cache.ts`) is part of the active memtable. Only lookups of the latest state use it. It is
+ * written back before any other reader starts.
  */
 
 import { assert } from '../base/assert.ts';
@@ -11,10 +14,12 @@ import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
 import type { Index } from '../log/entry.ts';
 import { hashKey } from './bloom_filter.ts';
+import type { DecodedRecord } from './decoded_record.ts';
 import { EmptyRanges } from './empty_ranges.ts';
 import type { ReadValues } from './iterator_range.ts';
 import { Memtable } from './memtable.ts';
 import { ALL_VISIBLE, RecordKind } from './record.ts';
+import { RecordCache, type RecordCacheHost } from './record_cache.ts';
 import { findInMemtable, type Lookup } from './store_reads.ts';
 import type { ValuePlace } from './value_place.ts';
 
@@ -50,7 +55,8 @@ export interface FoundEmptyRange {
   readonly keys: number;
 }
 
-export class Memtables {
+export class Memtables implements RecordCacheHost {
+  readonly #cache = new RecordCache(this);
   readonly #memtableBytes: number;
   #active: Memtable;
   /** A flushed memtable kept for reuse. A new one makes the system zero tens of megabytes. */
@@ -101,10 +107,16 @@ export class Memtables {
 
   /** How full the active memtable is. At 1 or more, the next entry starts a new one. */
   get filled(): number {
-    return this.#active.usedBytes / this.#memtableBytes;
+    return (this.#active.usedBytes + this.#cache.dirtyBytes) / this.#memtableBytes;
+  }
+
+  /** The memory that a flush would free. */
+  get heldBytes(): number {
+    return this.#active.usedBytes + this.#cache.heldBytes;
   }
 
   list(): Memtable[] {
+    this.#cache.writeBack();
     const memtables = [this.#active];
     for (let at = this.#immutables.length - 1; at >= 0; at--) memtables.push(this.#immutables[at].memtable);
     return memtables;
@@ -131,6 +143,7 @@ export class Memtables {
 
   suspend(): void {
     assert(!this.#isSuspended && this.#appliedIndex > this.#closedIndex, 'only an open entry is suspended');
+    this.#cache.writeBack();
     this.#isSuspended = true;
     this.#appliedIndex--;
   }
@@ -145,12 +158,14 @@ export class Memtables {
   abandon(): void {
     const index = this.#appliedIndex;
     assert(index > this.#closedIndex, 'only an open entry is rolled back', { index });
+    this.#cache.clear();
     this.#active.removeEntry(index);
     this.#appliedIndex = index - 1;
     this.forgetEmpty();
   }
 
   moment(): ReadMoment {
+    this.#cache.writeBack();
     if (this.#isSuspended) return { writes: this.#writesBeforeEntry, end: this.#endBeforeEntry };
     return { writes: this.#writes, end: this.#active.end };
   }
@@ -171,8 +186,9 @@ export class Memtables {
     else this.#withoutValues.add(from, to, writes, keys);
   }
 
-  /** Call when deleted keys may have reappeared. Discards all known empty ranges, and the findings of open iterators. */
+  /** Call when deleted keys may have reappeared. Discards the cache, all known empty ranges, and the findings of open iterators. */
   forgetEmpty(): void {
+    this.#cache.clear();
     this.#withoutValues.clear();
     this.#withoutLive.clear();
     this.#activeSince = ++this.#writes;
@@ -180,25 +196,57 @@ export class Memtables {
 
   put(key: Uint8Array, value: Uint8Array, kind: RecordKind = RecordKind.Put): void {
     this.#assertEntryIsOpen();
+    const hash = hashKey(key);
+    this.#cache.evict(key, hash);
+    this.#add(key, this.#appliedIndex, kind, value, hash);
+  }
+
+  putDecoded(key: Uint8Array, record: DecodedRecord): void {
+    this.#assertEntryIsOpen();
+    const hash = hashKey(key);
+    if (this.#cache.put(key, hash, record)) return;
+    this.#add(key, this.#appliedIndex, RecordKind.Put, record.lendBytes(), hash);
+  }
+
+  /** Offers the cache the decoded form of a key's latest value. */
+  keep(key: Uint8Array, record: DecodedRecord): void {
+    if (!this.#isSuspended) this.#cache.keep(key, hashKey(key), record);
+  }
+
+  /** The key's latest value, if the cache has it. */
+  cached(key: Uint8Array, hash: number): DecodedRecord | null {
+    return this.#isSuspended ? null : this.#cache.get(key, hash);
+  }
+
+  /** Only for the cache. */
+  writeBack(key: Uint8Array, value: Uint8Array, index: Index): void {
+    if (index <= this.#closedIndex) assert(false, 'a record is written back before it is flushed', { index });
+    this.#add(key, index, RecordKind.Put, value, hashKey(key));
+  }
+
+  #add(key: Uint8Array, index: Index, kind: RecordKind, value: Uint8Array, hash: number): void {
     touches(key.length + value.length);
     this.writtenBytes += key.length + value.length;
     this.#writes++;
     if (!this.#withoutValues.isEmpty) this.#withoutValues.cutAt(key);
     if (!this.#withoutLive.isEmpty) this.#withoutLive.cutAt(key);
-    this.#active.add(key, this.#appliedIndex, kind, value);
+    this.#active.add(key, index, kind, value, hash);
   }
 
   delete(key: Uint8Array): void {
     this.#assertEntryIsOpen();
+    const hash = hashKey(key);
+    this.#cache.evict(key, hash);
     touches(key.length);
     this.writtenBytes += key.length;
     this.#writes++;
-    this.#active.add(key, this.#appliedIndex, RecordKind.Tombstone, EMPTY);
+    this.#active.add(key, this.#appliedIndex, RecordKind.Tombstone, EMPTY, hash);
   }
 
   deleteRange(gte: Uint8Array, lt: Uint8Array): void {
     this.#assertEntryIsOpen();
     if (compareBytes(gte, lt) >= 0) return;
+    this.#cache.clear();
     this.#active.addRange(gte, lt, this.#appliedIndex);
     this.#writes++;
     this.#withoutValues.add(gte, lt, this.#writes, DELETED_KEYS);
@@ -218,12 +266,14 @@ export class Memtables {
 
   /** Closes all applied entries to further writes. */
   close(): void {
+    this.#cache.writeBack();
     this.#closedIndex = this.#appliedIndex;
   }
 
   /** Makes the active memtable immutable and starts a new one. */
   rotate(): void {
     assert(!this.#isSuspended, 'a flush covers whole entries');
+    this.#cache.clear();
     this.close();
     this.#immutables.push({ memtable: this.#active, coveredIndex: this.#appliedIndex });
     if (this.#spare !== null) sometimes('a memtable is used again');
@@ -256,11 +306,11 @@ export class Memtables {
 
   /** Drops all memtables, because the tables now hold the whole state as of `index`. */
   replaceAll(index: Index): void {
+    this.forgetEmpty();
     this.#active = new Memtable(this.#memtableBytes);
     this.#immutables = [];
     this.#appliedIndex = index;
     this.#closedIndex = index;
-    this.forgetEmpty();
   }
 
   /** A write to an entry that is already being flushed would be lost in a crash, because replay starts after that entry. */

@@ -14,8 +14,9 @@ import { approximateBytes, sampleKeys } from './approximate_bytes.ts';
 import { BackgroundWork, type StoreEvents } from './background_work.ts';
 import { hashKey } from './bloom_filter.ts';
 import { DeadRun } from './dead_run.ts';
+import { DecodedRecord } from './decoded_record.ts';
 import type { IteratorRange } from './iterator_range.ts';
-import { LargeValue, type ValueOrLarge } from './large_value.ts';
+import { type AnyValue, LargeValue, wholeOf } from './large_value.ts';
 import type { TableEntry } from './manifest.ts';
 import { Memtables, type ReadMoment } from './memtables.ts';
 import { PinnedState } from './pinned_state.ts';
@@ -149,9 +150,9 @@ export class Store implements StoreEvents {
     return this.#background.pressure;
   }
 
-  /** The bytes in the active memtable. */
+  /** The bytes in the active memtable and its cache. */
   get unflushedBytes(): number {
-    return this.#memtables.filled * this.#options.memtableBytes;
+    return this.#memtables.heldBytes;
   }
 
   /** How often `writable` has become false. */
@@ -223,9 +224,20 @@ export class Store implements StoreEvents {
    * that only gives the key's current one another head is usually not read.
    * @throws CorruptionError, DiskError, only for a `LargeValue`.
    */
-  put(key: Uint8Array, value: ValueOrLarge): void {
-    if (value instanceof LargeValue) this.#putLarge(key, value);
+  put(key: Uint8Array, value: AnyValue): void {
+    if (value instanceof DecodedRecord) this.#memtables.putDecoded(key, value);
+    else if (value instanceof LargeValue) this.#putLarge(key, value);
     else this.#memtables.put(key, value);
+  }
+
+  /** Offers the decoded form of the key's current value, which `peek` may then return. */
+  keep(key: Uint8Array, record: DecodedRecord): void {
+    this.#memtables.keep(key, record);
+  }
+
+  /** The key's current value, if the cache has it. */
+  cached(key: Uint8Array): DecodedRecord | null {
+    return this.#memtables.cached(key, hashKey(key));
   }
 
   #putLarge(key: Uint8Array, value: LargeValue): void {
@@ -254,21 +266,32 @@ export class Store implements StoreEvents {
    * @throws CorruptionError, DiskError
    */
   get(key: Uint8Array): Uint8Array | null {
-    return this.#findAt(key, this.#memtables.visible)?.view ?? null;
+    return this.find(key)?.view ?? null;
   }
 
-  /** Like `get`, but does not read a large value. The result can be read until control returns to the event loop. */
-  peek(key: Uint8Array): ValueOrLarge | null {
-    return this.#findAt(key, this.#memtables.visible)?.peeked ?? null;
+  /**
+   * Like `get`, but does not read a large value, or encode a cached one. The result can be read until control returns to the
+   * event loop.
+   */
+  peek(key: Uint8Array): AnyValue | null {
+    const hash = hashKey(key);
+    return (
+      this.#memtables.cached(key, hash) ?? this.#findAt(key, this.#memtables.visible, hash)?.peeked ?? null
+    );
   }
 
   /** Like `peek`, but allocates no view. The next lookup overwrites the result, even a lookup through a snapshot. */
   find(key: Uint8Array): ValuePlace | null {
-    return this.#findAt(key, this.#memtables.visible);
+    const hash = hashKey(key);
+    const cached = this.#memtables.cached(key, hash);
+    if (cached === null) return this.#findAt(key, this.#memtables.visible, hash);
+    this.#place.set(wholeOf(cached), 0, cached.length);
+    return this.#place;
   }
 
   has(key: Uint8Array): boolean {
-    return this.#findAt(key, this.#memtables.visible) !== null;
+    const hash = hashKey(key);
+    return (this.#memtables.cached(key, hash) ?? this.#findAt(key, this.#memtables.visible, hash)) !== null;
   }
 
   getMany(keys: readonly Uint8Array[]): (Uint8Array | null)[] {
@@ -459,9 +482,8 @@ export class Store implements StoreEvents {
     this.#background.close(() => this.#retryFlushes());
   }
 
-  #findAt(key: Uint8Array, visible: Index): ValuePlace | null {
+  #findAt(key: Uint8Array, visible: Index, hash = hashKey(key)): ValuePlace | null {
     const place = this.#place;
-    const hash = hashKey(key);
     const found = this.#memtables.find(key, visible, place, hash);
     return finishLookup(found, this.#tables.version, key, visible, this.#reads, place, hash);
   }

@@ -71,10 +71,12 @@ describe('a memtable', () => {
     expect(compareBytes(memtable.valueAt(memtable.find(utf8('large'))), value)).toBe(0);
   });
 
-  it('refuses an entry that is older than what it holds', () => {
+  it('takes a late write of an earlier entry, unless the key has a newer version', () => {
     const memtable = new Memtable(1024);
     add(memtable, 2, 'a', '');
-    expect(() => add(memtable, 1, 'b', '')).toThrow(AssertionError);
+    add(memtable, 1, 'b', '');
+    expect(memtable.lastIndex).toBe(2);
+    expect(() => add(memtable, 1, 'a', '')).toThrow(AssertionError);
   });
 
   it('finds every key, even after many new keys lack the prefix that the earlier keys share', () => {

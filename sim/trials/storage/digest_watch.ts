@@ -7,7 +7,8 @@ import { CorruptionError } from '../../../src/base/errors.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from '../../../src/kv/key_value_store.ts';
 import type { StateDigest } from '../../../src/kv/state_digest.ts';
 import type { Index } from '../../../src/log/entry.ts';
-import type { ValueOrLarge } from '../../../src/lsm/large_value.ts';
+import type { DecodedRecord } from '../../../src/lsm/decoded_record.ts';
+import type { AnyValue } from '../../../src/lsm/large_value.ts';
 
 /** Remembers the digest of each window of log entries, keyed by the window's last index. */
 export class DigestWatch {
@@ -65,7 +66,7 @@ export class FailingReads implements KeyValueStore {
     this.#store.beginEntry(index);
   }
 
-  put(key: Uint8Array, value: ValueOrLarge): void {
+  put(key: Uint8Array, value: AnyValue): void {
     this.#store.put(key, value);
   }
 
@@ -82,9 +83,17 @@ export class FailingReads implements KeyValueStore {
     return this.#store.get(key);
   }
 
-  peek(key: Uint8Array): ValueOrLarge | null {
+  peek(key: Uint8Array): AnyValue | null {
     this.#countRead();
     return this.#store.peek(key);
+  }
+
+  keep(key: Uint8Array, record: DecodedRecord): void {
+    this.#store.keep?.(key, record);
+  }
+
+  cached(key: Uint8Array): DecodedRecord | null {
+    return this.#store.cached?.(key) ?? null;
   }
 
   has(key: Uint8Array): boolean {

@@ -88,14 +88,14 @@ function claimRecords(store: Store, found: StoredValue, unused: Set<string>): st
     if (node.countMembers() !== members)
       return `counts ${members} members in a node of ${node.countMembers()}`;
     for (let at = 0; at < node.count; at++) {
-      if (node.seek(at).form === 0) continue;
-      const key = blankMemberKey(found.collection, numberBytes(node.target));
-      writeNumber(key, key.length - numberBytes(node.target), node.target);
+      if (!node.isReference(at)) continue;
+      const key = blankMemberKey(found.collection, numberBytes(node.target(at)));
+      writeNumber(key, key.length - numberBytes(node.target(at)), node.target(at));
       const record = store.get(key);
       if (record === null || !unused.delete(String(key)))
-        return `lacks its record ${node.target}, or shares it`;
+        return `lacks its record ${node.target(at)}, or shares it`;
       uncountedBytes -= record.length;
-      if (node.height > 0) nodes.push([TreeNode.load(record, 0, record.length), node.targetSize]);
+      if (node.height > 0) nodes.push([TreeNode.load(record, 0, record.length), node.targetSize(at)]);
     }
   }
   return uncountedBytes === 0 ? null : `miscounts the bytes of its records by ${uncountedBytes}`;

@@ -78,12 +78,12 @@ function bytesBelow(node: TreeNode, members: number, records: TreeRecords): numb
   if (node.countMembers() !== members) return Number.NaN;
   let bytes = 0;
   for (let at = 0; at < node.count; at++) {
-    if (node.seek(at).form === 0) continue;
-    const { target, targetSize } = node;
+    if (!node.isReference(at)) continue;
+    const [target, targetSize] = [node.target(at), node.targetSize(at)];
     if (target > records.last) return Number.NaN;
     if (node.height === 0) bytes += records.value(target).length;
     else {
-      const child = records.node(target);
+      const child = records.node(target).content;
       if (child.height !== node.height - 1) return Number.NaN;
       bytes += child.length + bytesBelow(child, targetSize, records);
     }

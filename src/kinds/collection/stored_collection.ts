@@ -1,23 +1,14 @@
 /**
  * A hash, list, set, sorted set or stream, opened for one command. It has a fixed number of trees (`tree.ts`) and a few bytes that
- * its kind defines. Nothing is written before `save`, so a collection that is never saved also serves as scratch space.
- *
- * The value of the key's record:
- *
- *     varint  the last record number
- *     varint  the total length of the records
- *     for each tree: varint members, varint length of the root, the root
- *     rest    `extra`
+ * its kind defines (`collection_head.ts`). Nothing is written before `save`, so a collection that is never saved also serves as scratch space.
  */
 
-import { CorruptionError } from '../../base/errors.ts';
-import { copyRange } from '../../codec/bytes.ts';
-import { slabBytes } from '../../codec/slab.ts';
-import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
+import { VarintReader } from '../../codec/varint.ts';
 import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
 import { type OfKey, TRANSACTION_VALUE_BYTES_MAX } from '../../kv/request.ts';
 import { NEVER, type StoredValue } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
+import { CollectionHead, type Root, readHead } from './collection_head.ts';
 import { Tree } from './tree.ts';
 import { TreeNode } from './tree_node.ts';
 import { TreeRecords } from './tree_records.ts';
@@ -47,7 +38,9 @@ const EMPTY: Uint8Array = new Uint8Array(0);
 
 export class StoredCollection {
   readonly trees: Tree[] = [];
+  /** Replace it, but do not change its bytes. */
   extra = EMPTY;
+  readonly #storedExtra = EMPTY;
   readonly #keys: LiveKeys;
   readonly #key: OfKey;
   readonly #layout: Layout;
@@ -64,17 +57,11 @@ export class StoredCollection {
       while (this.trees.length < layout.trees) this.trees.push(new Tree(this.#records, TreeNode.empty(0), 0));
       return;
     }
-    const { bytes, start, end } = found;
-    const reader = new VarintReader(bytes, start, end);
-    this.#records = new TreeRecords(keys, found.collection, reader.read(), reader.read());
-    while (this.trees.length < layout.trees) {
-      const size = reader.read();
-      const rootEnd = reader.read() + reader.offset;
-      if (size < 0 || rootEnd > end) throw new CorruptionError('a collection', 0, 'its head is cut short');
-      this.trees.push(new Tree(this.#records, TreeNode.load(bytes, reader.offset, rootEnd), size));
-      reader.offset = rootEnd;
-    }
-    if (reader.offset < end) this.extra = new Uint8Array(bytes.subarray(reader.offset, end));
+    const { last, bytes, roots, extra } = readHead(found, layout.trees);
+    this.#records = new TreeRecords(keys, found.collection, last, bytes);
+    for (const { node, size } of roots) this.trees.push(new Tree(this.#records, node, size));
+    this.extra = extra;
+    this.#storedExtra = extra;
   }
 
   /** Null if the key is missing. Open a key only once in a command that changes it. @throws WrongType */
@@ -117,20 +104,15 @@ export class StoredCollection {
       return;
     }
     yield* records.write();
-    const head = { tag: this.#layout.tag, collection: records.id };
-    this.#keys.put(this.#key.bucket, this.#key.key, this.#encode(), this.#expiresAtMs, head);
-  }
-
-  #encode(): Uint8Array {
-    let length = 2 * VARINT_BYTES_MAX + this.extra.length;
-    for (const { root } of this.trees) length += 2 * VARINT_BYTES_MAX + root.length;
-    const bytes = slabBytes(length);
-    let at = writeVarint(bytes, writeVarint(bytes, 0, this.#records.last), this.#records.bytes);
-    for (const { root, size } of this.trees) {
-      at = writeVarint(bytes, writeVarint(bytes, at, size), root.length);
-      at = copyRange(bytes, at, root.encoded, 0, root.length);
-    }
-    return bytes.subarray(0, copyRange(bytes, at, this.extra, 0, this.extra.length));
+    const roots: Root[] = [];
+    for (const { root, size } of this.trees) roots.push({ node: root, size });
+    const extra = this.extra === this.#storedExtra ? this.extra : new Uint8Array(this.extra);
+    const { revision } = this.#keys;
+    const head = new CollectionHead(
+      { tag: this.#layout.tag, collection: records.id, revision, expiresAtMs: this.#expiresAtMs },
+      { last: records.last, bytes: records.bytes, roots, extra },
+    );
+    this.#keys.putDecoded(this.#key.bucket, this.#key.key, head);
   }
 }
 

@@ -15,7 +15,7 @@ import { commonPrefixLength } from '../../codec/bytes.ts';
 import { Refused } from '../../kv/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import { reference, TreeNode } from './tree_node.ts';
-import type { TreeRecords } from './tree_records.ts';
+import { Held, type HeldNode, type TreeRecords } from './tree_records.ts';
 
 // The next three decide what a log entry writes, so their normal values must never change.
 const NODE_BYTES = size('tree-node-bytes', 1024, 48);
@@ -35,21 +35,26 @@ const EMPTY: Uint8Array = new Uint8Array(0);
 
 /** The way to a place in a leaf. `indexes[n]` is the entry of `nodes[n]` that leads on; the last is the place itself. */
 interface Path {
-  readonly nodes: TreeNode[];
+  readonly nodes: HeldNode[];
   readonly indexes: number[];
+  /** The leaf as it was found. */
   readonly leaf: TreeNode;
   readonly index: number;
 }
 
 export class Tree {
-  root: TreeNode;
   size: number;
+  #root: HeldNode;
   readonly #records: TreeRecords;
 
   constructor(records: TreeRecords, root: TreeNode, size: number) {
     this.#records = records;
-    this.root = root;
+    this.#root = new Held(root);
     this.size = size;
+  }
+
+  get root(): TreeNode {
+    return this.#root.content;
   }
 
   has(key: Uint8Array): boolean {
@@ -58,14 +63,15 @@ export class Tree {
 
   get(key: Uint8Array): Uint8Array | null {
     const path = this.#pathToKey(key);
-    return holds(path, key) ? readValue(path.leaf, this.#records) : null;
+    return holds(path, key) ? readValue(path.leaf, path.index, this.#records) : null;
   }
 
   /** The number of members whose key is below `key`. */
   rankOf(key: Uint8Array): number {
     const { nodes, indexes, index } = this.#pathToKey(key);
     let rank = index;
-    for (let level = 0; level < nodes.length - 1; level++) rank += nodes[level].countMembers(indexes[level]);
+    for (let level = 0; level < nodes.length - 1; level++)
+      rank += nodes[level].content.countMembers(indexes[level]);
     return rank;
   }
 
@@ -73,7 +79,6 @@ export class Tree {
   set(key: Uint8Array, value: Uint8Array = EMPTY): boolean {
     const path = this.#pathToKey(key);
     const isNew = !holds(path, key);
-    if (!isNew) this.#removeEntries(path.leaf, path.index, path.index + 1);
     this.#insert(path, key, value, isNew ? 1 : 0);
     return isNew;
   }
@@ -106,9 +111,7 @@ export class Tree {
   replaceAt(rank: number, value: Uint8Array): void {
     assert(rank < this.size, 'a member has the rank', { rank, size: this.size });
     const path = this.pathToRank(rank);
-    const key = path.leaf.seek(path.index).key();
-    this.#removeEntries(path.leaf, path.index, path.index + 1);
-    this.#insert(path, key, value, 0);
+    this.#insert(path, path.leaf.key(path.index), value, 0);
   }
 
   removeAt(rank: number): void {
@@ -131,30 +134,27 @@ export class Tree {
 
   /** The cost of the work on this tree's collection since the last call. A loop over members yields it. */
   takeCost(): number {
-    const { cost } = this.#records;
-    this.#records.cost = 0;
-    return cost;
+    return this.#records.takeCost();
   }
 
   /** Only for `Cursor`. */
   pathToRank(rank: number): Path {
     assert(rank >= 0 && rank <= this.size, 'the rank lies in the tree', { rank, size: this.size });
-    const [nodes, indexes] = [[this.root], [] as number[]];
+    const nodes = [this.#root];
+    const indexes: number[] = [];
     let node = this.root;
     let left = rank;
     let members = this.size;
     while (node.height > 0) {
       const last = node.count - 1;
+      let index = 0;
       // A queue works at the end, which needs no counting.
-      if (2 * left >= members && left >= members - node.seek(last).targetSize)
-        left -= members - node.targetSize;
-      else
-        for (node.seek(0); node.index < last && left >= node.targetSize; node.seek(node.index + 1))
-          left -= node.targetSize;
-      members = node.targetSize;
-      indexes.push(node.index);
-      node = this.#records.node(node.target);
-      nodes.push(node);
+      if (2 * left >= members && left >= members - node.targetSize(last)) {
+        index = last;
+        left -= members - node.targetSize(last);
+      } else for (; index < last && left >= node.targetSize(index); index++) left -= node.targetSize(index);
+      members = node.targetSize(index);
+      node = this.#descend(nodes, indexes, index);
     }
     indexes.push(left);
     this.#records.cost += NODE_COST * nodes.length;
@@ -162,13 +162,10 @@ export class Tree {
   }
 
   #pathToKey(key: Uint8Array): Path {
-    const [nodes, indexes] = [[this.root], [] as number[]];
+    const nodes = [this.#root];
+    const indexes: number[] = [];
     let node = this.root;
-    while (node.height > 0) {
-      indexes.push(node.findChild(key).index);
-      node = this.#records.node(node.target);
-      nodes.push(node);
-    }
+    while (node.height > 0) node = this.#descend(nodes, indexes, node.findChild(key));
     this.#records.touch();
     const index = node.find(key);
     indexes.push(index);
@@ -176,96 +173,110 @@ export class Tree {
     return { nodes, indexes, leaf: node, index };
   }
 
+  /** Extends a path by a child of its last node, and returns that child. */
+  #descend(nodes: HeldNode[], indexes: number[], index: number): TreeNode {
+    const child = this.#records.node(nodes[nodes.length - 1].content.target(index));
+    indexes.push(index);
+    nodes.push(child);
+    return child.content;
+  }
+
+  /** @param added 0: the member at the path's place is replaced. */
   #insert(path: Path, key: Uint8Array, value: Uint8Array, added: 0 | 1): void {
     const { nodes, indexes, leaf, index } = path;
     const records = this.#records;
-    if (value.length <= INLINE_VALUE_BYTES.value) leaf.insert(index, key, value, 0);
-    else leaf.insert(index, key, reference(records.add(value), value.length), 1);
+    const removed = added === 0 ? 1 : 0;
+    this.#freeValues(leaf, index, index + removed);
+    const changed =
+      value.length <= INLINE_VALUE_BYTES.value
+        ? leaf.withEntry(index, removed, key, value, 0)
+        : leaf.withEntry(index, removed, key, reference(records.add(new Held(value)), value.length), 1);
     records.addedBytes += MEMBER_OVERHEAD_BYTES + key.length + value.length;
-    this.#count(path, added);
-    if (!isOverfull(leaf)) return;
+    this.#changeLeaf(path, changed, added);
+    if (!isOverfull(changed)) return;
     const edge = edgeOf(path, added);
-    for (let level = nodes.length - 1; level >= 0 && isOverfull(nodes[level]); level--) {
+    for (let level = nodes.length - 1; level >= 0 && isOverfull(nodes[level].content); level--) {
       if (level === 0) this.#split(this.#addRoot(), 0, nodes[0], edge);
       else this.#split(nodes[level - 1], indexes[level - 1], nodes[level], edge);
     }
   }
 
-  /** Records that the path's leaf has changed, and has `added` more members. */
-  #count({ nodes, indexes, leaf }: Path, added: number): void {
+  /** Replaces the path's leaf by one that has `added` more members. */
+  #changeLeaf({ nodes, indexes }: Path, leaf: TreeNode, added: number): void {
+    const records = this.#records;
     this.size += added;
-    this.#records.noteChanged(leaf);
-    for (let level = 0; added !== 0 && level < nodes.length - 1; level++) {
-      nodes[level].seek(indexes[level]).targetSize += added;
-      this.#records.noteChanged(nodes[level]);
-    }
+    records.change(nodes[nodes.length - 1], leaf);
+    for (let level = 0; added !== 0 && level < nodes.length - 1; level++)
+      records.change(nodes[level], nodes[level].content.withMembers(indexes[level], added));
   }
 
-  #addRoot(): TreeNode {
-    const child = this.root;
-    this.root = TreeNode.empty(child.height + 1);
-    this.root.insert(0, EMPTY, reference(this.#records.add(child), this.size), 1);
-    return this.root;
+  #addRoot(): HeldNode {
+    const child = reference(this.#records.add(this.#root), this.size);
+    this.#root = new Held(TreeNode.empty(this.root.height + 1).withEntry(0, 0, EMPTY, child, 1));
+    return this.#root;
   }
 
   /** A tree that grows at one edge, as a queue does, is split there. That leaves its nodes full. */
-  #split(parent: TreeNode, index: number, left: TreeNode, edge: 'first' | 'last' | null): void {
-    const least = leastEntries(left);
-    const wanted = edge === null ? left.middle() : edge === 'first' ? 0 : left.count;
-    const right = TreeNode.empty(left.height);
-    left.moveTo(right, Math.max(least, Math.min(wanted, left.count - least)));
-    let separator = right.seek(0).key();
-    if (left.height > 0) replaceFirstKey(right, EMPTY);
-    else
-      separator = separator.subarray(0, commonPrefixLength(left.seek(left.count - 1).key(), separator) + 1);
+  #split(parent: HeldNode, index: number, child: HeldNode, edge: 'first' | 'last' | null): void {
+    const records = this.#records;
+    const whole = child.content;
+    const least = leastEntries(whole);
+    const wanted = edge === null ? whole.middle() : edge === 'first' ? 0 : whole.count;
+    const at = Math.max(least, Math.min(wanted, whole.count - least));
+    let right = whole.without(0, at);
+    let separator = whole.key(at);
+    if (whole.height > 0) right = withFirstKey(right, EMPTY);
+    else separator = separator.subarray(0, commonPrefixLength(whole.key(at - 1), separator) + 1);
+    records.change(child, whole.without(at, whole.count));
     const moved = right.countMembers();
-    parent.seek(index).targetSize -= moved;
-    parent.insert(index + 1, separator, reference(this.#records.add(right), moved), 1);
-    this.#records.noteChanged(parent);
+    const added = reference(records.add(new Held(right)), moved);
+    records.change(
+      parent,
+      parent.content.withMembers(index, -moved).withEntry(index + 1, 0, separator, added, 1),
+    );
   }
 
   /** Removes members of the path's leaf, from its place on. */
   #remove(path: Path, count: number): void {
     const { nodes, indexes, leaf, index } = path;
-    this.#removeEntries(leaf, index, index + count);
-    this.#count(path, -count);
+    this.#freeValues(leaf, index, index + count);
+    this.#changeLeaf(path, leaf.without(index, index + count), -count);
     for (let level = nodes.length - 1; level > 0; level--)
       if (!this.#dissolve(nodes[level - 1], indexes[level - 1], nodes[level])) break;
     while (this.root.height > 0 && this.root.count <= 1) {
-      this.root = this.root.count === 0 ? TreeNode.empty(0) : this.#records.node(this.root.seek(0).target);
-      if (this.root.number !== 0) this.#records.free(this.root.number, this.root.storedLength);
-      this.root.number = 0;
+      const child = this.root.count === 0 ? null : this.#records.node(this.root.target(0));
+      this.#root = new Held(child?.content ?? TreeNode.empty(0));
+      if (child !== null) this.#records.free(child);
     }
   }
 
-  #removeEntries(leaf: TreeNode, from: number, to: number): void {
+  #freeValues(leaf: TreeNode, from: number, to: number): void {
     for (let at = from; at < to; at++)
-      if (leaf.seek(at).form === 1) this.#records.free(leaf.target, leaf.targetSize);
-    leaf.remove(from, to);
+      if (leaf.isReference(at)) this.#records.freeValue(leaf.target(at), leaf.targetSize(at));
   }
 
   /** Drops an empty node, or merges a small one with a sibling. Returns whether the parent has lost an entry. */
-  #dissolve(parent: TreeNode, index: number, node: TreeNode): boolean {
+  #dissolve(parent: HeldNode, index: number, child: HeldNode): boolean {
     const records = this.#records;
-    if (node.count === 0) {
-      records.free(node.number, node.storedLength);
-      parent.remove(index, index + 1);
+    const above = parent.content;
+    const { count, length } = child.content;
+    if (count === 0) {
+      records.free(child);
+      records.change(parent, above.without(index, index + 1));
       return true;
     }
-    if (parent.count === 1 || 4 * node.length > NODE_BYTES.value || 4 * node.count > NODE_ENTRIES)
+    if (above.count === 1 || 4 * length > NODE_BYTES.value || 4 * count > NODE_ENTRIES) return false;
+    const sibling = records.node(above.target(index === 0 ? 1 : index - 1));
+    if (length + sibling.content.length > NODE_BYTES.value || count + sibling.content.count > NODE_ENTRIES)
       return false;
+    const [left, right] = index === 0 ? [child, sibling] : [sibling, child];
     const rightIndex = Math.max(index, 1);
-    const sibling = records.node(parent.seek(index === 0 ? 1 : index - 1).target);
-    const [left, right] = index === 0 ? [node, sibling] : [sibling, node];
-    if (left.length + right.length > NODE_BYTES.value || left.count + right.count > NODE_ENTRIES)
-      return false;
-    const moved = parent.seek(rightIndex).targetSize;
-    if (right.height > 0) replaceFirstKey(right, parent.key());
-    right.moveTo(left, 0);
-    parent.seek(rightIndex - 1).targetSize += moved;
-    parent.remove(rightIndex, rightIndex + 1);
-    records.noteChanged(left);
-    records.free(right.number, right.storedLength);
+    const moved =
+      right.content.height > 0 ? withFirstKey(right.content, above.key(rightIndex)) : right.content;
+    records.change(left, left.content.joined(moved));
+    records.free(right);
+    const merged = above.withMembers(rightIndex - 1, above.targetSize(rightIndex));
+    records.change(parent, merged.without(rightIndex, rightIndex + 1));
     return true;
   }
 }
@@ -302,17 +313,17 @@ export class Cursor {
   }
 
   key(): Uint8Array {
-    return this.#leaf.seek(this.#index).key();
+    return this.#leaf.key(this.#index);
   }
 
   value(): Uint8Array {
-    return readValue(this.#leaf.seek(this.#index), this.#records);
+    return readValue(this.#leaf, this.#index, this.#records);
   }
 
   /** Does not read a long value. */
   get valueLength(): number {
-    const leaf = this.#leaf.seek(this.#index);
-    return leaf.form === 1 ? leaf.targetSize : leaf.valueLength;
+    const index = this.#index;
+    return this.#leaf.isReference(index) ? this.#leaf.targetSize(index) : this.#leaf.valueLength(index);
   }
 }
 
@@ -325,18 +336,17 @@ export function checkRemoved(count: number): void {
 }
 
 function holds({ leaf, index }: Path, key: Uint8Array): boolean {
-  return index < leaf.count && leaf.seek(index).compare(key) === 0;
+  return index < leaf.count && leaf.compare(index, key) === 0;
 }
 
 /** The edge of the tree at which the path's member lies. A replaced member never counts as the last. */
 function edgeOf({ nodes, indexes }: Path, added: 0 | 1): 'first' | 'last' | null {
-  if (added === 1 && indexes.every((index, level) => index === nodes[level].count - 1)) return 'last';
+  if (added === 1 && indexes.every((index, level) => index === nodes[level].content.count - 1)) return 'last';
   return indexes.every((index) => index === 0) ? 'first' : null;
 }
 
-/** The value of the leaf's current entry. */
-function readValue(leaf: TreeNode, records: TreeRecords): Uint8Array {
-  return leaf.form === 1 ? records.value(leaf.target) : leaf.value();
+function readValue(leaf: TreeNode, index: number, records: TreeRecords): Uint8Array {
+  return leaf.isReference(index) ? records.value(leaf.target(index)) : leaf.value(index);
 }
 
 /** A split leaves an inner node at least two children, or long keys could make the tree ever higher. */
@@ -350,8 +360,6 @@ function isOverfull(node: TreeNode): boolean {
   );
 }
 
-function replaceFirstKey(node: TreeNode, key: Uint8Array): void {
-  const child = node.seek(0).value();
-  node.remove(0, 1);
-  node.insert(0, key, child, 1);
+function withFirstKey(node: TreeNode, key: Uint8Array): TreeNode {
+  return node.withEntry(0, 1, key, node.value(0), 1);
 }

@@ -1,283 +1,345 @@
 /**
- * One node of a member tree (`tree.ts`), in the bytes in which it is stored. Entries are found by a linear scan and changed in
- * place, so loading a node allocates nothing for each entry.
+ * One node of a member tree (`tree.ts`). It is stored as:
  *
  *     node:  height (0 for a leaf), number of entries, entries
  *     entry: varint key length, varint 2 * value length + (1 if the value only refers to a record), key, value
  *
  * The value of an inner node's entry is the record number of a child and the number of members below it, six bytes each.
+ *
+ * A node never changes: each edit returns a new one. In memory it is a list of offsets into a buffer that only grows
+ * (`node_buffer.ts`). An edit appends its entry there and copies the list, so the versions of a node share their bytes.
  */
 
 import { CorruptionError } from '../../base/errors.ts';
 import { copyRange } from '../../codec/bytes.ts';
-import { Slab, slabBytes } from '../../codec/slab.ts';
+import { slabBytes } from '../../codec/slab.ts';
 import { varintSize, writeVarint } from '../../codec/varint.ts';
+import { DecodedRecord } from '../../lsm/decoded_record.ts';
+import { mixChecksum, NodeBuffer } from './node_buffer.ts';
 
 const HEADER_BYTES = 2;
 const NUMBER_BYTES = 6;
 /** A loaded node has this much room to grow without a second copy. */
 const SLACK_BYTES = 96;
-const SLAB_BYTES = 64 * 1024;
-const ALIGNMENT = 8;
-/** Nodes that were only read soon die. They have their own slab, so that nodes which are kept do not keep them alive. */
-const loaded = new Slab(SLAB_BYTES);
-const grown = new Slab(SLAB_BYTES);
+const ROOM_BYTES_MAX = 1024;
+/** The memory of a node's objects, and of each offset. */
+const OBJECT_BYTES = 400;
+const OFFSET_BYTES = 8;
 
 /** The `isReference` of an entry, as it is stored. */
 export type ValueForm = 0 | 1;
 
-export class TreeNode {
-  /** Its record number; 0 for a root, which is stored in the key's record. */
-  number = 0;
-  /** The length of its record; 0 if it has none yet. */
-  storedLength = 0;
-  length: number;
-  /** The current entry. `seek` and `find` choose it. */
-  index = -1;
-  form: ValueForm = 0;
-  #bytes: Uint8Array;
-  #start = HEADER_BYTES;
-  #keyStart = 0;
-  #valueStart = 0;
-  #end = HEADER_BYTES;
+/** The parts of the entry that was parsed last. One object serves all nodes, so parsing allocates nothing. */
+const entry = { keyStart: 0, valueStart: 0, end: 0, mark: 0 };
 
-  private constructor(bytes: Uint8Array, length: number) {
-    this.#bytes = bytes;
+export class TreeNode extends DecodedRecord {
+  readonly height: number;
+  readonly length: number;
+  #buffer: NodeBuffer;
+  #starts: readonly number[];
+  /** The sum of the entries' hashes; null until a digest asks for it. */
+  #sum: number | null;
+
+  private constructor(
+    height: number,
+    length: number,
+    buffer: NodeBuffer,
+    starts: readonly number[],
+    sum: number | null,
+  ) {
+    super();
+    this.height = height;
     this.length = length;
+    this.#buffer = buffer;
+    this.#starts = starts;
+    this.#sum = sum;
   }
 
   static empty(height: number): TreeNode {
-    const bytes = allocate(grown, HEADER_BYTES + SLACK_BYTES);
-    bytes[0] = height;
-    return new TreeNode(bytes, HEADER_BYTES);
+    return new TreeNode(height, HEADER_BYTES, NodeBuffer.shortLived(SLACK_BYTES), [], null);
   }
 
-  /** Copies `source[start, end)`. */
+  /** Copies `source[start, end)`. @throws CorruptionError */
   static load(source: Uint8Array, start: number, end: number): TreeNode {
     if (end - start < HEADER_BYTES || end > source.length) throw damaged();
-    const bytes = allocate(loaded, end - start + SLACK_BYTES, source.byteOffset + start);
-    copyRange(bytes, 0, source, start, end);
-    return new TreeNode(bytes, end - start);
-  }
-
-  get height(): number {
-    return this.#bytes[0];
+    const buffer = NodeBuffer.shortLived(end - start + SLACK_BYTES, source.byteOffset + start);
+    const { bytes, free: first } = buffer;
+    buffer.free = copyRange(bytes, first, source, start, end);
+    const starts = new Array<number>(bytes[first + 1]);
+    let at = first + HEADER_BYTES;
+    for (let index = 0; index < starts.length; index++) {
+      starts[index] = at;
+      at = parse(bytes, at).end;
+    }
+    if (at !== buffer.free) throw damaged();
+    return new TreeNode(bytes[first], end - start, buffer, starts, null);
   }
 
   get count(): number {
-    return this.#bytes[1];
+    return this.#starts.length;
   }
 
-  /** A view that is valid until the node changes. */
-  get encoded(): Uint8Array {
-    return this.#bytes.subarray(0, this.length);
+  get heldBytes(): number {
+    return OBJECT_BYTES + this.#buffer.bytes.length + OFFSET_BYTES * this.count;
   }
 
-  seek(index: number): this {
-    if (index < this.index) this.#rewind();
-    if (index > this.index + 1) this.#skip(index - this.index - 1);
-    if (index > this.index) this.#step();
-    return this;
+  /** It ignores the order of the entries. In a list, a wrong order shows once an element is removed or replaced. */
+  get checksum(): number {
+    this.#sum ??= this.#sumOf(0, this.count);
+    return mixChecksum(this.#sum, this.height);
   }
 
-  /** Returns the number of entries whose key is below `key`. Moves to the next entry, if there is one. */
+  lendBytes(): Uint8Array {
+    const target = NodeBuffer.lent(this.length);
+    this.appendTo(target);
+    return target.lentBytes();
+  }
+
+  /** Appends the encoded node. */
+  appendTo(target: NodeBuffer): void {
+    target.bytes[target.free++] = this.height;
+    target.bytes[target.free++] = this.count;
+    this.#copyEntries(target, 0, this.count, null);
+  }
+
+  detach(): void {
+    if (!this.#buffer.isLasting) this.#moveTo(NodeBuffer.lasting(roomFor(this.length)));
+  }
+
+  /** The number of entries whose key is below `key`. */
   find(key: Uint8Array): number {
-    const { count } = this;
-    for (this.#rewind(); this.index + 1 < count; ) {
-      this.#step();
-      if (this.compare(key) >= 0) return this.index;
+    let low = 0;
+    for (let high = this.count; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if (this.compare(middle, key) < 0) low = middle + 1;
+      else high = middle;
     }
-    return count;
+    return low;
   }
 
-  /** Moves to the child of an inner node that holds the place of `key`. */
-  findChild(key: Uint8Array): this {
-    const { count } = this;
-    for (this.seek(0); this.index + 1 < count; ) {
-      const start = this.#start;
-      this.#step();
-      if (this.compare(key) <= 0) continue;
-      // One entry too far: read the previous one again.
-      this.#end = start;
-      this.index -= 2;
-      this.#step();
-      break;
+  /** The entry of an inner node whose child holds the place of `key`. */
+  findChild(key: Uint8Array): number {
+    let low = 1;
+    for (let high = this.count; low < high; ) {
+      const middle = (low + high) >>> 1;
+      if (this.compare(middle, key) <= 0) low = middle + 1;
+      else high = middle;
     }
-    return this;
+    return low - 1;
   }
 
-  /** Compares the current entry's key with `key`. */
-  compare(key: Uint8Array): number {
-    const bytes = this.#bytes;
-    const start = this.#keyStart;
-    const length = this.#valueStart - start;
+  /** Compares an entry's key with `key`. */
+  compare(index: number, key: Uint8Array): number {
+    const { bytes } = this.#buffer;
+    const { keyStart, valueStart } = parse(bytes, this.#starts[index]);
+    const length = valueStart - keyStart;
     const common = Math.min(length, key.length);
-    for (let at = 0; at < common; at++) if (bytes[start + at] !== key[at]) return bytes[start + at] - key[at];
+    for (let at = 0; at < common; at++) {
+      const difference = bytes[keyStart + at] - key[at];
+      if (difference !== 0) return difference;
+    }
     return length - key.length;
   }
 
-  /** A copy of the current entry's key. */
-  key(): Uint8Array {
-    return this.#copy(this.#keyStart, this.#valueStart);
+  /** A copy of an entry's key. */
+  key(index: number): Uint8Array {
+    const { keyStart, valueStart } = this.#at(index);
+    return this.#copy(keyStart, valueStart);
   }
 
-  /** A copy of the current entry's value, which may be a reference. */
-  value(): Uint8Array {
-    return this.#copy(this.#valueStart, this.#end);
+  /** A copy of an entry's value, which may be a reference. */
+  value(index: number): Uint8Array {
+    const { valueStart, end } = this.#at(index);
+    return this.#copy(valueStart, end);
   }
 
-  get valueLength(): number {
-    return this.#end - this.#valueStart;
+  valueLength(index: number): number {
+    return this.#at(index).mark >>> 1;
   }
 
-  /** The record that the current entry refers to: a child, or a long value. */
-  get target(): number {
-    return readNumber(this.#bytes, this.#valueStart);
+  isReference(index: number): boolean {
+    return (this.#at(index).mark & 1) === 1;
   }
 
-  /** The members below the current entry's child, or the bytes of its long value. */
-  get targetSize(): number {
-    return readNumber(this.#bytes, this.#valueStart + NUMBER_BYTES);
+  /** The record that an entry refers to: a child, or a long value. */
+  target(index: number): number {
+    return readNumber(this.#buffer.view, this.#at(index).valueStart);
   }
 
-  set targetSize(size: number) {
-    writeNumber(this.#bytes, this.#valueStart + NUMBER_BYTES, size);
+  /** The members below an entry's child, or the bytes of its long value. */
+  targetSize(index: number): number {
+    return readNumber(this.#buffer.view, this.#at(index).valueStart + NUMBER_BYTES);
   }
 
   /** The members in and below the node's first `entries` entries. */
   countMembers(entries = this.count): number {
     if (this.height === 0) return entries;
     let members = 0;
-    for (let at = 0; at < entries; at++) members += this.seek(at).targetSize;
+    for (let at = 0; at < entries; at++) members += this.targetSize(at);
     return members;
-  }
-
-  insert(index: number, key: Uint8Array, value: Uint8Array, form: ValueForm): void {
-    const mark = 2 * value.length + form;
-    const start = this.#offsetOf(index);
-    this.#resize(start, start, varintSize(key.length) + varintSize(mark) + key.length + value.length, 1);
-    const bytes = this.#bytes;
-    const keyStart = writeVarint(bytes, writeVarint(bytes, start, key.length), mark);
-    copyRange(bytes, copyRange(bytes, keyStart, key, 0, key.length), value, 0, value.length);
-  }
-
-  /** Removes the entries `[from, to)`. */
-  remove(from: number, to: number): void {
-    this.#resize(this.#offsetOf(from), this.#offsetOf(to), 0, from - to);
-  }
-
-  /** Moves the entries from `index` on to the end of another node. */
-  moveTo(other: TreeNode, index: number): void {
-    const [start, at, moved] = [this.#offsetOf(index), other.length, this.count - index];
-    other.#resize(at, at, this.length - start, moved);
-    copyRange(other.#bytes, at, this.#bytes, start, this.length);
-    this.#resize(start, this.length, 0, -moved);
   }
 
   /** The first entry that begins in the second half of the bytes. */
   middle(): number {
-    for (this.#rewind(); this.#end < this.length / 2; ) this.#step();
-    return this.index + 1;
+    let index = 0;
+    for (let end = HEADER_BYTES; end < this.length / 2; index++) end += this.#lengthOf(index, index + 1);
+    return index;
   }
 
-  #offsetOf(index: number): number {
-    return index === this.count ? this.length : this.seek(index).#start;
+  /** The node with a new entry at `index`, which replaces `removed` entries. */
+  withEntry(index: number, removed: 0 | 1, key: Uint8Array, value: Uint8Array, form: ValueForm): TreeNode {
+    const mark = 2 * value.length + form;
+    const buffer = this.#withRoom(varintSize(key.length) + varintSize(mark) + key.length + value.length);
+    const { bytes, free: start } = buffer;
+    const keyStart = writeVarint(bytes, writeVarint(bytes, start, key.length), mark);
+    buffer.free = copyRange(bytes, copyRange(bytes, keyStart, key, 0, key.length), value, 0, value.length);
+    return this.#withAppended(index, removed, start);
   }
 
-  /** Replaces the bytes `[start, end)` by room for `bytes` others. */
-  #resize(start: number, end: number, bytes: number, addedEntries: number): void {
-    const length = this.length + bytes - (end - start);
-    if (length > this.#bytes.length) {
-      const larger = allocate(grown, length + Math.min(length, SLAB_BYTES / 64));
-      larger.set(this.#bytes);
-      this.#bytes = larger;
+  /** The inner node with `added` more members below the child at `index`. */
+  withMembers(index: number, added: number): TreeNode {
+    const members = this.targetSize(index) + added;
+    const buffer = this.#withRoom(this.#lengthOf(index, index + 1));
+    const start = buffer.free;
+    this.#copyEntries(buffer, index, index + 1, null);
+    writeNumber(buffer.view, buffer.free - NUMBER_BYTES, members);
+    return this.#withAppended(index, 1, start);
+  }
+
+  /** The node without the entries `[from, to)`. */
+  without(from: number, to: number): TreeNode {
+    const length = this.length - this.#lengthOf(from, to);
+    const sum = this.#sum === null ? null : (this.#sum - this.#sumOf(from, to)) | 0;
+    return new TreeNode(this.height, length, this.#buffer, this.#starts.toSpliced(from, to - from), sum);
+  }
+
+  /** A node with the entries of this one and then those of `right`. */
+  joined(right: TreeNode): TreeNode {
+    const length = this.length + right.length - HEADER_BYTES;
+    const buffer = NodeBuffer.shortLived(length + SLACK_BYTES);
+    const starts: number[] = [];
+    this.#copyEntries(buffer, 0, this.count, starts);
+    right.#copyEntries(buffer, 0, right.count, starts);
+    return new TreeNode(this.height, length, buffer, starts, null);
+  }
+
+  /** @param start Where the buffer's last entry begins. */
+  #withAppended(index: number, removed: 0 | 1, start: number): TreeNode {
+    const buffer = this.#buffer;
+    const length = this.length - this.#lengthOf(index, index + removed) + buffer.free - start;
+    const sum =
+      this.#sum === null
+        ? null
+        : (this.#sum - this.#sumOf(index, index + removed) + buffer.hash(start, buffer.free)) | 0;
+    return new TreeNode(this.height, length, buffer, this.#starts.toSpliced(index, removed, start), sum);
+  }
+
+  /** The node's buffer, or a new one if that lacks the room. */
+  #withRoom(bytes: number): NodeBuffer {
+    const { free, end, isLasting } = this.#buffer;
+    if (free + bytes > end) {
+      const room = roomFor(this.length + bytes);
+      this.#moveTo(isLasting ? NodeBuffer.lasting(room) : NodeBuffer.shortLived(room));
     }
-    if (end < this.length) this.#bytes.copyWithin(start + bytes, end, this.length);
-    this.#bytes[1] += addedEntries;
-    this.length = length;
-    this.#rewind();
+    return this.#buffer;
   }
 
-  #rewind(): void {
-    this.index = -1;
-    this.#end = HEADER_BYTES;
+  /** No reader can tell the difference. The bytes of other versions stay behind. */
+  #moveTo(buffer: NodeBuffer): void {
+    const starts: number[] = [];
+    this.#copyEntries(buffer, 0, this.count, starts);
+    this.#buffer = buffer;
+    this.#starts = starts;
   }
 
-  /** Passes entries without making one the current entry, so `#step` must follow. */
-  #skip(entries: number): void {
-    const bytes = this.#bytes;
-    for (let left = entries; left > 0; left--) {
-      const at = this.#end;
-      if ((bytes[at] | bytes[at + 1]) >= 0x80) this.#step();
-      else {
-        this.#end = at + 2 + bytes[at] + (bytes[at + 1] >>> 1);
-        this.index++;
+  /** Appends the entries `[from, to)` to `target`, and their new offsets to `starts`. Adjacent entries are copied together. */
+  #copyEntries(target: NodeBuffer, from: number, to: number, starts: number[] | null): void {
+    const source = this.#buffer;
+    let runStart = 0;
+    let runEnd = 0;
+    for (let index = from; index < to; index++) {
+      const start = this.#starts[index];
+      if (start !== runEnd) {
+        target.append(source, runStart, runEnd);
+        runStart = start;
       }
+      starts?.push(target.free + start - runStart);
+      runEnd = parse(source.bytes, start).end;
     }
+    target.append(source, runStart, runEnd);
   }
 
-  #step(): void {
-    const start = this.#end;
-    this.#start = start;
-    let keyLength = this.#bytes[start];
-    let mark = this.#bytes[start + 1];
-    if ((keyLength | mark) < 0x80) this.#end = start + 2;
-    else {
-      keyLength = this.#readLength();
-      mark = this.#readLength();
-    }
-    this.form = (mark & 1) as ValueForm;
-    this.#keyStart = this.#end;
-    this.#valueStart = this.#keyStart + keyLength;
-    this.#end = this.#valueStart + (mark >>> 1);
-    this.index++;
-    // Negated, since a read past the end of the bytes gives NaN.
-    if (!(this.#end <= this.length)) throw damaged();
-  }
-
-  #readLength(): number {
+  #lengthOf(from: number, to: number): number {
     let length = 0;
-    for (let shift = 0; shift < 28; shift += 7) {
-      const byte = this.#bytes[this.#end++];
-      length |= (byte & 0x7f) << shift;
-      if (byte < 0x80) return length;
-    }
-    throw damaged();
+    for (let index = from; index < to; index++) length += this.#at(index).end - this.#starts[index];
+    return length;
+  }
+
+  #sumOf(from: number, to: number): number {
+    let sum = 0;
+    for (let index = from; index < to; index++)
+      sum = (sum + this.#buffer.hash(this.#starts[index], this.#at(index).end)) | 0;
+    return sum;
+  }
+
+  #at(index: number): Readonly<typeof entry> {
+    return parse(this.#buffer.bytes, this.#starts[index]);
   }
 
   #copy(start: number, end: number): Uint8Array {
     const copy = slabBytes(end - start);
-    copyRange(copy, 0, this.#bytes, start, end);
+    copyRange(copy, 0, this.#buffer.bytes, start, end);
     return copy;
   }
 }
 
-/** The value of an entry that refers to a record. */
+const lentReference = NodeBuffer.lasting(2 * NUMBER_BYTES);
+
+/** The value of an entry that refers to a record. The next call overwrites it. */
 export function reference(target: number, size: number): Uint8Array {
-  const bytes = new Uint8Array(2 * NUMBER_BYTES);
-  writeNumber(bytes, 0, target);
-  writeNumber(bytes, NUMBER_BYTES, size);
-  return bytes;
+  writeNumber(lentReference.view, 0, target);
+  writeNumber(lentReference.view, NUMBER_BYTES, size);
+  return lentReference.bytes;
 }
 
-function readNumber(bytes: Uint8Array, at: number): number {
-  const low = bytes[at] | (bytes[at + 1] << 8) | (bytes[at + 2] << 16);
-  return low + (bytes[at + 3] | (bytes[at + 4] << 8) | (bytes[at + 5] << 16)) * 2 ** 24;
+function roomFor(length: number): number {
+  return length + Math.min(Math.max(length, SLACK_BYTES), ROOM_BYTES_MAX);
 }
 
-function writeNumber(bytes: Uint8Array, start: number, number: number): void {
-  const high = Math.floor(number / 2 ** 24);
-  for (let at = 0; at < 3; at++) {
-    bytes[start + at] = number >>> (8 * at);
-    bytes[start + 3 + at] = high >>> (8 * at);
+/** @throws CorruptionError */
+function parse(bytes: Uint8Array, start: number): Readonly<typeof entry> {
+  let keyLength = bytes[start];
+  entry.mark = bytes[start + 1];
+  entry.keyStart = start + 2;
+  if ((keyLength | entry.mark) >= 0x80) {
+    entry.keyStart = start;
+    keyLength = readLength(bytes);
+    entry.mark = readLength(bytes);
   }
+  entry.valueStart = entry.keyStart + keyLength;
+  entry.end = entry.valueStart + (entry.mark >>> 1);
+  return entry;
 }
 
-/** @param like The bytes are aligned like this offset. V8 copies from a memtable ten times faster then. */
-function allocate(slab: Slab, length: number, like = 0): Uint8Array {
-  if (length > SLAB_BYTES / 8) return new Uint8Array(length);
-  const at = slab.reserve(length + ALIGNMENT);
-  return new Uint8Array(slab.buffer, at + ((like - at) & (ALIGNMENT - 1)), length);
+/** Reads the varint at `entry.keyStart`, and moves that past it. */
+function readLength(bytes: Uint8Array): number {
+  let length = 0;
+  for (let shift = 0; shift < 28; shift += 7) {
+    const byte = bytes[entry.keyStart++];
+    length |= (byte & 0x7f) << shift;
+    if (byte < 0x80) return length;
+  }
+  throw damaged();
+}
+
+function readNumber(view: DataView, at: number): number {
+  const high = view.getUint16(at + 4, true);
+  return high === 0 ? view.getUint32(at, true) : view.getUint32(at, true) + high * 2 ** 32;
+}
+
+function writeNumber(view: DataView, at: number, number: number): void {
+  view.setUint32(at, number, true);
+  view.setUint16(at + 4, number / 2 ** 32, true);
 }
 
 function damaged(): CorruptionError {

@@ -18,9 +18,12 @@ import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
 import { MET_BYTES_MAX } from '../../kv/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
+import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';
 import { TreeNode } from './tree_node.ts';
 
 const CACHED_NODES = size('tree-cached-nodes', 256, 1);
+/** Saving yields only after this cost, because each yield passes through all generators above. */
+const UNREPORTED_COST = size('tree-unreported-cost', 64, 0);
 const NUMBER_KEY_BYTES = 8;
 /** A log entry holds all that it rewrites in memory. Removing scattered members rewrites a leaf for each. */
 const REWRITTEN_BYTES_MAX = 128 * 1024 * 1024;
@@ -28,6 +31,25 @@ const REWRITTEN_BYTES_MAX = 128 * 1024 * 1024;
 const UNCOUNTED_WRITE_BYTES = 16 * 1024;
 /** Visiting a member counts as reading this many bytes, which bounds a command or transaction to about 20 million visits. */
 const VISIT_BYTES = 12;
+
+/** A record as one command sees it. */
+export class Held<Content = TreeNode | Uint8Array | null> {
+  /** 0 for a root, which is stored in the key's record. */
+  number = 0;
+  /** Null once the record is freed. */
+  content: Content;
+  /** The length of the stored record; 0 if there is none yet. */
+  storedLength = 0;
+  /** `loaded`: this command has decoded it. `changed`: the command must write it. */
+  state: 'cached' | 'loaded' | 'changed' = 'cached';
+  key: Uint8Array | null = null;
+
+  constructor(content: Content) {
+    this.content = content;
+  }
+}
+
+export type HeldNode = Held<TreeNode>;
 
 export class TreeRecords {
   /** The collection's id; 0 until it has its first record. */
@@ -42,10 +64,13 @@ export class TreeRecords {
   addedBytes = 0;
   readonly #keys: LiveKeys;
   readonly #storedLast: number;
-  /** Null until needed, since most collections have no records. A record that was freed maps to null. */
-  #changed: Map<number, TreeNode | Uint8Array | null> | null = null;
-  #cached: Map<number, TreeNode> | null = null;
-  /** The stored length of the nodes in `#changed`. */
+  /** All changed records, and recently read nodes. Null until needed, since most collections have no records. */
+  #held: Map<number, Held> | null = null;
+  /** The nodes that were read since the unchanged ones were last dropped. */
+  #read: Held[] = [];
+  /** In the order of their first changes. Digests depend on that order. */
+  readonly #changed: Held[] = [];
+  /** The stored length of the changed nodes. */
   #rewrittenBytes = 0;
 
   constructor(keys: LiveKeys, id: number, last: number, bytes: number) {
@@ -57,23 +82,28 @@ export class TreeRecords {
   }
 
   /** @throws CorruptionError, DiskError */
-  node(number: number): TreeNode {
-    const known = this.#changed?.get(number) ?? this.#cached?.get(number);
-    if (known instanceof TreeNode) return known;
-    const bytes = this.#read(number);
-    const node = TreeNode.load(bytes, 0, bytes.length);
+  node(number: number): HeldNode {
+    const known = this.#held?.get(number);
+    if (known?.content instanceof TreeNode) return known as HeldNode;
+    const key = this.#keyOf(number);
+    const stored = this.#find(key, number);
+    const node = new Held(
+      stored instanceof TreeNode ? stored : TreeNode.load(wholeOf(stored), 0, stored.length),
+    );
     node.number = number;
-    node.storedLength = bytes.length;
-    this.#cached ??= new Map();
-    if (this.#cached.size >= CACHED_NODES.value) this.#cached.clear();
-    this.#cached.set(number, node);
+    node.storedLength = stored.length;
+    node.state = node.content === stored ? 'cached' : 'loaded';
+    node.key = key;
+    if (this.#read.length >= CACHED_NODES.value) this.#dropUnchanged();
+    this.#read.push(node);
+    this.#hold(node);
     return node;
   }
 
   /** A copy of a long value. @throws CorruptionError, DiskError */
   value(number: number): Uint8Array {
-    const added = this.#changed?.get(number);
-    const bytes = added instanceof Uint8Array ? added : this.#read(number);
+    const added = this.#held?.get(number)?.content;
+    const bytes = added instanceof Uint8Array ? added : wholeOf(this.#find(this.#keyOf(number), number));
     this.touch(bytes.length);
     return new Uint8Array(bytes);
   }
@@ -84,21 +114,18 @@ export class TreeRecords {
     if (this.#keys.touchedBytes > MET_BYTES_MAX) throw new Refused(tooManyBytesRead());
   }
 
-  /** Returns the number of the new record. A value is not copied. */
-  add(record: TreeNode | Uint8Array): number {
-    const number = ++this.last;
-    if (record instanceof TreeNode) {
-      record.number = number;
-      record.storedLength = 0;
-    }
-    this.#change(number, record);
-    return number;
+  /** Makes a record of a node or a long value, and returns its number. A value is not copied. */
+  add(record: Held): number {
+    record.number = ++this.last;
+    this.#noteChanged(record);
+    return record.number;
   }
 
-  /** Call it for each node that is changed. Roots are saved with the key. @throws Refused if they are too many. */
-  noteChanged(node: TreeNode): void {
-    if (node.number === 0 || this.#changed?.has(node.number) === true) return;
-    this.#change(node.number, node);
+  /** Gives a node its next version. Roots are saved with the key. @throws Refused if too many are changed. */
+  change(node: HeldNode, content: TreeNode): void {
+    node.content = content;
+    if (node.number === 0 || node.state === 'changed') return;
+    this.#noteChanged(node);
     this.#rewrittenBytes += node.storedLength;
     if (this.#rewrittenBytes <= REWRITTEN_BYTES_MAX) return;
     throw new Refused(
@@ -106,47 +133,77 @@ export class TreeRecords {
     );
   }
 
-  free(number: number, length: number): void {
-    this.#cached?.delete(number);
-    if (number > this.#storedLast) this.#changed?.delete(number);
-    else {
-      this.bytes -= length;
-      if (this.#changed?.has(number) === true) this.#rewrittenBytes -= length;
-      this.#change(number, null);
+  freeValue(number: number, length: number): void {
+    let record = this.#held?.get(number);
+    if (record === undefined) {
+      record = new Held(null);
+      record.number = number;
+      record.storedLength = length;
     }
+    this.free(record);
+  }
+
+  free(record: Held): void {
+    this.bytes -= record.storedLength;
+    if (record.state === 'changed') this.#rewrittenBytes -= record.storedLength;
+    else this.#noteChanged(record);
+    record.content = null;
+    this.#held?.delete(record.number);
   }
 
   /** Call it at most once. */
   *write(): Work<void> {
-    if (this.#changed === null) return;
     const { cells } = this.#keys;
+    for (const { state, key, content } of this.#read)
+      if (state === 'loaded' && key !== null && content instanceof TreeNode) cells.keep?.(key, content);
+    if (this.#changed.length === 0) return;
     this.id ||= newCollectionId(cells);
     if (this.#storedLast < RANGE_RECORDS.value && this.last >= RANGE_RECORDS.value) markLarge(cells, this.id);
     let written = 0;
-    for (const [number, record] of this.#changed) {
-      written += record?.length ?? VISIT_BYTES;
-      if (record === null) cells.delete(this.#keyOf(number));
+    for (const { number, content, storedLength, key } of this.#changed) {
+      if (content === null && number > this.#storedLast) continue;
+      written += content?.length ?? VISIT_BYTES;
+      if (content === null) cells.delete(key ?? this.#keyOf(number));
       else {
-        const isNode = record instanceof TreeNode;
-        cells.put(this.#keyOf(number), isNode ? record.encoded : record);
-        this.bytes += record.length - (isNode ? record.storedLength : 0);
+        cells.put(key ?? this.#keyOf(number), content);
+        this.bytes += content.length - storedLength;
       }
-      yield 2 * recordCost(NUMBER_KEY_BYTES, record?.length ?? 0);
+      this.cost += 2 * recordCost(NUMBER_KEY_BYTES, content?.length ?? 0);
+      if (this.cost > UNREPORTED_COST.value) yield this.takeCost();
     }
     this.#keys.touchedBytes += Math.max(0, written - UNCOUNTED_WRITE_BYTES);
   }
 
-  #change(number: number, record: TreeNode | Uint8Array | null): void {
-    this.#changed ??= new Map();
-    this.#changed.set(number, record);
+  /** The cost of the work since the last call. */
+  takeCost(): number {
+    const { cost } = this;
+    this.cost = 0;
+    return cost;
   }
 
-  #read(number: number): Uint8Array {
-    const bytes = this.#keys.cells.get(this.#keyOf(number));
-    if (bytes === null)
+  #noteChanged(record: Held): void {
+    record.state = 'changed';
+    this.#changed.push(record);
+    this.#hold(record);
+  }
+
+  #hold(record: Held): void {
+    this.#held ??= new Map();
+    this.#held.set(record.number, record);
+  }
+
+  #dropUnchanged(): void {
+    for (const { number } of this.#read)
+      if (this.#held?.get(number)?.state !== 'changed') this.#held?.delete(number);
+    this.#read = [];
+  }
+
+  #find(key: Uint8Array, number: number): AnyValue {
+    const stored = this.#keys.cells.peek(key);
+    if (stored === null)
       throw new CorruptionError(`collection ${this.id}`, 0, `its record ${number} is missing`);
-    this.cost += 2 * recordCost(NUMBER_KEY_BYTES, bytes.length);
-    return bytes;
+    this.cost += 2 * recordCost(NUMBER_KEY_BYTES, stored.length);
+    return stored;
   }
 
   #keyOf(number: number): Uint8Array {

@@ -36,8 +36,9 @@ export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03
  * - 10: COPY and MEMORY USAGE that read a collection's members, and VPROJECT
  * - 11: hashes, lists, sets, sorted sets, streams, bit commands and pub/sub
  * - 12: fences, numbered pub/sub messages, and more requests
+ * - 13: digests that take the checksums of decoded records
  */
-export const PEER_REVISION = 12;
+export const PEER_REVISION = 13;
 
 export const FrameKind = {
   Hello: 0,

@@ -1,0 +1,126 @@
+/** The store keeps hot collections decoded and writes them back late. No record, reply or digest may depend on when it does. */
+import { describe, expect, it } from 'vitest';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { crc32 } from '../../../src/codec/crc32.ts';
+import { StateDigest } from '../../../src/kv/state_digest.ts';
+import { StateMachine } from '../../../src/kv/state_machine.ts';
+import { encodeWrite } from '../../../src/kv/write_codec.ts';
+import type { Store } from '../../../src/lsm/store.ts';
+import { Rig, TINY } from '../../lsm/rig.ts';
+import { randomLog, request } from './random_log.ts';
+
+const ENTRIES = 8000;
+
+function open() {
+  const rig = new Rig('write-back');
+  const store = rig.open({ ...TINY, memtableBytes: 64 * 1024 * 1024, blockBytes: 4096 });
+  const digest = new StateDigest(ENTRIES);
+  return { rig, store, digest, machine: new StateMachine(store, undefined, 'throw', digest) };
+}
+
+function checksumOf(view: Pick<Store, 'iterator'>): number {
+  let sum = 0;
+  const iterator = view.iterator();
+  while (iterator.next()) sum = crc32(iterator.value(), crc32(iterator.key(), sum));
+  iterator.close();
+  return sum;
+}
+
+/** @param between Runs after each entry. */
+function applyAll(
+  revision: number,
+  between: (node: ReturnType<typeof open>, index: number) => void = () => {},
+) {
+  const node = open();
+  let [index, replies] = [0, 0];
+  for (const write of randomLog('collections', ENTRIES)) {
+    const result = node.machine.apply(
+      ++index,
+      encodeWrite(write, index, () => revision),
+      'wanted',
+    );
+    replies = crc32(Buffer.from(JSON.stringify(result)), replies);
+    between(node, index);
+  }
+  node.digest.settle();
+  return { records: checksumOf(node.store), replies, digest: node.digest.windows[0].digest };
+}
+
+describe('a log of collections', () => {
+  /** From this test at commit 1313660f, which had no cache. */
+  const released = { records: 2849191192, replies: 968926370, digest: 1186630545 };
+
+  it('gives the records, replies and digest of the last release', () => {
+    expect(applyAll(11)).toEqual(released);
+  });
+
+  it('gives one digest in entries of revision 13, whenever the cache is written back', () => {
+    const random = new SimRandom('disturbances');
+    const calm = applyAll(13);
+    const disturbed = applyAll(13, ({ rig, store }) => {
+      if (random.chance(100)) store.pin().release();
+      if (random.chance(2)) store.flush(() => {});
+      rig.steps(20);
+    });
+    expect(calm).toEqual({ ...released, digest: 1080113295 });
+    expect(disturbed).toEqual(calm);
+  });
+});
+
+describe('a hot list', () => {
+  function hotList() {
+    const node = open();
+    const push = (count: number) => {
+      for (let left = count; left > 0; left--) {
+        const write = request('RPUSH', 'list', 'e'.repeat(20)) as Parameters<typeof encodeWrite>[0];
+        node.machine.apply(node.store.appliedIndex + 1, encodeWrite(write, 0), 'not-wanted');
+      }
+    };
+    push(500);
+    return { ...node, push };
+  }
+  const lengthIn = (machine: StateMachine) => machine.read(request('LLEN', 'list') as never, 0);
+
+  it('leaves little more than its elements in the memtable', () => {
+    const { store, push } = hotList();
+    push(9500);
+    store.pin().release();
+    expect(store.unflushedBytes).toBeLessThan(10_000 * 100);
+  });
+
+  it('is whole in the tables after a flush and a crash', () => {
+    const { rig, store } = hotList();
+    store.flush(() => {});
+    rig.settle();
+    rig.crash();
+    const reopened = rig.open({ ...TINY, blockBytes: 4096 });
+    expect(reopened.flushedIndex).toBe(500);
+    expect(lengthIn(new StateMachine(reopened))).toEqual({ type: 'count', count: 500 });
+  });
+
+  it('stays as it was for a pinned reader', () => {
+    const { store, push } = hotList();
+    const pinned = store.pin();
+    push(100);
+    expect(checksumOf(pinned)).toBe(checksumOf(hotList().store));
+  });
+
+  it('shows the earlier entries while the last is suspended', () => {
+    const { store, machine, push } = hotList();
+    const before = checksumOf(hotList().store);
+    push(1);
+    store.suspendEntry(() => {});
+    expect(lengthIn(machine)).toEqual({ type: 'count', count: 500 });
+    expect(checksumOf(store)).toBe(before);
+    store.resumeEntry();
+    expect(lengthIn(machine)).toEqual({ type: 'count', count: 501 });
+  });
+
+  it('keeps the earlier entries when the last is rolled back', () => {
+    const { store, machine, push } = hotList();
+    push(1);
+    store.abandonEntry();
+    expect(lengthIn(machine)).toEqual({ type: 'count', count: 500 });
+    expect(checksumOf(store)).toBe(checksumOf(hotList().store));
+  });
+});
