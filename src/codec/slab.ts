@@ -5,6 +5,8 @@
  * No byte is handed out twice. A view keeps its whole slab alive, so copy it before keeping it for long.
  */
 
+import { copyWords } from './bytes.ts';
+
 /** Each instance has its own buffers: a view never exposes the bytes of another instance. */
 export class Slab {
   /** The current slab, zeroed at first. `reserve` may replace it. */
@@ -49,6 +51,13 @@ export function slabCopy(bytes: Uint8Array): Uint8Array {
   const copy = slabBytes(bytes.length);
   copy.set(bytes);
   return copy;
+}
+
+/** A short-lived copy of `source[start, end)`. It is quicker than `slabCopy` for a few bytes. */
+export function slabCopyOfWords(source: DataView, start: number, end: number): Uint8Array {
+  const at = shared.reserve(end - start);
+  copyWords(shared.view, at, source, start, end);
+  return new Uint8Array(shared.buffer, at, end - start);
 }
 
 /** Concatenates the parts. A single part is returned without a copy. */

@@ -154,6 +154,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       cursors: field.optional(field.list(cursor)),
       knowsForms: field.optional(field.flag),
       takesMessages: field.optional(field.flag),
+      sourceAt: field.optional(field.number),
     },
     revision: 4,
     answersValues: true,

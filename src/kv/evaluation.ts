@@ -1,6 +1,6 @@
 /**
  * Runs a script, or a transaction with scripts or scans in it, on a fork of the leader's state machine. Only the effects enter
- * the log: the writes that were made, guarded by the revisions of the keys that were named (`script_effects.ts`). So replicas
+ * the log: the writes that were made (`script_effects.ts`). So replicas
  * need no interpreter, and end in the same state whatever version they run.
  *
  * An evaluation is `Work`: it yields after each command and within long ones. Scripts first run in place. If one cannot pause
@@ -11,9 +11,8 @@ import { assert } from '../base/assert.ts';
 import { SLOTS, type SlotRange, slotOf } from '../codec/slots.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
-import { nameOf } from './key_name.ts';
 import { bytesOfMessage, type Message, SCRIPT_MESSAGE_BYTES_MAX, withMessages } from './messages.ts';
-import { isLongRead, isPointWrite, keysOf, operationOf } from './operation.ts';
+import { isLongRead, isPointWrite, operationOf } from './operation.ts';
 import {
   ANSWER_BYTES_MAX,
   bytesOfFields,
@@ -89,12 +88,12 @@ export interface Attempt {
 export interface Effects {
   /** Null if nothing is to be written. */
   readonly write: EffectsEntry | null;
-  /** The client's answer, if the guards of the write hold. */
+  /** The client's answer, once the write is applied. */
   readonly result: Result;
   /** It touched several slots, or one that it had not declared. A cluster with shards might refuse it. */
   readonly crossesSlots?: boolean;
   /** The fork on which the write was attempted. Absent if a command failed, or if applying the write might meet a limit. */
-  readonly attempt?: Attempt;
+  readonly attempt?: Attempt | undefined;
 }
 
 /** Scans that cannot pause, such as vector searches, stop here whatever the setting says. */
@@ -106,7 +105,7 @@ const UNREPORTED_STEPS_MAX = 100;
 /** A scan is charged for this many records at a time. It yields more often, since each record may hold a large value. */
 const LOT_RECORDS = 32;
 const STEP_RECORDS = 4;
-/** A command on the fork costs `KEY_STEPS` for each key, and one step for each `BYTES_PER_STEP` read or written. */
+/** A command on the fork costs `KEY_STEPS`, and one step for each `BYTES_PER_STEP` read or written. */
 const KEY_STEPS = 10;
 const BYTES_PER_STEP = 512;
 /** Pattern matching makes a scan dearer: each record is charged once more for every this many bytes of the pattern. */
@@ -116,10 +115,6 @@ const NO_COMMANDS: Transaction = { type: 'transaction', guards: [], success: [],
 const NO_READ: Point = { type: 'revisions', bucket: '', keys: [] };
 const LEAVES_SHARD = crossSlot('the script touches a key outside the shard of its declared keys');
 const SCANS_ALL_SHARDS = crossSlot('a script cannot scan or empty a bucket that spans several shards');
-const CONFLICT = errorResult(
-  'unavailable',
-  'a key changed while the script ran: nothing was written, try again',
-);
 
 /**
  * Runs a script or transaction on a fork of the state machine, and returns its result and the writes to replicate.
@@ -149,8 +144,7 @@ export function* evaluate(
 
 /** The client's reply once a script's writes have been applied: the script's result, or an error if they failed. */
 export function resultOfEffects(evaluated: Result, applied: Result): Result {
-  if (applied.type !== 'transaction') return applied;
-  return applied.branch === 'success' ? evaluated : CONFLICT;
+  return applied.type === 'transaction' ? evaluated : applied;
 }
 
 /** The error for an evaluation that was ended from outside its scripts. */
@@ -176,8 +170,6 @@ class Evaluation implements ScriptStore {
   readonly #timeMs: number;
   readonly #interpret: Interpreter;
   readonly #place: Place;
-  /** The keys that have a guard, each with its bucket. */
-  readonly #guarded = new Set<string>();
   readonly #effects: ScriptEffects;
   /** The messages of the current script. */
   #messages: Message[] = [];
@@ -237,7 +229,6 @@ class Evaluation implements ScriptStore {
   }
 
   *#runProgram({ guards, steps }: Extract<Evaluated, { type: 'program' }>): Work<Effects> {
-    for (const { bucket, key } of guards) yield this.#guard(bucket, key);
     for (const guard of guards) {
       const started = this.#machine.attempt(this.#index, this.#timeMs, { ...NO_COMMANDS, guards: [guard] });
       const compared = this.#metered(finished(started));
@@ -270,17 +261,10 @@ class Evaluation implements ScriptStore {
     else if (!this.#crossesSlots) this.#noteSlots(footprintOf(step));
     if (step.type === 'drop-bucket') return yield* this.#empty(step.bucket);
     if (isLongRead(step)) return yield* this.#scan(step);
-    let steps = 0;
-    for (const { bucket, key } of keysOf(step)) {
-      steps += this.#guard(bucket, key);
-      if (steps < UNREPORTED_STEPS_MAX) continue;
-      yield steps;
-      steps = 0;
-    }
     const point =
       step.type === 'delete' && this.#effects.isLarge ? yield* this.#withoutMissingKeys(step) : step;
     if (point === null) {
-      yield steps;
+      yield KEY_STEPS;
       return { type: 'count', count: 0 };
     }
     this.#changedBytes += this.#machine.bytesToChange(point);
@@ -294,7 +278,7 @@ class Evaluation implements ScriptStore {
       this.#effects.addWrite(point, { bytes, touchedBytes, answerBytes: answerBytes(result) });
       if (this.#effects.mustPack) yield* this.#effects.pack();
     } else this.#hasFailedWrite ||= isPointWrite(point);
-    yield steps + KEY_STEPS + (touchedBytes + bytes) / BYTES_PER_STEP;
+    yield KEY_STEPS + (touchedBytes + bytes) / BYTES_PER_STEP;
     return result;
   }
 
@@ -333,11 +317,10 @@ class Evaluation implements ScriptStore {
   }
 
   #end(write: EffectsEntry | null, result: Result): Effects {
-    const effects = { write, result, crossesSlots: this.#crossesSlots };
     const bytes = this.#touchedBytes + this.#effects.bytes;
-    return bytes > ADOPTED_BYTES_MAX || this.#hasFailedWrite
-      ? effects
-      : { ...effects, attempt: { machine: this.#machine, bytes } };
+    const isAdoptable = bytes <= ADOPTED_BYTES_MAX && !this.#hasFailedWrite;
+    const attempt = isAdoptable ? { machine: this.#machine, bytes } : undefined;
+    return { write, result, crossesSlots: this.#crossesSlots, attempt };
   }
 
   /** Counts the bytes that the last command has read against the limit. */
@@ -346,22 +329,6 @@ class Evaluation implements ScriptStore {
     this.#touchedBytes += this.#machine.touchedBytes;
     if (this.#touchedBytes <= readBytesMax) return result;
     throw new TooLarge(overLimit('readBytesMax', `the values have more than ${readBytesMax} bytes together`));
-  }
-
-  /** Records the revision of a key before its first use. Returns the cost. */
-  #guard(bucket: string, key: Uint8Array): number {
-    const name = this.#effects.takesGuards ? `${bucket}\0${nameOf(key)}` : null;
-    if (name === null || this.#guarded.has(name)) return 1 + key.length / BYTES_PER_STEP;
-    this.#guarded.add(name);
-    const request = { type: 'revisions', bucket, keys: [key] } as const;
-    const found = this.#metered(finished(this.#machine.attempt(this.#index, this.#timeMs, request)));
-    assert(found.type === 'list' && found.items[0].type === 'count', 'a key has a revision');
-    const { touchedBytes } = this.#machine;
-    this.#effects.addGuard(
-      { type: 'revision', bucket, key, is: '=', revision: found.items[0].count },
-      touchedBytes,
-    );
-    return KEY_STEPS + (key.length + touchedBytes) / BYTES_PER_STEP;
   }
 
   *#scan(read: Exclude<LongRead, { type: 'feed' }>): Work<Result> {

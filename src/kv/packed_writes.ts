@@ -12,11 +12,11 @@
  * then `length` new bytes, then that write's last `suffix` bytes. A distance of 0 refers to nothing.
  */
 
-import { Decoder } from '@msgpack/msgpack';
 import { toError } from '../base/errors.ts';
 import { size } from '../base/sizes.ts';
 import { concatBytes } from '../codec/bytes.ts';
 import { packIntoSharedBuffer } from '../codec/message_pack.ts';
+import { unpack } from '../codec/message_pack_reader.ts';
 import { joinInSlab, slabCopy } from '../codec/slab.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
 import { Draft } from './draft.ts';
@@ -24,7 +24,7 @@ import { decodeList, malformed } from './field_codecs.ts';
 import { LiveKeys } from './live_keys.ts';
 import { PACKED_TALLIES, SpaceTally } from './needs_space.ts';
 import { isPointWrite, revisionNeeded, runPoint } from './operation.ts';
-import type { Guard, PointWrite, RequestOf } from './request.ts';
+import type { PointWrite, RequestOf } from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
 import type { Result } from './result.ts';
 import { isWork, recordCost } from './slices.ts';
@@ -50,8 +50,6 @@ const CHUNK_BYTES = size('packed-chunk-bytes', 64 * 1024, 100);
 /** The estimated cost of unpacking one write, in microseconds. */
 const UNPACK_COST = 4;
 const EMPTY = new Uint8Array(0);
-
-const decoder = new Decoder();
 
 export class WritePacker {
   /** The packed size so far. */
@@ -83,10 +81,10 @@ export class WritePacker {
     if (this.#unpackedBytes >= CHUNK_BYTES.value) this.#endChunk();
   }
 
-  finish(guards: readonly Guard[]): PackedWrites {
+  finish(): PackedWrites {
     if (this.#parts.length > 0) this.#endChunk();
     PACKED_TALLIES.set(this.#chunks, this.#tally);
-    return { type: 'packed-writes', guards, chunks: this.#chunks, revision: this.#revision };
+    return { type: 'packed-writes', guards: [], chunks: this.#chunks, revision: this.#revision };
   }
 
   #endChunk(): void {
@@ -130,7 +128,7 @@ export function* unpackWrites({ chunks }: PackedWrites): Generator<PointWrite> {
 function decodePointWrite(bytes: Uint8Array): PointWrite {
   let fields: unknown;
   try {
-    fields = decoder.decode(bytes);
+    fields = unpack(bytes);
   } catch (error) {
     throw malformed(toError(error).message);
   }

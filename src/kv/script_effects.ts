@@ -1,6 +1,8 @@
 /**
- * Collects the guards and writes of an evaluation, and makes the log entry. That is a plain transaction, unless the writes are
+ * Collects the writes of an evaluation, and makes the log entry. That is a plain transaction, unless the writes are
  * many or would exceed the limits that every replica checks in a transaction. Then they are packed (`packed_writes.ts`).
+ *
+ * The entry needs no guards: it can commit only after exactly the entries that the evaluation has seen (`replica/forecast.ts`).
  */
 
 import { sometimes } from '../base/rare.ts';
@@ -10,9 +12,9 @@ import {
   ANSWER_BYTES_MAX,
   bytesOfFields,
   COMMAND_OVERHEAD_BYTES,
-  type Guard,
   MET_BYTES_MAX,
   type PointWrite,
+  TRANSACTION_VALUE_BYTES_MAX,
   type Transaction,
   VALUE_BYTES_MAX,
 } from './request.ts';
@@ -23,26 +25,17 @@ import type { Work } from './work.ts';
 export type EffectsEntry = Transaction | PackedWrites;
 
 const MIB = 1024 * 1024;
-/** A transaction is encoded in one turn. Each of its guards and writes counts as `COMMAND_OVERHEAD_BYTES` more. */
+/** A transaction is encoded in one turn. Each of its writes counts as `COMMAND_OVERHEAD_BYTES` more. */
 const TRANSACTION_BYTES_MAX = VALUE_BYTES_MAX + 2 * MIB;
 /** An entry travels in one frame, and is copied in one turn. */
 const PACKED_BYTES_MAX = 24 * MIB;
 /** From this many writes on, a script is large. */
 const LARGE_WRITES = size('large-script-writes', 1024, 2);
-/**
- * Only the first keys get a guard. That is safe, since guards are only a second check: the entry can commit only after
- * exactly the entries that the fork has applied (`replica/forecast.ts`).
- */
-const GUARDS_MAX = 4096;
-const GUARD_BYTES_MAX = VALUE_BYTES_MAX / 16;
-const GUARDED_VALUE_BYTES_MAX = MET_BYTES_MAX / 4;
 /** Deletes are merged up to this many keys, because one command is decoded without a pause. */
 const MERGED_KEYS_MAX = 1024;
 
 export class ScriptEffects {
   readonly #mayPack: () => boolean;
-  readonly #guards: Guard[] = [];
-  #guardBytes = 0;
   /** The writes that are not packed. */
   #writes: PointWrite[] = [];
   #packer: WritePacker | null = null;
@@ -63,33 +56,20 @@ export class ScriptEffects {
     return this.#count >= LARGE_WRITES.value;
   }
 
-  get takesGuards(): boolean {
-    return (
-      this.#guards.length < GUARDS_MAX &&
-      this.#guardBytes < GUARD_BYTES_MAX &&
-      this.#touchedBytes < GUARDED_VALUE_BYTES_MAX
-    );
-  }
-
   /** The size of the entry as a transaction, and of its results. */
   get bytes(): number {
-    return this.#guardBytes + this.#writeBytes + this.#answerBytes;
+    return this.#writeBytes + this.#answerBytes;
   }
 
   /** The writes outgrow a transaction, so `pack` must follow. */
   get mustPack(): boolean {
     if (this.#packer !== null) return false;
     const fits =
-      this.#guardBytes + this.#writeBytes <= TRANSACTION_BYTES_MAX &&
-      this.#touchedBytes <= MET_BYTES_MAX - GUARDED_VALUE_BYTES_MAX &&
+      this.#writeBytes <= TRANSACTION_BYTES_MAX &&
+      // A transaction looks a value up twice if it changes it as a whole.
+      this.#touchedBytes <= MET_BYTES_MAX - TRANSACTION_VALUE_BYTES_MAX &&
       this.#answerBytes <= ANSWER_BYTES_MAX;
     return !fits || (this.#count === LARGE_WRITES.value && this.#mayPack());
-  }
-
-  addGuard(guard: Guard, touchedBytes: number): void {
-    this.#guards.push(guard);
-    this.#guardBytes += COMMAND_OVERHEAD_BYTES + bytesOfFields(guard.bucket) + guard.key.length;
-    this.#touchedBytes += touchedBytes;
   }
 
   /** @throws TooLarge */
@@ -135,9 +115,9 @@ export class ScriptEffects {
 
   /** Null if nothing was written. */
   toEntry(): EffectsEntry | null {
-    if (this.#packer !== null) return this.#packer.finish(this.#guards);
+    if (this.#packer !== null) return this.#packer.finish();
     if (this.#writes.length === 0) return null;
-    return { type: 'transaction', guards: this.#guards, success: this.#writes, failure: [] };
+    return { type: 'transaction', guards: [], success: this.#writes, failure: [] };
   }
 
   #addPacked(packer: WritePacker, write: PointWrite): void {

@@ -18,7 +18,8 @@ export function recordCost(keyBytes: number, valueBytes: number): number {
 export type ResultOrWork = Result | Work<Result>;
 
 export function isWork<T extends object | null>(started: T): started is Extract<T, Work<unknown>> {
-  return started !== null && 'next' in started;
+  // V8 caches this load for any number of shapes, but not `'next' in started`.
+  return (started as Partial<Work<unknown>> | null)?.next !== undefined;
 }
 
 export function finished(started: ResultOrWork): Result {

@@ -17,6 +17,7 @@
 import { assert } from '../base/assert.ts';
 import { crc32 } from '../codec/crc32.ts';
 import type { Index } from '../log/entry.ts';
+import { hashKey } from '../lsm/bloom_filter.ts';
 import { DecodedRecord } from '../lsm/decoded_record.ts';
 import { type AnyValue, LargeValue } from '../lsm/large_value.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
@@ -131,11 +132,11 @@ export class StateDigest {
   #add(kind: number, key: Uint8Array, value: AnyValue): void {
     // Mixes in the lengths, so that moving a byte between key and value changes the digest.
     const seed = mix(mix(this.#digest, kind + 4 * key.length), value.length);
-    const ofKey = crc32(key, seed);
-    if (value instanceof DecodedRecord)
-      this.#digest = this.takesChecksums ? mix(ofKey, value.checksum) : crc32(value.lendBytes(), ofKey);
+    if (this.takesChecksums && value instanceof DecodedRecord)
+      this.#digest = mix(mix(seed, hashKey(key)), value.checksum);
     // Replicas differ in which values they have moved to value tables, so both ways must give the same digest.
-    else this.#digest = value instanceof LargeValue ? value.crc(ofKey) : crc32(value, ofKey);
+    else if (value instanceof LargeValue) this.#digest = value.crc(crc32(key, seed));
+    else this.#digest = crc32(value instanceof DecodedRecord ? value.lendBytes() : value, crc32(key, seed));
   }
 }
 

@@ -25,7 +25,7 @@ import type { KeyValueStore } from './key_value_store.ts';
 import { LiveKeys, type MachineState } from './live_keys.ts';
 import type { SteppedRead } from './long_reads.ts';
 import type { ApplyContext } from './operation.ts';
-import { isCollectionScan, operationOf, runPoint, runWrite } from './operation.ts';
+import { isCollectionScan, isPointWrite, operationOf, runPoint } from './operation.ts';
 import type { DerivedIndexes } from './reading.ts';
 import { Reading, SteppedReading } from './reading.ts';
 import {
@@ -296,27 +296,34 @@ export class StateMachine {
 
   #start({ timeMs, write, isErasing, takesChecksums }: TimedWrite, result: Wanted): Started {
     const store = this.#store;
-    const index = this.#keys.revision;
     const refusal = this.shardRefusal(write);
     if (refusal !== null) return result === 'wanted' ? refusal : null;
     this.#isErasing = isErasing === true;
     if (this.digest !== null) this.digest.takesChecksums = takesChecksums === true;
     this.#moveTime(timeMs, write);
-    if (write.type === 'set') {
-      const key = lentStoreKey(write.bucket, write.key, 0, write.key.length);
-      store.put(key, encodeStored(write.value, index, NEVER));
-      this.#journal.add(index, ChangeKind.Key, key);
-      if (!store.needsSettling) return result === 'wanted' ? OK : null;
-    }
-    return this.#finishEntry(write, result);
+    const started = this.#execute(write, result);
+    if (isWork(started) || store.needsSettling) return this.#finishEntry(write, started, result);
+    return this.#endEntry(write, started, result);
   }
 
-  *#finishEntry(write: Write, result: Wanted): Work<Result | null> {
-    let answer = OK;
+  #execute(write: Write, result: Wanted): ResultOrWork {
     if (write.type === 'delete')
-      answer = yield* deleteKeys(this.#keys, write, result === 'wanted' ? this.#guarded : null);
-    else if (write.type !== 'set') answer = yield* this.#write(write);
+      return deleteKeys(this.#keys, write, result === 'wanted' ? this.#guarded : null);
+    if (write.type !== 'set') return isPointWrite(write) ? runPoint(this.#keys, write) : this.#write(write);
+    const index = this.#keys.revision;
+    const key = lentStoreKey(write.bucket, write.key, 0, write.key.length);
+    this.#store.put(key, encodeStored(write.value, index, NEVER));
+    this.#journal.add(index, ChangeKind.Key, key);
+    return OK;
+  }
+
+  *#finishEntry(write: Write, started: ResultOrWork, result: Wanted): Work<Result | null> {
+    const answer = isWork(started) ? yield* started : started;
     if (this.#store.needsSettling) yield* this.#store.settle();
+    return this.#endEntry(write, answer, result);
+  }
+
+  #endEntry(write: Write, answer: Result, result: Wanted): Result | null {
     if (write.type === 'set-if' && write.bucket === SYSTEM_BUCKET) this.onSystemChange();
     return result === 'wanted' ? answer : null;
   }
@@ -442,7 +449,7 @@ export class StateMachine {
     return new GuardedRead(read, this.#guarded);
   }
 
-  #write(write: Write): Work<Result> {
+  #write(write: Write): ResultOrWork {
     const applying: ApplyContext = {
       keys: this.#keys,
       store: this.#store,
@@ -450,7 +457,7 @@ export class StateMachine {
       isErasing: this.#isErasing,
       restartJournal: this.#restartJournal,
     };
-    return runWrite(applying, write);
+    return operationOf(write).apply(applying, write);
   }
 
   /** The journal cannot list the keys of a deleted range, so feed readers must read all keys again. */

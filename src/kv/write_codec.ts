@@ -15,11 +15,12 @@
  *   records in place of their bytes (`state_digest.ts`).
  */
 
-import { Decoder, Encoder } from '@msgpack/msgpack';
 import { EnvelopeError, toError } from '../base/errors.ts';
 import { copyRange, fromUtf8, utf8 } from '../codec/bytes.ts';
+import { packIntoSharedBuffer } from '../codec/message_pack.ts';
+import { unpack } from '../codec/message_pack_reader.ts';
 import { Scratch } from '../codec/scratch.ts';
-import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
+import { VARINT_BYTES_MAX, VarintReader, varintSize, writeVarint } from '../codec/varint.ts';
 import { checkEdits } from './batch.ts';
 import { isPlainPut, plainPut } from './lanes.ts';
 import { CHUNK_BYTES, decodeRequestInSlices, unpackInSlices } from './long_payloads.ts';
@@ -45,17 +46,9 @@ export interface TimedWrite {
   readonly takesChecksums?: boolean;
 }
 
-const encoder = new Encoder();
-const decoder = new Decoder();
-
 /** @param timeMs Clamped to whole milliseconds from 0 on: a clock may show anything. */
 export function encodeWrite(write: Write, timeMs: number, revision = EARLIEST): Uint8Array {
-  return encode(write, timeMs, revision, makeBytes);
-}
-
-/** Like `encodeWrite`, but the next call overwrites the result. The caller must copy it at once. */
-export function lendEncodedWrite(write: Write, timeMs: number, revision = EARLIEST): Uint8Array {
-  return encode(write, timeMs, revision, lendBytes);
+  return lendEncodedWrite(write, timeMs, revision).slice();
 }
 
 /** The time as an entry carries it. */
@@ -65,26 +58,13 @@ export function entryTimeOf(timeMs: number): number {
 
 const scratch = new Scratch();
 
-function makeBytes(length: number): Uint8Array {
-  return new Uint8Array(length);
-}
-
-function lendBytes(length: number): Uint8Array {
-  return scratch.lend(length);
-}
-
-/** @param allocate Returns at least that many bytes, possibly uninitialised. */
-function encode(
-  write: Write,
-  timeMs: number,
-  revision: CommonRevision,
-  allocate: (bytes: number) => Uint8Array,
-): Uint8Array {
+/** Like `encodeWrite`, but the next write or frame that is encoded overwrites the result. The caller must copy it at once. */
+export function lendEncodedWrite(write: Write, timeMs: number, revision = EARLIEST): Uint8Array {
   const time = entryTimeOf(timeMs);
   if (write.type === 'lane-write' && isPlainPut(write.write)) {
     const bucket = encodeBucket(write.write.bucket);
     const { key, value } = write.write;
-    const bytes = allocate(1 + 7 * VARINT_BYTES_MAX + bucket.length + key.length + value.length);
+    const bytes = scratch.lend(1 + 7 * VARINT_BYTES_MAX + bucket.length + key.length + value.length);
     bytes[0] = OpCode.LanePut;
     let at = writeVarint(bytes, writeVarint(bytes, 1, time), write.session);
     at = writeVarint(
@@ -99,7 +79,7 @@ function encode(
     case 'set': {
       const bucket = encodeBucket(write.bucket);
       const { key, value } = write;
-      const bytes = allocate(1 + 3 * VARINT_BYTES_MAX + bucket.length + key.length + value.length);
+      const bytes = scratch.lend(1 + 3 * VARINT_BYTES_MAX + bucket.length + key.length + value.length);
       bytes[0] = OpCode.Set;
       const at = writeBytes(bytes, writeBytes(bytes, writeVarint(bytes, 1, time), bucket), key);
       return bytes.subarray(0, copyRange(bytes, at, value, 0, value.length));
@@ -108,7 +88,7 @@ function encode(
       const bucket = encodeBucket(write.bucket);
       let size = 1 + 3 * VARINT_BYTES_MAX + bucket.length;
       for (const key of write.keys) size += VARINT_BYTES_MAX + key.length;
-      const bytes = allocate(size);
+      const bytes = scratch.lend(size);
       bytes[0] = OpCode.Delete;
       let at = writeBytes(bytes, writeVarint(bytes, 1, time), bucket);
       at = writeVarint(bytes, at, write.keys.length);
@@ -117,19 +97,17 @@ function encode(
     }
     case 'batch': {
       const { edits } = write;
-      const bytes = allocate(1 + VARINT_BYTES_MAX + edits.length);
+      const bytes = scratch.lend(1 + VARINT_BYTES_MAX + edits.length);
       bytes[0] = OpCode.Batch;
       const at = writeVarint(bytes, 1, time);
       bytes.set(edits, at);
       return bytes.subarray(0, at + edits.length);
     }
     default: {
-      const packed = encoder.encodeSharedRef(encodeRequest(write));
-      const bytes = allocate(1 + VARINT_BYTES_MAX + packed.length);
+      const bytes = packIntoSharedBuffer(encodeRequest(write), 1 + varintSize(time));
       bytes[0] = opCodeOf(write, revision());
-      const at = writeVarint(bytes, 1, time);
-      bytes.set(packed, at);
-      return bytes.subarray(0, at + packed.length);
+      writeVarint(bytes, 1, time);
+      return bytes;
     }
   }
 }
@@ -182,7 +160,7 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
     case OpCode.Other:
     case OpCode.Erasing:
     case OpCode.Checksummed:
-      return toTimedWrite(bytes[0], timeMs, decodeRequest(unpack(bytes.subarray(reader.offset))));
+      return toTimedWrite(bytes[0], timeMs, decodeRequest(unpackList(bytes, reader.offset)));
     default:
       throw malformed(`unknown operation ${bytes[0]}`);
   }
@@ -228,10 +206,10 @@ function mayErase(write: Write): boolean {
   return write.type === 'drop-bucket' || write.type === 'drop-all' || write.type === 'tick';
 }
 
-function unpack(bytes: Uint8Array): readonly unknown[] {
+function unpackList(bytes: Uint8Array, start: number): readonly unknown[] {
   let value: unknown;
   try {
-    value = decoder.decode(bytes);
+    value = unpack(bytes, start);
   } catch (error) {
     throw malformed(error instanceof Error ? error.message : String(error));
   }

@@ -20,11 +20,12 @@ import { type AnyValue, LargeValue, wholeOf } from './large_value.ts';
 import type { TableEntry } from './manifest.ts';
 import { Memtables, type ReadMoment } from './memtables.ts';
 import { PinnedState } from './pinned_state.ts';
+import { putLarge } from './put_large.ts';
 import type { RepairPlace } from './range_repair.ts';
 import { ReadCounters } from './read_counters.ts';
 import { ReadSnapshot, type SnapshotSource } from './read_snapshot.ts';
 import type { Reclaimed, ReclaimOwner } from './reclaimer.ts';
-import { type Cursor, RecordKind } from './record.ts';
+import type { Cursor } from './record.ts';
 import { type OpenedFiles, readState, renewManifest } from './store_files.ts';
 import { StoreIterator } from './store_iterator.ts';
 import {
@@ -41,7 +42,6 @@ import type { KeySpan, Table } from './table.ts';
 import type { LinkedReaders, TableReader } from './table_reader.ts';
 import { closeOpenedTables, type OpenedTable, openTables, type TableSet } from './table_set.ts';
 import { ValuePlace } from './value_place.ts';
-import { decodeReference, encodeReference } from './value_reference.ts';
 
 export type { RepairPlace } from './range_repair.ts';
 export type { ReadSnapshot } from './read_snapshot.ts';
@@ -226,8 +226,9 @@ export class Store implements StoreEvents {
    */
   put(key: Uint8Array, value: AnyValue): void {
     if (value instanceof DecodedRecord) this.#memtables.putDecoded(key, value);
-    else if (value instanceof LargeValue) this.#putLarge(key, value);
-    else this.#memtables.put(key, value);
+    else if (!(value instanceof LargeValue)) this.#memtables.put(key, value);
+    // A repair may remove the value table, and it replaces only the references that are older than itself.
+    else putLarge(this.#memtables, key, value, this.#background.repair.isActive ? null : this.find(key));
   }
 
   /** Offers the decoded form of the key's current value, which `peek` may then return. */
@@ -238,18 +239,6 @@ export class Store implements StoreEvents {
   /** The key's current value, if the cache has it. */
   cached(key: Uint8Array): DecodedRecord | null {
     return this.#memtables.cached(key, hashKey(key));
-  }
-
-  #putLarge(key: Uint8Array, value: LargeValue): void {
-    const current = this.find(key);
-    const isSameTail =
-      current?.large?.tail.crc === value.tail.crc && current.large.tail.length === value.tail.length;
-    // A repair may remove the value table, and it replaces only the references that are older than itself.
-    if (isSameTail && !this.#background.repair.isActive) {
-      sometimes('a large value gets a new head');
-      const reference = encodeReference({ ...decodeReference(current.record), head: value.head });
-      this.#memtables.put(key, reference, RecordKind.Reference);
-    } else this.#memtables.put(key, value.read());
   }
 
   delete(key: Uint8Array): void {

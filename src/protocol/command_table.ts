@@ -11,11 +11,12 @@ import type { ClientCommand, CommandContext, Commands, Description, FoundCommand
 import { unknownWord } from './quoted_word.ts';
 
 const TO_UPPER = 0xdf;
+const NONE: readonly FoundCommand[] = [];
 
 export class CommandTable implements Commands {
   readonly all: FoundCommand[] = [];
-  /** The commands, grouped by the length of their verb, so that a lookup needs few comparisons. */
-  readonly #byLength: FoundCommand[][] = [];
+  /** The commands, grouped by `groupOf`, so that a lookup needs few comparisons. */
+  readonly #groups = new Map<number, FoundCommand[]>();
 
   /**
    * @param descriptions By verb, in capital letters.
@@ -55,12 +56,11 @@ export class CommandTable implements Commands {
       subcommands: subcommands === undefined ? null : new CommandTable(subcommands, word),
     };
     this.all.push(command);
-    while (this.#byLength.length <= bytes.length) this.#byLength.push([]);
-    this.#byLength[bytes.length].push(command);
+    this.#groups.set(groupOf(bytes), [...(this.#groups.get(groupOf(bytes)) ?? []), command]);
   }
 
   find(verb: Uint8Array): FoundCommand | null {
-    for (const found of this.#byLength[verb.length] ?? []) {
+    for (const found of this.#groups.get(groupOf(verb)) ?? NONE) {
       const { bytes } = found;
       let at = 0;
       while (at < verb.length && (verb[at] & TO_UPPER) === bytes[at]) at++;
@@ -68,6 +68,12 @@ export class CommandTable implements Commands {
     }
     return null;
   }
+}
+
+/** The same for all spellings of a verb, and different for verbs of different lengths. */
+function groupOf(verb: Uint8Array): number {
+  const { length } = verb;
+  return length === 0 ? 0 : 0x10000 * length + ((verb[0] & TO_UPPER) << 8) + (verb[length - 1] & TO_UPPER);
 }
 
 /** @param args Views of the arguments, the verb not among them. */

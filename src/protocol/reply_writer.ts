@@ -19,6 +19,7 @@ const QUEUED_BYTES = utf8('+QUEUED\r\n');
 const NONE_BYTES = utf8('$-1\r\n');
 const NO_ARRAY_BYTES = utf8('*-1\r\n');
 const NULL_BYTES = utf8('_\r\n');
+const SMALL_INTEGERS = Array.from({ length: 256 }, (_none, value) => utf8(`:${value}\r\n`));
 const DOLLAR = 0x24;
 const CR = 0x0d;
 const LF = 0x0a;
@@ -35,7 +36,7 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     case 'error':
       return utf8(`-${oneLine(reply.text)}\r\n`);
     case 'integer':
-      return utf8(`:${reply.value}\r\n`);
+      return writeInteger(reply.value);
     case 'boolean':
       return utf8(protocol === 2 ? `:${Number(reply.value)}\r\n` : `#${reply.value ? 't' : 'f'}\r\n`);
     case 'bulk':
@@ -74,6 +75,11 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
       return writeItems(listHeader(type, items.length), items, protocol);
     }
   }
+}
+
+function writeInteger(value: number | bigint): Uint8Array {
+  const isSmall = typeof value === 'number' && (value & 0xff) === value;
+  return isSmall ? SMALL_INTEGERS[value] : utf8(`:${value}\r\n`);
 }
 
 function listHeader(type: string, length: number): Uint8Array {

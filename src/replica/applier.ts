@@ -151,7 +151,10 @@ export class Applier {
         return 'not-begun';
       const started = stateMachine.begin(entry.index, timed, wanted);
       this.#bytes += entry.payload.length;
-      if (!isWork(started)) return started;
+      if (!isWork(started)) {
+        this.#bytes += stateMachine.touchedBytes;
+        return started;
+      }
       slices = new Slices(started);
     }
     const result = slices.next();

@@ -1,7 +1,7 @@
 /**
  * Predicts the leader's state after its whole log is applied, by applying the pending entries to a fork of the state
- * machine. Scripts and the reads of mixed runs use that fork. An entry can commit only after the same predecessors, so a script's guards still hold
- * when it is applied. Scripts on one key therefore neither wait for each other nor run twice. The fork takes over the writes of a script's
+ * machine. Scripts and the reads of mixed runs use that fork. An entry can commit only after the same predecessors, so a script's writes meet
+ * the state that it saw. Scripts on one key therefore neither wait for each other nor run twice. The fork takes over the writes of a script's
  * evaluation, so it need not execute that script's entry.
  *
  * The fork reads through to the store, which keeps applying entries while an evaluation pauses. That is invisible as long as

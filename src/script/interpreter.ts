@@ -39,7 +39,12 @@ export function luaInterpreter(options: InterpreterOptions): Interpreter {
     const { source, keys, args } = script;
     const job: LuaJob = { action: 'run', source, keys, args, seed: drawSeed(), limits: store.limits };
     const mode = source[0] === 0x23 && READ_ONLY.test(textOf(source)) ? 'read' : script.mode;
-    const calls = new ScriptCalls({ ...script, mode }, store, options, job.seed);
+    const calls = new ScriptCalls(
+      mode === script.mode ? script : { ...script, mode },
+      store,
+      options,
+      job.seed,
+    );
     const call: Call<Work<Reply>> = (words, purpose) => calls.call(words, purpose);
     let ending: LuaEnding;
     if (place === 'thread') ending = yield* runner.run(job, call);

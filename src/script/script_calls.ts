@@ -13,7 +13,7 @@ import type { Script } from '../kv/request.ts';
 import type { Work } from '../kv/work.ts';
 import { answer, pageForScript } from '../protocol/answer.ts';
 import { inRedisWords } from '../protocol/arguments.ts';
-import type { Commands, FoundCommand, ProtocolLimits } from '../protocol/command.ts';
+import type { CommandContext, Commands, FoundCommand, ProtocolLimits } from '../protocol/command.ts';
 import { makeCommand } from '../protocol/command_table.ts';
 import { codedReply, errorReply, OK, type Reply, timeReply } from '../protocol/reply.ts';
 import { unknownCursor } from '../protocol/scan_cursor.ts';
@@ -44,7 +44,7 @@ export class ScriptCalls {
   readonly #mode: Script['mode'];
   readonly #rights: Rights | null;
   readonly #takesMessages: boolean;
-  #bucket: string;
+  readonly #context: CommandContext & { bucket: string; used: FoundCommand[] };
 
   constructor(script: Script, store: ScriptStore, setting: ScriptEnvironment, seed: number) {
     const { bucket, mode, rules } = script;
@@ -56,13 +56,22 @@ export class ScriptCalls {
     this.#mode = mode;
     this.#rights = rules === undefined ? null : new Rights(applyRules('', rules));
     this.#takesMessages = script.takesMessages === true;
-    this.#bucket = bucket;
+    const { keyBytes, valueBytes, lineBytes, commonRevision = () => 0 } = setting.limits;
+    this.#context = {
+      commands: setting.commands,
+      bucket,
+      used: [],
+      keyBytes,
+      valueBytes,
+      lineBytes,
+      commonRevision,
+    };
   }
 
-  *call([verb, ...args]: readonly Uint8Array[], purpose: Purpose): Work<Reply> {
-    const { commands, limits } = this.#setting;
+  *call(words: readonly Uint8Array[], purpose: Purpose): Work<Reply> {
     const used: FoundCommand[] = [];
-    const command = makeCommand(verb, args, { commands, bucket: this.#bucket, used, ...limits });
+    this.#context.used = used;
+    const command = makeCommand(words[0], words.slice(1), this.#context);
     if (command.verb === 'invalid') return errorReply(inRedisWords(command).message);
     const denial = this.#rights?.check(command, used) ?? null;
     if (purpose === 'check') return { type: 'boolean', value: denial === null };
@@ -71,7 +80,7 @@ export class ScriptCalls {
     if (command.verb === 'node' && command.name === 'time') return timeReply(this.#store.nowMs);
     if (command.verb === 'publish') return yield* this.#publish(command.message);
     if (command.verb === 'use') {
-      this.#bucket = command.bucket;
+      this.#context.bucket = command.bucket;
       return OK;
     }
     if (command.verb !== 'ask' && command.verb !== 'scan-on') return NOT_ALLOWED;

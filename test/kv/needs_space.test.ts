@@ -15,5 +15,5 @@ it.each([
   const [packer, bucket, key] = [new WritePacker(), 'default', utf8('key')];
   for (let n = 0; n < deletions; n++) packer.add({ type: 'delete', bucket, keys: [key] });
   for (let n = 0; n < values; n++) packer.add({ type: 'set', bucket, key, value: new Uint8Array(bytes) });
-  expect(needsSpace(packer.finish([]))).toBe(expected);
+  expect(needsSpace(packer.finish())).toBe(expected);
 });

@@ -12,7 +12,7 @@ import { pointWrite } from './arbitrary_writes.ts';
 function pack(writes: readonly PointWrite[]): PackedWrites {
   const packer = new WritePacker();
   for (const write of writes) packer.add(write);
-  return decodeWrite(encodeWrite(packer.finish([]), 1)).write as PackedWrites;
+  return decodeWrite(encodeWrite(packer.finish(), 1)).write as PackedWrites;
 }
 
 it('unpacks the writes that were packed', () => {

@@ -6,6 +6,7 @@ import type { Script } from '../../src/kv/request.ts';
 import type { Result } from '../../src/kv/result.ts';
 import { finish } from '../../src/kv/work.ts';
 import { plainAnswer } from '../../src/protocol/answer.ts';
+import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { writeReply } from '../../src/protocol/reply_writer.ts';
 import { type InterpreterOptions, luaInterpreter } from '../../src/script/interpreter.ts';
 import { runLua } from '../../src/script/lua.ts';
@@ -13,7 +14,7 @@ import { textOf } from '../../src/script/values.ts';
 import '../../src/kinds/index.ts';
 
 it('a node that does not know the forms gets the result as RESP2 shows it', () => {
-  const interpret = luaInterpreter({ drawSeed: () => 1 } as InterpreterOptions);
+  const interpret = luaInterpreter({ drawSeed: () => 1, limits: DEFAULT_LIMITS } as InterpreterOptions);
   const store = { spend: () => {} } as unknown as ScriptStore;
   const run = (source: string): Result => {
     const script: Script = {

@@ -20,8 +20,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'carried-out-where-answered',
     what: 'a read-modify-write is executed only on the replica that replies to the client',
     file: 'src/kv/state_machine.ts',
-    find: 'answer = yield* this.#write(write);\n',
-    replace: "answer = result === 'wanted' ? yield* this.#write(write) : OK;\n",
+    find: 'runPoint(this.#keys, write) : this',
+    replace: "(result === 'wanted' ? runPoint(this.#keys, write) : OK) : this",
   },
   {
     name: 'guard-ignored',
@@ -230,9 +230,9 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'counted-only-where-asked',
     what: 'an increment adds one too few on replicas that do not reply to the client',
     file: 'src/kv/state_machine.ts',
-    find: 'answer = yield* this.#write(write);\n',
+    find: 'runPoint(this.#keys, write) : this',
     replace:
-      "answer = yield* this.#write(result !== 'wanted' && write.type === 'add' ? { ...write, by: write.by - 1n } : write);\n",
+      "runPoint(this.#keys, result !== 'wanted' && write.type === 'add' ? { ...write, by: write.by - 1n } : write) : this",
   },
   {
     name: 'window-begun-in-its-middle',
@@ -252,8 +252,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'keys-not-digested',
     what: 'the digest of a window omits the written keys',
     file: 'src/kv/state_digest.ts',
-    find: 'const ofKey = crc32(key, seed);',
-    replace: 'const ofKey = seed;',
+    find: 'value.lendBytes() : value, crc32(key, seed));',
+    replace: 'value.lendBytes() : value, seed);',
   },
   {
     name: 'deletes-not-digested',

@@ -63,8 +63,8 @@ export const LARGE_VALUE_MUTANTS: readonly Mutant[] = [
     name: 'reference-copied-during-repair',
     what: 'a reference is copied while a repair may remove its value table',
     file: 'src/lsm/store.ts',
-    find: 'isSameTail && !this.#background.repair.isActive',
-    replace: 'isSameTail',
+    find: 'this.#background.repair.isActive ? null : this.find(key)',
+    replace: 'this.find(key)',
   },
   {
     name: 'salvage-loses-value-silently',

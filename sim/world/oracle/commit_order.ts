@@ -38,7 +38,6 @@ export class CommitOrder implements Witness {
   readonly #listener: EntryListener;
   readonly #commandCounts = new WeakMap<object, number>();
   readonly #calls = new WeakMap<object, Call>();
-  readonly #scriptEffects = new WeakSet<object>();
   readonly #transactions = new Map<string, { readonly call: Call; readonly parts: Part[] }>();
   readonly #frames = new Map<number, readonly (Call | undefined)[]>();
   /** By group, index and term. */
@@ -66,10 +65,7 @@ export class CommitOrder implements Witness {
     const call = this.#callOf(source);
     if (call === undefined) return;
     if (typeof made === 'string') this.#transactions.set(made, { call, parts: [] });
-    else {
-      this.#link(made, call);
-      this.#scriptEffects.add(made);
-    }
+    else this.#link(made, call);
   }
 
   onSent(frameId: number, requests: readonly object[]): void {
@@ -130,9 +126,9 @@ export class CommitOrder implements Witness {
     } else {
       const call = this.#callOf(write);
       if (call === undefined) return;
-      // TXN has commands for that branch. For MULTI and scripts it means that a key had changed.
+      // TXN has commands for that branch. For MULTI it means that a key had changed.
       const hasFailedGuard = result.type === 'transaction' && result.branch === 'failure';
-      if (hasFailedGuard && (this.#scriptEffects.has(write) || 'multi' in call.request.action)) return;
+      if (hasFailedGuard && 'multi' in call.request.action) return;
       this.#listener.onExecuted(call, momentOf([part], stringsIn(result)));
     }
   }

@@ -80,6 +80,12 @@ export class CollectionHead extends DecodedValue {
   }
 }
 
+export function emptyHead(trees: number): HeadContents {
+  const roots: Root[] = [];
+  while (roots.length < trees) roots.push({ node: TreeNode.empty(0), size: 0 });
+  return { last: 0, bytes: 0, roots, extra: EMPTY };
+}
+
 /** @throws CorruptionError, DiskError */
 export function readHead(found: StoredValue, trees: number): HeadContents {
   if (found.decoded instanceof CollectionHead) return found.decoded.contents;

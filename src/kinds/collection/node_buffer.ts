@@ -6,7 +6,7 @@
  */
 
 import { copyWords, WORDS_BYTES_MAX } from '../../codec/bytes.ts';
-import { Slab } from '../../codec/slab.ts';
+import { Slab, slabCopy, slabCopyOfWords } from '../../codec/slab.ts';
 
 const SLAB_BYTES = 64 * 1024;
 const SHORT_BYTES_MAX = SLAB_BYTES / 8;
@@ -14,7 +14,6 @@ const ALIGNMENT = 8;
 const slab = new Slab(SLAB_BYTES);
 
 export class NodeBuffer {
-  static readonly #scratch = NodeBuffer.lasting(SHORT_BYTES_MAX);
   readonly bytes: Uint8Array;
   readonly view: DataView;
   /** The buffer's unused bytes are `[free, end)`. */
@@ -45,8 +44,8 @@ export class NodeBuffer {
   /** An empty buffer, which the next call may return again. */
   static lent(length: number): NodeBuffer {
     if (length > SHORT_BYTES_MAX) return NodeBuffer.lasting(length);
-    NodeBuffer.#scratch.free = 0;
-    return NodeBuffer.#scratch;
+    scratch.free = 0;
+    return scratch;
   }
 
   /** What was appended to a lent buffer. */
@@ -60,6 +59,13 @@ export class NodeBuffer {
     this.free += end - start;
   }
 
+  /** A short-lived copy of `[start, end)`. */
+  copy(start: number, end: number): Uint8Array {
+    return end - start <= WORDS_BYTES_MAX
+      ? slabCopyOfWords(this.view, start, end)
+      : slabCopy(this.bytes.subarray(start, end));
+  }
+
   /** A hash of `[start, end)`. Replicas compare it, so it must never change. */
   hash(start: number, end: number): number {
     const { bytes, view } = this;
@@ -71,6 +77,8 @@ export class NodeBuffer {
     return mixChecksum(hash, rest);
   }
 }
+
+const scratch = NodeBuffer.lasting(SHORT_BYTES_MAX);
 
 /** The step is reversible, so two different checksums stay different. */
 export function mixChecksum(checksum: number, value: number): number {

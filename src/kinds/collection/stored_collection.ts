@@ -8,9 +8,8 @@ import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
 import { type OfKey, TRANSACTION_VALUE_BYTES_MAX } from '../../kv/request.ts';
 import { NEVER, type StoredValue } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
-import { CollectionHead, type Root, readHead } from './collection_head.ts';
+import { CollectionHead, emptyHead, type Root, readHead } from './collection_head.ts';
 import { Tree } from './tree.ts';
-import { TreeNode } from './tree_node.ts';
 import { TreeRecords } from './tree_records.ts';
 
 /** The peer revision that brought these kinds and their commands. */
@@ -34,13 +33,11 @@ export const LAYOUTS = {
   stream: { tag: 6, trees: 2, mayBeEmpty: true },
 } as const satisfies Record<string, Layout>;
 
-const EMPTY: Uint8Array = new Uint8Array(0);
-
 export class StoredCollection {
-  readonly trees: Tree[] = [];
+  readonly trees: readonly Tree[];
   /** Replace it, but do not change its bytes. */
-  extra = EMPTY;
-  readonly #storedExtra = EMPTY;
+  extra: Uint8Array;
+  readonly #storedExtra: Uint8Array;
   readonly #keys: LiveKeys;
   readonly #key: OfKey;
   readonly #layout: Layout;
@@ -52,14 +49,11 @@ export class StoredCollection {
     this.#key = key;
     this.#layout = layout;
     this.#expiresAtMs = found?.expiresAtMs ?? NEVER;
-    if (found === null) {
-      this.#records = new TreeRecords(keys, 0, 0, 0);
-      while (this.trees.length < layout.trees) this.trees.push(new Tree(this.#records, TreeNode.empty(0), 0));
-      return;
-    }
-    const { last, bytes, roots, extra } = readHead(found, layout.trees);
-    this.#records = new TreeRecords(keys, found.collection, last, bytes);
-    for (const { node, size } of roots) this.trees.push(new Tree(this.#records, node, size));
+    const { last, bytes, roots, extra } =
+      found === null ? emptyHead(layout.trees) : readHead(found, layout.trees);
+    const records = new TreeRecords(keys, found?.collection ?? 0, last, bytes);
+    this.#records = records;
+    this.trees = roots.map(({ node, size }) => new Tree(records, node, size));
     this.extra = extra;
     this.#storedExtra = extra;
   }
@@ -103,9 +97,14 @@ export class StoredCollection {
       this.remove();
       return;
     }
-    yield* records.write();
-    const roots: Root[] = [];
-    for (const { root, size } of this.trees) roots.push({ node: root, size });
+    if (records.hasChanges) yield* records.write();
+    this.#writeHead();
+    yield records.takeCost();
+  }
+
+  #writeHead(): void {
+    const records = this.#records;
+    const roots = this.trees.map(({ root, size }): Root => ({ node: root, size }));
     const extra = this.extra === this.#storedExtra ? this.extra : new Uint8Array(this.extra);
     const { revision } = this.#keys;
     const head = new CollectionHead(

@@ -10,6 +10,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { CorruptionError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import { commonPrefixLength } from '../../codec/bytes.ts';
 import { Refused } from '../../kv/live_keys.ts';
@@ -35,17 +36,21 @@ const EMPTY: Uint8Array = new Uint8Array(0);
 
 /** The way to a place in a leaf. `indexes[n]` is the entry of `nodes[n]` that leads on; the last is the place itself. */
 interface Path {
+  /** The key or rank that it was found by. A key must not change while the collection is open. */
+  readonly to: Uint8Array | number;
   readonly nodes: HeldNode[];
   readonly indexes: number[];
   /** The leaf as it was found. */
-  readonly leaf: TreeNode;
-  readonly index: number;
+  leaf: TreeNode;
+  index: number;
 }
 
 export class Tree {
   size: number;
   #root: HeldNode;
   readonly #records: TreeRecords;
+  /** The last path, until the tree changes. Most commands look a member up and then change it. */
+  #lastPath: Path | null = null;
 
   constructor(records: TreeRecords, root: TreeNode, size: number) {
     this.#records = records;
@@ -137,15 +142,21 @@ export class Tree {
     return this.#records.takeCost();
   }
 
+  /** Whether `takeCost` is worth a yield, which passes through all generators above. A loop that asks must end with one. */
+  get isCostDue(): boolean {
+    return this.#records.isCostDue;
+  }
+
   /** Only for `Cursor`. */
   pathToRank(rank: number): Path {
     assert(rank >= 0 && rank <= this.size, 'the rank lies in the tree', { rank, size: this.size });
-    const nodes = [this.#root];
-    const indexes: number[] = [];
-    let node = this.root;
+    this.#records.cost += NODE_COST * (this.root.height + 1);
+    if (this.#lastPath?.to === rank) return this.#lastPath;
+    const path = this.#beginPath(rank);
     let left = rank;
     let members = this.size;
-    while (node.height > 0) {
+    for (let level = 0; path.leaf.height > 0; level++) {
+      const node = path.leaf;
       const last = node.count - 1;
       let index = 0;
       // A queue works at the end, which needs no counting.
@@ -154,31 +165,50 @@ export class Tree {
         left -= members - node.targetSize(last);
       } else for (; index < last && left >= node.targetSize(index); index++) left -= node.targetSize(index);
       members = node.targetSize(index);
-      node = this.#descend(nodes, indexes, index);
+      this.#descend(path, level, index);
     }
-    indexes.push(left);
-    this.#records.cost += NODE_COST * nodes.length;
-    return { nodes, indexes, leaf: node, index: left };
+    return this.#endPath(path, left);
   }
 
   #pathToKey(key: Uint8Array): Path {
-    const nodes = [this.#root];
-    const indexes: number[] = [];
-    let node = this.root;
-    while (node.height > 0) node = this.#descend(nodes, indexes, node.findChild(key));
+    this.#records.cost += (NODE_COST + (8 * key.length) / BYTES_PER_COST) * (this.root.height + 1);
+    let path = this.#lastPath;
+    if (path?.to !== key) {
+      path = this.#beginPath(key);
+      for (let level = 0; path.leaf.height > 0; level++) this.#descend(path, level, path.leaf.findChild(key));
+      this.#endPath(path, path.leaf.find(key));
+    }
     this.#records.touch();
-    const index = node.find(key);
-    indexes.push(index);
-    this.#records.cost += (NODE_COST + (8 * key.length) / BYTES_PER_COST) * nodes.length;
-    return { nodes, indexes, leaf: node, index };
+    return path;
   }
 
-  /** Extends a path by a child of its last node, and returns that child. */
-  #descend(nodes: HeldNode[], indexes: number[], index: number): TreeNode {
-    const child = this.#records.node(nodes[nodes.length - 1].content.target(index));
-    indexes.push(index);
-    nodes.push(child);
-    return child.content;
+  #beginPath(to: Path['to']): Path {
+    const leaf = this.root;
+    const nodes = new Array<HeldNode>(leaf.height + 1);
+    nodes[0] = this.#root;
+    this.#lastPath = null;
+    return { to, nodes, indexes: new Array<number>(leaf.height + 1), leaf, index: 0 };
+  }
+
+  /** Extends a path by a child of its last node. */
+  #descend(path: Path, level: number, index: number): void {
+    const child = this.#records.node(path.leaf.target(index));
+    if (child.content.height !== path.leaf.height - 1)
+      throw new CorruptionError(
+        `collection ${this.#records.id}`,
+        0,
+        `its node ${child.number} has a wrong height`,
+      );
+    path.indexes[level] = index;
+    path.nodes[level + 1] = child;
+    path.leaf = child.content;
+  }
+
+  #endPath(path: Path, index: number): Path {
+    path.indexes[path.indexes.length - 1] = index;
+    path.index = index;
+    this.#lastPath = path;
+    return path;
   }
 
   /** @param added 0: the member at the path's place is replaced. */
@@ -191,6 +221,7 @@ export class Tree {
       value.length <= INLINE_VALUE_BYTES.value
         ? leaf.withEntry(index, removed, key, value, 0)
         : leaf.withEntry(index, removed, key, reference(records.add(new Held(value)), value.length), 1);
+    records.cost += NODE_COST + value.length / BYTES_PER_COST;
     records.addedBytes += MEMBER_OVERHEAD_BYTES + key.length + value.length;
     this.#changeLeaf(path, changed, added);
     if (!isOverfull(changed)) return;
@@ -205,6 +236,7 @@ export class Tree {
   #changeLeaf({ nodes, indexes }: Path, leaf: TreeNode, added: number): void {
     const records = this.#records;
     this.size += added;
+    this.#lastPath = null;
     records.change(nodes[nodes.length - 1], leaf);
     for (let level = 0; added !== 0 && level < nodes.length - 1; level++)
       records.change(nodes[level], nodes[level].content.withMembers(indexes[level], added));
@@ -361,5 +393,5 @@ function isOverfull(node: TreeNode): boolean {
 }
 
 function withFirstKey(node: TreeNode, key: Uint8Array): TreeNode {
-  return node.withEntry(0, 1, key, node.value(0), 1);
+  return node.withEntry(0, 1, key, reference(node.target(0), node.targetSize(0)), 1);
 }

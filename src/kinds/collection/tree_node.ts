@@ -10,15 +10,16 @@
  * (`node_buffer.ts`). An edit appends its entry there and copies the list, so the versions of a node share their bytes.
  */
 
+import { assert } from '../../base/assert.ts';
 import { CorruptionError } from '../../base/errors.ts';
 import { copyRange } from '../../codec/bytes.ts';
-import { slabBytes } from '../../codec/slab.ts';
 import { varintSize, writeVarint } from '../../codec/varint.ts';
 import { DecodedRecord } from '../../lsm/decoded_record.ts';
 import { mixChecksum, NodeBuffer } from './node_buffer.ts';
 
 const HEADER_BYTES = 2;
 const NUMBER_BYTES = 6;
+const CHILD_MARK = 2 * (2 * NUMBER_BYTES) + 1;
 /** A loaded node has this much room to grow without a second copy. */
 const SLACK_BYTES = 96;
 const ROOM_BYTES_MAX = 1024;
@@ -37,6 +38,8 @@ export class TreeNode extends DecodedRecord {
   readonly length: number;
   #buffer: NodeBuffer;
   #starts: readonly number[];
+  /** The members below each child, or null in a leaf. They change with most writes, so those in the buffer may be outdated. */
+  readonly #sizes: readonly number[] | null;
   /** The sum of the entries' hashes; null until a digest asks for it. */
   #sum: number | null;
 
@@ -45,6 +48,7 @@ export class TreeNode extends DecodedRecord {
     length: number,
     buffer: NodeBuffer,
     starts: readonly number[],
+    sizes: readonly number[] | null,
     sum: number | null,
   ) {
     super();
@@ -52,11 +56,19 @@ export class TreeNode extends DecodedRecord {
     this.length = length;
     this.#buffer = buffer;
     this.#starts = starts;
+    this.#sizes = sizes;
     this.#sum = sum;
   }
 
   static empty(height: number): TreeNode {
-    return new TreeNode(height, HEADER_BYTES, NodeBuffer.shortLived(SLACK_BYTES), [], null);
+    return new TreeNode(
+      height,
+      HEADER_BYTES,
+      NodeBuffer.shortLived(SLACK_BYTES),
+      [],
+      height === 0 ? null : [],
+      null,
+    );
   }
 
   /** Copies `source[start, end)`. @throws CorruptionError */
@@ -65,14 +77,18 @@ export class TreeNode extends DecodedRecord {
     const buffer = NodeBuffer.shortLived(end - start + SLACK_BYTES, source.byteOffset + start);
     const { bytes, free: first } = buffer;
     buffer.free = copyRange(bytes, first, source, start, end);
-    const starts = new Array<number>(bytes[first + 1]);
+    const starts: number[] = [];
+    const sizes: number[] | null = bytes[first] === 0 ? null : [];
     let at = first + HEADER_BYTES;
-    for (let index = 0; index < starts.length; index++) {
-      starts[index] = at;
+    for (let left = bytes[first + 1]; left > 0; left--) {
+      starts.push(at);
       at = parse(bytes, at).end;
+      // Negated, since a read past the end of the bytes gives NaN.
+      if (!(at <= buffer.free) || (sizes !== null && entry.mark !== CHILD_MARK)) throw damaged();
+      sizes?.push(readNumber(buffer.view, at - NUMBER_BYTES));
     }
     if (at !== buffer.free) throw damaged();
-    return new TreeNode(bytes[first], end - start, buffer, starts, null);
+    return new TreeNode(bytes[first], end - start, buffer, starts, sizes, null);
   }
 
   get count(): number {
@@ -80,7 +96,7 @@ export class TreeNode extends DecodedRecord {
   }
 
   get heldBytes(): number {
-    return OBJECT_BYTES + this.#buffer.bytes.length + OFFSET_BYTES * this.count;
+    return OBJECT_BYTES + this.#buffer.end + OFFSET_BYTES * this.count * (this.height === 0 ? 1 : 2);
   }
 
   /** It ignores the order of the entries. In a list, a wrong order shows once an element is removed or replaced. */
@@ -99,7 +115,13 @@ export class TreeNode extends DecodedRecord {
   appendTo(target: NodeBuffer): void {
     target.bytes[target.free++] = this.height;
     target.bytes[target.free++] = this.count;
-    this.#copyEntries(target, 0, this.count, null);
+    const sizes = this.#sizes;
+    let end = target.free;
+    this.#copyEntries(target, null);
+    for (let index = 0; sizes !== null && index < sizes.length; index++) {
+      end = parse(target.bytes, end).end;
+      writeNumber(target.view, end - NUMBER_BYTES, sizes[index]);
+    }
   }
 
   detach(): void {
@@ -144,13 +166,13 @@ export class TreeNode extends DecodedRecord {
   /** A copy of an entry's key. */
   key(index: number): Uint8Array {
     const { keyStart, valueStart } = this.#at(index);
-    return this.#copy(keyStart, valueStart);
+    return this.#buffer.copy(keyStart, valueStart);
   }
 
-  /** A copy of an entry's value, which may be a reference. */
+  /** A copy of an entry's value, which must not be a reference. */
   value(index: number): Uint8Array {
     const { valueStart, end } = this.#at(index);
-    return this.#copy(valueStart, end);
+    return this.#buffer.copy(valueStart, end);
   }
 
   valueLength(index: number): number {
@@ -168,7 +190,7 @@ export class TreeNode extends DecodedRecord {
 
   /** The members below an entry's child, or the bytes of its long value. */
   targetSize(index: number): number {
-    return readNumber(this.#buffer.view, this.#at(index).valueStart + NUMBER_BYTES);
+    return this.#sizes?.[index] ?? readNumber(this.#buffer.view, this.#at(index).valueStart + NUMBER_BYTES);
   }
 
   /** The members in and below the node's first `entries` entries. */
@@ -193,24 +215,38 @@ export class TreeNode extends DecodedRecord {
     const { bytes, free: start } = buffer;
     const keyStart = writeVarint(bytes, writeVarint(bytes, start, key.length), mark);
     buffer.free = copyRange(bytes, copyRange(bytes, keyStart, key, 0, key.length), value, 0, value.length);
-    return this.#withAppended(index, removed, start);
+    const starts = this.#starts.toSpliced(index, removed, start);
+    const sizes =
+      this.#sizes?.toSpliced(index, removed, readNumber(buffer.view, buffer.free - NUMBER_BYTES)) ?? null;
+    const length = this.length - this.#lengthOf(index, index + removed) + buffer.free - start;
+    const node = new TreeNode(this.height, length, buffer, starts, sizes, null);
+    if (this.#sum !== null)
+      node.#sum = (this.#sum - this.#sumOf(index, index + removed) + node.#sumOf(index, index + 1)) | 0;
+    return node;
   }
 
   /** The inner node with `added` more members below the child at `index`. */
   withMembers(index: number, added: number): TreeNode {
-    const members = this.targetSize(index) + added;
-    const buffer = this.#withRoom(this.#lengthOf(index, index + 1));
-    const start = buffer.free;
-    this.#copyEntries(buffer, index, index + 1, null);
-    writeNumber(buffer.view, buffer.free - NUMBER_BYTES, members);
-    return this.#withAppended(index, 1, start);
+    assert(this.#sizes !== null, 'only an inner node counts members');
+    const sizes = this.#sizes.slice();
+    sizes[index] += added;
+    const sum = this.#sum === null ? null : (this.#sum + Math.imul(added, this.#weightOf(index))) | 0;
+    return new TreeNode(this.height, this.length, this.#buffer, this.#starts, sizes, sum);
   }
 
   /** The node without the entries `[from, to)`. */
   without(from: number, to: number): TreeNode {
     const length = this.length - this.#lengthOf(from, to);
     const sum = this.#sum === null ? null : (this.#sum - this.#sumOf(from, to)) | 0;
-    return new TreeNode(this.height, length, this.#buffer, this.#starts.toSpliced(from, to - from), sum);
+    const sizes = this.#sizes?.toSpliced(from, to - from) ?? null;
+    return new TreeNode(
+      this.height,
+      length,
+      this.#buffer,
+      this.#starts.toSpliced(from, to - from),
+      sizes,
+      sum,
+    );
   }
 
   /** A node with the entries of this one and then those of `right`. */
@@ -218,20 +254,16 @@ export class TreeNode extends DecodedRecord {
     const length = this.length + right.length - HEADER_BYTES;
     const buffer = NodeBuffer.shortLived(length + SLACK_BYTES);
     const starts: number[] = [];
-    this.#copyEntries(buffer, 0, this.count, starts);
-    right.#copyEntries(buffer, 0, right.count, starts);
-    return new TreeNode(this.height, length, buffer, starts, null);
-  }
-
-  /** @param start Where the buffer's last entry begins. */
-  #withAppended(index: number, removed: 0 | 1, start: number): TreeNode {
-    const buffer = this.#buffer;
-    const length = this.length - this.#lengthOf(index, index + removed) + buffer.free - start;
-    const sum =
-      this.#sum === null
-        ? null
-        : (this.#sum - this.#sumOf(index, index + removed) + buffer.hash(start, buffer.free)) | 0;
-    return new TreeNode(this.height, length, buffer, this.#starts.toSpliced(index, removed, start), sum);
+    this.#copyEntries(buffer, starts);
+    right.#copyEntries(buffer, starts);
+    return new TreeNode(
+      this.height,
+      length,
+      buffer,
+      starts,
+      this.#sizes?.concat(right.#sizes ?? []) ?? null,
+      null,
+    );
   }
 
   /** The node's buffer, or a new one if that lacks the room. */
@@ -247,18 +279,17 @@ export class TreeNode extends DecodedRecord {
   /** No reader can tell the difference. The bytes of other versions stay behind. */
   #moveTo(buffer: NodeBuffer): void {
     const starts: number[] = [];
-    this.#copyEntries(buffer, 0, this.count, starts);
+    this.#copyEntries(buffer, starts);
     this.#buffer = buffer;
     this.#starts = starts;
   }
 
-  /** Appends the entries `[from, to)` to `target`, and their new offsets to `starts`. Adjacent entries are copied together. */
-  #copyEntries(target: NodeBuffer, from: number, to: number, starts: number[] | null): void {
+  /** Appends all entries to `target`, and their new offsets to `starts`. Adjacent entries are copied together. */
+  #copyEntries(target: NodeBuffer, starts: number[] | null): void {
     const source = this.#buffer;
     let runStart = 0;
     let runEnd = 0;
-    for (let index = from; index < to; index++) {
-      const start = this.#starts[index];
+    for (const start of this.#starts) {
       if (start !== runEnd) {
         target.append(source, runStart, runEnd);
         runStart = start;
@@ -276,20 +307,23 @@ export class TreeNode extends DecodedRecord {
   }
 
   #sumOf(from: number, to: number): number {
+    const sizes = this.#sizes;
     let sum = 0;
-    for (let index = from; index < to; index++)
-      sum = (sum + this.#buffer.hash(this.#starts[index], this.#at(index).end)) | 0;
+    for (let index = from; index < to; index++) {
+      const { end } = this.#at(index);
+      sum += this.#buffer.hash(this.#starts[index], sizes === null ? end : end - NUMBER_BYTES);
+      sum = (sum + (sizes === null ? 0 : Math.imul(sizes[index], this.#weightOf(index)))) | 0;
+    }
     return sum;
+  }
+
+  /** What each member below a child adds to the sum. */
+  #weightOf(index: number): number {
+    return mixChecksum(0, this.target(index)) | 1;
   }
 
   #at(index: number): Readonly<typeof entry> {
     return parse(this.#buffer.bytes, this.#starts[index]);
-  }
-
-  #copy(start: number, end: number): Uint8Array {
-    const copy = slabBytes(end - start);
-    copyRange(copy, 0, this.#buffer.bytes, start, end);
-    return copy;
   }
 }
 

@@ -22,7 +22,6 @@ import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';
 import { TreeNode } from './tree_node.ts';
 
 const CACHED_NODES = size('tree-cached-nodes', 256, 1);
-/** Saving yields only after this cost, because each yield passes through all generators above. */
 const UNREPORTED_COST = size('tree-unreported-cost', 64, 0);
 const NUMBER_KEY_BYTES = 8;
 /** A log entry holds all that it rewrites in memory. Removing scattered members rewrites a leaf for each. */
@@ -151,16 +150,19 @@ export class TreeRecords {
     this.#held?.delete(record.number);
   }
 
-  /** Call it at most once. */
+  get hasChanges(): boolean {
+    return this.#changed.length > 0;
+  }
+
+  /** Call it at most once, and only if there are changes. */
   *write(): Work<void> {
     const { cells } = this.#keys;
-    for (const { state, key, content } of this.#read)
-      if (state === 'loaded' && key !== null && content instanceof TreeNode) cells.keep?.(key, content);
-    if (this.#changed.length === 0) return;
+    this.#keepLoaded();
     this.id ||= newCollectionId(cells);
     if (this.#storedLast < RANGE_RECORDS.value && this.last >= RANGE_RECORDS.value) markLarge(cells, this.id);
     let written = 0;
-    for (const { number, content, storedLength, key } of this.#changed) {
+    for (let at = 0; at < this.#changed.length; at++) {
+      const { number, content, storedLength, key } = this.#changed[at];
       if (content === null && number > this.#storedLast) continue;
       written += content?.length ?? VISIT_BYTES;
       if (content === null) cells.delete(key ?? this.#keyOf(number));
@@ -169,9 +171,13 @@ export class TreeRecords {
         this.bytes += content.length - storedLength;
       }
       this.cost += 2 * recordCost(NUMBER_KEY_BYTES, content?.length ?? 0);
-      if (this.cost > UNREPORTED_COST.value) yield this.takeCost();
+      if (this.isCostDue) yield this.takeCost();
     }
     this.#keys.touchedBytes += Math.max(0, written - UNCOUNTED_WRITE_BYTES);
+  }
+
+  get isCostDue(): boolean {
+    return this.cost > UNREPORTED_COST.value;
   }
 
   /** The cost of the work since the last call. */
@@ -179,6 +185,13 @@ export class TreeRecords {
     const { cost } = this;
     this.cost = 0;
     return cost;
+  }
+
+  /** Offers the store the nodes that a write has only passed. */
+  #keepLoaded(): void {
+    for (const { state, key, content } of this.#read)
+      if (state === 'loaded' && key !== null && content instanceof TreeNode)
+        this.#keys.cells.keep?.(key, content);
   }
 
   #noteChanged(record: Held): void {

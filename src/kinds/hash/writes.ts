@@ -5,7 +5,6 @@ import * as field from '../../kv/field_codecs.ts';
 import type { LiveKeys } from '../../kv/live_keys.ts';
 import type { RequestOf } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
-import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue, wrongCount } from '../../protocol/arguments.ts';
 import { ask, type Description } from '../../protocol/command.ts';
@@ -87,7 +86,7 @@ function* setFields(keys: LiveKeys, write: RequestOf<'hash-set'>): Work<Result> 
   let added = 0;
   for (let at = 0; at < pairs.length; at += 2) {
     if (writeField(hash, pairs[at], pairs[at + 1])) added++;
-    yield hash.members.takeCost() + recordCost(0, pairs[at + 1].length);
+    if (hash.members.isCostDue) yield hash.members.takeCost();
   }
   yield* hash.save();
   return mode === 'ok' ? OK : countResult(added);

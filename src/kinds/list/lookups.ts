@@ -122,8 +122,9 @@ function* range(keys: LiveKeys, read: RequestOf<'list-range'>): Work<Result> {
   const answer = AnswerList.whole(keys, Math.max(0, to - from));
   for (const at = members.cursor(from); at.rank + 1 < to && at.next(); ) {
     answer.add(at.value());
-    yield members.takeCost();
+    if (members.isCostDue || answer.isInPieces) yield members.takeCost();
   }
+  yield members.takeCost();
   return answer.result();
 }
 

@@ -163,9 +163,9 @@ function* push(keys: LiveKeys, write: RequestOf<'list-push'>): Work<Result> {
   const list = openList(keys, write);
   const { members } = list;
   if (members.size === 0 && write.condition === 'exists') return countResult(0);
-  for (const element of write.elements) {
-    pushElement(members, write.end, element);
-    yield members.takeCost();
+  for (let at = 0; at < write.elements.length; at++) {
+    pushElement(members, write.end, write.elements[at]);
+    if (members.isCostDue) yield members.takeCost();
   }
   yield* list.save();
   return countResult(members.size);

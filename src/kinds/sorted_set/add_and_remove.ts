@@ -153,9 +153,10 @@ function* add(keys: LiveKeys, write: RequestOf<'zset-add'>): Work<Result> {
         }
       }
     }
-    yield set.takeCost();
+    if (set.byMember.isCostDue) yield set.takeCost();
   }
   if (changed > 0) yield* set.save();
+  else yield set.takeCost();
   if (mode === 'increment') return lastScore === null ? valueResult(null) : doubleResult(lastScore);
   return countResult(mode === 'count-changed' ? changed : set.size - sizeBefore);
 }

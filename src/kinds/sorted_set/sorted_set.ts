@@ -24,6 +24,7 @@ export class SortedSet {
   readonly byMember: Tree;
   readonly byScore: Tree;
   readonly #stored: StoredCollection;
+  #last: { readonly member: Uint8Array; readonly hashed: Uint8Array } | null = null;
 
   constructor(stored: StoredCollection) {
     this.#stored = stored;
@@ -45,7 +46,7 @@ export class SortedSet {
   }
 
   scoreOf(member: Uint8Array): number | null {
-    const bytes = this.byMember.get(hashedKey(member));
+    const bytes = this.byMember.get(this.#hashed(member));
     return bytes && readScore(bytes);
   }
 
@@ -53,7 +54,7 @@ export class SortedSet {
   put(member: Uint8Array, score: number, before: number | null): void {
     if (before !== null) this.byScore.delete(scoreKey(before, member));
     this.byScore.set(scoreKey(score, member));
-    this.byMember.set(hashedKey(member), scoreKey(score));
+    this.byMember.set(this.#hashed(member), scoreKey(score));
   }
 
   /** Returns whether the member was there. */
@@ -61,7 +62,13 @@ export class SortedSet {
     const score = this.scoreOf(member);
     if (score === null) return false;
     this.byScore.delete(scoreKey(score, member));
-    return this.byMember.delete(hashedKey(member));
+    return this.byMember.delete(this.#hashed(member));
+  }
+
+  /** The tree finds the same key object again without a search. */
+  #hashed(member: Uint8Array): Uint8Array {
+    if (this.#last?.member !== member) this.#last = { member, hashed: hashedKey(member) };
+    return this.#last.hashed;
   }
 
   /** A cursor on `byScore` whose first `next` moves to the first of the ranks in that order. It does not stop at their end. */

@@ -9,10 +9,10 @@
  * secret, challenges and proofs come between the two; see `security.ts`.
  */
 
-import { Decoder } from '@msgpack/msgpack';
 import { EnvelopeError } from '../../base/errors.ts';
 import { writeFrame, writeFrameInParts } from '../../codec/frame.ts';
 import { holdsLongBytes, packInParts, packIntoSharedBuffer } from '../../codec/message_pack.ts';
+import { unpack } from '../../codec/message_pack_reader.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import type { NodeId } from '../../raft/message.ts';
@@ -36,7 +36,7 @@ export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03
  * - 10: COPY and MEMORY USAGE that read a collection's members, and VPROJECT
  * - 11: hashes, lists, sets, sorted sets, streams, bit commands and pub/sub
  * - 12: fences, numbered pub/sub messages, and more requests
- * - 13: digests that take the checksums of decoded records
+ * - 13: digests that take the checksums of decoded records, and runs that carry each script's source once
  */
 export const PEER_REVISION = 13;
 
@@ -136,8 +136,6 @@ export type PeerFrame =
 
 export type Tally = PeerFrame & { readonly kind: 'tally' };
 
-const decoder = new Decoder();
-
 export function encodePeerFrame(frame: PeerFrame): Uint8Array {
   return writeFrame(packIntoSharedBuffer(fieldsOf(frame)));
 }
@@ -156,7 +154,7 @@ export function encodePeerFrameInParts(frame: PeerFrame): Uint8Array[] {
 export function decodePeerFrame(body: Uint8Array): PeerFrame {
   let fields: unknown;
   try {
-    fields = decoder.decode(body);
+    fields = unpack(body);
   } catch (error) {
     throw malformed(error instanceof Error ? error.message : String(error));
   }

@@ -10,6 +10,7 @@ import { sometimes } from '../../base/rare.ts';
 import { witness } from '../../base/witness.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import type { Run, RunOutcome } from '../../kv/run.ts';
+import { SHARED_SOURCES_REVISION, withSharedSources } from '../../kv/shared_sources.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { IdRange } from '../peers/peer_protocol.ts';
 import { isWriting, type Job, LOST } from './router_job.ts';
@@ -66,7 +67,8 @@ export class ForwardedRuns {
     const isWhole = revisionOf(leader) >= RUNS_REVISION;
     const term = isWriting(job) ? replica.leaderTerm : undefined;
     const abandoned = run[0].type === 'tick' ? this.#abandoned : undefined;
-    const frame = isWhole ? runFrame(group, id, run, term, abandoned) : requestFrame(group, id, run);
+    const sent = revisionOf(leader) >= SHARED_SOURCES_REVISION ? withSharedSources(run) : run;
+    const frame = isWhole ? runFrame(group, id, sent, term, abandoned) : requestFrame(group, id, run);
     witness?.onSent(id, run);
     if (!send(leader, frame)) return false;
     job.peer = leader;

@@ -11,6 +11,7 @@ import { decodeRequest, encodeRequest } from '../../kv/request_codec.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
 import { decodeResult, encodeResult } from '../../kv/result_codec.ts';
 import { type Run, type RunOutcome, singleRequestOutcome, valueBytes } from '../../kv/run.ts';
+import { withOwnSources } from '../../kv/shared_sources.ts';
 import type { GroupId, Term } from '../../log/entry.ts';
 import type { IdRange, PeerFrame } from '../peers/peer_protocol.ts';
 
@@ -62,7 +63,9 @@ export function requestFrame(group: GroupId, id: number, [first]: Run): PeerFram
 
 /** @throws EnvelopeError `FORMAT` */
 export function runOf(frame: Question): Run {
-  return frame.kind === 'request' ? [decodeRequest(frame.request)] : frame.requests.map(decodeRequest);
+  return frame.kind === 'request'
+    ? [decodeRequest(frame.request)]
+    : withOwnSources(frame.requests.map(decodeRequest));
 }
 
 /** Splits an outcome with long values into several frames, since it may exceed the frame limit. */

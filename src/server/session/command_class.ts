@@ -3,6 +3,7 @@
 import { bytesOfMessage } from '../../kv/messages.ts';
 import { isCollectionScan, isPoint, isWrite, maxItemsOfScan } from '../../kv/operation.ts';
 import { bytesOfFields, type Request } from '../../kv/request.ts';
+import { repeatedSourceBytes } from '../../kv/shared_sources.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 
 /**
@@ -59,5 +60,6 @@ export function bytesOfCommand(command: ClientCommand): number {
 export function bytesOfRequest(request: Request): number {
   // Fast path for the two most common requests.
   if (request.type === 'get') return request.key.length;
-  return request.type === 'set' ? request.key.length + request.value.length : bytesOfFields(request);
+  if (request.type === 'set') return request.key.length + request.value.length;
+  return bytesOfFields(request) - (request.type === 'program' ? repeatedSourceBytes(request.steps) : 0);
 }

@@ -47,6 +47,9 @@ export class PendingRun {
   /** The consistency of the reads. */
   #terms: ReadTerms | undefined;
   #bytes = 0;
+  /** The request that `accepts` saw last, and its size, which `add` need not count again. */
+  #offered: Request | null = null;
+  #offeredBytes = 0;
   #longReads = 0;
   /** Number of writes that return values. */
   #valueWrites = 0;
@@ -67,7 +70,10 @@ export class PendingRun {
 
   /** Whether a request may join a run that already has one. @param terms The consistency of a read. */
   accepts(request: Request, kind: CommandClass, terms: ReadTerms | undefined): boolean {
-    if (kind === 'alone' || this.#bytes + bytesOfRequest(request) > RUN_BYTES.value) return false;
+    if (kind === 'alone') return false;
+    this.#offered = request;
+    this.#offeredBytes = bytesOfRequest(request);
+    if (this.#bytes + this.#offeredBytes > RUN_BYTES.value) return false;
     // A batch reports a single revision, and a read after a long read may see a later one. So a long read ends it.
     if (this.#longReads >= (reportsRevision(this.#terms) ? 1 : RUN_LONG_READS.value)) return false;
     if (kind === 'read') {
@@ -96,7 +102,7 @@ export class PendingRun {
       this.#terms = terms;
       if (request.type !== 'get' && isLongRead(request)) this.#longReads++;
     }
-    this.#bytes += bytesOfRequest(request);
+    this.#bytes += request === this.#offered ? this.#offeredBytes : bytesOfRequest(request);
     this.requests.push(request);
   }
 
@@ -107,6 +113,7 @@ export class PendingRun {
     this.slots = slots === this.slots.length ? [] : this.slots.slice(slots);
     this.requests = this.slots.length === 0 ? [] : this.requests.slice(requests);
     if (this.slots.length > 0) return;
+    this.#offered = null;
     this.mayPublish = false;
     this.#isAlone = false;
     this.#hasWrites = false;

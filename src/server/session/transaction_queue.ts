@@ -15,6 +15,7 @@ import {
 } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { countOf } from '../../kv/shard/division.ts';
+import { SHARED_SOURCES_REVISION } from '../../kv/shared_sources.ts';
 import type { ClientCommand, FoundCommand, ProtocolLimits } from '../../protocol/command.ts';
 import { errorReply, OK, QUEUED, type Reply } from '../../protocol/reply.ts';
 
@@ -39,10 +40,13 @@ export class TransactionQueue {
   isBroken = false;
   readonly #bytesMax: number;
   #bytes = 0;
+  /** The queue's copies of the scripts' sources. Null while a leader may need each source as often as it is used. */
+  readonly #sources: WeakMap<Uint8Array, Uint8Array> | null;
   /** EXEC needs its request twice: to see whether it fits into the run, and to send it. */
   #built: { readonly rights: Rights; readonly request: Transaction | Evaluated } | null = null;
 
-  constructor({ keyBytes, valueBytes }: ProtocolLimits) {
+  constructor({ keyBytes, valueBytes, commonRevision }: ProtocolLimits) {
+    this.#sources = (commonRevision?.() ?? 0) >= SHARED_SOURCES_REVISION ? new WeakMap() : null;
     this.#bytesMax = keyBytes + valueBytes + SPARE_BYTES;
   }
 
@@ -87,11 +91,19 @@ export class TransactionQueue {
 
   add(command: ClientCommand, used: readonly FoundCommand[]): Reply {
     const listed = command.verb === 'ask' && 'keys' in command.request ? command.request.keys.length : 0;
+    const source =
+      command.verb === 'ask' && command.request.type === 'script' ? command.request.source : null;
+    const sharedBytes = source !== null && this.#sources?.has(source) === true ? source.length : 0;
     const refusal = this.#count(
-      bytesOfFields(command) + (command.verb === 'node' ? NODE_ANSWER_BYTES : LISTED_BYTES * listed),
+      bytesOfFields(command) -
+        sharedBytes +
+        (command.verb === 'node' ? NODE_ANSWER_BYTES : LISTED_BYTES * listed),
     );
-    if (refusal === null) this.commands.push({ command: deepCopy(command) as ClientCommand, used });
-    return refusal ?? QUEUED;
+    if (refusal !== null) return refusal;
+    if (source !== null && sharedBytes === 0) this.#sources?.set(source, source.slice());
+    const copy = deepCopy(command, source === null ? null : this.#sources);
+    this.commands.push({ command: copy as ClientCommand, used });
+    return QUEUED;
   }
 
   /** Commands on named keys go into the log unchanged. With a script or a scan among them, the leader evaluates them first. */
@@ -126,11 +138,11 @@ export class TransactionQueue {
 }
 
 /** Makes a deep copy. A small command is a view of a network chunk, and must not keep the whole chunk alive while queued. */
-function deepCopy(part: unknown): unknown {
-  if (part instanceof Uint8Array) return part.slice();
-  if (Array.isArray(part)) return part.map(deepCopy);
+function deepCopy(part: unknown, copies: WeakMap<Uint8Array, Uint8Array> | null): unknown {
+  if (part instanceof Uint8Array) return copies?.get(part) ?? part.slice();
+  if (Array.isArray(part)) return part.map((item) => deepCopy(item, copies));
   if (typeof part !== 'object' || part === null) return part;
   const copy: Record<string, unknown> = { ...part };
-  for (const name in copy) if (typeof copy[name] === 'object') copy[name] = deepCopy(copy[name]);
+  for (const name in copy) if (typeof copy[name] === 'object') copy[name] = deepCopy(copy[name], copies);
   return copy;
 }

@@ -62,7 +62,7 @@ describe('a log of collections', () => {
       if (random.chance(2)) store.flush(() => {});
       rig.steps(20);
     });
-    expect(calm).toEqual({ ...released, digest: 1080113295 });
+    expect(calm).toEqual({ ...released, digest: 691632621 });
     expect(disturbed).toEqual(calm);
   });
 });

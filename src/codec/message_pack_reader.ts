@@ -1,0 +1,135 @@
+/**
+ * Decodes MessagePack as the library does, but quickly for what requests and frames hold: arrays, short names, byte strings and
+ * numbers. The library decodes everything else, and reports all errors. It alone took a tenth of the instructions of an HSET.
+ */
+
+import { Decoder } from '@msgpack/msgpack';
+import { PackType } from './message_pack_types.ts';
+
+const DEPTH_MAX = 16;
+/** A power of two. */
+const NAMES = 256;
+const UNUSUAL = Symbol('left to the library');
+const NO_MEMORY = new ArrayBuffer(0);
+const NO_BYTES = new Uint8Array(NO_MEMORY);
+
+const decoder = new Decoder();
+const scratch = new DataView(new ArrayBuffer(8));
+/** Recent short strings, by their hash. A request repeats its type, its bucket and its options. */
+const names = Array<string>(NAMES).fill('');
+
+class Reader {
+  bytes: Uint8Array = NO_BYTES;
+  buffer: ArrayBufferLike = NO_MEMORY;
+  byteOffset = 0;
+  at = 0;
+
+  read(depth: number): unknown {
+    const first = this.bytes[this.at++];
+    if (first < PackType.FixMap) return first;
+    if (first >= PackType.NegativeFixInt) return first - 0x100;
+    if (first >= PackType.FixString && first < PackType.Nil) return this.#text(first - PackType.FixString);
+    if (first >= PackType.FixArray && first < PackType.FixString)
+      return this.#array(first - PackType.FixArray, depth);
+    switch (first) {
+      case PackType.Nil:
+        return null;
+      case PackType.False:
+        return false;
+      case PackType.True:
+        return true;
+      case PackType.Bytes8:
+      case PackType.Bytes16:
+      case PackType.Bytes32:
+        return this.#view(this.#unsigned(1 << (first - PackType.Bytes8)));
+      case PackType.Float64:
+        for (let at = 0; at < 8; at++) scratch.setUint8(at, this.bytes[this.at++]);
+        return scratch.getFloat64(0);
+      case PackType.Uint8:
+      case PackType.Uint16:
+      case PackType.Uint32:
+        return this.#unsigned(1 << (first - PackType.Uint8));
+      case PackType.Uint64:
+        return this.#unsigned(4) * 2 ** 32 + this.#unsigned(4);
+      case PackType.Array16:
+        return this.#array(this.#unsigned(2), depth);
+      default:
+        return this.#other(first);
+    }
+  }
+
+  /** Has the library decode a negative number or a long string. */
+  #other(first: number): unknown {
+    const start = this.at - 1;
+    let length = Number.NaN;
+    if (first >= PackType.Int8 && first <= PackType.Int64) length = 1 << (first - PackType.Int8);
+    else if (first >= PackType.String8 && first <= PackType.String32)
+      length = this.#unsigned(1 << (first - PackType.String8));
+    if (!this.#has(length)) return UNUSUAL;
+    this.at += length;
+    return decoder.decode(this.bytes.subarray(start, this.at));
+  }
+
+  /** NaN past the end. */
+  #unsigned(width: number): number {
+    let value = 0;
+    for (let left = width; left > 0; left--) value = 256 * value + this.bytes[this.at++];
+    return value;
+  }
+
+  #has(length: number): boolean {
+    return this.at + length <= this.bytes.length;
+  }
+
+  #array(length: number, depth: number): unknown {
+    if (depth === DEPTH_MAX || !this.#has(length)) return UNUSUAL;
+    const items = new Array<unknown>(length);
+    for (let at = 0; at < length; at++) {
+      const item = this.read(depth + 1);
+      if (item === UNUSUAL) return UNUSUAL;
+      items[at] = item;
+    }
+    return items;
+  }
+
+  #view(length: number): unknown {
+    if (!this.#has(length)) return UNUSUAL;
+    this.at += length;
+    return new Uint8Array(this.buffer, this.byteOffset + this.at - length, length);
+  }
+
+  #text(length: number): unknown {
+    if (!this.#has(length)) return UNUSUAL;
+    const { bytes, at: start } = this;
+    this.at += length;
+    if (length === 0) return '';
+    const slot =
+      (length + 31 * bytes[start] + 7 * bytes[start + (length >> 1)] + 131 * bytes[this.at - 1]) &
+      (NAMES - 1);
+    const known = names[slot];
+    let same = known.length === length ? 0 : -1;
+    while (same >= 0 && same < length && known.charCodeAt(same) === bytes[start + same]) same++;
+    if (same === length) return known;
+    const codes: number[] = [];
+    for (let at = start; at < start + length; at++) {
+      if (bytes[at] >= 0x80) return decoder.decode(bytes.subarray(start - 1, start + length));
+      codes.push(bytes[at]);
+    }
+    names[slot] = String.fromCharCode(...codes);
+    return names[slot];
+  }
+}
+
+const reader = new Reader();
+
+/** Byte strings are views of `bytes`. @throws RangeError, DecodeError */
+export function unpack(bytes: Uint8Array, start = 0): unknown {
+  reader.bytes = bytes;
+  reader.buffer = bytes.buffer;
+  reader.byteOffset = bytes.byteOffset;
+  reader.at = start;
+  const value = reader.read(0);
+  reader.bytes = NO_BYTES;
+  reader.buffer = NO_MEMORY;
+  return value !== UNUSUAL && reader.at === bytes.length ? value : decoder.decode(bytes.subarray(start));
+}

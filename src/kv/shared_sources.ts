@@ -1,0 +1,58 @@
+/**
+ * Applications send the same few scripts again and again, and a source may have tens of kilobytes. So a forwarded run carries each
+ * source once. A script that repeats an earlier one's has an empty source, and `sourceAt` names that one.
+ */
+
+import { malformed } from './field_codecs.ts';
+import { isEvaluated, type Request, type Script } from './request.ts';
+import type { Run } from './run.ts';
+
+export const SHARED_SOURCES_REVISION = 13;
+const EMPTY = new Uint8Array(0);
+
+/** Sources are the same if they are one object, as those from the script cache are. */
+export function withSharedSources(run: Run): Run {
+  if (!run.some(isEvaluated)) return run;
+  const places = new Map<Uint8Array, number>();
+  return mapScripts(run, (script) => {
+    const sourceAt = places.get(script.source);
+    if (sourceAt !== undefined) return { ...script, source: EMPTY, sourceAt };
+    places.set(script.source, places.size);
+    return script;
+  });
+}
+
+/** @throws EnvelopeError `FORMAT` */
+export function withOwnSources(run: Run): Run {
+  if (!run.some(isEvaluated)) return run;
+  const sources: Uint8Array[] = [];
+  return mapScripts(run, (script) => {
+    if (script.sourceAt === undefined) {
+      sources.push(script.source);
+      return script;
+    }
+    const source = sources[script.sourceAt];
+    if (source === undefined) throw malformed('a script names a source that its run lacks');
+    return { ...script, source, sourceAt: undefined };
+  });
+}
+
+/** The bytes of the sources that repeat an earlier step's. */
+export function repeatedSourceBytes(steps: readonly Request[]): number {
+  const seen = new Set<Uint8Array>();
+  let bytes = 0;
+  for (const step of steps) {
+    if (step.type !== 'script') continue;
+    if (seen.has(step.source)) bytes += step.source.length;
+    seen.add(step.source);
+  }
+  return bytes;
+}
+
+function mapScripts(run: Run, change: (script: Script) => Script): Run {
+  return run.map((request) => {
+    if (request.type === 'script') return change(request);
+    if (request.type !== 'program') return request;
+    return { ...request, steps: request.steps.map((step) => (step.type === 'script' ? change(step) : step)) };
+  });
+}
