@@ -17,13 +17,17 @@ import { DraftIterator } from './draft_iterator.ts';
 import { type DeletedRanges, isHidden, rangeContaining, withRange } from './draft_ranges.ts';
 import { KeyMap } from './key_map.ts';
 import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
-import { recordCost } from './slices.ts';
+import { recordCost, UNREPORTED_COST } from './slices.ts';
 import { finish, type Work } from './work.ts';
 
 /** Beyond this many keys a fork sorts its writes unasked, so that a scan after many writes causes no long pause. */
 const FORK_UNSORTED_MAX = size('fork-unsorted-keys', 1024, 2);
 /** After this many bytes a draft stops copying into the shared slab, where each live record keeps many dead ones in memory. */
 const SLAB_BYTES_MAX = size('draft-slab-bytes', 16 * 1024 * 1024, 256);
+/** Each decoded record may keep a slab alive, so a draft detaches those after its first writes. */
+const ATTACHED_RECORDS_MAX = size('draft-attached-records', 32, 1);
+/** A draft with more keys encodes its records, which then take a third of the memory. Digests depend on it: never change it. */
+const DECODED_KEYS_MAX = size('draft-decoded-keys', 1024, 6);
 /** What a change counts as, in addition to its key and value. */
 const CHANGE_BYTES = 128;
 
@@ -32,6 +36,8 @@ export class Draft implements KeyValueStore {
   /** The size of all changes, and of those that no later one has replaced. */
   writtenBytes = 0;
   heldBytes = 0;
+  /** One of its values is read from the base, so it is valid only until that changes. */
+  hasLargeValue = false;
   readonly #base: Cells;
   /** The latest change of each key, in the order of the keys' first writes. */
   readonly #changes = new KeyMap<Change>();
@@ -77,13 +83,20 @@ export class Draft implements KeyValueStore {
   }
 
   put(key: Uint8Array, value: AnyValue): void {
-    if (value instanceof DecodedRecord) this.#write(key, value);
+    if (value instanceof DecodedRecord) this.#write(key, this.#kept(value));
     else if (value instanceof LargeValue) this.#write(key, this.#readingFromBase(key.slice(), value));
     else this.#write(key, this.#copy(value));
   }
 
+  #kept(record: DecodedRecord): AnyValue {
+    if (this.#changes.items.length >= DECODED_KEYS_MAX.value) return this.#copy(record.lendBytes());
+    if (this.#sequence >= ATTACHED_RECORDS_MAX.value) record.detach();
+    return record;
+  }
+
   /** A draft outlives the turn in which a large value can be read. So it reads the tail from its base, which still has it. */
   #readingFromBase(key: Uint8Array, { head, tail }: LargeValue): LargeValue {
+    this.hasLargeValue = true;
     return new LargeValue(head, tail, () => {
       const current = this.#base.get(key);
       const isSame = current !== null && crc32(current.subarray(-tail.length)) === tail.crc;
@@ -125,19 +138,25 @@ export class Draft implements KeyValueStore {
   /**
    * Writes the draft to its base: the deleted ranges, then each key once, in the order of its first write. That order must
    * never change, because feeds show it and replicas compare digests of it.
+   * @param target Holds what the base held when the draft was made.
    */
-  *commit(): Work<void> {
+  *commit(target = this.#base): Work<void> {
     for (const { gte, lt } of this.#deleted) {
-      this.#base.deleteRange(gte, lt);
+      target.deleteRange(gte, lt);
       yield recordCost(gte.length, lt.length);
     }
+    let cost = 0;
     for (const change of this.#changes.items) {
       const { key } = change;
       const value = this.#valueOf(change);
-      if (value === null) this.#base.delete(key, this.#putAndDeleted?.get(key) && 'after-put');
-      else this.#base.put(key, value);
-      yield recordCost(key.length, value?.length ?? 0);
+      if (value === null) target.delete(key, this.#putAndDeleted?.get(key) && 'after-put');
+      else target.put(key, value);
+      cost += recordCost(key.length, value?.length ?? 0);
+      if (cost < UNREPORTED_COST.value) continue;
+      yield cost;
+      cost = 0;
     }
+    yield cost;
   }
 
   #valueOf(change: Change): AnyValue | null {

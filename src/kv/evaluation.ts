@@ -33,7 +33,7 @@ import { overLimit, type ScriptLimits, TooLarge } from './script_limits.ts';
 import { crossSlot } from './shard/division.ts';
 import { type Footprint, footprintOf, LOCKED } from './shard/footprint.ts';
 import { finished, isWork, recordCost } from './slices.ts';
-import type { StateMachine } from './state_machine.ts';
+import type { ForkWrites, StateMachine } from './state_machine.ts';
 import { aborted, TOO_MUCH } from './transaction.ts';
 import type { Work } from './work.ts';
 
@@ -78,10 +78,9 @@ export interface EvaluationOptions {
   readonly mayPack: () => boolean;
 }
 
-/** A fork of the state machine that holds the writes of one evaluation. */
-export interface Attempt {
-  readonly machine: StateMachine;
-  /** Roughly what the fork holds. */
+/** The records that an evaluation has written. Applying its entry would write the same. */
+export interface Attempt extends ForkWrites {
+  /** Roughly what it has read, and what it holds. */
   readonly bytes: number;
 }
 
@@ -92,7 +91,7 @@ export interface Effects {
   readonly result: Result;
   /** It touched several slots, or one that it had not declared. A cluster with shards might refuse it. */
   readonly crossesSlots?: boolean;
-  /** The fork on which the write was attempted. Absent if a command failed, or if applying the write might meet a limit. */
+  /** Absent if a command failed, or if applying the write might meet a limit. */
   readonly attempt?: Attempt | undefined;
 }
 
@@ -166,6 +165,7 @@ class Evaluation implements ScriptStore {
   readonly clock: ScriptStore['clock'];
   readonly limits: ScriptLimits;
   readonly #machine: StateMachine;
+  readonly #writes: ForkWrites;
   readonly #index: Index;
   readonly #timeMs: number;
   readonly #interpret: Interpreter;
@@ -190,6 +190,7 @@ class Evaluation implements ScriptStore {
     this.limits = limits;
     this.#effects = new ScriptEffects(mayPack);
     this.#machine = machine;
+    this.#writes = machine.writes;
     this.#index = index;
     this.#timeMs = timeMs;
     this.#interpret = interpret;
@@ -269,13 +270,19 @@ class Evaluation implements ScriptStore {
     }
     this.#changedBytes += this.#machine.bytesToChange(point);
     if (this.#changedBytes > TRANSACTION_VALUE_BYTES_MAX) throw new TooLarge(TOO_MUCH);
+    // A transaction counts these lookups too.
+    const measuredBytes = this.#machine.touchedBytes;
     const started = this.#machine.attempt(this.#index, this.#timeMs, point);
     const result = this.#metered(isWork(started) ? yield* started : started);
     const bytes = bytesOfFields(point);
     const { touchedBytes } = this.#machine;
     if (isPointWrite(point) && result.type !== 'error') {
       this.#checkForkSize();
-      this.#effects.addWrite(point, { bytes, touchedBytes, answerBytes: answerBytes(result) });
+      this.#effects.addWrite(point, {
+        bytes,
+        touchedBytes: touchedBytes + measuredBytes,
+        answerBytes: answerBytes(result),
+      });
       if (this.#effects.mustPack) yield* this.#effects.pack();
     } else this.#hasFailedWrite ||= isPointWrite(point);
     yield KEY_STEPS + (touchedBytes + bytes) / BYTES_PER_STEP;
@@ -299,7 +306,7 @@ class Evaluation implements ScriptStore {
 
   #checkForkSize(): void {
     const { writeBytesMax } = this.limits;
-    if (this.#machine.forkBytes <= writeBytesMax) return;
+    if (this.#writes.draft.heldBytes <= writeBytesMax) return;
     throw new TooLarge(
       overLimit('writeBytesMax', `the changed records have more than ${writeBytesMax} bytes`),
     );
@@ -317,9 +324,10 @@ class Evaluation implements ScriptStore {
   }
 
   #end(write: EffectsEntry | null, result: Result): Effects {
-    const bytes = this.#touchedBytes + this.#effects.bytes;
-    const isAdoptable = bytes <= ADOPTED_BYTES_MAX && !this.#hasFailedWrite;
-    const attempt = isAdoptable ? { machine: this.#machine, bytes } : undefined;
+    const { draft, state } = this.#writes;
+    const bytes = this.#touchedBytes + this.#effects.bytes + draft.heldBytes;
+    const isAdoptable = bytes <= ADOPTED_BYTES_MAX && !this.#hasFailedWrite && !draft.hasLargeValue;
+    const attempt = isAdoptable ? { draft, state, bytes } : undefined;
     return { write, result, crossesSlots: this.#crossesSlots, attempt };
   }
 

@@ -14,7 +14,6 @@ import {
   COMMAND_OVERHEAD_BYTES,
   MET_BYTES_MAX,
   type PointWrite,
-  TRANSACTION_VALUE_BYTES_MAX,
   type Transaction,
   VALUE_BYTES_MAX,
 } from './request.ts';
@@ -27,6 +26,8 @@ export type EffectsEntry = Transaction | PackedWrites;
 const MIB = 1024 * 1024;
 /** A transaction is encoded in one turn. Each of its writes counts as `COMMAND_OVERHEAD_BYTES` more. */
 const TRANSACTION_BYTES_MAX = VALUE_BYTES_MAX + 2 * MIB;
+/** Well below what replicas allow a transaction to look up. */
+const TOUCHED_BYTES_MAX = 0.75 * MET_BYTES_MAX;
 /** An entry travels in one frame, and is copied in one turn. */
 const PACKED_BYTES_MAX = 24 * MIB;
 /** From this many writes on, a script is large. */
@@ -66,8 +67,7 @@ export class ScriptEffects {
     if (this.#packer !== null) return false;
     const fits =
       this.#writeBytes <= TRANSACTION_BYTES_MAX &&
-      // A transaction looks a value up twice if it changes it as a whole.
-      this.#touchedBytes <= MET_BYTES_MAX - TRANSACTION_VALUE_BYTES_MAX &&
+      this.#touchedBytes <= TOUCHED_BYTES_MAX &&
       this.#answerBytes <= ANSWER_BYTES_MAX;
     return !fits || (this.#count === LARGE_WRITES.value && this.#mayPack());
   }

@@ -3,11 +3,14 @@
  * simulator then cuts work where a real node does.
  */
 import { maybe } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
 import type { LiveKeys } from './live_keys.ts';
 import type { Result } from './result.ts';
 import { cancel, finish, type Work } from './work.ts';
 
 export const SLICE_COST = 8000;
+/** Hot loops yield only after this cost, because each yield passes through all generators above. */
+export const UNREPORTED_COST = size('unreported-cost', 64, 0);
 
 /** The cost of finding or writing one record. A key is compared many times; a value is checked or copied. */
 export function recordCost(keyBytes: number, valueBytes: number): number {

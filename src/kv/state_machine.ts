@@ -60,6 +60,15 @@ const TIMELESS: ReadonlySet<Write['type']> = new Set(['set', 'delete', 'delete-r
 /** `not-wanted` spares the lookups that only the answer needs. */
 type Wanted = 'wanted' | 'not-wanted';
 
+/** The records that a fork has written, and its state after them. */
+export interface ForkWrites {
+  readonly draft: Draft;
+  readonly state: Pick<MachineState, 'nextDueMs'>;
+}
+
+/** An entry to apply. The leader has `executed` a script's entry already, on a fork that had all earlier entries. */
+export type EntryToApply = TimedWrite & { readonly executed?: ForkWrites };
+
 type Started = Result | null | Work<Result | null>;
 
 export class StateMachine {
@@ -140,18 +149,6 @@ export class StateMachine {
     return fork;
   }
 
-  /** Applies entry `index` to this fork by taking over the writes that `ahead`, a fork of it, has attempted for that entry. */
-  *adopt(index: Index, ahead: StateMachine): Work<null> {
-    assert(ahead.#base instanceof Draft, 'only a fork is adopted');
-    this.#store.beginEntry(index);
-    this.#state.nowMs = ahead.#state.nowMs;
-    this.#state.nextDueMs = ahead.#state.nextDueMs;
-    this.#keys.touchedBytes = 0;
-    yield* ahead.#base.commit();
-    if (this.#store.needsSettling) yield* this.#store.settle();
-    return null;
-  }
-
   /** Without indexes, a search reads the whole collection. */
   useIndexes(indexes: DerivedIndexes): void {
     this.#indexes = indexes;
@@ -184,13 +181,15 @@ export class StateMachine {
     return this.#keys.find(bucket, key) !== null;
   }
 
-  /** Roughly the memory that the writes to this fork hold. */
-  get forkBytes(): number {
-    return this.#base instanceof Draft ? this.#base.heldBytes : 0;
+  /** What has been written to this fork. */
+  get writes(): ForkWrites {
+    assert(this.#base instanceof Draft, 'only a fork collects its writes');
+    return { draft: this.#base, state: this.#state };
   }
 
   /** The size of the value that the request would rewrite or parse as a whole. @throws CorruptionError, DiskError */
   bytesToChange(point: Point): number {
+    this.#keys.touchedBytes = 0;
     return operationOf(point).wholeValueBytes(this.#keys, point);
   }
 
@@ -273,13 +272,13 @@ export class StateMachine {
   }
 
   /** Like `apply`, for a caller that has the decoded write. It must equal what the entry decodes to. */
-  applyWrite(index: Index, timed: TimedWrite, result: Wanted): Result | null {
+  applyWrite(index: Index, timed: EntryToApply, result: Wanted): Result | null {
     const started = this.begin(index, timed, result);
     return isWork(started) ? finish(started) : started;
   }
 
   /** Like `applyWrite`, but may return unfinished work. Call `suspend` and `resume` around each pause in that work. */
-  begin(index: Index, timed: TimedWrite | Work<TimedWrite>, result: Wanted): Started {
+  begin(index: Index, timed: EntryToApply | Work<TimedWrite>, result: Wanted): Started {
     const keys = this.#keys;
     this.#before.remember(this.#state);
     this.#store.beginEntry(index);
@@ -294,14 +293,14 @@ export class StateMachine {
     return isWork(started) ? yield* started : started;
   }
 
-  #start({ timeMs, write, isErasing, takesChecksums }: TimedWrite, result: Wanted): Started {
+  #start({ timeMs, write, isErasing, takesChecksums, executed }: EntryToApply, result: Wanted): Started {
     const store = this.#store;
     const refusal = this.shardRefusal(write);
     if (refusal !== null) return result === 'wanted' ? refusal : null;
     this.#isErasing = isErasing === true;
     if (this.digest !== null) this.digest.takesChecksums = takesChecksums === true;
     this.#moveTime(timeMs, write);
-    const started = this.#execute(write, result);
+    const started = executed === undefined ? this.#execute(write, result) : this.#adopt(executed);
     if (isWork(started) || store.needsSettling) return this.#finishEntry(write, started, result);
     return this.#endEntry(write, started, result);
   }
@@ -315,6 +314,13 @@ export class StateMachine {
     this.#store.put(key, encodeStored(write.value, index, NEVER));
     this.#journal.add(index, ChangeKind.Key, key);
     return OK;
+  }
+
+  /** Writes what the entry's transaction would. The script's client gets the evaluation's answer, so none is needed here. */
+  *#adopt({ draft, state }: ForkWrites): Work<Result> {
+    this.#state.nextDueMs = Math.min(this.#state.nextDueMs, state.nextDueMs);
+    yield* draft.commit(this.#keys.cells);
+    return { type: 'transaction', branch: 'success', results: [] };
   }
 
   *#finishEntry(write: Write, started: ResultOrWork, result: Wanted): Work<Result | null> {

@@ -166,6 +166,15 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
   }
 }
 
+/** Like `decodeWrite`, for the node that has encoded this transaction and still has it. */
+export function withTimeOf(bytes: Uint8Array, write: Write): TimedWrite {
+  return {
+    timeMs: readTime(new VarintReader(bytes, 1)),
+    write,
+    takesChecksums: bytes[0] === OpCode.Checksummed,
+  };
+}
+
 /** As `decodeWrite`. A long payload is returned as work. */
 export function decodeWriteInSlices(bytes: Uint8Array): TimedWrite | Work<TimedWrite> {
   const isRequest = bytes[0] === OpCode.Other || bytes[0] === OpCode.Checksummed;

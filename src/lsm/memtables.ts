@@ -161,11 +161,10 @@ export class Memtables implements RecordCacheHost {
     this.#cache.clear();
     this.#active.removeEntry(index);
     this.#appliedIndex = index - 1;
-    this.forgetEmpty();
+    this.#forgetEmpty();
   }
 
   moment(): ReadMoment {
-    this.#cache.writeBack();
     if (this.#isSuspended) return { writes: this.#writesBeforeEntry, end: this.#endBeforeEntry };
     return { writes: this.#writes, end: this.#active.end };
   }
@@ -186,9 +185,14 @@ export class Memtables implements RecordCacheHost {
     else this.#withoutValues.add(from, to, writes, keys);
   }
 
-  /** Call when deleted keys may have reappeared. Discards the cache, all known empty ranges, and the findings of open iterators. */
-  forgetEmpty(): void {
+  /** Call when a repair has changed the tables' contents. */
+  onRepaired(): void {
     this.#cache.clear();
+    this.#forgetEmpty();
+  }
+
+  /** Call when deleted keys may have reappeared. Discards all known empty ranges, and the findings of open iterators. */
+  #forgetEmpty(): void {
     this.#withoutValues.clear();
     this.#withoutLive.clear();
     this.#activeSince = ++this.#writes;
@@ -306,7 +310,8 @@ export class Memtables implements RecordCacheHost {
 
   /** Drops all memtables, because the tables now hold the whole state as of `index`. */
   replaceAll(index: Index): void {
-    this.forgetEmpty();
+    this.#cache.clear();
+    this.#forgetEmpty();
     this.#active = new Memtable(this.#memtableBytes);
     this.#immutables = [];
     this.#appliedIndex = index;

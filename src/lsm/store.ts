@@ -447,7 +447,7 @@ export class Store implements StoreEvents {
       { index: place.index },
     );
     this.#background.repair.replaceRange(bounds, place, records, (error) => {
-      this.#memtables.forgetEmpty();
+      this.#memtables.onRepaired();
       done(error);
     });
   }

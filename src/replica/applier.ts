@@ -17,6 +17,7 @@ import { cancel } from '../kv/work.ts';
 import { decodeWriteInSlices } from '../kv/write_codec.ts';
 import { type Entry, EntryKind } from '../log/entry.ts';
 import type { Raft } from '../raft/raft.ts';
+import type { ExecutedEntries } from './executed_entries.ts';
 import type { Outbox } from './outbox.ts';
 import type { Proposals } from './proposals.ts';
 import type { TableRepair } from './repair/table_repair.ts';
@@ -27,6 +28,7 @@ export interface ApplierOptions
   extends Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'prepareSplit'> {
   readonly raft: Pick<Raft, 'commitIndex'>;
   readonly proposals: Proposals;
+  readonly executed: Pick<ExecutedEntries, 'find'>;
   readonly outbox: Pick<Outbox, 'isHoldingBack'>;
   readonly snapshots: Pick<Snapshots, 'isInstalling'>;
   readonly tableRepair: Pick<TableRepair, 'applyLimit' | 'block'>;
@@ -146,7 +148,7 @@ export class Applier {
     if (slices === undefined) {
       const isWanted = proposals.holds(entry) || witness?.wantsResult(log.group, entry.index, entry.term);
       const wanted = isWanted ? 'wanted' : 'not-wanted';
-      const timed = decodeWriteInSlices(entry.payload);
+      const timed = this.#options.executed.find(entry) ?? decodeWriteInSlices(entry.payload);
       if (!isWork(timed) && timed.write.type === 'shard-split' && !this.#maySplit(entry, timed.write))
         return 'not-begun';
       const started = stateMachine.begin(entry.index, timed, wanted);

@@ -2,7 +2,7 @@
  * Predicts the leader's state after its whole log is applied, by applying the pending entries to a fork of the state
  * machine. Scripts and the reads of mixed runs use that fork. An entry can commit only after the same predecessors, so a script's writes meet
  * the state that it saw. Scripts on one key therefore neither wait for each other nor run twice. The fork takes over the writes of a script's
- * evaluation, so it need not execute that script's entry.
+ * evaluation (`executed_entries.ts`).
  *
  * The fork reads through to the store, which keeps applying entries while an evaluation pauses. That is invisible as long as
  * the store applies only entries that the fork has. Otherwise `run_queue.ts` aborts the evaluation.
@@ -23,6 +23,7 @@ import type { StateMachine } from '../kv/state_machine.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import { decodeWrite } from '../kv/write_codec.ts';
 import { type Entry, EntryKind, type Index, type Term } from '../log/entry.ts';
+import { ExecutedEntries } from './executed_entries.ts';
 import { LEADER_REFETCHING } from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 
@@ -72,13 +73,19 @@ interface Fork {
   readonly firstNewIndex: Index;
   index: Index;
   bytes: number;
-  /** The latest evaluation on this fork, and the index of its entry once that is appended. */
-  latest: { readonly write: EffectsEntry; readonly attempt: Attempt; index: Index | null } | null;
 }
 
 export class Forecast {
+  readonly executed = new ExecutedEntries();
   readonly #options: ForecastOptions;
   #fork: Fork | null = null;
+  /** The latest evaluation, until its entry is appended. */
+  #latest: {
+    readonly write: EffectsEntry;
+    readonly attempt: Attempt;
+    readonly index: Index;
+    readonly term: Term;
+  } | null = null;
   #steps = 0;
   /** The last entry that was too large or slow for a fork. */
   #leftToStore: Index = 0;
@@ -105,7 +112,8 @@ export class Forecast {
       const needsTime = fork.machine.mayMeetDue(timeMs);
       const options = { index: fork.index + 1, timeMs, interpret, clock, limits, mayPack: this.#mayPack };
       const { write, result, crossesSlots, attempt } = yield* evaluate(fork.machine, request, options);
-      fork.latest = attempt === undefined || write === null ? null : { write, attempt, index: null };
+      this.#latest =
+        attempt === undefined || write === null ? null : { write, attempt, index: options.index, term };
       if (crossesSlots === true) this.#options.onCrossSlot?.();
       if (hasReason(result, 'wrong-shard') || hasReason(result, 'locked')) return result;
       return { result, write, needsTime };
@@ -127,8 +135,9 @@ export class Forecast {
 
   /** Call it when the effects of an evaluation have entered the log. Other writes are ignored. */
   onAppended(write: Write, index: Index): void {
-    const fork = this.#fork;
-    if (fork?.latest?.write === write && index === fork.index + 1) fork.latest.index = index;
+    const latest = this.#latest;
+    this.#latest = null;
+    if (latest?.write === write && latest.index === index) this.executed.add(index, latest);
   }
 
   /** Evaluates a read after the whole log, without a pause. Returns null if that would take long, or meets damage. */
@@ -212,7 +221,7 @@ export class Forecast {
     const until = Math.min(log.lastIndex, fork.index + READ_ENTRIES.value);
     const entries = log.entries(fork.index + 1, until + 1, READ_BYTES.value);
     if (entries.length === 0) return 'damaged';
-    const steps = applyToFork(fork, entries);
+    const steps = applyToFork(fork, entries, this.executed);
     if (steps !== 'left-to-store') return steps;
     // The fork may hold a partly applied entry.
     this.#fork = null;
@@ -229,24 +238,26 @@ export class Forecast {
       firstNewIndex: log.lastIndex + 1,
       index: store.appliedIndex,
       bytes: 0,
-      latest: null,
     };
     return this.#fork;
   }
 }
 
 /** Applies entries to the fork and returns the cost, or `left-to-store` if one is too large or slow for a fork. */
-function applyToFork(fork: Fork, entries: readonly Entry[]): number | 'left-to-store' {
+function applyToFork(
+  fork: Fork,
+  entries: readonly Entry[],
+  executed: ExecutedEntries,
+): number | 'left-to-store' {
   let steps = 0;
-  for (const { kind, index, payload } of entries) {
+  for (const entry of entries) {
+    const { kind, index, payload } = entry;
     if (fork.bytes > FORK_BYTES.value || payload.length > ENTRY_BYTES_MAX) return 'left-to-store';
-    const attempt = fork.latest?.index === index ? fork.latest.attempt : null;
-    let started: Result | null | Work<Result | null> = null;
-    if (attempt !== null) {
-      sometimes('a forecast adopts the writes of a script');
-      started = fork.machine.adopt(index, attempt.machine);
-    } else if (kind === EntryKind.Command)
-      started = fork.machine.begin(index, decodeWrite(payload), 'not-wanted');
+    const known = executed.find(entry);
+    const started =
+      kind === EntryKind.Command
+        ? fork.machine.begin(index, known ?? decodeWrite(payload), 'not-wanted')
+        : null;
     if (isWork(started)) {
       const slices = new Slices(started);
       if (slices.next() === 'unfinished') {
@@ -255,7 +266,7 @@ function applyToFork(fork: Fork, entries: readonly Entry[]): number | 'left-to-s
       }
       steps += slices.cost;
     }
-    const bytes = attempt?.bytes ?? payload.length + fork.machine.touchedBytes;
+    const bytes = known?.executed.bytes ?? payload.length + fork.machine.touchedBytes;
     fork.index = index;
     fork.bytes += bytes;
     steps += ENTRY_STEPS + bytes / BYTES_PER_STEP;

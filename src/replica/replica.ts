@@ -169,6 +169,7 @@ export class Replica {
       ...options,
       raft,
       proposals: this.#proposals,
+      executed: this.#writes.queue.executed,
       outbox: this.#outbox,
       snapshots: this.maintenance.snapshots,
       tableRepair: this.maintenance.tableRepair,

@@ -32,6 +32,7 @@ import {
 import { cancel, type Work } from '../kv/work.ts';
 import { entryTimeOf } from '../kv/write_codec.ts';
 import type { Index, Term } from '../log/entry.ts';
+import type { ExecutedEntries } from './executed_entries.ts';
 import { Forecast, type Prediction } from './forecast.ts';
 import { CALLER_GONE, DISK_FULL, NOT_LEADER } from './refusal.ts';
 import type { Done, ReplicaOptions } from './replica_options.ts';
@@ -201,7 +202,13 @@ export class RunQueue {
 
   /** Frees the forked state that reads and scripts run on, if the store has caught up with it. */
   onApplied(): void {
-    this.#forecast.dropIfStale(this.#options.term());
+    const { term, store } = this.#options;
+    this.#forecast.dropIfStale(term());
+    this.executed.review(store.appliedIndex, term());
+  }
+
+  get executed(): ExecutedEntries {
+    return this.#forecast.executed;
   }
 
   /** Refuses all runs and held writes. The replica must already be stopped. */

@@ -2,14 +2,16 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import '../../src/kinds/index.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
 import { evaluate } from '../../src/kv/evaluation.ts';
-import { keysOf } from '../../src/kv/operation.ts';
 import type { Point } from '../../src/kv/request.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../../src/kv/script_limits.ts';
+import { StateDigest } from '../../src/kv/state_digest.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { finish } from '../../src/kv/work.ts';
-import { decodeWrite, encodeWrite } from '../../src/kv/write_codec.ts';
+import { decodeWrite, encodeWrite, withTimeOf } from '../../src/kv/write_codec.ts';
 import type { Store } from '../../src/lsm/store.ts';
+import { request } from '../kinds/collection/random_log.ts';
 import { runs } from '../long.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
 import { type LogEntry, log, pointRead, pointWrite } from './arbitrary_writes.ts';
@@ -105,43 +107,60 @@ describe('the same log', () => {
   });
 });
 
-it('a fork that adopts an evaluation equals one that applies its entry', () => {
+const OPTIONS = {
+  interpret: () => expect.unreachable(),
+  clock: { monotonicMs: () => 0 },
+  limits: DEFAULT_SCRIPT_LIMITS,
+  mayPack: () => true,
+};
+
+it('a leader that adopts an evaluation gets the records and the digest of a follower that executes its entry', () => {
   const program = fc.array(fc.oneof(pointWrite, pointRead), { minLength: 1, maxLength: 4 });
-  const options = {
-    interpret: () => expect.unreachable(),
-    clock: { monotonicMs: () => 0 },
-    limits: DEFAULT_SCRIPT_LIMITS,
-    mayPack: () => true,
+  const replicaOf = (entries: readonly LogEntry[]) => {
+    const store = new Rig('adopting').open({ ...TINY, memtableBytes: 1024 * 1024 });
+    const digest = new StateDigest(1);
+    const machine = new StateMachine(store, undefined, 'throw', digest);
+    for (const [at, entry] of entries.entries()) apply(machine, at + 1, entry, 'not-wanted');
+    const state = () => {
+      digest.settle();
+      return [machine.nowMs, machine.isTickDue(machine.nowMs + 20), digest.windows.at(-1), contents(store)];
+    };
+    return { machine, state };
   };
-  const stateOf = (machine: StateMachine, steps: readonly Point[]) => [
-    machine.nowMs,
-    machine.isTickDue(machine.nowMs + 20),
-    ...steps
-      .flatMap(keysOf)
-      .flatMap(({ bucket, key }) => [
-        machine.read({ type: 'revisions', bucket, keys: [key] }, 0),
-        machine.read({ type: 'get', bucket, key }, 0),
-      ]),
-  ];
   let adoptions = 0;
   fc.assert(
     fc.property(log, fc.array(program, { minLength: 5 }), (entries, programs) => {
-      const machine = new StateMachine(new Rig('adopting').open({ ...TINY, memtableBytes: 1024 * 1024 }));
-      for (const [at, entry] of entries.entries()) apply(machine, at + 1, entry, 'not-wanted');
-      const [adopting, applying] = [machine.fork(), machine.fork()];
+      const [leader, follower] = [replicaOf(entries), replicaOf(entries)];
       for (const steps of programs) {
-        const index = adopting.appliedIndex + 1;
+        const index = leader.machine.appliedIndex + 1;
         const timeMs = entries[0].timeMs + 7 * index;
-        const request = { type: 'program', guards: [], steps } as const;
-        const { write, attempt } = finish(evaluate(adopting, request, { ...options, index, timeMs }));
+        const block = { type: 'program', guards: [], steps } as const;
+        const { write, attempt } = finish(evaluate(leader.machine, block, { ...OPTIONS, index, timeMs }));
         if (attempt === undefined || write === null) continue;
-        finish(adopting.adopt(index, attempt.machine));
-        applying.apply(index, encodeWrite(write, timeMs), 'not-wanted');
-        expect(stateOf(adopting, programs.flat())).toEqual(stateOf(applying, programs.flat()));
+        const payload = encodeWrite(write, timeMs, () => 13);
+        leader.machine.applyWrite(index, { ...withTimeOf(payload, write), executed: attempt }, 'not-wanted');
+        follower.machine.apply(index, payload, 'not-wanted');
+        expect(leader.state()).toEqual(follower.state());
         adoptions++;
       }
     }),
     { numRuns: runs(30) },
   );
   expect(adoptions).toBeGreaterThan(10);
+});
+
+it('the entry of an evaluation passes the limit of bytes that a transaction looks up', () => {
+  const machine = new StateMachine(new Rig('limit').open({ ...TINY, memtableBytes: 256 * 1024 * 1024 }));
+  const big = {
+    type: 'set',
+    bucket: 'b',
+    key: utf8('big'),
+    value: new Uint8Array(15 * 1024 * 1024),
+  } as const;
+  machine.apply(1, encodeWrite(big, 0), 'not-wanted');
+  const copies = [request('COPY', 'big', 'c'), request('COPY', 'big', 'd')];
+  const steps = [...Array<Point>(10).fill(request('SETNX', 'big', 'x')), ...copies];
+  const options = { ...OPTIONS, index: 2, timeMs: 0 };
+  const { write } = finish(evaluate(machine, { type: 'program', guards: [], steps }, options));
+  expect(write && machine.apply(2, encodeWrite(write, 0), 'wanted')).toMatchObject({ branch: 'success' });
 });

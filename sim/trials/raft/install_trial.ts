@@ -182,6 +182,7 @@ class InstallTrial {
         stateMachine: machine,
         raft,
         proposals: new Proposals(),
+        executed: { find: () => null },
         outbox: { isHoldingBack: false },
         snapshots,
         tableRepair: { applyLimit: Number.POSITIVE_INFINITY, block: () => {} },

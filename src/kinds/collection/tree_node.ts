@@ -125,7 +125,13 @@ export class TreeNode extends DecodedRecord {
   }
 
   detach(): void {
-    if (!this.#buffer.isLasting) this.#moveTo(NodeBuffer.lasting(roomFor(this.length)));
+    const room = roomFor(this.length);
+    // A buffer is too long once long entries were removed.
+    if (this.#buffer.isLasting && this.#buffer.end <= 2 * room) return;
+    // No reader can tell the difference.
+    const moved = this.#movedTo(NodeBuffer.lasting(room));
+    this.#buffer = moved.#buffer;
+    this.#starts = moved.#starts;
   }
 
   /** The number of entries whose key is below `key`. */
@@ -211,7 +217,13 @@ export class TreeNode extends DecodedRecord {
   /** The node with a new entry at `index`, which replaces `removed` entries. */
   withEntry(index: number, removed: 0 | 1, key: Uint8Array, value: Uint8Array, form: ValueForm): TreeNode {
     const mark = 2 * value.length + form;
-    const buffer = this.#withRoom(varintSize(key.length) + varintSize(mark) + key.length + value.length);
+    const added = varintSize(key.length) + varintSize(mark) + key.length + value.length;
+    const buffer = this.#buffer;
+    if (buffer.free + added > buffer.end) {
+      const room = roomFor(this.length + added);
+      const larger = buffer.isLasting ? NodeBuffer.lasting(room) : NodeBuffer.shortLived(room);
+      return this.#movedTo(larger).withEntry(index, removed, key, value, form);
+    }
     const { bytes, free: start } = buffer;
     const keyStart = writeVarint(bytes, writeVarint(bytes, start, key.length), mark);
     buffer.free = copyRange(bytes, copyRange(bytes, keyStart, key, 0, key.length), value, 0, value.length);
@@ -266,22 +278,11 @@ export class TreeNode extends DecodedRecord {
     );
   }
 
-  /** The node's buffer, or a new one if that lacks the room. */
-  #withRoom(bytes: number): NodeBuffer {
-    const { free, end, isLasting } = this.#buffer;
-    if (free + bytes > end) {
-      const room = roomFor(this.length + bytes);
-      this.#moveTo(isLasting ? NodeBuffer.lasting(room) : NodeBuffer.shortLived(room));
-    }
-    return this.#buffer;
-  }
-
-  /** No reader can tell the difference. The bytes of other versions stay behind. */
-  #moveTo(buffer: NodeBuffer): void {
+  /** The same node in another buffer. The bytes of other versions stay behind. */
+  #movedTo(buffer: NodeBuffer): TreeNode {
     const starts: number[] = [];
     this.#copyEntries(buffer, starts);
-    this.#buffer = buffer;
-    this.#starts = starts;
+    return new TreeNode(this.height, this.length, buffer, starts, this.#sizes, this.#sum);
   }
 
   /** Appends all entries to `target`, and their new offsets to `starts`. Adjacent entries are copied together. */

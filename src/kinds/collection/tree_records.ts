@@ -16,13 +16,12 @@ import {
 } from '../../kv/collections.ts';
 import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
 import { MET_BYTES_MAX } from '../../kv/request.ts';
-import { recordCost } from '../../kv/slices.ts';
+import { recordCost, UNREPORTED_COST } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';
 import { TreeNode } from './tree_node.ts';
 
 const CACHED_NODES = size('tree-cached-nodes', 256, 1);
-const UNREPORTED_COST = size('tree-unreported-cost', 64, 0);
 const NUMBER_KEY_BYTES = 8;
 /** A log entry holds all that it rewrites in memory. Removing scattered members rewrites a leaf for each. */
 const REWRITTEN_BYTES_MAX = 128 * 1024 * 1024;

@@ -1,10 +1,14 @@
 /** The store keeps hot collections decoded and writes them back late. No record, reply or digest may depend on when it does. */
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
 import { crc32 } from '../../../src/codec/crc32.ts';
+import { storeKey } from '../../../src/kv/key_space.ts';
+import { finished } from '../../../src/kv/slices.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import { encodeWrite } from '../../../src/kv/write_codec.ts';
+import type { DecodedRecord } from '../../../src/lsm/decoded_record.ts';
 import type { Store } from '../../../src/lsm/store.ts';
 import { Rig, TINY } from '../../lsm/rig.ts';
 import { randomLog, request } from './random_log.ts';
@@ -122,5 +126,31 @@ describe('a hot list', () => {
     store.abandonEntry();
     expect(lengthIn(machine)).toEqual({ type: 'count', count: 500 });
     expect(checksumOf(store)).toBe(checksumOf(hotList().store));
+  });
+});
+
+describe('memory', () => {
+  const apply = (machine: StateMachine, write: Parameters<typeof encodeWrite>[0]) =>
+    machine.apply(machine.appliedIndex + 1, encodeWrite(write, 0), 'wanted');
+
+  it.each(['SREM', 'HDEL'])('of a long member is freed when its transaction goes on with %s', (verb) => {
+    const { store, machine } = open();
+    const long = 'm'.repeat(100_000);
+    for (const member of 'abc') apply(machine, request('SADD', 'set', member) as never);
+    const success = [request('SADD', 'set', long), request(verb, 'set', long)];
+    apply(machine, { type: 'transaction', guards: [], success, failure: [] });
+    const cached = store.cached(storeKey('b', utf8('set')));
+    expect(cached?.heldBytes).toBeLessThan(2000);
+    expect(store.unflushedBytes).toBeLessThan(5000);
+  });
+
+  it('of slabs is not kept alive by the records of a long transaction', () => {
+    const { machine } = open();
+    const fork = machine.fork();
+    for (let at = 0; at < 100; at++) finished(fork.attempt(1, 0, request('HSET', `h${at}`, 'f', 'v')));
+    const last = fork.writes.draft.peek(storeKey('b', utf8('h99'))) as DecodedRecord;
+    const { heldBytes } = last;
+    last.detach();
+    expect(heldBytes).toBe(last.heldBytes);
   });
 });

@@ -1,0 +1,55 @@
+/**
+ * The records that scripts have written on this leader, until their entries are applied. The store and the forecast take those
+ * records over, so the leader executes a script's commands only once. Followers execute them from the entry, and digests show
+ * any difference.
+ */
+
+import { sometimes } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
+import type { Attempt } from '../kv/evaluation.ts';
+import type { Write } from '../kv/request.ts';
+import type { EntryToApply } from '../kv/state_machine.ts';
+import { withTimeOf } from '../kv/write_codec.ts';
+import type { Entry, Index, Term } from '../log/entry.ts';
+
+/** Further entries are executed again. */
+const HELD_BYTES = size('executed-entries-bytes', 32 * 1024 * 1024, 200 * 1024);
+/** What an entry counts as in addition: its records keep a slab or so alive. */
+const ENTRY_BYTES = 64 * 1024;
+
+interface Executed {
+  readonly term: Term;
+  readonly write: Write;
+  readonly attempt: Attempt;
+}
+
+export class ExecutedEntries {
+  /** In the order of their indexes. */
+  readonly #entries = new Map<Index, Executed>();
+  #bytes = 0;
+
+  add(index: Index, executed: Executed): void {
+    if (this.#bytes > HELD_BYTES.value || this.#entries.has(index)) return;
+    this.#entries.set(index, executed);
+    this.#bytes += ENTRY_BYTES + executed.attempt.bytes;
+  }
+
+  /** Null unless this node has executed that very entry. Another leader's entry may have taken its index. */
+  find({ index, term, payload }: Entry): (EntryToApply & { readonly executed: Attempt }) | null {
+    const found = this.#entries.size === 0 ? undefined : this.#entries.get(index);
+    if (found?.term !== term) return null;
+    sometimes('the writes of a script are adopted');
+    const { timeMs, write, takesChecksums } = withTimeOf(payload, found.write);
+    return { timeMs, write, takesChecksums: takesChecksums === true, executed: found.attempt };
+  }
+
+  /** Drops the entries that are applied, and all of them once the term has changed. */
+  review(appliedIndex: Index, term: Term): void {
+    if (this.#entries.size === 0) return;
+    for (const [index, executed] of this.#entries) {
+      if (index > appliedIndex && executed.term === term) return;
+      this.#entries.delete(index);
+      this.#bytes -= ENTRY_BYTES + executed.attempt.bytes;
+    }
+  }
+}
