@@ -38,7 +38,7 @@ export function inPiecesIfLong<Some extends Request>(request: Some): Some {
   // The most common request skips the lookup.
   return request.type === 'get' || operationOf(request).list === null
     ? request
-    : { ...request, inPieces: true };
+    : { inPieces: true, ...request };
 }
 
 /** For a read whose result is processed further. */

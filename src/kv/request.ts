@@ -196,7 +196,7 @@ export interface Script extends OfKeys {
   /** The client's node publishes the messages that come with the result: see `messages.ts`. */
   readonly takesMessages?: boolean;
   /** Only between nodes: the script has that one of its run's sources. See `shared_sources.ts`. */
-  readonly sourceAt?: number | undefined;
+  readonly sourceAt?: number;
 }
 
 /** A request that a script or a MULTI block may contain. */

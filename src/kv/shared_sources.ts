@@ -16,7 +16,7 @@ export function withSharedSources(run: Run): Run {
   const places = new Map<Uint8Array, number>();
   return mapScripts(run, (script) => {
     const sourceAt = places.get(script.source);
-    if (sourceAt !== undefined) return { ...script, source: EMPTY, sourceAt };
+    if (sourceAt !== undefined) return { sourceAt, ...script, source: EMPTY };
     places.set(script.source, places.size);
     return script;
   });
@@ -31,9 +31,10 @@ export function withOwnSources(run: Run): Run {
       sources.push(script.source);
       return script;
     }
-    const source = sources[script.sourceAt];
+    const { sourceAt, ...own } = script;
+    const source = sources[sourceAt];
     if (source === undefined) throw malformed('a script names a source that its run lacks');
-    return { ...script, source, sourceAt: undefined };
+    return { ...own, source };
   });
 }
 

@@ -207,7 +207,7 @@ export function settingsOf(options: StoreOptions): StoreSettings {
   const compression = compressionOf(settings);
   const blockCacheBytes = blockCacheBytesOf(options);
   const blockCache = blockCacheBytes > 0 ? new BlockCache(blockCacheBytes) : null;
-  return { ...settings, compression, blockCacheBytes, blockCache, names: new DirectorySync(disk, directory) };
+  return { blockCache, ...settings, compression, blockCacheBytes, names: new DirectorySync(disk, directory) };
 }
 
 export function blockCacheBytesOf({

@@ -213,8 +213,8 @@ export class Maintenance {
     };
     const onDamage = (error: CorruptionError): void => stateMachine.onDamage(error);
     const indexes = new VectorIndexes({
-      ...vectors,
       store,
+      ...vectors,
       disk,
       directory,
       clock,
@@ -229,8 +229,8 @@ export class Maintenance {
   #makeSnapshots(): Snapshots {
     const { raft, planTurn, replica } = this.#options;
     return new Snapshots({
-      ...replica,
       limits: replica.snapshots,
+      ...replica,
       send: replica.sendSnapshot,
       onInstall: () => this.tableRepair.onInstall(),
       onInstalled: (index, term) => this.#onInstalled(index, term),
@@ -245,8 +245,8 @@ export class Maintenance {
     const { raft, planTurn, replica } = this.#options;
     const { directory, snapshots, sendSnapshot } = replica;
     return new TableRepair({
-      ...replica,
       wholePath: snapshotPath(directory),
+      ...replica,
       bytesPerSecondMax: snapshots.bytesPerSecondMax,
       isAlone: this.#options.isAlone,
       peers: () => this.#peers(),
@@ -278,8 +278,8 @@ export class Maintenance {
   #makeRepair(): DivergenceRepair {
     const { raft, replica } = this.#options;
     return new DivergenceRepair({
-      ...replica,
       leads: () => raft.role === 'leader',
+      ...replica,
       rebuild: (sources) => {
         this.snapshots.giveUp();
         this.tableRepair.rebuild(sources);

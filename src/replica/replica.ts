@@ -85,9 +85,10 @@ export class Replica {
     this.#options = options;
     checkLogContinuesTables(log, store);
     const known = configurationIfReadable(options);
+    // No literal here starts with a spread. V8 would give each group's objects their own shape, which slows every access.
     const raft = new Raft({
-      ...options,
       voters: options.founders.voters,
+      ...options,
       configuration: known,
       snapshots: {
         get index() {
@@ -129,16 +130,16 @@ export class Replica {
     });
     if (stateMachine.isUnreadable || known === UNKNOWN_CONFIGURATION) this.maintenance.tableRepair.rebuild();
     this.#time = new GroupTime({
-      ...options,
       settlingMs: options.clockSettlingMs,
+      ...options,
       leads: () => this.isLeader,
       isInTheWay: () => this.maintenance.retention.pinsLog,
       propose: (write, done) => this.propose(write, done),
       planTurn,
     });
     this.#reads = new ReplicaReads({
-      ...options,
       raft,
+      ...options,
       time: this.#time,
       staleWaitMs: timing.electionTimeoutMs,
       refusal: () => this.maintenance.refusal,
@@ -154,8 +155,8 @@ export class Replica {
       planTurn,
     };
     this.#writes = new ReplicaWrites(options, {
-      ...parts,
       time: this.#time,
+      ...parts,
       counts: this.counts,
       read: (reads, done) => this.read(reads, done),
       confirmThrough: (index, done) => {
@@ -164,10 +165,10 @@ export class Replica {
         else done({ results: [], refusal });
       },
     });
-    this.#administrator = new Administrator({ ...options, ...parts, scripts: this.#writes.queue });
+    this.#administrator = new Administrator({ scripts: this.#writes.queue, ...options, ...parts });
     this.#applier = new Applier({
-      ...options,
       raft,
+      ...options,
       proposals: this.#proposals,
       executed: this.#writes.queue.executed,
       outbox: this.#outbox,

@@ -51,8 +51,8 @@ export class ReplicaWrites {
     this.#parts = parts;
     this.#admission = new ShardAdmission(options, parts.raft);
     this.queue = new RunQueue({
-      ...options,
       refusal: () => this.#refusalToWrite() ?? parts.maintenance.refusal,
+      ...options,
       read: parts.read,
       confirmThrough: parts.confirmThrough,
       decide: (request) =>

@@ -148,7 +148,7 @@ export function hostGroup(
     onFailure,
   });
   const router = shard?.router ?? makeRouter(group, replica, shared);
-  const hosted: HostedGroup = { ...parts, log: groupLog, stateMachine, replica, router };
+  const hosted: HostedGroup = { stateMachine, ...parts, log: groupLog, replica, router };
   return hosted;
 }
 

@@ -111,12 +111,13 @@ function* changeMembers(keys: LiveKeys, write: RequestOf<'set-add' | 'set-remove
   const set = openSet(keys, write);
   const tree = set.members;
   const before = tree.size;
-  for (const member of write.members) {
-    if (write.type === 'set-add') tree.set(hashedKey(member));
-    else tree.delete(hashedKey(member));
-    yield tree.takeCost();
+  for (let at = 0; at < write.members.length; at++) {
+    if (write.type === 'set-add') tree.set(hashedKey(write.members[at]));
+    else tree.delete(hashedKey(write.members[at]));
+    if (tree.isCostDue) yield tree.takeCost();
   }
   if (tree.size !== before) yield* set.save();
+  else yield tree.takeCost();
   return countResult(Math.abs(tree.size - before));
 }
 
