@@ -17,6 +17,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     borrowed-key-stays commit-reported-as-abort parent-serves-reads pop-from-two-shards
     sleeps-on-a-restarted-leader`,
   'collections profile': `
+    adopted-writes-unjournaled checksum-depends-on-cache
     message-before-its-writes messages-reversed remote-waiter-never-woken`,
   'command trial': `
     append-forgets-its-expiry counted-only-where-asked counter-forgets-its-expiry damage-is-absence
@@ -112,6 +113,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     goodbye-counts-too-few goodbye-for-earlier-connections goodbye-unheard lost-write-repeated
     returned-forgotten-at-stop returned-run-repeated write-of-the-old-leader-repeated`,
   'scripts profile': `
+    lost-script-adopted
     effects-after-conflict effects-of-failed-script long-script-holds-the-loop script-cursor-goes-back
     unknown-outcome-invites-retry writes-starve-long-script`,
   'shards profile': `
@@ -123,6 +125,9 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'steady time trial': `
     time-jumps-with-the-clock time-waits-for-the-clock`,
   'store trial': `
+    cache-forgets-earlier-version cache-hidden-while-suspended cache-shows-suspended-entry
+    cache-survives-snapshot cache-displaces-unwritten cache-hidden-from-readers cache-lost-at-flush
+    cache-survives-delete cache-survives-drop cache-survives-put cache-survives-rollback
     backwards-to-an-older-version below-ignores-runs covered-table-ignores-snapshots empty-range-found-late
     empty-range-hides-past empty-range-hides-put expired-ahead-of-tables expired-dropped-uncovered
     expired-table-alone expiry-ignores-snapshots flush-covers-too-much hint-over-a-version

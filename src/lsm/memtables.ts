@@ -34,6 +34,9 @@ const CHECKED_RECORDS_MAX = size('empty-range-check-records', 4096, 2);
 /** How many keys a range deletion is assumed to remove. Nobody counts the real number. */
 const DELETED_KEYS = 64;
 
+/** A restart replays every entry since the last flush. So a write that only changes the cache fills the memtable as a short SET does. */
+const ABSORBED_BYTES = size('absorbed-write-bytes', 100, 1);
+
 export interface ImmutableMemtable {
   readonly memtable: Memtable;
   /** The last log index that the tables will cover once this memtable is flushed. */
@@ -107,12 +110,16 @@ export class Memtables implements RecordCacheHost {
 
   /** How full the active memtable is. At 1 or more, the next entry starts a new one. */
   get filled(): number {
-    return (this.#active.usedBytes + this.#cache.dirtyBytes) / this.#memtableBytes;
+    return (this.#usedBytes + this.#cache.dirtyBytes) / this.#memtableBytes;
   }
 
-  /** The memory that a flush would free. */
-  get heldBytes(): number {
-    return this.#active.usedBytes + this.#cache.heldBytes;
+  /** What a flush would free: memory, and work at the next start. */
+  get unflushedBytes(): number {
+    return this.#usedBytes + this.#cache.heldBytes;
+  }
+
+  get #usedBytes(): number {
+    return this.#active.usedBytes + ABSORBED_BYTES.value * this.#cache.absorbed;
   }
 
   list(): Memtable[] {
@@ -278,6 +285,7 @@ export class Memtables implements RecordCacheHost {
   rotate(): void {
     assert(!this.#isSuspended, 'a flush covers whole entries');
     this.#cache.clear();
+    this.#cache.absorbed = 0;
     this.close();
     this.#immutables.push({ memtable: this.#active, coveredIndex: this.#appliedIndex });
     if (this.#spare !== null) sometimes('a memtable is used again');
@@ -314,6 +322,7 @@ export class Memtables implements RecordCacheHost {
     this.#forgetEmpty();
     this.#active = new Memtable(this.#memtableBytes);
     this.#immutables = [];
+    this.#cache.absorbed = 0;
     this.#appliedIndex = index;
     this.#closedIndex = index;
   }

@@ -48,6 +48,8 @@ export interface RecordCacheHost {
 export class RecordCache {
   /** The encoded size of the records that the memtable lacks, when they were first changed. */
   dirtyBytes = 0;
+  /** The writes that have replaced an unwritten record. The owner resets it. */
+  absorbed = 0;
   /** Roughly the memory that the cache holds. */
   heldBytes = 0;
   readonly #host: RecordCacheHost;
@@ -81,6 +83,7 @@ export class RecordCache {
       this.dirtyBytes += key.length + record.length;
     } else if (slot.index < index) {
       sometimes('a cached record is changed again');
+      this.absorbed++;
       slot.before = slot.record;
       slot.beforeIndex = slot.index;
     }

@@ -152,7 +152,7 @@ export class Store implements StoreEvents {
 
   /** The bytes in the active memtable and its cache. */
   get unflushedBytes(): number {
-    return this.#memtables.heldBytes;
+    return this.#memtables.unflushedBytes;
   }
 
   /** How often `writable` has become false. */

@@ -4,7 +4,7 @@
  * any difference.
  */
 
-import { sometimes } from '../base/rare.ts';
+import { rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import type { Attempt } from '../kv/evaluation.ts';
 import type { Write } from '../kv/request.ts';
@@ -24,7 +24,7 @@ interface Executed {
 }
 
 export class ExecutedEntries {
-  /** In the order of their indexes. */
+  /** Oldest first. */
   readonly #entries = new Map<Index, Executed>();
   #bytes = 0;
 
@@ -37,17 +37,19 @@ export class ExecutedEntries {
   /** Null unless this node has executed that very entry. Another leader's entry may have taken its index. */
   find({ index, term, payload }: Entry): (EntryToApply & { readonly executed: Attempt }) | null {
     const found = this.#entries.size === 0 ? undefined : this.#entries.get(index);
+    if (found !== undefined && found.term !== term)
+      rarely('another entry takes the index of an executed script');
     if (found?.term !== term) return null;
     sometimes('the writes of a script are adopted');
     const { timeMs, write, takesChecksums } = withTimeOf(payload, found.write);
     return { timeMs, write, takesChecksums: takesChecksums === true, executed: found.attempt };
   }
 
-  /** Drops the entries that are applied, and all of them once the term has changed. */
-  review(appliedIndex: Index, term: Term): void {
+  /** Drops the entries whose indexes are applied, whatever entries had them in the end. */
+  onApplied(appliedIndex: Index): void {
     if (this.#entries.size === 0) return;
     for (const [index, executed] of this.#entries) {
-      if (index > appliedIndex && executed.term === term) return;
+      if (index > appliedIndex) return;
       this.#entries.delete(index);
       this.#bytes -= ENTRY_BYTES + executed.attempt.bytes;
     }

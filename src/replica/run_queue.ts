@@ -204,7 +204,7 @@ export class RunQueue {
   onApplied(): void {
     const { term, store } = this.#options;
     this.#forecast.dropIfStale(term());
-    this.executed.review(store.appliedIndex, term());
+    this.executed.onApplied(store.appliedIndex);
   }
 
   get executed(): ExecutedEntries {

@@ -202,8 +202,8 @@ class CommandTrial {
   }
 
   #append(live: OpenComponents, write: Write): Result {
-    // From protocol revision 6 on, drops and ticks may erase ranges.
-    const revision = this.#random.pick([5, 6]);
+    // From protocol revision 6 on, drops and ticks may erase ranges. From 13 on, digests take checksums.
+    const revision = this.#random.pick([5, 6, 13, 13]);
     const index = this.#entries.push(encodeWrite(write, this.#wallMs, () => revision).slice());
     const result = this.#apply(live, index, 'wanted');
     this.#model.onEntry(this.#wallMs);

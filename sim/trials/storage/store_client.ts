@@ -2,6 +2,7 @@
 
 import { CorruptionError } from '../../../src/base/errors.ts';
 import { crc32 } from '../../../src/codec/crc32.ts';
+import { DecodedRecord } from '../../../src/lsm/decoded_record.ts';
 import type { IteratorRange } from '../../../src/lsm/iterator_range.ts';
 import { LargeValue } from '../../../src/lsm/large_value.ts';
 import type { ReadSnapshot, Store } from '../../../src/lsm/store.ts';
@@ -44,6 +45,22 @@ interface Scan {
   readonly range: KeyRange;
   readonly values: IteratorRange['values'];
   readonly model: OrderedModel;
+}
+
+/** Passes through the store's cache, as a tree node does. */
+class DecodedBytes extends DecodedRecord {
+  readonly length: number;
+  readonly heldBytes = 0;
+  readonly checksum = 0;
+  readonly lendBytes: () => Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    super();
+    this.length = bytes.length;
+    this.lendBytes = () => bytes;
+  }
+
+  detach(): void {}
 }
 
 export class StoreClient {
@@ -166,7 +183,7 @@ export class StoreClient {
       this.store.put(key, current.withHead(value.subarray(0, headBytes)));
       isWritten = true;
     });
-    if (!isWritten) this.store.put(key, value);
+    if (!isWritten) this.store.put(key, this.run.workload.drawIsDecoded() ? new DecodedBytes(value) : value);
   }
 
   #read(what: string, reader: Reader, model: OrderedModel): void {

@@ -94,6 +94,25 @@ function repairTable(client: StoreClient, earlierRepairs: number): 'finished' | 
   return isReplaced ? 'finished' : 'interrupted';
 }
 
+/** Replaces the store by a raft snapshot that is some entries ahead of it. */
+export function installSnapshot(client: StoreClient): void {
+  const { machine, random, history, workload } = client.run;
+  let isInstalled = false;
+  machine.disk.restoreSpace();
+  machine.guarded(() => {
+    client.releaseAll();
+    for (let left = random.below(8); left > 0; left--)
+      history.append(workload.drawEntry(history.writes.length + 1));
+    const records = new ModelCursor(history.current.scan({}, 0), { low: bytesOf(''), end: bytesOf('\x7f') });
+    client.store.install(history.writes.length, records, (error) => {
+      if (error !== null) throw error;
+      isInstalled = true;
+    });
+  });
+  machine.waitFor('the install of a snapshot', () => isInstalled);
+  if (isInstalled) machine.guarded(() => client.read());
+}
+
 /** The live records of a key range, as another replica would send them. */
 export class ModelCursor implements Cursor {
   readonly kind = RecordKind.Put;
@@ -127,6 +146,6 @@ export class ModelCursor implements Cursor {
   }
 
   seek(): void {
-    throw new Error('a repair never seeks in the fetched records');
+    throw new Error('nothing seeks in the fetched records');
   }
 }

@@ -15,7 +15,7 @@ import { WriteHistory } from './ordered_model.ts';
 import { DIRECTORY, StoreClient, type StoreRun } from './store_client.ts';
 import { StoreMachine, SYNC_US } from './store_machine.ts';
 import { checkStatistics, mergeAtRest, mergeRepeatedly } from './store_merges.ts';
-import { corruptTable, repairTables } from './store_repair.ts';
+import { corruptTable, installSnapshot, repairTables } from './store_repair.ts';
 import { type Profile, StoreWorkload } from './store_workload.ts';
 
 const LIVES_MAX = 3;
@@ -106,6 +106,7 @@ function runRounds(client: StoreClient): void {
       if (profile === 'repair' && random.chance(300)) corruptTable(client);
     });
     if (profile === 'repair' && random.chance(800)) repairTables(client);
+    else if (profile === 'plain' && random.chance(60) && !machine.isStopped) installSnapshot(client);
   }
 }
 

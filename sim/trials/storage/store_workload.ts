@@ -59,6 +59,8 @@ export class StoreWorkload {
   /** The last large value of each key, for writes that keep its tail. */
   readonly #largeValues = new Map<string, string>();
   readonly #renewals: SimRandom;
+  /** Whether a value is written in decoded form. */
+  readonly drawIsDecoded: () => boolean;
   readonly #valueBytesMax: number;
   readonly #writesMax: number;
   readonly #deletePermille: number;
@@ -68,6 +70,9 @@ export class StoreWorkload {
   constructor(random: SimRandom, profile: Profile) {
     this.#random = random;
     this.#renewals = random.fork('renewals');
+    const forms = random.fork('forms');
+    const decodedPermille = forms.pick([0, 0, 700, 950]);
+    this.drawIsDecoded = () => forms.chance(decodedPermille);
     this.profile = profile;
     this.options = drawOptions(random, profile);
     const keys = random.pick(profile === 'repair' ? [24, 60] : profile === 'versions' ? [12] : [4, 20, 60]);

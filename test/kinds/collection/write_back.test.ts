@@ -15,9 +15,9 @@ import { randomLog, request } from './random_log.ts';
 
 const ENTRIES = 8000;
 
-function open() {
+function open(memtableBytes = 64 * 1024 * 1024) {
   const rig = new Rig('write-back');
-  const store = rig.open({ ...TINY, memtableBytes: 64 * 1024 * 1024, blockBytes: 4096 });
+  const store = rig.open({ ...TINY, memtableBytes, blockBytes: 4096 });
   const digest = new StateDigest(ENTRIES);
   return { rig, store, digest, machine: new StateMachine(store, undefined, 'throw', digest) };
 }
@@ -89,7 +89,15 @@ describe('a hot list', () => {
     const { store, push } = hotList();
     push(9500);
     store.pin().release();
-    expect(store.unflushedBytes).toBeLessThan(10_000 * 100);
+    expect(store.statistics().writtenBytes).toBeLessThan(10_000 * 50);
+  });
+
+  it('is flushed although it stays short, so that a restart replays few entries', () => {
+    const { rig, store, machine } = open(1024 * 1024);
+    for (let index = 1; index <= 12_000; index++)
+      machine.apply(index, encodeWrite(request('HSET', 'hash', 'field', index) as never, 0), 'not-wanted');
+    rig.settle();
+    expect(store.flushedIndex).toBeGreaterThan(10_000);
   });
 
   it('is whole in the tables after a flush and a crash', () => {
