@@ -1,6 +1,6 @@
 /**
  * A record in the form in which its owner works with it, such as a tree node. The store keeps hot ones in that form
- * (`record_cache.ts`), and encodes them only when it must. A decoded record never changes, so any number of drafts and readers
+ * (`record_cache.ts`), and encodes them only when it must. A record never changes once it is written, so any number of drafts and readers
  * may share it.
  */
 

@@ -12,6 +12,7 @@ import { assert } from '../base/assert.ts';
 import { rarely, sometimes, touches } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { compareBytes } from '../codec/bytes.ts';
+import { slabCopy } from '../codec/slab.ts';
 import type { Index } from '../log/entry.ts';
 import { hashKey } from './bloom_filter.ts';
 import type { DecodedRecord } from './decoded_record.ts';
@@ -208,8 +209,11 @@ export class Memtables implements RecordCacheHost {
   put(key: Uint8Array, value: Uint8Array, kind: RecordKind = RecordKind.Put): void {
     this.#assertEntryIsOpen();
     const hash = hashKey(key);
-    this.#cache.evict(key, hash);
-    this.#add(key, this.#appliedIndex, kind, value, hash);
+    const isCached = this.#cache.get(key, hash) !== null;
+    // The value may be lent by a decoded record, and evicting encodes another.
+    const own = isCached ? slabCopy(value) : value;
+    if (isCached) this.#cache.evict(key, hash);
+    this.#add(key, this.#appliedIndex, kind, own, hash);
   }
 
   putDecoded(key: Uint8Array, record: DecodedRecord): void {
@@ -273,6 +277,10 @@ export class Memtables implements RecordCacheHost {
       if (older !== 'nothing') return older;
     }
     return 'nothing';
+  }
+
+  clearCache(): void {
+    this.#cache.clear();
   }
 
   /** Closes all applied entries to further writes. */

@@ -119,8 +119,8 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     name: 'inner-count-unsaved',
     what: 'an inner tree node is not written when only its counts change',
     file: 'src/kinds/collection/tree.ts',
-    find: 'records.change(nodes[level], nodes[level].content.withMembers(indexes[level], added));',
-    replace: 'nodes[level].content = nodes[level].content.withMembers(indexes[level], added);',
+    find: 'records.edit(nodes[level]).addMembers(',
+    replace: '(nodes[level].content = nodes[level].content.copy()).addMembers(',
   },
   {
     name: 'old-score-stays',
@@ -233,8 +233,8 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     name: 'cache-survives-put',
     what: 'a record stays in the cache when plain bytes replace it',
     file: 'src/lsm/memtables.ts',
-    find: '    this.#cache.evict(key, hash);\n    this.#add(key, this.#appliedIndex, kind',
-    replace: '    this.#add(key, this.#appliedIndex, kind',
+    find: '    if (isCached) this.#cache.evict(key, hash);\n',
+    replace: '',
   },
   {
     name: 'cache-survives-drop',
@@ -263,5 +263,12 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     file: 'src/kinds/collection/tree_node.ts',
     find: '(this.#sum + Math.imul(added, this.#weightOf(index))) | 0',
     replace: 'this.#sum',
+  },
+  {
+    name: 'saved-node-changed',
+    what: 'a command changes a node that the cache or a draft holds, even if it then fails',
+    file: 'src/kinds/collection/tree_records.ts',
+    find: '    node.content = node.content.copy();\n',
+    replace: '',
   },
 ];

@@ -97,6 +97,7 @@ export class StoredCollection {
       this.remove();
       return;
     }
+    records.isSaved = true;
     if (records.hasChanges) yield* records.write();
     this.#writeHead();
     yield records.takeCost();

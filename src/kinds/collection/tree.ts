@@ -217,13 +217,12 @@ export class Tree {
     const records = this.#records;
     const removed = added === 0 ? 1 : 0;
     this.#freeValues(leaf, index, index + removed);
-    const changed =
-      value.length <= INLINE_VALUE_BYTES.value
-        ? leaf.withEntry(index, removed, key, value, 0)
-        : leaf.withEntry(index, removed, key, reference(records.add(new Held(value)), value.length), 1);
+    const isInline = value.length <= INLINE_VALUE_BYTES.value;
+    const stored = isInline ? value : reference(records.add(new Held(value)), value.length);
+    const changed = this.#editLeaf(path, added);
+    changed.put(index, removed, key, stored, isInline ? 0 : 1);
     records.cost += NODE_COST + value.length / BYTES_PER_COST;
     records.addedBytes += MEMBER_OVERHEAD_BYTES + key.length + value.length;
-    this.#changeLeaf(path, changed, added);
     if (!isOverfull(changed)) return;
     const edge = edgeOf(path, added);
     for (let level = nodes.length - 1; level >= 0 && isOverfull(nodes[level].content); level--) {
@@ -232,47 +231,49 @@ export class Tree {
     }
   }
 
-  /** Replaces the path's leaf by one that has `added` more members. */
-  #changeLeaf({ nodes, indexes }: Path, leaf: TreeNode, added: number): void {
+  /** Returns the path's leaf for the caller to change, which gives it `added` more members. */
+  #editLeaf({ nodes, indexes }: Path, added: number): TreeNode {
     const records = this.#records;
+    const leaf = records.edit(nodes[nodes.length - 1]);
     this.size += added;
     this.#lastPath = null;
-    records.change(nodes[nodes.length - 1], leaf);
     for (let level = 0; added !== 0 && level < nodes.length - 1; level++)
-      records.change(nodes[level], nodes[level].content.withMembers(indexes[level], added));
+      records.edit(nodes[level]).addMembers(indexes[level], added);
+    return leaf;
   }
 
   #addRoot(): HeldNode {
-    const child = reference(this.#records.add(this.#root), this.size);
-    this.#root = new Held(TreeNode.empty(this.root.height + 1).withEntry(0, 0, EMPTY, child, 1));
+    const root = TreeNode.empty(this.root.height + 1);
+    root.put(0, 0, EMPTY, reference(this.#records.add(this.#root), this.size), 1);
+    this.#root = new Held(root);
     return this.#root;
   }
 
   /** A tree that grows at one edge, as a queue does, is split there. That leaves its nodes full. */
   #split(parent: HeldNode, index: number, child: HeldNode, edge: 'first' | 'last' | null): void {
     const records = this.#records;
-    const whole = child.content;
-    const least = leastEntries(whole);
-    const wanted = edge === null ? whole.middle() : edge === 'first' ? 0 : whole.count;
-    const at = Math.max(least, Math.min(wanted, whole.count - least));
-    let right = whole.without(0, at);
-    let separator = whole.key(at);
-    if (whole.height > 0) right = withFirstKey(right, EMPTY);
-    else separator = separator.subarray(0, commonPrefixLength(whole.key(at - 1), separator) + 1);
-    records.change(child, whole.without(at, whole.count));
+    const left = records.edit(child);
+    const least = leastEntries(left);
+    const wanted = edge === null ? left.middle() : edge === 'first' ? 0 : left.count;
+    const at = Math.max(least, Math.min(wanted, left.count - least));
+    const right = left.copy();
+    right.remove(0, at);
+    left.remove(at, left.count);
+    let separator = right.key(0);
+    if (left.height > 0) replaceFirstKey(right, EMPTY);
+    else separator = separator.subarray(0, commonPrefixLength(left.key(at - 1), separator) + 1);
     const moved = right.countMembers();
-    const added = reference(records.add(new Held(right)), moved);
-    records.change(
-      parent,
-      parent.content.withMembers(index, -moved).withEntry(index + 1, 0, separator, added, 1),
-    );
+    const number = records.add(new Held(right));
+    const above = records.edit(parent);
+    above.addMembers(index, -moved);
+    above.put(index + 1, 0, separator, reference(number, moved), 1);
   }
 
   /** Removes members of the path's leaf, from its place on. */
   #remove(path: Path, count: number): void {
     const { nodes, indexes, leaf, index } = path;
     this.#freeValues(leaf, index, index + count);
-    this.#changeLeaf(path, leaf.without(index, index + count), -count);
+    this.#editLeaf(path, -count).remove(index, index + count);
     for (let level = nodes.length - 1; level > 0; level--)
       if (!this.#dissolve(nodes[level - 1], indexes[level - 1], nodes[level])) break;
     while (this.root.height > 0 && this.root.count <= 1) {
@@ -290,11 +291,11 @@ export class Tree {
   /** Drops an empty node, or merges a small one with a sibling. Returns whether the parent has lost an entry. */
   #dissolve(parent: HeldNode, index: number, child: HeldNode): boolean {
     const records = this.#records;
-    const above = parent.content;
+    const above = records.edit(parent);
     const { count, length } = child.content;
     if (count === 0) {
       records.free(child);
-      records.change(parent, above.without(index, index + 1));
+      above.remove(index, index + 1);
       return true;
     }
     if (above.count === 1 || 4 * length > NODE_BYTES.value || 4 * count > NODE_ENTRIES) return false;
@@ -303,12 +304,12 @@ export class Tree {
       return false;
     const [left, right] = index === 0 ? [child, sibling] : [sibling, child];
     const rightIndex = Math.max(index, 1);
-    const moved =
-      right.content.height > 0 ? withFirstKey(right.content, above.key(rightIndex)) : right.content;
-    records.change(left, left.content.joined(moved));
+    const moved = right.content.copy();
+    if (moved.height > 0) replaceFirstKey(moved, above.key(rightIndex));
+    records.edit(left).join(moved);
     records.free(right);
-    const merged = above.withMembers(rightIndex - 1, above.targetSize(rightIndex));
-    records.change(parent, merged.without(rightIndex, rightIndex + 1));
+    above.addMembers(rightIndex - 1, above.targetSize(rightIndex));
+    above.remove(rightIndex, rightIndex + 1);
     return true;
   }
 }
@@ -392,6 +393,6 @@ function isOverfull(node: TreeNode): boolean {
   );
 }
 
-function withFirstKey(node: TreeNode, key: Uint8Array): TreeNode {
-  return node.withEntry(0, 1, key, reference(node.target(0), node.targetSize(0)), 1);
+function replaceFirstKey(node: TreeNode, key: Uint8Array): void {
+  node.put(0, 1, key, reference(node.target(0), node.targetSize(0)), 1);
 }

@@ -6,8 +6,8 @@
  *
  * The value of an inner node's entry is the record number of a child and the number of members below it, six bytes each.
  *
- * A node never changes: each edit returns a new one. In memory it is a list of offsets into a buffer that only grows
- * (`node_buffer.ts`). An edit appends its entry there and copies the list, so the versions of a node share their bytes.
+ * In memory a node is a list of offsets into a buffer that only grows (`node_buffer.ts`). A command changes only its own `copy` of
+ * a node, and a saved node never changes. An edit appends its entry to the buffer, so the versions of a node share their bytes.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -27,6 +27,9 @@ const ROOM_BYTES_MAX = 1024;
 const OBJECT_BYTES = 400;
 const OFFSET_BYTES = 8;
 
+/** Lists are cut from this one. V8 takes `new Array(n)` to have holes, and splices it ten times slower. */
+const ZEROS = Array.from(new Uint8Array(256));
+
 /** The `isReference` of an entry, as it is stored. */
 export type ValueForm = 0 | 1;
 
@@ -35,11 +38,17 @@ const entry = { keyStart: 0, valueStart: 0, end: 0, mark: 0 };
 
 export class TreeNode extends DecodedRecord {
   readonly height: number;
-  readonly length: number;
+  length: number;
   #buffer: NodeBuffer;
-  #starts: readonly number[];
+  /** Those of the buffer. A search of a cold node then misses the processor's cache once less. */
+  #bytes: Uint8Array;
+  /** A copy shares the list until it changes it. */
+  #starts: number[];
+  #ownsStarts = true;
+  /** If above 0, the entries before this offset lie in order and without gaps, so copying them needs no parsing. */
+  #denseEnd = 0;
   /** The members below each child, or null in a leaf. They change with most writes, so those in the buffer may be outdated. */
-  readonly #sizes: readonly number[] | null;
+  readonly #sizes: number[] | null;
   /** The sum of the entries' hashes; null until a digest asks for it. */
   #sum: number | null;
 
@@ -47,14 +56,15 @@ export class TreeNode extends DecodedRecord {
     height: number,
     length: number,
     buffer: NodeBuffer,
-    starts: readonly number[],
-    sizes: readonly number[] | null,
+    starts: number[],
+    sizes: number[] | null,
     sum: number | null,
   ) {
     super();
     this.height = height;
     this.length = length;
     this.#buffer = buffer;
+    this.#bytes = buffer.bytes;
     this.#starts = starts;
     this.#sizes = sizes;
     this.#sum = sum;
@@ -77,18 +87,19 @@ export class TreeNode extends DecodedRecord {
     const buffer = NodeBuffer.shortLived(end - start + SLACK_BYTES, source.byteOffset + start);
     const { bytes, free: first } = buffer;
     buffer.free = copyRange(bytes, first, source, start, end);
-    const starts: number[] = [];
-    const sizes: number[] | null = bytes[first] === 0 ? null : [];
+    const starts = ZEROS.slice(0, bytes[first + 1]);
     let at = first + HEADER_BYTES;
-    for (let left = bytes[first + 1]; left > 0; left--) {
-      starts.push(at);
-      at = parse(bytes, at).end;
-      // Negated, since a read past the end of the bytes gives NaN.
-      if (!(at <= buffer.free) || (sizes !== null && entry.mark !== CHILD_MARK)) throw damaged();
-      sizes?.push(readNumber(buffer.view, at - NUMBER_BYTES));
+    for (let index = 0; index < starts.length; index++) {
+      starts[index] = at;
+      at = endOf(bytes, at);
     }
     if (at !== buffer.free) throw damaged();
-    return new TreeNode(bytes[first], end - start, buffer, starts, sizes, null);
+    const sizes = bytes[first] === 0 ? null : starts.slice();
+    for (let index = 0; sizes !== null && index < sizes.length; index++)
+      sizes[index] = sizeAt(buffer, starts[index]);
+    const node = new TreeNode(bytes[first], end - start, buffer, starts, sizes, null);
+    node.#denseEnd = at;
+    return node;
   }
 
   get count(): number {
@@ -119,7 +130,7 @@ export class TreeNode extends DecodedRecord {
     let end = target.free;
     this.#copyEntries(target, null);
     for (let index = 0; sizes !== null && index < sizes.length; index++) {
-      end = parse(target.bytes, end).end;
+      end = endOf(target.bytes, end);
       writeNumber(target.view, end - NUMBER_BYTES, sizes[index]);
     }
   }
@@ -128,10 +139,7 @@ export class TreeNode extends DecodedRecord {
     const room = roomFor(this.length);
     // A buffer is too long once long entries were removed.
     if (this.#buffer.isLasting && this.#buffer.end <= 2 * room) return;
-    // No reader can tell the difference.
-    const moved = this.#movedTo(NodeBuffer.lasting(room));
-    this.#buffer = moved.#buffer;
-    this.#starts = moved.#starts;
+    this.#moveTo(NodeBuffer.lasting(room));
   }
 
   /** The number of entries whose key is below `key`. */
@@ -158,7 +166,7 @@ export class TreeNode extends DecodedRecord {
 
   /** Compares an entry's key with `key`. */
   compare(index: number, key: Uint8Array): number {
-    const { bytes } = this.#buffer;
+    const bytes = this.#bytes;
     const { keyStart, valueStart } = parse(bytes, this.#starts[index]);
     const length = valueStart - keyStart;
     const common = Math.min(length, key.length);
@@ -214,91 +222,103 @@ export class TreeNode extends DecodedRecord {
     return index;
   }
 
-  /** The node with a new entry at `index`, which replaces `removed` entries. */
-  withEntry(index: number, removed: 0 | 1, key: Uint8Array, value: Uint8Array, form: ValueForm): TreeNode {
+  /** A node that the caller may change. */
+  copy(): TreeNode {
+    const copy = new TreeNode(
+      this.height,
+      this.length,
+      this.#buffer,
+      this.#starts,
+      this.#sizes?.slice() ?? null,
+      this.#sum,
+    );
+    copy.#denseEnd = this.#denseEnd;
+    copy.#ownsStarts = false;
+    this.#ownsStarts = false;
+    return copy;
+  }
+
+  /** Puts a new entry at `index`, in place of `removed` entries. */
+  put(index: number, removed: 0 | 1, key: Uint8Array, value: Uint8Array, form: ValueForm): void {
     const mark = 2 * value.length + form;
     const added = varintSize(key.length) + varintSize(mark) + key.length + value.length;
+    this.#reserve(added);
     const buffer = this.#buffer;
-    if (buffer.free + added > buffer.end) {
-      const room = roomFor(this.length + added);
-      const larger = buffer.isLasting ? NodeBuffer.lasting(room) : NodeBuffer.shortLived(room);
-      return this.#movedTo(larger).withEntry(index, removed, key, value, form);
-    }
     const { bytes, free: start } = buffer;
     const keyStart = writeVarint(bytes, writeVarint(bytes, start, key.length), mark);
     buffer.free = copyRange(bytes, copyRange(bytes, keyStart, key, 0, key.length), value, 0, value.length);
-    const starts = this.#starts.toSpliced(index, removed, start);
-    const sizes =
-      this.#sizes?.toSpliced(index, removed, readNumber(buffer.view, buffer.free - NUMBER_BYTES)) ?? null;
-    const length = this.length - this.#lengthOf(index, index + removed) + buffer.free - start;
-    const node = new TreeNode(this.height, length, buffer, starts, sizes, null);
-    if (this.#sum !== null)
-      node.#sum = (this.#sum - this.#sumOf(index, index + removed) + node.#sumOf(index, index + 1)) | 0;
-    return node;
+    this.#uncount(index, index + removed);
+    if (this.#ownsStarts) this.#starts.splice(index, removed, start);
+    else this.#starts = this.#starts.toSpliced(index, removed, start);
+    this.#ownsStarts = true;
+    this.#sizes?.splice(index, removed, readNumber(buffer.view, buffer.free - NUMBER_BYTES));
+    this.length += added;
+    if (this.#sum !== null) this.#sum = (this.#sum + this.#sumOf(index, index + 1)) | 0;
   }
 
-  /** The inner node with `added` more members below the child at `index`. */
-  withMembers(index: number, added: number): TreeNode {
+  /** Counts `added` more members below the child at `index`. */
+  addMembers(index: number, added: number): void {
     assert(this.#sizes !== null, 'only an inner node counts members');
-    const sizes = this.#sizes.slice();
-    sizes[index] += added;
-    const sum = this.#sum === null ? null : (this.#sum + Math.imul(added, this.#weightOf(index))) | 0;
-    return new TreeNode(this.height, this.length, this.#buffer, this.#starts, sizes, sum);
+    this.#sizes[index] += added;
+    if (this.#sum !== null) this.#sum = (this.#sum + Math.imul(added, this.#weightOf(index))) | 0;
   }
 
-  /** The node without the entries `[from, to)`. */
-  without(from: number, to: number): TreeNode {
-    const length = this.length - this.#lengthOf(from, to);
-    const sum = this.#sum === null ? null : (this.#sum - this.#sumOf(from, to)) | 0;
-    const sizes = this.#sizes?.toSpliced(from, to - from) ?? null;
-    return new TreeNode(
-      this.height,
-      length,
-      this.#buffer,
-      this.#starts.toSpliced(from, to - from),
-      sizes,
-      sum,
-    );
+  /** Removes the entries `[from, to)`. */
+  remove(from: number, to: number): void {
+    this.#uncount(from, to);
+    this.#starts = this.#starts.toSpliced(from, to - from);
+    this.#ownsStarts = true;
+    this.#sizes?.splice(from, to - from);
   }
 
-  /** A node with the entries of this one and then those of `right`. */
-  joined(right: TreeNode): TreeNode {
-    const length = this.length + right.length - HEADER_BYTES;
-    const buffer = NodeBuffer.shortLived(length + SLACK_BYTES);
+  /** Appends the entries of another node. */
+  join(right: TreeNode): void {
+    const starts = this.#moveTo(NodeBuffer.shortLived(this.length + right.length + SLACK_BYTES));
+    right.#copyEntries(this.#buffer, starts);
+    this.#sizes?.push(...(right.#sizes ?? []));
+    this.length += right.length - HEADER_BYTES;
+    this.#sum = null;
+  }
+
+  /** Takes the entries `[from, to)` out of the length and the sum. */
+  #uncount(from: number, to: number): void {
+    if (from === to) return;
+    this.#denseEnd = 0;
+    this.length -= this.#lengthOf(from, to);
+    if (this.#sum !== null) this.#sum = (this.#sum - this.#sumOf(from, to)) | 0;
+  }
+
+  #reserve(bytes: number): void {
+    const { free, end, isLasting } = this.#buffer;
+    if (free + bytes <= end) return;
+    const room = roomFor(this.length + bytes);
+    this.#moveTo(isLasting ? NodeBuffer.lasting(room) : NodeBuffer.shortLived(room));
+  }
+
+  /** No reader can tell the difference. The bytes of other versions stay behind. Returns the new offsets. */
+  #moveTo(buffer: NodeBuffer): number[] {
     const starts: number[] = [];
     this.#copyEntries(buffer, starts);
-    right.#copyEntries(buffer, starts);
-    return new TreeNode(
-      this.height,
-      length,
-      buffer,
-      starts,
-      this.#sizes?.concat(right.#sizes ?? []) ?? null,
-      null,
-    );
-  }
-
-  /** The same node in another buffer. The bytes of other versions stay behind. */
-  #movedTo(buffer: NodeBuffer): TreeNode {
-    const starts: number[] = [];
-    this.#copyEntries(buffer, starts);
-    return new TreeNode(this.height, this.length, buffer, starts, this.#sizes, this.#sum);
+    this.#buffer = buffer;
+    this.#bytes = buffer.bytes;
+    this.#denseEnd = buffer.free;
+    this.#starts = starts;
+    this.#ownsStarts = true;
+    return starts;
   }
 
   /** Appends all entries to `target`, and their new offsets to `starts`. Adjacent entries are copied together. */
   #copyEntries(target: NodeBuffer, starts: number[] | null): void {
-    const source = this.#buffer;
-    let runStart = 0;
-    let runEnd = 0;
-    for (const start of this.#starts) {
-      if (start !== runEnd) {
-        target.append(source, runStart, runEnd);
-        runStart = start;
-      }
-      starts?.push(target.free + start - runStart);
-      runEnd = parse(source.bytes, start).end;
+    const [source, own, denseEnd] = [this.#buffer, this.#starts, this.#denseEnd];
+    for (let first = 0, last = 0; first < own.length; first = ++last) {
+      const start = own[first];
+      if (start < denseEnd) while (last + 1 < own.length && own[last + 1] < denseEnd) last++;
+      let end = endOf(source.bytes, own[last]);
+      while (last + 1 < own.length && own[last + 1] === end) end = endOf(source.bytes, own[++last]);
+      for (let index = first; starts !== null && index <= last; index++)
+        starts.push(target.free + own[index] - start);
+      target.append(source, start, end);
     }
-    target.append(source, runStart, runEnd);
   }
 
   #lengthOf(from: number, to: number): number {
@@ -324,7 +344,7 @@ export class TreeNode extends DecodedRecord {
   }
 
   #at(index: number): Readonly<typeof entry> {
-    return parse(this.#buffer.bytes, this.#starts[index]);
+    return parse(this.#bytes, this.#starts[index]);
   }
 }
 
@@ -354,6 +374,20 @@ function parse(bytes: Uint8Array, start: number): Readonly<typeof entry> {
   entry.valueStart = entry.keyStart + keyLength;
   entry.end = entry.valueStart + (entry.mark >>> 1);
   return entry;
+}
+
+/** As `parse(bytes, start).end`. NaN past the end of the bytes. @throws CorruptionError */
+function endOf(bytes: Uint8Array, start: number): number {
+  const keyLength = bytes[start];
+  const mark = bytes[start + 1];
+  return (keyLength | mark) < 0x80 ? start + 2 + keyLength + (mark >>> 1) : parse(bytes, start).end;
+}
+
+/** The members that the entry of an inner node counts. @throws CorruptionError */
+function sizeAt({ bytes, view }: NodeBuffer, start: number): number {
+  const { mark, end } = parse(bytes, start);
+  if (mark !== CHILD_MARK) throw damaged();
+  return readNumber(view, end - NUMBER_BYTES);
 }
 
 /** Reads the varint at `entry.keyStart`, and moves that past it. */

@@ -3,6 +3,7 @@
  * until `write`, so a command that fails halfway has changed nothing.
  */
 
+import { assert } from '../../base/assert.ts';
 import { CorruptionError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import { tooManyBytesRead } from '../../kv/answers.ts';
@@ -22,6 +23,8 @@ import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';
 import { TreeNode } from './tree_node.ts';
 
 const CACHED_NODES = size('tree-cached-nodes', 256, 1);
+/** A command that changes more records writes them encoded, past the store's cache. Digests depend on it: never change it. */
+const DECODED_RECORDS_MAX = size('tree-decoded-records', 64, 3);
 const NUMBER_KEY_BYTES = 8;
 /** A log entry holds all that it rewrites in memory. Removing scattered members rewrites a leaf for each. */
 const REWRITTEN_BYTES_MAX = 128 * 1024 * 1024;
@@ -38,8 +41,8 @@ export class Held<Content = TreeNode | Uint8Array | null> {
   content: Content;
   /** The length of the stored record; 0 if there is none yet. */
   storedLength = 0;
-  /** `loaded`: this command has decoded it. `changed`: the command must write it. */
-  state: 'cached' | 'loaded' | 'changed' = 'cached';
+  /** This command has made the content, so nothing else refers to it before it is saved. */
+  isChanged = false;
   key: Uint8Array | null = null;
 
   constructor(content: Content) {
@@ -60,6 +63,8 @@ export class TreeRecords {
   cost = 0;
   /** The bytes of the members that this command has added or replaced, with an overhead for each. */
   addedBytes = 0;
+  /** The store or a draft holds the changed nodes now. */
+  isSaved = false;
   readonly #keys: LiveKeys;
   readonly #storedLast: number;
   /** All changed records, and recently read nodes. Null until needed, since most collections have no records. */
@@ -90,7 +95,8 @@ export class TreeRecords {
     );
     node.number = number;
     node.storedLength = stored.length;
-    node.state = node.content === stored ? 'cached' : 'loaded';
+    // Many commands pass an inner node without changing it. A leaf is cached only if it is written.
+    if (node.content !== stored && node.content.height > 0) this.#keys.cells.keep?.(key, node.content);
     node.key = key;
     if (this.#read.length >= CACHED_NODES.value) this.#dropUnchanged();
     this.#read.push(node);
@@ -119,13 +125,16 @@ export class TreeRecords {
     return record.number;
   }
 
-  /** Gives a node its next version. Roots are saved with the key. @throws Refused if too many are changed. */
-  change(node: HeldNode, content: TreeNode): void {
-    node.content = content;
-    if (node.number === 0 || node.state === 'changed') return;
+  /** Returns the node's content for the caller to change. Roots are saved with the key. @throws Refused if too many are changed. */
+  edit(node: HeldNode): TreeNode {
+    if (this.isSaved) assert(false, 'a saved collection is not changed');
+    if (node.isChanged) return node.content;
+    node.content = node.content.copy();
+    node.isChanged = true;
+    if (node.number === 0) return node.content;
     this.#noteChanged(node);
     this.#rewrittenBytes += node.storedLength;
-    if (this.#rewrittenBytes <= REWRITTEN_BYTES_MAX) return;
+    if (this.#rewrittenBytes <= REWRITTEN_BYTES_MAX) return node.content;
     throw new Refused(
       `the command would rewrite more than ${REWRITTEN_BYTES_MAX} bytes of the collection (max rewritten bytes): do it in parts`,
     );
@@ -143,7 +152,7 @@ export class TreeRecords {
 
   free(record: Held): void {
     this.bytes -= record.storedLength;
-    if (record.state === 'changed') this.#rewrittenBytes -= record.storedLength;
+    if (record.isChanged) this.#rewrittenBytes -= record.storedLength;
     else this.#noteChanged(record);
     record.content = null;
     this.#held?.delete(record.number);
@@ -156,9 +165,9 @@ export class TreeRecords {
   /** Call it at most once, and only if there are changes. */
   *write(): Work<void> {
     const { cells } = this.#keys;
-    this.#keepLoaded();
     this.id ||= newCollectionId(cells);
     if (this.#storedLast < RANGE_RECORDS.value && this.last >= RANGE_RECORDS.value) markLarge(cells, this.id);
+    const isBulk = this.#changed.length > DECODED_RECORDS_MAX.value;
     let written = 0;
     for (let at = 0; at < this.#changed.length; at++) {
       const { number, content, storedLength, key } = this.#changed[at];
@@ -166,7 +175,10 @@ export class TreeRecords {
       written += content?.length ?? VISIT_BYTES;
       if (content === null) cells.delete(key ?? this.#keyOf(number));
       else {
-        cells.put(key ?? this.#keyOf(number), content);
+        cells.put(
+          key ?? this.#keyOf(number),
+          isBulk && content instanceof TreeNode ? content.lendBytes() : content,
+        );
         this.bytes += content.length - storedLength;
       }
       this.cost += 2 * recordCost(NUMBER_KEY_BYTES, content?.length ?? 0);
@@ -186,15 +198,8 @@ export class TreeRecords {
     return cost;
   }
 
-  /** Offers the store the nodes that a write has only passed. */
-  #keepLoaded(): void {
-    for (const { state, key, content } of this.#read)
-      if (state === 'loaded' && key !== null && content instanceof TreeNode)
-        this.#keys.cells.keep?.(key, content);
-  }
-
   #noteChanged(record: Held): void {
-    record.state = 'changed';
+    record.isChanged = true;
     this.#changed.push(record);
     this.#hold(record);
   }
@@ -206,7 +211,7 @@ export class TreeRecords {
 
   #dropUnchanged(): void {
     for (const { number } of this.#read)
-      if (this.#held?.get(number)?.state !== 'changed') this.#held?.delete(number);
+      if (this.#held?.get(number)?.isChanged === false) this.#held?.delete(number);
     this.#read = [];
   }
 

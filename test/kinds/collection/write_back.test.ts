@@ -66,7 +66,7 @@ describe('a log of collections', () => {
       if (random.chance(2)) store.flush(() => {});
       rig.steps(20);
     });
-    expect(calm).toEqual({ ...released, digest: 691632621 });
+    expect(calm).toEqual({ ...released, digest: 1357581555 });
     expect(disturbed).toEqual(calm);
   });
 });
@@ -135,6 +135,26 @@ describe('a hot list', () => {
     expect(lengthIn(machine)).toEqual({ type: 'count', count: 500 });
     expect(checksumOf(store)).toBe(checksumOf(hotList().store));
   });
+});
+
+it('a command that changes hundreds of nodes replaces their cached versions', () => {
+  const { machine } = open();
+  const add = (first: number, count: number) => {
+    const members = Array.from({ length: count }, (_none, at) => `member:${first + at}`);
+    machine.apply(
+      machine.appliedIndex + 1,
+      encodeWrite(request('SADD', 'set', ...members) as never, 0),
+      'wanted',
+    );
+  };
+  add(0, 10_000);
+  for (let at = 0; at < 1000; at++) add(10_000 + at, 1);
+  add(11_000, 1000);
+  for (let at = 0; at < 12_000; at += 7)
+    expect(machine.read(request('SISMEMBER', 'set', `member:${at}`) as never, 0)).toEqual({
+      type: 'count',
+      count: 1,
+    });
 });
 
 describe('memory', () => {
