@@ -125,6 +125,7 @@ for (let pass = 1; pass <= PASSES; pass++) {
     const first = (pass - 1) * operations + at * pipeline;
     return encode(Array.from({ length: pipeline }, (_one, n) => commands(first + n)).flat());
   });
+  globalThis.gc?.();
   if (pass === PASSES) {
     await setCounting('on');
     loops.onTurn = (loop) => {

@@ -32,9 +32,11 @@ const VALGRIND = [
 ];
 /** V8 compiles and collects garbage at moments that any change of the code moves. `bench -- counts` has the allocations. */
 const LEFT_OUT =
-  /compiler::|Zone|Assembler|baseline|Parser|interpreter::|Scaveng|Mark|Sweep|Heap|Evacu|Visit|Iterate|FreeList|Space/;
+  /compiler::|_Rb_tree|TranslationArray|IdentityMap|RootIndexMap|RelocIterator|Zone|Assembler|baseline|Parser|interpreter::|Scaveng|Mark|Sweep|Heap|Evacu|Visit|Iterate|FreeList|Space/;
 /** Incremental marking would make writes dearer while it runs. A small budget optimises functions sooner. */
 const NODE = ['--single-threaded', '--predictable', '--no-incremental-marking', '--interrupt-budget=16384'];
+/** `child.ts` collects before it counts, so that no full collection falls into the count. That must not cost compiled code. */
+const COLLECTING = ['--expose-gc', '--no-flush-bytecode', '--retain-maps-for-n-gc=1000'];
 /** V8 then lists the addresses of compiled functions in a file of `/tmp`, whatever `TMPDIR` says. */
 const NAMING = ['--perf-basic-prof', '--no-logfile-per-isolate'];
 
@@ -43,7 +45,16 @@ export async function countInstructions(index: string, { name, operations }: Wor
   const directory = mkdtempSync(join(tmpdir(), 'envelopedb-instructions-'));
   const [outfile, counts] = [join(directory, 'child.mjs'), join(directory, 'counts')];
   buildSync({ entryPoints: [CHILD], outfile, bundle: true, platform: 'node', format: 'esm' });
-  const command = [process.execPath, ...NODE, ...NAMING, outfile, index, name, await nodeLibraries()];
+  const command = [
+    process.execPath,
+    ...NODE,
+    ...COLLECTING,
+    ...NAMING,
+    outfile,
+    index,
+    name,
+    await nodeLibraries(),
+  ];
   const running = promisify(execFile)(
     'valgrind',
     [...VALGRIND, `--callgrind-out-file=${counts}`, ...command],

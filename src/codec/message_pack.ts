@@ -8,13 +8,15 @@
 
 import { Encoder } from '@msgpack/msgpack';
 import { size } from '../base/sizes.ts';
-import { copyRange } from './bytes.ts';
+import { copyRange, utf8 } from './bytes.ts';
 import { PackType } from './message_pack_types.ts';
 
 /** A byte string of at least this length becomes a separate part. */
 const UNCOPIED_BYTES = size('uncopied-message-bytes', 64 * 1024, 48);
 const FIRST_BYTES = 2048;
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
+const BYTE_ORDER_MARK = '\ufeff';
+const MARK_KEEPING_BYTES_MAX = 200;
 const FIX_STRING_BYTES_MAX = 31;
 /** Room for any value that is not a byte string or left to the library, and for a byte string's header. */
 const SHORT_BYTES_MAX = 1 + FIX_STRING_BYTES_MAX;
@@ -49,7 +51,7 @@ class Writer {
       units |= unit;
       bytes[start + 1 + at] = unit;
     }
-    if (units >= 0x80) this.#other(text);
+    if (units >= 0x80) this.#other(losesFirstMark(text) ? BYTE_ORDER_MARK + text : text);
     else {
       bytes[start] = PackType.FixString + text.length;
       this.at += 1 + text.length;
@@ -91,6 +93,11 @@ class Writer {
     larger.set(this.bytes.subarray(0, this.at));
     this.bytes = larger;
   }
+}
+
+/** The library's decoder drops the byte order mark that begins a long string. So it gets one more, and every version reads the text. */
+function losesFirstMark(text: string): boolean {
+  return text.startsWith(BYTE_ORDER_MARK) && utf8(text).length > MARK_KEEPING_BYTES_MAX;
 }
 
 const writer = new Writer();

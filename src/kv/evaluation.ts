@@ -11,6 +11,7 @@ import { assert } from '../base/assert.ts';
 import { SLOTS, type SlotRange, slotOf } from '../codec/slots.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
+import type { ForkWrites } from './adopt.ts';
 import { bytesOfMessage, type Message, SCRIPT_MESSAGE_BYTES_MAX, withMessages } from './messages.ts';
 import { isLongRead, isPointWrite, operationOf } from './operation.ts';
 import {
@@ -33,7 +34,7 @@ import { overLimit, type ScriptLimits, TooLarge } from './script_limits.ts';
 import { crossSlot } from './shard/division.ts';
 import { type Footprint, footprintOf, LOCKED } from './shard/footprint.ts';
 import { finished, isWork, recordCost } from './slices.ts';
-import type { ForkWrites, StateMachine } from './state_machine.ts';
+import type { StateMachine } from './state_machine.ts';
 import { aborted, TOO_MUCH } from './transaction.ts';
 import type { Work } from './work.ts';
 

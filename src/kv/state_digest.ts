@@ -18,7 +18,7 @@ import { assert } from '../base/assert.ts';
 import { crc32 } from '../codec/crc32.ts';
 import type { Index } from '../log/entry.ts';
 import { hashKey } from '../lsm/bloom_filter.ts';
-import { DecodedRecord } from '../lsm/decoded_record.ts';
+import type { DecodedRecord } from '../lsm/decoded_record.ts';
 import { type AnyValue, LargeValue } from '../lsm/large_value.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
 
@@ -132,11 +132,11 @@ export class StateDigest {
   #add(kind: number, key: Uint8Array, value: AnyValue): void {
     // Mixes in the lengths, so that moving a byte between key and value changes the digest.
     const seed = mix(mix(this.#digest, kind + 4 * key.length), value.length);
-    if (this.takesChecksums && value instanceof DecodedRecord)
-      this.#digest = mix(mix(seed, hashKey(key)), value.checksum);
+    if (ArrayBuffer.isView(value)) this.#digest = crc32(value, crc32(key, seed));
     // Replicas differ in which values they have moved to value tables, so both ways must give the same digest.
     else if (value instanceof LargeValue) this.#digest = value.crc(crc32(key, seed));
-    else this.#digest = crc32(value instanceof DecodedRecord ? value.lendBytes() : value, crc32(key, seed));
+    else if (this.takesChecksums) this.#digest = mix(mix(seed, hashKey(key)), value.checksum);
+    else this.#digest = crc32(value.lendBytes(), crc32(key, seed));
   }
 }
 

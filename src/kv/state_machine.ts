@@ -11,6 +11,7 @@ import { assert } from '../base/assert.ts';
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import { witness } from '../base/witness.ts';
 import type { Index } from '../log/entry.ts';
+import { adopt, type EntryToApply, type ForkWrites } from './adopt.ts';
 import { OK } from './answers.ts';
 import { expires } from './batch.ts';
 import { emptyCatalogue } from './collections.ts';
@@ -59,15 +60,6 @@ const TIMELESS: ReadonlySet<Write['type']> = new Set(['set', 'delete', 'delete-r
 
 /** `not-wanted` spares the lookups that only the answer needs. */
 type Wanted = 'wanted' | 'not-wanted';
-
-/** The records that a fork has written, and its state after them. */
-export interface ForkWrites {
-  readonly draft: Draft;
-  readonly state: Pick<MachineState, 'nextDueMs'>;
-}
-
-/** An entry to apply. The leader has `executed` a script's entry already, on a fork that had all earlier entries. */
-export type EntryToApply = TimedWrite & { readonly executed?: ForkWrites };
 
 type Started = Result | null | Work<Result | null>;
 
@@ -300,7 +292,15 @@ export class StateMachine {
     this.#isErasing = isErasing === true;
     if (this.digest !== null) this.digest.takesChecksums = takesChecksums === true;
     this.#moveTime(timeMs, write);
-    const started = executed === undefined ? this.#execute(write, result) : this.#adopt(executed);
+    if (write.type === 'set') {
+      const index = this.#keys.revision;
+      const key = lentStoreKey(write.bucket, write.key, 0, write.key.length);
+      store.put(key, encodeStored(write.value, index, NEVER));
+      this.#journal.add(index, ChangeKind.Key, key);
+      if (store.needsSettling) return this.#finishEntry(write, OK, result);
+      return result === 'wanted' ? OK : null;
+    }
+    const started = executed === undefined ? this.#execute(write, result) : adopt(this.#keys, executed);
     if (isWork(started) || store.needsSettling) return this.#finishEntry(write, started, result);
     return this.#endEntry(write, started, result);
   }
@@ -308,19 +308,7 @@ export class StateMachine {
   #execute(write: Write, result: Wanted): ResultOrWork {
     if (write.type === 'delete')
       return deleteKeys(this.#keys, write, result === 'wanted' ? this.#guarded : null);
-    if (write.type !== 'set') return isPointWrite(write) ? runPoint(this.#keys, write) : this.#write(write);
-    const index = this.#keys.revision;
-    const key = lentStoreKey(write.bucket, write.key, 0, write.key.length);
-    this.#store.put(key, encodeStored(write.value, index, NEVER));
-    this.#journal.add(index, ChangeKind.Key, key);
-    return OK;
-  }
-
-  /** Writes what the entry's transaction would. The script's client gets the evaluation's answer, so none is needed here. */
-  *#adopt({ draft, state }: ForkWrites): Work<Result> {
-    this.#state.nextDueMs = Math.min(this.#state.nextDueMs, state.nextDueMs);
-    yield* draft.commit(this.#keys.cells);
-    return { type: 'transaction', branch: 'success', results: [] };
+    return isPointWrite(write) ? runPoint(this.#keys, write) : this.#write(write);
   }
 
   *#finishEntry(write: Write, started: ResultOrWork, result: Wanted): Work<Result | null> {

@@ -202,13 +202,14 @@ export function encodeWithExpiry(found: StoredValue, revision: Index, expiresAtM
 
 /** Whether the record has a type tag, that is, holds something other than a plain string. */
 export function isTagged(record: AnyValue): boolean {
-  return record instanceof DecodedRecord || headOf(record)[0] > FORM_MASK;
+  if (ArrayBuffer.isView(record)) return record[0] > FORM_MASK;
+  return record instanceof DecodedRecord || record.head[0] > FORM_MASK;
 }
 
 /** The id of the collection that holds the value's members, or 0 if it has none outside its record. */
 export function collectionOf(record: AnyValue): number {
-  if (record instanceof DecodedValue) return record.header.collection;
-  return isTagged(record) ? decodeStored(record).collection : 0;
+  if (!isTagged(record)) return 0;
+  return (record instanceof DecodedValue ? record.header : decodeStored(record)).collection;
 }
 
 /** Whether the record has an expiry time. */
@@ -218,7 +219,8 @@ export function mayExpire(bytes: Uint8Array): boolean {
 
 /** @throws CorruptionError if the header is invalid. */
 export function decodeStored(record: AnyValue): StoredValue {
-  if (!(record instanceof DecodedRecord)) return decodeRange(record, headOf(record), 0, record.length);
+  if (ArrayBuffer.isView(record) || record instanceof LargeValue)
+    return decodeRange(record, headOf(record), 0, record.length);
   assert(record instanceof DecodedValue, 'the record of a key has a header');
   const { revision, expiresAtMs, tag, collection } = record.header;
   return new StoredValue(record, record.start, record.length, revision, expiresAtMs, tag, collection);

@@ -141,7 +141,7 @@ export class Upkeep implements FollowerHost {
 
   #notePut(key: Uint8Array, value: AnyValue): void {
     const collection = collectionOf(value);
-    const before = value instanceof DecodedValue ? this.unwatched.cached?.(key) : null;
+    const before = ArrayBuffer.isView(value) ? null : this.unwatched.cached?.(key);
     if (!(before instanceof DecodedValue && before.header.collection === collection)) {
       if (collection !== 0 || this.#hasOwner(key)) this.#noteKey(key);
     }

@@ -124,12 +124,15 @@ function opCodeOf(write: Write, revision: number): number {
 export function decodeWrite(bytes: Uint8Array): TimedWrite {
   const reader = new VarintReader(bytes, 1);
   const timeMs = readTime(reader);
+  // The most common entry has a short function, which V8 inlines whole and has no reason to compile again.
+  if (bytes[0] !== OpCode.Set) return decodeOther(bytes, reader, timeMs);
+  const bucket = readBucket(bytes, reader);
+  const key = readBytes(bytes, reader);
+  return { timeMs, write: { type: 'set', bucket, key, value: bytes.subarray(reader.offset) } };
+}
+
+function decodeOther(bytes: Uint8Array, reader: VarintReader, timeMs: number): TimedWrite {
   switch (bytes[0]) {
-    case OpCode.Set: {
-      const bucket = readBucket(bytes, reader);
-      const key = readBytes(bytes, reader);
-      return { timeMs, write: { type: 'set', bucket, key, value: bytes.subarray(reader.offset) } };
-    }
     case OpCode.LanePut: {
       const session = reader.read();
       const number = reader.read();

@@ -6,7 +6,7 @@ import { concatBytes, equalBytes } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
 import { crc32Combine } from '../codec/crc32_combine.ts';
 import { slabCopy } from '../codec/slab.ts';
-import { DecodedRecord } from './decoded_record.ts';
+import type { DecodedRecord } from './decoded_record.ts';
 
 export type ValueOrLarge = Uint8Array | LargeValue;
 /** A value as a store hands it out and takes it back. */
@@ -55,11 +55,12 @@ export class LargeValue {
 
 /** @throws CorruptionError, DiskError */
 export function wholeOf(value: AnyValue): Uint8Array {
-  if (value instanceof DecodedRecord) return slabCopy(value.lendBytes());
-  return value instanceof LargeValue ? value.read() : value;
+  // V8 tells a view by one load, where a failing `instanceof` walks all prototypes.
+  if (ArrayBuffer.isView(value)) return value;
+  return value instanceof LargeValue ? value.read() : slabCopy(value.lendBytes());
 }
 
 /** The value's first bytes: all of them, unless it is large. */
 export function headOf(value: ValueOrLarge): Uint8Array {
-  return value instanceof LargeValue ? value.head : value;
+  return ArrayBuffer.isView(value) ? value : value.head;
 }

@@ -38,6 +38,10 @@ const DELETED_KEYS = 64;
 /** A restart replays every entry since the last flush. So a write that only changes the cache fills the memtable as a short SET does. */
 const ABSORBED_BYTES = size('absorbed-write-bytes', 100, 1);
 
+/** The cache may take this share of the active memtable's size, after some bytes that do not count. */
+const CACHE_SHARE = 0.5;
+const FREE_CACHE_BYTES = 1024 * 1024;
+
 export interface ImmutableMemtable {
   readonly memtable: Memtable;
   /** The last log index that the tables will cover once this memtable is flushed. */
@@ -60,7 +64,7 @@ export interface FoundEmptyRange {
 }
 
 export class Memtables implements RecordCacheHost {
-  readonly #cache = new RecordCache(this);
+  readonly #cache: RecordCache;
   readonly #memtableBytes: number;
   #active: Memtable;
   /** A flushed memtable kept for reuse. A new one makes the system zero tens of megabytes. */
@@ -87,6 +91,7 @@ export class Memtables implements RecordCacheHost {
   /** @param flushedIndex The last log index that the tables cover. */
   constructor(memtableBytes: number, flushedIndex: Index) {
     this.#memtableBytes = memtableBytes;
+    this.#cache = new RecordCache(this, FREE_CACHE_BYTES + CACHE_SHARE * memtableBytes);
     this.#active = new Memtable(memtableBytes);
     this.#appliedIndex = flushedIndex;
     this.#closedIndex = flushedIndex;
@@ -111,7 +116,8 @@ export class Memtables implements RecordCacheHost {
 
   /** How full the active memtable is. At 1 or more, the next entry starts a new one. */
   get filled(): number {
-    return (this.#usedBytes + this.#cache.dirtyBytes) / this.#memtableBytes;
+    const { dirtyBytes, heldBytes } = this.#cache;
+    return (this.#usedBytes + Math.max(dirtyBytes, heldBytes - FREE_CACHE_BYTES)) / this.#memtableBytes;
   }
 
   /** What a flush would free: memory, and work at the next start. */

@@ -53,6 +53,7 @@ export class RecordCache {
   /** Roughly the memory that the cache holds. */
   heldBytes = 0;
   readonly #host: RecordCacheHost;
+  readonly #bytesMax: number;
   /** Both are maps, so that the many stores of a node cost only what they use. */
   readonly #slots = new Map<number, Slot>();
   /** The hash of the last key that passed each slot. */
@@ -60,7 +61,9 @@ export class RecordCache {
   /** The slots that have become dirty since the last `writeBack`. Some may be clean again. */
   #dirty: Slot[] = [];
 
-  constructor(host: RecordCacheHost) {
+  /** @param bytesMax While it holds more, a key gets only a slot that another key has. */
+  constructor(host: RecordCacheHost, bytesMax: number) {
+    this.#bytesMax = bytesMax;
     this.#host = host;
   }
 
@@ -135,6 +138,7 @@ export class RecordCache {
       return null;
     }
     const displaced = this.#slots.get(place);
+    if (displaced === undefined && this.heldBytes > this.#bytesMax) return null;
     if (displaced !== undefined) this.#remove(displaced);
     const slot = {
       key: new Uint8Array(key),

@@ -16,7 +16,7 @@ import { hashKey } from './bloom_filter.ts';
 import { DeadRun } from './dead_run.ts';
 import { DecodedRecord } from './decoded_record.ts';
 import type { IteratorRange } from './iterator_range.ts';
-import { type AnyValue, LargeValue, wholeOf } from './large_value.ts';
+import { type AnyValue, wholeOf } from './large_value.ts';
 import type { TableEntry } from './manifest.ts';
 import { Memtables, type ReadMoment } from './memtables.ts';
 import { PinnedState } from './pinned_state.ts';
@@ -225,8 +225,8 @@ export class Store implements StoreEvents {
    * @throws CorruptionError, DiskError, only for a `LargeValue`.
    */
   put(key: Uint8Array, value: AnyValue): void {
-    if (value instanceof DecodedRecord) this.#memtables.putDecoded(key, value);
-    else if (!(value instanceof LargeValue)) this.#memtables.put(key, value);
+    if (ArrayBuffer.isView(value)) this.#memtables.put(key, value);
+    else if (value instanceof DecodedRecord) this.#memtables.putDecoded(key, value);
     // A repair may remove the value table, and it replaces only the references that are older than itself.
     else putLarge(this.#memtables, key, value, this.#background.repair.isActive ? null : this.find(key));
   }

@@ -6,9 +6,9 @@
 
 import { rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import type { EntryToApply } from '../kv/adopt.ts';
 import type { Attempt } from '../kv/evaluation.ts';
 import type { Write } from '../kv/request.ts';
-import type { EntryToApply } from '../kv/state_machine.ts';
 import { withTimeOf } from '../kv/write_codec.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 

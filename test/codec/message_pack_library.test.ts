@@ -50,6 +50,15 @@ it.each(EDGES)('an array of %d items equals that of the library', (length) => {
   expect(unpack(encode(items))).toEqual(items);
 });
 
+it.each([
+  0, 10, 196, 197, 198, 199, 5000,
+])('a byte order mark before %d characters is read back', (length) => {
+  for (const text of ['\ufeff', '\ufeff\ufeff'].map((marks) => marks + 'a'.repeat(length))) {
+    const bytes = packIntoSharedBuffer([text]).slice();
+    expect([unpack(bytes), decode(bytes)]).toEqual([[text], [text]]);
+  }
+});
+
 it('cut, extended or changed bytes are read or refused as by the library', () => {
   fc.assert(
     fc.property(value, fc.nat(), fc.nat(255), fc.integer({ min: -9, max: 1 }), (made, at, byte, longer) => {

@@ -252,8 +252,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'keys-not-digested',
     what: 'the digest of a window omits the written keys',
     file: 'src/kv/state_digest.ts',
-    find: 'value.lendBytes() : value, crc32(key, seed));',
-    replace: 'value.lendBytes() : value, seed);',
+    find: 'crc32(value, crc32(key, seed));',
+    replace: 'crc32(value, seed);',
   },
   {
     name: 'deletes-not-digested',

@@ -305,8 +305,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'forecast-adopts-nothing',
     what: 'the leader lacks the writes of a script',
-    file: 'src/kv/state_machine.ts',
-    find: '    yield* draft.commit(this.#keys.cells);\n',
+    file: 'src/kv/adopt.ts',
+    find: '  yield* draft.commit(keys.cells);\n',
     replace: '',
   },
   {
@@ -320,8 +320,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'adopted-writes-unjournaled',
     what: "the leader's feeds and WATCH miss the writes of a script",
     file: 'src/kv/state_machine.ts',
-    find: 'draft.commit(this.#keys.cells)',
-    replace: 'draft.commit(this.#store)',
+    find: 'adopt(this.#keys, executed)',
+    replace: 'adopt(new LiveKeys(this.#store, this.#state), executed)',
   },
   {
     name: 'rider-of-an-unknown-write',
