@@ -35,7 +35,7 @@ const LEFT_OUT =
   /compiler::|_Rb_tree|TranslationArray|IdentityMap|RootIndexMap|RelocIterator|Zone|Assembler|baseline|Parser|interpreter::|Scaveng|Mark|Sweep|Heap|Evacu|Visit|Iterate|FreeList|Space/;
 /** Incremental marking would make writes dearer while it runs. A small budget optimises functions sooner. */
 const NODE = ['--single-threaded', '--predictable', '--no-incremental-marking', '--interrupt-budget=16384'];
-/** `child.ts` collects before it counts, so that no full collection falls into the count. That must not cost compiled code. */
+/** `child.ts` chooses the moment of a full collection. */
 const COLLECTING = ['--expose-gc', '--no-flush-bytecode', '--retain-maps-for-n-gc=1000'];
 /** V8 then lists the addresses of compiled functions in a file of `/tmp`, whatever `TMPDIR` says. */
 const NAMING = ['--perf-basic-prof', '--no-logfile-per-isolate'];

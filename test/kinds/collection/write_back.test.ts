@@ -58,6 +58,11 @@ describe('a log of collections', () => {
     expect(applyAll(11)).toEqual(released);
   });
 
+  it('has the entries of the last release while a member has revision 12', () => {
+    const [write] = randomLog('collections', 1);
+    expect(encodeWrite(write, 1, () => 12)).toEqual(encodeWrite(write, 1, () => 11));
+  });
+
   it('gives one digest in entries of revision 13, whenever the cache is written back', () => {
     const random = new SimRandom('disturbances');
     const calm = applyAll(13);
