@@ -1,6 +1,6 @@
 /**
  * Encodes MessagePack. The bytes equal the library's, which encodes whatever is not an array, a short name, a byte string or an
- * unsigned integer. See `message_pack_reader.ts`.
+ * unsigned integer. Only a long text that begins with a byte order mark differs: see `losesFirstMark`.
  *
  * A value can also be encoded in parts, so that a long byte string is sent without a copy. Copying 16 MiB blocks the event loop
  * for 12 ms.

@@ -1,6 +1,6 @@
 /**
  * Decodes MessagePack as the library does, but quickly for what requests and frames hold: arrays, short names, byte strings and
- * numbers. The library decodes everything else, and reports all errors. It alone took a tenth of the instructions of an HSET.
+ * numbers. The library decodes everything else, and reports all errors. Every replica decodes every entry, so this is a hot path.
  */
 
 import { Decoder } from '@msgpack/msgpack';

@@ -8,6 +8,7 @@
 
 import { Decoder } from '@msgpack/msgpack';
 import { size } from '../base/sizes.ts';
+import { PackType } from '../codec/message_pack_types.ts';
 import type { Request } from './request.ts';
 import { decodeRequest } from './request_codec.ts';
 import type { Work } from './work.ts';
@@ -17,8 +18,6 @@ const CHUNK_COMMANDS = size('entry-chunk-commands', 1024, 2);
 /** The estimated cost of decoding one array item, in microseconds. */
 const ITEM_COST = 1;
 
-const [FIXMAP, FIXARRAY, FIXSTR, NIL, NEGATIVE_FIXINT] = [0x80, 0x90, 0xa0, 0xc0, 0xe0];
-const [ARRAY_16, ARRAY_32] = [0xdc, 0xdd];
 /** The size of a binary's or string's length field, by its first byte. */
 const LENGTH_BYTES: Partial<Record<number, number>> = { 196: 1, 197: 2, 198: 4, 217: 1, 218: 2, 219: 4 };
 /** The payload size of a nil, boolean or number, by its first byte. */
@@ -84,9 +83,10 @@ export function* decodeRequestInSlices(fields: readonly unknown[]): Work<Request
 
 function arrayAt(bytes: Uint8Array, at: number): { length: number; start: number } | null {
   const first = bytes[at];
-  if (first >= FIXARRAY && first < FIXSTR) return { length: first - FIXARRAY, start: at + 1 };
-  if (first !== ARRAY_16 && first !== ARRAY_32) return null;
-  const width = first === ARRAY_16 ? 2 : 4;
+  if (first >= PackType.FixArray && first < PackType.FixString)
+    return { length: first - PackType.FixArray, start: at + 1 };
+  if (first !== PackType.Array16 && first !== PackType.Array32) return null;
+  const width = first === PackType.Array16 ? 2 : 4;
   return { length: numberAt(bytes, at + 1, width), start: at + 1 + width };
 }
 
@@ -95,8 +95,8 @@ function endOfValue(bytes: Uint8Array, start: number): number {
   for (let left = 1; left > 0; left--) {
     if (!(at < bytes.length)) throw new RangeError('a value is cut short');
     const first = bytes[at];
-    if (first < FIXMAP || first >= NEGATIVE_FIXINT) at++;
-    else if (first >= FIXSTR && first < NIL) at += 1 + first - FIXSTR;
+    if (first < PackType.FixMap || first >= PackType.NegativeFixInt) at++;
+    else if (first >= PackType.FixString && first < PackType.Nil) at += 1 + first - PackType.FixString;
     else {
       const array = arrayAt(bytes, at);
       const width = LENGTH_BYTES[first] ?? 0;

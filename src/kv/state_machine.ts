@@ -173,7 +173,7 @@ export class StateMachine {
     return this.#keys.find(bucket, key) !== null;
   }
 
-  /** What has been written to this fork. */
+  /** The records that this fork has written, and its state. */
   get writes(): ForkWrites {
     assert(this.#base instanceof Draft, 'only a fork collects its writes');
     return { draft: this.#base, state: this.#state };

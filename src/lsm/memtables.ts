@@ -120,7 +120,7 @@ export class Memtables implements RecordCacheHost {
     return (this.#usedBytes + Math.max(dirtyBytes, heldBytes - FREE_CACHE_BYTES)) / this.#memtableBytes;
   }
 
-  /** What a flush would free: memory, and work at the next start. */
+  /** The memory that a flush would free. Absorbed writes count too, since a start replays them. */
   get unflushedBytes(): number {
     return this.#usedBytes + this.#cache.heldBytes;
   }

@@ -21,7 +21,7 @@ const SLOTS = size('record-cache-slots', 4096, 4);
 const DIRTY_MAX = size('record-cache-dirty-records', 2048, 3);
 /** Longer records, with their keys, pass through. */
 const RECORD_BYTES_MAX = size('record-cache-record-bytes', 4096, 96);
-/** What a slot takes in addition to its key and record. */
+/** The memory of a slot, without its key and record. */
 const SLOT_BYTES = 256;
 const CLEAN = 0;
 

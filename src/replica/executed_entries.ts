@@ -14,7 +14,7 @@ import type { Entry, Index, Term } from '../log/entry.ts';
 
 /** Further entries are executed again. */
 const HELD_BYTES = size('executed-entries-bytes', 32 * 1024 * 1024, 200 * 1024);
-/** What an entry counts as in addition: its records keep a slab or so alive. */
+/** Each entry counts this much more, because its records keep about one slab alive. */
 const ENTRY_BYTES = 64 * 1024;
 
 interface Executed {

@@ -48,7 +48,7 @@ export class NodeBuffer {
     return scratch;
   }
 
-  /** What was appended to a lent buffer. */
+  /** A view of the bytes in a lent buffer. */
   lentBytes(): Uint8Array {
     return this.bytes.subarray(0, this.free);
   }

@@ -27,7 +27,7 @@ const ROOM_BYTES_MAX = 1024;
 const OBJECT_BYTES = 400;
 const OFFSET_BYTES = 8;
 
-/** Lists are cut from this one. V8 takes `new Array(n)` to have holes, and splices it ten times slower. */
+/** Lists are cut from this one. V8 takes `new Array(n)` to have holes, and splices it on a slow path. */
 const ZEROS = Array.from(new Uint8Array(256));
 
 /** The `isReference` of an entry, as it is stored. */
@@ -40,7 +40,7 @@ export class TreeNode extends DecodedRecord {
   readonly height: number;
   length: number;
   #buffer: NodeBuffer;
-  /** Those of the buffer. A search of a cold node then misses the processor's cache once less. */
+  /** The buffer's bytes. A search of a cold node then misses the processor's cache once less. */
   #bytes: Uint8Array;
   /** A copy shares the list until it changes it. */
   #starts: number[];
@@ -338,7 +338,7 @@ export class TreeNode extends DecodedRecord {
     return sum;
   }
 
-  /** What each member below a child adds to the sum. */
+  /** Each member below the child adds this to the sum, so a changed count needs no new hash. */
   #weightOf(index: number): number {
     return mixChecksum(0, this.target(index)) | 1;
   }
