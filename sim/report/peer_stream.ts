@@ -8,7 +8,7 @@ import { assert } from '../../src/base/assert.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { FrameReader } from '../../src/codec/frame.ts';
-import { decodePeerFrame, frameBytesMax, PREAMBLE } from '../../src/server/peers/peer_protocol.ts';
+import { decodePeerFrames, frameBytesMax, PREAMBLE } from '../../src/server/peers/peer_protocol.ts';
 import { PREAMBLE as DRIVER_PREAMBLE } from '../../src/wire/frame_reader.ts';
 import { DriverStream } from './driver_stream.ts';
 import { labelClientBytes, labelPeerFrame, type MessageLabel } from './message_label.ts';
@@ -75,7 +75,8 @@ export class PeerStream {
     try {
       for (let body = this.#reader.next(); body !== null; body = this.#reader.next()) {
         this.#end += FRAME_HEADER_BYTES + body.length;
-        messages.push({ ...labelPeerFrame(decodePeerFrame(body)), end: this.#end, raw: '' });
+        for (const frame of decodePeerFrames(body))
+          messages.push({ ...labelPeerFrame(frame), end: this.#end, raw: '' });
       }
     } catch (error) {
       if (!(error instanceof EnvelopeError)) throw error;

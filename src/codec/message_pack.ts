@@ -14,17 +14,48 @@ import { PackType } from './message_pack_types.ts';
 /** A byte string of at least this length becomes a separate part. */
 const UNCOPIED_BYTES = size('uncopied-message-bytes', 64 * 1024, 48);
 const FIRST_BYTES = 2048;
-const KEPT_BYTES_MAX = 4 * 1024 * 1024;
+/** A packer drops a larger buffer. Each connection has a packer that leaves long strings uncopied. */
+const KEPT_BYTES_MAX = { copied: 4 * 1024 * 1024, uncopied: 256 * 1024 } as const;
 const BYTE_ORDER_MARK = '\ufeff';
 const MARK_KEEPING_BYTES_MAX = 200;
 const FIX_STRING_BYTES_MAX = 31;
 /** Room for any value that is not a byte string or left to the library, and for a byte string's header. */
 const SHORT_BYTES_MAX = 1 + FIX_STRING_BYTES_MAX;
 
-class Writer {
+let encoder = new Encoder();
+
+/** Encodes values one after another. */
+export class Packer {
   bytes = new Uint8Array(FIRST_BYTES);
   at = 0;
-  #encoder = new Encoder();
+  /** The parts before `bytes`, if a long byte string has come. */
+  #parts: Uint8Array[] = [];
+  readonly #longBytes: 'copied' | 'uncopied';
+
+  /** @param longBytes An uncopied byte string must never change. */
+  constructor(longBytes: 'copied' | 'uncopied') {
+    this.#longBytes = longBytes;
+  }
+
+  get hasLongPart(): boolean {
+    return this.#parts.length > 0;
+  }
+
+  /** Returns all that was written, and starts anew. A single part is valid only until the next `write`. */
+  takeParts(): Uint8Array[] {
+    const last = this.takeBytes();
+    if (!this.hasLongPart) return [last];
+    if (last.length > 0) this.#parts.push(last.slice());
+    return this.#parts.splice(0);
+  }
+
+  /** Returns the bytes after the last long part, which are valid until the next `write`. */
+  takeBytes(): Uint8Array {
+    const bytes = this.bytes.subarray(0, this.at);
+    if (this.at >= KEPT_BYTES_MAX[this.#longBytes]) this.bytes = new Uint8Array(FIRST_BYTES);
+    this.at = 0;
+    return bytes;
+  }
 
   write(value: unknown): void {
     this.#reserve(SHORT_BYTES_MAX);
@@ -37,7 +68,8 @@ class Writer {
       for (let at = 0; at < value.length; at++) this.write(value[at]);
     } else if (value instanceof Uint8Array) {
       this.#sized(PackType.Bytes8, value.length);
-      this.#append(value);
+      if (value.length < UNCOPIED_BYTES.value || this.#longBytes === 'copied') this.#append(value);
+      else this.#parts.push(this.takeBytes().slice(), value);
     } else if (typeof value === 'boolean') this.bytes[this.at++] = value ? PackType.True : PackType.False;
     else if (value === null || value === undefined) this.bytes[this.at++] = PackType.Nil;
     else this.#other(value);
@@ -59,9 +91,13 @@ class Writer {
   }
 
   #number(value: number): void {
-    if (value >>> 0 !== value) this.#other(value);
-    else if (value < PackType.FixMap) this.bytes[this.at++] = value;
-    else this.#sized(PackType.Uint8, value);
+    if (value >>> 0 === value) {
+      if (value < PackType.FixMap) this.bytes[this.at++] = value;
+      else this.#sized(PackType.Uint8, value);
+    } else if (value > 0 && Number.isSafeInteger(value)) {
+      this.#header(PackType.Uint64, 4, value / 2 ** 32);
+      this.#unsigned(4, value);
+    } else this.#other(value);
   }
 
   /** @param type8 The first of three types, for numbers of one, two and four bytes. */
@@ -72,13 +108,19 @@ class Writer {
 
   #header(type: number, width: number, number: number): void {
     this.bytes[this.at++] = type;
-    for (let shift = 8 * (width - 1); shift >= 0; shift -= 8) this.bytes[this.at++] = number >>> shift;
+    this.#unsigned(width, number);
+  }
+
+  #unsigned(width: number, number: number): void {
+    const { bytes, at } = this;
+    for (let rest = number | 0, n = width - 1; n >= 0; n--, rest >>= 8) bytes[at + n] = rest;
+    this.at = at + width;
   }
 
   #other(value: unknown): void {
-    const bytes = this.#encoder.encodeSharedRef(value);
+    const bytes = encoder.encodeSharedRef(value);
     // An encoder never shrinks its buffer.
-    if (bytes.length >= KEPT_BYTES_MAX) this.#encoder = new Encoder();
+    if (bytes.length >= KEPT_BYTES_MAX.copied) encoder = new Encoder();
     this.#append(bytes);
   }
 
@@ -100,45 +142,14 @@ function losesFirstMark(text: string): boolean {
   return text.startsWith(BYTE_ORDER_MARK) && utf8(text).length > MARK_KEEPING_BYTES_MAX;
 }
 
-const writer = new Writer();
+const shared = new Packer('copied');
 
 /**
- * The returned bytes are valid until the next call into this file.
+ * The returned bytes are valid until the next call.
  * @param headBytes So many bytes before the value are left for the caller to fill.
  */
 export function packIntoSharedBuffer(value: unknown, headBytes = 0): Uint8Array {
-  writer.at = headBytes;
-  writer.write(value);
-  const bytes = writer.bytes.subarray(0, writer.at);
-  if (bytes.length >= KEPT_BYTES_MAX) writer.bytes = new Uint8Array(FIRST_BYTES);
-  return bytes;
-}
-
-/** Whether the value is a long byte string, or an array that contains one at any depth. */
-export function holdsLongBytes(value: unknown): boolean {
-  if (typeof value !== 'object') return false;
-  if (Array.isArray(value)) return value.some(holdsLongBytes);
-  return value instanceof Uint8Array && value.length >= UNCOPIED_BYTES.value;
-}
-
-/** Long byte strings are not copied, and must not change while the parts are in use. */
-export function packInParts(value: unknown, parts: Uint8Array[] = []): Uint8Array[] {
-  if (!holdsLongBytes(value)) parts.push(packIntoSharedBuffer(value).slice());
-  else if (value instanceof Uint8Array) parts.push(header32(PackType.Bytes32, value.length), value);
-  else if (Array.isArray(value)) {
-    parts.push(arrayHeader(value.length));
-    for (const item of value) packInParts(item, parts);
-  }
-  return parts;
-}
-
-function arrayHeader(length: number): Uint8Array {
-  if (length < 16) return Uint8Array.of(PackType.FixArray + length);
-  return length < 0x10000
-    ? Uint8Array.of(PackType.Array16, length >>> 8, length)
-    : header32(PackType.Array32, length);
-}
-
-function header32(type: number, length: number): Uint8Array {
-  return Uint8Array.of(type, length >>> 24, length >>> 16, length >>> 8, length);
+  shared.at = headBytes;
+  shared.write(value);
+  return shared.takeBytes();
 }

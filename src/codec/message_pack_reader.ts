@@ -24,6 +24,21 @@ class Reader {
   byteOffset = 0;
   at = 0;
 
+  open(bytes: Uint8Array, start: number): void {
+    this.bytes = bytes;
+    this.buffer = bytes.buffer;
+    this.byteOffset = bytes.byteOffset;
+    this.at = start;
+  }
+
+  /** Returns whether all bytes were read and understood. */
+  close(last: unknown): boolean {
+    const isWhole = last !== UNUSUAL && this.at === this.bytes.length;
+    this.bytes = NO_BYTES;
+    this.buffer = NO_MEMORY;
+    return isWhole;
+  }
+
   read(depth: number): unknown {
     const first = this.bytes[this.at++];
     if (first < PackType.FixMap) return first;
@@ -72,9 +87,12 @@ class Reader {
 
   /** NaN past the end. */
   #unsigned(width: number): number {
-    let value = 0;
-    for (let left = width; left > 0; left--) value = 256 * value + this.bytes[this.at++];
-    return value;
+    const { bytes, at } = this;
+    this.at = at + width;
+    if (this.at > bytes.length) return Number.NaN;
+    if (width === 1) return bytes[at];
+    const high = (bytes[at] << 8) | bytes[at + 1];
+    return width === 2 ? high : ((high << 16) | (bytes[at + 2] << 8) | bytes[at + 3]) >>> 0;
   }
 
   #has(length: number): boolean {
@@ -124,12 +142,15 @@ const reader = new Reader();
 
 /** Byte strings are views of `bytes`. @throws RangeError, DecodeError */
 export function unpack(bytes: Uint8Array, start = 0): unknown {
-  reader.bytes = bytes;
-  reader.buffer = bytes.buffer;
-  reader.byteOffset = bytes.byteOffset;
-  reader.at = start;
+  reader.open(bytes, start);
   const value = reader.read(0);
-  reader.bytes = NO_BYTES;
-  reader.buffer = NO_MEMORY;
-  return value !== UNUSUAL && reader.at === bytes.length ? value : decoder.decode(bytes.subarray(start));
+  return reader.close(value) ? value : decoder.decode(bytes.subarray(start));
+}
+
+/** Like `unpack`, for one or more values in a row. */
+export function unpackAll(bytes: Uint8Array): unknown[] {
+  reader.open(bytes, 0);
+  const values = [reader.read(0)];
+  while (reader.at < bytes.length && values[values.length - 1] !== UNUSUAL) values.push(reader.read(0));
+  return reader.close(values[values.length - 1]) ? values : [...decoder.decodeMulti(bytes)];
 }

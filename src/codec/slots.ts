@@ -11,18 +11,32 @@ export interface SlotRange {
 
 /** CRC-16/XMODEM of the key, or of the part in its first braces (Redis Cluster specification, "Key distribution model"). */
 export function slotOf(key: Uint8Array): number {
-  const open = key.indexOf(OPEN);
-  const close = open < 0 ? -1 : key.indexOf(CLOSE, open);
-  const isTagged = close > open + 1;
-  const end = isTagged ? close : key.length;
+  // A call of `indexOf` costs more than the checksum of a short key, so the loop looks for the brace.
   let crc = 0;
-  // Computes the CRC a byte at a time, since a key may have 16 MiB. The shifts are the terms of x^16 + x^12 + x^5 + 1.
-  for (let at = isTagged ? open + 1 : 0; at < end; at++) {
-    let top = (crc >> 8) ^ key[at];
-    top ^= top >> 4;
-    crc = ((crc << 8) ^ (top << 12) ^ (top << 5) ^ top) & 0xffff;
+  let isUntagged = false;
+  for (let at = 0; at < key.length; at++) {
+    const byte = key[at];
+    if (byte === OPEN && !isUntagged) {
+      const close = key.indexOf(CLOSE, at);
+      if (close > at + 1) return crcOf(key, at + 1, close) & (SLOTS - 1);
+      isUntagged = true;
+    }
+    crc = nextCrc(crc, byte);
   }
   return crc & (SLOTS - 1);
+}
+
+function crcOf(key: Uint8Array, start: number, end: number): number {
+  let crc = 0;
+  for (let at = start; at < end; at++) crc = nextCrc(crc, key[at]);
+  return crc;
+}
+
+/** The shifts are the terms of x^16 + x^12 + x^5 + 1. */
+function nextCrc(crc: number, byte: number): number {
+  let top = (crc >> 8) ^ byte;
+  top ^= top >> 4;
+  return ((crc << 8) ^ (top << 12) ^ (top << 5) ^ top) & 0xffff;
 }
 
 export function hasSlot({ first, end }: SlotRange, slot: number): boolean {

@@ -308,7 +308,7 @@ export class StateMachine {
   #execute(write: Write, result: Wanted): ResultOrWork {
     if (write.type === 'delete')
       return deleteKeys(this.#keys, write, result === 'wanted' ? this.#guarded : null);
-    return isPointWrite(write) ? runPoint(this.#keys, write) : this.#write(write);
+    return isPointWrite(write) ? runPoint(this.#keys, write) : this.#write(write, result);
   }
 
   *#finishEntry(write: Write, started: ResultOrWork, result: Wanted): Work<Result | null> {
@@ -443,12 +443,13 @@ export class StateMachine {
     return new GuardedRead(read, this.#guarded);
   }
 
-  #write(write: Write): ResultOrWork {
+  #write(write: Write, result: Wanted): ResultOrWork {
     const applying: ApplyContext = {
       keys: this.#keys,
       store: this.#store,
       journal: this.#journal,
       isErasing: this.#isErasing,
+      isResultWanted: result === 'wanted',
       restartJournal: this.#restartJournal,
     };
     return operationOf(write).apply(applying, write);

@@ -169,11 +169,12 @@ function decodeOther(bytes: Uint8Array, reader: VarintReader, timeMs: number): T
   }
 }
 
-/** Like `decodeWrite`, for the node that has encoded this transaction and still has it. */
+/** Like `decodeWrite`, for the node that has encoded this write and still has it. */
 export function withTimeOf(bytes: Uint8Array, write: Write): TimedWrite {
   return {
     timeMs: readTime(new VarintReader(bytes, 1)),
     write,
+    isErasing: bytes[0] === OpCode.Erasing,
     takesChecksums: bytes[0] === OpCode.Checksummed,
   };
 }

@@ -57,11 +57,14 @@ export class EntryReader {
     for (let index = from; index < toExclusive; index++) {
       const payloadBytes = state.payloadBytesAt(index);
       if (index > from && bytes + payloadBytes > maxBytes) break;
-      if (ahead === null || !containsEntry(ahead, state, index))
-        ahead = this.#readAhead(state, index, toExclusive, maxBytes - bytes);
-      bytes += payloadBytes;
-      const entry = this.#readIfIntact(state, index, ahead);
+      let entry = this.#fromMemory(state, index, payloadBytes);
+      if (entry === null) {
+        if (ahead === null || !containsEntry(ahead, state, index))
+          ahead = this.#readAhead(state, index, toExclusive, maxBytes - bytes);
+        entry = this.#readIfIntact(state, index, ahead);
+      }
       if (entry === null) break;
+      bytes += payloadBytes;
       entries.push(entry);
     }
     return entries;
@@ -69,7 +72,26 @@ export class EntryReader {
 
   /** @throws CorruptionError, DiskError */
   read(state: GroupState, index: Index): Entry {
-    return this.#read(state, index, null);
+    return this.#fromMemory(state, index, state.payloadBytesAt(index)) ?? this.#read(state, index, null);
+  }
+
+  /** Null if the record has left the memory, or is damaged. */
+  #fromMemory(state: GroupState, index: Index, payloadBytes: number): Entry | null {
+    if (state.damaged.count > 0 && state.damaged.has(index)) return null;
+    const refetched = state.refetchedAt(index);
+    const segment = refetched === null ? state.segmentAt(index) : refetched.segment;
+    const offset = refetched === null ? state.offsetAt(index) : refetched.offset;
+    const block = this.#options.batch.find(segment, offset, RECORD_HEADER_BYTES + payloadBytes);
+    if (block === null) return null;
+    const record = offset - block.start;
+    const kind = block.bytes[record + RecordField.EntryKind] as EntryKind;
+    const from = record + RECORD_HEADER_BYTES;
+    return {
+      index,
+      term: state.termAt(index),
+      kind,
+      payload: block.bytes.subarray(from, from + payloadBytes),
+    };
   }
 
   /**
@@ -104,13 +126,6 @@ export class EntryReader {
         `the record of ${nameOf(state, index)} is damaged`,
       );
     }
-    const cached = this.#options.batch.find(segment, offset, RECORD_HEADER_BYTES + payloadBytes);
-    if (cached !== null) {
-      const record = offset - cached.start;
-      const kind = cached.bytes[record + RecordField.EntryKind] as EntryKind;
-      const from = record + RECORD_HEADER_BYTES;
-      return { index, term, kind, payload: cached.bytes.subarray(from, from + payloadBytes) };
-    }
     sometimes('an entry is read back from its segment');
     const isAhead = ahead !== null && refetched === null && containsEntry(ahead, state, index);
     const { start, bytes, records } = isAhead ? ahead : this.#readAlone(state, index, segment, offset);
@@ -140,7 +155,6 @@ export class EntryReader {
   #readAhead(state: GroupState, from: Index, toExclusive: Index, maxBytes: number): ReadAhead | null {
     const segment = state.segmentAt(from);
     const start = state.offsetAt(from);
-    if (this.#options.batch.mayHold(segment, start)) return null;
     let end = start;
     let payloads = 0;
     let index = from;

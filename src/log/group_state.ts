@@ -7,11 +7,13 @@ import { DamagedEntries } from './damaged_entries.ts';
 import type { EntryKind, GroupId, Index, Term } from './entry.ts';
 
 /** A page takes 20 KiB. It is allocated whole, and many logs are short. */
-const PAGE_ENTRIES = 1024;
+const PAGE_SHIFT = 10;
+const PAGE_ENTRIES = 1 << PAGE_SHIFT;
 const PAGE_MASK = PAGE_ENTRIES - 1;
 
 function pageOf(index: Index): number {
-  return Math.floor((index - 1) / PAGE_ENTRIES);
+  // A shift is several times faster, but takes only 32 bits.
+  return index > 0 && index < 2 ** 31 ? (index - 1) >> PAGE_SHIFT : Math.floor((index - 1) / PAGE_ENTRIES);
 }
 
 interface Page {

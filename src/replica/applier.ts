@@ -10,11 +10,11 @@ import { CorruptionError } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { witness } from '../base/witness.ts';
-import type { RequestOf } from '../kv/request.ts';
+import type { RequestOf, Write } from '../kv/request.ts';
 import type { Result } from '../kv/result.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
-import { cancel } from '../kv/work.ts';
-import { decodeWriteInSlices } from '../kv/write_codec.ts';
+import { cancel, type Work } from '../kv/work.ts';
+import { decodeWriteInSlices, type TimedWrite, withTimeOf } from '../kv/write_codec.ts';
 import { type Entry, EntryKind } from '../log/entry.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { ExecutedEntries } from './executed_entries.ts';
@@ -23,6 +23,7 @@ import type { Proposals } from './proposals.ts';
 import type { TableRepair } from './repair/table_repair.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 import type { Snapshots } from './transfer/snapshots.ts';
+import { hasMissingGuards } from './watch_guards.ts';
 
 export interface ApplierOptions
   extends Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'prepareSplit'> {
@@ -146,9 +147,11 @@ export class Applier {
     const { log, store, stateMachine, proposals } = this.#options;
     let slices = this.#resume()?.slices;
     if (slices === undefined) {
-      const isWanted = proposals.holds(entry) || witness?.wantsResult(log.group, entry.index, entry.term);
+      const isOwn = proposals.holds(entry);
+      const isWanted = isOwn || witness?.wantsResult(log.group, entry.index, entry.term);
       const wanted = isWanted ? 'wanted' : 'not-wanted';
-      const timed = this.#options.executed.find(entry) ?? decodeWriteInSlices(entry.payload);
+      const timed =
+        this.#options.executed.find(entry) ?? writeOf(entry, isOwn ? proposals.writeOf(entry) : undefined);
       if (!isWork(timed) && timed.write.type === 'shard-split' && !this.#maySplit(entry, timed.write))
         return 'not-begun';
       const started = stateMachine.begin(entry.index, timed, wanted);
@@ -190,4 +193,10 @@ export class Applier {
     this.#options.store.abandonEntry();
     this.#options.stateMachine.abandonEntry();
   }
+}
+
+/** The node that has proposed an entry need not decode it, unless it logged other guards than its client gave. */
+function writeOf({ payload }: Entry, proposed: Write | undefined): TimedWrite | Work<TimedWrite> {
+  if (proposed === undefined || hasMissingGuards(proposed)) return decodeWriteInSlices(payload);
+  return withTimeOf(payload, proposed);
 }

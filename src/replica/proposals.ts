@@ -101,6 +101,12 @@ export class Proposals {
     return oldest !== null && firstUndecidedIndex(oldest) === index && oldest.term === term;
   }
 
+  /** The write that a client gave for the entry, if `holds(entry)`. */
+  writeOf({ index }: Entry): Write | undefined {
+    const oldest = this.#queue.first;
+    return oldest?.writes?.[index - oldest.first];
+  }
+
   /** @param result The entry's result. Required if `holds(entry)` is true. */
   onApplied(entry: Entry, result: Result | null): void {
     const oldest = this.#queue.first;

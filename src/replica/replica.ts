@@ -1,9 +1,8 @@
 /**
  * One Raft group on one node: connects Raft, the log and the state machine.
  *
- * Requests and messages are only queued as they arrive. At the end of the event-loop turn, `#turn` processes them as a
- * batch: one append per follower, one log write and one heartbeat round for all reads. Then it applies and answers the
- * committed entries.
+ * Requests and messages are only queued as they arrive. The node's next turn (`turns.ts`) processes them together: one append
+ * per follower, one log write and one heartbeat round for all reads. Then it applies and answers the committed entries.
  *
  * Each safety rule has its own file:
  * - `outbox.ts`: no message is sent before its term and vote are durable.
@@ -23,6 +22,7 @@ import { type Caller, type Run, type RunDone, singleRequestOutcome, unmixedPrefi
 import type { Index, Term } from '../log/entry.ts';
 import { type Configuration, UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';
+import type { ReadState } from '../raft/output.ts';
 import { Raft } from '../raft/raft.ts';
 import { Administrator } from './administrator.ts';
 import { Applier } from './applier.ts';
@@ -48,7 +48,10 @@ export const SERVING_LAG_MAX = 10_000;
 export class Replica {
   readonly #options: ReplicaOptions;
   readonly #raft: Raft;
+  readonly #turnTaker = { beforeFlush: () => this.#beforeFlush(), afterFlush: () => this.#afterFlush() };
   #turnIsPlanned = false;
+  /** The read indices that Raft has granted in this turn. */
+  #readStates: readonly ReadState[] = [];
   #stopped = false;
   readonly #timer: DeadlineTimer;
 
@@ -397,20 +400,12 @@ export class Replica {
   #planTurn(): void {
     if (this.#turnIsPlanned || this.#stopped) return;
     this.#turnIsPlanned = true;
-    this.#options.clock.later(this.#turnTask);
+    this.#options.turns.join(this.#turnTaker);
   }
 
-  readonly #turnTask = (): void => {
+  #beforeFlush(): void {
     this.#turnIsPlanned = false;
     if (this.#stopped) return;
-    try {
-      this.#turn();
-    } catch (error) {
-      this.#options.onFailure(toError(error));
-    }
-  };
-
-  #turn(): void {
     this.#sleep?.wake();
     const nowMs = this.#options.clock.monotonicMs();
     this.#turnAtMs = nowMs;
@@ -425,12 +420,18 @@ export class Replica {
     this.#disks.onOutput(output, nowMs);
     this.#outbox.persistAndSend(output);
     if (output.isUnfinished) this.#planTurn();
-    this.#options.flush();
-    if (this.appliedIndex < this.#raft.commitIndex) this.#apply();
+    this.#readStates = output.reads;
+  }
+
+  #afterFlush(): void {
+    if (this.#stopped) return;
+    // Other groups may have taken some time, and stale reads are judged by this one.
+    const nowMs = this.#options.clock.monotonicMs();
+    if (this.appliedIndex < this.#raft.commitIndex) this.#apply(nowMs);
     this.#writes.queue.onApplied();
     this.#options.gate?.onApplied();
     this.maintenance.review(nowMs);
-    this.#reads.review(output.reads, nowMs);
+    this.#reads.review(this.#readStates, nowMs);
     this.#time.review(nowMs);
     this.maintenance.reportDamage(nowMs);
     this.#noticeLeader();
@@ -440,11 +441,10 @@ export class Replica {
     this.#options.shard?.afterTurn();
   }
 
-  #apply(): void {
-    const { clock } = this.#options;
-    const [startMs, before] = [clock.monotonicMs(), this.appliedIndex];
+  #apply(startMs: number): void {
+    const before = this.appliedIndex;
     this.#applier.apply();
-    if (this.appliedIndex > before) this.counts.applies.add(clock.monotonicMs() - startMs);
+    if (this.appliedIndex > before) this.counts.applies.add(this.#options.clock.monotonicMs() - startMs);
   }
 
   #onDurable(index: Index): void {

@@ -26,6 +26,7 @@ import type { TimedMessage } from './message_codec.ts';
 import type { OpenAnswers } from './open_answers.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 import type { SnapshotLimits } from './transfer/snapshots.ts';
+import type { Turns } from './turns.ts';
 
 /** What a shard's replica needs from its node. */
 export interface ShardHooks {
@@ -81,8 +82,7 @@ export interface ReplicaOptions {
   readonly isEarlier: (peer: NodeId) => boolean;
   /** The revision of the protocol that every member is known to understand; absent: this node's own. */
   readonly commonRevision?: () => number;
-  /** Sends the buffered messages, writes the log's pending records and starts their sync. */
-  readonly flush: () => void;
+  readonly turns: Turns;
   /** Called for each script that a split might make fail, because it does not keep to the slot of its first key. */
   readonly onCrossSlot?: () => void;
   readonly gate?: WriteGate;

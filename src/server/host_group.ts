@@ -23,6 +23,7 @@ import { Replica } from '../replica/replica.ts';
 import type { ShardHooks } from '../replica/replica_options.ts';
 import { encodeSnapshotMessage } from '../replica/transfer/codec.ts';
 import { DEFAULT_SNAPSHOT_LIMITS, finishInstall } from '../replica/transfer/snapshots.ts';
+import type { Turns } from '../replica/turns.ts';
 import { luaInterpreter } from '../script/interpreter.ts';
 import type { KeyWatches } from './blocking/key_watches.ts';
 import type { DiskMonitor } from './disk/disk_monitor.ts';
@@ -32,7 +33,7 @@ import { directoryOf } from './node_opening.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from './node_options.ts';
 import type { Peers } from './peers/peers.ts';
 import { Router } from './routing/router.ts';
-import type { RoutedReplica } from './routing/router_options.ts';
+import type { RoutedReplica } from './routing/router_job.ts';
 import { RUNS_REVISION, upgradeRefusal } from './routing/run_frames.ts';
 import type { VectorMemory } from './vector_memory.ts';
 
@@ -56,8 +57,7 @@ export interface SharedParts {
   readonly onCrossSlot: () => void;
   /** See `ReplicaOptions.prepareSplit`. */
   readonly prepareSplit: (parent: HostedGroup, entry: Entry, at: number) => boolean;
-  /** Flushes messages and log once, after all groups have had their turn. */
-  readonly flushLater: () => void;
+  readonly turns: Turns;
   readonly onFailure: (error: Error) => void;
 }
 
@@ -139,12 +139,7 @@ export function hostGroup(
     },
     isEarlier: (peer) => peers.revisionOf(peer) < RUNS_REVISION,
     commonRevision: () => peers.commonRevision(),
-    flush: () => {
-      if (shard !== null) return shared.flushLater();
-      // Send first, so that the followers write in parallel with this node.
-      peers.flush();
-      log.flush();
-    },
+    turns: shared.turns,
     onFailure,
   });
   const router = shard?.router ?? makeRouter(group, replica, shared);

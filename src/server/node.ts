@@ -21,6 +21,7 @@ import { BackfillPace } from '../replica/backfill_pace.ts';
 import type { HardStateFile } from '../replica/hard_state_file.ts';
 import { MessageEncoder } from '../replica/message_codec.ts';
 import type { Replica } from '../replica/replica.ts';
+import { Turns } from '../replica/turns.ts';
 import { KeyWatches } from './blocking/key_watches.ts';
 import { DiskMonitor } from './disk/disk_monitor.ts';
 import { fitToDisk } from './disk/disk_plan.ts';
@@ -58,7 +59,6 @@ export class Node {
   readonly #routers = new Map<GroupId, Router>();
   readonly #shards: Shards;
   readonly #shardReadiness: ShardReadiness;
-  #isFlushPlanned = false;
   readonly #peers: Peers;
   readonly #door: FrontDoor;
   readonly #listeners: Listeners;
@@ -136,7 +136,7 @@ export class Node {
         this.#markSharded();
         return this.#shards.prepareSplit(parent, entry, at);
       },
-      flushLater: () => this.#flushLater(),
+      turns: new Turns(options.clock, () => this.#flush(), onFailure),
     };
     for (const parts of groups.filter(({ group }) => shardOfGroup(group) === null)) {
       const hosted = hostGroup(parts, shared);
@@ -347,15 +347,11 @@ export class Node {
     });
   }
 
-  #flushLater(): void {
-    if (this.#isFlushPlanned) return;
-    this.#isFlushPlanned = true;
-    this.#options.clock.later(() => {
-      this.#isFlushPlanned = false;
-      if (this.#stopped || this.#log.failure !== null) return;
-      this.#peers.flush();
-      this.#log.flush();
-    });
+  #flush(): void {
+    if (this.#stopped) return;
+    // Send first, so that the followers write in parallel with this node.
+    this.#peers.flush();
+    this.#log.flush();
   }
 
   #onMembersChange(): void {

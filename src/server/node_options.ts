@@ -20,7 +20,7 @@ import type { NodeId } from '../raft/message.ts';
 import type { SnapshotLimits } from '../replica/transfer/snapshots.ts';
 import type { LuaRunner } from '../script/lua_runner.ts';
 import type { SlowLogLimits } from './front/slow_log.ts';
-import type { RouterTimeouts } from './routing/router_options.ts';
+import type { RouterTimeouts } from './routing/router_job.ts';
 import type { SecurityOptions } from './security.ts';
 
 /** The default of `connectionsMax`. */

@@ -3,7 +3,7 @@
  * up for 16 vectors (André, Kermarrec and Le Scouarnec, "Accelerated nearest neighbor search with Quick ADC", 2017). All numbers
  * are integers, and the scalar version gives the same ones.
  */
-import type { Arena } from './arena.ts';
+
 import {
   assemble,
   type Code,
@@ -17,7 +17,8 @@ import {
   set,
   Type,
   v128,
-} from './assembler.ts';
+} from '../codec/assembler.ts';
+import type { Arena } from './arena.ts';
 import { CODEWORDS, type IvfLayout, TILE_SLOTS } from './ivf_layout.ts';
 
 /** For each vector in `tiles` groups of 16, sums the table bytes that its code selects. Addresses count words. */

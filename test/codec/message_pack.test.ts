@@ -1,7 +1,7 @@
 import { encode } from '@msgpack/msgpack';
 import { expect, it } from 'vitest';
 import { concatBytes } from '../../src/codec/bytes.ts';
-import { packInParts } from '../../src/codec/message_pack.ts';
+import { Packer } from '../../src/codec/message_pack.ts';
 
 const LONG = new Uint8Array(2 * 1024 * 1024 + 3).fill(9);
 
@@ -9,7 +9,9 @@ it.each([
   0, 14, 15, 65_534, 65_535,
 ])('packs an array of %i items and a long byte string as the MessagePack library does', (items) => {
   const value = [1, ['set', null, [LONG, ...Array<number>(items).fill(300)]], Uint8Array.of(4), LONG, true];
-  const parts = packInParts(value);
+  const packer = new Packer('uncopied');
+  packer.write(value);
+  const parts = packer.takeParts();
   expect(Buffer.from(concatBytes(parts)).equals(encode(value))).toBe(true);
   expect(parts.filter((part) => part === LONG).length).toBe(2);
 });

@@ -6,6 +6,7 @@ import { expect, it } from 'vitest';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 const EARLIER = process.env.ENVELOPEDB_EARLIER;
+const FALSIFY = new URL('falsify.mjs', import.meta.url).href;
 const SCRIPT = `redis.call('HINCRBY', KEYS[1], ARGV[1], 1) return redis.call('XADD', KEYS[2], 'MAXLEN', 500, '*', 'n', ARGV[1])`;
 
 /** Writes to hot collections through one node until it is stopped. Returns how many pushes were acknowledged. */
@@ -36,39 +37,58 @@ function startLoad(port: number): () => Promise<number> {
   };
 }
 
-it.skipIf(EARLIER === undefined)('digests agree at every step of an upgrade under load', async () => {
-  const cluster = await ProcessCluster.prepare();
-  const figure = async (port: number, name: string) => Number((await cluster.info(port))?.get(name));
-  const compareMore = async (): Promise<void> => {
-    const leader = await cluster.leader();
-    const before = await figure(leader, 'commit_index');
-    for (const port of cluster.ports.filter((one) => one !== leader))
-      await eventually('a compared window', 60_000, async () =>
-        (await figure(port, 'compared_index')) > before + 2048 ? true : null,
-      );
-  };
-  try {
-    for (const port of cluster.ports) cluster.start(port, [join(EARLIER ?? '', 'dist/src/cli/main.js')]);
-    await cluster.allAnswer();
-    let pushed = 0;
-    for (const [at, port] of cluster.ports.entries()) {
-      const stop = startLoad(cluster.ports[(at + 1) % 3]);
-      await compareMore();
-      await cluster.end(port, 'SIGTERM');
-      cluster.start(port);
+/** The last node of the earlier version stores a wrong value. The two upgraded nodes outvote it, and it fetches their state. */
+async function plantDivergence(cluster: ProcessCluster, node: number): Promise<void> {
+  expect(cluster.log).not.toContain('state-diverged');
+  const client = await cluster.connect(cluster.ports[0]);
+  await client.command('SET', 'planted', 'planted:true');
+  await client.command('APPEND', 'planted', '.');
+  await eventually('the repair', 60_000, async () => (cluster.log.includes('state-rebuilt') ? true : null));
+  const repairs = cluster.log.split('\n').filter((line) => line.includes('state-rebuilt'));
+  expect(repairs).toEqual([expect.stringContaining(`node=${node}`)]);
+  expect(cluster.log).toContain('state-diverged');
+  cluster.log = '';
+}
+
+it.skipIf(EARLIER === undefined)(
+  'an upgrade under load raises no false alarm, and a planted divergence is caught',
+  async () => {
+    const cluster = await ProcessCluster.prepare();
+    const figure = async (port: number, name: string) => Number((await cluster.info(port))?.get(name));
+    const compareMore = async (): Promise<void> => {
+      const leader = await cluster.leader();
+      const before = await figure(leader, 'commit_index');
+      for (const port of cluster.ports.filter((one) => one !== leader))
+        await eventually('a compared window', 60_000, async () =>
+          (await figure(port, 'compared_index')) > before + 2048 ? true : null,
+        );
+    };
+    try {
+      const program = join(EARLIER ?? '', 'dist/src/cli/main.js');
+      for (const [at, port] of cluster.ports.entries())
+        cluster.start(port, at === 2 ? ['--import', FALSIFY, program] : [program]);
       await cluster.allAnswer();
-      await compareMore();
-      // The upgraded node leads too, and takes over the records that scripts write.
-      const id = String(await figure(port, 'node'));
-      if ((await cluster.leader()) !== port) await cluster.member(port, 'transfer', id);
-      await compareMore();
-      pushed += await stop();
+      let pushed = 0;
+      for (const [at, port] of cluster.ports.entries()) {
+        const stop = startLoad(cluster.ports[(at + 1) % 3]);
+        await compareMore();
+        if (at === 2) await plantDivergence(cluster, await figure(port, 'node'));
+        await cluster.end(port, 'SIGTERM');
+        cluster.start(port);
+        await cluster.allAnswer();
+        await compareMore();
+        // The upgraded node leads too, and takes over the records that scripts write.
+        const id = String(await figure(port, 'node'));
+        if ((await cluster.leader()) !== port) await cluster.member(port, 'transfer', id);
+        await compareMore();
+        pushed += await stop();
+      }
+      const client = await cluster.connect(cluster.ports[0]);
+      const length = await client.command('LLEN', 'list');
+      expect(length.type === 'integer' && Number(length.value)).toBeGreaterThanOrEqual(pushed);
+      expect(cluster.log).not.toContain('state-diverged');
+    } finally {
+      await cluster.stop();
     }
-    const client = await cluster.connect(cluster.ports[0]);
-    const length = await client.command('LLEN', 'list');
-    expect(length.type === 'integer' && Number(length.value)).toBeGreaterThanOrEqual(pushed);
-    expect(cluster.log).not.toContain('state-diverged');
-  } finally {
-    await cluster.stop();
-  }
-});
+  },
+);

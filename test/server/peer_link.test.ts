@@ -14,7 +14,7 @@ import type { Connection } from '../../src/io/network.ts';
 import { type Answer, PeerAcceptor } from '../../src/server/peers/peer_acceptor.ts';
 import { PeerLink } from '../../src/server/peers/peer_link.ts';
 import {
-  decodePeerFrame,
+  decodePeerFrames,
   encodePeerFrame,
   type Hello,
   PEER_REVISION,
@@ -423,7 +423,8 @@ describe('the accepting side of a peer connection', () => {
     // The kernel may still have had these bytes buffered.
     acceptor.onData(encodePeerFrame(request(1, 2 ** 40)));
     const frames: PeerFrame[] = [];
-    for (let body = reader.next(); body !== null; body = reader.next()) frames.push(decodePeerFrame(body));
+    for (let body = reader.next(); body !== null; body = reader.next())
+      frames.push(...decodePeerFrames(body));
     return { frames, delivered, end: ends[0] };
   }
 
@@ -481,14 +482,14 @@ describe('the goodbye frame, which a stopping node sends last,', () => {
     ]) {
       const reader = new FrameReader(1024);
       reader.push(encodePeerFrame({ kind: 'goodbye', lastRead }));
-      expect(decodePeerFrame(reader.next() ?? new Uint8Array(0))).toEqual({ kind: 'goodbye', lastRead });
+      expect(decodePeerFrames(reader.next() ?? new Uint8Array(0))).toEqual([{ kind: 'goodbye', lastRead }]);
     }
   });
 
   it('is malformed when a Raft group has no last request id, or two', () => {
     // MessagePack: [17, [1]] and [17, [1, 2, 1, 3]].
-    expect(() => decodePeerFrame(new Uint8Array([0x92, 17, 0x91, 1]))).toThrow('a group has no id');
-    expect(() => decodePeerFrame(new Uint8Array([0x92, 17, 0x94, 1, 2, 1, 3]))).toThrow(
+    expect(() => decodePeerFrames(new Uint8Array([0x92, 17, 0x91, 1]))).toThrow('a group has no id');
+    expect(() => decodePeerFrames(new Uint8Array([0x92, 17, 0x94, 1, 2, 1, 3]))).toThrow(
       'a group is named twice',
     );
   });
@@ -496,7 +497,7 @@ describe('the goodbye frame, which a stopping node sends last,', () => {
 
 describe('the hello frame', () => {
   function decoded(fields: unknown[]): PeerFrame {
-    return decodePeerFrame(encode(fields));
+    return decodePeerFrames(encode(fields))[0];
   }
 
   it('has revision 0 when it lacks the revision field', () => {

@@ -16,7 +16,7 @@ import { LEADER_OUT_OF_SPACE } from '../../src/replica/refusal.ts';
 import { NONE_READ } from '../../src/server/peers/last_read.ts';
 import type { PeerFrame } from '../../src/server/peers/peer_protocol.ts';
 import { Router } from '../../src/server/routing/router.ts';
-import type { RoutedReplica } from '../../src/server/routing/router_options.ts';
+import type { RoutedReplica } from '../../src/server/routing/router_job.ts';
 import { isQuestion, runOf } from '../../src/server/routing/run_frames.ts';
 
 const READ: Request = { type: 'get', bucket: 'b', key: utf8('k') };

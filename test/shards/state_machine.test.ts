@@ -58,6 +58,16 @@ describe('a shard', () => {
     expect(configurationOf(sources)).toEqual(parents);
   });
 
+  it('executes a prepared write once on a replica that answers nobody', () => {
+    const { machine, apply } = newMachine();
+    apply({ type: 'shard-adopt', first: 0 });
+    apply({ type: 'set', ...KEY, value: utf8('old') });
+    machine.applyWrite(3, { timeMs: 1, write: PREPARE }, 'not-wanted');
+    expect(machine.touchedBytes).toBe(0);
+    apply({ type: 'txn-finish', txn: 't', commits: true });
+    expect(apply({ type: 'get-delete', ...KEY })).toEqual({ type: 'value', value: utf8('oldx') });
+  });
+
   it('never prepares a transaction that it has reported as aborted', () => {
     const { apply } = newMachine();
     apply({ type: 'shard-adopt', first: 0 });

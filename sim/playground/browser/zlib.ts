@@ -1,6 +1,6 @@
 /** Stands in for `node:zlib` in the page. */
-import CRC32 from 'crc-32';
+import { crc32ByTable } from '../../../src/codec/crc32_table.ts';
 
 export function crc32(bytes: Uint8Array, seed = 0): number {
-  return CRC32.buf(bytes, seed) >>> 0;
+  return crc32ByTable(bytes, 0, bytes.length, seed);
 }

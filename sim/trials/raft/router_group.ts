@@ -8,7 +8,7 @@ import { isWrite } from '../../../src/kv/operation.ts';
 import type { Request } from '../../../src/kv/request.ts';
 import { errorResult, type Result } from '../../../src/kv/result.ts';
 import type { Run, RunDone } from '../../../src/kv/run.ts';
-import type { RoutedReplica } from '../../../src/server/routing/router_options.ts';
+import type { RoutedReplica } from '../../../src/server/routing/router_job.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { Scheduler } from '../../env/scheduler.ts';
 import '../../../src/kinds/index.ts';

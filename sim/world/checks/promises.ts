@@ -2,21 +2,20 @@
  * Term and vote must be durable before a message depends on them (Raft paper, figure 2). This check reads each message as it
  * is sent, because a crash at the revealing moment is rare.
  */
-import { FrameReader } from '../../../src/codec/frame.ts';
 import type { Address, Connection, ConnectionHandler, Listener, Network } from '../../../src/io/network.ts';
 import type { GroupId } from '../../../src/log/entry.ts';
 import { decodeMessage } from '../../../src/replica/message_codec.ts';
 import type { HostedGroup } from '../../../src/server/hosted_group.ts';
-import { decodePeerFrame, PREAMBLE } from '../../../src/server/peers/peer_protocol.ts';
+import { type PeerFrame, PeerFrameReader, PREAMBLE } from '../../../src/server/peers/peer_protocol.ts';
 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;
 
-/** Passes the body of each frame that is written on an outgoing connection to `onFrame`. */
+/** Passes the frame of each frame that is written on an outgoing connection to `onFrame`. */
 export class WatchedNetwork implements Network {
   readonly #network: Network;
-  readonly #onFrame: (to: Address, body: Uint8Array) => void;
+  readonly #onFrame: (to: Address, frame: PeerFrame) => void;
 
-  constructor(network: Network, onFrame: (to: Address, body: Uint8Array) => void) {
+  constructor(network: Network, onFrame: (to: Address, frame: PeerFrame) => void) {
     this.#network = network;
     this.#onFrame = onFrame;
   }
@@ -30,19 +29,19 @@ export class WatchedNetwork implements Network {
   }
 
   connect(address: Address, handler: ConnectionHandler): Connection {
-    return new WatchedConnection(this.#network.connect(address, handler), (body) =>
-      this.#onFrame(address, body),
+    return new WatchedConnection(this.#network.connect(address, handler), (frame) =>
+      this.#onFrame(address, frame),
     );
   }
 }
 
 class WatchedConnection implements Connection {
   readonly #connection: Connection;
-  readonly #onFrame: (body: Uint8Array) => void;
-  readonly #reader = new FrameReader(FRAME_BYTES_MAX);
+  readonly #onFrame: (frame: PeerFrame) => void;
+  readonly #reader = new PeerFrameReader(FRAME_BYTES_MAX);
   #preambleLeft = PREAMBLE.length;
 
-  constructor(connection: Connection, onFrame: (body: Uint8Array) => void) {
+  constructor(connection: Connection, onFrame: (frame: PeerFrame) => void) {
     this.#connection = connection;
     this.#onFrame = onFrame;
   }
@@ -66,7 +65,7 @@ class WatchedConnection implements Connection {
   write(bytes: Uint8Array): boolean {
     this.#reader.push(bytes.slice(this.#preambleLeft));
     this.#preambleLeft = Math.max(0, this.#preambleLeft - bytes.length);
-    for (let body = this.#reader.next(); body !== null; body = this.#reader.next()) this.#onFrame(body);
+    for (let frame = this.#reader.next(); frame !== null; frame = this.#reader.next()) this.#onFrame(frame);
     return this.#connection.write(bytes);
   }
 
@@ -89,11 +88,10 @@ class WatchedConnection implements Connection {
 
 /** Describes a message that depends on a term or vote that is not durable in its group, or returns null. */
 export function findMessageBeforeDurable(
-  body: Uint8Array,
+  frame: PeerFrame,
   to: number,
   groups: ReadonlyMap<GroupId, HostedGroup>,
 ): string | null {
-  const frame = decodePeerFrame(body);
   const hosted = frame.kind === 'raft' ? groups.get(frame.group) : undefined;
   if (frame.kind !== 'raft' || hosted === undefined) return null;
   const { replica, hardState, log } = hosted;

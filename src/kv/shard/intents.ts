@@ -1,6 +1,6 @@
 /**
- * A shard's side of two-phase commit. `txn-prepare` locks keys, executes the shard's commands on a draft, and keeps the
- * writes as an intent. One participant is the transaction's home, and its `txn-commit` entry is the decision. `txn-finish`
+ * A shard's side of two-phase commit. `txn-prepare` locks keys and keeps the shard's writes as an intent. The leader
+ * answers what they give on a draft. One participant is the transaction's home, and its `txn-commit` entry is the decision. `txn-finish`
  * then makes the others execute their writes, which gives the same results because the keys were locked meanwhile.
  *
  * Aborts are presumed, and leave no record: a home that has neither an intent nor a decision will never commit. That needs
@@ -146,11 +146,12 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
     fields: { txn, earlier: field.oneOf('kept', 'discarded'), points: pointsField },
     revision: ({ points }) => Math.max(SHARDS_REVISION, highestRevision(points)),
     answersValues: true,
-    apply: ({ keys }, { txn, earlier, points }) => {
+    apply: (applying, { txn, earlier, points }) => {
+      const { keys } = applying;
       const intent = shardOf(keys).intents.get(txn);
       if (intent === undefined) return NOTHING;
       const writes = earlier === 'kept' ? loadWrites(keys, txn).filter(isPointWrite) : [];
-      return draftPoints(keys, txn, intent, writes, points);
+      return draftPoints(applying, txn, intent, writes, points);
     },
   }),
   operation('txn-commit', {
@@ -200,7 +201,8 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
   }),
 ];
 
-function* prepare({ keys }: ApplyContext, request: RequestOf<'txn-prepare'>): Work<Result> {
+function* prepare(applying: ApplyContext, request: RequestOf<'txn-prepare'>): Work<Result> {
+  const { keys } = applying;
   const { txn, home, epoch, patienceMs, guards, points, write } = request;
   const shard = shardOf(keys);
   if (home === shard.first && epoch < shard.epoch) return { type: 'count', count: shard.epoch };
@@ -217,7 +219,8 @@ function* prepare({ keys }: ApplyContext, request: RequestOf<'txn-prepare'>): Wo
   saveIntent(keys.cells, txn, intent);
   if (write !== undefined) saveWrites(keys, txn, [write]);
   const branch = yield* branchOf(keys, guards);
-  if (branch === 'success' && write === undefined) return yield* draftPoints(keys, txn, intent, [], points);
+  if (branch === 'success' && write === undefined)
+    return yield* draftPoints(applying, txn, intent, [], points);
   return typeof branch === 'string' ? { type: 'transaction', branch, results: [] } : branch;
 }
 
@@ -230,21 +233,22 @@ function* namesOf(locks: readonly OfKey[]): Work<Set<string>> {
   return names;
 }
 
-/** Executes the points after the earlier writes, without effect, and keeps the writes among them. */
+/** Keeps the writes among the points. Only the replica that answers also executes them, after the earlier ones and without effect. */
 function* draftPoints(
-  keys: LiveKeys,
+  { keys, isResultWanted }: ApplyContext,
   txn: string,
   intent: Intent,
   earlier: readonly PointWrite[],
   points: readonly Point[],
 ): Work<Result> {
+  saveWrites(keys, txn, [...earlier, ...points.filter(isPointWrite)]);
+  if (!isResultWanted) return OK;
   const drafted = new LiveKeys(new Draft(keys.cells), { ...keys.state, nowMs: intent.timeMs });
   drafted.revision = intent.revision;
   // All rounds together may pass a limit that none did alone. The points would then miss some of the earlier writes.
   const replayed = (yield* runPoints(drafted, earlier)).at(-1);
   const results = replayed?.type === 'error' ? [replayed] : yield* runPoints(drafted, points);
   keys.touchedBytes += drafted.touchedBytes;
-  saveWrites(keys, txn, [...earlier, ...points.filter(isPointWrite)]);
   return { type: 'transaction', branch: 'success', results };
 }
 

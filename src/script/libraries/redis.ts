@@ -1,5 +1,6 @@
 /** The `redis` library. `redis.call` and `redis.pcall` are written in Lua (`globals.ts`), around `command`. */
 import { createHash } from 'node:crypto';
+import { isWord } from '../../protocol/arguments.ts';
 import { formatDouble } from '../../protocol/double_text.ts';
 import { REDIS_VERSION } from '../../protocol/redis_version.ts';
 import { errorReply, type Reply } from '../../protocol/reply.ts';
@@ -21,20 +22,22 @@ export function digestOf(source: Uint8Array): string {
 }
 
 /** The words of a command, or an error if the arguments make none. */
-export function wordsOf({ budget }: RunningScript, args: readonly Value[]): Uint8Array[] | Reply {
+export function wordsOf(
+  { budget }: RunningScript,
+  args: readonly (Value | Uint8Array)[],
+): Uint8Array[] | Reply {
   budget.spend(CALL_STEPS);
   if (args.length === 0) return NOT_WORDS;
-  // A cursor this large has lost digits, and would point to the wrong key.
-  if (typeof args[1] === 'number' && args[1] > Number.MAX_SAFE_INTEGER && /^scan$/i.test(String(args[0])))
-    return INEXACT_CURSOR;
   const words: Uint8Array[] = [];
   for (const arg of args) {
-    if (typeof arg !== 'string' && typeof arg !== 'number') return NOT_WORDS;
-    const text = typeof arg === 'number' ? formatDouble(arg) : arg;
-    budget.spend(Math.min(text.length, WORD_BYTES_MAX) / WORD_BYTES_PER_STEP);
-    words.push(bytesOf(text));
+    const word = typeof arg === 'number' ? formatDouble(arg) : arg;
+    if (typeof word !== 'string' && !(word instanceof Uint8Array)) return NOT_WORDS;
+    budget.spend(Math.min(word.length, WORD_BYTES_MAX) / WORD_BYTES_PER_STEP);
+    words.push(typeof word === 'string' ? bytesOf(word) : word);
   }
-  return words;
+  // A cursor this large has lost digits, and would point to the wrong key.
+  const isInexact = typeof args[1] === 'number' && args[1] > Number.MAX_SAFE_INTEGER;
+  return isInexact && isWord(words[0], 'SCAN') ? INEXACT_CURSOR : words;
 }
 
 /** Executes a command. Returns its reply, and whether that is an error. */

@@ -86,6 +86,7 @@ export class Machine {
   /** Views of the memory. They are replaced when it grows. */
   bytes: Buffer;
   words: Uint32Array;
+  view: DataView;
   hasGrown = false;
   readonly #exports: Exports;
   readonly #budget: Budget;
@@ -109,6 +110,7 @@ export class Machine {
     this.api = exports;
     this.bytes = Buffer.from(exports.memory.buffer);
     this.words = new Uint32Array(exports.memory.buffer);
+    this.view = new DataView(exports.memory.buffer);
     this.#refill();
     this.#stackBase = exports.stackSave();
     // Before the constructors run, the heap is empty and starts where the stack does. No other variable has that value yet.
@@ -211,6 +213,7 @@ export class Machine {
     memory.grow(Math.ceil((wanted - this.bytes.length) / PAGE_BYTES));
     this.bytes = Buffer.from(memory.buffer);
     this.words = new Uint32Array(memory.buffer);
+    this.view = new DataView(memory.buffer);
     return 1;
   }
 }

@@ -147,7 +147,7 @@ export class Lua51Sandbox {
           continue;
         }
         this.budget.beginTransfer();
-        const words = wordsOf(script, stack.readAll(coroutine));
+        const words = wordsOf(script, stack.readWords(coroutine));
         this.budget.endTransfer();
         api.lua_settop(coroutine, 0);
         if (this.budget.isPauseDue) yield this.budget.pause();

@@ -1,4 +1,6 @@
 /** Moves values between JavaScript and the stack of a Lua 5.1 state. Every value is charged to the budget. */
+import { WORDS_BYTES_MAX } from '../../codec/bytes.ts';
+import { slabCopy, slabCopyOfWords } from '../../codec/slab.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Budget, BYTES_PER_STEP } from '../budget.ts';
 import { StringView } from '../string_view.ts';
@@ -75,6 +77,28 @@ export class Stack {
     for (let at = 1, top = this.#api.lua_gettop(state); at <= top; at++)
       values.push(at === viewed ? this.#view(state, at) : this.read(state, at));
     return values;
+  }
+
+  /** Like `readAll`, for the arguments of a command. A string becomes bytes, without being a JavaScript string first. */
+  readWords(state: number): (Value | Uint8Array)[] {
+    const api = this.#api;
+    const words: (Value | Uint8Array)[] = [];
+    for (let at = 1, top = api.lua_gettop(state); at <= top; at++) {
+      if (api.lua_type(state, at) !== STRING) {
+        words.push(this.read(state, at));
+        continue;
+      }
+      const length = api.lua_objlen(state, at);
+      this.#budget.allocate(length);
+      const address = api.lua_tolstring(state, at, 0);
+      const { bytes, view } = this.#machine;
+      words.push(
+        length <= WORDS_BYTES_MAX
+          ? slabCopyOfWords(view, address, address + length)
+          : slabCopy(bytes.subarray(address, address + length)),
+      );
+    }
+    return words;
   }
 
   #view(state: number, at: number): Value {

@@ -8,9 +8,8 @@ import type { GroupId } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP } from '../node_options.ts';
-import type { Done } from '../routing/router_job.ts';
+import { routeAside } from '../routing/pipeline.ts';
 import type { Shard } from '../shards/shard.ts';
-import { ShardPipeline } from '../shards/shard_pipeline.ts';
 import type { Shards } from '../shards/shards.ts';
 
 export interface KeyLocatorOptions {
@@ -51,11 +50,7 @@ export class KeyLocator {
 
   /** Calls `done` in a later turn, so that it may route again. */
   route(group: HostedGroup, request: Point, done: (result: Result) => void): void {
-    const { clock, shards } = this.#options;
-    const requester = { waitingSinceMs: clock.monotonicMs(), hasGivenUp: false };
-    const onResults: Done = ([result]) => this.later(() => done(result));
-    if (group.group === FIRST_GROUP) new ShardPipeline(shards).route([request], onResults, requester);
-    else group.router.route([request], onResults, 'nearest', requester);
+    routeAside(this.#options.shards, group, request, (result) => this.later(() => done(result)));
   }
 
   later(task: () => void): void {

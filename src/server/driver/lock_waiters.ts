@@ -9,7 +9,7 @@ import { fromUtf8 } from '../../codec/bytes.ts';
 import type { Request } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import type * as wire from '../../wire/envelopedb_pb.ts';
-import { ShardPipeline } from '../shards/shard_pipeline.ts';
+import { routeAside } from '../routing/pipeline.ts';
 import type { Shards } from '../shards/shards.ts';
 import type { Body, Meaning } from './call.ts';
 import { putBody } from './responses.ts';
@@ -104,8 +104,6 @@ export class LockWaiters implements TurnHost {
   /** The connection may be gone, so this bypasses its executor. If the request fails, the place lapses. */
   #send(leave: Request): void {
     const shards = this.#shards;
-    if (shards.calls.isStopped) return;
-    const requester = { waitingSinceMs: shards.options.clock.monotonicMs(), hasGivenUp: false };
-    new ShardPipeline(shards).route([leave], () => {}, requester);
+    if (!shards.calls.isStopped) routeAside(shards, shards.first, leave, () => {});
   }
 }

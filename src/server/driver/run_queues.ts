@@ -11,9 +11,9 @@ import { answersValues, isPoint, isWrite } from '../../kv/operation.ts';
 import { type ReadTerms, type Request, sameTerms } from '../../kv/request.ts';
 import type { Result } from '../../kv/result.ts';
 import { answerBytes, isUnavailable } from '../../kv/run.ts';
+import { Pipeline, targetOf } from '../routing/pipeline.ts';
 import type { Requester } from '../routing/router_job.ts';
 import type { Target } from '../shards/shard_calls.ts';
-import { ShardPipeline, targetOf } from '../shards/shard_pipeline.ts';
 import type { Shards } from '../shards/shards.ts';
 import type { Call } from './call.ts';
 
@@ -58,14 +58,14 @@ interface RunQueue {
 class Run implements Requester {
   calls: readonly Routed[];
   readonly queue: RunQueue;
-  readonly pipeline: ShardPipeline;
+  readonly pipeline: Pipeline;
   readonly waitingSinceMs: number;
   readonly #clock: Clock;
 
   constructor(calls: readonly Routed[], queue: RunQueue, shards: Shards) {
     this.calls = calls;
     this.queue = queue;
-    this.pipeline = new ShardPipeline(shards);
+    this.pipeline = new Pipeline(shards);
     this.waitingSinceMs = calls[0].arrivedAtMs;
     this.#clock = shards.options.clock;
   }
@@ -116,10 +116,8 @@ export class RunQueues {
   pump(): void {
     const listener = this.#listener;
     // A run that is answered at once may come back as unfinished. It continues in the next turn.
-    for (let left = this.#unfinished.size; left > 0 && listener.hasRoom; left--) {
-      const run = this.#unfinished.shift();
-      if (run !== null) this.#route(run);
-    }
+    for (let left = this.#unfinished.size; left > 0 && listener.hasRoom; left--)
+      this.#unfinished.shift()?.pipeline.resume();
     if (this.#ready.size === 0) return;
     const nowMs = this.#shards.options.clock.monotonicMs();
     for (const queue of [...this.#ready]) {

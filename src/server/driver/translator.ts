@@ -1,6 +1,6 @@
 /**
- * Translates a driver's typed requests into commands of the table, and their results into responses. Most go through the
- * table's own parsers, so limits, rights and statistics are those of the other protocols.
+ * Translates a driver's typed requests into commands of the table, and their results into responses. The frequent ones
+ * become requests directly, and the others go through the table's parsers. Rights and statistics are those of the other protocols.
  */
 import { assert } from '../../base/assert.ts';
 import { utf8 } from '../../codec/bytes.ts';
@@ -142,11 +142,14 @@ export class Translator {
       case 'put':
         return this.#put(bucket, key, kind.value);
       case 'exists':
-        return this.#point('EXISTS', key);
+        this.#useKey('EXISTS', key);
+        return { type: 'exists', bucket, keys: [key] };
       case 'delete':
-        return this.#point('DEL', key);
+        this.#useKey('DEL', key);
+        return { type: 'delete', bucket, keys: [key] };
       case 'increment':
-        return this.#point('INCRBY', key, kind.value.by);
+        this.#useKey('INCRBY', key);
+        return { type: 'add', bucket, key, by: kind.value.by };
       case 'expire':
         return kind.value.ttlMs === 0n
           ? this.#point('PERSIST', key)

@@ -10,8 +10,8 @@ import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP } from '../node_options.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
+import { Pipeline } from '../routing/pipeline.ts';
 import type { Done, Requester } from '../routing/router_job.ts';
-import { ShardPipeline } from '../shards/shard_pipeline.ts';
 import type { Shards } from '../shards/shards.ts';
 import type { LeaderWait } from './leader_wait.ts';
 import type { MasterShare } from './master_share.ts';
@@ -31,7 +31,7 @@ export class ClientState<Parser extends Input = Input> {
   readonly connection: Connection;
   readonly parser: Parser;
   readonly wait: LeaderWait;
-  readonly #pipeline: ShardPipeline;
+  readonly #pipeline: Pipeline;
   /** When the client connected, on the monotonic clock. */
   readonly connectedAtMs: number;
   heardAtMs = Number.NEGATIVE_INFINITY;
@@ -69,7 +69,7 @@ export class ClientState<Parser extends Input = Input> {
     this.parser = parser;
     this.wait = wait;
     this.group = shards.first;
-    this.#pipeline = new ShardPipeline(shards);
+    this.#pipeline = new Pipeline(shards);
     this.connectedAtMs = nowMs;
   }
 
@@ -91,7 +91,7 @@ export class ClientState<Parser extends Input = Input> {
     );
   }
 
-  /** Like `Router.route`, in the group that the connection addresses or its shards. One run at a time. */
+  /** Like `Pipeline.route`, in the group that the connection addresses or its shards. One run at a time. */
   route(run: Run, done: Done, requester: Requester = this.wait): void {
     this.#pipeline.group = this.group;
     const task = this.share?.taskFor(run, requester) ?? null;
@@ -99,7 +99,12 @@ export class ClientState<Parser extends Input = Input> {
     else this.#pipeline.performOnEach(run[0], task, done, requester);
   }
 
-  /** See `ShardPipeline.onUnknown`. For a write that did not go through `route`. */
+  /** See `Pipeline.resume`. */
+  resume(): void {
+    this.#pipeline.resume();
+  }
+
+  /** See `Pipeline.onUnknown`. For a write that did not go through `route`. */
   onUnknown(write: Request): void {
     this.#pipeline.onUnknown(write);
   }

@@ -1,25 +1,37 @@
-/** Batches the outgoing frames of a connection: all frames of one event loop turn are written together. */
+/**
+ * Batches the outgoing frames of a connection: all frames of one event loop turn are written together. Short ones are bundled,
+ * so the shards and clients of a node share a header and a checksum.
+ */
+import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
+import { writeFrame, writeFrameInParts } from '../../codec/frame.ts';
+import { Packer } from '../../codec/message_pack.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Connection } from '../../io/network.ts';
-import { encodePeerFrameInParts, type PeerFrame } from './peer_protocol.ts';
+import { BUNDLES_REVISION, fieldsOf, type PeerFrame } from './peer_protocol.ts';
 
 /** The connection is dropped when more bytes than this are unsent. */
 const BUFFER_BYTES_MAX = 128 * 1024 * 1024;
 /** A byte string of at least this length gets its own socket write, which is cheaper than copying it into the batch. */
 const LONG_BYTES = size('frame-long-part-bytes', 64 * 1024, 256);
+/** The peer reads no frame of a bundle before the whole has arrived. So a bundle stays below this size. */
+const BUNDLE_BYTES = size('frame-bundle-bytes', 16 * 1024, 100);
 /** Kernel buffers hide how much data is in flight, so congestion is estimated for a link of 10 Mbit/s. */
 const SLOW_BYTES_PER_MS = 1250;
 const CONGESTED_MS = 20;
 
 export class FrameBatch {
+  /** The peer revision of the other end, or 0 while it is unknown. */
+  peerRevision = 0;
   readonly #clock: Clock;
   readonly #connection: Connection;
   readonly #onOverflow: () => void;
   #parts: Uint8Array[] = [];
+  /** The bodies of the open bundle, which follows `#parts`. */
+  readonly #bundle = new Packer('uncopied');
   #flushIsPlanned = false;
-  /** Bytes of all frames ever pushed, and of the frames not yet written. */
+  /** Bytes of all parts ever pushed, and of the parts not yet written. */
   #pushedBytes = 0;
   #gatheredBytes = 0;
   /** The time at which a slow link would finish sending all bytes written so far. */
@@ -38,7 +50,7 @@ export class FrameBatch {
   get isCongested(): boolean {
     if (this.#connection.bufferedBytes > 0) return true;
     const writtenMs = Math.max(0, this.#sentByMs - this.#clock.monotonicMs());
-    return writtenMs + this.#gatheredBytes / SLOW_BYTES_PER_MS > CONGESTED_MS;
+    return writtenMs + (this.#gatheredBytes + this.#bundle.at) / SLOW_BYTES_PER_MS > CONGESTED_MS;
   }
 
   push(frame: PeerFrame): void {
@@ -47,11 +59,12 @@ export class FrameBatch {
       const sentBytes = this.#pushedBytes - this.#gatheredBytes - this.#connection.bufferedBytes;
       if (this.#chunkEnd > 0 && sentBytes < this.#chunkEnd) return;
       this.#add(frame);
-      this.#chunkEnd = this.#pushedBytes;
+      this.#chunkEnd = this.#pushedBytes + this.#bundle.at;
     } else this.#add(frame);
   }
 
   flush(): void {
+    if (this.#bundle.at > 0) this.#addFrame(this.#bundle.takeParts());
     const parts = this.#parts;
     if (parts.length === 0) return;
     this.#sentByMs =
@@ -71,18 +84,34 @@ export class FrameBatch {
   /** Drops the unwritten frames. */
   clear(): void {
     this.#parts = [];
+    this.#bundle.at = 0;
     this.#gatheredBytes = 0;
   }
 
   #add(frame: PeerFrame): void {
-    for (const part of encodePeerFrameInParts(frame)) {
+    const bundle = this.#bundle;
+    const start = bundle.at;
+    bundle.write(fieldsOf(frame));
+    if (bundle.hasLongPart || bundle.at >= BUNDLE_BYTES.value || this.peerRevision < BUNDLES_REVISION) {
+      const parts = bundle.takeParts();
+      if (start > 0) {
+        this.#addFrame([parts[0].subarray(0, start)]);
+        parts[0] = parts[0].subarray(start);
+      }
+      this.#addFrame(parts);
+    } else if (start > 0) sometimes('frames are bundled');
+    if (this.#flushIsPlanned) return;
+    this.#flushIsPlanned = true;
+    this.#clock.later(this.#onTurnEnd);
+  }
+
+  /** @param body A single part is copied. */
+  #addFrame(body: readonly Uint8Array[]): void {
+    for (const part of body.length === 1 ? [writeFrame(body[0])] : writeFrameInParts(body)) {
       this.#parts.push(part);
       this.#gatheredBytes += part.length;
       this.#pushedBytes += part.length;
     }
-    if (this.#flushIsPlanned) return;
-    this.#flushIsPlanned = true;
-    this.#clock.later(this.#onTurnEnd);
   }
 
   readonly #onTurnEnd = (): void => {

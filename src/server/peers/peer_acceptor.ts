@@ -4,7 +4,6 @@
  */
 
 import { sometimes } from '../../base/rare.ts';
-import { FrameReader } from '../../codec/frame.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Logger, LogLevel } from '../../io/logger.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
@@ -14,11 +13,11 @@ import { type SecretExchange, STRANGER_BYTES_MAX } from '../security.ts';
 import { FrameBatch } from './frame_batch.ts';
 import { ReadRequests } from './last_read.ts';
 import {
-  decodePeerFrame,
   encodePeerFrame,
   type Hello,
   PEER_REVISION,
   type PeerFrame,
+  PeerFrameReader,
   PREAMBLE,
 } from './peer_protocol.ts';
 
@@ -68,7 +67,7 @@ const PROGRESS_MS = 100;
 export class PeerAcceptor implements ConnectionHandler {
   readonly #options: PeerAcceptorOptions;
   readonly #connection: Connection;
-  readonly #reader: FrameReader;
+  readonly #reader: PeerFrameReader;
   readonly #requests = new ReadRequests();
   readonly #answers: FrameBatch;
   readonly #pong: Uint8Array;
@@ -87,7 +86,7 @@ export class PeerAcceptor implements ConnectionHandler {
     this.#connection = connection;
     this.#options = options;
     this.#pong = encodePeerFrame({ kind: 'pong', revision: options.revision ?? PEER_REVISION });
-    this.#reader = new FrameReader(options.frameBytesMax);
+    this.#reader = new PeerFrameReader(options.frameBytesMax);
     this.#answers = new FrameBatch(options.clock, connection, () => {
       this.#isOpen = false;
       connection.destroy();
@@ -156,8 +155,7 @@ export class PeerAcceptor implements ConnectionHandler {
   /** A damaged or malformed frame ends the connection, because the bytes after it cannot be trusted. */
   #next(): PeerFrame | null {
     try {
-      const body = this.#reader.next();
-      return body === null ? null : decodePeerFrame(body);
+      return this.#reader.next();
     } catch (error) {
       sometimes('a damaged frame ends a peer connection');
       this.#refuse(error instanceof Error ? error.message : String(error));
@@ -215,6 +213,7 @@ export class PeerAcceptor implements ConnectionHandler {
     if (refusal === null) {
       this.#from = frame.from;
       this.#takesAnswers = frame.revision >= 1;
+      this.#answers.peerRevision = frame.revision;
       this.#options.onGreeted(frame.from);
       return;
     }

@@ -11,7 +11,6 @@
 
 import { sometimes } from '../../base/rare.ts';
 import { concatBytes } from '../../codec/bytes.ts';
-import { FrameReader } from '../../codec/frame.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
 import type { Address, Connection, Network } from '../../io/network.ts';
@@ -22,10 +21,10 @@ import type { SecretExchange } from '../security.ts';
 import { FrameBatch } from './frame_batch.ts';
 import type { LastRead } from './last_read.ts';
 import {
-  decodePeerFrame,
   encodePeerFrame,
   type Hello,
   type PeerFrame,
+  PeerFrameReader,
   PREAMBLE,
   type Tally,
 } from './peer_protocol.ts';
@@ -93,8 +92,6 @@ export class PeerLink {
   #isDoubted = false;
   /** The peer has admitted the current connection. */
   #isAnswered = false;
-  /** The protocol revision that the peer announced on the current connection; see `PEER_REVISION`. */
-  #revision = 0;
   /** The last revision that the peer announced on any connection, or null. */
   lastRevision: number | null = null;
   /** The challenge-response in progress. Null once the peer has proved that it knows the cluster secret, or need not. */
@@ -125,8 +122,9 @@ export class PeerLink {
     return this.#frames?.isCongested === true;
   }
 
+  /** The peer revision that the peer announced on the current connection, or 0. */
   get revision(): number {
-    return this.#revision;
+    return this.#frames?.peerRevision ?? 0;
   }
 
   start(): void {
@@ -188,7 +186,7 @@ export class PeerLink {
 
   #dial(): void {
     if (this.#closed) return;
-    const reader = new FrameReader(this.#options.frameBytesMax);
+    const reader = new PeerFrameReader(this.#options.frameBytesMax);
     const connection = this.#options.network.connect(this.#options.address, {
       onOpen: () => {
         if (connection === this.#connection) this.#onOpen();
@@ -203,7 +201,6 @@ export class PeerLink {
     });
     this.#connection = connection;
     this.#isAnswered = false;
-    this.#revision = 0;
     this.#failure = null;
     this.#frames = new FrameBatch(this.#options.clock, connection, () => this.#drop(null));
     this.#setTimer(DIAL_MS, this.#giveUpDialling);
@@ -248,7 +245,7 @@ export class PeerLink {
     this.#options.onUp();
   }
 
-  #onData(reader: FrameReader, bytes: Uint8Array): void {
+  #onData(reader: PeerFrameReader, bytes: Uint8Array): void {
     reader.push(bytes);
     this.#partBytes += bytes.length;
     if (this.#partBytes >= PROGRESS_BYTES) this.#onHeard();
@@ -262,7 +259,7 @@ export class PeerLink {
       else this.#onAnswered();
       if (frame.kind === 'refused') this.#options.onRefused(frame.why);
       else if (frame.kind === 'pong') {
-        this.#revision = frame.revision;
+        if (this.#frames !== null) this.#frames.peerRevision = frame.revision;
         if (this.lastRevision === frame.revision) continue;
         this.lastRevision = frame.revision;
         this.#options.onRevision?.();
@@ -286,10 +283,9 @@ export class PeerLink {
   }
 
   /** Returns null if no frame is complete. A damaged frame drops the connection. */
-  #next(reader: FrameReader): PeerFrame | null {
+  #next(reader: PeerFrameReader): PeerFrame | null {
     try {
-      const body = reader.next();
-      return body === null ? null : decodePeerFrame(body);
+      return reader.next();
     } catch {
       this.#drop(null);
       return null;

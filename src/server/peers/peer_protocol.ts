@@ -2,6 +2,8 @@
  * The peer protocol: frames (`codec/frame.ts`) of MessagePack arrays whose first element is the kind. The dialling node
  * sends messages and requests. The accepting node sends only pongs, responses, a refusal, or a goodbye.
  *
+ * From peer revision 14 on, short frames may be **bundled**: their bodies follow one another under one header.
+ *
  * A frame may gain fields at its end, since nodes ignore unknown ones. Each node announces its protocol revision, and is
  * sent nothing newer.
  *
@@ -10,9 +12,9 @@
  */
 
 import { EnvelopeError } from '../../base/errors.ts';
-import { writeFrame, writeFrameInParts } from '../../codec/frame.ts';
-import { holdsLongBytes, packInParts, packIntoSharedBuffer } from '../../codec/message_pack.ts';
-import { unpack } from '../../codec/message_pack_reader.ts';
+import { FrameReader, writeFrame } from '../../codec/frame.ts';
+import { packIntoSharedBuffer } from '../../codec/message_pack.ts';
+import { unpackAll } from '../../codec/message_pack_reader.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import type { NodeId } from '../../raft/message.ts';
@@ -37,8 +39,10 @@ export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03
  * - 11: hashes, lists, sets, sorted sets, streams, bit commands and pub/sub
  * - 12: fences, numbered pub/sub messages, and more requests
  * - 13: digests that take the checksums of decoded records, and runs that carry each script's source once
+ * - 14: bundled frames
  */
-export const PEER_REVISION = 13;
+export const PEER_REVISION = 14;
+export const BUNDLES_REVISION = 14;
 
 export const FrameKind = {
   Hello: 0,
@@ -98,7 +102,7 @@ export type PeerFrame =
       readonly group: number;
       readonly id: number;
       readonly requests: readonly Fields[];
-      /** The only term in which its writes may be proposed; see `late_runs.ts`. */
+      /** The only term in which its writes may be proposed; see `received_runs.ts`. */
       readonly term?: number | undefined;
       /** In a fence: the runs that the sender has given up. */
       readonly abandoned?: IdRange | undefined;
@@ -140,24 +144,45 @@ export function encodePeerFrame(frame: PeerFrame): Uint8Array {
   return writeFrame(packIntoSharedBuffer(fieldsOf(frame)));
 }
 
-/**
- * Produces the same bytes as `encodePeerFrame` without copying long byte strings, which must therefore never change.
- */
-export function encodePeerFrameInParts(frame: PeerFrame): Uint8Array[] {
-  const fields = fieldsOf(frame);
-  return holdsLongBytes(fields)
-    ? writeFrameInParts(packInParts(fields))
-    : [writeFrame(packIntoSharedBuffer(fields))];
+/** Cuts a peer's byte stream into frames. */
+export class PeerFrameReader {
+  readonly #reader: FrameReader;
+  #bundle: readonly PeerFrame[] = [];
+  #at = 0;
+
+  constructor(bodyBytesMax: number) {
+    this.#reader = new FrameReader(bodyBytesMax);
+  }
+
+  push(bytes: Uint8Array): void {
+    this.#reader.push(bytes);
+  }
+
+  /** Null if more bytes are needed. @throws EnvelopeError `FRAME` or `FORMAT`; the reader must not be used further. */
+  next(): PeerFrame | null {
+    if (this.#at === this.#bundle.length) {
+      const body = this.#reader.next();
+      this.#bundle = body === null ? [] : decodePeerFrames(body);
+      this.#at = 0;
+      if (body === null) return null;
+    }
+    return this.#bundle[this.#at++];
+  }
 }
 
-/** @throws EnvelopeError `FORMAT` when the body is not a peer frame. */
-export function decodePeerFrame(body: Uint8Array): PeerFrame {
-  let fields: unknown;
+/** @throws EnvelopeError `FORMAT` when the body is not a peer frame or a bundle of them. */
+export function decodePeerFrames(body: Uint8Array): PeerFrame[] {
+  let bundle: unknown[];
   try {
-    fields = unpack(body);
+    bundle = unpackAll(body);
   } catch (error) {
     throw malformed(error instanceof Error ? error.message : String(error));
   }
+  if (bundle.length === 0) throw malformed('it is empty');
+  return bundle.map(frameOf);
+}
+
+function frameOf(fields: unknown): PeerFrame {
   if (!Array.isArray(fields)) throw malformed('not an array');
   const [kind, a, b, c, d, e, f, g] = fields as unknown[];
   switch (kind) {
@@ -223,7 +248,7 @@ export function decodePeerFrame(body: Uint8Array): PeerFrame {
   }
 }
 
-function fieldsOf(frame: PeerFrame): unknown[] {
+export function fieldsOf(frame: PeerFrame): unknown[] {
   switch (frame.kind) {
     case 'hello': {
       const { cluster, from, to, address, identity, revision, founders } = frame;

@@ -3,7 +3,7 @@
  *
  * A forwarded write is never sent again unless it certainly did not execute: the leader refused it, or shut down and reported
  * that it had not read it. Otherwise its result is `unknown`, and the next fence tells the leader to refuse it if it has not
- * proposed it yet (`late_runs.ts`). Reads may always be sent again.
+ * proposed it yet (`received_runs.ts`). Reads may always be sent again.
  */
 
 import { sometimes } from '../../base/rare.ts';
@@ -13,8 +13,8 @@ import type { Run, RunOutcome } from '../../kv/run.ts';
 import { SHARED_SOURCES_REVISION, withSharedSources } from '../../kv/shared_sources.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { IdRange } from '../peers/peer_protocol.ts';
+import type { RouterOptions } from './router_job.ts';
 import { isWriting, type Job, LOST } from './router_job.ts';
-import type { RouterOptions } from './router_options.ts';
 import { outcomeOf, type Response, RUNS_REVISION, requestFrame, runFrame } from './run_frames.ts';
 
 /** How long to wait for a response after the connection that carried the run has ended. */
@@ -87,7 +87,7 @@ export class ForwardedRuns {
     const outcome = outcomeOf(frame, job.run.slice(job.results.length));
     if (frame.kind === 'outcome' && !frame.isLast) {
       job.results.push(...outcome.results);
-      // The peer still works on the run: see `held_runs.ts`. One that was deposed or cut off gets no more time.
+      // The peer still works on the run: see `received_runs.ts`. One that was deposed or cut off gets no more time.
       const untilMs = this.#options.clock.monotonicMs() + this.#options.timeouts.answerMs;
       if (job.peerDeadlineMs === job.answerDeadlineMs) job.peerDeadlineMs = job.answerDeadlineMs = untilMs;
       return;

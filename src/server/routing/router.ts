@@ -16,7 +16,6 @@
 
 import { assert } from '../../base/assert.ts';
 import { rarely, sometimes } from '../../base/rare.ts';
-import { witness } from '../../base/witness.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { Result } from '../../kv/result.ts';
 import { isDamage, type Run, type RunOutcome, unmixedPrefix } from '../../kv/run.ts';
@@ -24,11 +23,12 @@ import { hasReason } from '../../kv/shard/footprint.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { PeerFrame } from '../peers/peer_protocol.ts';
 import { ForwardedRuns } from './forwarded_runs.ts';
-import { HeldRuns } from './held_runs.ts';
 import { LargeWrites } from './large_writes.ts';
-import { LocalRuns } from './local_runs.ts';
+import { ReceivedRuns } from './received_runs.ts';
+import type { RouterOptions } from './router_job.ts';
 import {
   type Done,
+  executeOnReplica,
   isStaleRead,
   isWriting,
   Job,
@@ -39,15 +39,7 @@ import {
   STOPPING,
   unknownResults,
 } from './router_job.ts';
-import type { RouterOptions } from './router_options.ts';
-import {
-  MIXED_RUNS_REVISION,
-  type Question,
-  type Response,
-  responsesTo,
-  runOf,
-  upgradeRefusal,
-} from './run_frames.ts';
+import { MIXED_RUNS_REVISION, type Question, type Response, upgradeRefusal } from './run_frames.ts';
 
 const SWEEP_MS = 50;
 
@@ -55,7 +47,7 @@ export class Router {
   readonly #options: RouterOptions;
   /** Jobs that wait for a leader. */
   #waiting: Job[] = [];
-  readonly #local: LocalRuns;
+  readonly #received: ReceivedRuns;
   /** Jobs that a peer executes. */
   readonly #forwarded: ForwardedRuns;
   /** Writes that this node has proposed. */
@@ -64,7 +56,6 @@ export class Router {
   #leaderLostAtMs: number | null = null;
   readonly #startedAtMs: number;
   readonly #largeWrites: LargeWrites;
-  readonly #held: HeldRuns;
   #sweep: Timer | null = null;
   #unanswered = 0;
   #draining = false;
@@ -74,8 +65,7 @@ export class Router {
     this.#options = options;
     this.#startedAtMs = options.clock.monotonicMs();
     this.#largeWrites = new LargeWrites(options.clock, options.timeouts.answerMs);
-    this.#held = new HeldRuns(options);
-    this.#local = new LocalRuns(options);
+    this.#received = new ReceivedRuns(options);
     this.#forwarded = new ForwardedRuns(options, {
       onOutcome: (job, outcome) => this.#onOutcome(job, outcome),
       onReturned: (job) => this.#takeBack(job),
@@ -170,15 +160,7 @@ export class Router {
    * @throws EnvelopeError `FORMAT`
    */
   onQuestion(frame: Question, answer: (response: PeerFrame) => void): void {
-    const run = runOf(frame);
-    witness?.onReceived(frame.id, run);
-    const held = this.#held.add(frame, answer);
-    const done = (outcome: RunOutcome): void => {
-      this.#held.delete(held);
-      for (const response of responsesTo(frame, outcome)) answer(response);
-    };
-    if (this.#stopped || this.#draining) done({ results: [], refusal: STOPPING });
-    else this.#local.executeForPeer(frame, run, done);
+    this.#received.add(frame, answer);
   }
 
   /** @throws EnvelopeError `FORMAT` */
@@ -194,6 +176,7 @@ export class Router {
   /** Refuses new runs from now on. Runs in flight complete as usual. */
   drain(): void {
     this.#draining = true;
+    this.#received.isDraining = true;
   }
 
   get isIdle(): boolean {
@@ -208,8 +191,7 @@ export class Router {
     this.#stopped = true;
     this.#sweep?.cancel();
     this.#largeWrites.stop(STOPPING);
-    this.#held.stop();
-    this.#local.stop();
+    this.#received.stop();
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const job of waiting) this.#giveUp(job, STOPPING);
@@ -238,7 +220,7 @@ export class Router {
       // If the write is no longer in `#proposed`, it has timed out and was already answered with `unknown`.
       if (!isProposal || this.#proposed.delete(job)) this.#onOutcome(job, outcome);
     };
-    this.#local.execute(job.run, done, job);
+    executeOnReplica(this.#options, job.run, done, job);
   }
 
   /** Returns false if the job was neither sent nor answered. */

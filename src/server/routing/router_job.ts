@@ -1,11 +1,46 @@
-/** The router's record of a run, and the errors that it answers with. */
+/** The options of a router, its record of a run, and the errors that it answers with. */
 
+import type { Clock } from '../../io/clock.ts';
+import type { Random } from '../../io/random.ts';
 import { isWrite, revisionNeeded } from '../../kv/operation.ts';
 import type { Request } from '../../kv/request.ts';
 import { errorResult, type Result } from '../../kv/result.ts';
-import type { Caller, Run } from '../../kv/run.ts';
+import type { Caller, Run, RunDone } from '../../kv/run.ts';
+import type { GroupId } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
-import { PEER_REVISION } from '../peers/peer_protocol.ts';
+import type { Replica } from '../../replica/replica.ts';
+import { PEER_REVISION, type PeerFrame } from '../peers/peer_protocol.ts';
+import { type OutdatedMember, upgradeRefusal } from './run_frames.ts';
+
+export type RoutedReplica = Pick<
+  Replica,
+  'isLeader' | 'isAlone' | 'leader' | 'leaderTerm' | 'servesReads' | 'execute'
+>;
+
+export interface RouterOptions {
+  readonly group: GroupId;
+  readonly replica: RoutedReplica;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly timeouts: RouterTimeouts;
+  /** Limit on the runs that wait for a leader. */
+  readonly waitingMax: number;
+  /** Returns false if the frame was certainly not sent. */
+  readonly send: (to: NodeId, frame: PeerFrame) => boolean;
+  /** The protocol revision that the peer announced on the current connection, or 0 before that. */
+  readonly revisionOf: (peer: NodeId) => number;
+  /** The member with the oldest protocol revision, or null if none is older than this node. */
+  readonly earliestMember: () => OutdatedMember | null;
+  /** Probes a deposed leader. If it does not respond soon, the owner calls `onPeerDown`. */
+  readonly doubt: (peer: NodeId) => void;
+}
+
+export interface RouterTimeouts {
+  /** How long a run waits for a leader. */
+  readonly noLeaderMs: number;
+  /** How long a run waits for its results in total. */
+  readonly answerMs: number;
+}
 
 export const STOPPING = errorResult('unavailable', 'the node is stopping');
 export const NO_LEADER = errorResult('unavailable', 'no leader');
@@ -81,6 +116,23 @@ export function isUnknown(result: Result): boolean {
 export function prefixUnderstoodBy(revision: number, run: Run): Run {
   const at = revision >= PEER_REVISION ? -1 : run.findIndex((request) => revisionNeeded(request) > revision);
   return at < 0 ? run : run.slice(0, at);
+}
+
+/** Proposes only writes that every member understands: an unknown entry would stop that member. */
+export function executeOnReplica(
+  { replica, earliestMember }: RouterOptions,
+  run: Run,
+  done: RunDone,
+  caller: Caller,
+): void {
+  const earliest = earliestMember();
+  const end =
+    earliest === null
+      ? -1
+      : run.findIndex((request) => isWrite(request) && upgradeRefusal(request, earliest) !== null);
+  const refusal = end === 0 ? upgradeRefusal(run[0], earliest) : null;
+  if (refusal !== null) done({ results: [refusal], refusal: null });
+  else replica.execute(end < 0 ? run : run.slice(0, end), done, caller);
 }
 
 export function isWriting({ run }: Job): boolean {

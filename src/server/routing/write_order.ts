@@ -3,7 +3,7 @@
  * or in a log without being committed, so a later command could overtake it.
  *
  * The connection's next command in that group therefore waits for a **fence**: a tick that commits. The leader refuses the
- * write from then on (`late_runs.ts`), so it took effect before the tick or never will. If the fence fails, the command is
+ * write from then on (`received_runs.ts`), so it took effect before the tick or never will. If the fence fails, the command is
  * refused, and the next one tries again. Other connections, and stale reads, do not wait.
  */
 import { sometimes } from '../../base/rare.ts';

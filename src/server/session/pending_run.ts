@@ -41,6 +41,8 @@ export class PendingRun {
   requests: Request[] = [];
   /** It has a PUBLISH, an EXEC or a script. */
   mayPublish = false;
+  /** A prefix is answered, and the client's pipeline holds the other requests. */
+  isBegun = false;
   #isAlone = false;
   #hasWrites = false;
   #hasReads = false;
@@ -106,13 +108,14 @@ export class PendingRun {
     this.requests.push(request);
   }
 
-  /** Removes the answered prefix. The rest of the run stays, to be routed again. */
+  /** Removes the answered prefix. The rest of the run stays. */
   removeAnswered(slots: number, requests: number, longestReplyBytes: number): void {
     if (this.#valueWrites > 0)
       this.#answerBytes = Math.max(ANSWER_BYTES_MIN, longestReplyBytes, Math.floor(this.#answerBytes * 0.75));
     this.slots = slots === this.slots.length ? [] : this.slots.slice(slots);
     this.requests = this.slots.length === 0 ? [] : this.requests.slice(requests);
-    if (this.slots.length > 0) return;
+    this.isBegun = this.slots.length > 0;
+    if (this.isBegun) return;
     this.#offered = null;
     this.mayPublish = false;
     this.#isAlone = false;

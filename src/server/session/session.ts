@@ -347,6 +347,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       });
     } else if (command.verb === 'ask' && command.waitMs > 0 && reply === null && isPoint(request))
       this.#block(command, request);
+    else if (this.#run.isBegun) this.#client.resume();
     else this.#client.route(requests, this.#onResults);
   }
 

@@ -9,9 +9,7 @@ import type { Guard, RequestOf } from '../../kv/request.ts';
 import { countOf, itemsOf } from '../../kv/shard/division.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor } from '../front/front_door.ts';
-import { FIRST_GROUP } from '../node_options.ts';
-import type { Done } from '../routing/router_job.ts';
-import { ShardPipeline } from '../shards/shard_pipeline.ts';
+import { routeAside } from '../routing/pipeline.ts';
 import type { TransactionQueue } from './transaction_queue.ts';
 
 const RENEWAL_MS = 250;
@@ -71,15 +69,11 @@ export class WatchRenewal {
       keys: watches.map(({ guard }) => guard.key),
       since,
     };
-    const done: Done = ([result]) => {
+    routeAside(node.shards, this.#client.group, read, (result) => {
       for (const [position, item] of itemsOf(result).entries())
         if (item.type === 'list') queue.renew(watches[position].at, countOf(item.items[0]));
       clock.later(() => this.#renew(queue, reads, next + 1));
-    };
-    const { group } = this.#client;
-    const requester = { waitingSinceMs: clock.monotonicMs(), hasGivenUp: false };
-    if (group.group === FIRST_GROUP) new ShardPipeline(node.shards).route([read], done, requester);
-    else group.router.route([read], done, 'nearest', requester);
+    });
   }
 }
 

@@ -10,7 +10,7 @@ import { makeRouter, type SharedParts } from '../host_group.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
 import type { Router } from '../routing/router.ts';
-import type { RoutedReplica } from '../routing/router_options.ts';
+import type { RoutedReplica } from '../routing/router_job.ts';
 import { LockQueue } from './lock_queue.ts';
 import type { ShardReport } from './shard_report.ts';
 

@@ -1,9 +1,11 @@
 /**
- * Routes one connection's runs in a cluster that may be split. Each shard gets its requests as one run, in order, and the
- * shards work in parallel. A request over several shards waits for those before it, and those after it wait for it.
+ * The way from a client's requests to the routers, for all protocols. It holds a run until every request has its result. Each
+ * shard gets its requests as one run, in order, and the shards work in parallel. A request over several shards waits for those
+ * before it, and those after it wait for it.
  *
- * As with a router, the caller gets the results of a prefix and sends the rest again. The results that other shards have
- * given beyond that prefix are kept for then. `write_order.ts` keeps the order after a write of unknown outcome.
+ * A replica may answer only a prefix, which bounds the memory of replies. The caller gets that prefix, and calls `resume` when it
+ * has room for more. Results that other shards have given beyond it are kept for then. `write_order.ts` keeps the order after a
+ * write of unknown outcome.
  */
 import { addTo } from '../../base/add_to.ts';
 import { isOnceWrite, isPoint, isWrite } from '../../kv/operation.ts';
@@ -14,14 +16,14 @@ import { crossSlot } from '../../kv/shard/division.ts';
 import { footprintOf, hasReason } from '../../kv/shard/footprint.ts';
 import type { Once } from '../../kv/shard/shard_sessions.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
-import type { Router } from '../routing/router.ts';
-import { type Done, isStaleRead, isUnknown, type Requester } from '../routing/router_job.ts';
-import { WriteOrder } from '../routing/write_order.ts';
 import { reportsRevision } from '../session/pending_run.ts';
-import { Shard } from './shard.ts';
-import { call, isError, type Target, type Task, withShardName } from './shard_calls.ts';
-import { readFor } from './shard_reads.ts';
-import type { Shards } from './shards.ts';
+import { Shard } from '../shards/shard.ts';
+import { call, isError, type Target, type Task, withShardName } from '../shards/shard_calls.ts';
+import { readFor } from '../shards/shard_reads.ts';
+import type { Shards } from '../shards/shards.ts';
+import type { Router } from './router.ts';
+import { type Done, isStaleRead, isUnknown, type Requester } from './router_job.ts';
+import { WriteOrder } from './write_order.ts';
 
 /** The pause before a request is sent again whose shard this node does not know yet. */
 const RETRY_MS = 5;
@@ -32,7 +34,7 @@ const SCRIPT_SPANS_SHARDS = crossSlot(
 );
 const NO_RUN: Run = [];
 
-export class ShardPipeline {
+export class Pipeline {
   readonly #shards: Shards;
   readonly #order = new WriteOrder();
   /** The group that the connection addresses. Only the first one can be split. */
@@ -53,18 +55,22 @@ export class ShardPipeline {
     this.#target = shards.first;
   }
 
-  /** Like `Router.route`, one run at a time. */
+  /** Calls `done` with the results of a non-empty prefix, possibly before returning. It drops the rest of an earlier run. */
   route(run: Run, done: Done, requester: Requester): void {
-    if (run.length !== this.#run.length || run[0] !== this.#run[0]) this.#results.length = 0;
+    if (this.#results.length > 0) this.#results = [];
     this.#run = run;
     this.#done = done;
     this.#requester = requester;
-    const isSplit = this.#isSplit;
-    const target = isSplit ? this.#onlyTarget() : this.group;
+    this.resume();
+  }
+
+  /** Continues after a prefix, and calls the run's `done` again. */
+  resume(): void {
+    const target = this.#isSplit ? this.#onlyTarget() : this.group;
     if (target === null) this.#advance();
     else {
       this.#target = target;
-      this.#order.route(target.router, run, isSplit ? this.#onWhole : this.#onUnsplit, requester);
+      this.#order.route(target.router, this.#run, this.#onWhole, this.#requester);
     }
   }
 
@@ -112,23 +118,8 @@ export class ShardPipeline {
       this.#afterRound(results[0]);
       return;
     }
-    this.#run = NO_RUN;
+    this.#run = results.length === this.#run.length ? NO_RUN : this.#run.slice(results.length);
     this.#done(results);
-  };
-
-  readonly #onUnsplit: Done = (results) => {
-    const hasErrors = results.some(isError);
-    if (hasErrors) {
-      for (const [at, result] of results.entries()) if (isUnknown(result)) this.onUnknown(this.#run[at]);
-    }
-    if (!hasErrors || !results.some(isMisrouted)) {
-      this.#run = NO_RUN;
-      this.#done(results);
-      return;
-    }
-    this.#shards.map.learn(0);
-    this.#results = results.map((result) => (isMisrouted(result) ? undefined : result));
-    this.#advance();
   };
 
   #advance(): void {
@@ -224,6 +215,8 @@ export class ShardPipeline {
   #take(at: number, result: Result): void {
     const request = this.#run[at];
     if (isUnknown(result)) this.onUnknown(request);
+    // The first group may have refused it, after a split that this node has not applied yet.
+    if (isMisrouted(result)) this.#shards.map.learn(0);
     if (result.type !== 'error') this.#results[at] = result;
     else if (result.reason === 'session-unproven' && request.type === 'session-write')
       this.#shards.sessions.doubt(request.session);
@@ -254,6 +247,21 @@ export class ShardPipeline {
     this.#refusedAtMs = null;
     this.#done(this.#results.splice(0, count) as Result[]);
   }
+}
+
+/** Routes a request that the node makes for a client, outside the order of its connection. */
+export function routeAside(
+  shards: Shards,
+  group: Target,
+  request: Request,
+  done: (result: Result) => void,
+): void {
+  const pipeline = new Pipeline(shards);
+  pipeline.group = group;
+  pipeline.route([request], ([result]) => done(result), {
+    waitingSinceMs: shards.options.clock.monotonicMs(),
+    hasGivenUp: false,
+  });
 }
 
 /** Null if the request needs several shards, or work of this node. */
