@@ -37,7 +37,7 @@ export const EQUIVALENT: readonly Equivalent[] = [
     why: 'the added row is never read',
   },
   {
-    file: 'src/kv/batch.ts',
+    file: 'src/kv/requests/write_batch.ts',
     before:
       'this.#reserve(1 + 4 * VARINT_BYTES_MAX + (isNamed ? 3 * bucket.length : 0) + key.length + valueBytes);',
     after:
@@ -63,7 +63,7 @@ export const EQUIVALENT: readonly Equivalent[] = [
     why: 'the buffer grows to each key before that is written',
   },
   {
-    file: 'src/kv/key_space.ts',
+    file: 'src/kv/records/key_space.ts',
     before: 'const separator = name.indexOf(SEPARATOR, 1);',
     after: 'const separator = name.indexOf(SEPARATOR, 0);',
     why: 'a key of the user space begins with 0x01, which is no separator',

@@ -3,12 +3,12 @@
 import { unreachable } from '../../src/base/assert.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { formatSlots } from '../../src/codec/slots.ts';
-import type { Request } from '../../src/kv/request.ts';
-import { decodeRequest } from '../../src/kv/request_codec.ts';
-import type { Result } from '../../src/kv/result.ts';
-import { decodeResult } from '../../src/kv/result_codec.ts';
+import type { Request } from '../../src/kv/requests/request.ts';
+import { decodeRequest } from '../../src/kv/requests/request_codec.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
+import { decodeResult } from '../../src/kv/requests/result_codec.ts';
+import { decodeWrite } from '../../src/kv/requests/write_codec.ts';
 import { shardOfGroup } from '../../src/kv/shard/shard_group.ts';
-import { decodeWrite } from '../../src/kv/write_codec.ts';
 import { type Entry, EntryKind } from '../../src/log/entry.ts';
 import type { Message } from '../../src/raft/message.ts';
 import { decodeMessage } from '../../src/replica/message_codec.ts';
@@ -113,7 +113,7 @@ function labelContent(frame: PeerFrame): MessageLabel {
       const text = `#${frame.id} ${describeResult(decodeResult(frame.result))}`;
       return { kind: 'forward', isReply: true, term: 0, name: 'result', text: shorten(text) };
     }
-    case 'run': {
+    case 'batch': {
       const text = `#${frame.id} ${frame.requests.map((each) => describeRequest(decodeRequest(each))).join('; ')}`;
       return { kind: 'forward', isReply: false, term: 0, name: 'forward', text: shorten(text) };
     }

@@ -4,7 +4,7 @@
  */
 import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
-import type { Result } from '../../src/kv/result.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
 
 export type Answer = string | number | bigint | null | readonly Answer[];
 

@@ -2,8 +2,9 @@
  * Draws the topology, tuning, faults and workload of a run. Each run switches whole classes of faults on or off, because
  * one fault can mask another (swarm testing, Groce et al., ISSTA 2012).
  */
-import { TIME_MS_MAX } from '../../src/kv/request.ts';
-import { SETTLING_MS } from '../../src/kv/steady_time.ts';
+
+import { SETTLING_MS } from '../../src/kv/expiry/steady_time.ts';
+import { TIME_MS_MAX } from '../../src/kv/requests/request.ts';
 import { DEFAULT_FLOW, type FlowLimits } from '../../src/raft/flow.ts';
 import type { SnapshotLimits } from '../../src/replica/transfer/snapshots.ts';
 import type { SimRandom } from '../env/random.ts';

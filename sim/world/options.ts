@@ -1,7 +1,7 @@
 /** The options of a world, and their fault-free default values. `draw_options.ts` draws the options from a seed. */
 
-import { TIME_MS_MAX } from '../../src/kv/request.ts';
-import { SETTLING_MS } from '../../src/kv/steady_time.ts';
+import { SETTLING_MS } from '../../src/kv/expiry/steady_time.ts';
+import { TIME_MS_MAX } from '../../src/kv/requests/request.ts';
 import type { RaftTiming } from '../../src/raft/core.ts';
 import { DEFAULT_FLOW, type FlowLimits } from '../../src/raft/flow.ts';
 import { DEFAULT_SNAPSHOT_LIMITS, type SnapshotLimits } from '../../src/replica/transfer/snapshots.ts';

@@ -6,7 +6,7 @@ export const CATEGORIES = words(`
   set sortedset list hash bitmap hyperloglog geo stream pubsub blocking array
   json timeseries bloom cuckoo cms topk tdigest`);
 
-/** The commands of Redis 6 to 8.8 that have no entry in the command table. */
+/** The commands of Redis 6 to 8.8 that have no row in the command table. */
 export const OTHER_REDIS_COMMANDS = words(`
   acl|dryrun acl|help acl|load acl|save arcount ardel ardelrange arget argetrange argrep arinfo arinsert
   arlastitems arlen armget armset arnext arop arring arscan arseek arset bgrewriteaof bgsave bitcount

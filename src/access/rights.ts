@@ -1,15 +1,22 @@
 /**
- * Decides what a user may do, for connections, transactions and scripts alike. Commands are checked by their table entries,
+ * Decides what a user may do, for connections, transactions and scripts alike. Commands are checked by their table rows,
  * and keys and buckets by the request. No decision depends on stored data.
  */
 
 import { utf8 } from '../codec/bytes.ts';
-import { matchesAnything } from '../kv/glob.ts';
-import { nameOf } from '../kv/key_name.ts';
-import { isAdministration, isLongRead, isPoint, isPointWrite, keysOf, operationOf } from '../kv/operation.ts';
-import type { OfKey, Point, Request } from '../kv/request.ts';
-import type { Denial } from '../kv/result.ts';
-import { Visibility } from '../kv/visibility.ts';
+import { matchesAnything } from '../kv/reads/glob.ts';
+import { Visibility } from '../kv/reads/visibility.ts';
+import { nameOf } from '../kv/records/key_name.ts';
+import {
+  isAdministration,
+  isLongRead,
+  isPoint,
+  isPointWrite,
+  keysOf,
+  operationOf,
+} from '../kv/requests/operation.ts';
+import type { OfKey, Point, Request } from '../kv/requests/request.ts';
+import type { Denial } from '../kv/requests/result.ts';
 import { printable } from '../protocol/arguments.ts';
 import type { ClientCommand, FoundCommand } from '../protocol/command.ts';
 import { databaseOfBucket } from '../protocol/databases.ts';
@@ -69,7 +76,7 @@ export class Rights {
     this.#mayAll = this.seesAll && this.#writable.isAll && user.commands.join() === '+@all';
   }
 
-  /** Returns null if the user may run the command. @param used Its command-table entry, and those of nested commands. */
+  /** Returns null if the user may run the command. @param used Its row of the command table, and those of nested commands. */
   check(command: ClientCommand, used: readonly FoundCommand[]): Denial | null {
     if (command.verb === 'invalid') return null;
     if (this.#mayAll && command.verb !== 'publish' && command.verb !== 'task') return null;

@@ -3,7 +3,7 @@
  * `command_rules.ts` explains how those differ from `ACL LIST`. Passwords arrive here as hashes: see `passwords.ts`.
  */
 import { utf8 } from '../codec/bytes.ts';
-import { GLOB_REST_BYTES_MAX, matchesAnything } from '../kv/glob.ts';
+import { GLOB_REST_BYTES_MAX, matchesAnything } from '../kv/reads/glob.ts';
 import type { Commands } from '../protocol/command.ts';
 import { isKnown, toShown, toStored, withRuleAppended } from './command_rules.ts';
 

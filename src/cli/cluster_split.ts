@@ -1,9 +1,14 @@
 /** Gives `envelopedb cluster` its shards. It runs inside the first node, so it needs no login or certificate. */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { Result } from '../kv/result.ts';
-import { evenSplits, pendingSplits, plannedStarts, tooOld } from '../server/handlers/shard_commands.ts';
+import type { Result } from '../kv/requests/result.ts';
 import type { Node } from '../server/node.ts';
-import type { Settings } from '../server/shards/shard_settings.ts';
+import {
+  evenSplits,
+  pendingSplits,
+  plannedStarts,
+  tooOld,
+} from '../server/shards/commands/shard_commands.ts';
+import type { Settings } from '../server/shards/placement/shard_settings.ts';
 import { shardStatus } from '../server/shards/shard_status.ts';
 import type { Shards } from '../server/shards/shards.ts';
 

@@ -1,6 +1,6 @@
 /** Formats keys and values for people. */
 import { fromUtf8 } from '../codec/bytes.ts';
-import { isUserKey, userKeyOf } from '../kv/key_space.ts';
+import { isUserKey, userKeyOf } from '../kv/records/key_space.ts';
 
 /** Formats a store key as `bucket/key`, with JSON escapes. */
 export function describeKey(name: Uint8Array): string {

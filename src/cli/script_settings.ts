@@ -1,6 +1,6 @@
 /** The settings that limit scripts. Those of a group's leader apply. */
 
-import { DEFAULT_SCRIPT_LIMITS as DEFAULTS, type ScriptLimits } from '../kv/script_limits.ts';
+import { DEFAULT_SCRIPT_LIMITS as DEFAULTS, type ScriptLimits } from '../kv/transactions/script_limits.ts';
 import { bytes, count } from './options.ts';
 
 const MIB = 1024 * 1024;

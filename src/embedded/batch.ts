@@ -3,9 +3,14 @@
 import type { If } from '../base/condition.ts';
 import { EnvelopeError, LimitError } from '../base/errors.ts';
 import type { VectorWrite } from '../kinds/vector_set/requests.ts';
-import { BatchWriter } from '../kv/batch.ts';
-import { holds } from '../kv/conditions.ts';
-import { bytesOfFields, COMMAND_OVERHEAD_BYTES, VALUE_BYTES_MAX, type Write } from '../kv/request.ts';
+import { holds } from '../kv/requests/conditions.ts';
+import {
+  bytesOfFields,
+  COMMAND_OVERHEAD_BYTES,
+  VALUE_BYTES_MAX,
+  type Write,
+} from '../kv/requests/request.ts';
+import { BatchWriter } from '../kv/requests/write_batch.ts';
 import { Bucket, type Check, decided, type PutOptions, type WriteOptions, written } from './bucket.ts';
 import { checkedDurability, checkedTtlMs, checkOptions } from './checks.ts';
 import { lendBytes, returnBytes } from './edit_memory.ts';

@@ -16,10 +16,10 @@ import {
   type Range,
   spanOf,
 } from '../codec/range.ts';
-import { bucketPrefix, bucketRange } from '../kv/key_space.ts';
-import { type Condition, type PointWrite, VALUE_BYTES_MAX, type Write } from '../kv/request.ts';
-import type { Result } from '../kv/result.ts';
-import { NEVER, type StoredValue } from '../kv/stored_value.ts';
+import { bucketPrefix, bucketRange } from '../kv/records/key_space.ts';
+import { NEVER, type StoredValue } from '../kv/records/stored_value.ts';
+import { type Condition, type PointWrite, VALUE_BYTES_MAX, type Write } from '../kv/requests/request.ts';
+import type { Result } from '../kv/requests/result.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
 import {
   checkBounds,

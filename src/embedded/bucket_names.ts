@@ -1,7 +1,7 @@
 /** Lists buckets. No catalogue is stored: the names are the prefixes of the store keys. */
 
-import { bucketOf, userRange } from '../kv/key_space.ts';
-import { SYSTEM_BUCKET } from '../kv/request.ts';
+import { bucketOf, userRange } from '../kv/records/key_space.ts';
+import { SYSTEM_BUCKET } from '../kv/requests/request.ts';
 import type { Engine } from './engine.ts';
 import { live, type Moment } from './moment.ts';
 

@@ -4,7 +4,7 @@ import { EnvelopeError } from '../base/errors.ts';
 import { utf8 } from '../codec/bytes.ts';
 import { isWellFormed } from '../codec/encoding.ts';
 import type { Bounds, Range } from '../codec/range.ts';
-import { BUCKET_BYTES_MAX, TIME_MS_MAX } from '../kv/request.ts';
+import { BUCKET_BYTES_MAX, TIME_MS_MAX } from '../kv/requests/request.ts';
 import type { Durability } from './engine_options.ts';
 
 /** @throws EnvelopeError `INVALID`, so that a misspelt `sync` is not treated as `buffered`. */

@@ -9,7 +9,7 @@ import { EnvelopeError } from '../base/errors.ts';
 import type { Signal } from '../base/node_types.ts';
 import { concatBytes } from '../codec/bytes.ts';
 import { decodeRange, type Encoding, withKeyInError } from '../codec/encoding.ts';
-import { decodePlaced, NEVER, type StoredValue } from '../kv/stored_value.ts';
+import { decodePlaced, NEVER, type StoredValue } from '../kv/records/stored_value.ts';
 import type { StoreIterator } from '../lsm/store_iterator.ts';
 import { ValuePlace } from '../lsm/value_place.ts';
 import type { Engine } from './engine.ts';

@@ -27,7 +27,7 @@ import { localPath } from '../io/node/local_path.ts';
 import { NodeLogger } from '../io/node/logger.ts';
 import type { PageCache, PageCacheStatistics } from '../io/node/page_cache.ts';
 import { clearInterval, setInterval } from '../io/node/timers.ts';
-import { DEFAULT_BUCKET } from '../kv/request.ts';
+import { DEFAULT_BUCKET } from '../kv/requests/request.ts';
 import type { ReadSnapshot } from '../lsm/read_snapshot.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import { VectorThreads } from '../threads/vector_threads.ts';

@@ -1,4 +1,4 @@
-import { decodeStored, NEVER, type StoredValue } from '../kv/stored_value.ts';
+import { decodeStored, NEVER, type StoredValue } from '../kv/records/stored_value.ts';
 import type { ValueOrLarge } from '../lsm/large_value.ts';
 import type { ReadSnapshot } from '../lsm/store.ts';
 

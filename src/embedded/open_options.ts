@@ -4,7 +4,7 @@ import { checkFields, checkObject, describeValue } from '../base/arguments.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
 import { DEFAULTS } from '../lsm/store_options.ts';
-import { THREADS_MAX } from '../vector/lane.ts';
+import { THREADS_MAX } from '../vector/workspace.ts';
 import type { StoreTuning, WhenFull } from './engine_options.ts';
 
 export interface OpenOptions {

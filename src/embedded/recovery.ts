@@ -1,7 +1,7 @@
 import { toError } from '../base/errors.ts';
 import type { Clock } from '../io/clock.ts';
+import { storedExpiry } from '../kv/records/stored_expiry.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
-import { storedExpiry } from '../kv/stored_expiry.ts';
 import { EntryKind } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import { Log } from '../log/log.ts';

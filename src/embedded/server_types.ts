@@ -3,8 +3,8 @@
 import { EnvelopeError } from '../base/errors.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { isCollectionTag } from '../kinds/collection/stored_collection.ts';
-import { kindOfValue } from '../kv/kind.ts';
-import type { Head } from '../kv/stored_value.ts';
+import { kindOfValue } from '../kv/records/kind.ts';
+import type { Head } from '../kv/records/stored_value.ts';
 
 const KEY_BYTES_SHOWN = 100;
 

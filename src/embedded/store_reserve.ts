@@ -7,8 +7,8 @@
  */
 import { DiskError } from '../base/errors.ts';
 import type { Timer } from '../io/clock.ts';
-import { needsSpace } from '../kv/needs_space.ts';
-import type { Write } from '../kv/request.ts';
+import { needsSpace } from '../kv/requests/needs_space.ts';
+import type { Write } from '../kv/requests/request.ts';
 import { SEGMENT_BYTES_DEFAULT } from '../log/log.ts';
 import { fitSegmentBytes, fitStoreSizes, isSmallDisk, reserveBytesOf } from '../lsm/disk_parts.ts';
 import type { FreeSpace } from '../lsm/free_space.ts';

@@ -7,7 +7,7 @@ import { type Outcome, toError } from '../base/errors.ts';
 import { rarely } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import type { Timer } from '../io/clock.ts';
-import type { Result } from '../kv/result.ts';
+import type { Result } from '../kv/requests/result.ts';
 import type { EntryKind, Index } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import type { Log } from '../log/log.ts';

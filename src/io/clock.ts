@@ -3,7 +3,7 @@
  *
  * `monotonicMs` never goes back within a process, and includes the time that the machine was suspended. A timer never fires
  * early by that clock, but may fire arbitrarily late, so its task should read the clock again. `wallMs` may jump either way.
- * It is used for display, and drives key expiry (`kv/steady_time.ts`).
+ * It is used for display, and drives key expiry (`kv/expiry/steady_time.ts`).
  */
 export interface Clock {
   /** Milliseconds since an arbitrary start, with fractions. */

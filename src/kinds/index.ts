@@ -7,17 +7,17 @@
 
 import { assert } from '../base/assert.ts';
 import { CORE_OPERATIONS } from '../kv/core_operations.ts';
-import { installValueKind } from '../kv/kind.ts';
-import { installOperation } from '../kv/operation.ts';
-import { READINESS } from '../kv/readiness.ts';
+import { installValueKind } from '../kv/records/kind.ts';
+import { installOperation } from '../kv/requests/operation.ts';
 import { INTENT_OPERATIONS } from '../kv/shard/intents.ts';
 import { LANE_WRITE } from '../kv/shard/lane_writes.ts';
 import { SHARD_SESSION_OPERATIONS } from '../kv/shard/shard_sessions.ts';
 import { SPLIT_OPERATIONS } from '../kv/shard/split.ts';
-import { WATCH } from '../kv/watch.ts';
+import { READINESS } from '../kv/transactions/readiness.ts';
+import { WATCH } from '../kv/transactions/watch.ts';
 import type { Help } from '../protocol/command.ts';
 import { CommandTable } from '../protocol/command_table.ts';
-import type { Documented, Kind, VerbOf } from '../protocol/entry.ts';
+import type { Documented, Kind, VerbOf } from '../protocol/definition.ts';
 import { FEED_COMMAND } from '../protocol/feed_command.ts';
 import { MEMBER_COMMAND } from '../protocol/member_commands.ts';
 import { NODE_COMMANDS } from '../protocol/node_commands.ts';
@@ -44,11 +44,11 @@ import { VECTOR_SET } from './vector_set/index.ts';
 
 const BUILT_IN = [
   STRING,
-  { entries: [...KEYS, ...SCANS, FEED_COMMAND, ...EXPIRY] },
+  { definitions: [...KEYS, ...SCANS, FEED_COMMAND, ...EXPIRY] },
   JSON_DOCUMENT,
   VECTOR_SET,
-  { entries: [...BUCKETS, TRANSACTION_COMMANDS, SESSION_COMMAND, SCRIPT_COMMANDS] },
-  { entries: [READ_COMMANDS, MEMBER_COMMAND, NODE_COMMANDS, PUBSUB_COMMANDS, STAMP] },
+  { definitions: [...BUCKETS, TRANSACTION_COMMANDS, SESSION_COMMAND, SCRIPT_COMMANDS] },
+  { definitions: [READ_COMMANDS, MEMBER_COMMAND, NODE_COMMANDS, PUBSUB_COMMANDS, STAMP] },
 ] satisfies Kind[];
 
 /** The verbs that the simulator's specification must name one by one. */
@@ -57,7 +57,7 @@ export type Verb = VerbOf<(typeof BUILT_IN)[number]>;
 /** Redis' data types. The simulator has a separate model of them. */
 export const DATA_TYPES: readonly Kind[] = [HASH, LIST, SET, SORTED_SET, STREAM, SORT, STRING_VIEWS];
 
-const ALL: readonly Kind[] = [...BUILT_IN, ...DATA_TYPES, { entries: ACROSS_SHARDS }];
+const ALL: readonly Kind[] = [...BUILT_IN, ...DATA_TYPES, { definitions: ACROSS_SHARDS }];
 
 /** COMMAND and ACL CAT list these verbs first, in the order of earlier versions. New commands follow, and need no place here. */
 const LISTED_FIRST = `
@@ -72,9 +72,9 @@ const LISTED_FIRST = `
   .trim()
   .split(/\s+/);
 
-const described = ALL.flatMap((kind) => kind.entries.flatMap(({ commands }) => commands));
+const described = ALL.flatMap((kind) => kind.definitions.flatMap(({ commands }) => commands));
 const byVerb = Object.fromEntries(described);
-assert(Object.keys(byVerb).length === described.length, 'each verb has one entry');
+assert(Object.keys(byVerb).length === described.length, 'each verb has one definition');
 
 /** The built-in commands. */
 export const COMMANDS = {
@@ -109,12 +109,12 @@ for (const kind of ALL) install(kind);
 /** Adds a kind that is not built in. Call it before the first store is opened. */
 export function addKind(kind: Kind): void {
   install(kind);
-  for (const [verb, command] of kind.entries.flatMap(({ commands }) => commands))
+  for (const [verb, command] of kind.definitions.flatMap(({ commands }) => commands))
     COMMAND_TABLE.add(verb, command);
 }
 
 function install(kind: Kind): void {
   if (kind.value !== undefined) installValueKind(kind.value);
-  for (const { operation } of kind.entries) if (operation !== null) installOperation(operation);
+  for (const { operation } of kind.definitions) if (operation !== null) installOperation(operation);
   KINDS.push(kind);
 }

@@ -1,33 +1,33 @@
 /** The operations that belong to no kind: transactions, sessions, batches, drops, ticks, feeds, scripts and membership. */
 
-import { OK } from './answers.ts';
-import { applyEdits } from './batch_apply.ts';
-import { eraseBuckets } from './erase.ts';
-import { pruneExpiryIndex } from './expiry_index.ts';
-import * as field from './field_codecs.ts';
+import { eraseBuckets } from './expiry/erase.ts';
+import { pruneExpiryIndex } from './expiry/expiry_index.ts';
+import { dropBucket, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './expiry/sweep.ts';
 import { ChangeKind } from './journal.ts';
-import { bucketPrefix, bucketRange, storeKey, userRange } from './key_space.ts';
-import type { ApplyContext, Operation } from './operation.ts';
+import { bucketPrefix, bucketRange, storeKey, userRange } from './records/key_space.ts';
+import { OK } from './requests/answers.ts';
+import * as field from './requests/field_codecs.ts';
+import type { ApplyContext, Operation } from './requests/operation.ts';
 import {
   answersValues,
-  highestRevision,
+  highestPeerRevision,
   isOnceWrite,
   isPoint,
   isStep,
   operation,
-  revisionNeeded,
+  peerRevisionNeeded,
   runWrite,
-} from './operation.ts';
-import { applyPackedWrites } from './packed_writes.ts';
-import type { Guard } from './request.ts';
-import { editsField, nested } from './request_codec.ts';
-import type { Result } from './result.ts';
-import { closeSession, openSession, writeOnce } from './sessions.ts';
+} from './requests/operation.ts';
+import type { Guard } from './requests/request.ts';
+import { editsField, nested } from './requests/request_codec.ts';
+import type { Result } from './requests/result.ts';
 import { sweepForeignKeys } from './shard/split.ts';
-import { dropBucket, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './sweep.ts';
-import { runTransaction } from './transaction.ts';
-import { revisionOfGuards } from './watch.ts';
+import { applyPackedWrites } from './transactions/packed_writes.ts';
+import { closeSession, openSession, writeOnce } from './transactions/sessions.ts';
+import { runTransaction } from './transactions/transaction.ts';
+import { peerRevisionOfGuards } from './transactions/watch.ts';
 import type { Work } from './work.ts';
+import { applyEdits } from './write_batch_apply.ts';
 
 export const guardsField = field.list(
   field.union<Guard>(
@@ -53,15 +53,15 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('transaction', {
     is: 'large-write',
     fields: { guards: guardsField, success: pointsField, failure: pointsField },
-    revision: ({ guards, success, failure }) =>
-      Math.max(revisionOfGuards(guards), highestRevision(success), highestRevision(failure)),
+    peerRevision: ({ guards, success, failure }) =>
+      Math.max(peerRevisionOfGuards(guards), highestPeerRevision(success), highestPeerRevision(failure)),
     answersValues: ({ success, failure }) => success.some(answersValues) || failure.some(answersValues),
     apply: ({ keys }, transaction) => runTransaction(keys, transaction),
   }),
   operation('packed-writes', {
     is: 'other-write',
-    fields: { guards: guardsField, chunks: field.list(field.bytes), revision: field.number },
-    revision: ({ revision }) => revision,
+    fields: { guards: guardsField, chunks: field.list(field.bytes), peerRevision: field.number },
+    peerRevision: ({ peerRevision }) => peerRevision,
     apply: ({ keys }, packed) => applyPackedWrites(keys, packed),
   }),
   operation('drop-bucket', {
@@ -72,7 +72,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('drop-all', {
     is: 'large-write',
     fields: {},
-    revision: 4,
+    peerRevision: 4,
     apply: (applying) => {
       const { store, keys, journal } = applying;
       if (applying.isErasing) {
@@ -95,7 +95,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('session-write', {
     is: 'other-write',
     fields: { session: field.number, number: field.number, write: nested(isOnceWrite, 'a session'), owner },
-    revision: ({ write }) => revisionNeeded(write),
+    peerRevision: ({ write }) => peerRevisionNeeded(write),
     answersValues: ({ write }) => answersValues(write),
     apply: (applying, write) => writeOnce(applying.keys, write, (once) => runWrite(applying, once)),
   }),
@@ -156,16 +156,17 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       takesMessages: field.optional(field.flag),
       sourceAt: field.optional(field.number),
     },
-    revision: 4,
+    peerRevision: 4,
     answersValues: true,
   }),
   operation('program', {
     is: 'evaluated',
     fields: { guards: guardsField, steps: field.list(nested(isStep, 'a program')) },
-    revision: ({ guards, steps }) => Math.max(4, revisionOfGuards(guards), highestRevision(steps)),
+    peerRevision: ({ guards, steps }) =>
+      Math.max(4, peerRevisionOfGuards(guards), highestPeerRevision(steps)),
     answersValues: true,
   }),
-  operation('script-kill', { is: 'administration', fields: {}, revision: 12 }),
+  operation('script-kill', { is: 'administration', fields: {}, peerRevision: 12 }),
   operation('member-list', { is: 'administration', fields: {} }),
   operation('member-add', {
     is: 'administration',

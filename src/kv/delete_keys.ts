@@ -1,10 +1,10 @@
 /** A DEL that is a log entry of its own. Damaged keys cannot be counted, but they are deleted all the same: every replica must write the same. */
 
-import type { LiveKeys } from './live_keys.ts';
-import type { RequestOf } from './request.ts';
-import { errorResult, type Result } from './result.ts';
+import type { DamageGuard } from './reads/stepped_reads.ts';
+import type { LiveKeys } from './records/live_keys.ts';
+import type { RequestOf } from './requests/request.ts';
+import { errorResult, type Result } from './requests/result.ts';
 import { eachKey } from './slices.ts';
-import type { DamageGuard } from './stepped_reads.ts';
 import type { Work } from './work.ts';
 
 /** @param guarded Null if nobody wants the count, which spares the lookups. */

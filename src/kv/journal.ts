@@ -7,7 +7,7 @@
  */
 import { assert } from '../base/assert.ts';
 import type { Index } from '../log/entry.ts';
-import { KeyMap } from './key_map.ts';
+import { KeyMap } from './records/key_map.ts';
 
 /** `Key`: the entry has put the key, and may have deleted it again. `Delete`: it has only deleted it, even if it was missing. */
 export const ChangeKind = { Key: 0, Drop: 1, Delete: 2 } as const;

@@ -5,8 +5,8 @@ import type { Index } from '../log/entry.ts';
 import type { DecodedRecord } from '../lsm/decoded_record.ts';
 import type { AnyValue } from '../lsm/large_value.ts';
 import { ChangeKind, type Journal } from './journal.ts';
-import { isUserKey } from './key_space.ts';
-import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
+import { isUserKey } from './records/key_space.ts';
+import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from './records/key_value_store.ts';
 
 interface KeyListener {
   onKeyWritten(key: Uint8Array): void;

@@ -4,8 +4,8 @@
  */
 import { maybe } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
-import type { LiveKeys } from './live_keys.ts';
-import type { Result } from './result.ts';
+import type { LiveKeys } from './records/live_keys.ts';
+import type { Result } from './requests/result.ts';
 import { cancel, finish, type Work } from './work.ts';
 
 export const SLICE_COST = 8000;

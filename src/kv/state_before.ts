@@ -1,7 +1,7 @@
 /** The state machine's state before the latest entry, for suspending or abandoning that entry. Its fields are reused. */
 import type { Index } from '../log/entry.ts';
-import { emptyCatalogue } from './collections.ts';
-import type { MachineState } from './live_keys.ts';
+import { emptyCatalogue } from './records/collections.ts';
+import type { MachineState } from './records/live_keys.ts';
 import type { ShardState } from './shard/shard_state.ts';
 
 const NO_DROPS: ReadonlyMap<string, Index> = new Map();

@@ -20,7 +20,7 @@ import type { Index } from '../log/entry.ts';
 import { hashKey } from '../lsm/bloom_filter.ts';
 import type { DecodedRecord } from '../lsm/decoded_record.ts';
 import { type AnyValue, LargeValue } from '../lsm/large_value.ts';
-import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
+import type { KeyRange, KeyValueIterator, KeyValueStore } from './records/key_value_store.ts';
 
 export const DEFAULT_DIGEST_WINDOW_ENTRIES = 1024;
 /** The number of digests kept, enough for a poll about a divergence to finish. */

@@ -11,24 +11,26 @@ import { assert } from '../base/assert.ts';
 import { CorruptionError, DiskError } from '../base/errors.ts';
 import { witness } from '../base/witness.ts';
 import type { Index } from '../log/entry.ts';
-import { adopt, type EntryToApply, type ForkWrites } from './adopt.ts';
-import { OK } from './answers.ts';
-import { expires } from './batch.ts';
-import { emptyCatalogue } from './collections.ts';
 import { deleteKeys } from './delete_keys.ts';
-import { Draft } from './draft.ts';
-import { isWorthPruning } from './expiry_index.ts';
-import { readFeed } from './feed.ts';
+import { isWorthPruning } from './expiry/expiry_index.ts';
+import { loadIfReadable, loadState } from './expiry/sweep.ts';
 import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
 import { JournaledCells } from './journaled_cells.ts';
-import { configurationKey, lentStoreKey, timeKey } from './key_space.ts';
-import type { KeyValueStore } from './key_value_store.ts';
-import { LiveKeys, type MachineState } from './live_keys.ts';
-import type { SteppedRead } from './long_reads.ts';
-import type { ApplyContext } from './operation.ts';
-import { isCollectionScan, isPointWrite, operationOf, runPoint } from './operation.ts';
-import type { DerivedIndexes } from './reading.ts';
-import { Reading, SteppedReading } from './reading.ts';
+import { readFeed } from './reads/feed.ts';
+import type { SteppedRead } from './reads/long_reads.ts';
+import type { DerivedIndexes } from './reads/reading.ts';
+import { Reading, SteppedReading } from './reads/reading.ts';
+import type { DamageGuard } from './reads/stepped_reads.ts';
+import { GuardedRead, PinnedRead, scanCollection } from './reads/stepped_reads.ts';
+import { emptyCatalogue } from './records/collections.ts';
+import { configurationKey, lentStoreKey, timeKey } from './records/key_space.ts';
+import type { KeyValueStore } from './records/key_value_store.ts';
+import { LiveKeys, type MachineState } from './records/live_keys.ts';
+import { encodeStored, NEVER } from './records/stored_value.ts';
+import { Upkeep } from './records/upkeep.ts';
+import { OK } from './requests/answers.ts';
+import type { ApplyContext } from './requests/operation.ts';
+import { isCollectionScan, isPointWrite, operationOf, runPoint } from './requests/operation.ts';
 import {
   type LongRead,
   type Point,
@@ -37,22 +39,20 @@ import {
   SYSTEM_BUCKET,
   type Transaction,
   type Write,
-} from './request.ts';
-import { errorResult, type Result } from './result.ts';
-import { loadSession, type SessionRecord } from './sessions.ts';
+} from './requests/request.ts';
+import { errorResult, type Result } from './requests/result.ts';
+import { expires } from './requests/write_batch.ts';
+import { decodeWrite, type TimedWrite } from './requests/write_codec.ts';
 import { shardRefusal } from './shard/footprint.ts';
 import type { ShardState } from './shard/shard_state.ts';
 import { firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { StateBefore } from './state_before.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
-import type { DamageGuard } from './stepped_reads.ts';
-import { GuardedRead, PinnedRead, scanCollection } from './stepped_reads.ts';
-import { encodeStored, NEVER } from './stored_value.ts';
-import { loadIfReadable, loadState } from './sweep.ts';
-import { runTransaction } from './transaction.ts';
-import { Upkeep } from './upkeep.ts';
+import { adopt, type EntryToApply, type ForkWrites } from './transactions/adopt.ts';
+import { Draft } from './transactions/draft.ts';
+import { loadSession, type SessionRecord } from './transactions/sessions.ts';
+import { runTransaction } from './transactions/transaction.ts';
 import { finish, type Work } from './work.ts';
-import { decodeWrite, type TimedWrite } from './write_codec.ts';
 
 const EMPTY = new Uint8Array(0);
 /** The effect of these writes does not depend on the time. */

@@ -2,7 +2,7 @@
 
 import { unreachable } from '../base/assert.ts';
 import { utf8 } from '../codec/bytes.ts';
-import type { Result } from '../kv/result.ts';
+import type { Result } from '../kv/requests/result.ts';
 import type { AnswerForm } from './command.ts';
 import { bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
 import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_cursor.ts';
@@ -110,7 +110,7 @@ function page(
   keyBytesMax: number,
 ): Reply {
   const narrow = dialect === 'resp' ? remember : null;
-  // A page of one master's slots comes with its cursor: see `server/front/master_share.ts`.
+  // A page of one master's slots comes with its cursor: see `server/shards/commands/master_share.ts`.
   const given = next?.type === 'count' ? String(next.count) : '0';
   const cursor = next?.type === 'value' ? formatCursor(next.value, narrow, keyBytesMax) : given;
   return { type: 'array', items: [bulkReply(utf8(cursor)), ...rest.map((item) => plain(dialect, item))] };

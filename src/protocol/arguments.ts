@@ -1,6 +1,6 @@
 /** Checks of command arguments, and their error messages. */
 import { fromUtf8 } from '../codec/bytes.ts';
-import { BUCKET_BYTES_MAX } from '../kv/request.ts';
+import { BUCKET_BYTES_MAX } from '../kv/requests/request.ts';
 import type { ClientCommand, ProtocolLimits } from './command.ts';
 
 const UNKNOWN_BYTES_SHOWN = 64;

@@ -1,5 +1,5 @@
 /**
- * The interface between a session and a wire protocol. A codec turns bytes into commands and replies into bytes. Order, runs,
+ * The interface between a session and a wire protocol. A codec turns bytes into commands and replies into bytes. Order, batches,
  * access rules and memory limits are the same for every codec. Drivers need no order, and have their own session in
  * `server/driver`.
  */
@@ -20,7 +20,7 @@ export interface CommandParser {
   bucket: string;
   /** The dialect of the last command returned. It decides the shape of some replies. */
   readonly dialect: Dialect;
-  /** The entries of the command table that the last command used. Access rules check them. */
+  /** The rows of the command table that the last command used. Access rules check them. */
   readonly used: readonly FoundCommand[];
   /** Bytes received and not parsed yet. */
   readonly unreadBytes: number;

@@ -7,7 +7,7 @@
  */
 
 import { UTF8_MARK } from '../codec/text_encoding.ts';
-import { DEFAULT_BUCKET } from '../kv/request.ts';
+import { DEFAULT_BUCKET } from '../kv/requests/request.ts';
 import type { Dialect } from './answer.ts';
 import type { CommandParser } from './client_codec.ts';
 import { ClientInput } from './client_input.ts';

@@ -1,6 +1,6 @@
-import type { Message } from '../kv/messages.ts';
-import { operationOf } from '../kv/operation.ts';
-import type { ReadTerms, Request, Script } from '../kv/request.ts';
+import { operationOf } from '../kv/requests/operation.ts';
+import type { ReadTerms, Request, Script } from '../kv/requests/request.ts';
+import type { Message } from '../kv/transactions/messages.ts';
 import type { FailureCode, Reply } from './reply.ts';
 
 /**
@@ -102,7 +102,7 @@ export type Ask = Extract<ClientCommand, { verb: 'ask' }>;
 
 export type Help = readonly [usage: string, summary: string];
 
-/** An entry of the command table. */
+/** A row of the command table. */
 export interface Description {
   /** Its group in the prompt's HELP. HELP takes a group or a verb, so no group may be named like a command. */
   readonly group?: string;
@@ -162,7 +162,7 @@ export interface CommandContext extends ProtocolLimits {
   readonly commands: Commands;
   /** The connection's current bucket. */
   readonly bucket: string;
-  /** Collects the table entries of the command and of those that it carries. The user needs permission for each. */
+  /** Collects the table rows of the command and of those that it carries. The user needs permission for each. */
   readonly used: FoundCommand[];
 }
 

@@ -1,13 +1,13 @@
 /**
  * COMMAND: the command table in the form of Redis 7, by which clients learn arities, flags and where keys are.
  *
- * COMMAND has one entry in the table, since stored access rules name its subcommands as a first argument
+ * COMMAND has one row in the table, since stored access rules name its subcommands as a first argument
  * (`access/command_rules.ts`). So its subcommands are listed here.
  */
 import { utf8 } from '../codec/bytes.ts';
-import { Glob } from '../kv/glob.ts';
-import { isPoint, keysOf, operationOf } from '../kv/operation.ts';
-import type { Request } from '../kv/request.ts';
+import { Glob } from '../kv/reads/glob.ts';
+import { isPoint, keysOf, operationOf } from '../kv/requests/operation.ts';
+import type { Request } from '../kv/requests/request.ts';
 import { invalid, isWord, printable, wrongCount } from './arguments.ts';
 import type { ClientCommand, CommandContext, Commands, FoundCommand, Help } from './command.ts';
 import { makeCommand } from './command_table.ts';
@@ -20,7 +20,7 @@ import {
   keySpecsOf,
   tipsOf,
 } from './command_traits.ts';
-import { ANY } from './entry.ts';
+import { ANY } from './definition.ts';
 import { bulkReply, errorReply, type Plain, type Reply, replyOf } from './reply.ts';
 
 /** Bounds the reply. There are fewer commands than this, so a longer list is never needed. */

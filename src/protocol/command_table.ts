@@ -1,7 +1,7 @@
 /**
  * Looks commands up by verb, for both dialects. `kinds/index.ts` fills the table.
  *
- * `parse` turns arguments into a request. The request's operation (`kv/operation.ts`) then decides whether it may be pipelined with
+ * `parse` turns arguments into a request. The request's operation (`kv/requests/operation.ts`) then decides whether it may be pipelined with
  * its neighbours or join a transaction.
  */
 import { assert } from '../base/assert.ts';
@@ -39,9 +39,9 @@ export class CommandTable implements Commands {
     } = description;
     const verb = parent === null ? word : `${parent} ${word}`;
     const bytes = utf8(word).map((byte) => byte & TO_UPPER);
-    assert(this.find(bytes) === null, 'each verb has one entry', { verb });
+    assert(this.find(bytes) === null, 'each verb has one definition', { verb });
     const hasSpeed = categories.includes('fast') || categories.includes('slow');
-    // Give all entries the same object shape, which keeps V8's property lookups fast for every command.
+    // Give all rows the same object shape, which keeps V8's property lookups fast for every command.
     const command: FoundCommand = {
       verb,
       name: verb.toLowerCase().replace(' ', '|'),

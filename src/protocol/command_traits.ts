@@ -1,6 +1,6 @@
 /**
- * What COMMAND says about a command beyond its entry: Redis' flags, its tips for cluster clients, and the key specifications.
- * Most of it follows from the entry's access, categories and keys. The tables below hold the rest, by the command's name.
+ * What COMMAND says about a command beyond its definition: Redis' flags, its tips for cluster clients, and the key specifications.
+ * Most of it follows from the definition's access, categories and keys. The tables below hold the rest, by the command's name.
  * Nothing here changes how a command executes.
  */
 import type { FoundCommand } from './command.ts';

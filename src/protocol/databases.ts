@@ -1,6 +1,6 @@
 /** Redis' numbered databases, which are buckets here. */
 
-import { DEFAULT_BUCKET } from '../kv/request.ts';
+import { DEFAULT_BUCKET } from '../kv/requests/request.ts';
 import type { Invalid } from './arguments.ts';
 import { invalid, printable } from './arguments.ts';
 

@@ -4,7 +4,7 @@ import { fromUtf8 } from '../codec/bytes.ts';
 import { parsePosition, UNREACHED } from '../kv/shard/position.ts';
 import { checkKeys, integerIn, invalid, isWord, printable, syntaxError } from './arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
-import { commandsOnly, readsKey } from './entry.ts';
+import { commandsOnly, readsKey } from './definition.ts';
 
 const LIMIT = 100;
 const LIMIT_MAX = 10_000;

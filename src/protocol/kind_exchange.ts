@@ -4,7 +4,7 @@
  */
 
 import { EnvelopeError } from '../base/errors.ts';
-import { TIME_MS_MAX } from '../kv/request.ts';
+import { TIME_MS_MAX } from '../kv/requests/request.ts';
 
 export type Words = readonly (string | Uint8Array)[];
 

@@ -12,7 +12,7 @@ import { parseAddress, storedAddress } from '../base/address.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { integerIn, invalid, isWord, printable, wrongCount } from './arguments.ts';
 import { ask, type ClientCommand } from './command.ts';
-import { commandsOnly } from './entry.ts';
+import { commandsOnly } from './definition.ts';
 
 const ADDRESS_BYTES_MAX = 255 + 6;
 

@@ -3,7 +3,7 @@
 import { integerIn, invalid, isWord, printable } from './arguments.ts';
 import type { ClientCommand, Description, NodeCommandName, TaskName } from './command.ts';
 import { helpReply, parseCommandInfo } from './command_info.ts';
-import { ANY, commandsOnly, family, fast } from './entry.ts';
+import { ANY, commandsOnly, family, fast } from './definition.ts';
 import { bulkReply, OK, PONG, type Reply, replyOf } from './reply.ts';
 
 /** Bounds the work of one command, since each pattern is matched against all settings or all clients. */

@@ -1,14 +1,15 @@
 /** The commands of pub/sub. None is logged: `server/pubsub` executes them. */
 
-import * as field from '../kv/field_codecs.ts';
-import { GLOB_REST_BYTES_MAX, splitGlob } from '../kv/glob.ts';
-import type { Message } from '../kv/messages.ts';
+import { PeerRevision } from '../base/peer_revision.ts';
+import { GLOB_REST_BYTES_MAX, splitGlob } from '../kv/reads/glob.ts';
+import * as field from '../kv/requests/field_codecs.ts';
+import type { Message } from '../kv/transactions/messages.ts';
 import { checkValue, type Invalid, invalid } from './arguments.ts';
 import type { Description, ProtocolLimits, PubSubTaskName } from './command.ts';
-import { ANY, commandsOnly, entry, family, fast } from './entry.ts';
+import { ANY, commandsOnly, define, family, fast } from './definition.ts';
 import type { Reply } from './reply.ts';
 
-declare module '../kv/request.ts' {
+declare module '../kv/requests/request.ts' {
   interface PointReads {
     /**
      * Answers its `seed`, and reads nothing. A session's transaction that publishes ends with one, so that the node can tell
@@ -17,9 +18,6 @@ declare module '../kv/request.ts' {
     stamp: OfKeys & { readonly seed: number };
   }
 }
-
-/** The first peer revision with pub/sub. */
-export const PUBSUB_REVISION = 11;
 
 const PUBSUB = { access: 'connection', categories: ['pubsub'], keys: 'none' } as const;
 const COMMAND = { group: 'channels', ...PUBSUB } as const;
@@ -68,10 +66,10 @@ function publish(scope: Message['scope']): Description {
   };
 }
 
-export const STAMP = entry('stamp', {
+export const STAMP = define('stamp', {
   is: 'point-read',
   fields: { ...field.ofKeys, seed: field.number },
-  revision: PUBSUB_REVISION,
+  peerRevision: PeerRevision.PubSub,
   run: (_keys, { seed }) => ({ type: 'count', count: seed }),
 });
 

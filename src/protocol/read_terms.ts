@@ -4,20 +4,20 @@
  */
 
 import { fromUtf8 } from '../codec/bytes.ts';
-import { isWrite } from '../kv/operation.ts';
+import { isWrite } from '../kv/requests/operation.ts';
 import {
   DEFAULT_MAX_AGE_MS,
   type Read,
   type ReadTerms,
   type StaleTerms,
   TIME_MS_MAX,
-} from '../kv/request.ts';
+} from '../kv/requests/request.ts';
 import { formatPosition, type Position, parsePosition, UNREACHED } from '../kv/shard/position.ts';
 import { type Invalid, integerIn, invalid, isInvalid, isWord, printable, syntaxError } from './arguments.ts';
 import { parseNestedCommand } from './carried.ts';
 import type { CommandContext } from './command.ts';
 import { type ClientCommand, nameOf } from './command.ts';
-import { ANY, commandsOnly, fast } from './entry.ts';
+import { ANY, commandsOnly, fast } from './definition.ts';
 
 interface ParsedTerms {
   readonly terms: ReadTerms;

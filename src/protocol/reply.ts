@@ -1,6 +1,6 @@
 /** A reply to a client, before a codec turns it into bytes. */
 import { utf8 } from '../codec/bytes.ts';
-import type { ErrorCode, ListShape } from '../kv/result.ts';
+import type { ErrorCode, ListShape } from '../kv/requests/result.ts';
 
 export type Reply =
   | { readonly type: 'simple'; readonly text: string }

@@ -5,7 +5,7 @@
 
 import { copyRange, utf8 } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes } from '../codec/slab.ts';
-import type { ListShape } from '../kv/result.ts';
+import type { ListShape } from '../kv/requests/result.ts';
 import { formatDouble } from './double_text.ts';
 import { bulkReply, inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
 

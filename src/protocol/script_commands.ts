@@ -2,7 +2,7 @@
 
 import { checkKeys, type Invalid, integerIn, invalid, NOT_AN_INTEGER } from './arguments.ts';
 import type { ClientCommand, CommandContext } from './command.ts';
-import { ANY, commandsOnly } from './entry.ts';
+import { ANY, commandsOnly } from './definition.ts';
 
 const SCRIPT_BYTES_MAX = 256 * 1024;
 

@@ -3,7 +3,7 @@
  * of the form, and the result as RESP2 shows it. A node that does not know the forms gets only the latter.
  */
 import { fromUtf8 } from '../codec/bytes.ts';
-import type { Result } from '../kv/result.ts';
+import type { Result } from '../kv/requests/result.ts';
 import type { Reply } from './reply.ts';
 
 /**

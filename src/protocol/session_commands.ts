@@ -1,12 +1,12 @@
 /** `SESSION`: writes that take effect exactly once, even if the client retries them on another connection. */
 
-import { isOnceWrite } from '../kv/operation.ts';
-import { TIME_MS_MAX } from '../kv/request.ts';
+import { isOnceWrite } from '../kv/requests/operation.ts';
+import { TIME_MS_MAX } from '../kv/requests/request.ts';
 import { integerIn, invalid, isWord, printable, syntaxError, wrongCount } from './arguments.ts';
 import { parseNestedCommand } from './carried.ts';
 import type { CommandContext } from './command.ts';
 import { ask, type ClientCommand, nameOf } from './command.ts';
-import { ANY, commandsOnly } from './entry.ts';
+import { ANY, commandsOnly } from './definition.ts';
 
 const IDLE_MS = 60 * 60 * 1000;
 const IDLE_MS_MIN = 1000;

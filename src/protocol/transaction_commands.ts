@@ -8,10 +8,10 @@
  * may be left out, as may ELSE, and both lists may be empty.
  */
 
+import { PeerRevision } from '../base/peer_revision.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
-import { isPoint } from '../kv/operation.ts';
-import type { Guard, Point } from '../kv/request.ts';
-import { WATCH_REVISION } from '../kv/watch.ts';
+import { isPoint } from '../kv/requests/operation.ts';
+import type { Guard, Point } from '../kv/requests/request.ts';
 import {
   badRevision,
   checkKeys,
@@ -26,7 +26,7 @@ import {
 } from './arguments.ts';
 import { parseNestedCommand } from './carried.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
-import { ANY, commandsOnly, fast } from './entry.ts';
+import { ANY, commandsOnly, fast } from './definition.ts';
 
 /** The most commands and comparisons in one TXN. */
 export const TRANSACTION_COMMANDS_MAX = 1024;
@@ -189,7 +189,7 @@ function parseCommands(words: Words, parse: ParseCommand): Point[] | Invalid {
 }
 
 function parseWatch(keys: readonly Uint8Array[], { bucket, commonRevision }: CommandContext): ClientCommand {
-  if ((commonRevision?.() ?? 0) < WATCH_REVISION)
+  if ((commonRevision?.() ?? 0) < PeerRevision.WatchOfMissingKeys)
     return { verb: 'watch', request: { type: 'revisions', bucket, keys } };
   return { verb: 'watch', request: { type: 'watch', bucket, keys, since: null } };
 }

@@ -5,8 +5,8 @@ import { unreachable } from '../base/assert.ts';
 import { rarely } from '../base/rare.ts';
 import { utf8 } from '../codec/bytes.ts';
 import type { Clock } from '../io/clock.ts';
-import { type Administration, isMembershipChange } from '../kv/request.ts';
-import { errorResult, type Result } from '../kv/result.ts';
+import { type Administration, isMembershipChange } from '../kv/requests/request.ts';
+import { errorResult, type Result } from '../kv/requests/result.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 import { decodeConfiguration, isJoint, NODES_MAX } from '../raft/configuration.ts';
 import type { ChangeAnswer, Refusal } from '../raft/leader.ts';
@@ -14,11 +14,11 @@ import type { MembershipChange } from '../raft/membership_change.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { Maintenance } from './maintenance.ts';
+import type { MixedBatches } from './mixed_batches.ts';
 import { SUPERSEDED } from './proposals.ts';
 import { HANDING_OVER, LEADER_OUT_OF_SPACE, LEADER_REBUILDS, NOT_LEADER, refusalResult } from './refusal.ts';
 import type { Done, ReplicaOptions } from './replica_options.ts';
 import type { ReplicaReads } from './replica_reads.ts';
-import type { RunQueue } from './run_queue.ts';
 
 export interface AdministratorOptions
   extends Pick<ReplicaOptions, 'id' | 'answerTimeoutMs' | 'proposalBytesMax' | 'flow' | 'stateMachine'> {
@@ -28,7 +28,7 @@ export interface AdministratorOptions
   readonly reads: Pick<ReplicaReads, 'confirm'>;
   readonly isStopped: () => boolean;
   readonly transferLeadership: (to: NodeId) => NodeId | null;
-  readonly scripts: Pick<RunQueue, 'kill'>;
+  readonly scripts: Pick<MixedBatches, 'kill'>;
   readonly planTurn: () => void;
 }
 

@@ -9,8 +9,8 @@
  * This only decides when a node campaigns or transfers leadership, so safety does not depend on it.
  */
 import { rarely } from '../base/rare.ts';
-import { isWrite } from '../kv/operation.ts';
-import type { Request } from '../kv/request.ts';
+import { isWrite } from '../kv/requests/operation.ts';
+import type { Request } from '../kv/requests/request.ts';
 import type { Term } from '../log/entry.ts';
 import type { Message, NodeId } from '../raft/message.ts';
 import type { Output } from '../raft/output.ts';

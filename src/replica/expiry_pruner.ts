@@ -1,12 +1,12 @@
 /**
- * Makes the leader prune the expiry index (`kv/expiry_index.ts`), one tick at a time.
+ * Makes the leader prune the expiry index (`kv/expiry/expiry_index.ts`), one tick at a time.
  *
  * Pruning starts after a quiet interval and pauses under load, so that it does not compete with clients. The position is not
  * stored: a new leader starts from the beginning.
  */
-import type { Write } from '../kv/request.ts';
+import { PeerRevision } from '../base/peer_revision.ts';
+import type { Write } from '../kv/requests/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
-import { ERASING_REVISION } from '../kv/write_codec.ts';
 import type { Index } from '../log/entry.ts';
 import type { Done } from './replica_options.ts';
 
@@ -46,7 +46,7 @@ export class ExpiryPruner {
       if (isQuiet && this.#from === null && stateMachine.isWorthPruning()) this.#from = START;
     }
     if (this.#from === null || this.#isProposing || !isQuiet || !this.#wasQuiet) return;
-    if (commonRevision() < ERASING_REVISION) return;
+    if (commonRevision() < PeerRevision.ErasingEntries) return;
     this.#isProposing = true;
     propose({ type: 'tick', pruneFrom: this.#from }, (result) => {
       this.#isProposing = false;

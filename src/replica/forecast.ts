@@ -1,27 +1,27 @@
 /**
  * Predicts the leader's state after its whole log is applied, by applying the pending entries to a fork of the state
- * machine. Scripts and the reads of mixed runs use that fork. An entry can commit only after the same predecessors, so a script's writes meet
+ * machine. Scripts and the reads of mixed batches use that fork. An entry can commit only after the same predecessors, so a script's writes meet
  * the state that it saw. Scripts on one key therefore neither wait for each other nor run twice. The fork takes over the writes of a script's
  * evaluation (`executed_entries.ts`).
  *
  * The fork reads through to the store, which keeps applying entries while an evaluation pauses. That is invisible as long as
- * the store applies only entries that the fork has. Otherwise `run_queue.ts` aborts the evaluation.
+ * the store applies only entries that the fork has. Otherwise `mixed_batches.ts` aborts the evaluation.
  */
 
 import { CorruptionError, DiskError } from '../base/errors.ts';
+import { PeerRevision } from '../base/peer_revision.ts';
 import { maybe, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
-import { type Attempt, evaluate } from '../kv/evaluation.ts';
-import { PACKED_WRITES_REVISION } from '../kv/packed_writes.ts';
-import type { Evaluated, PointRead, Write } from '../kv/request.ts';
-import { errorResult, type Result } from '../kv/result.ts';
-import type { EffectsEntry } from '../kv/script_effects.ts';
-import { DEFAULT_SCRIPT_LIMITS } from '../kv/script_limits.ts';
+import type { Evaluated, PointRead, Write } from '../kv/requests/request.ts';
+import { errorResult, type Result } from '../kv/requests/result.ts';
+import { decodeWrite } from '../kv/requests/write_codec.ts';
 import { hasReason } from '../kv/shard/footprint.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
+import { type Attempt, evaluate } from '../kv/transactions/evaluation.ts';
+import type { EffectsEntry } from '../kv/transactions/script_effects.ts';
+import { DEFAULT_SCRIPT_LIMITS } from '../kv/transactions/script_limits.ts';
 import { cancel, type Work } from '../kv/work.ts';
-import { decodeWrite } from '../kv/write_codec.ts';
 import { type Entry, EntryKind, type Index, type Term } from '../log/entry.ts';
 import { ExecutedEntries } from './executed_entries.ts';
 import { LEADER_REFETCHING } from './refusal.ts';
@@ -126,7 +126,7 @@ export class Forecast {
   }
 
   readonly #mayPack = (): boolean =>
-    (this.#options.commonRevision?.() ?? PACKED_WRITES_REVISION) >= PACKED_WRITES_REVISION;
+    (this.#options.commonRevision?.() ?? PeerRevision.PackedWrites) >= PeerRevision.PackedWrites;
 
   /** A script has run, or a slice of a long entry was applied. */
   onBusy(): void {

@@ -6,14 +6,14 @@
  * A tick is an entry that only carries the time. The leader proposes one when a read waits for it, or to delete expired
  * keys.
  */
+import { PeerRevision } from '../base/peer_revision.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Logger } from '../io/logger.ts';
-import { ClockAlarm } from '../kv/clock_alarm.ts';
-import type { Write } from '../kv/request.ts';
+import { ClockAlarm } from '../kv/expiry/clock_alarm.ts';
+import { SteadyTime } from '../kv/expiry/steady_time.ts';
+import type { Write } from '../kv/requests/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
-import { SteadyTime } from '../kv/steady_time.ts';
-import { ERASING_REVISION } from '../kv/write_codec.ts';
 import type { Message, NodeId } from '../raft/message.ts';
 import type { BackfillPace } from './backfill_pace.ts';
 import { ExpiryPruner } from './expiry_pruner.ts';
@@ -74,7 +74,7 @@ export class GroupTime {
   }
 
   /** The protocol revision that all members understand. It decides which entry types may be proposed. */
-  readonly commonRevision = (): number => this.#options.commonRevision?.() ?? ERASING_REVISION;
+  readonly commonRevision = (): number => this.#options.commonRevision?.() ?? PeerRevision.ErasingEntries;
 
   /** Milliseconds since 1970. Never goes back while this node leads. */
   nowMs(): number {

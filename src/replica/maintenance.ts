@@ -6,7 +6,7 @@
 import { CorruptionError, toError } from '../base/errors.ts';
 import { rarely } from '../base/rare.ts';
 import { VectorIndexes } from '../kinds/vector_set/indexes.ts';
-import type { Result } from '../kv/result.ts';
+import type { Result } from '../kv/requests/result.ts';
 import type { Index, Term } from '../log/entry.ts';
 import type { Configuration } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';

@@ -8,7 +8,7 @@ import { unreachable } from '../base/assert.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { slabBytes } from '../codec/slab.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../codec/varint.ts';
-import type { TimeReport } from '../kv/steady_time.ts';
+import type { TimeReport } from '../kv/expiry/steady_time.ts';
 import { type Entry, EntryKind, type Index } from '../log/entry.ts';
 import type { Message } from '../raft/message.ts';
 

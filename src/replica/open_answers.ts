@@ -1,5 +1,5 @@
 /**
- * The long answers (`kv/long_answer.ts`) that a node's replicas hold for clients of any node. Each keeps a state of its store pinned,
+ * The long answers (`kv/reads/long_answer.ts`) that a node's replicas hold for clients of any node. Each keeps a state of its store pinned,
  * so it ends when nobody has asked for it for a long time, when its replica stops, or when the pinned memtables take too much memory.
  */
 
@@ -7,8 +7,8 @@ import { toError } from '../base/errors.ts';
 import type { Clock, Timer } from '../io/clock.ts';
 import type { Random } from '../io/random.ts';
 import { TurnShare } from '../io/turn_share.ts';
-import type { LongAnswer, Piece } from '../kv/long_answer.ts';
-import type { PieceSource, Result } from '../kv/result.ts';
+import type { LongAnswer, Piece } from '../kv/reads/long_answer.ts';
+import type { PieceSource, Result } from '../kv/requests/result.ts';
 import type { NodeId } from '../raft/message.ts';
 
 export const OPEN_ANSWERS_MAX = 16_384;

@@ -1,6 +1,6 @@
 /**
- * Tracks the runs (batches) of writes that a leader has proposed and not yet answered. Each write is one entry. The entries
- * of a run are consecutive and are answered together.
+ * Tracks the batches of writes that a leader has proposed and not yet answered. Each write is one entry. The entries
+ * of a batch are consecutive and are answered together.
  *
  * `unavailable` promises that a write never takes effect, so it is used only after another entry was *applied* at the
  * write's index. Until then any node that has the write may become leader and commit it, and the answer is `unknown`.
@@ -9,9 +9,9 @@
 import { assert } from '../base/assert.ts';
 import { Queue } from '../base/queue.ts';
 import { rarely, sometimes } from '../base/rare.ts';
-import type { Write } from '../kv/request.ts';
-import { errorResult, type Result } from '../kv/result.ts';
-import type { RunDone } from '../kv/run.ts';
+import type { Write } from '../kv/requests/request.ts';
+import type { BatchDone } from '../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../kv/requests/result.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 import { NOT_LEADER } from './refusal.ts';
 
@@ -25,7 +25,7 @@ const NOT_IN_TIME = errorResult(
 );
 
 export interface Proposal {
-  /** Indices of the run's first and last entry. */
+  /** Indices of the batch's first and last entry. */
   readonly first: Index;
   readonly last: Index;
   readonly term: Term;
@@ -37,7 +37,7 @@ export interface Proposal {
   readonly refusal: Result | null;
   /** Results of the entries decided so far. */
   readonly results: Result[];
-  readonly done: RunDone;
+  readonly done: BatchDone;
 }
 
 export class Proposals {

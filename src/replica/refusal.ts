@@ -1,6 +1,6 @@
 /** The errors with which a replica refuses a request without executing it. */
 import { unreachable } from '../base/assert.ts';
-import { errorResult, failure, type Result } from '../kv/result.ts';
+import { errorResult, failure, type Result } from '../kv/requests/result.ts';
 import type { Refusal } from '../raft/leader.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 

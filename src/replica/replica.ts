@@ -15,10 +15,16 @@
 import { toError } from '../base/errors.ts';
 import { Histogram } from '../base/histogram.ts';
 import { maybe, rarely } from '../base/rare.ts';
-import { isAdministration, isWrite } from '../kv/operation.ts';
-import { type Administration, isEvaluated, type Read, type Write } from '../kv/request.ts';
-import type { Result } from '../kv/result.ts';
-import { type Caller, type Run, type RunDone, singleRequestOutcome, unmixedPrefix } from '../kv/run.ts';
+import { isAdministration, isWrite } from '../kv/requests/operation.ts';
+import { type Administration, isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
+import {
+  type BatchDone,
+  type Caller,
+  type RequestBatch,
+  singleRequestOutcome,
+  unmixedPrefix,
+} from '../kv/requests/request_batch.ts';
+import type { Result } from '../kv/requests/result.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { type Configuration, UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';
@@ -39,7 +45,7 @@ import { checkLogContinuesTables } from './repair/log_damage.ts';
 import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
 import { ReplicaReads } from './replica_reads.ts';
 import { ReplicaWrites } from './replica_writes.ts';
-import { ShardSleep } from './shard_sleep.ts';
+import { ShardSleep } from './shard/sleep.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 
 /** A follower serves reads itself only while at most this many committed entries are unapplied. */
@@ -291,17 +297,17 @@ export class Replica {
   }
 
   /** Executes a batch of requests, or only its first few. `done` is called once, possibly before this returns. */
-  execute(run: Run, answer: RunDone, caller: Caller | null = null): void {
+  execute(batch: RequestBatch, answer: BatchDone, caller: Caller | null = null): void {
     this.#sleep?.onActivity();
-    const [first] = run;
-    const unmixed = unmixedPrefix(run);
-    const done = isWrite(first) || unmixed !== run ? this.#writes.admit(run, answer, caller) : answer;
+    const [first] = batch;
+    const unmixed = unmixedPrefix(batch);
+    const done = isWrite(first) || unmixed !== batch ? this.#writes.admit(batch, answer, caller) : answer;
     if (isAdministration(first))
       this.administer(first, (result) => done(singleRequestOutcome(first, result)));
     // Return the error as each request's result. A refusal would make the router wait for another leader.
     else if (this.#disks.blocks(first)) done({ results: unmixed.map(() => LEADER_DISK_HUNG), refusal: null });
-    else if (isEvaluated(first) || (unmixed !== run && !this.#disks.blocks(run[unmixed.length])))
-      this.#writes.queue.add(run, done, caller);
+    else if (isEvaluated(first) || (unmixed !== batch && !this.#disks.blocks(batch[unmixed.length])))
+      this.#writes.queue.add(batch, done, caller);
     else if (isWrite(first)) this.#writes.propose(unmixed as readonly Write[], done, caller);
     else this.read(unmixed as readonly Read[], done);
   }
@@ -310,7 +316,7 @@ export class Replica {
    * Executes reads that share their consistency options. They fail with `unavailable` if no leader confirms them in time.
    * Any node serves `stale` reads: see `stale_reads.ts`.
    */
-  read(reads: readonly Read[], done: RunDone): void {
+  read(reads: readonly Read[], done: BatchDone): void {
     const { terms } = reads[0];
     if (terms?.consistency === 'stale' && !this.#stopped && this.maintenance.refusal === null) {
       this.#reads.addStale(reads, terms, done);

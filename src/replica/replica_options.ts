@@ -5,12 +5,12 @@ import type { Disk } from '../io/disk.ts';
 import type { Logger } from '../io/logger.ts';
 import type { Random } from '../io/random.ts';
 import type { VectorTuning } from '../kinds/vector_set/indexes.ts';
-import type { Interpreter } from '../kv/evaluation.ts';
-import type { Write } from '../kv/request.ts';
-import type { Result } from '../kv/result.ts';
-import type { Caller, Run, RunDone } from '../kv/run.ts';
-import type { ScriptLimits } from '../kv/script_limits.ts';
+import type { Write } from '../kv/requests/request.ts';
+import type { BatchDone, Caller, RequestBatch } from '../kv/requests/request_batch.ts';
+import type { Result } from '../kv/requests/result.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
+import type { Interpreter } from '../kv/transactions/evaluation.ts';
+import type { ScriptLimits } from '../kv/transactions/script_limits.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import type { Store } from '../lsm/store.ts';
@@ -99,12 +99,12 @@ export interface ReplicaOptions {
 
 /** Lets the server delay writes at the leader, so that blocked clients are served first. */
 export interface WriteGate {
-  /** Returns the run's callback, which executes the run again if `refusalOf` has refused its first write. */
-  watch(run: Run, done: RunDone, caller: Caller | null): RunDone;
+  /** Returns the batch's callback, which executes the batch again if `refusalOf` has refused its first write. */
+  watch(batch: RequestBatch, done: BatchDone, caller: Caller | null): BatchDone;
   refusalOf(write: Write): Result | null;
   onProposed(write: Write, index: Index): void;
   onApplied(): void;
-  /** Refuses the delayed runs. The replica must already be stopped. */
+  /** Refuses the delayed batches. The replica must already be stopped. */
   stop(): void;
 }
 

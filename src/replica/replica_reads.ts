@@ -3,9 +3,9 @@
  * by the lease, and the reads run once that index is applied. Stale reads skip this confirmation (`stale_reads.ts`).
  */
 import { sometimes } from '../base/rare.ts';
-import type { Read, StaleTerms } from '../kv/request.ts';
-import { errorResult, type Result } from '../kv/result.ts';
-import type { RunDone } from '../kv/run.ts';
+import type { Read, StaleTerms } from '../kv/requests/request.ts';
+import type { BatchDone } from '../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../kv/requests/result.ts';
 import { SLICE_COST } from '../kv/slices.ts';
 import type { Index } from '../log/entry.ts';
 import type { Store } from '../lsm/store.ts';
@@ -13,12 +13,12 @@ import type { ReadBasis } from '../raft/message.ts';
 import type { ReadState } from '../raft/output.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { GroupTime } from './group_time.ts';
-import { ReadRuns, type ReadRunsOptions } from './read_runs.ts';
+import { ReadBatches, type ReadBatchesOptions } from './read_batches.ts';
 import { NOT_LEADER } from './refusal.ts';
 import type { Done } from './replica_options.ts';
 import { StaleReads } from './stale_reads.ts';
 
-export interface ReplicaReadsOptions extends ReadRunsOptions {
+export interface ReplicaReadsOptions extends ReadBatchesOptions {
   readonly raft: Pick<Raft, 'readIndex' | 'commitIndex' | 'leader'>;
   readonly store: Pick<Store, 'appliedIndex'>;
   readonly time: GroupTime;
@@ -28,14 +28,14 @@ export interface ReplicaReadsOptions extends ReadRunsOptions {
   readonly planTurn: () => void;
 }
 
-interface PendingRun {
+interface PendingBatch {
   readonly reads: readonly Read[];
-  readonly done: RunDone;
+  readonly done: BatchDone;
 }
 
 /** The reads that arrived in one event-loop turn and share a read index. */
-interface ReadBatch {
-  readonly runs: readonly PendingRun[];
+interface ReadSet {
+  readonly batches: readonly PendingBatch[];
   /** Set only on a batch without reads, which `confirm` creates to check that this node still leads. */
   readonly onConfirmed?: Done;
   /** This entry must be applied too, whatever the read index is. */
@@ -54,22 +54,22 @@ const STOPPING = errorResult('unavailable', 'the node is stopping');
 export class ReplicaReads {
   readonly #options: ReplicaReadsOptions;
   /** The reads that arrived in this event-loop turn, by how they are confirmed: a heartbeat round or the lease. */
-  readonly #arriving: Record<ReadBasis, PendingRun[]> = { round: [], lease: [] };
-  /** The calls of `confirmThrough` in this turn, as runs without reads, and their highest index. */
-  readonly #barriers: PendingRun[] = [];
+  readonly #arriving: Record<ReadBasis, PendingBatch[]> = { round: [], lease: [] };
+  /** The calls of `confirmThrough` in this turn, as batches without reads, and their highest index. */
+  readonly #barriers: PendingBatch[] = [];
   #barrierIndex: Index = 0;
   #nextId = 1;
   /** Batches that wait for a read index, oldest first. */
-  readonly #unconfirmed = new Map<number, ReadBatch>();
+  readonly #unconfirmed = new Map<number, ReadSet>();
   /** Batches that wait for their read index to be applied. */
-  #confirmed: { index: Index; batch: ReadBatch }[] = [];
+  #confirmed: { index: Index; set: ReadSet }[] = [];
   #postponedUntilMs = Number.NEGATIVE_INFINITY;
-  readonly #runs: ReadRuns;
+  readonly #batches: ReadBatches;
   readonly #stale: StaleReads;
 
   constructor(options: ReplicaReadsOptions) {
     this.#options = options;
-    this.#runs = new ReadRuns(options);
+    this.#batches = new ReadBatches(options);
     this.#stale = new StaleReads({
       run: (reads, terms, done) => this.#runStale(reads, terms, done),
       ask: (nowMs) => this.#askForProof(nowMs),
@@ -84,7 +84,7 @@ export class ReplicaReads {
       this.#barriers.length === 0 &&
       this.#unconfirmed.size === 0 &&
       this.#confirmed.length === 0 &&
-      this.#runs.isIdle &&
+      this.#batches.isIdle &&
       this.#stale.isIdle
     );
   }
@@ -101,8 +101,8 @@ export class ReplicaReads {
       if (deadlineMs < atMs) atMs = deadlineMs;
       break;
     }
-    for (const { batch } of this.#confirmed)
-      atMs = Math.min(atMs, Math.max(batch.deadlineMs, this.#postponedUntilMs));
+    for (const { set } of this.#confirmed)
+      atMs = Math.min(atMs, Math.max(set.deadlineMs, this.#postponedUntilMs));
     return atMs;
   }
 
@@ -112,7 +112,7 @@ export class ReplicaReads {
   }
 
   /** `done` is called once, later. */
-  add(basis: ReadBasis, reads: readonly Read[], done: RunDone): void {
+  add(basis: ReadBasis, reads: readonly Read[], done: BatchDone): void {
     this.#arriving[basis].push({ reads, done });
     this.#options.planTurn();
   }
@@ -124,7 +124,7 @@ export class ReplicaReads {
     const id = this.#nextId++;
     const deadlineMs = nowMs + answerTimeoutMs;
     this.#unconfirmed.set(id, {
-      runs: [],
+      batches: [],
       onConfirmed: done,
       throughIndex: 0,
       basis: 'round',
@@ -136,13 +136,13 @@ export class ReplicaReads {
   }
 
   /** Like a linearizable read of nothing, which also waits until entry `index` is applied. */
-  confirmThrough(index: Index, done: RunDone): void {
+  confirmThrough(index: Index, done: BatchDone): void {
     this.#barriers.push({ reads: [], done });
     this.#barrierIndex = Math.max(this.#barrierIndex, index);
     this.#options.planTurn();
   }
 
-  addStale(reads: readonly Read[], terms: StaleTerms, done: RunDone): void {
+  addStale(reads: readonly Read[], terms: StaleTerms, done: BatchDone): void {
     this.#stale.read(reads, terms, this.#options.clock.monotonicMs(), done);
   }
 
@@ -164,38 +164,39 @@ export class ReplicaReads {
 
   /** Refuses the reads whose deadline has passed. */
   expire(nowMs: number): void {
-    for (const [id, batch] of this.#unconfirmed) {
-      if (batch.deadlineMs > nowMs) break;
+    for (const [id, set] of this.#unconfirmed) {
+      if (set.deadlineMs > nowMs) break;
       sometimes('a read is not confirmed in time');
       this.#unconfirmed.delete(id);
-      refuse(batch, NOT_IN_TIME);
+      refuse(set, NOT_IN_TIME);
     }
-    if (nowMs < this.#postponedUntilMs || !this.#confirmed.some(({ batch }) => batch.deadlineMs <= nowMs))
-      return;
+    if (nowMs < this.#postponedUntilMs || !this.#confirmed.some(({ set }) => set.deadlineMs <= nowMs)) return;
     sometimes('a read times out before its read index is applied');
     const waiting = this.#confirmed;
-    this.#confirmed = waiting.filter(({ batch }) => batch.deadlineMs > nowMs);
-    for (const { batch } of waiting) if (batch.deadlineMs <= nowMs) refuse(batch, NOT_IN_TIME);
+    this.#confirmed = waiting.filter(({ set }) => set.deadlineMs > nowMs);
+    for (const { set } of waiting) if (set.deadlineMs <= nowMs) refuse(set, NOT_IN_TIME);
   }
 
   /** Refuses all pending reads. */
   stop(): void {
-    const batches = [...this.#unconfirmed.values(), ...this.#confirmed.map(({ batch }) => batch)];
-    const waiting = [...Object.values(this.#arriving), this.#barriers].flatMap((runs) => runs.splice(0));
+    const sets = [...this.#unconfirmed.values(), ...this.#confirmed.map(({ set }) => set)];
+    const waiting = [...Object.values(this.#arriving), this.#barriers].flatMap((batches) =>
+      batches.splice(0),
+    );
     this.#unconfirmed.clear();
     this.#confirmed = [];
     for (const { done } of waiting) done({ results: [], refusal: STOPPING });
-    for (const batch of batches) refuse(batch, STOPPING);
-    this.#runs.stop(STOPPING);
+    for (const set of sets) refuse(set, STOPPING);
+    this.#batches.stop(STOPPING);
     this.#stale.stop(STOPPING);
   }
 
-  #ask(arrived: PendingRun[], basis: ReadBasis, throughIndex: Index, nowMs: number): void {
+  #ask(arrived: PendingBatch[], basis: ReadBasis, throughIndex: Index, nowMs: number): void {
     if (arrived.length === 0) return;
-    const runs = arrived.splice(0);
+    const batches = arrived.splice(0);
     const id = this.#nextId++;
     const deadlineMs = nowMs + this.#options.answerTimeoutMs;
-    this.#unconfirmed.set(id, { runs, throughIndex, basis, askedAtMs: nowMs, deadlineMs });
+    this.#unconfirmed.set(id, { batches, throughIndex, basis, askedAtMs: nowMs, deadlineMs });
     this.#options.raft.readIndex(id, basis, nowMs);
   }
 
@@ -211,25 +212,25 @@ export class ReplicaReads {
   #take(answers: readonly ReadState[], nowMs: number): void {
     for (const { id, index } of answers) {
       if (this.#stale.onReadIndex(id, index, nowMs)) continue;
-      const batch = this.#unconfirmed.get(id);
+      const set = this.#unconfirmed.get(id);
       // The batch has timed out.
-      if (batch === undefined) continue;
+      if (set === undefined) continue;
       this.#unconfirmed.delete(id);
-      if (batch.basis === 'round' && index !== null) this.#stale.onProof(batch.askedAtMs, index, nowMs);
-      if (index === null) refuse(batch, NOT_LEADER);
-      else if (batch.onConfirmed !== undefined) batch.onConfirmed({ type: 'ok' });
-      else this.#confirmed.push({ index: Math.max(index, batch.throughIndex), batch });
+      if (set.basis === 'round' && index !== null) this.#stale.onProof(set.askedAtMs, index, nowMs);
+      if (index === null) refuse(set, NOT_LEADER);
+      else if (set.onConfirmed !== undefined) set.onConfirmed({ type: 'ok' });
+      else this.#confirmed.push({ index: Math.max(index, set.throughIndex), set });
     }
   }
 
   #run(): void {
     if (this.#confirmed.length === 0) return;
     const { store, time } = this.#options;
-    const costMax = this.#runs.cost + TURN_COST;
+    const costMax = this.#batches.cost + TURN_COST;
     const ready = this.#confirmed;
     this.#confirmed = [];
     for (const confirmed of ready) {
-      const { index, batch } = confirmed;
+      const { index, set } = confirmed;
       if (index > store.appliedIndex) {
         sometimes('a confirmed read waits until its read index is applied');
         this.#confirmed.push(confirmed);
@@ -237,20 +238,20 @@ export class ReplicaReads {
       }
       const nowMs = time.nowMs();
       let next = 0;
-      while (next < batch.runs.length && this.#runs.cost < costMax) {
-        const { reads, done } = batch.runs[next++];
-        this.#runs.run(reads, nowMs, done);
+      while (next < set.batches.length && this.#batches.cost < costMax) {
+        const { reads, done } = set.batches[next++];
+        this.#batches.run(reads, nowMs, done);
       }
-      if (next === batch.runs.length) continue;
-      this.#confirmed.push({ index, batch: { ...batch, runs: batch.runs.slice(next) } });
+      if (next === set.batches.length) continue;
+      this.#confirmed.push({ index, set: { ...set, batches: set.batches.slice(next) } });
       this.#options.planTurn();
     }
   }
 
-  #runStale(reads: readonly Read[], { answer }: StaleTerms, done: RunDone): void {
+  #runStale(reads: readonly Read[], { answer }: StaleTerms, done: BatchDone): void {
     const revision: Result = { type: 'count', count: this.#options.store.appliedIndex };
     // Pass time 0, so that stale reads judge expiry by the last applied entry's time and never wait for a new entry.
-    this.#runs.run(reads, 0, ({ results, refusal }) => {
+    this.#batches.run(reads, 0, ({ results, refusal }) => {
       const withRevision = (result: Result): Result =>
         result.type === 'error' ? result : { type: 'list', items: [revision, result] };
       done({ results: answer === 'plain' ? results : results.map(withRevision), refusal });
@@ -258,7 +259,7 @@ export class ReplicaReads {
   }
 }
 
-function refuse({ runs, onConfirmed }: ReadBatch, why: Result): void {
-  for (const { done } of runs) done({ results: [], refusal: why });
+function refuse({ batches, onConfirmed }: ReadSet, why: Result): void {
+  for (const { done } of batches) done({ results: [], refusal: why });
   onConfirmed?.(why);
 }

@@ -3,16 +3,22 @@
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import { witness } from '../base/witness.ts';
 import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
-import { builtBytes } from '../kv/built_bytes.ts';
-import { needsSpace } from '../kv/needs_space.ts';
-import { bytesOfFields, type Request, type Write } from '../kv/request.ts';
-import type { Result } from '../kv/result.ts';
-import { type Caller, isUnavailable, type Run, type RunDone } from '../kv/run.ts';
-import { lendEncodedWrite } from '../kv/write_codec.ts';
+import { builtBytes } from '../kv/requests/built_bytes.ts';
+import { needsSpace } from '../kv/requests/needs_space.ts';
+import { bytesOfFields, type Request, type Write } from '../kv/requests/request.ts';
+import {
+  type BatchDone,
+  type Caller,
+  isUnavailable,
+  type RequestBatch,
+} from '../kv/requests/request_batch.ts';
+import type { Result } from '../kv/requests/result.ts';
+import { lendEncodedWrite } from '../kv/requests/write_codec.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { GroupTime } from './group_time.ts';
 import type { Maintenance } from './maintenance.ts';
+import { MixedBatches, type MixedBatchesOptions } from './mixed_batches.ts';
 import type { Proposals } from './proposals.ts';
 import {
   CALLER_GONE,
@@ -24,11 +30,10 @@ import {
 } from './refusal.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 import type { ReplicaReads } from './replica_reads.ts';
-import { RunQueue, type RunQueueOptions } from './run_queue.ts';
-import { ShardAdmission } from './shard_admission.ts';
+import { ShardAdmission } from './shard/admission.ts';
 import { type Decided, decideGuards, hasMissingGuards } from './watch_guards.ts';
 
-interface ReplicaWritesParts extends Pick<RunQueueOptions, 'read' | 'confirmThrough'> {
+interface ReplicaWritesParts extends Pick<MixedBatchesOptions, 'read' | 'confirmThrough'> {
   readonly raft: Raft;
   readonly proposals: Proposals;
   readonly reads: Pick<ReplicaReads, 'postpone'>;
@@ -41,7 +46,7 @@ interface ReplicaWritesParts extends Pick<RunQueueOptions, 'read' | 'confirmThro
 }
 
 export class ReplicaWrites {
-  readonly queue: RunQueue;
+  readonly queue: MixedBatches;
   readonly #options: ReplicaOptions;
   readonly #parts: ReplicaWritesParts;
   readonly #admission: ShardAdmission;
@@ -50,7 +55,7 @@ export class ReplicaWrites {
     this.#options = options;
     this.#parts = parts;
     this.#admission = new ShardAdmission(options, parts.raft);
-    this.queue = new RunQueue({
+    this.queue = new MixedBatches({
       refusal: () => this.#refusalToWrite() ?? parts.maintenance.refusal,
       ...options,
       read: parts.read,
@@ -59,31 +64,31 @@ export class ReplicaWrites {
         hasMissingGuards(request) ? this.#decide(request, []) : { request, refusal: null },
       term: () => parts.raft.term,
       timeMs: () => parts.time.nowMs(),
-      propose: (write, timeMs, done) => this.#proposeRun([write], done, timeMs),
+      propose: (write, timeMs, done) => this.#proposeBatch([write], done, timeMs),
     });
   }
 
-  /** Call it for each client's run that writes. Returns its callback, which waits while a vector index lags behind the run. */
-  admit(run: Run, answer: RunDone, caller: Caller | null): RunDone {
+  /** Call it for each client's batch that writes. Returns its callback, which waits while a vector index lags behind the batch. */
+  admit(batch: RequestBatch, answer: BatchDone, caller: Caller | null): BatchDone {
     const { backfillPace, answerTimeoutMs, gate } = this.#options;
-    const done = gate?.watch(run, answer, caller) ?? answer;
+    const done = gate?.watch(batch, answer, caller) ?? answer;
     const { pressure } = this.#parts.maintenance.vectors;
     backfillPace?.onClientWrite();
     if (!pressure.isOn || this.#parts.raft.role !== 'leader') return done;
-    const delayed = pressure.delayed(run, Math.min(WAIT_MS_MAX, answerTimeoutMs / 4), done);
+    const delayed = pressure.delayed(batch, Math.min(WAIT_MS_MAX, answerTimeoutMs / 4), done);
     // A refusal must not wait: the router needs it to try the next leader.
     return (outcome) => (outcome.refusal === null ? delayed : done)(outcome);
   }
 
   /** Proposes a batch of writes. It waits while a script runs, because the script's effects must be the next entry. */
-  propose(writes: readonly Write[], done: RunDone, caller: Caller | null): void {
+  propose(writes: readonly Write[], done: BatchDone, caller: Caller | null): void {
     if (!this.queue.isRunning) {
-      this.#proposeRun(writes, done);
+      this.#proposeBatch(writes, done);
       return;
     }
     this.queue.hold(() => {
       if (caller?.hasGivenUp === true) done({ results: [], refusal: CALLER_GONE });
-      else this.#proposeRun(writes, done);
+      else this.#proposeBatch(writes, done);
     });
   }
 
@@ -97,7 +102,7 @@ export class ReplicaWrites {
   }
 
   /** Appends an entry for each write, up to the first one that is refused. */
-  #proposeRun(writes: readonly Write[], done: RunDone, atMs?: number): void {
+  #proposeBatch(writes: readonly Write[], done: BatchDone, atMs?: number): void {
     let refusal = this.#refusalToWrite();
     if (refusal !== null) {
       done({ results: [], refusal });
@@ -163,7 +168,7 @@ export class ReplicaWrites {
     planTurn();
   }
 
-  /** @param earlier The writes of the same run that end the log, and are no proposal yet. */
+  /** @param earlier The writes of the same batch that end the log, and are no proposal yet. */
   #decide<R extends Request>(request: R, earlier: readonly Write[]): Decided<R> {
     const { log, stateMachine } = this.#options;
     const { proposals, raft } = this.#parts;

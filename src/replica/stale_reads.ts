@@ -15,24 +15,24 @@
 
 import { rarely } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
-import type { Read, StaleTerms } from '../kv/request.ts';
-import { errorResult, type Result } from '../kv/result.ts';
-import type { RunDone, RunOutcome } from '../kv/run.ts';
+import type { Read, StaleTerms } from '../kv/requests/request.ts';
+import type { BatchDone, BatchOutcome } from '../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../kv/requests/result.ts';
 import type { Index } from '../log/entry.ts';
 
 export interface StaleReadsOptions {
   /** Executes reads on the applied state. */
-  readonly run: (reads: readonly Read[], terms: StaleTerms, done: RunDone) => void;
+  readonly run: (reads: readonly Read[], terms: StaleTerms, done: BatchDone) => void;
   /** Requests a read index by heartbeat round. Returns the id that `onReadIndex` will receive. */
   readonly ask: (nowMs: number) => number;
-  /** How long a run may wait before it is refused. */
+  /** How long a batch may wait before it is refused. */
   readonly waitMs: number;
 }
 
-interface WaitingRun {
+interface WaitingBatch {
   readonly reads: readonly Read[];
   readonly terms: StaleTerms;
-  readonly done: RunDone;
+  readonly done: BatchDone;
   /** The state must be complete as of this monotonic time. */
   readonly neededMs: number;
   readonly deadlineMs: number;
@@ -56,14 +56,14 @@ export class StaleReads {
   readonly #ahead: Proof[] = [];
   /** The read-index request in flight. */
   #asked: { readonly id: number; readonly atMs: number } | null = null;
-  #waiting: WaitingRun[] = [];
+  #waiting: WaitingBatch[] = [];
 
   constructor(options: StaleReadsOptions) {
     this.#options = options;
   }
 
   /** `done` is called once, possibly before this returns. */
-  read(reads: readonly Read[], terms: StaleTerms, nowMs: number, done: RunDone): void {
+  read(reads: readonly Read[], terms: StaleTerms, nowMs: number, done: BatchDone): void {
     const { waitMs, run } = this.#options;
     const neededMs = nowMs - terms.maxAgeMs;
     if (neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex) {
@@ -153,7 +153,7 @@ export class StaleReads {
     if (isProofNeeded) this.#ask(nowMs);
   }
 
-  #isMet({ neededMs, terms }: WaitingRun): boolean {
+  #isMet({ neededMs, terms }: WaitingBatch): boolean {
     return neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex;
   }
 
@@ -167,7 +167,7 @@ export class StaleReads {
     }
   }
 
-  #refuse({ terms, neededMs, done }: WaitingRun, nowMs: number): void {
+  #refuse({ terms, neededMs, done }: WaitingBatch, nowMs: number): void {
     if (neededMs <= this.#provenAtMs) {
       rarely('a stale read is refused because its revision is not here');
       done(
@@ -184,6 +184,6 @@ export class StaleReads {
   }
 }
 
-function tooStale(why: string): RunOutcome {
+function tooStale(why: string): BatchOutcome {
   return { results: [], refusal: errorResult('unavailable', `too stale: ${why}`) };
 }

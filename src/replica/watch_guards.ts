@@ -1,5 +1,5 @@
 /**
- * Decides the `missing` guards of a request at the leader (`kv/watch.ts`), directly before the request enters the log. The journal
+ * Decides the `missing` guards of a request at the leader (`kv/transactions/watch.ts`), directly before the request enters the log. The journal
  * covers the applied entries, and the leader's proposals cover the rest.
  *
  * Each such guard becomes a comparison of the key's revision: `= 0` if nothing has created the keys, otherwise `< 0`, which never
@@ -7,11 +7,11 @@
  */
 
 import { sometimes } from '../base/rare.ts';
-import { KeyMap } from '../kv/key_map.ts';
-import { lentStoreKey, storeKey } from '../kv/key_space.ts';
-import { isPoint, isWrite, keysOf, operationOf } from '../kv/operation.ts';
-import type { Guard, OfKey, Request, Write } from '../kv/request.ts';
-import { errorResult, type Result } from '../kv/result.ts';
+import { KeyMap } from '../kv/records/key_map.ts';
+import { lentStoreKey, storeKey } from '../kv/records/key_space.ts';
+import { isPoint, isWrite, keysOf, operationOf } from '../kv/requests/operation.ts';
+import type { Guard, OfKey, Request, Write } from '../kv/requests/request.ts';
+import { errorResult, type Result } from '../kv/requests/result.ts';
 import { LOCKED } from '../kv/shard/footprint.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 

@@ -1,8 +1,8 @@
 /** Converts between replies and Lua values, by Redis' rules. */
 
 import { fromUtf8, utf8 } from '../codec/bytes.ts';
-import type { Result } from '../kv/result.ts';
-import { decodeScriptError } from '../kv/result_codec.ts';
+import type { Result } from '../kv/requests/result.ts';
+import { decodeScriptError } from '../kv/requests/result_codec.ts';
 import type { Work } from '../kv/work.ts';
 import { formatDouble } from '../protocol/double_text.ts';
 import { inResp3, itemsInResp2, type Reply } from '../protocol/reply.ts';

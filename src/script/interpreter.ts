@@ -4,7 +4,7 @@
  * a callback. A script that exceeds its share between two pauses is aborted, and restarts through `lua_runner.ts`.
  */
 import { maybe } from '../base/rare.ts';
-import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/evaluation.ts';
+import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/transactions/evaluation.ts';
 import { finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { withoutForms } from '../protocol/script_forms.ts';

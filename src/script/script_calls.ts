@@ -6,10 +6,10 @@
 import { describeDenial, Rights } from '../access/rights.ts';
 import { applyRules } from '../access/user.ts';
 import { fractions } from '../base/fractions.ts';
-import type { ScriptStore } from '../kv/evaluation.ts';
-import type { Message } from '../kv/messages.ts';
-import { isStep, isWrite, operationOf } from '../kv/operation.ts';
-import type { Script } from '../kv/request.ts';
+import { isStep, isWrite, operationOf } from '../kv/requests/operation.ts';
+import type { Script } from '../kv/requests/request.ts';
+import type { ScriptStore } from '../kv/transactions/evaluation.ts';
+import type { Message } from '../kv/transactions/messages.ts';
 import type { Work } from '../kv/work.ts';
 import { answer, pageForScript } from '../protocol/answer.ts';
 import { inRedisWords } from '../protocol/arguments.ts';

@@ -8,8 +8,8 @@
  * Requests from older nodes name no user. Their scripts get long cursors, which those nodes understand.
  */
 import { fromUtf8 } from '../codec/bytes.ts';
-import type { Request, Script } from '../kv/request.ts';
-import type { Result } from '../kv/result.ts';
+import type { Request, Script } from '../kv/requests/request.ts';
+import type { Result } from '../kv/requests/result.ts';
 
 /** A node's table of short cursors. */
 export interface CursorMemory {

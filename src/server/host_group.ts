@@ -1,13 +1,14 @@
 /** Assembles the state machine, the replica and the router of one group from its opened files. */
 
 import { storedAddress } from '../base/address.ts';
+import { PeerRevision } from '../base/peer_revision.ts';
 import { withFields } from '../io/logger.ts';
 import { COMMAND_TABLE } from '../kinds/index.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../kv/journal.ts';
-import type { Message } from '../kv/messages.ts';
 import { shardOfGroup } from '../kv/shard/shard_group.ts';
 import { StateDigest } from '../kv/state_digest.ts';
 import { StateMachine } from '../kv/state_machine.ts';
+import type { Message } from '../kv/transactions/messages.ts';
 import type { Work } from '../kv/work.ts';
 import type { Entry, GroupId } from '../log/entry.ts';
 import type { Log } from '../log/log.ts';
@@ -32,9 +33,9 @@ import type { GroupParts, HostedGroup } from './hosted_group.ts';
 import { directoryOf } from './node_opening.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from './node_options.ts';
 import type { Peers } from './peers/peers.ts';
+import { upgradeRefusal } from './routing/batch_frames.ts';
 import { Router } from './routing/router.ts';
 import type { RoutedReplica } from './routing/router_job.ts';
-import { RUNS_REVISION, upgradeRefusal } from './routing/run_frames.ts';
 import type { VectorMemory } from './vector_memory.ts';
 
 const WAITING_MAX = 10_000;
@@ -137,7 +138,7 @@ export function hostGroup(
       const fields = encodeSnapshotMessage(message);
       peers.send(to, { kind: 'snapshot', group, message: fields });
     },
-    isEarlier: (peer) => peers.revisionOf(peer) < RUNS_REVISION,
+    isEarlier: (peer) => peers.peerRevisionOf(peer) < PeerRevision.Batches,
     commonRevision: () => peers.commonRevision(),
     turns: shared.turns,
     onFailure,
@@ -165,7 +166,7 @@ export function makeRouter(group: GroupId, replica: RoutedReplica, { options, pe
     timeouts: options.timeouts ?? DEFAULT_TIMEOUTS,
     waitingMax: WAITING_MAX,
     send: (to, frame) => peers.send(to, frame),
-    revisionOf: (peer) => peers.revisionOf(peer),
+    peerRevisionOf: (peer) => peers.peerRevisionOf(peer),
     earliestMember: () => peers.earliestMember(),
     doubt: (peer) => peers.doubt(peer),
   });

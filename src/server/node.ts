@@ -38,7 +38,7 @@ import { type NotReady, nodeStatus, ONLY_RESERVE, whyNotReady } from './node_sta
 import { Peers } from './peers/peers.ts';
 import type { Router } from './routing/router.ts';
 import { PieceExchange } from './session/piece_exchange.ts';
-import { ShardReadiness } from './shard_readiness.ts';
+import { ShardReadiness } from './shards/shard_readiness.ts';
 import { degradedShards, shardsWithoutLeader } from './shards/shard_status.ts';
 import { Shards } from './shards/shards.ts';
 import { Shutdown } from './shutdown.ts';

@@ -8,7 +8,7 @@ import { nodeSecrets } from '../io/node/secrets.ts';
 import type { Random } from '../io/random.ts';
 import type { Secrets } from '../io/secrets.ts';
 import type { VectorTuning } from '../kinds/vector_set/indexes.ts';
-import type { ScriptLimits } from '../kv/script_limits.ts';
+import type { ScriptLimits } from '../kv/transactions/script_limits.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { LogOptions } from '../log/log.ts';
 import type { StoreOptions } from '../lsm/store_options.ts';

@@ -3,7 +3,7 @@
  * because `redis.call` returns its reply. The main thread does so because an event loop turn costs far more than a call.
  */
 import { type MessagePort, receiveMessageOnPort } from 'node:worker_threads';
-import type { Result } from '../kv/result.ts';
+import type { Result } from '../kv/requests/result.ts';
 import type { LuaEnding, LuaJob } from '../script/lua.ts';
 import type { Purpose } from '../script/running_script.ts';
 import type { Piece } from './pieces.ts';

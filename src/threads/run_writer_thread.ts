@@ -8,7 +8,7 @@ import type { AppendFile } from '../io/disk.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import { NodeDisk } from '../io/node/disk.ts';
 import { setImmediate } from '../io/node/timers.ts';
-import { storedExpiry } from '../kv/stored_expiry.ts';
+import { storedExpiry } from '../kv/records/stored_expiry.ts';
 import { BuildOrderExecution } from '../lsm/run_builder.ts';
 import {
   type BuildMessage,

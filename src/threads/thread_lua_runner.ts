@@ -5,7 +5,7 @@
  */
 import { MessageChannel, type Worker } from 'node:worker_threads';
 import { toError } from '../base/errors.ts';
-import { errorResult } from '../kv/result.ts';
+import { errorResult } from '../kv/requests/result.ts';
 import type { Work } from '../kv/work.ts';
 import type { LuaEnding, LuaJob } from '../script/lua.ts';
 import type { LuaRunner } from '../script/lua_runner.ts';

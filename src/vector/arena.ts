@@ -1,13 +1,13 @@
 /**
  * The memory of one index: a shared WebAssembly memory that only grows, addressed in 32-bit words. It starts with scratch
- * space for each lane (see `lane.ts`), and the index owns the rest. Without WebAssembly SIMD or enough address space, the
+ * space for each workspace (see `workspace.ts`), and the index owns the rest. Without WebAssembly SIMD or enough address space, the
  * arena is a plain buffer with the scalar kernel, which other threads cannot use.
  */
 import { PAGE_BYTES, PAGES_MAX } from '../codec/assembler.ts';
 import { CODE, type Kernel, type Shape, scalarKernel } from './kernel.ts';
-import { LANES_MAX } from './lane.ts';
 import { simdKernel } from './simd_kernel.ts';
 import { LINKS_MAX, type VectorSpec } from './spec.ts';
+import { WORKSPACES_MAX } from './workspace.ts';
 
 export interface SharedMemory {
   readonly buffer: SharedArrayBuffer;
@@ -77,7 +77,7 @@ export class Arena {
     this.shape = shapeOf(spec);
     this.memory = memory;
     this.pointWords = CODE + this.shape.codeWords;
-    this.start = this.listOf(LANES_MAX);
+    this.start = this.listOf(WORKSPACES_MAX);
     this.kernel = this.#kernelFor(this.shape);
     const kind = this.shape.kind === 'int8' ? 'int8-products' : 'products';
     this.queryKernel = spec.metric === 'ip' ? this.#kernelFor({ ...this.shape, kind }) : this.kernel;
@@ -85,12 +85,12 @@ export class Arena {
   }
 
   /** The address of a task's scratch space: a list of vector addresses, their distances, then room for one vector. */
-  listOf(lane: number): number {
-    return lane * (2 * LIST_WORDS + this.pointWords + 16);
+  listOf(workspace: number): number {
+    return workspace * (2 * LIST_WORDS + this.pointWords + 16);
   }
 
-  pointOf(lane: number): number {
-    return this.listOf(lane) + 2 * LIST_WORDS;
+  pointOf(workspace: number): number {
+    return this.listOf(workspace) + 2 * LIST_WORDS;
   }
 
   /**

@@ -30,8 +30,8 @@ import {
 } from './graph_layout.ts';
 import type { GraphSearch } from './graph_search.ts';
 import { SCALE } from './kernel.ts';
-import { STEP_WORK } from './lane.ts';
 import type { Build, Change, History, Structure } from './structure.ts';
+import { STEP_WORK } from './workspace.ts';
 
 export type GraphTask = GraphSearch | GraphPick | GraphLinkBack | GraphSettle;
 

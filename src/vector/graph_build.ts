@@ -22,9 +22,9 @@ import {
 } from './graph_layout.ts';
 import { Walk } from './graph_walk.ts';
 import { SCALE } from './kernel.ts';
-import type { Lane } from './lane.ts';
 import { CANDIDATES_MAX } from './spec.ts';
 import type { Numbers, Steps } from './structure.ts';
+import type { Workspace } from './workspace.ts';
 
 export interface GraphPick {
   readonly type: 'graph-pick';
@@ -53,44 +53,44 @@ export interface GraphSettle {
 /** The size of the beam on the levels above a new node. */
 const UPPER_EFFORT = 4;
 
-export function* pick(arena: Arena, lane: Lane, { from, nodes }: GraphPick): Steps {
+export function* pick(arena: Arena, workspace: Workspace, { from, nodes }: GraphPick): Steps {
   const { links, buildEffort } = arena.spec;
   const effort = Math.min(CANDIDATES_MAX, Math.max(links, buildEffort));
   const edges: number[] = [];
   for (const node of nodes) {
-    const walk = new Walk(arena, arena.kernel, lane, node, from);
+    const walk = new Walk(arena, arena.kernel, workspace, node, from);
     const top = levelOf(arena, node);
     const before = edges.length;
     const entry = arena.words[arena.start + State.Entry];
     const entryLevel = entry === 0 ? -1 : levelOf(arena, entry);
     for (let level = Math.max(top, entryLevel); level >= 0; level--) {
       if (level >= entryLevel) walk.begin(level === entryLevel ? entry : 0);
-      else lane.beam.keepBelow(from);
+      else workspace.beam.keepBelow(from);
       yield* walk.search(level, level > top ? UPPER_EFFORT : effort);
       if (level > top) continue;
       yield* walk.scan(from, node, level);
-      pickDiverseNeighbours(arena, lane, node, level, links);
+      pickDiverseNeighbours(arena, workspace, node, level, links);
       for (const neighbour of neighboursOf(arena, node, level)) edges.push(node, neighbour, level);
     }
     // Note any existing node with an identical encoded vector. `settle` then attaches this node to it, without links.
-    arena.words[node + OTHER] = twinOf(arena, lane, node);
+    arena.words[node + OTHER] = twinOf(arena, workspace, node);
     if (arena.words[node + OTHER] !== 0) edges.length = before;
   }
   return edges;
 }
 
-export function* linkBack(arena: Arena, lane: Lane, { edges, part, parts }: GraphLinkBack): Steps {
+export function* linkBack(arena: Arena, workspace: Workspace, { edges, part, parts }: GraphLinkBack): Steps {
   for (const triples of edges) {
     for (let at = 0; at < triples.length; at += 3) {
       if (scramble(triples[at + 1]) % parts === part)
-        link(arena, lane, triples[at + 1], triples[at], triples[at + 2]);
-      if (lane.mustPause()) yield;
+        link(arena, workspace, triples[at + 1], triples[at], triples[at + 2]);
+      if (workspace.mustPause()) yield;
     }
   }
   return [];
 }
 
-export function* settle(arena: Arena, lane: Lane, { from, end }: GraphSettle): Steps {
+export function* settle(arena: Arena, workspace: Workspace, { from, end }: GraphSettle): Steps {
   const { words, start } = arena;
   for (let node = from; node < end; node = nextRecord(arena, node)) {
     if (has(arena, node, Flag.Removal)) continue;
@@ -102,7 +102,7 @@ export function* settle(arena: Arena, lane: Lane, { from, end }: GraphSettle): S
     } else if (entry === 0 || levelOf(arena, node) > levelOf(arena, entry)) words[start + State.Entry] = node;
   }
   for (let record = from; record < end; record = nextRecord(arena, record)) {
-    if (has(arena, record, Flag.Removal)) yield* remove(arena, lane, arena.words[record + OTHER]);
+    if (has(arena, record, Flag.Removal)) yield* remove(arena, workspace, arena.words[record + OTHER]);
   }
   return [];
 }
@@ -110,13 +110,13 @@ export function* settle(arena: Arena, lane: Lane, { from, end }: GraphSettle): S
 /** Algorithm 4 of the HNSW paper: a candidate in the beam becomes a link unless it is nearer to an earlier link than to the node. */
 function pickDiverseNeighbours(
   arena: Arena,
-  lane: Lane,
+  workspace: Workspace,
   node: number,
   level: number,
   countMax: number,
 ): void {
   const { words, kernel } = arena;
-  const { beam } = lane;
+  const { beam } = workspace;
   const links = linksAt(arena, node, level);
   let count = 0;
   for (let place = 0; place < beam.size && count < countMax; place++) {
@@ -135,12 +135,12 @@ function pickDiverseNeighbours(
   }
   // A link to a removed node is better than none: that node keeps its own links.
   if (count === 0 && beam.size > 0) words[links + count++] = beam.pointAt(0);
-  lane.work += (beam.size * count * distanceWork(arena)) >> 2;
+  workspace.work += (beam.size * count * distanceWork(arena)) >> 2;
   for (const max = linksMax(arena, level); count < max; count++) words[links + count] = 0;
 }
 
 /** Returns the first search candidate whose encoded vector is identical to this node's, or 0. */
-function twinOf(arena: Arena, { beam }: Lane, node: number): number {
+function twinOf(arena: Arena, { beam }: Workspace, node: number): number {
   const { words, pointWords } = arena;
   const own = arena.kernel.rank(node, node);
   for (let place = 0; place < beam.size && beam.rankAt(place) <= own; place++) {
@@ -153,7 +153,7 @@ function twinOf(arena: Arena, { beam }: Lane, node: number): number {
 }
 
 /** Adds a link from `node` to `to`. A full list is thinned out. */
-function link(arena: Arena, lane: Lane, node: number, to: number, level: number): void {
+function link(arena: Arena, workspace: Workspace, node: number, to: number, level: number): void {
   const { words, kernel } = arena;
   const links = linksAt(arena, node, level);
   const max = linksMax(arena, level);
@@ -161,19 +161,19 @@ function link(arena: Arena, lane: Lane, node: number, to: number, level: number)
     if (words[at] === 0) words[at] = to;
     if (words[at] === to) return;
   }
-  const ranks = arena.listOf(lane.number) + LIST_WORDS;
+  const ranks = arena.listOf(workspace.number) + LIST_WORDS;
   kernel.measure(node, links, max, ranks);
-  lane.beam.reset(max + 1);
-  for (let at = 0; at < max; at++) lane.beam.add(words[ranks + at], words[links + at]);
-  lane.beam.add(kernel.rank(node, to), to);
-  pickDiverseNeighbours(arena, lane, node, level, max);
+  workspace.beam.reset(max + 1);
+  for (let at = 0; at < max; at++) workspace.beam.add(words[ranks + at], words[links + at]);
+  workspace.beam.add(kernel.rank(node, to), to);
+  pickDiverseNeighbours(arena, workspace, node, level, max);
 }
 
 /**
  * Removes a node. Each neighbour drops it and links to the nearest other neighbour that it is not yet linked to. The node
  * keeps its own links, for searches that reach it by a one-way link.
  */
-function* remove(arena: Arena, lane: Lane, node: number): Steps<void> {
+function* remove(arena: Arena, workspace: Workspace, node: number): Steps<void> {
   arena.words[node] |= Flag.Removed;
   if (has(arena, node, Flag.Twin) || arena.words[node + OTHER] !== 0) return;
   arena.words[node] |= Flag.Unlinked;
@@ -184,15 +184,15 @@ function* remove(arena: Arena, lane: Lane, node: number): Steps<void> {
     // A sole neighbour keeps its link to the removed node, because it may have no other link.
     if (around.length < 2) continue;
     for (const neighbour of around) {
-      bridge(arena, lane, neighbour, node, around, level);
-      if (lane.mustPause()) yield;
+      bridge(arena, workspace, neighbour, node, around, level);
+      if (workspace.mustPause()) yield;
     }
   }
 }
 
 function bridge(
   arena: Arena,
-  lane: Lane,
+  workspace: Workspace,
   node: number,
   removed: number,
   around: Numbers,
@@ -206,16 +206,16 @@ function bridge(
     words[links + place] = known[known.length - 1];
     words[links + known.length - 1] = 0;
   }
-  const { beam } = lane;
+  const { beam } = workspace;
   beam.reset(1);
   for (const other of around) {
     if (other === node || known.includes(other)) continue;
     const rank = kernel.rank(node, other);
     if (rank < beam.limit) beam.add(rank, other);
   }
-  lane.work += around.length * distanceWork(arena);
+  workspace.work += around.length * distanceWork(arena);
   if (beam.size === 0) return;
   const nearest = beam.pointAt(0);
-  link(arena, lane, node, nearest, level);
-  link(arena, lane, nearest, node, level);
+  link(arena, workspace, node, nearest, level);
+  link(arena, workspace, nearest, node, level);
 }

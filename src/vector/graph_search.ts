@@ -13,9 +13,9 @@ import { codeErrorOf, encodeQuery } from './graph_codes.ts';
 import { Flag, firstRecord, has, levelOf, OTHER, State, sequenceOf } from './graph_layout.ts';
 import { upperEffort, Walk } from './graph_walk.ts';
 import { BIAS, distanceOf } from './kernel.ts';
-import type { Lane } from './lane.ts';
 import { CANDIDATES_MAX, DEFAULT_EFFORT } from './spec.ts';
 import type { Steps } from './structure.ts';
+import type { Workspace } from './workspace.ts';
 
 export interface GraphSearch {
   readonly type: 'graph-search';
@@ -37,21 +37,21 @@ const EFFORT_GROWTH = 3;
 const REPEATS_MAX = 2;
 const FIRST_NODES = 16;
 
-export function* searchGraph(arena: Arena, lane: Lane, task: GraphSearch): Steps {
+export function* searchGraph(arena: Arena, workspace: Workspace, task: GraphSearch): Steps {
   const { answer, from, end } = task;
-  const { beam } = lane;
-  const point = arena.pointOf(lane.number);
+  const { beam } = workspace;
+  const point = arena.pointOf(workspace.number);
   let offset = encodeQuery(arena, point, task.query);
   if (answer === 'sequences') offset -= codeErrorOf(arena, point);
-  const walk = new Walk(arena, arena.queryKernel, lane, point, end);
+  const walk = new Walk(arena, arena.queryKernel, workspace, point, end);
   const entry = arena.words[arena.start + State.Entry];
   if (from === 0 || entry === 0 || entry >= end) beam.reset(task.effort);
   else {
     const top = levelOf(arena, entry);
-    yield* descend(walk, lane, entry, top, task);
+    yield* descend(walk, workspace, entry, top, task);
     if (arena.spec.metric === 'ip' && beam.rankAt(beam.size - 1) >= 0) {
       arena.floats[point + BIAS] = 0;
-      yield* descend(walk, lane, entry, top, task);
+      yield* descend(walk, workspace, entry, top, task);
       arena.floats[point + BIAS] = 1;
       walk.remeasure();
       yield* walk.search(0, Math.max(task.effort, beam.size));
@@ -74,15 +74,21 @@ export function* searchGraph(arena: Arena, lane: Lane, task: GraphSearch): Steps
       if (!has(arena, node, Flag.Removed) && !skipped.has(node))
         found.push(answer === 'places' ? node : sequenceOf(arena, node), estimate);
       skipped.add(node);
-      lane.work += 16;
-      if (lane.mustPause()) yield;
+      workspace.work += 16;
+      if (workspace.mustPause()) yield;
     }
   }
   return found;
 }
 
 /** Leaves the nearest nodes in the beam. Below the default effort the caller wants speed, and nothing is repeated. */
-function* descend(walk: Walk, { beam }: Lane, entry: number, top: number, task: GraphSearch): Steps<void> {
+function* descend(
+  walk: Walk,
+  { beam }: Workspace,
+  entry: number,
+  top: number,
+  task: GraphSearch,
+): Steps<void> {
   let { effort } = task;
   for (let repeats = effort < DEFAULT_EFFORT ? 0 : REPEATS_MAX; ; repeats--) {
     walk.begin(entry);

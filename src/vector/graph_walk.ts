@@ -14,9 +14,9 @@ import {
   OTHER,
 } from './graph_layout.ts';
 import type { Kernel } from './kernel.ts';
-import { type Lane, STEP_WORK } from './lane.ts';
 import { DEFAULT_EFFORT } from './spec.ts';
 import type { Steps } from './structure.ts';
+import { STEP_WORK, type Workspace } from './workspace.ts';
 
 const SCANNED_AT_ONCE = size('graph-scan-records', 32, 2);
 
@@ -31,7 +31,7 @@ export class Walk {
   readonly removed = new Set<number>();
   readonly #arena: Arena;
   readonly #kernel: Kernel;
-  readonly #lane: Lane;
+  readonly #workspace: Workspace;
   readonly #point: number;
   /** Links to this address and above are not followed. */
   readonly #end: number;
@@ -41,54 +41,54 @@ export class Walk {
   readonly #distanceWork: number;
   #level = 0;
 
-  constructor(arena: Arena, kernel: Kernel, lane: Lane, point: number, end: number) {
+  constructor(arena: Arena, kernel: Kernel, workspace: Workspace, point: number, end: number) {
     this.#arena = arena;
     this.#kernel = kernel;
-    this.#lane = lane;
+    this.#workspace = workspace;
     this.#point = point;
     this.#end = end;
-    this.#list = arena.listOf(lane.number);
+    this.#list = arena.listOf(workspace.number);
     this.#shift = 31 - Math.clz32(linksAt(arena, 0, 1));
     this.#distanceWork = distanceWork(arena);
   }
 
   /** Starts at `entry`, or with an empty beam if that is 0. */
   begin(entry: number): void {
-    const { beam } = this.#lane;
+    const { beam } = this.#workspace;
     beam.reset(1);
     if (entry !== 0) beam.add(this.#kernel.rank(this.#point, entry), entry);
   }
 
   /** Searches one level, starting from all nodes of the beam. They must be on that level. */
   *search(level: number, effort: number): Steps<void> {
-    const lane = this.#lane;
-    const { beam } = lane;
+    const workspace = this.#workspace;
+    const { beam } = workspace;
     beam.restart(effort);
-    lane.forgetVisits((this.#end >> this.#shift) + 1);
+    workspace.forgetVisits((this.#end >> this.#shift) + 1);
     for (let place = 0; place < beam.size; place++)
-      lane.visited[beam.pointAt(place) >> this.#shift] = lane.mark;
+      workspace.visited[beam.pointAt(place) >> this.#shift] = workspace.mark;
     this.#level = level;
-    while (this.#advance()) if (lane.mustPause()) yield;
+    while (this.#advance()) if (workspace.mustPause()) yield;
   }
 
   /** Measures the nodes of the beam again, after the query has changed. */
   remeasure(): void {
-    const { beam } = this.#lane;
+    const { beam } = this.#workspace;
     const nodes = Array.from({ length: beam.size }, (_none, place) => beam.pointAt(place));
     beam.reset(nodes.length);
     for (const node of nodes) beam.add(this.#kernel.rank(this.#point, node), node);
-    this.#lane.work += nodes.length * this.#distanceWork;
+    this.#workspace.work += nodes.length * this.#distanceWork;
   }
 
   /** After a search of level 0: how many of the nearest `count` nodes at most one node of the beam links to. */
   countSinglyLinked(count: number): number {
-    const lane = this.#lane;
-    const { beam } = lane;
+    const workspace = this.#workspace;
+    const { beam } = workspace;
     const { words } = this.#arena;
     const [offset, length, shift] = [linksAt(this.#arena, 0, 0), linksMax(this.#arena, 0), this.#shift];
     // Two marks stand for no link so far, and for one.
-    const [none, one] = [lane.forgetVisits(0, 2), lane.mark];
-    const { visited } = lane;
+    const [none, one] = [workspace.forgetVisits(0, 2), workspace.mark];
+    const { visited } = workspace;
     for (let place = 0; place < count; place++) visited[beam.pointAt(place) >> shift] = none;
     let singles = count;
     for (let place = 0; place < beam.size && singles > 0; place++) {
@@ -99,7 +99,7 @@ export class Walk {
         visited[slot] = visited[slot] === one ? 0 : one;
       }
     }
-    lane.work += 2 * beam.size * length;
+    workspace.work += 2 * beam.size * length;
     return singles;
   }
 
@@ -116,14 +116,14 @@ export class Walk {
           arena.words[this.#list + count++] = record;
       }
       this.#offer(count);
-      if (this.#lane.mustPause()) yield;
+      if (this.#workspace.mustPause()) yield;
     }
   }
 
   /** After a search of level 0: adds the nodes among the first `records` records below the address `to`, if they are near. */
   offerFirst(records: number, to: number): void {
     const arena = this.#arena;
-    const { beam } = this.#lane;
+    const { beam } = this.#workspace;
     for (let record = firstRecord(arena); record < to && records-- > 0; record = nextRecord(arena, record)) {
       if (has(arena, record, Flag.Removal) || has(arena, record, Flag.Twin)) continue;
       const rank = this.#kernel.rank(this.#point, record);
@@ -133,24 +133,24 @@ export class Walk {
 
   /** The hot loop. Returns false when the level is exhausted. */
   #advance(): boolean {
-    const lane = this.#lane;
-    const { beam, visited, mark } = lane;
+    const workspace = this.#workspace;
+    const { beam, visited, mark } = workspace;
     const { words } = this.#arena;
     const offset = linksAt(this.#arena, 0, this.#level);
     const length = linksMax(this.#arena, this.#level);
     const list = this.#list;
     const shift = this.#shift;
     const end = this.#end;
-    const nodes = lane.expanded;
+    const nodes = workspace.expanded;
     const width = Math.min(nodes.length, Math.floor(LIST_WORDS / length), beam.capacity);
-    while (lane.work < STEP_WORK) {
+    while (workspace.work < STEP_WORK) {
       let taken = 0;
       for (; taken < width; taken++) {
         const node = beam.expand();
         if (node === 0) break;
         nodes[taken] = node + offset;
         // Reading the links now lets the cache misses of all nodes overlap.
-        lane.touched = words[node + offset] ^ words[node + offset + (length >> 1)];
+        workspace.touched = words[node + offset] ^ words[node + offset + (length >> 1)];
       }
       if (taken === 0) return false;
       let count = 0;
@@ -172,13 +172,13 @@ export class Walk {
 
   #offer(count: number): void {
     const { words } = this.#arena;
-    const { beam } = this.#lane;
+    const { beam } = this.#workspace;
     const list = this.#list;
     this.#kernel.measure(this.#point, list, count, list + LIST_WORDS);
     for (let at = list; at < list + count; at++) {
       const rank = words[at + LIST_WORDS];
       if (rank < beam.limit) beam.add(rank, words[at]);
     }
-    this.#lane.work += count * this.#distanceWork;
+    this.#workspace.work += count * this.#distanceWork;
   }
 }

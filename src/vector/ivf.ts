@@ -11,8 +11,8 @@ import { IvfLayout, type IvfTaskBase, State, TWO_TO_32 } from './ivf_layout.ts';
 import { append, markRemoved } from './ivf_lists.ts';
 import { type IvfSearch, ivfSearchWork } from './ivf_search.ts';
 import { type IvfAssign, type IvfTrain, LAST_ROUND } from './ivf_train.ts';
-import { STEP_WORK } from './lane.ts';
 import type { Build, Change, History, Numbers, Structure } from './structure.ts';
+import { STEP_WORK } from './workspace.ts';
 
 export type IvfTask = IvfSearch | IvfEncode | IvfAssign | IvfTrain;
 

@@ -12,8 +12,8 @@ import { bytesOf } from './floats.ts';
 import { distanceWork, unitFactor } from './graph_layout.ts';
 import { CODEWORDS, Group, IvfLayout, type IvfTaskBase, TWO_TO_32 } from './ivf_layout.ts';
 import { CODE } from './kernel.ts';
-import type { Lane } from './lane.ts';
 import type { Steps } from './structure.ts';
+import type { Workspace } from './workspace.ts';
 
 /** A task that encodes vectors, each in the layout `Encoded`. It writes only to its own scratch space. */
 export interface IvfEncode extends IvfTaskBase {
@@ -43,30 +43,30 @@ export function writePoint({ floats, spec }: Arena, point: number, vector: Float
   return factor === 0 ? 0.5 : 0;
 }
 
-/** Finds the `count` groups of centroids nearest to the vector at `point`, and leaves them in `lane.beam`. */
-export function rankGroups(layout: IvfLayout, lane: Lane, point: number, count: number): void {
+/** Finds the `count` groups of centroids nearest to the vector at `point`, and leaves them in `workspace.beam`. */
+export function rankGroups(layout: IvfLayout, workspace: Workspace, point: number, count: number): void {
   const { arena, groupCount } = layout;
   const { words } = arena;
-  const { beam } = lane;
-  const list = arena.listOf(lane.number);
+  const { beam } = workspace;
+  const list = arena.listOf(workspace.number);
   for (let group = 0; group < groupCount; group++) words[list + group] = layout.groupAt(group);
   arena.kernel.measure(point, list, groupCount, list + LIST_WORDS);
   beam.reset(count);
   for (let at = list; at < list + groupCount; at++)
     if (words[at + LIST_WORDS] < beam.limit) beam.add(words[at + LIST_WORDS], words[at]);
-  lane.work += groupCount * distanceWork(arena);
+  workspace.work += groupCount * distanceWork(arena);
 }
 
 /** Finds the nearest centroid within the nearest groups. */
-export function nearestCentroid(layout: IvfLayout, lane: Lane, point: number): number {
+export function nearestCentroid(layout: IvfLayout, workspace: Workspace, point: number): number {
   const { arena } = layout;
   const { words, kernel } = arena;
-  rankGroups(layout, lane, point, COMPARED_GROUPS);
+  rankGroups(layout, workspace, point, COMPARED_GROUPS);
   let nearest = layout.centroids;
   let lowest = 0x7fff_ffff;
   let left = COMPARED_CENTROIDS;
-  for (let place = 0; place < lane.beam.size && left > 0; place++) {
-    const group = lane.beam.pointAt(place);
+  for (let place = 0; place < workspace.beam.size && left > 0; place++) {
+    const group = workspace.beam.pointAt(place);
     const members = words[group + Group.FirstMember];
     const count = Math.min(left, words[group + Group.Size]);
     for (let at = 0; at < count; at++) {
@@ -77,7 +77,7 @@ export function nearestCentroid(layout: IvfLayout, lane: Lane, point: number): n
     }
     left -= count;
   }
-  lane.work += (COMPARED_CENTROIDS - left) * distanceWork(arena);
+  workspace.work += (COMPARED_CENTROIDS - left) * distanceWork(arena);
   return nearest;
 }
 
@@ -128,29 +128,33 @@ export function nearestCodeword(
 const square = (value: number): number => value * value;
 const lower = (a: number, b: number): number => (b + ((a - b) & ((a - b) >> 31))) | 0;
 
-export function* encodeVectors(arena: Arena, lane: Lane, { baseSize, sequences, vectors }: IvfEncode): Steps {
+export function* encodeVectors(
+  arena: Arena,
+  workspace: Workspace,
+  { baseSize, sequences, vectors }: IvfEncode,
+): Steps {
   const { dimensions } = arena.spec;
-  const encoder = new Encoder(new IvfLayout(arena, baseSize), lane);
+  const encoder = new Encoder(new IvfLayout(arena, baseSize), workspace);
   const outcome: number[] = [];
   for (const [row, sequence] of sequences.entries()) {
     const encoded = encoder.encode(sequence, vectors.subarray(row * dimensions, (row + 1) * dimensions));
     for (let at = 0; at < encoded.length; at++) outcome.push(encoded[at]);
-    if (lane.mustPause()) yield;
+    if (workspace.mustPause()) yield;
   }
   return outcome;
 }
 
 class Encoder {
   readonly #layout: IvfLayout;
-  readonly #lane: Lane;
+  readonly #workspace: Workspace;
   /** One buffer for an encoded vector, viewed as integers, as floats and as code bytes. */
   readonly #words: Int32Array;
   readonly #floats: Float32Array;
   readonly #code: Uint8Array;
 
-  constructor(layout: IvfLayout, lane: Lane) {
+  constructor(layout: IvfLayout, workspace: Workspace) {
     this.#layout = layout;
-    this.#lane = lane;
+    this.#workspace = workspace;
     this.#words = new Int32Array(encodedWords(layout));
     this.#floats = new Float32Array(this.#words.buffer);
     this.#code = bytesOf(this.#words.subarray(Encoded.Code));
@@ -161,9 +165,9 @@ class Encoder {
     const layout = this.#layout;
     const { arena, codebook, origin, subspaces } = layout;
     const { floats } = arena;
-    const point = arena.pointOf(this.#lane.number);
+    const point = arena.pointOf(this.#workspace.number);
     const zeroTerm = writePoint(arena, point, vector);
-    const centroid = nearestCentroid(layout, this.#lane, point);
+    const centroid = nearestCentroid(layout, this.#workspace, point);
     const length = toDirection(arena, point, centroid);
     const words = this.#words.fill(0);
     let agreement = 0;
@@ -184,7 +188,7 @@ class Encoder {
     if (arena.spec.metric !== 'ip')
       this.#floats[Encoded.Bias] =
         this.#floats[Encoded.Scale] * towardsCentroid + square(length) / 2 + zeroTerm;
-    this.#lane.work += 500 + 40 * vector.length;
+    this.#workspace.work += 500 + 40 * vector.length;
     return words;
   }
 }

@@ -17,8 +17,8 @@ import {
   TILE_SLOTS,
 } from './ivf_layout.ts';
 import { CODE, distanceOf, rankOf } from './kernel.ts';
-import type { Lane } from './lane.ts';
 import type { Steps } from './structure.ts';
+import type { Workspace } from './workspace.ts';
 
 export interface IvfSearch extends IvfTaskBase {
   readonly type: 'ivf-search';
@@ -62,15 +62,15 @@ export function ivfSearchWork(layout: IvfLayout, additions: number, effort: numb
   );
 }
 
-export function* searchIvf(arena: Arena, lane: Lane, task: IvfSearch): Steps {
+export function* searchIvf(arena: Arena, workspace: Workspace, task: IvfSearch): Steps {
   const { effort, additions, end } = task;
   if (additions === 0) return [];
   const layout = new IvfLayout(arena, task.baseSize);
-  const { beam } = lane;
-  const point = arena.pointOf(lane.number);
+  const { beam } = workspace;
+  const point = arena.pointOf(workspace.number);
   const zeroTerm = writePoint(arena, point, task.query);
-  const lists = yield* rankLists(layout, lane, point);
-  const scan = new Scan(layout, lane, point, task.loaded);
+  const lists = yield* rankLists(layout, workspace, point);
+  const scan = new Scan(layout, workspace, point, task.loaded);
   beam.reset(effort);
   let budget = vectorsToScan(additions, effort);
   for (let at = 0; at < lists.length && (budget > 0 || beam.size < effort); at++) {
@@ -82,7 +82,7 @@ export function* searchIvf(arena: Arena, lane: Lane, task: IvfSearch): Steps {
     budget -= Math.min(left, (CHARGED_LISTS_MAX * additions) / lists.length);
     for (; left > 0 && block !== 0 && block < end; block = arena.words[block], left -= layout.blockSlots) {
       scan.offer(block, Math.min(left, layout.blockSlots), listTerm);
-      if (lane.mustPause()) yield;
+      if (workspace.mustPause()) yield;
     }
   }
   const found: number[] = [];
@@ -92,7 +92,7 @@ export function* searchIvf(arena: Arena, lane: Lane, task: IvfSearch): Steps {
 }
 
 /** Returns `rank * LIST_SPAN + list` for each list, sorted by the distance of its centroid. */
-function* rankLists(layout: IvfLayout, lane: Lane, point: number): Steps<Float64Array> {
+function* rankLists(layout: IvfLayout, workspace: Workspace, point: number): Steps<Float64Array> {
   const { arena } = layout;
   const isProduct = arena.spec.metric === 'ip';
   const lists = new Float64Array(layout.listCount);
@@ -100,10 +100,10 @@ function* rankLists(layout: IvfLayout, lane: Lane, point: number): Steps<Float64
     const centroid = layout.centroidAt(list);
     const rank = isProduct ? rankOf(-productOf(arena, point, centroid)) : arena.kernel.rank(point, centroid);
     lists[list] = rank * LIST_SPAN + list;
-    lane.work += isProduct ? 2 * arena.pointWords : distanceWork(arena);
-    if (lane.mustPause()) yield;
+    workspace.work += isProduct ? 2 * arena.pointWords : distanceWork(arena);
+    if (workspace.mustPause()) yield;
   }
-  lane.work += 100 * lists.length;
+  workspace.work += 100 * lists.length;
   return lists.sort();
 }
 
@@ -115,7 +115,7 @@ function productOf({ floats, pointWords }: Arena, a: number, b: number): number 
 
 class Scan {
   readonly #layout: IvfLayout;
-  readonly #lane: Lane;
+  readonly #workspace: Workspace;
   readonly #loaded: number;
   readonly #sumTiles: SumTiles;
   /** The query's lookup table: for each codeword u of each subspace, the dot product -(query - origin)·u. */
@@ -128,10 +128,10 @@ class Scan {
   readonly #step: number;
   readonly #floor: number;
 
-  constructor(layout: IvfLayout, lane: Lane, point: number, loaded: number) {
+  constructor(layout: IvfLayout, workspace: Workspace, point: number, loaded: number) {
     const { arena, subspaces } = layout;
     const table = tableOf(layout, point);
-    const rounded = arena.listOf(lane.number);
+    const rounded = arena.listOf(workspace.number);
     const lowest = new Float64Array(subspaces).fill(Number.POSITIVE_INFINITY);
     for (let at = 0; at < table.length; at++) lowest[at >> 4] = Math.min(lowest[at >> 4], table[at]);
     let span = 0;
@@ -140,7 +140,7 @@ class Scan {
     for (let at = 0; at < table.length; at++)
       arena.int8[4 * rounded + at] = (table[at] - lowest[at >> 4]) * stretch + 0.5;
     this.#layout = layout;
-    this.#lane = lane;
+    this.#workspace = workspace;
     this.#loaded = loaded;
     this.#sumTiles = ivfKernel(layout);
     this.#table = table;
@@ -148,7 +148,7 @@ class Scan {
     this.#step = span / ENTRY_MAX;
     // The margin is 3.5 standard deviations of the rounding error.
     this.#floor = lowest.reduce((sum, entry) => sum + entry) - this.#step * Math.sqrt(subspaces);
-    lane.work += 100 * arena.spec.dimensions;
+    workspace.work += 100 * arena.spec.dimensions;
   }
 
   /** The hot loop: estimates the distance of a block's first `count` vectors, and keeps the nearest as candidates. */
@@ -174,19 +174,19 @@ class Scan {
       this.#estimate(slot, layout.codeAt(block, place), listTerm);
       limit = this.#limit() - listTerm;
     }
-    this.#lane.work += count * nanosPerScannedVector(layout);
+    this.#workspace.work += count * nanosPerScannedVector(layout);
   }
 
   /** The distance that a new candidate must beat. Infinite while the candidate list has room (its limit reads as NaN). */
   #limit(): number {
-    const limit = distanceOf(this.#lane.beam.limit);
+    const limit = distanceOf(this.#workspace.beam.limit);
     return Number.isNaN(limit) ? Number.POSITIVE_INFINITY : limit;
   }
 
   #estimate(slot: number, code: number, listTerm: number): void {
     const { arena } = this.#layout;
     const { floats, int8 } = arena;
-    const { beam } = this.#lane;
+    const { beam } = this.#workspace;
     const table = this.#table;
     const sequence = sequenceIn(arena, slot);
     if (sequence === 0 || sequence > this.#loaded) return;
@@ -195,7 +195,7 @@ class Scan {
       sum += table[row + (int8[at] & 15)] + table[row + CODEWORDS + ((int8[at] >> 4) & 15)];
     const rank = rankOf(listTerm + floats[slot + Slot.Bias] + floats[slot + Slot.Scale] * sum);
     if (rank < beam.limit) beam.add(rank, slot);
-    this.#lane.work += estimateWork(this.#layout) + (beam.size >> 3);
+    this.#workspace.work += estimateWork(this.#layout) + (beam.size >> 3);
   }
 }
 

@@ -7,8 +7,8 @@ import { drawFrom, scramble } from './floats.ts';
 import { nearestCentroid, nearestCodeword, rankGroups, toDirection } from './ivf_encode.ts';
 import { CODEWORDS, Group, IvfLayout, type IvfTaskBase } from './ivf_layout.ts';
 import { CODE } from './kernel.ts';
-import type { Lane } from './lane.ts';
 import type { Steps } from './structure.ts';
+import type { Workspace } from './workspace.ts';
 
 /** A task that finds the nearest centroid for its share of the samples, and stores it in each sample's first word. */
 export interface IvfAssign extends IvfTaskBase {
@@ -34,34 +34,38 @@ interface Points {
   readonly count: number;
 }
 
-export function* assignSamples(arena: Arena, lane: Lane, { baseSize, part, parts }: IvfAssign): Steps {
+export function* assignSamples(
+  arena: Arena,
+  workspace: Workspace,
+  { baseSize, part, parts }: IvfAssign,
+): Steps {
   const layout = new IvfLayout(arena, baseSize);
   const share = Math.ceil(layout.sampleCount / parts);
   for (let sample = part * share; sample < Math.min(layout.sampleCount, (part + 1) * share); sample++) {
-    arena.words[layout.sampleAt(sample)] = nearestCentroid(layout, lane, layout.sampleAt(sample));
-    if (lane.mustPause()) yield;
+    arena.words[layout.sampleAt(sample)] = nearestCentroid(layout, workspace, layout.sampleAt(sample));
+    if (workspace.mustPause()) yield;
   }
   return [];
 }
 
-export function* train(arena: Arena, lane: Lane, { baseSize, round }: IvfTrain): Steps {
+export function* train(arena: Arena, workspace: Workspace, { baseSize, round }: IvfTrain): Steps {
   const layout = new IvfLayout(arena, baseSize);
   if (round === LAST_ROUND) {
-    yield* trainCodebook(layout, lane);
+    yield* trainCodebook(layout, workspace);
     return [];
   }
   const samples = { first: layout.heap, count: layout.sampleCount };
   const centroids = { first: layout.centroids, count: layout.listCount };
   const groups = { first: layout.groups, count: layout.groupCount };
-  yield* moveMeans(arena, lane, samples, centroids, round);
-  if (round === 0) yield* moveMeans(arena, lane, centroids, groups, round);
+  yield* moveMeans(arena, workspace, samples, centroids, round);
+  if (round === 0) yield* moveMeans(arena, workspace, centroids, groups, round);
   for (let pass = 0; pass < GROUP_ROUNDS; pass++) {
     for (let centroid = layout.centroids; centroid < layout.heap; centroid += arena.pointWords) {
-      rankGroups(layout, lane, centroid, 1);
-      arena.words[centroid] = lane.beam.pointAt(0);
-      if (lane.mustPause()) yield;
+      rankGroups(layout, workspace, centroid, 1);
+      arena.words[centroid] = workspace.beam.pointAt(0);
+      if (workspace.mustPause()) yield;
     }
-    yield* moveMeans(arena, lane, centroids, groups, round);
+    yield* moveMeans(arena, workspace, centroids, groups, round);
   }
   listMembers(layout);
   return [];
@@ -71,7 +75,13 @@ export function* train(arena: Arena, lane: Lane, { baseSize, round }: IvfTrain):
  * One k-means update: moves each mean to the average of the vectors assigned to it by their first word. A mean without
  * vectors moves to a randomly chosen vector.
  */
-function* moveMeans(arena: Arena, lane: Lane, points: Points, means: Points, seed: number): Steps<void> {
+function* moveMeans(
+  arena: Arena,
+  workspace: Workspace,
+  points: Points,
+  means: Points,
+  seed: number,
+): Steps<void> {
   const { pointWords } = arena;
   const { dimensions } = arena.spec;
   const sums = new Float64Array(means.count * dimensions);
@@ -83,8 +93,8 @@ function* moveMeans(arena: Arena, lane: Lane, points: Points, means: Points, see
   };
   for (let row = 0, point = points.first; row < points.count; row++, point += pointWords) {
     if (arena.words[point] !== 0) add((arena.words[point] - means.first) / pointWords, point);
-    lane.work += 20 + 3 * dimensions;
-    if (lane.mustPause()) yield;
+    workspace.work += 20 + 3 * dimensions;
+    if (workspace.mustPause()) yield;
   }
   for (let mean = 0; mean < means.count; mean++) {
     if (sizes[mean] === 0)
@@ -92,8 +102,8 @@ function* moveMeans(arena: Arena, lane: Lane, points: Points, means: Points, see
     const code = means.first + mean * pointWords + CODE;
     for (let at = 0; at < dimensions; at++)
       arena.floats[code + at] = sums[mean * dimensions + at] / sizes[mean];
-    lane.work += 20 + 6 * dimensions;
-    if (lane.mustPause()) yield;
+    workspace.work += 20 + 6 * dimensions;
+    if (workspace.mustPause()) yield;
   }
 }
 
@@ -114,7 +124,7 @@ function listMembers({ arena, groups, members, centroids, heap }: IvfLayout): vo
 }
 
 /** Trains the codebook and sets the origin. It overwrites the samples that it uses. */
-function* trainCodebook(layout: IvfLayout, lane: Lane): Steps<void> {
+function* trainCodebook(layout: IvfLayout, workspace: Workspace): Steps<void> {
   const { arena, sampleCount } = layout;
   const { dimensions, metric } = arena.spec;
   const length = Math.min(sampleCount, CODEBOOK_SAMPLES);
@@ -132,18 +142,18 @@ function* trainCodebook(layout: IvfLayout, lane: Lane): Steps<void> {
         floats[point + CODE + at] =
           (scramble(row * dimensions + at) / 0x8000_0000 - 1) / Math.sqrt(dimensions);
     }
-    lane.work += 50 + 10 * dimensions;
-    if (lane.mustPause()) yield;
+    workspace.work += 50 + 10 * dimensions;
+    if (workspace.mustPause()) yield;
   }
   for (let subspace = 0; subspace < layout.subspaces; subspace++)
     for (let round = 0; round <= CODEBOOK_ROUNDS; round++)
-      yield* moveCodewords(layout, lane, points, subspace, round);
+      yield* moveCodewords(layout, workspace, points, subspace, round);
 }
 
 /** Like `moveMeans`, for codewords. Round 0 assigns no points, and so seeds all codewords. */
 function* moveCodewords(
   layout: IvfLayout,
-  lane: Lane,
+  workspace: Workspace,
   points: readonly number[],
   subspace: number,
   round: number,
@@ -159,8 +169,8 @@ function* moveCodewords(
   };
   for (let row = 0; round > 0 && row < points.length; row++) {
     add(nearestCodeword(layout, points[row], from, to), points[row]);
-    lane.work += 50 + 30 * (to - from);
-    if (lane.mustPause()) yield;
+    workspace.work += 50 + 30 * (to - from);
+    if (workspace.mustPause()) yield;
   }
   for (let word = 0; word < CODEWORDS; word++)
     if (sizes[word] === 0)

@@ -11,8 +11,8 @@ import { Ivf, type IvfTask } from './ivf.ts';
 import { encodeVectors } from './ivf_encode.ts';
 import { searchIvf } from './ivf_search.ts';
 import { assignSamples, train } from './ivf_train.ts';
-import { Lane } from './lane.ts';
 import type { History, Numbers, Steps, Structure } from './structure.ts';
+import { Workspace } from './workspace.ts';
 
 export type Task = GraphTask | IvfTask;
 
@@ -20,26 +20,26 @@ export function createIndexStructure(arena: Arena, history: History, centre: Flo
   return arena.spec.quantization === 'pq' ? new Ivf(arena, history) : new Graph(arena, history, centre);
 }
 
-export function perform(arena: Arena, lane: Lane, task: Task): Steps {
+export function perform(arena: Arena, workspace: Workspace, task: Task): Steps {
   arena.reserve(task.end);
-  lane.work = 0;
+  workspace.work = 0;
   switch (task.type) {
     case 'graph-search':
-      return searchGraph(arena, lane, task);
+      return searchGraph(arena, workspace, task);
     case 'graph-pick':
-      return pick(arena, lane, task);
+      return pick(arena, workspace, task);
     case 'graph-link-back':
-      return linkBack(arena, lane, task);
+      return linkBack(arena, workspace, task);
     case 'graph-settle':
-      return settle(arena, lane, task);
+      return settle(arena, workspace, task);
     case 'ivf-search':
-      return searchIvf(arena, lane, task);
+      return searchIvf(arena, workspace, task);
     case 'ivf-encode':
-      return encodeVectors(arena, lane, task);
+      return encodeVectors(arena, workspace, task);
     case 'ivf-assign':
-      return assignSamples(arena, lane, task);
+      return assignSamples(arena, workspace, task);
     case 'ivf-train':
-      return train(arena, lane, task);
+      return train(arena, workspace, task);
   }
 }
 
@@ -49,20 +49,20 @@ interface Job {
   readonly done: (outcome: Numbers) => void;
 }
 
-interface LaneQueue {
-  readonly lane: Lane;
+interface WorkspaceQueue {
+  readonly workspace: Workspace;
   readonly jobs: Queue<Job>;
   current: { readonly job: Job; readonly steps: Steps } | null;
 }
 
 /** The tasks of one thread. Search tasks and build tasks alternate, so that neither kind waits long for the other. */
 export class TaskQueue {
-  readonly #lines: readonly LaneQueue[];
+  readonly #lines: readonly WorkspaceQueue[];
 
   /** @param thread 0 for the thread that owns the indexes. */
   constructor(thread: number) {
     this.#lines = [1, 2].map((at) => ({
-      lane: new Lane(2 * thread + at),
+      workspace: new Workspace(2 * thread + at),
       jobs: new Queue<Job>(),
       current: null,
     }));
@@ -80,7 +80,7 @@ export class TaskQueue {
     for (const line of this.#lines) {
       const job = line.current?.job ?? line.jobs.shift();
       if (job === null) continue;
-      line.current ??= { job, steps: perform(job.arena, line.lane, job.task) };
+      line.current ??= { job, steps: perform(job.arena, line.workspace, job.task) };
       const next = line.current.steps.next();
       if (next.done !== true) continue;
       line.current = null;

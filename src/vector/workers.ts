@@ -20,7 +20,7 @@ export class SteppedWorkers implements VectorWorkers {
   readonly #schedule: (step: () => void) => void;
   #isPlanned = false;
 
-  /** @param thread The number of the thread whose lanes to use. */
+  /** @param thread The number of the thread whose workspaces to use. */
   constructor(schedule: (step: () => void) => void, thread = 0) {
     this.#schedule = schedule;
     this.#queue = new TaskQueue(thread);

@@ -4,8 +4,8 @@ import type { Outcome } from '../../src/base/errors.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { runSteps, type Steps } from '../../src/embedded/backup/steps.ts';
 import { Engine } from '../../src/embedded/engine.ts';
-import { userKeyOf, userRange } from '../../src/kv/key_space.ts';
-import { decodeStored } from '../../src/kv/stored_value.ts';
+import { userKeyOf, userRange } from '../../src/kv/records/key_space.ts';
+import { decodeStored } from '../../src/kv/records/stored_value.ts';
 import type { EngineRig } from '../embedded/rig.ts';
 
 const US_MAX = 600_000_000;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { reasonOf } from '../../src/client/error_reason.ts';
-import { failure } from '../../src/kv/result.ts';
+import { failure } from '../../src/kv/requests/result.ts';
 
 it.each([
   'wrong-shard',

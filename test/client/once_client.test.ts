@@ -2,7 +2,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { OnceClient } from '../../src/client/once_client.ts';
-import type { Result } from '../../src/kv/result.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
 import { BEING_REBUILT, DIVERGED, LEADER_REBUILDS, LEADER_REFETCHING } from '../../src/replica/refusal.ts';
 
 const HOST = '127.0.0.1';

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Engine } from '../../src/embedded/engine.ts';
 import type { Clock } from '../../src/io/clock.ts';
-import { BatchWriter } from '../../src/kv/batch.ts';
-import { storeKey } from '../../src/kv/key_space.ts';
-import type { Write } from '../../src/kv/request.ts';
+import { storeKey } from '../../src/kv/records/key_space.ts';
+import type { Write } from '../../src/kv/requests/request.ts';
+import { BatchWriter } from '../../src/kv/requests/write_batch.ts';
 import { runs } from '../long.ts';
 import { EngineRig } from './rig.ts';
 

@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Engine } from '../../src/embedded/engine.ts';
 import type { EngineOptions } from '../../src/embedded/engine_options.ts';
-import { BatchWriter } from '../../src/kv/batch.ts';
-import type { Write } from '../../src/kv/request.ts';
+import type { Write } from '../../src/kv/requests/request.ts';
+import { BatchWriter } from '../../src/kv/requests/write_batch.ts';
 import { EngineRig } from './rig.ts';
 
 const DISK_BYTES = 2 << 20;

@@ -4,8 +4,8 @@ import { setRareProbe } from '../../src/base/rare.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Engine } from '../../src/embedded/engine.ts';
 import type { Clock } from '../../src/io/clock.ts';
-import { storeKey } from '../../src/kv/key_space.ts';
-import type { Write } from '../../src/kv/request.ts';
+import { storeKey } from '../../src/kv/records/key_space.ts';
+import type { Write } from '../../src/kv/requests/request.ts';
 import { runs } from '../long.ts';
 import { EngineRig } from './rig.ts';
 

@@ -8,7 +8,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Engine } from '../../src/embedded/engine.ts';
 import { open } from '../../src/index.ts';
-import { storeKey } from '../../src/kv/key_space.ts';
+import { storeKey } from '../../src/kv/records/key_space.ts';
 import { eventually } from '../process/cluster.ts';
 import { EngineRig } from './rig.ts';
 

@@ -4,8 +4,8 @@ import type { SimDisk } from '../../sim/env/disk.ts';
 import { type Outcome, toError } from '../../src/base/errors.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Engine } from '../../src/embedded/engine.ts';
-import { storeKey } from '../../src/kv/key_space.ts';
-import type { Write } from '../../src/kv/request.ts';
+import { storeKey } from '../../src/kv/records/key_space.ts';
+import type { Write } from '../../src/kv/requests/request.ts';
 import { EngineRig } from './rig.ts';
 
 const RETRIES_US = 3_000_000;

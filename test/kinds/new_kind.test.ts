@@ -4,7 +4,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { type ClientReply, ReplyReader } from '../../src/client/reply_reader.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { addKind } from '../../src/kinds/index.ts';
-import { keysIn, memberRange } from '../../src/kv/collections.ts';
+import { keysIn, memberRange } from '../../src/kv/records/collections.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
 import { requireSuccess } from '../../src/tools/exchange/bucket_link.ts';

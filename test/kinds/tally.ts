@@ -1,13 +1,13 @@
 /** A kind from outside `src`. A tally is a list that only grows: the head holds its length, and each item is a member record. */
-import { leadingVarint, memberKey, newCollectionId, pack } from '../../src/kv/collections.ts';
-import { bytes, number, ofKey } from '../../src/kv/field_codecs.ts';
-import { NEVER } from '../../src/kv/stored_value.ts';
+import { leadingVarint, memberKey, newCollectionId, pack } from '../../src/kv/records/collections.ts';
+import { NEVER } from '../../src/kv/records/stored_value.ts';
+import { bytes, number, ofKey } from '../../src/kv/requests/field_codecs.ts';
 import { checkKeys, integerIn, NOT_AN_INTEGER } from '../../src/protocol/arguments.ts';
 import { ask } from '../../src/protocol/command.ts';
-import { entry, type Kind, readsKey, writesKey } from '../../src/protocol/entry.ts';
+import { define, type Kind, readsKey, writesKey } from '../../src/protocol/definition.ts';
 import { bulkBytesOf } from '../../src/protocol/kind_exchange.ts';
 
-declare module '../../src/kv/request.ts' {
+declare module '../../src/kv/requests/request.ts' {
   interface PointWrites {
     'tally-push': OfKey & { readonly value: Uint8Array };
   }
@@ -18,7 +18,7 @@ declare module '../../src/kv/request.ts' {
 
 const tag = 63;
 
-const push = entry('tally-push', {
+const push = define('tally-push', {
   commands: {
     TPUSH: {
       ...writesKey('tallies', 'list'),
@@ -40,7 +40,7 @@ const push = entry('tally-push', {
   },
 });
 
-const get = entry('tally-get', {
+const get = define('tally-get', {
   commands: {
     TGET: {
       ...readsKey('tallies', 'list'),
@@ -66,12 +66,12 @@ export const TALLY: Kind = {
   value: {
     tag,
     name: 'tally',
-    revision: 0,
+    peerRevision: 0,
     size: (_keys, _key, found) => leadingVarint(found.value),
     encoding: () => 'raw',
     copy: 'a tally cannot be copied',
   },
-  entries: [push, get],
+  definitions: [push, get],
   exchange: {
     marker: 'tally',
     *exportKey(key) {

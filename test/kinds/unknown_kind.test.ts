@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { KeyValueStore } from '../../src/kv/key_value_store.ts';
-import { LiveKeys, type MachineState } from '../../src/kv/live_keys.ts';
+import type { KeyValueStore } from '../../src/kv/records/key_value_store.ts';
+import { LiveKeys, type MachineState } from '../../src/kv/records/live_keys.ts';
 import '../../src/kinds/index.ts';
 
 it('reports a stored value of an unknown data type as corruption', () => {

@@ -1,8 +1,15 @@
 /** Random logs with every kind of write. Keys are few and expiry times short, so that the writes interact. */
 import fc from 'fast-check';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { BatchWriter } from '../../src/kv/batch.ts';
-import type { Guard, LongRead, OnceWrite, PointRead, PointWrite, Write } from '../../src/kv/request.ts';
+import type {
+  Guard,
+  LongRead,
+  OnceWrite,
+  PointRead,
+  PointWrite,
+  Write,
+} from '../../src/kv/requests/request.ts';
+import { BatchWriter } from '../../src/kv/requests/write_batch.ts';
 import type { Edit } from './model.ts';
 
 export interface LogEntry {

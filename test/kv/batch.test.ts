@@ -2,7 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { BatchReader, BatchWriter, checkEdits, EditKind, expires } from '../../src/kv/batch.ts';
+import {
+  BatchReader,
+  BatchWriter,
+  checkEdits,
+  EditKind,
+  expires,
+} from '../../src/kv/requests/write_batch.ts';
 
 interface Edit {
   readonly bucket: string;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ClockAlarm } from '../../src/kv/clock_alarm.ts';
+import { ClockAlarm } from '../../src/kv/expiry/clock_alarm.ts';
 
 it('the clock alarm reports when clocks diverge, repeats at growing intervals, and reports when they agree again', () => {
   const lines: string[] = [];

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { Glob } from '../../src/kv/glob.ts';
+import { Glob } from '../../src/kv/reads/glob.ts';
 import { runs } from '../long.ts';
 import { matchesGlob } from './model_glob.ts';
 

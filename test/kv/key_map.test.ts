@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { KeyMap } from '../../src/kv/key_map.ts';
+import { KeyMap } from '../../src/kv/records/key_map.ts';
 import { hashKey } from '../../src/lsm/bloom_filter.ts';
 
 it('a key map keeps keys with the same hash apart, in the order of their first insertion', () => {

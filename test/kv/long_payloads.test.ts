@@ -3,11 +3,11 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
-import { unpackInSlices } from '../../src/kv/long_payloads.ts';
-import type { Point, Transaction, Write } from '../../src/kv/request.ts';
+import { unpackInSlices } from '../../src/kv/requests/long_payloads.ts';
+import type { Point, Transaction, Write } from '../../src/kv/requests/request.ts';
+import { decodeWrite, decodeWriteInSlices, encodeWrite } from '../../src/kv/requests/write_codec.ts';
 import { isWork, SLICE_COST } from '../../src/kv/slices.ts';
 import { finish } from '../../src/kv/work.ts';
-import { decodeWrite, decodeWriteInSlices, encodeWrite } from '../../src/kv/write_codec.ts';
 import { runs } from '../long.ts';
 
 const lengths = fc.constantFrom(0, 31, 32, 255, 256, 65_535, 65_536);

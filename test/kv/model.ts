@@ -7,7 +7,7 @@
 
 import { type Answer, integerAnswer, isRefusal, refused, undoneBy } from '../../sim/spec/answer.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { isOnceWrite } from '../../src/kv/operation.ts';
+import { isOnceWrite } from '../../src/kv/requests/operation.ts';
 import type {
   Condition,
   Expiry,
@@ -18,7 +18,7 @@ import type {
   PointRead,
   PointWrite,
   Write,
-} from '../../src/kv/request.ts';
+} from '../../src/kv/requests/request.ts';
 import { matchesGlob } from './model_glob.ts';
 import { addToPart, deletePart, getPart, type JsonEdit, setPart } from './model_json.ts';
 

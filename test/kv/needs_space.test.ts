@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
-import { needsSpace } from '../../src/kv/needs_space.ts';
-import { WritePacker } from '../../src/kv/packed_writes.ts';
+import { needsSpace } from '../../src/kv/requests/needs_space.ts';
+import { WritePacker } from '../../src/kv/transactions/packed_writes.ts';
 
 it.each([
   [100, 0, 0, false],

@@ -2,10 +2,10 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
-import { type PackedWrites, unpackWrites, WritePacker } from '../../src/kv/packed_writes.ts';
-import type { PointWrite } from '../../src/kv/request.ts';
-import { encodeRequest } from '../../src/kv/request_codec.ts';
-import { decodeWrite, encodeWrite } from '../../src/kv/write_codec.ts';
+import type { PointWrite } from '../../src/kv/requests/request.ts';
+import { encodeRequest } from '../../src/kv/requests/request_codec.ts';
+import { decodeWrite, encodeWrite } from '../../src/kv/requests/write_codec.ts';
+import { type PackedWrites, unpackWrites, WritePacker } from '../../src/kv/transactions/packed_writes.ts';
 import { runs } from '../long.ts';
 import { pointWrite } from './arbitrary_writes.ts';
 

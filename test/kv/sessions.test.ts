@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
-import type { OnceWrite, Write } from '../../src/kv/request.ts';
-import type { Result } from '../../src/kv/result.ts';
-import { WINDOW } from '../../src/kv/sessions.ts';
+import type { OnceWrite, Write } from '../../src/kv/requests/request.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
+import { encodeWrite } from '../../src/kv/requests/write_codec.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
-import { encodeWrite } from '../../src/kv/write_codec.ts';
+import { WINDOW } from '../../src/kv/transactions/sessions.ts';
 import type { Store } from '../../src/lsm/store.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SteadyTime } from '../../src/kv/steady_time.ts';
+import { SteadyTime } from '../../src/kv/expiry/steady_time.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

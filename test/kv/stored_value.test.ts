@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { compareBytes } from '../../src/codec/bytes.ts';
-import { decodeStored, encodeStored, NEVER } from '../../src/kv/stored_value.ts';
+import { decodeStored, encodeStored, NEVER } from '../../src/kv/records/stored_value.ts';
 
 describe('a stored value', () => {
   it('decodes with its revision and expiry', () => {

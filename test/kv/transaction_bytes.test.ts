@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
-import type { Guard, Point, Write } from '../../src/kv/request.ts';
-import type { Result } from '../../src/kv/result.ts';
+import type { Guard, Point, Write } from '../../src/kv/requests/request.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
+import { encodeWrite } from '../../src/kv/requests/write_codec.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
-import { encodeWrite } from '../../src/kv/write_codec.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
 
 const MIB = 1024 * 1024;

@@ -6,8 +6,8 @@
 
 import { it } from 'vitest';
 import type { SimRandom } from '../../sim/env/random.ts';
-import { ClockAlarm } from '../../src/kv/clock_alarm.ts';
-import { SteadyTime } from '../../src/kv/steady_time.ts';
+import { ClockAlarm } from '../../src/kv/expiry/clock_alarm.ts';
+import { SteadyTime } from '../../src/kv/expiry/steady_time.ts';
 import { forSeeds } from './seeds.ts';
 
 const STEPS = 60;

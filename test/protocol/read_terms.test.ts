@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { ReadTerms } from '../../src/kv/request.ts';
+import type { ReadTerms } from '../../src/kv/requests/request.ts';
 import { makeCommand } from '../../src/protocol/command_table.ts';
 import { formatTerms } from '../../src/protocol/read_terms.ts';
 import { CONTEXT, readable } from './readable.ts';

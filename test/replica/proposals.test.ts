@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Result } from '../../src/kv/result.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
 import { EntryKind } from '../../src/log/entry.ts';
 import { Proposals } from '../../src/replica/proposals.ts';
 import { NOT_LEADER } from '../../src/replica/refusal.ts';

@@ -4,7 +4,7 @@ import '../../src/kinds/index.ts';
 import { SimClock } from '../../sim/env/clock.ts';
 import { SimProcess } from '../../sim/env/process.ts';
 import { Scheduler } from '../../sim/env/scheduler.ts';
-import type { Result } from '../../src/kv/result.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
 import type { GroupTime } from '../../src/replica/group_time.ts';
 import { ReplicaReads } from '../../src/replica/replica_reads.ts';
 

@@ -1,7 +1,7 @@
 /** Tests `StaleReads` in isolation, against an oracle that remembers every proof. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Read, StaleTerms } from '../../src/kv/request.ts';
+import type { Read, StaleTerms } from '../../src/kv/requests/request.ts';
 import { StaleReads } from '../../src/replica/stale_reads.ts';
 
 const WAIT_MS = 100;

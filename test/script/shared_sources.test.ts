@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { format } from '../../sim/world/clients/dialect.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { Script } from '../../src/kv/request.ts';
-import { withOwnSources, withSharedSources } from '../../src/kv/shared_sources.ts';
+import type { Script } from '../../src/kv/requests/request.ts';
+import { withOwnSources, withSharedSources } from '../../src/kv/requests/shared_sources.ts';
 import { ServerRig } from '../server/rig.ts';
 
 /** Together they have 26 MB, as a flow of 1,000 BullMQ jobs has. */
@@ -45,5 +45,5 @@ it('a run gets its sources back, and one that names a missing source is refused'
   const shared = withSharedSources(run);
   expect(shared[2]).toMatchObject({ sourceAt: 1, source: { length: 0 } });
   expect(withOwnSources(shared)).toEqual(run);
-  expect(() => withOwnSources(shared.slice(1))).toThrow('names a source that its run lacks');
+  expect(() => withOwnSources(shared.slice(1))).toThrow('names a source that its batch lacks');
 });

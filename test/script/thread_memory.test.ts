@@ -1,7 +1,7 @@
 import { setTimeout } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { Result } from '../../src/kv/result.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
 import { ThreadLuaRunner } from '../../src/threads/thread_lua_runner.ts';
 
 const MIB = 1024 * 1024;

@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
-import { DEFAULT_BUCKET, type Request } from '../../src/kv/request.ts';
-import { errorResult, type Result } from '../../src/kv/result.ts';
-import type { Run } from '../../src/kv/run.ts';
+import { DEFAULT_BUCKET, type Request } from '../../src/kv/requests/request.ts';
+import type { RequestBatch } from '../../src/kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../src/kv/requests/result.ts';
 import type { ClientCodec } from '../../src/protocol/client_codec.ts';
 import type { FoundCommand } from '../../src/protocol/command.ts';
 import { Session } from '../../src/server/session/session.ts';
@@ -53,7 +53,7 @@ const PAIRS: ClientCodec = {
 
 function connect(execute: (request: Request) => Result) {
   const seen = { runs: [] as string[][], written: '' };
-  const route = (run: Run, done: (results: readonly Result[]) => void): void => {
+  const route = (run: RequestBatch, done: (results: readonly Result[]) => void): void => {
     seen.runs.push(run.map(({ type }) => type));
     done(run.map(execute));
   };

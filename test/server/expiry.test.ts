@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { storeKey } from '../../src/kv/key_space.ts';
+import { storeKey } from '../../src/kv/records/key_space.ts';
 import { ServerRig } from './rig.ts';
 
 const KEYS = 60;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { describeDenial } from '../../src/access/rights.ts';
-import { errorResult, FAILURES, failure, type Reason, type Result } from '../../src/kv/result.ts';
-import { decodeResult, encodeResult } from '../../src/kv/result_codec.ts';
+import { errorResult, FAILURES, failure, type Reason, type Result } from '../../src/kv/requests/result.ts';
+import { decodeResult, encodeResult } from '../../src/kv/requests/result_codec.ts';
 
 describe('the reason of a failure', () => {
   it.each(

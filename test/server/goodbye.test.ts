@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
-import { errorResult, type Result } from '../../src/kv/result.ts';
-import type { Run } from '../../src/kv/run.ts';
+import type { RequestBatch } from '../../src/kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../src/kv/requests/result.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
 import { Session } from '../../src/server/session/session.ts';
 import { loneDoor } from './lone_door.ts';
@@ -248,7 +248,7 @@ describe('a session at shutdown', () => {
     let later: (() => void)[] = [];
     let written = '';
     let closed = 0;
-    const refuse = (run: Run, done: (results: readonly Result[]) => void): void =>
+    const refuse = (run: RequestBatch, done: (results: readonly Result[]) => void): void =>
       done(run.map(() => errorResult('unavailable', 'the node is stopping')));
     const connection = {
       bufferedBytes: 0,

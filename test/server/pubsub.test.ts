@@ -150,7 +150,7 @@ describe('a plain PUBLISH', () => {
 
   it('is not sent to a node of an earlier version', () => {
     const { client, heard, internals, follower, other } = cluster();
-    vi.spyOn(internals(follower).peers, 'revisionOf').mockImplementation((peer) =>
+    vi.spyOn(internals(follower).peers, 'peerRevisionOf').mockImplementation((peer) =>
       peer === other ? 10 : 11,
     );
     expect([client.ask('PUBLISH c x'), heard([other])]).toEqual([2, []]);

@@ -96,8 +96,8 @@ it('a peer that does not answer is sent one window, and misses what exceeds its 
   const send = vi.spyOn(peers, 'send');
   const slow = (rig.leader() % 3) + 1;
   rig.machine(slow).process.pause();
-  const revisionOf = peers.revisionOf.bind(peers);
-  vi.spyOn(peers, 'revisionOf').mockImplementation((peer) => (peer === slow ? revisionOf(peer) : 10));
+  const revisionOf = peers.peerRevisionOf.bind(peers);
+  vi.spyOn(peers, 'peerRevisionOf').mockImplementation((peer) => (peer === slow ? revisionOf(peer) : 10));
   const payload = new Uint8Array(MIB / 4);
   for (let count = 0; count < 130; count++) door.pubsub.publish(message(payload), null);
   rig.run(100);

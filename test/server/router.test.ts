@@ -1,4 +1,4 @@
-/** How a router handles forwarded runs when its peer fails or is deposed. */
+/** How a router handles forwarded batches when its peer fails or is deposed. */
 import { describe, expect, it } from 'vitest';
 import '../../src/kinds/index.ts';
 import { SimClock } from '../../sim/env/clock.ts';
@@ -7,17 +7,17 @@ import { SimRandom } from '../../sim/env/random.ts';
 import { Scheduler } from '../../sim/env/scheduler.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { Request } from '../../src/kv/request.ts';
-import { encodeRequest } from '../../src/kv/request_codec.ts';
-import { errorResult, type Result } from '../../src/kv/result.ts';
-import { encodeResult } from '../../src/kv/result_codec.ts';
-import type { Run, RunDone, RunOutcome } from '../../src/kv/run.ts';
+import type { Request } from '../../src/kv/requests/request.ts';
+import type { BatchDone, BatchOutcome, RequestBatch } from '../../src/kv/requests/request_batch.ts';
+import { encodeRequest } from '../../src/kv/requests/request_codec.ts';
+import { errorResult, type Result } from '../../src/kv/requests/result.ts';
+import { encodeResult } from '../../src/kv/requests/result_codec.ts';
 import { LEADER_OUT_OF_SPACE } from '../../src/replica/refusal.ts';
 import { NONE_READ } from '../../src/server/peers/last_read.ts';
 import type { PeerFrame } from '../../src/server/peers/peer_protocol.ts';
+import { batchOf, isQuestion } from '../../src/server/routing/batch_frames.ts';
 import { Router } from '../../src/server/routing/router.ts';
 import type { RoutedReplica } from '../../src/server/routing/router_job.ts';
-import { isQuestion, runOf } from '../../src/server/routing/run_frames.ts';
 
 const READ: Request = { type: 'get', bucket: 'b', key: utf8('k') };
 const STOPPING = errorResult('unavailable', 'the node is stopping');
@@ -36,12 +36,12 @@ class Bench {
   /** The results received so far, by run number. */
   readonly answers: [number, string][] = [];
   leader: number | null = 2;
-  /** The runs that node 1 executes itself, or null if it serves no reads. */
-  here: RunDone[] | null = null;
+  /** The batches that node 1 executes itself, or null if it serves no reads. */
+  here: BatchDone[] | null = null;
   /** Nodes that are too old for runs. */
   readonly earlier = new Set<number>();
-  /** The last run that was sent or executed. */
-  lastRun: Run = [];
+  /** The last batch that was sent or executed. */
+  lastBatch: RequestBatch = [];
   readonly unreachable = new Set<number>();
   /** The peers that the router has doubted. */
   readonly doubted: number[] = [];
@@ -63,8 +63,8 @@ class Bench {
       get servesReads() {
         return bench.here !== null;
       },
-      execute: (run, done) => {
-        bench.lastRun = run;
+      execute: (batch, done) => {
+        bench.lastBatch = batch;
         if (bench.here === null) throw new Error('node 1 does not read for itself');
         bench.here.push(done);
       },
@@ -77,24 +77,24 @@ class Bench {
       timeouts: { noLeaderMs: 3000, answerMs: 10_000 },
       waitingMax: 100,
       send: (to, frame) => this.#send(to, frame),
-      revisionOf: (peer) => (this.earlier.has(peer) ? 2 : 4),
+      peerRevisionOf: (peer) => (this.earlier.has(peer) ? 2 : 4),
       earliestMember: () => [...this.earlier].map((id) => ({ id, revision: 2 }))[0] ?? null,
       doubt: (peer) => this.doubted.push(peer),
     });
   }
 
-  /** Routes a run, and then its unexecuted rest, as a session does. */
-  ask(...run: Request[]): void {
+  /** Routes a batch, and then its unexecuted rest, as a session does. */
+  ask(...batch: Request[]): void {
     const number = ++this.#asked;
     const texts: string[] = [];
-    const route = (rest: Run): void => {
+    const route = (rest: RequestBatch): void => {
       this.router.route(rest, (results) => {
         texts.push(...results.map((result) => (result.type === 'error' ? result.code : result.type)));
         if (results.length < rest.length) route(rest.slice(results.length));
         else this.answers.push([number, texts.join(' ')]);
       });
     };
-    route(run);
+    route(batch);
   }
 
   /** The ids of the requests sent to the peer since the last call. */
@@ -121,7 +121,7 @@ class Bench {
       );
   }
 
-  reply(from: number, id: number, { results, refusal }: RunOutcome, what: 'all' | 'more' = 'all'): void {
+  reply(from: number, id: number, { results, refusal }: BatchOutcome, what: 'all' | 'more' = 'all'): void {
     this.router.onResponse(from, {
       kind: 'outcome',
       group: 1,
@@ -143,9 +143,9 @@ class Bench {
 
   #send(to: number, frame: PeerFrame): boolean {
     if (this.unreachable.has(to) || !isQuestion(frame)) return false;
-    expect(frame.kind).toBe(this.earlier.has(to) ? 'request' : 'run');
+    expect(frame.kind).toBe(this.earlier.has(to) ? 'request' : 'batch');
     this.#sent.push({ to, id: frame.id });
-    this.lastRun = runOf(frame);
+    this.lastBatch = batchOf(frame);
     return true;
   }
 }
@@ -282,7 +282,7 @@ describe('a batch of requests', () => {
     const to = refusal === null ? 2 : 3;
     bench.leader = to;
     bench.reply(2, bench.takeSent(2)[0], { results: [COUNT], refusal });
-    expect(bench.lastRun).toEqual(RUN.slice(1));
+    expect(bench.lastBatch).toEqual(RUN.slice(1));
     bench.reply(to, bench.takeSent(to)[0], { results: [COUNT, COUNT], refusal: null });
     expect(bench.answers).toEqual([[1, 'count count count']]);
   });
@@ -304,11 +304,11 @@ describe('a batch of requests', () => {
     const [first] = bench.takeSent(2);
     bench.answer(2, first);
     const [second] = bench.takeSent(2);
-    expect(bench.lastRun).toEqual([RUN[1]]);
+    expect(bench.lastBatch).toEqual([RUN[1]]);
     bench.lose(2, null);
     bench.move(3);
     bench.run(300);
-    expect(bench.lastRun).toEqual([RUN[2]]);
+    expect(bench.lastBatch).toEqual([RUN[2]]);
     expect(second).toBeGreaterThan(first);
     bench.reply(3, bench.takeSent(3)[0], { results: [COUNT], refusal: null });
     expect(bench.answers).toEqual([[1, 'count unknown count']]);
@@ -347,7 +347,7 @@ describe('a batch of requests', () => {
     bench.here = [];
     const answers: PeerFrame[] = [];
     const requests = [READ, READ, READ].map(encodeRequest);
-    bench.router.onQuestion({ kind: 'run', group: 1, id: 7, requests }, (frame) => answers.push(frame));
+    bench.router.onQuestion({ kind: 'batch', group: 1, id: 7, requests }, (frame) => answers.push(frame));
     const long: Result = { type: 'value', value: new Uint8Array(3 * 1024 * 1024) };
     bench.here[0]({ results: [long, long, COUNT], refusal: null });
     expect(answers.map((frame) => frame.kind === 'outcome' && [frame.results.length, frame.isLast])).toEqual([
@@ -375,7 +375,7 @@ describe('reads', () => {
     bench.here = [];
     bench.ask(READ, READ);
     bench.here.splice(0)[0]({ results: [], refusal: STOPPING });
-    expect(bench.lastRun).toEqual([READ, READ]);
+    expect(bench.lastBatch).toEqual([READ, READ]);
     bench.reply(2, bench.takeSent(2)[0], { results: [COUNT, COUNT], refusal: null });
     expect(bench.answers).toEqual([[1, 'count count']]);
     // The next reads may be answered locally.
@@ -542,10 +542,10 @@ describe('a router that learns of a new leader', () => {
   });
 });
 
-describe('a run of writes and reads', () => {
-  function atLeader(): { bench: Bench; answer: (outcome: RunOutcome) => void } {
+describe('a batch of writes and reads', () => {
+  function atLeader(): { bench: Bench; answer: (outcome: BatchOutcome) => void } {
     const bench = new Bench();
-    const here: RunDone[] = [];
+    const here: BatchDone[] = [];
     Object.assign(bench, { leader: 1, here });
     return { bench, answer: (outcome) => here.shift()?.(outcome) };
   }
@@ -553,7 +553,7 @@ describe('a run of writes and reads', () => {
   it('gets its reads answered after a full disk has refused its write', () => {
     const { bench, answer } = atLeader();
     bench.ask(write(1), READ);
-    for (let ms = 0; bench.lastRun.length > 1 && ms < 5000; ms += 50) {
+    for (let ms = 0; bench.lastBatch.length > 1 && ms < 5000; ms += 50) {
       answer({ results: [], refusal: LEADER_OUT_OF_SPACE });
       bench.scheduler.runUntil(bench.scheduler.nowUs + 50 * US_PER_MS);
     }
@@ -578,9 +578,9 @@ describe('while a member runs an earlier version', () => {
   it('sends a leader that cannot mix requests only the reads or only the writes', () => {
     const bench = new Bench();
     bench.ask(READ, READ, write(1), READ);
-    expect(bench.lastRun).toEqual([READ, READ]);
+    expect(bench.lastBatch).toEqual([READ, READ]);
     bench.ask(write(1), write(2), READ, write(3));
-    expect(bench.lastRun).toEqual([write(1), write(2)]);
+    expect(bench.lastBatch).toEqual([write(1), write(2)]);
   });
 
   const of = { bucket: 'b', key: new Uint8Array(1) };
@@ -608,7 +608,7 @@ describe('while a member runs an earlier version', () => {
     bench.here = [];
     bench.move(1);
     bench.ask(known, write);
-    expect(bench.lastRun).toEqual([known]);
+    expect(bench.lastBatch).toEqual([known]);
     bench.here[0]({ results: [COUNT], refusal: null });
     expect(bench.answers).toEqual([[1, 'count invalid']]);
   });

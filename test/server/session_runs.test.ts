@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
-import type { Result } from '../../src/kv/result.ts';
-import type { Run } from '../../src/kv/run.ts';
+import type { RequestBatch } from '../../src/kv/requests/request_batch.ts';
+import type { Result } from '../../src/kv/requests/result.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
 import { Session } from '../../src/server/session/session.ts';
 import { loneDoor } from './lone_door.ts';
@@ -14,7 +14,7 @@ const MIB = 1024 * 1024;
 /** A session whose runs wait until the test answers them. */
 class Waiting {
   /** The run in flight. */
-  run: Run = [];
+  run: RequestBatch = [];
   written = '';
   isPaused = false;
   readonly connection = {
@@ -34,7 +34,7 @@ class Waiting {
   #later: (() => void)[] = [];
 
   constructor() {
-    const route = (run: Run, done: (results: readonly Result[]) => void): void => {
+    const route = (run: RequestBatch, done: (results: readonly Result[]) => void): void => {
       expect(this.run).toEqual([]);
       this.run = run;
       this.#done = done;

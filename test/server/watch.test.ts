@@ -117,7 +117,7 @@ it('WATCH and blocking commands work as before while a member runs an earlier ve
     if (node === null) throw new Error('a node is down');
     const { peers } = node.internals;
     vi.spyOn(peers, 'commonRevision').mockReturnValue(EARLIER);
-    vi.spyOn(peers, 'revisionOf').mockReturnValue(EARLIER);
+    vi.spyOn(peers, 'peerRevisionOf').mockReturnValue(EARLIER);
     vi.spyOn(peers, 'earliestMember').mockReturnValue({ id: 3, revision: EARLIER });
   }
   const node = (rig.leader() % 3) + 1;

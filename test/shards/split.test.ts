@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { keysIn } from '../../src/kv/collections.ts';
-import { userRange } from '../../src/kv/key_space.ts';
+import { keysIn } from '../../src/kv/records/collections.ts';
+import { userRange } from '../../src/kv/records/key_space.ts';
 import { keyIn, ShardRig } from './rig.ts';
 
 const KEYS = Array.from({ length: 300 }, (_none, at) => `key${at}`);

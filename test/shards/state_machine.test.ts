@@ -3,10 +3,10 @@
 import { describe, expect, it } from 'vitest';
 import { checkCommit } from '../../sim/model_check/commit.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { Draft } from '../../src/kv/draft.ts';
-import type { Write } from '../../src/kv/request.ts';
+import type { Write } from '../../src/kv/requests/request.ts';
 import { formatPosition, indexIn, parsePosition } from '../../src/kv/shard/position.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
+import { Draft } from '../../src/kv/transactions/draft.ts';
 import { encodeConfiguration, foundingConfiguration } from '../../src/raft/configuration.ts';
 import { configurationOf } from '../../src/replica/known_configuration.ts';
 

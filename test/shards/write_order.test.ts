@@ -19,7 +19,7 @@ function start(shards: number) {
     const deliver = router.onQuestion.bind(router);
     let late = (): void => expect.unreachable('no run was forwarded');
     router.onQuestion = (frame, answer) => {
-      if (frame.kind !== 'run' || frame.requests[0][0] !== type) return deliver(frame, answer);
+      if (frame.kind !== 'batch' || frame.requests[0][0] !== type) return deliver(frame, answer);
       router.onQuestion = deliver;
       late = () => deliver(frame, answer);
     };

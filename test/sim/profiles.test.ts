@@ -27,7 +27,7 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
   ],
   'lost-disk': ['a node without its data directory is refused', 'the identity of a member is written down'],
   retries: [
-    'a run is dropped since its client has given up',
+    'a batch is dropped since its client has given up',
     'a proposed write is given up for lack of a leader',
   ],
   'long-work': ['an entry is suspended'],

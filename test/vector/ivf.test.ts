@@ -8,10 +8,10 @@ import { open } from '../../src/index.ts';
 import { Arena, sharedMemoryFor } from '../../src/vector/arena.ts';
 import { bytesOf, distance } from '../../src/vector/floats.ts';
 import { Ivf, type IvfTask } from '../../src/vector/ivf.ts';
-import { Lane } from '../../src/vector/lane.ts';
 import { DEFAULT_SPEC, type Metric } from '../../src/vector/spec.ts';
 import type { Change, History, Numbers } from '../../src/vector/structure.ts';
 import { perform } from '../../src/vector/tasks.ts';
+import { Workspace } from '../../src/vector/workspace.ts';
 import { clustered, nearest } from './samples.ts';
 
 class Log implements History {
@@ -61,8 +61,8 @@ function indexOf(log: Log, dimensions: number, metric: Metric = 'l2', kernel = '
   return new Ivf(new Arena(spec, kernel === 'simd' ? sharedMemoryFor(spec) : null), log);
 }
 
-function run({ arena }: Ivf, task: IvfTask, lane = 0): Numbers {
-  const steps = perform(arena, new Lane(lane), task);
+function run({ arena }: Ivf, task: IvfTask, workspace = 0): Numbers {
+  const steps = perform(arena, new Workspace(workspace), task);
   for (let next = steps.next(); ; next = steps.next()) if (next.done === true) return next.value;
 }
 
@@ -71,7 +71,7 @@ function build(ivf: Ivf, { threads = 1, limit = Number.POSITIVE_INFINITY, onStep
   for (let piece = ivf.build(threads, limit); piece !== null; piece = ivf.build(threads, limit)) {
     for (let next = piece.next([]); next.done !== true; ) {
       onStep();
-      const outcomes = [...next.value].reverse().map((task, lane) => run(ivf, task, lane));
+      const outcomes = [...next.value].reverse().map((task, workspace) => run(ivf, task, workspace));
       next = piece.next(outcomes.reverse());
     }
   }

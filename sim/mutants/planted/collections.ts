@@ -55,7 +55,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'members-outlive-their-key',
     what: 'the members of a deleted hash, list, set or stream stay in the store',
-    file: 'src/kv/upkeep.ts',
+    file: 'src/kv/records/upkeep.ts',
     find: 'if (follower === undefined) this.#loose.push(collection);',
     replace: 'if (follower === undefined) return;',
   },
@@ -146,7 +146,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'aborted-script-publishes',
     what: 'a script that fails still publishes its messages',
-    file: 'src/kv/evaluation.ts',
+    file: 'src/kv/transactions/evaluation.ts',
     find: "if (end === 'failed') return this.#end(null, result);",
     replace: "if (end === 'failed') return this.#end(null, withMessages(result, this.#messages));",
   },

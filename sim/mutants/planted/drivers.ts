@@ -51,7 +51,7 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'lane-answer-ignored',
     what: 'a repeated write is executed again although its lane holds the answer',
-    file: 'src/kv/lanes.ts',
+    file: 'src/kv/transactions/lanes.ts',
     find: '  if (number > last) return null;',
     replace: '  if (number >= last) return null;',
   },

@@ -218,14 +218,14 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'reads-of-a-run-without-those-before',
     what: 'a read overtakes an earlier read of its run that waits for a tick',
-    file: 'src/replica/read_runs.ts',
+    file: 'src/replica/read_batches.ts',
     find: "      if (result === 'due') {\n",
     replace:
       "      if (result === 'due' && results.length + 1 < reads.length) {\n" +
       '        const [late, ...others] = reads.slice(results.length);\n' +
-      '        this.run(others, run.groupMs, (after) =>\n' +
-      '          this.run([late], run.groupMs, (first) =>\n' +
-      '            run.done({ results: [...results, ...first.results, ...after.results], refusal: null })));\n' +
+      '        this.run(others, batch.groupMs, (after) =>\n' +
+      '          this.run([late], batch.groupMs, (first) =>\n' +
+      '            batch.done({ results: [...results, ...first.results, ...after.results], refusal: null })));\n' +
       '        return;\n' +
       '      }\n' +
       "      if (result === 'due') {\n",
@@ -277,7 +277,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'writes-starve-long-script',
     what: 'writes do not wait for a long script, which restarts after each of them',
-    file: 'src/replica/run_queue.ts',
+    file: 'src/replica/mixed_batches.ts',
     find: '    return this.#running !== null;',
     replace: '    return false;',
   },
@@ -291,8 +291,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'short-answers-cost-nothing',
     what: 'a pipeline of reads with short answers runs in one turn, however long their values are',
-    file: 'src/replica/read_runs.ts',
-    find: ' && run.cost < SLICE_COST',
+    file: 'src/replica/read_batches.ts',
+    find: ' && batch.cost < SLICE_COST',
     replace: '',
   },
   {
@@ -305,7 +305,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'forecast-adopts-nothing',
     what: 'the leader lacks the writes of a script',
-    file: 'src/kv/adopt.ts',
+    file: 'src/kv/transactions/adopt.ts',
     find: '  yield* draft.commit(keys.cells);\n',
     replace: '',
   },
@@ -326,36 +326,36 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'rider-of-an-unknown-write',
     what: 'a predicted read counts although the outcome of its entry is unknown',
-    file: 'src/replica/run_answers.ts',
+    file: 'src/replica/batch_answers.ts',
     find: 'isUnknown ? UNCONFIRMED : result',
     replace: 'isUnknown ? result : result',
   },
   {
     name: 'rider-of-a-lost-write',
     what: 'a predicted read counts although its entry was replaced',
-    file: 'src/replica/run_answers.ts',
+    file: 'src/replica/batch_answers.ts',
     find: 'confirmation.refusal ?? (isUnknown',
     replace: '(isUnknown',
   },
   {
     name: 'reading-script-unconfirmed',
     what: 'a script that only reads is answered without confirming the leader',
-    file: 'src/replica/run_queue.ts',
+    file: 'src/replica/mixed_batches.ts',
     find: 'confirmThrough(job.seenIndex, (outcome)',
     replace:
-      '((_index: Index, done: RunDone) => done({ results: [], refusal: null }))(job.seenIndex, (outcome)',
+      '((_index: Index, done: BatchDone) => done({ results: [], refusal: null }))(job.seenIndex, (outcome)',
   },
   {
     name: 'reading-script-before-commit',
     what: 'a script that only reads does not wait for the entries that it saw',
-    file: 'src/replica/run_queue.ts',
+    file: 'src/replica/mixed_batches.ts',
     find: 'confirmThrough(job.seenIndex,',
     replace: 'confirmThrough(0,',
   },
   {
     name: 'predicted-expiry-uncommitted',
     what: 'a script sees a key as expired at a time that no entry commits',
-    file: 'src/replica/run_queue.ts',
+    file: 'src/replica/mixed_batches.ts',
     find: 'job.needsTime ||= needsTime;',
     replace: '',
   },
@@ -376,8 +376,22 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'pipeline-pays-per-write',
     what: 'a read ends a run of writes',
-    file: 'src/server/session/pending_run.ts',
+    file: 'src/server/session/pending_batch.ts',
     find: 'return !this.#hasWrites || (terms',
     replace: 'return !this.#hasWrites || (terms === null && terms',
+  },
+  {
+    name: 'own-write-of-another-entry',
+    what: 'the leader applies the first write of a batch in place of its later ones',
+    file: 'src/replica/proposals.ts',
+    find: 'oldest?.writes?.[index - oldest.first]',
+    replace: 'oldest?.writes?.[Math.min(0, index - oldest.first)]',
+  },
+  {
+    name: 'own-drop-by-old-rules',
+    what: 'the leader applies its own erasing entry by other rules than its followers',
+    file: 'src/kv/requests/write_codec.ts',
+    find: '    isErasing: bytes[0] === OpCode.Erasing,\n',
+    replace: '',
   },
 ];

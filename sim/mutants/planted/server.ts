@@ -5,7 +5,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'request-ids-restart',
     what: 'a restarted node reuses request ids, and accepts responses to requests from before the restart',
-    file: 'src/server/routing/forwarded_runs.ts',
+    file: 'src/server/routing/forwarded_batches.ts',
     find: '    this.#nextId = options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);\n',
     replace: '    this.#nextId = 1;\n',
   },
@@ -13,13 +13,13 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'unknown-write-unfenced',
     what: 'the command after a write of unknown outcome does not wait for a fence',
     file: 'src/server/routing/write_order.ts',
-    find: 'if (this.isSettled || isStaleRead(run[0]))',
-    replace: 'if (this.isSettled || run.length > 0)',
+    find: 'if (this.isSettled || isStaleRead(batch[0]))',
+    replace: 'if (this.isSettled || batch.length > 0)',
   },
   {
     name: 'lost-write-repeated',
     what: 'a write with an unknown outcome is sent again',
-    file: 'src/server/routing/forwarded_runs.ts',
+    file: 'src/server/routing/forwarded_batches.ts',
     find: 'if (isUnread || !isWriting(job)) {',
     replace: 'if (isUnread || !isWriting(job) || lastRead === null) {',
   },
@@ -33,7 +33,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'goodbye-for-earlier-connections',
     what: 'a goodbye is also applied to requests sent on earlier connections',
-    file: 'src/server/routing/forwarded_runs.ts',
+    file: 'src/server/routing/forwarded_batches.ts',
     find: 'if (job.peer !== peer || job.isCutOff) continue;',
     replace: 'if (job.peer !== peer || (job.isCutOff && lastRead === null)) continue;',
   },
@@ -47,14 +47,14 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'write-of-the-old-leader-repeated',
     what: 'a forwarded write is resent to the next leader, although the old one may have executed it',
-    file: 'src/server/routing/forwarded_runs.ts',
+    file: 'src/server/routing/forwarded_batches.ts',
     find: '      if (isWriting(job)) {\n        job.peerDeadlineMs',
-    replace: '      if (isWriting(job) && job.run.length === 1) {\n        job.peerDeadlineMs',
+    replace: '      if (isWriting(job) && job.batch.length === 1) {\n        job.peerDeadlineMs',
   },
   {
     name: 'goodbye-unheard',
     what: 'requests that a stopping node has not read are answered with an unknown outcome',
-    file: 'src/server/routing/forwarded_runs.ts',
+    file: 'src/server/routing/forwarded_batches.ts',
     find: 'const isUnread = lastRead !== null && id > lastRead;',
     replace: 'const isUnread = lastRead !== null && id < lastRead && false;',
   },
@@ -75,7 +75,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'rest-of-a-run-lost',
     what: 'the rest of a partly answered run is dropped',
-    file: 'src/server/session/pending_run.ts',
+    file: 'src/server/session/pending_batch.ts',
     find: 'this.slots = slots === this.slots.length ? [] : this.slots.slice(slots);',
     replace: 'this.slots = [];',
   },
@@ -95,9 +95,9 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'wait-begins-anew',
-    what: 'each run of a pipeline gets its own wait for a leader, so the total exceeds client timeouts',
+    what: 'each batch of a pipeline gets its own wait for a leader, so the total exceeds client timeouts',
     file: 'src/server/front/leader_wait.ts',
-    find: 'Math.max(this.#runArrivedAtMs, this.#progressAtMs)',
+    find: 'Math.max(this.#batchArrivedAtMs, this.#progressAtMs)',
     replace: 'this.#clock.monotonicMs()',
   },
   {
@@ -124,7 +124,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'heartbeats-behind-bulk',
     what: 'large entries delay heartbeats',
-    file: 'src/server/peers/peer_lanes.ts',
+    file: 'src/server/peers/peer_links.ts',
     find: '    return express.send(frame);\n',
     replace: '    return this.main.send(frame);\n',
   },
@@ -191,7 +191,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     file: 'src/server/listening/listeners.ts',
     find: '    if (this.#isStopped) return;\n    try {\n',
     replace:
-      "    if (this.#isStopped) return;\n    const isQuestion = frame.kind === 'run' || frame.kind === 'request';\n    if (isQuestion && from > 3 && this.#node.options.members.length <= 3) return;\n    try {\n",
+      "    if (this.#isStopped) return;\n    const isQuestion = frame.kind === 'batch' || frame.kind === 'request';\n    if (isQuestion && from > 3 && this.#node.options.members.length <= 3) return;\n    try {\n",
   },
   {
     name: 'earlier-ids-of-a-new-life',
@@ -199,7 +199,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     file: 'src/server/listening/listeners.ts',
     find: '    if (this.#isStopped) return;\n    try {\n',
     replace:
-      "    if (this.#isStopped) return;\n    if (frame.kind === 'run' || frame.kind === 'request') {\n      this.seen ??= new Map();\n      if (frame.id < (this.seen.get(from) ?? 0)) return;\n      this.seen.set(from, frame.id);\n    }\n    try {\n",
+      "    if (this.#isStopped) return;\n    if (frame.kind === 'batch' || frame.kind === 'request') {\n      this.seen ??= new Map();\n      if (frame.id < (this.seen.get(from) ?? 0)) return;\n      this.seen.set(from, frame.id);\n    }\n    try {\n",
   },
   {
     name: 'new-files-not-metered',
@@ -307,5 +307,12 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     file: 'src/server/front/backup_source.ts',
     find: 'const { flushedIndex: index } = backup.held;',
     replace: 'const index = group.store.appliedIndex;',
+  },
+  {
+    name: 'answered-prefix-resumed',
+    what: 'a pipeline sends its answered requests again with the rest',
+    file: 'src/server/routing/pipeline.ts',
+    find: 'NO_BATCH : this.#batch.slice(results.length);',
+    replace: 'NO_BATCH : this.#batch.slice(0, -results.length);',
   },
 ];

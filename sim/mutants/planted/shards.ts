@@ -57,7 +57,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'decision-forgotten-early',
     what: 'a home forgets its decision although a shard has not confirmed it',
-    file: 'src/server/shards/cross_shard.ts',
+    file: 'src/server/shards/transactions/cross_shard.ts',
     find: "=== 'ok').length === shards.length",
     replace: "=== 'ok').length >= 0",
   },
@@ -85,7 +85,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'scan-shows-both-halves',
     what: 'a scan lists the keys that a split has left behind',
-    file: 'src/kv/long_reads.ts',
+    file: 'src/kv/reads/long_reads.ts',
     find: '      if (shard !== null && !hasKey(shard, keyInStoreKey(key))) continue;\n',
     replace: '',
   },
@@ -106,7 +106,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'session-commits-again',
     what: "a session's retry of a transaction over shards is executed again",
-    file: 'src/server/shards/cross_shard.ts',
+    file: 'src/server/shards/transactions/cross_shard.ts',
     find: '      ...(once && { once }),\n',
     replace: '',
   },
@@ -116,5 +116,12 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     file: 'src/server/shards/shard_gossip.ts',
     find: 'if (report?.leader === from) this.#take',
     replace: 'if (report?.leader === -from) this.#take',
+  },
+  {
+    name: 'intent-kept-only-by-leader',
+    what: 'a replica that answers nobody forgets the writes of a prepared transaction',
+    file: 'src/kv/shard/intents.ts',
+    find: '  saveWrites(keys, txn, [...earlier,',
+    replace: '  if (isResultWanted) saveWrites(keys, txn, [...earlier,',
   },
 ];

@@ -4,8 +4,8 @@
  */
 import { crc32 } from 'node:zlib';
 import { Engine } from '../../../src/embedded/engine.ts';
-import { userKeyOf, userRange } from '../../../src/kv/key_space.ts';
-import { decodeStored } from '../../../src/kv/stored_value.ts';
+import { userKeyOf, userRange } from '../../../src/kv/records/key_space.ts';
+import { decodeStored } from '../../../src/kv/records/stored_value.ts';
 import { SimRandom } from '../../env/random.ts';
 import { bytesOf, expectEqual, NEVER, type Stored, textOf } from '../storage/ordered_model.ts';
 import { StoreMachine } from '../storage/store_machine.ts';

@@ -10,7 +10,7 @@ import { copyLive, type LiveCopy } from '../../../src/embedded/backup/live_copy.
 import { INCOMPLETE } from '../../../src/embedded/backup/paths.ts';
 import { Engine } from '../../../src/embedded/engine.ts';
 import type { EngineOptions } from '../../../src/embedded/engine_options.ts';
-import type { Write } from '../../../src/kv/request.ts';
+import type { Write } from '../../../src/kv/requests/request.ts';
 import { copyStore, type StoreCopy } from '../../../src/tools/inspect/store_copy.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { bytesOf, expectEqual, put, WriteHistory } from '../storage/ordered_model.ts';

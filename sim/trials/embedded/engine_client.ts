@@ -5,8 +5,8 @@
 import { DiskError, EnvelopeError, type Outcome } from '../../../src/base/errors.ts';
 import type { Engine } from '../../../src/embedded/engine.ts';
 import type { Durability } from '../../../src/embedded/engine_options.ts';
-import type { Write } from '../../../src/kv/request.ts';
-import type { Result } from '../../../src/kv/result.ts';
+import type { Write } from '../../../src/kv/requests/request.ts';
+import type { Result } from '../../../src/kv/requests/result.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { bytesOf, type Change, expectEqual, put, type WriteHistory } from '../storage/ordered_model.ts';
 import { type StoreMachine, SYNC_US } from '../storage/store_machine.ts';

@@ -3,7 +3,7 @@
  * range that the repair reported as lost. Damage that destroys no record must lose nothing.
  */
 import { Engine } from '../../../src/embedded/engine.ts';
-import { storeKey } from '../../../src/kv/key_space.ts';
+import { storeKey } from '../../../src/kv/records/key_space.ts';
 import { covers, type Loss } from '../../../src/tools/inspect/loss.ts';
 import { type Repair, repairStore } from '../../../src/tools/inspect/repair.ts';
 import { verify } from '../../../src/tools/inspect/verify.ts';

@@ -8,9 +8,9 @@
  */
 import type { Outcome } from '../../../src/base/errors.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import type { Write } from '../../../src/kv/request.ts';
+import type { Write } from '../../../src/kv/requests/request.ts';
+import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
-import { encodeWrite } from '../../../src/kv/write_codec.ts';
 import { EntryKind, type Index, type Term } from '../../../src/log/entry.ts';
 import type { GroupLog } from '../../../src/log/group_log.ts';
 import { Log } from '../../../src/log/log.ts';

@@ -7,7 +7,7 @@
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { silentLogger } from '../../../src/io/logger.ts';
-import type { StaleTerms } from '../../../src/kv/request.ts';
+import type { StaleTerms } from '../../../src/kv/requests/request.ts';
 import type { Index } from '../../../src/log/entry.ts';
 import type { ReadBasis } from '../../../src/raft/message.ts';
 import type { ReadState } from '../../../src/raft/output.ts';

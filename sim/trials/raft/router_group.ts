@@ -4,10 +4,10 @@
  * shuts down gracefully first answers everything that it accepted.
  */
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import { isWrite } from '../../../src/kv/operation.ts';
-import type { Request } from '../../../src/kv/request.ts';
-import { errorResult, type Result } from '../../../src/kv/result.ts';
-import type { Run, RunDone } from '../../../src/kv/run.ts';
+import { isWrite } from '../../../src/kv/requests/operation.ts';
+import type { Request } from '../../../src/kv/requests/request.ts';
+import type { BatchDone, RequestBatch } from '../../../src/kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../../src/kv/requests/result.ts';
 import type { RoutedReplica } from '../../../src/server/routing/router_job.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { Scheduler } from '../../env/scheduler.ts';
@@ -172,18 +172,18 @@ export class FakeRaftGroup {
       },
       servesReads: false,
       isAlone: false,
-      execute: (run, done) => {
-        if (isWrite(run[0])) this.#write(id, run, done);
-        else this.#read(id, run, done);
+      execute: (batch, done) => {
+        if (isWrite(batch[0])) this.#write(id, batch, done);
+        else this.#read(id, batch, done);
       },
     };
   }
 
   /** Handles a batch of writes. Once all are decided, it answers with the results of those before the first refusal. */
-  #write(id: number, run: Run, done: RunDone): void {
+  #write(id: number, batch: RequestBatch, done: BatchDone): void {
     const results: Result[] = [];
-    let open = run.length;
-    for (const [at, write] of run.entries()) {
+    let open = batch.length;
+    for (const [at, write] of batch.entries()) {
       this.#take(id, write, (result) => {
         results[at] = result;
         if (--open > 0) return;
@@ -194,7 +194,7 @@ export class FakeRaftGroup {
   }
 
   /** Handles a batch of reads, using the state at the time of the answer. It may answer only a prefix of a long batch. */
-  #read(id: number, run: Run, done: RunDone): void {
+  #read(id: number, batch: RequestBatch, done: BatchDone): void {
     const node = this.#nodes[id - 1];
     if (node.believed !== id) {
       done({ results: [], refusal: REFUSED });
@@ -203,9 +203,9 @@ export class FakeRaftGroup {
     const isVouchedFor = this.#leader === id;
     const isRotten = this.#rotPermille > 0 && this.#random.chance(this.#rotPermille);
     const isWhole = this.#random.chance(700);
-    const count = isWhole && !isRotten ? run.length : this.#random.below(run.length) + (isRotten ? 0 : 1);
+    const count = isWhole && !isRotten ? batch.length : this.#random.below(batch.length) + (isRotten ? 0 : 1);
     this.#later(node, 1 + this.#random.below(2 * this.#delayUsMax), () => {
-      const results = run.slice(0, count).map((request): Result => {
+      const results = batch.slice(0, count).map((request): Result => {
         const key = request.type === 'get' ? fromUtf8(request.key) : '';
         return { type: 'value', value: utf8(`${key}@${this.#revision}`) };
       });

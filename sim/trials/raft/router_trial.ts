@@ -8,14 +8,14 @@
  */
 
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import { isWrite } from '../../../src/kv/operation.ts';
-import type { Request } from '../../../src/kv/request.ts';
-import type { Result } from '../../../src/kv/result.ts';
-import type { Run } from '../../../src/kv/run.ts';
+import { isWrite } from '../../../src/kv/requests/operation.ts';
+import type { Request } from '../../../src/kv/requests/request.ts';
+import type { RequestBatch } from '../../../src/kv/requests/request_batch.ts';
+import type { Result } from '../../../src/kv/requests/result.ts';
 import { PEER_REVISION } from '../../../src/server/peers/peer_protocol.ts';
+import { isQuestion, isResponse } from '../../../src/server/routing/batch_frames.ts';
 import { Router } from '../../../src/server/routing/router.ts';
 import { type Done, isUnknown } from '../../../src/server/routing/router_job.ts';
-import { isQuestion, isResponse } from '../../../src/server/routing/run_frames.ts';
 import { WriteOrder } from '../../../src/server/routing/write_order.ts';
 import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
@@ -201,7 +201,7 @@ class RouterTrial {
       timeouts: TIMEOUTS,
       waitingMax: WAITING_MAX,
       send: (to, frame) => this.#links.send(id, to, frame),
-      revisionOf: (peer) => (peer === this.#earlier ? 2 : PEER_REVISION),
+      peerRevisionOf: (peer) => (peer === this.#earlier ? 2 : PEER_REVISION),
       earliestMember: () => null,
       // No node hangs in this trial.
       doubt: () => {},
@@ -315,28 +315,28 @@ class RouterTrial {
     connection.isAsking = true;
     const isWriting = this.#random.chance(600);
     const ids = Array.from({ length: this.#random.between(1, RUN_MAX) }, () => ++this.#requests);
-    const run = ids.map((id): Request => {
+    const batch = ids.map((id): Request => {
       this.#group.onAsked(id, node.id, connection, isWriting);
       return isWriting
         ? { type: 'append', bucket: 'b', key: utf8('k'), value: utf8(`${id}`) }
         : { type: 'get', bucket: 'b', key: utf8(`${id}`) };
     });
-    this.#open += run.length;
-    this.#route(node, connection, run, ids);
+    this.#open += batch.length;
+    this.#route(node, connection, batch, ids);
   }
 
-  #route(node: RouterNode, connection: Connection, run: Run, ids: readonly number[]): void {
+  #route(node: RouterNode, connection: Connection, batch: RequestBatch, ids: readonly number[]): void {
     this.#run(node.id, (router) => {
       const done: Done = (results) => {
         if (results.some(isUnknown)) connection.order.onUnknown([router]);
-        if (results.length === 0 || results.length > run.length)
-          throw new Error(`${run.length} requests get ${results.length} answers`);
+        if (results.length === 0 || results.length > batch.length)
+          throw new Error(`${batch.length} requests get ${results.length} answers`);
         this.#open -= results.length;
-        for (const [at, result] of results.entries()) this.#judge(ids[at], isWrite(run[0]), result);
-        if (results.length === run.length) connection.isAsking = false;
-        else this.#route(node, connection, run.slice(results.length), ids.slice(results.length));
+        for (const [at, result] of results.entries()) this.#judge(ids[at], isWrite(batch[0]), result);
+        if (results.length === batch.length) connection.isAsking = false;
+        else this.#route(node, connection, batch.slice(results.length), ids.slice(results.length));
       };
-      connection.order.route(router, run, done, null);
+      connection.order.route(router, batch, done, null);
     });
   }
 

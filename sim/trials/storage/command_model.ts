@@ -1,7 +1,7 @@
 /** The reference model as `command_trial.ts` needs it: one log, its sessions, and the translation to the state machine's terms. */
 import { ReplyReader } from '../../../src/client/reply_reader.ts';
 import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
-import type { Result } from '../../../src/kv/result.ts';
+import type { Result } from '../../../src/kv/requests/result.ts';
 import { answer } from '../../../src/protocol/answer.ts';
 import { type Ask, DEFAULT_LIMITS } from '../../../src/protocol/command.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';

@@ -10,17 +10,17 @@
  * must still equal those of a replica that applies the whole log without failures.
  */
 import { CorruptionError } from '../../../src/base/errors.ts';
-import { keysIn } from '../../../src/kv/collections.ts';
+import { SWEPT_EXPIRED_KEYS } from '../../../src/kv/expiry/sweep.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../src/kv/journal.ts';
-import { bucketRange, sessionRange } from '../../../src/kv/key_space.ts';
-import { isOnceWrite, isPoint, isWrite } from '../../../src/kv/operation.ts';
-import type { OnceWrite, PointRead, Write } from '../../../src/kv/request.ts';
-import { isEvaluated } from '../../../src/kv/request.ts';
-import type { Result } from '../../../src/kv/result.ts';
+import { keysIn } from '../../../src/kv/records/collections.ts';
+import { bucketRange, sessionRange } from '../../../src/kv/records/key_space.ts';
+import { isOnceWrite, isPoint, isWrite } from '../../../src/kv/requests/operation.ts';
+import type { OnceWrite, PointRead, Write } from '../../../src/kv/requests/request.ts';
+import { isEvaluated } from '../../../src/kv/requests/request.ts';
+import type { Result } from '../../../src/kv/requests/result.ts';
+import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
-import { SWEPT_EXPIRED_KEYS } from '../../../src/kv/sweep.ts';
-import { encodeWrite } from '../../../src/kv/write_codec.ts';
 import type { Store, StoreOptions } from '../../../src/lsm/store.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { DATABASES } from '../../model/command.ts';

@@ -4,7 +4,7 @@
  */
 
 import { CorruptionError } from '../../../src/base/errors.ts';
-import type { KeyRange, KeyValueIterator, KeyValueStore } from '../../../src/kv/key_value_store.ts';
+import type { KeyRange, KeyValueIterator, KeyValueStore } from '../../../src/kv/records/key_value_store.ts';
 import type { StateDigest } from '../../../src/kv/state_digest.ts';
 import type { Index } from '../../../src/log/entry.ts';
 import type { DecodedRecord } from '../../../src/lsm/decoded_record.ts';

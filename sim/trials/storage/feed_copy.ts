@@ -3,7 +3,7 @@
  * after each entry. The feed may refuse a request only after a snapshot was installed; the copy is then reloaded.
  */
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
-import type { Result } from '../../../src/kv/result.ts';
+import type { Result } from '../../../src/kv/requests/result.ts';
 import type { StateMachine } from '../../../src/kv/state_machine.ts';
 import type { Index } from '../../../src/log/entry.ts';
 import type { SimRandom } from '../../env/random.ts';

@@ -1,5 +1,5 @@
 /** Tests the clock that expires keys. Once settled, it must run within 1 % of real speed, even if the wall clock jumps. */
-import { SteadyTime } from '../../../src/kv/steady_time.ts';
+import { SteadyTime } from '../../../src/kv/expiry/steady_time.ts';
 import type { SimRandom } from '../../env/random.ts';
 
 const START_MS = 1_700_000_000_000;

@@ -1,4 +1,4 @@
-/** Checks that a store holds the records of its collections and no others (`src/kv/collections.ts`). */
+/** Checks that a store holds the records of its collections and no others (`src/kv/records/collections.ts`). */
 
 import { CorruptionError } from '../../../src/base/errors.ts';
 import { sometimes } from '../../../src/base/rare.ts';
@@ -16,9 +16,9 @@ import {
   numberBytes,
   ownerKey,
   writeNumber,
-} from '../../../src/kv/collections.ts';
-import { keyInStoreKey, Owner, rangeOf, userRange } from '../../../src/kv/key_space.ts';
-import { decodeStored, type StoredValue } from '../../../src/kv/stored_value.ts';
+} from '../../../src/kv/records/collections.ts';
+import { keyInStoreKey, Owner, rangeOf, userRange } from '../../../src/kv/records/key_space.ts';
+import { decodeStored, type StoredValue } from '../../../src/kv/records/stored_value.ts';
 import type { Store } from '../../../src/lsm/store.ts';
 import type { WorldState } from '../state.ts';
 import { vectorCollectionsOf } from './vector_checks.ts';

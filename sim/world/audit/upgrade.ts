@@ -2,7 +2,7 @@
  * The nodes begin at an earlier peer revision. From a drawn time on, a node that starts is upgraded, and the calm upgrades the
  * rest. No leader may propose an entry that a member does not know.
  */
-import { revisionNeeded } from '../../../src/kv/operation.ts';
+import { peerRevisionNeeded } from '../../../src/kv/requests/operation.ts';
 import { PEER_REVISION } from '../../../src/server/peers/peer_protocol.ts';
 import type { UpgradeOptions } from '../options.ts';
 import type { Oracle } from '../oracle/oracle.ts';
@@ -24,7 +24,7 @@ export function startUpgrade(world: WorldState, oracle: Oracle, { from, atMs }: 
     const member = [...earlier].find(
       (id) => id <= world.options.nodes && world.members.committed.voters.includes(id),
     );
-    if (member !== undefined && revisionNeeded(write) > from)
+    if (member !== undefined && peerRevisionNeeded(write) > from)
       world.fail('upgrade', `${write.type} was proposed while node ${member} has peer revision ${from}`);
   };
   return {

@@ -5,7 +5,7 @@ import { crc32 } from '../../../src/codec/crc32.ts';
 import { shardDirectory } from '../../../src/embedded/backup/paths.ts';
 import { Collection } from '../../../src/kinds/vector_set/collection.ts';
 import { headerRange, lastNumberOf } from '../../../src/kinds/vector_set/records.ts';
-import { keysIn, loadCatalogue } from '../../../src/kv/collections.ts';
+import { keysIn, loadCatalogue } from '../../../src/kv/records/collections.ts';
 import { shardOfGroup } from '../../../src/kv/shard/shard_group.ts';
 import type { Store } from '../../../src/lsm/store.ts';
 import type { Arena } from '../../../src/vector/arena.ts';

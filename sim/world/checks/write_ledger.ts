@@ -3,7 +3,7 @@
  * proposed it again. That is allowed only if the first entry can never commit, because another entry was committed at its
  * index or an entry of a later term before it. Otherwise one request could take effect twice.
  */
-import { SYSTEM_BUCKET, type Write } from '../../../src/kv/request.ts';
+import { SYSTEM_BUCKET, type Write } from '../../../src/kv/requests/request.ts';
 
 export interface Place {
   readonly index: number;

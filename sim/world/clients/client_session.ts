@@ -3,7 +3,7 @@
  * answered, and the write must take effect once. When the session expires, the client opens another; the outcome of its
  * unanswered writes stays unknown.
  */
-import { TIME_MS_MAX } from '../../../src/kv/request.ts';
+import { TIME_MS_MAX } from '../../../src/kv/requests/request.ts';
 import type { Operation, OperationKind } from '../../check/history.ts';
 
 /** A write with a sequence number in a session, so that retries take effect only once. */

@@ -13,7 +13,7 @@ import { Target } from '../../../src/embedded/backup/target.ts';
 import type { Disk } from '../../../src/io/disk.ts';
 import type { Network } from '../../../src/io/network.ts';
 import { nodeSecrets } from '../../../src/io/node/secrets.ts';
-import { decodeWrite } from '../../../src/kv/write_codec.ts';
+import { decodeWrite } from '../../../src/kv/requests/write_codec.ts';
 import { EntryKind } from '../../../src/log/entry.ts';
 import { readState } from '../../../src/lsm/store_files.ts';
 import type { NodeOptions } from '../../../src/server/node.ts';

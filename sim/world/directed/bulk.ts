@@ -4,7 +4,7 @@
  * both directions.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
-import type { Request } from '../../../src/kv/request.ts';
+import type { Request } from '../../../src/kv/requests/request.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { type Answer, answerOfResult, isRefusal } from '../../spec/answer.ts';
 import { compareReplicas } from '../checks/replica_equality.ts';

@@ -4,8 +4,8 @@
  * shuts the nodes down, and checks that they hold no timer, file or connection.
  */
 import type { Network } from '../../../src/io/network.ts';
-import type { Request } from '../../../src/kv/request.ts';
-import type { Result } from '../../../src/kv/result.ts';
+import type { Request } from '../../../src/kv/requests/request.ts';
+import type { Result } from '../../../src/kv/requests/result.ts';
 import { FIRST_GROUP } from '../../../src/server/node_options.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { LineClient } from '../clients/line_client.ts';

@@ -9,10 +9,10 @@
 
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import type { LogFields } from '../../../src/io/logger.ts';
-import { storeKey } from '../../../src/kv/key_space.ts';
-import type { Request } from '../../../src/kv/request.ts';
-import type { Result } from '../../../src/kv/result.ts';
-import { decodeStored, encodeStored, NEVER } from '../../../src/kv/stored_value.ts';
+import { storeKey } from '../../../src/kv/records/key_space.ts';
+import { decodeStored, encodeStored, NEVER } from '../../../src/kv/records/stored_value.ts';
+import type { Request } from '../../../src/kv/requests/request.ts';
+import type { Result } from '../../../src/kv/requests/result.ts';
 import type { Node } from '../../../src/server/node.ts';
 import { describeReplicas, haveConverged } from '../checks/replica_equality.ts';
 import type { Machine } from '../machine.ts';

@@ -6,8 +6,8 @@
  */
 
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { storeKey } from '../../../src/kv/key_space.ts';
-import { encodeStored, NEVER } from '../../../src/kv/stored_value.ts';
+import { storeKey } from '../../../src/kv/records/key_space.ts';
+import { encodeStored, NEVER } from '../../../src/kv/records/stored_value.ts';
 import { SimProcess } from '../../env/process.ts';
 import { type Answer, answerOfReply } from '../../spec/answer.ts';
 import type { Machine } from '../machine.ts';

@@ -4,8 +4,8 @@
  * may take much longer than the bandwidth requires.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
-import type { Request } from '../../../src/kv/request.ts';
-import type { Result } from '../../../src/kv/result.ts';
+import type { Request } from '../../../src/kv/requests/request.ts';
+import type { Result } from '../../../src/kv/requests/result.ts';
 import { FIRST_GROUP } from '../../../src/server/node_options.ts';
 import type { Machine } from '../machine.ts';
 import type { DirectedRun } from './directed_run.ts';

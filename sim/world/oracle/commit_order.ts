@@ -6,8 +6,8 @@
  * the model's state departs from the real one, and a later answer shows it.
  */
 import type { Witness } from '../../../src/base/witness.ts';
-import type { Write } from '../../../src/kv/request.ts';
-import type { Result } from '../../../src/kv/result.ts';
+import type { Write } from '../../../src/kv/requests/request.ts';
+import type { Result } from '../../../src/kv/requests/result.ts';
 import { shardOfGroup } from '../../../src/kv/shard/shard_group.ts';
 import type { Moment } from '../../model/database.ts';
 import { textOf } from '../../model/reply.ts';

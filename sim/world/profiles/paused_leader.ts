@@ -4,7 +4,7 @@
  * because its other faults excuse delays.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
-import type { Request } from '../../../src/kv/request.ts';
+import type { Request } from '../../../src/kv/requests/request.ts';
 import { FIRST_GROUP } from '../../../src/server/node_options.ts';
 import { PLAIN_TUNING } from '../options.ts';
 import type { WorldState } from '../state.ts';

@@ -2,8 +2,8 @@
 import { CorruptionError } from '../../../src/base/errors.ts';
 import { crc32 } from '../../../src/codec/crc32.ts';
 import { hasKey, SLOTS } from '../../../src/codec/slots.ts';
-import { keysIn } from '../../../src/kv/collections.ts';
-import { keyInStoreKey, userRange } from '../../../src/kv/key_space.ts';
+import { keysIn } from '../../../src/kv/records/collections.ts';
+import { keyInStoreKey, userRange } from '../../../src/kv/records/key_space.ts';
 import type { HostedGroup } from '../../../src/server/hosted_group.ts';
 import type { Shard } from '../../../src/server/shards/shard.ts';
 import { firstDifference } from '../checks/replica_equality.ts';

@@ -4,23 +4,23 @@
  * work is done in slices like any other.
  */
 
-import { OK } from '../../kv/answers.ts';
-import { Draft } from '../../kv/draft.ts';
-import * as field from '../../kv/field_codecs.ts';
-import { LiveKeys } from '../../kv/live_keys.ts';
-import { isPoint, isPointWrite, keysOf, runPoint } from '../../kv/operation.ts';
-import type { OfKey, Point } from '../../kv/request.ts';
-import { nested } from '../../kv/request_codec.ts';
-import type { Result } from '../../kv/result.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { OK } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import { isPoint, isPointWrite, keysOf, runPoint } from '../../kv/requests/operation.ts';
+import type { OfKey, Point } from '../../kv/requests/request.ts';
+import { nested } from '../../kv/requests/request_codec.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { bytesOf, type Division, type Grouping } from '../../kv/shard/division.ts';
 import { isWork } from '../../kv/slices.ts';
-import { NEVER } from '../../kv/stored_value.ts';
+import { Draft } from '../../kv/transactions/draft.ts';
 import type { Work } from '../../kv/work.ts';
-import { entry } from '../../protocol/entry.ts';
-import { COLLECTIONS_REVISION } from './stored_collection.ts';
+import { define } from '../../protocol/definition.ts';
 import { dumpValue, restoreValue } from './whole_value.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** Answers the value with its members and expiry as one byte string, or null. */
     dump: OfKey;
@@ -39,7 +39,7 @@ interface WithCopies extends OfKey {
   readonly point: Point;
 }
 
-const revision = COLLECTIONS_REVISION;
+const peerRevision = PeerRevision.Collections;
 const WITH_COPIES = {
   fields: {
     ...field.ofKey,
@@ -47,32 +47,32 @@ const WITH_COPIES = {
     dumps: field.list(field.bytesOrNull),
     point: nested(isPoint, 'a command with copies'),
   },
-  revision,
+  peerRevision,
   answersValues: true,
   run: runWithCopies,
 } as const;
 
 export const ACROSS_SHARDS = [
-  entry('dump', {
+  define('dump', {
     is: 'point-read',
     fields: field.ofKey,
-    revision,
+    peerRevision,
     answersValues: true,
     *run(keys, read) {
       return { type: 'value', value: yield* dumpValue(keys, read) };
     },
   }),
-  entry('restore', {
+  define('restore', {
     is: 'point-write',
     fields: { ...field.ofKey, dump: field.bytes },
-    revision,
+    peerRevision,
     *run(keys, write) {
       yield* restoreValue(keys, write, write.dump);
       return OK;
     },
   }),
-  entry('read-with-copies', { is: 'point-read', ...WITH_COPIES }),
-  entry('write-with-copies', { is: 'point-write', ...WITH_COPIES }),
+  define('read-with-copies', { is: 'point-read', ...WITH_COPIES }),
+  define('write-with-copies', { is: 'point-write', ...WITH_COPIES }),
 ];
 
 /** The `divide` of such a command. All its keys must be in one bucket. */

@@ -1,11 +1,11 @@
 /** Builds the answers of commands on collections. */
 
-import { answerTooLong } from '../../kv/answers.ts';
-import type { Listing } from '../../kv/listing.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
-import type { ListShape, Result } from '../../kv/result.ts';
-import { answerBytes } from '../../kv/run.ts';
+import type { Listing } from '../../kv/reads/listing.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { answerTooLong } from '../../kv/requests/answers.ts';
+import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
+import { answerBytes } from '../../kv/requests/request_batch.ts';
+import type { ListShape, Result } from '../../kv/requests/result.ts';
 import { inForm, type ListForm } from '../../protocol/script_forms.ts';
 
 export const NOTHING: Result = { type: 'nothing' };

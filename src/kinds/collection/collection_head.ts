@@ -1,5 +1,5 @@
 /**
- * The record of a key that holds a hash, list, set, sorted set or stream. After the header of `kv/stored_value.ts` follow:
+ * The record of a key that holds a hash, list, set, sorted set or stream. After the header of `kv/records/stored_value.ts` follow:
  *
  *     varint  the last record number
  *     varint  the total length of the records
@@ -10,7 +10,7 @@
 import { CorruptionError } from '../../base/errors.ts';
 import { copyRange } from '../../codec/bytes.ts';
 import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
-import { DecodedValue, type Header, type StoredValue } from '../../kv/stored_value.ts';
+import { DecodedValue, type Header, type StoredValue } from '../../kv/records/stored_value.ts';
 import { mixChecksum, NodeBuffer } from './node_buffer.ts';
 import { TreeNode } from './tree_node.ts';
 

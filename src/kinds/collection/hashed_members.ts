@@ -6,11 +6,11 @@
 
 import { copyRange, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
-import * as field from '../../kv/field_codecs.ts';
-import { GLOB_REST_BYTES_MAX, Glob, splitGlob } from '../../kv/glob.ts';
-import { Refused } from '../../kv/live_keys.ts';
-import type { OfKey } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { GLOB_REST_BYTES_MAX, Glob, splitGlob } from '../../kv/reads/glob.ts';
+import { Refused } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { AnswerList, listResult, valueResult } from './answer_list.ts';

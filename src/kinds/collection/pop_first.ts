@@ -1,30 +1,30 @@
 /** What the commands share that pop from the first of several keys that has a member: BLPOP, LMPOP, BZPOPMIN, ZMPOP and others. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { Point, RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { Point, RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { countOf, type Division, type Grouping, pick, settled } from '../../kv/shard/division.ts';
 import { eachKey } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, invalid, isWord } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { entry } from '../../protocol/entry.ts';
+import { define } from '../../protocol/definition.ts';
 import { countResult, NOTHING } from './answer_list.ts';
 import { parseIndex, parseTimeout, SYNTAX_ERROR } from './member_arguments.ts';
-import { COLLECTIONS_REVISION } from './stored_collection.ts';
 import { latest } from './version_2.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** Answers the position of the first key that exists, or `NOTHING`. The keys must lie in one shard. */
     'first-existing': OfKeys;
   }
 }
 
-export const FIRST_EXISTING = entry('first-existing', {
+export const FIRST_EXISTING = define('first-existing', {
   is: 'point-read',
   fields: field.ofKeys,
-  revision: COLLECTIONS_REVISION,
+  peerRevision: PeerRevision.Collections,
   *run(keys, { bucket, keys: names }): Work<Result> {
     const visit = (name: Uint8Array, at: number) => keys.find(bucket, name) && countResult(at);
     return (yield* eachKey(keys, names, visit)) ?? NOTHING;

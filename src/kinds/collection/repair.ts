@@ -7,11 +7,17 @@
 import { CorruptionError } from '../../base/errors.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { decodeOwner, emptyCatalogue, encodeOwner, ownerKey, recordsIn } from '../../kv/collections.ts';
-import { userKeyOf, userRange } from '../../kv/key_space.ts';
-import type { KeyValueStore } from '../../kv/key_value_store.ts';
-import { LiveKeys } from '../../kv/live_keys.ts';
-import { decodeStored, isTagged, type StoredValue } from '../../kv/stored_value.ts';
+import {
+  decodeOwner,
+  emptyCatalogue,
+  encodeOwner,
+  ownerKey,
+  recordsIn,
+} from '../../kv/records/collections.ts';
+import { userKeyOf, userRange } from '../../kv/records/key_space.ts';
+import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
+import { LiveKeys } from '../../kv/records/live_keys.ts';
+import { decodeStored, isTagged, type StoredValue } from '../../kv/records/stored_value.ts';
 import { isSoundStream } from '../stream/soundness.ts';
 import { Stream } from '../stream/stream.ts';
 import { memberOf } from './hashed_members.ts';

@@ -4,16 +4,14 @@
  */
 
 import { VarintReader } from '../../codec/varint.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import { type OfKey, TRANSACTION_VALUE_BYTES_MAX } from '../../kv/request.ts';
-import { NEVER, type StoredValue } from '../../kv/stored_value.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
+import { type OfKey, TRANSACTION_VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 import { CollectionHead, emptyHead, type Root, readHead } from './collection_head.ts';
 import { Tree } from './tree.ts';
 import { TreeRecords } from './tree_records.ts';
 
-/** The peer revision that brought these kinds and their commands. */
-export const COLLECTIONS_REVISION = 11;
 /** The most that one command builds or copies. It must fit into memory, and other writes wait for it. */
 export const BUILT_BYTES_MAX = TRANSACTION_VALUE_BYTES_MAX;
 

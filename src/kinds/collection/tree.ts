@@ -13,7 +13,7 @@ import { assert } from '../../base/assert.ts';
 import { CorruptionError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import { commonPrefixLength } from '../../codec/bytes.ts';
-import { Refused } from '../../kv/live_keys.ts';
+import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import { reference, TreeNode } from './tree_node.ts';
 import { Held, type HeldNode, type TreeRecords } from './tree_records.ts';

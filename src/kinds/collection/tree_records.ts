@@ -6,7 +6,6 @@
 import { assert } from '../../base/assert.ts';
 import { CorruptionError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
-import { tooManyBytesRead } from '../../kv/answers.ts';
 import {
   blankMemberKey,
   markLarge,
@@ -14,9 +13,10 @@ import {
   numberBytes,
   RANGE_RECORDS,
   writeNumber,
-} from '../../kv/collections.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import { MET_BYTES_MAX } from '../../kv/request.ts';
+} from '../../kv/records/collections.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { tooManyBytesRead } from '../../kv/requests/answers.ts';
+import { MET_BYTES_MAX } from '../../kv/requests/request.ts';
 import { recordCost, UNREPORTED_COST } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';

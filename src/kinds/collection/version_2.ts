@@ -4,23 +4,26 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { Request } from '../../kv/request.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import type { Request } from '../../kv/requests/request.ts';
 import type { CommandContext } from '../../protocol/command.ts';
-import type { Entry } from '../../protocol/entry.ts';
+import type { Definition } from '../../protocol/definition.ts';
 import { AnswerSpace } from './answer_list.ts';
 
-export const VERSION_2_REVISION = 12;
 const SUFFIX = '-v2';
 
 export type Version = 1 | 2;
 type Version2<Type extends string> = `${Type}${typeof SUFFIX}`;
 
 /** The entry, and the second version of its operation. Both run the same function, which asks `isVersion2`. */
-export function inTwoVersions<Verb extends string>(first: Entry<Verb>): Entry<Verb>[] {
+export function inTwoVersions<Verb extends string>(first: Definition<Verb>): Definition<Verb>[] {
   const { operation } = first;
   assert(operation !== null, 'only an operation has versions');
   const type = (operation.type + SUFFIX) as Request['type'];
-  return [first, { operation: { ...operation, type, revision: VERSION_2_REVISION }, commands: [] }];
+  return [
+    first,
+    { operation: { ...operation, type, peerRevision: PeerRevision.SecondVersions }, commands: [] },
+  ];
 }
 
 export function isVersion2({ type }: { readonly type: string }): boolean {
@@ -37,7 +40,7 @@ export function spaceFor(request: { readonly type: string; readonly share?: numb
 }
 
 export function knowsVersion2({ commonRevision }: CommandContext): boolean {
-  return (commonRevision?.() ?? 0) >= VERSION_2_REVISION;
+  return (commonRevision?.() ?? 0) >= PeerRevision.SecondVersions;
 }
 
 const NAMES = new Map<string, string>();

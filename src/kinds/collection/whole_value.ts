@@ -7,22 +7,23 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { leadingVarint, memberKey, memberRange, newCollectionId, pack } from '../../kv/collections.ts';
-import type { ValueKind } from '../../kv/kind.ts';
-import { type LiveKeys, Refused, WrongType } from '../../kv/live_keys.ts';
-import { type OfKey, VALUE_BYTES_MAX } from '../../kv/request.ts';
-import { recordCost } from '../../kv/slices.ts';
-import { type Head, PLAIN, type StoredValue } from '../../kv/stored_value.ts';
-import type { Work } from '../../kv/work.ts';
 import {
-  BUILT_BYTES_MAX,
-  COLLECTIONS_REVISION,
-  isCollectionTag,
-  LAYOUTS,
-  storedBytes,
-} from './stored_collection.ts';
+  leadingVarint,
+  memberKey,
+  memberRange,
+  newCollectionId,
+  pack,
+} from '../../kv/records/collections.ts';
+import type { ValueKind } from '../../kv/records/kind.ts';
+import { type LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
+import { type Head, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
+import { type OfKey, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import { recordCost } from '../../kv/slices.ts';
+import type { Work } from '../../kv/work.ts';
+import { BUILT_BYTES_MAX, isCollectionTag, LAYOUTS, storedBytes } from './stored_collection.ts';
 
 /** The iterator passes at most this many tombstones between two yields. */
 const STEP_RECORDS = 16;
@@ -33,7 +34,7 @@ export function collectionKind(name: keyof typeof LAYOUTS, encodings: readonly [
   return {
     tag: LAYOUTS[name].tag,
     name,
-    revision: COLLECTIONS_REVISION,
+    peerRevision: PeerRevision.Collections,
     size: (_keys, _key, found) => storedBytes(found),
     encoding: (found) => encodings[storedBytes(found) === found.length ? 0 : 1],
     // The head begins with the number of records that it has had. A drop leaves an empty one.

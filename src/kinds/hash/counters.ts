@@ -1,22 +1,22 @@
 /** Commands that treat the value of a field as a decimal number. A missing field counts as 0. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
-import * as field from '../../kv/field_codecs.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { entry, fast } from '../../protocol/entry.ts';
+import { define, fast } from '../../protocol/definition.ts';
 import { valueResult } from '../collection/answer_list.ts';
 import { checkMembers } from '../collection/member_arguments.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import { formatDecimal, parseDecimal } from '../string/decimal.ts';
 import { openHash, readField, WRITES, writeField } from './stored_hash.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'hash-add': OfKey & { readonly name: Uint8Array; readonly by: bigint };
     /** `by` is decimal text, as in `add-decimal`. */
@@ -27,7 +27,7 @@ declare module '../../kv/request.ts' {
 const INFINITE = /^[+-]?inf(inity)?$/i;
 
 export const HASH_COUNTERS = [
-  entry('hash-add', {
+  define('hash-add', {
     commands: {
       HINCRBY: {
         ...fast(WRITES),
@@ -38,10 +38,10 @@ export const HASH_COUNTERS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, name: field.bytes, by: field.bigInteger },
-    revision: COLLECTIONS_REVISION,
+    peerRevision: PeerRevision.Collections,
     run: add,
   }),
-  entry('hash-add-decimal', {
+  define('hash-add-decimal', {
     commands: {
       HINCRBYFLOAT: {
         ...fast(WRITES),
@@ -52,7 +52,7 @@ export const HASH_COUNTERS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, name: field.bytes, by: field.bytes },
-    revision: COLLECTIONS_REVISION,
+    peerRevision: PeerRevision.Collections,
     run: addDecimal,
   }),
 ];

@@ -1,6 +1,6 @@
 /** Hashes: maps from fields to values. */
 
-import type { Kind } from '../../protocol/entry.ts';
+import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { HASH_COUNTERS } from './counters.ts';
 import { HASH_EXCHANGE } from './exchange.ts';
@@ -10,6 +10,6 @@ import { HASH_WRITES } from './writes.ts';
 
 export const HASH: Kind = {
   value: collectionKind('hash', ['listpack', 'hashtable']),
-  entries: [...HASH_WRITES, ...HASH_COUNTERS, ...HASH_READS, ...HASH_LISTINGS],
+  definitions: [...HASH_WRITES, ...HASH_COUNTERS, ...HASH_READS, ...HASH_LISTINGS],
   exchange: HASH_EXCHANGE,
 };

@@ -1,17 +1,18 @@
 /** Commands that list the fields of a hash: all, a page, or random ones. A small hash lists them in the order of their insertion. */
 
-import { NO_VALUE } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { IN_PIECES } from '../../kv/long_answer.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NO_VALUE } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { itemsOf } from '../../kv/shard/division.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, isInvalid, isWord } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, type Documented, entry, oneKey } from '../../protocol/entry.ts';
+import { ANY, type Documented, define, oneKey } from '../../protocol/definition.ts';
 import { AnswerList, listResult } from '../collection/answer_list.ts';
 import {
   drawRanks,
@@ -24,14 +25,12 @@ import {
 } from '../collection/hashed_members.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { parseRandomCount } from '../collection/random_count.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';
-import { VERSION_2_REVISION } from '../collection/version_2.ts';
 import { openHash, ordinalOf, READS, withoutOrdinal } from './stored_hash.ts';
 
 type Part = 'fields' | 'values' | 'pairs';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'hash-all': OfKey & InPieces & { readonly part: Part };
     'hash-scan': MemberScan;
@@ -45,12 +44,12 @@ declare module '../../kv/request.ts' {
   }
 }
 
-const LISTS = { is: 'point-read', revision: COLLECTIONS_REVISION, answersValues: true } as const;
+const LISTS = { is: 'point-read', peerRevision: PeerRevision.Collections, answersValues: true } as const;
 /** Redis doubles the count of HRANDFIELD WITHVALUES in 64 bits. */
 const PAIRS_MAX = 2n ** 62n - 1n;
 
 export const HASH_LISTINGS = [
-  entry('hash-all', {
+  define('hash-all', {
     commands: {
       HGETALL: listsAll('pairs', 'All fields and values of a hash'),
       HKEYS: listsAll('fields', 'All fields of a hash'),
@@ -64,7 +63,7 @@ export const HASH_LISTINGS = [
     },
     list: listInPieces,
   }),
-  entry('hash-scan', {
+  define('hash-scan', {
     commands: {
       HSCAN: {
         ...READS,
@@ -88,13 +87,13 @@ export const HASH_LISTINGS = [
     fields: memberScanFields,
     run: scanFields,
   }),
-  entry('hash-scan-names', {
+  define('hash-scan-names', {
     ...LISTS,
-    revision: VERSION_2_REVISION,
+    peerRevision: PeerRevision.SecondVersions,
     fields: memberScanFields,
     run: scanFields,
   }),
-  entry('hash-random', {
+  define('hash-random', {
     commands: {
       HRANDFIELD: {
         ...READS,

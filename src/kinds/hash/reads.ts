@@ -1,20 +1,20 @@
 /** Commands that read named fields of a hash, or count them. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { IN_PIECES } from '../../kv/long_answer.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys } from '../../protocol/arguments.ts';
 import { ask, type Help } from '../../protocol/command.ts';
-import { ANY, type Documented, entry, fast, oneKey } from '../../protocol/entry.ts';
+import { ANY, type Documented, define, fast, oneKey } from '../../protocol/definition.ts';
 import { AnswerList, countResult, valueResult } from '../collection/answer_list.ts';
 import { hashedKey } from '../collection/hashed_members.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import { openHash, READS, readField } from './stored_hash.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'hash-get': OfKey & { readonly name: Uint8Array; readonly answer: 'value' | 'exists' | 'length' };
     'hash-get-many': OfKey & InPieces & { readonly names: readonly Uint8Array[] };
@@ -23,7 +23,7 @@ declare module '../../kv/request.ts' {
 }
 
 export const HASH_READS = [
-  entry('hash-get', {
+  define('hash-get', {
     commands: {
       HGET: readsField('value', ['key field', 'The value of a field of a hash']),
       HEXISTS: readsField('exists', ['key field', 'Whether a hash has the field']),
@@ -31,11 +31,11 @@ export const HASH_READS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, name: field.bytes, answer: field.oneOf('value', 'exists', 'length') },
-    revision: COLLECTIONS_REVISION,
+    peerRevision: PeerRevision.Collections,
     answersValues: ({ answer }) => answer === 'value',
     run: getField,
   }),
-  entry('hash-get-many', {
+  define('hash-get-many', {
     commands: {
       HMGET: {
         ...fast(READS),
@@ -48,12 +48,12 @@ export const HASH_READS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, names: field.list(field.bytes), ...IN_PIECES },
-    revision: COLLECTIONS_REVISION,
+    peerRevision: PeerRevision.Collections,
     answersValues: true,
     run: getFields,
     list: getFields,
   }),
-  entry('hash-size', {
+  define('hash-size', {
     commands: {
       HLEN: {
         ...fast(READS),
@@ -64,7 +64,7 @@ export const HASH_READS = [
     },
     is: 'point-read',
     fields: field.ofKey,
-    revision: COLLECTIONS_REVISION,
+    peerRevision: PeerRevision.Collections,
     run: (keys, read) => countResult(openHash(keys, read).members.size),
   }),
 ];

@@ -6,10 +6,10 @@
 import { copyRange } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import { varintSize, writeVarint } from '../../codec/varint.ts';
-import { leadingVarint } from '../../kv/collections.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { OfKey } from '../../kv/request.ts';
-import { readsKey, writesKey } from '../../protocol/entry.ts';
+import { leadingVarint } from '../../kv/records/collections.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
+import { readsKey, writesKey } from '../../protocol/definition.ts';
 import { hashedKey } from '../collection/hashed_members.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 

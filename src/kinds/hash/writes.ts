@@ -1,21 +1,21 @@
 /** Commands that set and delete the fields of a hash. */
 
-import { OK } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { OK } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue, wrongCount } from '../../protocol/arguments.ts';
 import { ask, type Description } from '../../protocol/command.ts';
-import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { hashedKey } from '../collection/hashed_members.ts';
 import { checkMembers } from '../collection/member_arguments.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import { openHash, WRITES, writeField } from './stored_hash.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** `pairs` holds fields and values, alternating. The mode `ok` answers OK instead of the number of new fields. */
     'hash-set': OfKey & { readonly pairs: readonly Uint8Array[]; readonly mode: 'count' | 'ok' | 'absent' };
@@ -24,7 +24,7 @@ declare module '../../kv/request.ts' {
 }
 
 export const HASH_WRITES = [
-  entry('hash-set', {
+  define('hash-set', {
     commands: {
       HSET: {
         ...fast(WRITES),
@@ -47,11 +47,11 @@ export const HASH_WRITES = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, pairs: field.list(field.bytes), mode: field.oneOf('count', 'ok', 'absent') },
-    revision: COLLECTIONS_REVISION,
+    peerRevision: PeerRevision.Collections,
     isBlind: () => true,
     run: setFields,
   }),
-  entry('hash-delete', {
+  define('hash-delete', {
     commands: {
       HDEL: {
         ...fast(WRITES),
@@ -64,7 +64,7 @@ export const HASH_WRITES = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, names: field.list(field.bytes) },
-    revision: COLLECTIONS_REVISION,
+    peerRevision: PeerRevision.Collections,
     isBlind: () => true,
     run: deleteFields,
   }),

@@ -1,27 +1,27 @@
 /** Commands on parts of JSON documents. A document is stored as a string, so this kind has no tag and no records of its own. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { fromUtf8, strictUtf8, utf8 } from '../../codec/bytes.ts';
-import { NO_VALUE, OK, ONE, valueWouldBeTooLong, ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import { LANES_REVISION } from '../../kv/lanes.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { OfKey, Point } from '../../kv/request.ts';
-import { VALUE_BYTES_MAX } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { errorResult } from '../../kv/result.ts';
-import { NEVER } from '../../kv/stored_value.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { NO_VALUE, OK, ONE, valueWouldBeTooLong, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKey, Point } from '../../kv/requests/request.ts';
+import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { errorResult } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import type { Invalid } from '../../protocol/arguments.ts';
 import { checkKeys, checkValue, invalid } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext, Description } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
-import type { Kind } from '../../protocol/entry.ts';
-import { entry, readsKey, valueLength, writesKey } from '../../protocol/entry.ts';
+import type { Kind } from '../../protocol/definition.ts';
+import { define, readsKey, valueLength, writesKey } from '../../protocol/definition.ts';
 import type { Edit } from './json_edit.ts';
 import { jsonAdd, jsonDelete, jsonSet } from './json_edit.ts';
 import { jsonGet } from './json_path.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'json-get': KeyAndPath & { readonly keepsQuotes?: boolean };
   }
@@ -44,8 +44,8 @@ const WRITES = writesKey('json', 'string');
 const ofPath = { ...field.ofKey, path: field.text };
 
 export const JSON_DOCUMENT = {
-  entries: [
-    entry('json-get', {
+  definitions: [
+    define('json-get', {
       commands: {
         JGET: {
           ...READS,
@@ -56,7 +56,7 @@ export const JSON_DOCUMENT = {
       },
       is: 'point-read',
       fields: { ...ofPath, keepsQuotes: field.optional(field.flag) },
-      revision: ({ keepsQuotes }) => (keepsQuotes === undefined ? 0 : LANES_REVISION),
+      peerRevision: ({ keepsQuotes }) => (keepsQuotes === undefined ? 0 : PeerRevision.Lanes),
       answersValues: true,
       parsesValue: true,
       wholeValueBytes: valueLength,
@@ -68,7 +68,7 @@ export const JSON_DOCUMENT = {
           : jsonGet(document.text, read.path, read.keepsQuotes === true ? 'quoted' : 'unquoted');
       },
     }),
-    entry('json-set', {
+    define('json-set', {
       commands: {
         JSET: {
           ...WRITES,
@@ -83,7 +83,7 @@ export const JSON_DOCUMENT = {
       wholeValueBytes: valueLength,
       run: (keys, write) => edit(keys, write, jsonSet(documentOf(keys, write), write.path, write.json), OK),
     }),
-    entry('json-delete', {
+    define('json-delete', {
       commands: {
         JDEL: {
           ...WRITES,
@@ -100,7 +100,7 @@ export const JSON_DOCUMENT = {
         return document.type === 'absent' ? ZERO : edit(keys, write, jsonDelete(document, write.path), ONE);
       },
     }),
-    entry('json-add', {
+    define('json-add', {
       // `jsonAdd` checks that the amount is a number.
       commands: {
         JINCR: {

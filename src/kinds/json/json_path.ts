@@ -6,7 +6,7 @@
  */
 import { size } from '../../base/sizes.ts';
 import { utf8 } from '../../codec/bytes.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { compact, endOfString, type Step, scanJson } from './json_scan.ts';
 

@@ -1,9 +1,9 @@
 /** RENAME and COPY from one shard to another: read the source and check the target, then write. */
 
 import { assert } from '../../base/assert.ts';
-import { OK, ONE, ZERO } from '../../kv/answers.ts';
-import type { Expiry, OfKey, Point, RequestOf } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import { OK, ONE, ZERO } from '../../kv/requests/answers.ts';
+import type { Expiry, OfKey, Point, RequestOf } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { bytesOf, countOf, crossSlot, type Division, itemsOf, settled } from '../../kv/shard/division.ts';
 import { LAYOUTS } from '../collection/stored_collection.ts';
 

@@ -1,25 +1,25 @@
 /** Commands that choose, count, list and empty buckets. */
 
 import { compareBytes, utf8 } from '../../codec/bytes.ts';
-import * as field from '../../kv/field_codecs.ts';
-import { bucketOf, prefixRange, userRange } from '../../kv/key_space.ts';
-import type { KeyValueIterator } from '../../kv/key_value_store.ts';
-import type { KeyCollector } from '../../kv/long_reads.ts';
-import { Walk } from '../../kv/long_reads.ts';
-import { DEFAULT_BUCKET, SYSTEM_BUCKET } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import type { StoredValue } from '../../kv/stored_value.ts';
-import { NEVER } from '../../kv/stored_value.ts';
-import { Visibility } from '../../kv/visibility.ts';
+import type { KeyCollector } from '../../kv/reads/long_reads.ts';
+import { Walk } from '../../kv/reads/long_reads.ts';
+import { Visibility } from '../../kv/reads/visibility.ts';
+import { bucketOf, prefixRange, userRange } from '../../kv/records/key_space.ts';
+import type { KeyValueIterator } from '../../kv/records/key_value_store.ts';
+import type { StoredValue } from '../../kv/records/stored_value.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import { DEFAULT_BUCKET, SYSTEM_BUCKET } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Invalid } from '../../protocol/arguments.ts';
 import { invalid, isWord, parseName, syntaxError } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { parseDatabase } from '../../protocol/databases.ts';
-import { commandsOnly, entry, fast, readsKey } from '../../protocol/entry.ts';
+import { commandsOnly, define, fast, readsKey } from '../../protocol/definition.ts';
 import { mergeCounts, mergeNames } from './merged_scans.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface KeyScans {
     /** Counts the keys of a bucket. */
     count: { readonly bucket: string };
@@ -52,7 +52,7 @@ export const BUCKETS = [
       parse: ([index]) => use(parseDatabase(index)),
     },
   }),
-  entry('count', {
+  define('count', {
     commands: {
       DBSIZE: {
         ...fast(READS),
@@ -70,7 +70,7 @@ export const BUCKETS = [
       return new Walk(scanning, range, visibility, new Count(bucket));
     },
   }),
-  entry('list-buckets', {
+  define('list-buckets', {
     commands: {
       LIST: { ...READS, help: ['BUCKETS', 'The buckets that hold a key'], args: [1, 1], parse: parseList },
     },
@@ -81,7 +81,7 @@ export const BUCKETS = [
       new Walk(scanning, userRange, new Visibility(visible), new BucketNames(new Visibility(buckets))),
   }),
   // Counts the keys of each bucket for INFO. It has no command of its own.
-  entry('census', {
+  define('census', {
     is: 'key-scan',
     fields: { visible: field.patterns },
     start: (scanning, { visible }) => new Walk(scanning, userRange, new Visibility(visible), new Census()),

@@ -1,20 +1,20 @@
 /** Commands that set, read and remove the expiry of a key of any kind. */
 
-import { ONE, ZERO } from '../../kv/answers.ts';
-import { expiryTimeField, resolveExpiry } from '../../kv/conditions.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { ExpiryTime, RequestOf } from '../../kv/request.ts';
-import { TIME_MS_MAX } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { NEVER } from '../../kv/stored_value.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { ONE, ZERO } from '../../kv/requests/answers.ts';
+import { expiryTimeField, resolveExpiry } from '../../kv/requests/conditions.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { ExpiryTime, RequestOf } from '../../kv/requests/request.ts';
+import { TIME_MS_MAX } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { badTime, checkKeys, integerIn, invalid, isWord, syntaxError } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
-import type { Documented } from '../../protocol/entry.ts';
-import { ANY, entry, fast, oneKey, readsKey, valueLength, writesKey } from '../../protocol/entry.ts';
+import type { Documented } from '../../protocol/definition.ts';
+import { ANY, define, fast, oneKey, readsKey, valueLength, writesKey } from '../../protocol/definition.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** When a key expires. The answer is -1 if it never does, and -2 if it is missing. */
     expiry: OfKey & { readonly from: 'now' | 'epoch'; readonly unit: 's' | 'ms' };
@@ -43,7 +43,7 @@ const WHENS: Readonly<Partial<Record<string, When>>> = {
 };
 
 export const EXPIRY = [
-  entry('expire', {
+  define('expire', {
     commands: {
       EXPIRE: { ...EXPIRES, help: ['key seconds [NX|XX|GT|LT]', 'Lets a key expire'] },
       PEXPIRE: { ...EXPIRES, help: ['key ms [NX|XX|GT|LT]', 'Lets a key expire'] },
@@ -56,11 +56,11 @@ export const EXPIRY = [
       expiry: expiryTimeField,
       when: field.oneOf('always', 'never-expires', 'expires', 'later', 'sooner', 'expires-and-sooner'),
     },
-    revision: ({ when }) => (when === 'expires-and-sooner' ? 4 : 0),
+    peerRevision: ({ when }) => (when === 'expires-and-sooner' ? 4 : 0),
     wholeValueBytes: valueLength,
     run: expire,
   }),
-  entry('expiry', {
+  define('expiry', {
     commands: {
       TTL: { ...expiryReadCommand('now', 's'), help: ['key', 'Seconds until a key expires'] },
       PTTL: { ...expiryReadCommand('now', 'ms'), help: ['key', 'Milliseconds until a key expires'] },
@@ -77,7 +77,7 @@ export const EXPIRY = [
     fields: { ...field.ofKey, from: field.oneOf('now', 'epoch'), unit: field.oneOf('s', 'ms') },
     run: (keys, read) => ({ type: 'count', count: expiryOf(keys, read) }),
   }),
-  entry('persist', {
+  define('persist', {
     commands: {
       PERSIST: {
         ...WRITES,

@@ -1,15 +1,16 @@
 /** Commands on named keys of any kind. They ask the value's `ValueKind` for whatever differs between kinds. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes, utf8 } from '../../codec/bytes.ts';
-import { NO_VALUE, OK, ONE, tooManyBytesRead, ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import { kindOfValue, MEMBERS_REVISION, type Members } from '../../kv/kind.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { OfKey, RequestOf } from '../../kv/request.ts';
-import { MET_BYTES_MAX } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { errorResult } from '../../kv/result.ts';
+import { kindOfValue, type Members } from '../../kv/records/kind.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NO_VALUE, OK, ONE, tooManyBytesRead, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
+import { MET_BYTES_MAX } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { errorResult } from '../../kv/requests/result.ts';
 import { divideAndAdd, divideAndList } from '../../kv/shard/division.ts';
 import { eachKey } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
@@ -19,7 +20,7 @@ import { ask } from '../../protocol/command.ts';
 import { parseDatabase } from '../../protocol/databases.ts';
 import {
   ANY,
-  entry,
+  define,
   family,
   fast,
   oneKey,
@@ -27,10 +28,10 @@ import {
   readsKey,
   valueLength,
   writesKey,
-} from '../../protocol/entry.ts';
+} from '../../protocol/definition.ts';
 import { divideCopy, divideRename } from './across_shards.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** The name of the value's kind, or `none`. */
     kind: OfKey;
@@ -87,7 +88,7 @@ const COPIES = {
 } as const;
 
 export const KEYS = [
-  entry('kind', {
+  define('kind', {
     commands: {
       TYPE: {
         ...fast(READS),
@@ -104,14 +105,14 @@ export const KEYS = [
     },
   }),
   // Outside a transaction, DEL takes a fast path in `write_codec.ts` and `state_machine.ts` instead.
-  entry('delete', {
+  define('delete', {
     commands: { DEL: DELETES, UNLINK: fast(DELETES) },
     is: 'point-write',
     fields: field.ofKeys,
     divide: divideAndAdd,
     run: remove,
   }),
-  entry('exists', {
+  define('exists', {
     commands: { EXISTS: COUNTS, TOUCH: COUNTS },
     is: 'point-read',
     fields: field.ofKeys,
@@ -119,26 +120,26 @@ export const KEYS = [
     run: (keys, read) => countExisting(keys, read.bucket, read.keys),
   }),
   // Reads the revisions of keys for WATCH and scripts. It has no command of its own.
-  entry('revisions', {
+  define('revisions', {
     is: 'point-read',
     fields: field.ofKeys,
     divide: divideAndList,
     run: (keys, read) => revisionsOf(keys, read.bucket, read.keys),
   }),
-  entry('rename', {
+  define('rename', {
     commands: {
       RENAME: { ...RENAMES, help: ['key to', 'Moves a value and its expiry to another key'] },
       RENAMENX: { ...fast(RENAMES), help: ['key to', 'Moves a value to a key that is not there'] },
     },
     is: 'point-write',
     fields: { ...field.ofKey, ...targetFields },
-    revision: 4,
+    peerRevision: 4,
     keys: (write) => [write, { bucket: write.bucket, key: write.to }],
     wholeValueBytes: valueLength,
     divide: divideRename,
     run: rename,
   }),
-  entry('copy', {
+  define('copy', {
     commands: {
       COPY: {
         ...WRITES,
@@ -149,7 +150,7 @@ export const KEYS = [
       },
     },
     ...COPIES,
-    revision: 4,
+    peerRevision: 4,
     wholeValueBytes: (keys, write) =>
       laterMembersOf(keys, write)?.copiedBytes(keys, write) ?? valueLength(keys, write),
     run(keys, write) {
@@ -157,9 +158,9 @@ export const KEYS = [
       return members === undefined ? copy(keys, write) : copyMembers(keys, write, members);
     },
   }),
-  entry('copy-any', {
+  define('copy-any', {
     ...COPIES,
-    revision: MEMBERS_REVISION,
+    peerRevision: PeerRevision.CopiedMembers,
     wholeValueBytes: (keys, write) =>
       membersOf(keys, write)?.copiedBytes(keys, write) ?? valueLength(keys, write),
     run(keys, write) {
@@ -167,7 +168,7 @@ export const KEYS = [
       return members === undefined ? copy(keys, write) : copyMembers(keys, write, members);
     },
   }),
-  entry('describe', {
+  define('describe', {
     commands: {
       OBJECT: {
         group: 'keyspace',
@@ -190,7 +191,7 @@ export const KEYS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, aspect: field.oneOf('encoding', 'bytes', 'all-bytes') },
-    revision: ({ aspect }) => (aspect === 'all-bytes' ? MEMBERS_REVISION : 4),
+    peerRevision: ({ aspect }) => (aspect === 'all-bytes' ? PeerRevision.CopiedMembers : 4),
     run(keys, read) {
       const found = keys.find(read.bucket, read.key);
       if (found === null) return NO_VALUE;
@@ -290,11 +291,11 @@ function laterMembersOf(keys: LiveKeys, { bucket, key }: OfKey): Members | undef
   // Earlier versions did not make this lookup, and all must abort the same transactions.
   keys.touchedBytes = touchedBytes;
   const kind = found && kindOfValue(found);
-  return kind !== null && kind.revision > MEMBERS_REVISION ? kind.members : undefined;
+  return kind !== null && kind.peerRevision > PeerRevision.CopiedMembers ? kind.members : undefined;
 }
 
 function knowsMembers({ commonRevision }: CommandContext): boolean {
-  return (commonRevision?.() ?? 0) >= MEMBERS_REVISION;
+  return (commonRevision?.() ?? 0) >= PeerRevision.CopiedMembers;
 }
 
 function parseCopy([key, to, ...options]: readonly Uint8Array[], context: CommandContext): ClientCommand {

@@ -1,15 +1,15 @@
 /** KEYS for a client that takes its answer in pieces. */
 
 import { size } from '../../base/sizes.ts';
-import { OK } from '../../kv/answers.ts';
-import { Glob } from '../../kv/glob.ts';
-import { prefixRange, storeKey } from '../../kv/key_space.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { Walk } from '../../kv/long_reads.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { Glob } from '../../kv/reads/glob.ts';
+import { Walk } from '../../kv/reads/long_reads.ts';
+import { Visibility } from '../../kv/reads/visibility.ts';
+import { prefixRange, storeKey } from '../../kv/records/key_space.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { OK } from '../../kv/requests/answers.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { SLICE_COST } from '../../kv/slices.ts';
-import { Visibility } from '../../kv/visibility.ts';
 import type { Work } from '../../kv/work.ts';
 import { AnswerList } from '../collection/answer_list.ts';
 

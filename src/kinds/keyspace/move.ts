@@ -1,25 +1,25 @@
 /** MOVE: takes a key to another bucket. Members stay where they are, and so does the key's shard, which its name alone decides. */
 
-import { ONE, ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { ONE, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { checkKeys, invalid, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { bucketOfDatabase, DATABASES } from '../../protocol/databases.ts';
-import { entry, fast, valueLength, writesKey } from '../../protocol/entry.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
+import { define, fast, valueLength, writesKey } from '../../protocol/definition.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** Does nothing if the key is missing, or if the other bucket has it too. */
     move: OfKey & { readonly toBucket: string };
   }
 }
 
-export const MOVE = entry('move', {
+export const MOVE = define('move', {
   commands: {
     MOVE: {
       ...fast(writesKey('keyspace', 'keyspace')),
@@ -30,7 +30,7 @@ export const MOVE = entry('move', {
   },
   is: 'point-write',
   fields: { ...field.ofKey, toBucket: field.text },
-  revision: COLLECTIONS_REVISION,
+  peerRevision: PeerRevision.Collections,
   keys: (write) => [write, { bucket: write.toBucket, key: write.key }],
   wholeValueBytes: valueLength,
   run: move,

@@ -6,8 +6,8 @@
 import { fractions } from '../../base/fractions.ts';
 import { size } from '../../base/sizes.ts';
 import { commonPrefixLength } from '../../codec/bytes.ts';
-import type { LongRead } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { LongRead } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 
 type Range = Extract<LongRead, { type: 'range' }>;
 

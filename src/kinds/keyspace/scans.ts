@@ -1,21 +1,21 @@
 /** Commands that list the keys of a bucket, of any kind: SCAN, KEYS, RANDOMKEY and RANGE. */
 
 import { equalBytes } from '../../codec/bytes.ts';
-import { answerTooLong } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import { GLOB_REST_BYTES_MAX, Glob, matchesAnything, splitGlob } from '../../kv/glob.ts';
-import { prefixRange, storeKey } from '../../kv/key_space.ts';
-import { kindOfValue, valueKinds } from '../../kv/kind.ts';
-import { IN_PIECES } from '../../kv/long_answer.ts';
-import type { KeyCollector, SteppedRead } from '../../kv/long_reads.ts';
-import { storeRange, Walk } from '../../kv/long_reads.ts';
-import type { ScanContext } from '../../kv/operation.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import type { StoredValue } from '../../kv/stored_value.ts';
-import { PLAIN } from '../../kv/stored_value.ts';
-import { Visibility } from '../../kv/visibility.ts';
+import { GLOB_REST_BYTES_MAX, Glob, matchesAnything, splitGlob } from '../../kv/reads/glob.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { KeyCollector, SteppedRead } from '../../kv/reads/long_reads.ts';
+import { storeRange, Walk } from '../../kv/reads/long_reads.ts';
+import { Visibility } from '../../kv/reads/visibility.ts';
+import { prefixRange, storeKey } from '../../kv/records/key_space.ts';
+import { kindOfValue, valueKinds } from '../../kv/records/kind.ts';
+import type { StoredValue } from '../../kv/records/stored_value.ts';
+import { PLAIN } from '../../kv/records/stored_value.ts';
+import { answerTooLong } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { ScanContext } from '../../kv/requests/operation.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Invalid } from '../../protocol/arguments.ts';
 import {
   checkKeys,
@@ -28,13 +28,13 @@ import {
 } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
-import { ANY, entry, readsKey } from '../../protocol/entry.ts';
+import { ANY, define, readsKey } from '../../protocol/definition.ts';
 import { parseCursor } from '../../protocol/scan_cursor.ts';
 import { listKeys } from './listed_keys.ts';
 import { mergeKeys, mergePages, mergeRandomKeys, PAGE_BYTES } from './merged_scans.ts';
 import { drawKey } from './random_key.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface KeyScans {
     /** RANDOMKEY. The node that receives the command chooses the random seed. */
     'random-key': { readonly bucket: string; readonly seed: number };
@@ -55,7 +55,7 @@ const kindName: field.Codec<string> = {
 };
 
 export const SCANS = [
-  entry('range', {
+  define('range', {
     commands: {
       SCAN: {
         ...READS,
@@ -84,11 +84,11 @@ export const SCANS = [
       kind: field.optional(kindName),
     },
     // Filtering by type needs nodes that know the type. An older node would ignore the filter.
-    revision: ({ kind }) => valueKinds().find(({ name }) => name === kind)?.revision ?? 0,
+    peerRevision: ({ kind }) => valueKinds().find(({ name }) => name === kind)?.peerRevision ?? 0,
     merge: mergePages,
     start: startPage,
   }),
-  entry('keys', {
+  define('keys', {
     commands: {
       KEYS: {
         ...READS,
@@ -114,7 +114,7 @@ export const SCANS = [
       return new Walk(scanning, range, visibility, new KeyNames(read));
     },
   }),
-  entry('random-key', {
+  define('random-key', {
     commands: {
       RANDOMKEY: {
         ...READS,
@@ -125,7 +125,7 @@ export const SCANS = [
     },
     is: 'key-scan',
     fields: { bucket: field.text, seed: field.number, visible: field.patterns },
-    revision: 4,
+    peerRevision: 4,
     merge: mergeRandomKeys,
     start: (scanning, read) => chainReads(drawKey(read), (page) => startPage(scanning, page)),
   }),

@@ -1,23 +1,23 @@
 /** Commands that change a list anywhere: by index, or by the value of an element. */
 
-import { OK } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { OK } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { entry } from '../../protocol/entry.ts';
+import { define } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, rankRange, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { parseChoice } from '../collection/pop_first.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import { checkRemoved } from '../collection/tree.ts';
 import { indexRangeParser } from './lookups.ts';
 import { cursorFrom, findList, isAt, openList, rankOfIndex, WRITES } from './stored_list.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'list-set': OfKey & { readonly index: number; readonly element: Uint8Array };
     'list-insert': OfKey & {
@@ -32,10 +32,10 @@ declare module '../../kv/request.ts' {
 }
 
 const SIDES = ['before', 'after'] as const;
-const WRITE = { is: 'point-write', revision: COLLECTIONS_REVISION, isBlind: () => true } as const;
+const WRITE = { is: 'point-write', peerRevision: PeerRevision.Collections, isBlind: () => true } as const;
 
 export const EDITS = [
-  entry('list-set', {
+  define('list-set', {
     commands: {
       LSET: {
         ...WRITES,
@@ -48,7 +48,7 @@ export const EDITS = [
     fields: { ...field.ofKey, index: field.number, element: field.bytes },
     run: set,
   }),
-  entry('list-insert', {
+  define('list-insert', {
     commands: {
       LINSERT: {
         ...WRITES,
@@ -61,7 +61,7 @@ export const EDITS = [
     fields: { ...field.ofKey, side: field.oneOf(...SIDES), pivot: field.bytes, element: field.bytes },
     run: insert,
   }),
-  entry('list-remove', {
+  define('list-remove', {
     commands: {
       LREM: {
         ...WRITES,
@@ -74,7 +74,7 @@ export const EDITS = [
     fields: { ...field.ofKey, count: field.number, element: field.bytes },
     run: remove,
   }),
-  entry('list-trim', {
+  define('list-trim', {
     commands: {
       LTRIM: {
         ...WRITES,

@@ -1,6 +1,6 @@
 /** Lists: values in the order in which they were pushed. */
 
-import type { Kind } from '../../protocol/entry.ts';
+import type { Kind } from '../../protocol/definition.ts';
 import { FIRST_EXISTING } from '../collection/pop_first.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { EDITS } from './edits.ts';
@@ -11,6 +11,6 @@ import { PUSH_AND_POP } from './push_and_pop.ts';
 
 export const LIST: Kind = {
   value: collectionKind('list', ['listpack', 'quicklist']),
-  entries: [...PUSH_AND_POP, FIRST_EXISTING, MOVES, ...LOOKUPS, ...EDITS],
+  definitions: [...PUSH_AND_POP, FIRST_EXISTING, MOVES, ...LOOKUPS, ...EDITS],
   exchange: LIST_EXCHANGE,
 };

@@ -1,21 +1,21 @@
 /** Commands that read a list. */
 
-import * as field from '../../kv/field_codecs.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { IN_PIECES } from '../../kv/long_answer.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, invalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast, oneKey } from '../../protocol/entry.ts';
+import { ANY, define, fast, oneKey } from '../../protocol/definition.ts';
 import { AnswerList, countResult, valueResult } from '../collection/answer_list.ts';
 import { parseIndex, rankRange, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import { cursorFrom, isAt, openList, READS, rankOfIndex } from './stored_list.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'list-length': OfKey;
     'list-get': OfKey & { readonly index: number };
@@ -33,10 +33,10 @@ declare module '../../kv/request.ts' {
   }
 }
 
-const READ = { is: 'point-read', revision: COLLECTIONS_REVISION } as const;
+const READ = { is: 'point-read', peerRevision: PeerRevision.Collections } as const;
 
 export const LOOKUPS = [
-  entry('list-length', {
+  define('list-length', {
     commands: {
       LLEN: {
         ...fast(READS),
@@ -49,7 +49,7 @@ export const LOOKUPS = [
     fields: field.ofKey,
     run: (keys, read) => countResult(openList(keys, read).members.size),
   }),
-  entry('list-get', {
+  define('list-get', {
     commands: {
       LINDEX: { ...READS, help: ['key index', 'The element at an index'], args: [2, 2], parse: parseGet },
     },
@@ -62,7 +62,7 @@ export const LOOKUPS = [
       return valueResult(rank === null ? null : members.at(rank).value());
     },
   }),
-  entry('list-range', {
+  define('list-range', {
     commands: {
       LRANGE: {
         ...READS,
@@ -77,7 +77,7 @@ export const LOOKUPS = [
     run: range,
     list: range,
   }),
-  entry('list-find', {
+  define('list-find', {
     commands: {
       LPOS: {
         ...READS,

@@ -1,19 +1,19 @@
 /** Commands that move one element from an end of a list to an end of another, or of the same. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { bytesOf, type Division, settled } from '../../kv/shard/division.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { entry } from '../../protocol/entry.ts';
+import { define } from '../../protocol/definition.ts';
 import { valueResult } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { parseChoice, withTimeout } from '../collection/pop_first.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import {
   BLOCKS,
   ENDS,
@@ -26,14 +26,14 @@ import {
   WRITES,
 } from './stored_list.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** The keys are the source and the destination. */
     'list-move': OfKeys & { readonly from: End; readonly to: End };
   }
 }
 
-export const MOVES = entry('list-move', {
+export const MOVES = define('list-move', {
   commands: {
     LMOVE: {
       ...WRITES,
@@ -66,7 +66,7 @@ export const MOVES = entry('list-move', {
   },
   is: 'point-write',
   fields: { ...field.ofKeys, from: endField, to: endField },
-  revision: COLLECTIONS_REVISION,
+  peerRevision: PeerRevision.Collections,
   answersValues: true,
   divide: divideMove,
   run: move,

@@ -1,14 +1,15 @@
 /** Commands that add or take elements at an end of a list. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { AnswerList, countResult, listResult, NOTHING, valueResult } from '../collection/answer_list.ts';
 import {
   blockingMultiPopParser,
@@ -19,7 +20,7 @@ import {
   parsePopCount,
   popType,
 } from '../collection/pop_first.ts';
-import { COLLECTIONS_REVISION, type StoredCollection } from '../collection/stored_collection.ts';
+import type { StoredCollection } from '../collection/stored_collection.ts';
 import { inTwoVersions, spaceFor } from '../collection/version_2.ts';
 import {
   BLOCKS,
@@ -34,7 +35,7 @@ import {
   WRITES,
 } from './stored_list.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'list-push': OfKey & {
       readonly end: End;
@@ -71,7 +72,7 @@ const POPPER: Popper<End> = {
 const takingFields = { end: endField, count: field.numberOrNull };
 
 export const PUSH_AND_POP = [
-  entry('list-push', {
+  define('list-push', {
     commands: {
       LPUSH: { ...PUSHES, help: ['key element ...', 'Adds elements at the left'] },
       RPUSH: { ...PUSHES, help: ['key element ...', 'Adds elements at the right'] },
@@ -85,19 +86,19 @@ export const PUSH_AND_POP = [
       condition: field.oneOf('always', 'exists'),
       elements: field.list(field.bytes),
     },
-    revision: COLLECTIONS_REVISION,
+    peerRevision: PeerRevision.Collections,
     isBlind: () => true,
     run: push,
   }),
   ...inTwoVersions(
-    entry('list-pop', {
+    define('list-pop', {
       commands: {
         LPOP: { ...POPS, help: ['key [count]', 'Takes elements from the left'] },
         RPOP: { ...POPS, help: ['key [count]', 'Takes elements from the right'] },
       },
       is: 'point-write',
       fields: { ...field.ofKey, ...takingFields },
-      revision: COLLECTIONS_REVISION,
+      peerRevision: PeerRevision.Collections,
       answersValues: true,
       run(keys, write) {
         const list = findList(keys, write);
@@ -107,7 +108,7 @@ export const PUSH_AND_POP = [
     }),
   ),
   ...inTwoVersions(
-    entry('list-pop-first', {
+    define('list-pop-first', {
       commands: {
         BLPOP: {
           ...BLOCKING_POPS,
@@ -136,7 +137,7 @@ export const PUSH_AND_POP = [
       },
       is: 'point-write',
       fields: { ...field.ofKeys, ...takingFields },
-      revision: COLLECTIONS_REVISION,
+      peerRevision: PeerRevision.Collections,
       answersValues: true,
       divide: dividePopFirst,
       run: popFirst,

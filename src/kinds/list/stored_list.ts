@@ -1,10 +1,10 @@
 /** What the commands on lists share. A list is one tree without keys, whose values are the elements from left to right. */
 
 import { equalBytes } from '../../codec/bytes.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { OfKey } from '../../kv/request.ts';
-import { readsKey, writesKey } from '../../protocol/entry.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
+import { readsKey, writesKey } from '../../protocol/definition.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import type { Cursor, Tree } from '../collection/tree.ts';
 

@@ -4,8 +4,8 @@
  */
 
 import { compareBytes, equalBytes } from '../../codec/bytes.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { OfKeys } from '../../kv/request.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import type { OfKeys } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import type { Cursor, Tree } from '../collection/tree.ts';

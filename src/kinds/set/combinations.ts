@@ -1,24 +1,25 @@
 /** Commands that combine several sets, and answer, count or store the result. `algebra.ts` computes it. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { IN_PIECES } from '../../kv/long_answer.ts';
-import type { OfKeys, RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKeys, RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, isWord } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, type Documented, entry, onlyKeys } from '../../protocol/entry.ts';
+import { ANY, type Documented, define, onlyKeys } from '../../protocol/definition.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
 import { AnswerList, countResult, listResult } from '../collection/answer_list.ts';
 import { memberOf } from '../collection/hashed_members.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { COLLECTIONS_REVISION, LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
+import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import { type Combination, canCombineInOrder, combine, combineInOrder, intersect } from './algebra.ts';
 import { listMembers, MemberList, READS, WRITES } from './stored_set.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'set-combine': OfKeys & InPieces & { readonly combination: Combination };
     /** A limit of 0 is none. */
@@ -30,14 +31,14 @@ declare module '../../kv/request.ts' {
   }
 }
 
-const SEVERAL_KEYS = { revision: COLLECTIONS_REVISION, divide: divideByCopying };
+const SEVERAL_KEYS = { peerRevision: PeerRevision.Collections, divide: divideByCopying };
 const COMBINATION = {
   ...field.ofKeys,
   combination: field.oneOf<Combination>('union', 'intersection', 'difference'),
 };
 
 export const SET_COMBINATIONS = [
-  entry('set-combine', {
+  define('set-combine', {
     commands: {
       SUNION: answers('union', 'The members that any of the sets has'),
       SINTER: answers('intersection', 'The members that all the sets have'),
@@ -50,7 +51,7 @@ export const SET_COMBINATIONS = [
     run: answerWhole,
     list: answerInPieces,
   }),
-  entry('set-store', {
+  define('set-store', {
     commands: {
       SUNIONSTORE: stores('union', 'Stores the members that any of the sets has'),
       SINTERSTORE: stores('intersection', 'Stores the members that all the sets have'),
@@ -62,7 +63,7 @@ export const SET_COMBINATIONS = [
     onlyWritesFirstKey: true,
     run: store,
   }),
-  entry('set-count-common', {
+  define('set-count-common', {
     commands: {
       SINTERCARD: {
         ...READS,

@@ -1,6 +1,6 @@
 /** Sets of distinct members. */
 
-import type { Kind } from '../../protocol/entry.ts';
+import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { SET_COMBINATIONS } from './combinations.ts';
 import { SET_EXCHANGE } from './exchange.ts';
@@ -9,6 +9,6 @@ import { SET_WRITES } from './writes.ts';
 
 export const SET: Kind = {
   value: collectionKind('set', ['listpack', 'hashtable']),
-  entries: [...SET_WRITES, ...SET_READS, ...SET_COMBINATIONS],
+  definitions: [...SET_WRITES, ...SET_READS, ...SET_COMBINATIONS],
   exchange: SET_EXCHANGE,
 };

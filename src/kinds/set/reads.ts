@@ -1,15 +1,16 @@
 /** Commands that read one set. */
 
-import { NO_VALUE, ONE, ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { IN_PIECES } from '../../kv/long_answer.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NO_VALUE, ONE, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, isInvalid } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast, oneKey } from '../../protocol/entry.ts';
+import { ANY, define, fast, oneKey } from '../../protocol/definition.ts';
 import { AnswerList, countResult, listResult } from '../collection/answer_list.ts';
 import {
   drawRanks,
@@ -22,10 +23,9 @@ import {
 } from '../collection/hashed_members.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { parseRandomCount } from '../collection/random_count.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import { listMembers, openSet, READS } from './stored_set.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'set-size': OfKey;
     'set-has': OfKey & { readonly member: Uint8Array };
@@ -37,11 +37,11 @@ declare module '../../kv/request.ts' {
   }
 }
 
-const READ = { is: 'point-read', revision: COLLECTIONS_REVISION } as const;
+const READ = { is: 'point-read', peerRevision: PeerRevision.Collections } as const;
 const LISTS = { ...READ, answersValues: true } as const;
 
 export const SET_READS = [
-  entry('set-size', {
+  define('set-size', {
     commands: {
       SCARD: {
         ...fast(READS),
@@ -54,7 +54,7 @@ export const SET_READS = [
     fields: field.ofKey,
     run: (keys, read) => countResult(openSet(keys, read).members.size),
   }),
-  entry('set-has', {
+  define('set-has', {
     commands: {
       SISMEMBER: {
         ...fast(READS),
@@ -68,7 +68,7 @@ export const SET_READS = [
     fields: { ...field.ofKey, member: field.bytes },
     run: (keys, read) => (openSet(keys, read).members.has(hashedKey(read.member)) ? ONE : ZERO),
   }),
-  entry('set-has-many', {
+  define('set-has-many', {
     commands: {
       SMISMEMBER: {
         ...fast(READS),
@@ -83,7 +83,7 @@ export const SET_READS = [
     fields: { ...field.ofKey, members: field.list(field.bytes) },
     run: hasMembers,
   }),
-  entry('set-members', {
+  define('set-members', {
     commands: {
       SMEMBERS: {
         ...READS,
@@ -97,7 +97,7 @@ export const SET_READS = [
     run: allMembers,
     list: allMembers,
   }),
-  entry('set-scan', {
+  define('set-scan', {
     commands: {
       SSCAN: {
         ...READS,
@@ -113,7 +113,7 @@ export const SET_READS = [
     fields: memberScanFields,
     run: (keys, read) => scanMembers(openSet(keys, read).members, read),
   }),
-  entry('set-random', {
+  define('set-random', {
     commands: {
       SRANDMEMBER: {
         ...READS,

@@ -2,11 +2,11 @@
 
 import { compareBytes } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { ANSWER_BYTES_MAX, ITEM_BYTES, type OfKey } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES, type OfKey } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
-import { readsKey, writesKey } from '../../protocol/entry.ts';
+import { readsKey, writesKey } from '../../protocol/definition.ts';
 import { AnswerList } from '../collection/answer_list.ts';
 import { memberOf } from '../collection/hashed_members.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';

@@ -1,26 +1,26 @@
 /** Commands that add, remove and move the members of a set. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import { NO_VALUE, ONE, ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { ITEM_BYTES, type RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NO_VALUE, ONE, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import { ITEM_BYTES, type RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { countOf, type Division, settled } from '../../kv/shard/division.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { AnswerList, AnswerSpace, countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { drawRanks, hashedKey, memberOf } from '../collection/hashed_members.ts';
 import { checkMembers, parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { popType } from '../collection/pop_first.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';
 import { inTwoVersions, spaceFor } from '../collection/version_2.ts';
 import { listMembers, openSet, WRITES } from './stored_set.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'set-add': OfKey & { readonly members: readonly Uint8Array[] };
     'set-remove': OfKey & { readonly members: readonly Uint8Array[] };
@@ -34,13 +34,13 @@ declare module '../../kv/request.ts' {
 const CHANGES_MEMBERS = {
   is: 'point-write',
   fields: { ...field.ofKey, members: field.list(field.bytes) },
-  revision: COLLECTIONS_REVISION,
+  peerRevision: PeerRevision.Collections,
   isBlind: () => true,
   run: changeMembers,
 } as const;
 
 export const SET_WRITES = [
-  entry('set-add', {
+  define('set-add', {
     commands: {
       SADD: {
         ...fast(WRITES),
@@ -54,7 +54,7 @@ export const SET_WRITES = [
     },
     ...CHANGES_MEMBERS,
   }),
-  entry('set-remove', {
+  define('set-remove', {
     commands: {
       SREM: {
         ...fast(WRITES),
@@ -68,7 +68,7 @@ export const SET_WRITES = [
     ...CHANGES_MEMBERS,
   }),
   ...inTwoVersions(
-    entry('set-pop', {
+    define('set-pop', {
       commands: {
         SPOP: {
           ...fast(WRITES),
@@ -79,12 +79,12 @@ export const SET_WRITES = [
       },
       is: 'point-write',
       fields: { ...field.ofKey, count: field.numberOrNull, seed: field.number },
-      revision: COLLECTIONS_REVISION,
+      peerRevision: PeerRevision.Collections,
       answersValues: true,
       run: pop,
     }),
   ),
-  entry('set-move', {
+  define('set-move', {
     commands: {
       SMOVE: {
         ...fast(WRITES),
@@ -97,7 +97,7 @@ export const SET_WRITES = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, to: field.bytes, member: field.bytes },
-    revision: COLLECTIONS_REVISION,
+    peerRevision: PeerRevision.Collections,
     keys: ({ bucket, key, to }) => [
       { bucket, key },
       { bucket, key: to },

@@ -1,20 +1,20 @@
 /** SORT and SORT_RO, over lists, sets and sorted sets. */
 
-import * as field from '../../kv/field_codecs.ts';
-import { ANY, entry, type Kind } from '../../protocol/entry.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import { ANY, define, type Kind } from '../../protocol/definition.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import { answerSorted, storeSorted } from './sort.ts';
 import { parseSort, readsOtherKeys, sortingFields } from './sorting.ts';
 
 const USAGE = 'key [BY pattern] [LIMIT offset count] [GET pattern]... [ASC|DESC] [ALPHA]';
 const CATEGORIES = ['set', 'sortedset', 'list', 'dangerous'];
 const COMMAND = { group: 'keyspace', keys: 'first', args: [1, ANY], parse: parseSort } as const;
-const TRAITS = { revision: COLLECTIONS_REVISION, readsUnnamedKeys: readsOtherKeys };
+const TRAITS = { peerRevision: PeerRevision.Collections, readsUnnamedKeys: readsOtherKeys };
 
 export const SORT: Kind = {
-  entries: [
-    entry('sort-store', {
+  definitions: [
+    define('sort-store', {
       commands: {
         SORT: {
           ...COMMAND,
@@ -34,7 +34,7 @@ export const SORT: Kind = {
       divide: divideByCopying,
       run: storeSorted,
     }),
-    entry('sort', {
+    define('sort', {
       commands: {
         SORT_RO: {
           ...COMMAND,

@@ -1,12 +1,12 @@
 /** The patterns of SORT's BY and GET. The first `*` stands for the element, and a `->` after it names a field of a hash. */
 
 import { concatBytes } from '../../codec/bytes.ts';
-import { tooManyBytesRead } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import { MET_BYTES_MAX } from '../../kv/request.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { PLAIN } from '../../kv/records/stored_value.ts';
+import { tooManyBytesRead } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import { MET_BYTES_MAX } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
-import { PLAIN } from '../../kv/stored_value.ts';
 import { LAYOUTS } from '../collection/stored_collection.ts';
 import { openHash, readField } from '../hash/stored_hash.ts';
 

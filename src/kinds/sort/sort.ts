@@ -4,9 +4,9 @@
  */
 
 import { fromUtf8 } from '../../codec/bytes.ts';
-import { type LiveKeys, Refused, WrongType } from '../../kv/live_keys.ts';
-import type { OfKey, RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { type LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
+import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { AnswerList, countResult } from '../collection/answer_list.ts';

@@ -4,7 +4,7 @@
  */
 
 import { copyRange } from '../../codec/bytes.ts';
-import { Refused } from '../../kv/live_keys.ts';
+import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import { BUILT_BYTES_MAX } from '../collection/stored_collection.ts';
 import { MEMBER_OVERHEAD_BYTES } from '../collection/tree.ts';

@@ -1,13 +1,13 @@
 /** The options of SORT: what to sort by, which part to take, and what to answer for each element. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { OfKey } from '../../kv/request.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
 import { checkKeys, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { ELEMENT, type Pattern, parsePattern, patternField } from './pattern.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     sort: Sorting;
   }

@@ -1,19 +1,19 @@
 /** Commands that add, change or remove members by name. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, invalid, isWord } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult, doubleResult, valueResult } from '../collection/answer_list.ts';
 import { checkMembers, parseDouble, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { POINT_WRITE, WRITES } from './categories.ts';
 import { SortedSet } from './sorted_set.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'zset-add': OfKey & {
       /** Which members it may write. */
@@ -33,7 +33,7 @@ const FLAGS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const;
 type Flag = (typeof FLAGS)[number];
 
 export const ADD_AND_REMOVE = [
-  entry('zset-add', {
+  define('zset-add', {
     commands: {
       ZADD: {
         ...fast(WRITES),
@@ -60,7 +60,7 @@ export const ADD_AND_REMOVE = [
     isBlind: ({ mode }) => mode !== 'increment',
     run: add,
   }),
-  entry('zset-remove', {
+  define('zset-remove', {
     commands: {
       ZREM: {
         ...fast(WRITES),

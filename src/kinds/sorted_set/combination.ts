@@ -6,8 +6,8 @@
  * difference takes a batch of members from the first input, and passes it through each of the others.
  */
 
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { OfKey } from '../../kv/request.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';

@@ -1,9 +1,9 @@
 /** Commands that answer, store or count a union, an intersection or a difference. `combination.ts` computes them. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import {
   checkKeys,
@@ -14,7 +14,7 @@ import {
   NOT_AN_INTEGER,
 } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry } from '../../protocol/entry.ts';
+import { ANY, define } from '../../protocol/definition.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseDouble, parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
@@ -23,7 +23,7 @@ import { POINT_READ, POINT_WRITE, READS, WRITES } from './categories.ts';
 import { AGGREGATES, type Combination, combine, countIntersection, OPERATORS } from './combination.ts';
 import { membersResult, SHOWN, type Shown, SortedSetBuilder } from './sorted_set.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'zset-combine': OfKeys & Combination & { readonly shown: Shown };
     /** The limit 0 is none. */
@@ -46,7 +46,7 @@ const combinationFields = {
 };
 
 export const COMBINE_COMMANDS = [
-  entry('zset-combine', {
+  define('zset-combine', {
     commands: {
       ZUNION: { ...ANSWERS, help: [`${WEIGHED} [WITHSCORES]`, 'The members of any of the sets'] },
       ZINTER: { ...ANSWERS, help: [`${WEIGHED} [WITHSCORES]`, 'The members of all the sets'] },
@@ -61,7 +61,7 @@ export const COMBINE_COMMANDS = [
     divide: divideByCopying,
     run: answer,
   }),
-  entry('zset-store-combined', {
+  define('zset-store-combined', {
     commands: {
       ZUNIONSTORE: { ...STORES, help: [`destination ${WEIGHED}`, 'Stores the result of ZUNION'] },
       ZINTERSTORE: { ...STORES, help: [`destination ${WEIGHED}`, 'Stores the result of ZINTER'] },
@@ -73,7 +73,7 @@ export const COMBINE_COMMANDS = [
     divide: divideByCopying,
     run: store,
   }),
-  entry('zset-count-common', {
+  define('zset-count-common', {
     commands: {
       ZINTERCARD: {
         ...ANSWERS,

@@ -1,6 +1,6 @@
 /** Sorted sets: distinct members in the order of their scores. */
 
-import type { Kind } from '../../protocol/entry.ts';
+import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { ADD_AND_REMOVE } from './add_and_remove.ts';
 import { COMBINE_COMMANDS } from './combine_commands.ts';
@@ -11,6 +11,6 @@ import { RANGE_COMMANDS } from './range_commands.ts';
 
 export const SORTED_SET: Kind = {
   value: collectionKind('zset', ['listpack', 'skiplist']),
-  entries: [...ADD_AND_REMOVE, ...LOOKUPS, ...RANGE_COMMANDS, ...POPS, ...COMBINE_COMMANDS],
+  definitions: [...ADD_AND_REMOVE, ...LOOKUPS, ...RANGE_COMMANDS, ...POPS, ...COMBINE_COMMANDS],
   exchange: SORTED_SET_EXCHANGE,
 };

@@ -1,16 +1,17 @@
 /** Commands that read the size of a sorted set, members by name, random members, or all members page by page. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { utf8 } from '../../codec/bytes.ts';
-import * as field from '../../kv/field_codecs.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, isInvalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, define, fast, oneKey } from '../../protocol/definition.ts';
 import { formatDouble } from '../../protocol/double_text.ts';
-import { ANY, entry, fast, oneKey } from '../../protocol/entry.ts';
 import {
   AnswerList,
   countResult,
@@ -27,13 +28,12 @@ import {
   scanMembers,
 } from '../collection/hashed_members.ts';
 import { checkMembers, parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { VERSION_2_REVISION } from '../collection/version_2.ts';
 import { membersParser } from './add_and_remove.ts';
 import { POINT_READ, READS } from './categories.ts';
 import { readScore, scoreKey } from './score.ts';
 import { addMember, membersResult, ORDERS, type Order, SHOWN, type Shown, SortedSet } from './sorted_set.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'zset-size': OfKey;
     'zset-score': OfKey & { readonly member: Uint8Array };
@@ -54,7 +54,7 @@ const RANKS = { ...fast(READS), args: [2, 3], parse: parseOfMember } as const;
 const RANK_FIELDS = { ...field.ofKey, member: field.bytes, order: field.oneOf(...ORDERS) };
 
 export const LOOKUPS = [
-  entry('zset-size', {
+  define('zset-size', {
     commands: {
       ZCARD: {
         ...fast(READS),
@@ -67,7 +67,7 @@ export const LOOKUPS = [
     fields: field.ofKey,
     run: (keys, read) => countResult(SortedSet.open(keys, read).size),
   }),
-  entry('zset-score', {
+  define('zset-score', {
     commands: {
       ZSCORE: {
         ...fast(READS),
@@ -80,7 +80,7 @@ export const LOOKUPS = [
     fields: { ...field.ofKey, member: field.bytes },
     run: (keys, read) => scoreResult(SortedSet.open(keys, read), read.member),
   }),
-  entry('zset-scores', {
+  define('zset-scores', {
     commands: {
       ZMSCORE: {
         ...fast(READS),
@@ -94,7 +94,7 @@ export const LOOKUPS = [
     answersValues: true,
     run: scores,
   }),
-  entry('zset-rank', {
+  define('zset-rank', {
     commands: {
       ZRANK: { ...RANKS, help: ['key member [WITHSCORE]', "A member's rank, from the lowest score"] },
       ZREVRANK: { ...RANKS, help: ['key member [WITHSCORE]', "A member's rank, from the highest score"] },
@@ -103,13 +103,13 @@ export const LOOKUPS = [
     fields: RANK_FIELDS,
     run: rank,
   }),
-  entry('zset-rank-and-score', {
+  define('zset-rank-and-score', {
     ...POINT_READ,
-    revision: VERSION_2_REVISION,
+    peerRevision: PeerRevision.SecondVersions,
     fields: RANK_FIELDS,
     run: rank,
   }),
-  entry('zset-random', {
+  define('zset-random', {
     commands: {
       ZRANDMEMBER: {
         ...READS,
@@ -123,7 +123,7 @@ export const LOOKUPS = [
     answersValues: true,
     run: random,
   }),
-  entry('zset-scan', {
+  define('zset-scan', {
     commands: {
       ZSCAN: {
         ...READS,

@@ -1,14 +1,14 @@
 /** Commands that take the members with the lowest or highest scores. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { ITEM_BYTES, type RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import { ITEM_BYTES, type RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { AnswerList, doubleResult, listResult, NOTHING, valueResult } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import {
@@ -25,7 +25,7 @@ import { BLOCKS, POINT_WRITE, WRITES } from './categories.ts';
 import { memberAfterScore, readScore } from './score.ts';
 import { addMember, SortedSet } from './sorted_set.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'zset-pop': OfKey & Taking;
     /** Pops from the first key that exists, and answers that key too. */
@@ -60,7 +60,7 @@ const takingFields = { end: field.oneOf(...ENDS), count: field.numberOrNull };
 
 export const POPS = [
   ...inTwoVersions(
-    entry('zset-pop', {
+    define('zset-pop', {
       commands: {
         ZPOPMIN: { ...PLAIN_POPS, help: ['key [count]', 'Takes the members with the lowest scores'] },
         ZPOPMAX: { ...PLAIN_POPS, help: ['key [count]', 'Takes the members with the highest scores'] },
@@ -76,7 +76,7 @@ export const POPS = [
     }),
   ),
   ...inTwoVersions(
-    entry('zset-pop-first', {
+    define('zset-pop-first', {
       commands: {
         BZPOPMIN: {
           ...BLOCKING_POPS,

@@ -1,7 +1,7 @@
 /** A range of a sorted set by rank, score or name: how it is parsed, and which ranks it covers. */
 
 import { compareBytes, concatBytes, fromUtf8 } from '../../codec/bytes.ts';
-import * as field from '../../kv/field_codecs.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { parseDouble, parseIndex, rankRange } from '../collection/member_arguments.ts';

@@ -1,10 +1,10 @@
 /** Commands that read, store, count or remove a range of members. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { IN_PIECES } from '../../kv/long_answer.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import {
   checkKeys,
@@ -16,7 +16,7 @@ import {
   NOT_AN_INTEGER,
 } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext, type Help } from '../../protocol/command.ts';
-import { ANY, type Documented, entry, fast } from '../../protocol/entry.ts';
+import { ANY, type Documented, define, fast } from '../../protocol/definition.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
 import { AnswerList, countResult } from '../collection/answer_list.ts';
 import { hashedKey } from '../collection/hashed_members.ts';
@@ -35,7 +35,7 @@ import {
   SortedSetBuilder,
 } from './sorted_set.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'zset-range': OfKey & InPieces & Selection & { readonly shown: Shown };
     'zset-count': OfKey & { readonly range: Range };
@@ -70,7 +70,7 @@ const selectionFields = {
 };
 
 export const RANGE_COMMANDS = [
-  entry('zset-range', {
+  define('zset-range', {
     commands: {
       ZRANGE: reading({}, [
         'key start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]',
@@ -103,7 +103,7 @@ export const RANGE_COMMANDS = [
     run: readRange,
     list: readRange,
   }),
-  entry('zset-store-range', {
+  define('zset-store-range', {
     commands: {
       ZRANGESTORE: {
         ...WRITES,
@@ -122,7 +122,7 @@ export const RANGE_COMMANDS = [
     divide: divideByCopying,
     run: store,
   }),
-  entry('zset-count', {
+  define('zset-count', {
     commands: {
       ZCOUNT: counting('score', ['key min max', 'Counts the members in a range of scores']),
       ZLEXCOUNT: counting('lex', ['key min max', 'Counts the members in a range of names']),
@@ -134,7 +134,7 @@ export const RANGE_COMMANDS = [
       return countResult(to - from);
     },
   }),
-  entry('zset-remove-range', {
+  define('zset-remove-range', {
     commands: {
       ZREMRANGEBYRANK: removing('rank', ['key start stop', 'Removes the members in a range of ranks']),
       ZREMRANGEBYSCORE: removing('score', ['key min max', 'Removes the members in a range of scores']),

@@ -3,9 +3,9 @@
  * as its key (`score.ts`), so its ranks are those of the sorted set.
  */
 
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import type { OfKey } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { AnswerList, doubleResult } from '../collection/answer_list.ts';
 import { hashedKey, memberOf } from '../collection/hashed_members.ts';

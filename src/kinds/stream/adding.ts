@@ -1,11 +1,11 @@
 /** XADD and XTRIM, which share their options. */
 
 import { compareBytes } from '../../codec/bytes.ts';
-import { NO_VALUE, ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { NO_VALUE, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import {
   checkKeys,
@@ -18,7 +18,7 @@ import {
   wrongCount,
 } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import type { Tree } from '../collection/tree.ts';
@@ -39,7 +39,7 @@ import {
   parseId,
 } from './stream_id.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'stream-add': OfKey &
       Trimming & {
@@ -85,7 +85,7 @@ const TRIM_USAGE = 'MAXLEN|MINID [=|~] threshold [LIMIT count]';
 
 export const ADDING = [
   ...inTwoVersions(
-    entry('stream-add', {
+    define('stream-add', {
       commands: {
         XADD: {
           ...fast(WRITES),
@@ -107,7 +107,7 @@ export const ADDING = [
     }),
   ),
   ...inTwoVersions(
-    entry('stream-trim', {
+    define('stream-trim', {
       commands: {
         XTRIM: {
           ...WRITES,

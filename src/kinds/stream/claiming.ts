@@ -1,15 +1,15 @@
 /** XCLAIM and XAUTOCLAIM, which give pending entries to another consumer. Both drop those that the stream no longer has. */
 
 import { compareBytes } from '../../codec/bytes.ts';
-import * as field from '../../kv/field_codecs.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid, isInvalid, isWord, printable } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { AnswerList, type AnswerSpace, listResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { inTwoVersions, isVersion2, latest, spaceFor } from '../collection/version_2.ts';
@@ -19,7 +19,7 @@ import { Group, idleMs, type Pending } from './group.ts';
 import { increased, timeOf } from './stream.ts';
 import { adjacentId, type Id, idField, idResult, parseBound, parseId, ZERO_ID } from './stream_id.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'stream-claim': Claim & ClaimOptions & { readonly ids: readonly Id[] };
     'stream-auto-claim': Claim & { readonly start: Id; readonly count: number };
@@ -60,7 +60,7 @@ const TRAITS = { ...WRITE, answersValues: true, isBlind: ({ answersIds }: Claim)
 
 export const CLAIMING = [
   ...inTwoVersions(
-    entry('stream-claim', {
+    define('stream-claim', {
       commands: {
         XCLAIM: {
           ...fast(WRITES),
@@ -86,7 +86,7 @@ export const CLAIMING = [
     }),
   ),
   ...inTwoVersions(
-    entry('stream-auto-claim', {
+    define('stream-auto-claim', {
       commands: {
         XAUTOCLAIM: {
           ...fast(WRITES),

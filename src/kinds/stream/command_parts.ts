@@ -1,12 +1,12 @@
 /** What the entries of the stream commands share: categories, traits and checks of arguments. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { OfKey } from '../../kv/request.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
 import { checkKeys, type Invalid, invalid, printable } from '../../protocol/arguments.ts';
 import type { Description, ProtocolLimits } from '../../protocol/command.ts';
-import { type Documented, family, readsKey, writesKey } from '../../protocol/entry.ts';
+import { type Documented, family, readsKey, writesKey } from '../../protocol/definition.ts';
 import { replyOf } from '../../protocol/reply.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 
 export interface OfGroup extends OfKey {
   readonly group: Uint8Array;
@@ -15,8 +15,8 @@ export interface OfGroup extends OfKey {
 export const READS = readsKey('streams', 'stream');
 export const WRITES = writesKey('streams', 'stream');
 
-export const READ = { is: 'point-read', revision: COLLECTIONS_REVISION } as const;
-export const WRITE = { is: 'point-write', revision: COLLECTIONS_REVISION } as const;
+export const READ = { is: 'point-read', peerRevision: PeerRevision.Collections } as const;
+export const WRITE = { is: 'point-write', peerRevision: PeerRevision.Collections } as const;
 export const BLIND_WRITE = { ...WRITE, isBlind: () => true } as const;
 
 export const OF_GROUP = { ...field.ofKey, group: field.bytes };

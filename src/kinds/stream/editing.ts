@@ -1,15 +1,15 @@
 /** XDEL and XSETID. */
 
 import { compareBytes } from '../../codec/bytes.ts';
-import { OK } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { OK } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, isInvalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { inTwoVersions, isVersion2, latest } from '../collection/version_2.ts';
@@ -17,7 +17,7 @@ import { BLIND_WRITE, WRITES } from './command_parts.ts';
 import { Stream } from './stream.ts';
 import { type Id, idField, idOrNullField, isZero, parseId, parseIds } from './stream_id.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'stream-delete': OfKey & { readonly ids: readonly Id[] };
     /** A null field stays as it is. */
@@ -31,7 +31,7 @@ declare module '../../kv/request.ts' {
 }
 
 export const EDITING = [
-  entry('stream-delete', {
+  define('stream-delete', {
     commands: {
       XDEL: {
         ...fast(WRITES),
@@ -52,7 +52,7 @@ export const EDITING = [
     run: deleteEntries,
   }),
   ...inTwoVersions(
-    entry('stream-set-id', {
+    define('stream-set-id', {
       commands: {
         XSETID: {
           ...fast(WRITES),

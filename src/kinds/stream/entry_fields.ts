@@ -4,7 +4,7 @@ import { CorruptionError } from '../../base/errors.ts';
 import { copyRange } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { AnswerList, listResult, valueResult } from '../collection/answer_list.ts';
 import type { Tree } from '../collection/tree.ts';

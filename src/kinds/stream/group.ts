@@ -14,8 +14,8 @@
 import { assert } from '../../base/assert.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { pack } from '../../kv/collections.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
+import { pack } from '../../kv/records/collections.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import { printable } from '../../protocol/arguments.ts';
 import { type Cursor, checkRemoved, type Tree } from '../collection/tree.ts';

@@ -1,23 +1,18 @@
 /** XGROUP: creates, moves and removes groups and their consumers. */
 
-import { OK, ONE, ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { OK, ONE, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { invalid, isInvalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry } from '../../protocol/entry.ts';
+import { ANY, define } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex } from '../collection/member_arguments.ts';
-import {
-  inTwoVersions,
-  isVersion2,
-  knowsVersion2,
-  latest,
-  VERSION_2_REVISION,
-} from '../collection/version_2.ts';
+import { inTwoVersions, isVersion2, knowsVersion2, latest } from '../collection/version_2.ts';
 import {
   BLIND_WRITE,
   checkGroup,
@@ -32,7 +27,7 @@ import { Group, type Position } from './group.ts';
 import { Stream, timeOf } from './stream.ts';
 import { type Id, idOrNullField, isSign, parseId, parseIdOrEdge } from './stream_id.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'stream-create-group': Placement & { readonly createsStream: boolean };
     'stream-move-group': Placement;
@@ -105,7 +100,7 @@ const XGROUP = streamFamily('XGROUP', 'write', {
 
 export const GROUP_COMMANDS = [
   ...inTwoVersions(
-    entry('stream-create-group', {
+    define('stream-create-group', {
       commands: {
         XGROUP: {
           ...XGROUP,
@@ -121,7 +116,7 @@ export const GROUP_COMMANDS = [
     }),
   ),
   ...inTwoVersions(
-    entry('stream-move-group', {
+    define('stream-move-group', {
       ...BLIND_WRITE,
       fields: PLACEMENT,
       *run(keys, write) {
@@ -132,7 +127,7 @@ export const GROUP_COMMANDS = [
       },
     }),
   ),
-  entry('stream-destroy-group', {
+  define('stream-destroy-group', {
     ...BLIND_WRITE,
     fields: OF_GROUP,
     *run(keys, write) {
@@ -144,7 +139,7 @@ export const GROUP_COMMANDS = [
     },
   }),
   ...inTwoVersions(
-    entry('stream-create-consumer', {
+    define('stream-create-consumer', {
       ...BLIND_WRITE,
       fields: OF_CONSUMER,
       *run(keys, write) {
@@ -157,9 +152,9 @@ export const GROUP_COMMANDS = [
       },
     }),
   ),
-  entry('stream-set-consumer', {
+  define('stream-set-consumer', {
     ...BLIND_WRITE,
-    revision: VERSION_2_REVISION,
+    peerRevision: PeerRevision.SecondVersions,
     fields: { ...OF_CONSUMER, idleMs: field.number, inactiveMs: field.numberOrNull },
     *run(keys, write) {
       const { consumer, idleMs, inactiveMs } = write;
@@ -171,7 +166,7 @@ export const GROUP_COMMANDS = [
       return known === null ? ONE : ZERO;
     },
   }),
-  entry('stream-delete-consumer', {
+  define('stream-delete-consumer', {
     ...BLIND_WRITE,
     fields: OF_CONSUMER,
     *run(keys, write) {

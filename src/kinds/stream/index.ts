@@ -1,6 +1,6 @@
 /** Streams: entries in the order of their ids, and consumer groups that share them out. */
 
-import type { Kind } from '../../protocol/entry.ts';
+import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { ADDING } from './adding.ts';
 import { CLAIMING } from './claiming.ts';
@@ -14,7 +14,7 @@ import { READING } from './reading.ts';
 
 export const STREAM: Kind = {
   value: collectionKind('stream', ['stream', 'stream']),
-  entries: [
+  definitions: [
     ...ADDING,
     ...EDITING,
     ...RANGES,

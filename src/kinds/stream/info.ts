@@ -1,13 +1,13 @@
 /** XINFO: describes a stream, its groups or a group's consumers. */
 
 import { utf8 } from '../../codec/bytes.ts';
-import { NO_VALUE } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { Result } from '../../kv/result.ts';
+import { NO_VALUE } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry } from '../../protocol/entry.ts';
+import { ANY, define } from '../../protocol/definition.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { parseIndex } from '../collection/member_arguments.ts';
 import { inTwoVersions, isVersion2, latest, type Version, versionOf } from '../collection/version_2.ts';
@@ -27,7 +27,7 @@ import { ReadCounter } from './read_counter.ts';
 import { Stream, timeOf } from './stream.ts';
 import { idResult, ZERO_ID } from './stream_id.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** `fullCount` bounds each list of entries in the FULL form. Null asks for the short form. */
     'stream-info': OfKey & { readonly fullCount: number | null };
@@ -77,7 +77,7 @@ const XINFO = streamFamily('XINFO', 'read', {
 
 export const INFO_COMMANDS = [
   ...inTwoVersions(
-    entry('stream-info', {
+    define('stream-info', {
       commands: {
         XINFO: {
           ...XINFO,
@@ -90,7 +90,7 @@ export const INFO_COMMANDS = [
     }),
   ),
   ...inTwoVersions(
-    entry('stream-groups', {
+    define('stream-groups', {
       ...INFO,
       fields: field.ofKey,
       *run(keys, read) {
@@ -105,7 +105,7 @@ export const INFO_COMMANDS = [
     }),
   ),
   ...inTwoVersions(
-    entry('stream-consumers', {
+    define('stream-consumers', {
       ...INFO,
       fields: OF_GROUP,
       *run(keys, read) {

@@ -1,16 +1,16 @@
 /** XACK and XPENDING. */
 
 import { compareBytes, utf8 } from '../../codec/bytes.ts';
-import { NO_VALUE, ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { IN_PIECES } from '../../kv/long_answer.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NO_VALUE, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { isInvalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast } from '../../protocol/entry.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { AnswerList, countResult, listResult, NOTHING, valueResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { BLIND_WRITE, checkGroup, OF_GROUP, type OfGroup, READ, READS, WRITES } from './command_parts.ts';
@@ -19,7 +19,7 @@ import { Group, idleMs } from './group.ts';
 import { Stream, timeOf } from './stream.ts';
 import { type Id, idField, idResult, parseBound, parseIds, ZERO_ID } from './stream_id.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'stream-pending-summary': OfGroup;
     'stream-pending': OfGroup &
@@ -38,7 +38,7 @@ declare module '../../kv/request.ts' {
 }
 
 export const PENDING = [
-  entry('stream-acknowledge', {
+  define('stream-acknowledge', {
     commands: {
       XACK: {
         ...fast(WRITES),
@@ -59,8 +59,8 @@ export const PENDING = [
     fields: { ...OF_GROUP, ids: field.list(idField) },
     run: acknowledge,
   }),
-  entry('stream-pending-summary', { ...READ, fields: OF_GROUP, answersValues: true, run: summarize }),
-  entry('stream-pending', {
+  define('stream-pending-summary', { ...READ, fields: OF_GROUP, answersValues: true, run: summarize }),
+  define('stream-pending', {
     commands: {
       XPENDING: {
         ...READS,

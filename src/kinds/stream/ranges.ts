@@ -1,14 +1,14 @@
 /** XLEN, XRANGE and XREVRANGE. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { IN_PIECES } from '../../kv/long_answer.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, isInvalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast, oneKey } from '../../protocol/entry.ts';
+import { ANY, define, fast, oneKey } from '../../protocol/definition.ts';
 import { AnswerList, countResult, listResult, NOTHING } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { ALL, READ, READS } from './command_parts.ts';
@@ -16,7 +16,7 @@ import { entriesResult } from './entry_fields.ts';
 import { Stream } from './stream.ts';
 import { type Id, idField, parseBound } from './stream_id.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'stream-length': OfKey;
     /** Both ends are included. */
@@ -33,7 +33,7 @@ declare module '../../kv/request.ts' {
 const RANGE = { ...READS, args: [3, ANY], parse: parseRange } as const;
 
 export const RANGES = [
-  entry('stream-length', {
+  define('stream-length', {
     commands: {
       XLEN: {
         ...fast(READS),
@@ -46,7 +46,7 @@ export const RANGES = [
     fields: field.ofKey,
     run: (keys, read) => countResult(Stream.find(keys, read)?.entries.size ?? 0),
   }),
-  entry('stream-range', {
+  define('stream-range', {
     commands: {
       XRANGE: { ...RANGE, help: ['key start end [COUNT count]', 'The entries between two ids'] },
       XREVRANGE: {

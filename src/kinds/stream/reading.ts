@@ -1,15 +1,15 @@
 /** XREAD and XREADGROUP. Both answer a null array if they find nothing. They have then delivered nothing, and may block. */
 
-import * as field from '../../kv/field_codecs.ts';
-import { nameOf } from '../../kv/key_name.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { Anchor } from '../../kv/operation.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { Anchor } from '../../kv/requests/operation.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { bytesOf, divideAndList, itemsOf } from '../../kv/shard/division.ts';
 import { eachKey } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
-import { ANY, entry } from '../../protocol/entry.ts';
+import { ANY, define } from '../../protocol/definition.ts';
 import { listResult, NOTHING, valueResult } from '../collection/answer_list.ts';
 import { inTwoVersions, isVersion2, versionOf } from '../collection/version_2.ts';
 import { READ, READS, WRITE, WRITES } from './command_parts.ts';
@@ -21,7 +21,7 @@ import { increased, Stream, timeOf } from './stream.ts';
 import { adjacentId, type Id, idOrNullField, idResult } from './stream_id.ts';
 import { divideByKey, StreamsAnswer } from './streams_answer.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** `fromLast` marks the keys whose id is `+`. Only the second version has it. */
     'stream-read': OfStreams & { readonly fromLast?: readonly boolean[] };
@@ -58,7 +58,7 @@ const OPEN_COST = 6;
 
 export const READING = [
   ...inTwoVersions(
-    entry('stream-read', {
+    define('stream-read', {
       commands: {
         XREAD: {
           ...READS,
@@ -77,7 +77,7 @@ export const READING = [
       run: read,
     }),
   ),
-  entry('stream-last-ids', {
+  define('stream-last-ids', {
     ...READ,
     fields: field.ofKeys,
     divide: divideAndList,
@@ -91,7 +91,7 @@ export const READING = [
     },
   }),
   ...inTwoVersions(
-    entry('stream-deliver', {
+    define('stream-deliver', {
       commands: {
         XREADGROUP: {
           ...WRITES,

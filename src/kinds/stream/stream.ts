@@ -10,9 +10,9 @@
 
 import { compareBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { pack } from '../../kv/collections.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import type { OfKey } from '../../kv/request.ts';
+import { pack } from '../../kv/records/collections.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';

@@ -4,8 +4,8 @@
  */
 
 import { compareBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { Result } from '../../kv/result.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { type Invalid, invalid, isInvalid } from '../../protocol/arguments.ts';
 import { valueResult } from '../collection/answer_list.ts';
 

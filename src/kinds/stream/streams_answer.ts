@@ -3,11 +3,11 @@
  * since an empty list would tell a consumer that nothing is pending.
  */
 
-import { ZERO } from '../../kv/answers.ts';
-import { wrongTypeResult } from '../../kv/live_keys.ts';
-import { ITEM_BYTES, type Point, type RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { answerBytes } from '../../kv/run.ts';
+import { wrongTypeResult } from '../../kv/records/live_keys.ts';
+import { ZERO } from '../../kv/requests/answers.ts';
+import { ITEM_BYTES, type Point, type RequestOf } from '../../kv/requests/request.ts';
+import { answerBytes } from '../../kv/requests/request_batch.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { type Division, itemsOf, settled } from '../../kv/shard/division.ts';
 import {
   AnswerList,

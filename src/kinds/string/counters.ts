@@ -1,21 +1,21 @@
 /** Commands that treat a string as a decimal number. A missing key counts as 0. */
 
 import { utf8 } from '../../codec/bytes.ts';
-import * as field from '../../kv/field_codecs.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { errorResult } from '../../kv/result.ts';
-import { NEVER } from '../../kv/stored_value.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { errorResult } from '../../kv/requests/result.ts';
 import { checkKeys, invalid, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
-import { entry, fast } from '../../protocol/entry.ts';
+import { define, fast } from '../../protocol/definition.ts';
 import { WRITES } from './categories.ts';
 import { formatDecimal, parseDecimal } from './decimal.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** Adds to a signed 64-bit integer. */
     add: OfKey & { readonly by: bigint };
@@ -27,7 +27,7 @@ declare module '../../kv/request.ts' {
 const COUNTS = { ...fast(WRITES), parse: parseAdd };
 
 export const COUNTERS = [
-  entry('add', {
+  define('add', {
     commands: {
       INCR: { ...COUNTS, help: ['key', 'Adds 1'], args: [1, 1] },
       DECR: { ...COUNTS, help: ['key', 'Subtracts 1'], args: [1, 1] },
@@ -38,7 +38,7 @@ export const COUNTERS = [
     fields: { ...field.ofKey, by: field.bigInteger },
     run: add,
   }),
-  entry('add-decimal', {
+  define('add-decimal', {
     commands: {
       INCRBYFLOAT: {
         ...fast(WRITES),
@@ -49,7 +49,7 @@ export const COUNTERS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, by: field.bytes },
-    revision: 4,
+    peerRevision: 4,
     run: addDecimal,
   }),
 ];

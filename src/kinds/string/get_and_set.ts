@@ -1,13 +1,13 @@
 /** GET, SET and their variants: commands that read or replace a whole value. */
 
-import { NO_VALUE, OK, ONE, ZERO } from '../../kv/answers.ts';
-import { conditionField, expiryField, holds, resolveExpiry } from '../../kv/conditions.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { Condition, Expiry, RequestOf } from '../../kv/request.ts';
-import { SYSTEM_BUCKET, TIME_MS_MAX } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { NEVER } from '../../kv/stored_value.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
+import { conditionField, expiryField, holds, resolveExpiry } from '../../kv/requests/conditions.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { Condition, Expiry, RequestOf } from '../../kv/requests/request.ts';
+import { SYSTEM_BUCKET, TIME_MS_MAX } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Invalid } from '../../protocol/arguments.ts';
 import {
   badRevision,
@@ -24,11 +24,11 @@ import {
 } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
-import { ANY, entry, fast, oneKey, valueLength } from '../../protocol/entry.ts';
+import { ANY, define, fast, oneKey, valueLength } from '../../protocol/definition.ts';
 import { takesArgument } from '../../protocol/text_phrases.ts';
 import { READS, WRITES } from './categories.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     get: OfKey;
     /** Answers the revision and the value, or nothing if the key is missing. */
@@ -48,7 +48,7 @@ const NOTHING: Result = { type: 'nothing' };
 const EXPIRY_OPTIONS = ['EX', 'PX', 'EXAT', 'PXAT'] as const;
 
 export const GET_AND_SET = [
-  entry('get', {
+  define('get', {
     commands: {
       GET: {
         ...fast(READS),
@@ -66,7 +66,7 @@ export const GET_AND_SET = [
     },
   }),
   // Outside a transaction, SET takes a fast path in `write_codec.ts` and `state_machine.ts` instead.
-  entry('set', {
+  define('set', {
     commands: {
       SET: {
         ...WRITES,
@@ -87,7 +87,7 @@ export const GET_AND_SET = [
       return OK;
     },
   }),
-  entry('set-if', {
+  define('set-if', {
     commands: {
       SETX: {
         ...WRITES,
@@ -133,12 +133,12 @@ export const GET_AND_SET = [
       expiry: expiryField,
       answer: field.oneOf('status', 'flag', 'old', 'revision'),
     },
-    revision: ({ bucket }) => (bucket === SYSTEM_BUCKET ? 4 : 0),
+    peerRevision: ({ bucket }) => (bucket === SYSTEM_BUCKET ? 4 : 0),
     answersValues: ({ answer }) => answer === 'old',
     isBlind: ({ condition, answer }) => condition.type === 'always' && answer !== 'old',
     run: setIf,
   }),
-  entry('get-delete', {
+  define('get-delete', {
     commands: {
       GETDEL: {
         ...fast(WRITES),
@@ -158,7 +158,7 @@ export const GET_AND_SET = [
       return { type: 'value', value };
     },
   }),
-  entry('get-expire', {
+  define('get-expire', {
     commands: {
       GETEX: {
         ...fast(WRITES),
@@ -173,7 +173,7 @@ export const GET_AND_SET = [
     wholeValueBytes: valueLength,
     run: getExpire,
   }),
-  entry('get-revision', {
+  define('get-revision', {
     commands: {
       GETREV: {
         ...fast(READS),

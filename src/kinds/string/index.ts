@@ -1,8 +1,8 @@
 /** Strings: values that are only bytes, and live in the record of their key. */
 
 import { parseInteger } from '../../kv/integer.ts';
-import { PLAIN } from '../../kv/stored_value.ts';
-import type { Kind } from '../../protocol/entry.ts';
+import { PLAIN } from '../../kv/records/stored_value.ts';
+import type { Kind } from '../../protocol/definition.ts';
 import { COUNTERS } from './counters.ts';
 import { GET_AND_SET } from './get_and_set.ts';
 import { MANY_KEYS } from './many_keys.ts';
@@ -15,7 +15,7 @@ export const STRING = {
   value: {
     tag: PLAIN.tag,
     name: 'string',
-    revision: 0,
+    peerRevision: 0,
     size: (_keys, _key, found) => found.length,
     encoding: (found) => {
       if (parseInteger(found.value) !== null) return 'int';
@@ -23,5 +23,5 @@ export const STRING = {
     },
     copy: () => PLAIN,
   },
-  entries: [...GET_AND_SET, ...SUBSTRINGS, ...COUNTERS, ...MANY_KEYS],
+  definitions: [...GET_AND_SET, ...SUBSTRINGS, ...COUNTERS, ...MANY_KEYS],
 } satisfies Kind;

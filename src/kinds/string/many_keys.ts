@@ -1,12 +1,13 @@
 /** Commands that read or write the strings of several keys. */
 
-import { answerTooLong, NO_VALUE, OK, ONE, ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { IN_PIECES } from '../../kv/long_answer.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER, PLAIN } from '../../kv/records/stored_value.ts';
+import { answerTooLong, NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import {
   countOf,
   type Division,
@@ -16,16 +17,15 @@ import {
   settled,
 } from '../../kv/shard/division.ts';
 import { eachKey } from '../../kv/slices.ts';
-import { NEVER, PLAIN } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue, wrongCount } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
-import { ANY, entry, fast, onlyKeys } from '../../protocol/entry.ts';
+import { ANY, define, fast, onlyKeys } from '../../protocol/definition.ts';
 import { AnswerList } from '../collection/answer_list.ts';
 import { READS, WRITES } from './categories.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** A key of another kind reads as missing. */
     'get-many': OfKeys & InPieces;
@@ -42,7 +42,7 @@ declare module '../../kv/request.ts' {
 const PAIRS = { ...WRITES, keys: 'pairs', args: [2, ANY], parse: parseSetMany } as const;
 
 export const MANY_KEYS = [
-  entry('get-many', {
+  define('get-many', {
     commands: {
       MGET: {
         ...fast(READS),
@@ -59,7 +59,7 @@ export const MANY_KEYS = [
     run: (keys, read) => getMany(keys, read.bucket, read.keys),
     list: getManyInPieces,
   }),
-  entry('set-many', {
+  define('set-many', {
     commands: {
       MSET: { ...PAIRS, help: ['key value...', 'Writes keys'] },
       MSETNX: { ...PAIRS, help: ['key value...', 'Writes keys if none of them is there'] },

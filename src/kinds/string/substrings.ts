@@ -1,21 +1,21 @@
 /** Commands on a part of a string. */
 
 import { concatBytes } from '../../codec/bytes.ts';
-import { valueWouldBeTooLong } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import { VALUE_BYTES_MAX } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { NEVER } from '../../kv/stored_value.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { valueWouldBeTooLong } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { checkKeys, checkValue, invalid, NOT_AN_INTEGER, valueTooLong } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
-import { commandsOnly, entry, fast, oneKey, valueLength } from '../../protocol/entry.ts';
+import { commandsOnly, define, fast, oneKey, valueLength } from '../../protocol/definition.ts';
 import { READS, WRITES } from './categories.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     length: OfKey;
     /** Both ends are inclusive. A negative one counts from the end of the value. */
@@ -33,7 +33,7 @@ const EMPTY = new Uint8Array(0);
 const OFFSET_MAX = 2 ** 40;
 
 export const SUBSTRINGS = [
-  entry('append', {
+  define('append', {
     commands: {
       APPEND: {
         ...fast(WRITES),
@@ -54,7 +54,7 @@ export const SUBSTRINGS = [
       return { type: 'count', count: value.length };
     },
   }),
-  entry('length', {
+  define('length', {
     commands: {
       STRLEN: {
         ...fast(READS),
@@ -67,7 +67,7 @@ export const SUBSTRINGS = [
     fields: field.ofKey,
     run: (keys, { bucket, key }) => ({ type: 'count', count: keys.findValue(bucket, key)?.length ?? 0 }),
   }),
-  entry('get-range', {
+  define('get-range', {
     commands: {
       GETRANGE: {
         ...READS,
@@ -78,14 +78,14 @@ export const SUBSTRINGS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, start: field.number, end: field.number },
-    revision: 4,
+    peerRevision: 4,
     answersValues: true,
     run: (keys, { bucket, key, start, end }) => ({
       type: 'value',
       value: substringOf(keys.findValue(bucket, key)?.value ?? EMPTY, start, end),
     }),
   }),
-  entry('set-range', {
+  define('set-range', {
     commands: {
       SETRANGE: {
         ...WRITES,
@@ -97,7 +97,7 @@ export const SUBSTRINGS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, offset: field.number, value: field.bytes },
-    revision: 4,
+    peerRevision: 4,
     wholeValueBytes: (keys, write) => Math.max(write.offset, valueLength(keys, write)),
     run: setRange,
   }),

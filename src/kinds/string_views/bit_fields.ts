@@ -1,12 +1,13 @@
 /** BITFIELD: reads and changes integers of up to 64 bits, at any bit offset of a string. Their highest bit comes first. */
 
-import { NO_VALUE } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { NEVER } from '../../kv/stored_value.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { NO_VALUE } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import {
   checkKeys,
@@ -17,10 +18,9 @@ import {
   NOT_AN_INTEGER,
 } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast, valueLength } from '../../protocol/entry.ts';
+import { ANY, define, fast, valueLength } from '../../protocol/definition.ts';
 import { listResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import {
   BAD_OFFSET,
   bytesFor,
@@ -32,7 +32,7 @@ import {
 } from './bit_offsets.ts';
 import { EMPTY, padded, viewOf } from './in_slices.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'bit-fields-get': OfKey & { readonly accesses: readonly Access[] };
   }
@@ -78,12 +78,12 @@ const ACCESSES = {
       field.union<Access>({ get: placeFields, set: changeFields, add: changeFields }, 'bit field access'),
     ),
   },
-  revision: COLLECTIONS_REVISION,
+  peerRevision: PeerRevision.Collections,
   answersValues: true,
 } as const;
 
 export const BIT_FIELDS = [
-  entry('bit-fields-change', {
+  define('bit-fields-change', {
     commands: {
       BITFIELD: {
         ...WRITES,
@@ -100,7 +100,7 @@ export const BIT_FIELDS = [
     wholeValueBytes: (keys, write) => Math.max(lengthNeeded(write.accesses), valueLength(keys, write)),
     run: changeIntegers,
   }),
-  entry('bit-fields-get', {
+  define('bit-fields-get', {
     commands: {
       BITFIELD_RO: {
         ...fast(READS),

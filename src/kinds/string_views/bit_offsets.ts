@@ -1,12 +1,12 @@
 /** What the bit commands share. Bit 0 is the highest bit of a string's first byte, and bits after its end are 0. */
 
-import { valueWouldBeTooLong } from '../../kv/answers.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import { Refused } from '../../kv/live_keys.ts';
-import { VALUE_BYTES_MAX } from '../../kv/request.ts';
+import { Refused } from '../../kv/records/live_keys.ts';
+import { valueWouldBeTooLong } from '../../kv/requests/answers.ts';
+import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { type Invalid, invalid, valueTooLong } from '../../protocol/arguments.ts';
 import type { ProtocolLimits } from '../../protocol/command.ts';
-import { readsKey, writesKey } from '../../protocol/entry.ts';
+import { readsKey, writesKey } from '../../protocol/definition.ts';
 
 export const READS = readsKey('bits', 'bitmap');
 export const WRITES = writesKey('bits', 'bitmap');

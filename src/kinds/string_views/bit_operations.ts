@@ -1,24 +1,24 @@
 /** BITOP: combines whole strings bit by bit. A shorter string counts as filled with zeros. */
 
-import { tooManyBytesRead } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { MET_BYTES_MAX, type RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { tooManyBytesRead } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import { MET_BYTES_MAX, type RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
-import { NEVER } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, isWord } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, valueLength } from '../../protocol/entry.ts';
+import { ANY, define, valueLength } from '../../protocol/definition.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import { WRITES } from './bit_offsets.ts';
 import { EMPTY, inSlices, viewOf } from './in_slices.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** The first key is the destination. Answers its length. */
     'bit-combine': OfKeys & { readonly operator: Operator };
@@ -28,7 +28,7 @@ declare module '../../kv/request.ts' {
 const OPERATORS = ['and', 'or', 'xor', 'not'] as const;
 type Operator = (typeof OPERATORS)[number];
 
-export const BIT_OPERATIONS = entry('bit-combine', {
+export const BIT_OPERATIONS = define('bit-combine', {
   commands: {
     BITOP: {
       ...WRITES,
@@ -40,7 +40,7 @@ export const BIT_OPERATIONS = entry('bit-combine', {
   },
   is: 'point-write',
   fields: { ...field.ofKeys, operator: field.oneOf(...OPERATORS) },
-  revision: COLLECTIONS_REVISION,
+  peerRevision: PeerRevision.Collections,
   onlyWritesFirstKey: true,
   // Only the first source counts, since this trait cannot pause. `MET_BYTES_MAX` bounds the others.
   wholeValueBytes: (keys, write) => valueLength(keys, { bucket: write.bucket, key: write.keys[1] }),

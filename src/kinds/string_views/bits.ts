@@ -1,12 +1,13 @@
 /** Commands that set, read, count and find the bits of a string. */
 
-import { ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { NEVER } from '../../kv/stored_value.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import {
   checkKeys,
@@ -17,10 +18,9 @@ import {
   NOT_AN_INTEGER,
 } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry, fast, valueLength } from '../../protocol/entry.ts';
+import { ANY, define, fast, valueLength } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import {
   BAD_OFFSET,
   bitAt,
@@ -33,7 +33,7 @@ import {
 } from './bit_offsets.ts';
 import { EMPTY, inSlices, padded, viewOf } from './in_slices.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'bit-get': OfKey & { readonly offset: number };
     'bit-count': OfKey & BitRange;
@@ -52,14 +52,14 @@ interface BitRange {
   readonly unit: 'byte' | 'bit';
 }
 
-const revision = COLLECTIONS_REVISION;
+const peerRevision = PeerRevision.Collections;
 const rangeFields = { start: field.number, end: field.numberOrNull, unit: field.oneOf('byte', 'bit') };
 const NOT_FOUND = countResult(-1);
 /** The number of set bits in each byte. */
 const ONES = Uint8Array.from({ length: 256 }, (_zero, byte) => byte.toString(2).replaceAll('0', '').length);
 
 export const BITS = [
-  entry('bit-set', {
+  define('bit-set', {
     commands: {
       SETBIT: {
         ...WRITES,
@@ -70,20 +70,20 @@ export const BITS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, offset: field.number, bit: field.number },
-    revision,
+    peerRevision,
     wholeValueBytes: (keys, write) => Math.max(bytesFor(write.offset + 1), valueLength(keys, write)),
     run: setBit,
   }),
-  entry('bit-get', {
+  define('bit-get', {
     commands: {
       GETBIT: { ...fast(READS), help: ['key offset', 'A bit of a value'], args: [2, 2], parse: parseGet },
     },
     is: 'point-read',
     fields: { ...field.ofKey, offset: field.number },
-    revision,
+    peerRevision,
     run: (keys, read) => countResult(bitAt(viewOf(keys, read), read.offset)),
   }),
-  entry('bit-count', {
+  define('bit-count', {
     commands: {
       BITCOUNT: {
         ...READS,
@@ -94,10 +94,10 @@ export const BITS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, ...rangeFields },
-    revision,
+    peerRevision,
     run: countBits,
   }),
-  entry('bit-find', {
+  define('bit-find', {
     commands: {
       BITPOS: {
         ...READS,
@@ -108,7 +108,7 @@ export const BITS = [
     },
     is: 'point-read',
     fields: { ...field.ofKey, ...rangeFields, bit: field.number },
-    revision,
+    peerRevision,
     run: findBit,
   }),
 ];

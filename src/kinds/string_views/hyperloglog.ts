@@ -3,20 +3,20 @@
  * The register keeps the highest rank that it has seen: one more than the number of trailing zeros in the rest of the hash.
  */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import { OK, ONE, tooManyBytesRead, ZERO } from '../../kv/answers.ts';
-import * as field from '../../kv/field_codecs.ts';
-import { type LiveKeys, Refused } from '../../kv/live_keys.ts';
-import { MET_BYTES_MAX, type OfKeys, type RequestOf } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { OK, ONE, tooManyBytesRead, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import { MET_BYTES_MAX, type OfKeys, type RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
-import { NEVER } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys } from '../../protocol/arguments.ts';
 import { ask } from '../../protocol/command.ts';
-import { ANY, entry, fast, onlyKeys, readsKey, writesKey } from '../../protocol/entry.ts';
+import { ANY, define, fast, onlyKeys, readsKey, writesKey } from '../../protocol/definition.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import { BYTES_PER_COST, inSlices } from './in_slices.ts';
 import { Murmur64 } from './murmur64.ts';
 import { estimate, RANK_BITS } from './sketch_estimate.ts';
@@ -32,7 +32,7 @@ import {
   setDenseRegister,
 } from './sketch_format.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** Estimates the size of the union. */
     'sketch-count': OfKeys;
@@ -45,13 +45,13 @@ declare module '../../kv/request.ts' {
   }
 }
 
-const revision = COLLECTIONS_REVISION;
+const peerRevision = PeerRevision.Collections;
 const WRITES = writesKey('hyperloglog', 'hyperloglog');
 /** The cost of one loop over all registers. */
 const PASS_COST = REGISTERS / BYTES_PER_COST;
 
 export const HYPERLOGLOG = [
-  entry('sketch-add', {
+  define('sketch-add', {
     commands: {
       PFADD: {
         ...fast(WRITES),
@@ -63,11 +63,11 @@ export const HYPERLOGLOG = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, elements: field.list(field.bytes) },
-    revision,
+    peerRevision,
     isBlind: () => true,
     run: add,
   }),
-  entry('sketch-count', {
+  define('sketch-count', {
     commands: {
       PFCOUNT: {
         ...readsKey('hyperloglog', 'hyperloglog'),
@@ -79,12 +79,12 @@ export const HYPERLOGLOG = [
     },
     is: 'point-read',
     fields: field.ofKeys,
-    revision,
+    peerRevision,
     parsesValue: true,
     divide: divideByCopying,
     run: count,
   }),
-  entry('sketch-merge', {
+  define('sketch-merge', {
     commands: {
       PFMERGE: {
         ...WRITES,
@@ -96,7 +96,7 @@ export const HYPERLOGLOG = [
     },
     is: 'point-write',
     fields: field.ofKeys,
-    revision,
+    peerRevision,
     onlyWritesFirstKey: true,
     divide: divideByCopying,
     run: merge,

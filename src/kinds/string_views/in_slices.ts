@@ -1,7 +1,7 @@
 /** Loops over the bytes of long values. The store's memory is invalid after a pause, so they work on copies. */
 
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { OfKey } from '../../kv/request.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 
 const SLICE_BYTES = 64 * 1024;

@@ -1,6 +1,6 @@
 /** Commands that read a string as something more: bits, a HyperLogLog, a sequence to compare. SUBSTR and MOVE came with them. */
 
-import type { Kind } from '../../protocol/entry.ts';
+import type { Kind } from '../../protocol/definition.ts';
 import { MOVE } from '../keyspace/move.ts';
 import { SUBSTR } from '../string/substrings.ts';
 import { BIT_FIELDS } from './bit_fields.ts';
@@ -10,5 +10,5 @@ import { HYPERLOGLOG } from './hyperloglog.ts';
 import { LCS } from './lcs.ts';
 
 export const STRING_VIEWS: Kind = {
-  entries: [...BITS, BIT_OPERATIONS, ...BIT_FIELDS, ...HYPERLOGLOG, LCS, SUBSTR, MOVE],
+  definitions: [...BITS, BIT_OPERATIONS, ...BIT_FIELDS, ...HYPERLOGLOG, LCS, SUBSTR, MOVE],
 };

@@ -1,25 +1,25 @@
 /** LCS: the longest common subsequence of two strings. A missing key is an empty string. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { RequestOf } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { PLAIN } from '../../kv/records/stored_value.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
-import { PLAIN } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, invalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, entry } from '../../protocol/entry.ts';
+import { ANY, define } from '../../protocol/definition.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
 import { countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
-import { COLLECTIONS_REVISION } from '../collection/stored_collection.ts';
 import { READS } from '../string/categories.ts';
 import { commonSubsequence, type Match } from './common_subsequence.ts';
 import { EMPTY } from './in_slices.ts';
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointReads {
     'common-subsequence': OfKeys & {
       readonly answer: (typeof ANSWERS)[number];
@@ -33,7 +33,7 @@ const ANSWERS = ['bytes', 'length', 'matches', 'matches-with-lengths'] as const;
 /** Limits the product of the two lengths. Redis' default limit is about the same. */
 const CELLS_MAX = 2 ** 27;
 
-export const LCS = entry('common-subsequence', {
+export const LCS = define('common-subsequence', {
   commands: {
     LCS: {
       ...READS,
@@ -48,7 +48,7 @@ export const LCS = entry('common-subsequence', {
   },
   is: 'point-read',
   fields: { ...field.ofKeys, answer: field.oneOf(...ANSWERS), matchLengthMin: field.number },
-  revision: COLLECTIONS_REVISION,
+  peerRevision: PeerRevision.Collections,
   answersValues: true,
   parsesValue: true,
   divide: divideByCopying,

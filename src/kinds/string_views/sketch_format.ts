@@ -12,7 +12,7 @@
  */
 
 import { utf8 } from '../../codec/bytes.ts';
-import { Refused } from '../../kv/live_keys.ts';
+import { Refused } from '../../kv/records/live_keys.ts';
 
 export const INDEX_BITS = 14;
 export const REGISTERS = 1 << INDEX_BITS;

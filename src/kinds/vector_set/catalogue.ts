@@ -1,7 +1,7 @@
 /** The definitions of the vector indexes. Every write needs them, so they are kept in the `Catalogue`, which is cached. */
 import { commonPrefixLength } from '../../codec/bytes.ts';
-import { storeKey } from '../../kv/key_space.ts';
-import type { KeyRange } from '../../kv/key_value_store.ts';
+import { storeKey } from '../../kv/records/key_space.ts';
+import type { KeyRange } from '../../kv/records/key_value_store.ts';
 
 export interface IndexDefinition {
   readonly name: string;
@@ -16,7 +16,7 @@ export interface IndexDefinition {
   readonly scanned: number;
 }
 
-declare module '../../kv/live_keys.ts' {
+declare module '../../kv/records/live_keys.ts' {
   interface Catalogue {
     readonly indexes: readonly IndexDefinition[];
   }

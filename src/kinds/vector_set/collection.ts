@@ -9,8 +9,8 @@
 import { equalBytes } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { VarintReader } from '../../codec/varint.ts';
-import { eraseRecords, leadingVarint, newCollectionId, pack } from '../../kv/collections.ts';
-import type { Cells, KeyValueStore, StoreView } from '../../kv/key_value_store.ts';
+import { eraseRecords, leadingVarint, newCollectionId, pack } from '../../kv/records/collections.ts';
+import type { Cells, KeyValueStore, StoreView } from '../../kv/records/key_value_store.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { scramble } from '../../vector/floats.ts';

@@ -8,7 +8,7 @@ import { crc32 } from '../../codec/crc32.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Logger } from '../../io/logger.ts';
-import type { StoreView } from '../../kv/key_value_store.ts';
+import type { StoreView } from '../../kv/records/key_value_store.ts';
 import type { Arena } from '../../vector/arena.ts';
 import { Centre } from '../../vector/centre.ts';
 import { readCheckpoint, type Stamp, writeCheckpoint } from '../../vector/checkpoint.ts';

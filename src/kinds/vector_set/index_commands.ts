@@ -1,18 +1,13 @@
 /** VINDEX and VSEARCH: vector indexes over the JSON values of a bucket. */
 
-import * as field from '../../kv/field_codecs.ts';
-import type { Request } from '../../kv/request.ts';
-import { commandsOnly, entry, family } from '../../protocol/entry.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { Request } from '../../kv/requests/request.ts';
+import { commandsOnly, define, family } from '../../protocol/definition.ts';
 import { COUNT_MAX, DIMENSIONS_MAX } from '../../vector/spec.ts';
 import { scanIndex } from './index_scans.ts';
 import { mergeHits, mergeInfo, withoutDistances } from './merged_scans.ts';
-import {
-  recallTermsFields,
-  recallTraits,
-  searchFields,
-  settingsFields,
-  VECTORS_REVISION,
-} from './requests.ts';
+import { recallTermsFields, recallTraits, searchFields, settingsFields } from './requests.ts';
 import { defineIndex } from './upkeep.ts';
 import { ANY, parser, type VectorArguments } from './vector_arguments.ts';
 
@@ -22,7 +17,7 @@ const PATH_BYTES_MAX = 1024;
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 const TRAITS = {
-  revision: VECTORS_REVISION,
+  peerRevision: PeerRevision.Vectors,
   label: 'vindex',
   scriptRefusal: 'VSEARCH and VINDEX are not allowed from script',
 };
@@ -54,7 +49,7 @@ export const INDEX_COMMANDS = [
       }),
     },
   }),
-  entry('index-create', {
+  define('index-create', {
     ...WRITE,
     fields: {
       index: field.text,
@@ -65,8 +60,8 @@ export const INDEX_COMMANDS = [
       ...settingsFields,
     },
   }),
-  entry('index-drop', { ...WRITE, fields: { index: field.text } }),
-  entry('index-info', {
+  define('index-drop', { ...WRITE, fields: { index: field.text } }),
+  define('index-info', {
     ...SCAN,
     ...recallTraits,
     answersValues: true,
@@ -74,8 +69,8 @@ export const INDEX_COMMANDS = [
     merge: mergeInfo,
     fields: { index: field.text, ...restrictions, ...recallTermsFields },
   }),
-  entry('index-list', { ...SCAN, fields: restrictions, merge: (_read, one) => one }),
-  entry('index-search', {
+  define('index-list', { ...SCAN, fields: restrictions, merge: (_read, one) => one }),
+  define('index-search', {
     commands: {
       VSEARCH: {
         ...READS,

@@ -3,12 +3,12 @@
 import { assert } from '../../base/assert.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { hasKey } from '../../codec/slots.ts';
-import { bucketPrefix } from '../../kv/key_space.ts';
-import type { Reading } from '../../kv/reading.ts';
-import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
-import { decodeStored } from '../../kv/stored_value.ts';
-import { Visibility } from '../../kv/visibility.ts';
+import type { Reading } from '../../kv/reads/reading.ts';
+import { Visibility } from '../../kv/reads/visibility.ts';
+import { bucketPrefix } from '../../kv/records/key_space.ts';
+import { decodeStored } from '../../kv/records/stored_value.ts';
+import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { floatsOf, scoreOf } from '../../vector/floats.ts';
 import type { Steps } from '../../vector/structure.ts';
 import type { IndexDefinition } from './catalogue.ts';

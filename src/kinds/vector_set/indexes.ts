@@ -8,13 +8,13 @@ import { size } from '../../base/sizes.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Logger } from '../../io/logger.ts';
-import { keysIn } from '../../kv/collections.ts';
-import type { StoreView } from '../../kv/key_value_store.ts';
+import { keysIn } from '../../kv/records/collections.ts';
+import type { StoreView } from '../../kv/records/key_value_store.ts';
 import { Arena, sharedMemoryFor } from '../../vector/arena.ts';
 import { removeIfPossible } from '../../vector/checkpoint.ts';
-import { Lane } from '../../vector/lane.ts';
 import { DEFAULT_EFFORT, type VectorSpec } from '../../vector/spec.ts';
 import { SteppedWorkers, type VectorWorkers } from '../../vector/workers.ts';
+import { Workspace } from '../../vector/workspace.ts';
 import { BackPressure } from './back_pressure.ts';
 import { Collection } from './collection.ts';
 import { Generation, type GenerationHost } from './generation.ts';
@@ -81,7 +81,7 @@ const INLINE_SEARCHES_MAX = 2;
 
 export class VectorIndexes {
   /** Working memory for the searches that run on this thread and end within one event-loop turn. */
-  readonly lane = new Lane(0);
+  readonly workspace = new Workspace(0);
   readonly pressure: BackPressure;
   readonly skipped: SkippedKeys;
   readonly #options: VectorIndexesOptions & Required<Pick<VectorTuning, keyof typeof DEFAULTS>>;

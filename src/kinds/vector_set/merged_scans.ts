@@ -1,9 +1,9 @@
 /** Combines what the shards answer about a vector index. Each shard indexes its own keys. */
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
-import { answerTooLong } from '../../kv/answers.ts';
-import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { answerBytes } from '../../kv/run.ts';
+import { answerTooLong } from '../../kv/requests/answers.ts';
+import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
+import { answerBytes } from '../../kv/requests/request_batch.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { addCounts, itemsOf, mergeSorted } from '../../kv/shard/division.ts';
 
 /** The fields of VINDEX INFO that add up. The others are those of one shard. */

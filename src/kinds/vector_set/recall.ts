@@ -1,7 +1,8 @@
 /** Estimates an index's recall: some stored vectors are searched through the index, and exactly, in one pass over all. */
-import { keysIn } from '../../kv/collections.ts';
-import type { Reading } from '../../kv/reading.ts';
-import type { Result } from '../../kv/result.ts';
+
+import type { Reading } from '../../kv/reads/reading.ts';
+import { keysIn } from '../../kv/records/collections.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { drawFrom, floatsOf } from '../../vector/floats.ts';
 import { DEFAULT_COUNT } from '../../vector/spec.ts';
 import type { Steps } from '../../vector/structure.ts';

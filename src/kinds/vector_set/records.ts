@@ -1,5 +1,5 @@
 /**
- * The records of a collection of vectors. `kv/collections.ts` has the layout that all kinds share.
+ * The records of a collection of vectors. `kv/records/collections.ts` has the layout that all kinds share.
  *
  * | key                           | value                                                       |
  * | `00 'u' id`                   | the header of a collection, see `collection.ts`             |
@@ -11,9 +11,9 @@
  */
 
 import { VarintReader } from '../../codec/varint.ts';
-import { blankMemberKey, numberBytes, pack, writeNumber } from '../../kv/collections.ts';
-import { Owner, systemKey } from '../../kv/key_space.ts';
-import type { KeyRange } from '../../kv/key_value_store.ts';
+import { blankMemberKey, numberBytes, pack, writeNumber } from '../../kv/records/collections.ts';
+import { Owner, systemKey } from '../../kv/records/key_space.ts';
+import type { KeyRange } from '../../kv/records/key_value_store.ts';
 
 export const VECTOR_SET_TAG = 1;
 

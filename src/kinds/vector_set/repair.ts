@@ -16,10 +16,10 @@ import {
   pack,
   recordsIn,
   saveCatalogue,
-} from '../../kv/collections.ts';
-import { prefixRange, userRange } from '../../kv/key_space.ts';
-import type { KeyValueStore } from '../../kv/key_value_store.ts';
-import { decodeStored, encodeWithHead, isTagged, NEVER } from '../../kv/stored_value.ts';
+} from '../../kv/records/collections.ts';
+import { prefixRange, userRange } from '../../kv/records/key_space.ts';
+import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
+import { decodeStored, encodeWithHead, isTagged, NEVER } from '../../kv/records/stored_value.ts';
 import { finish } from '../../kv/work.ts';
 import { FLOAT_BYTES } from '../../vector/floats.ts';
 import { isCollectionTag } from '../collection/stored_collection.ts';

@@ -1,6 +1,7 @@
 /** The requests about vectors; `set_commands.ts` and `index_commands.ts` have their entries. Vectors travel as little-endian 32-bit floats. */
 
-import * as field from '../../kv/field_codecs.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
 import { METRICS, type Metric, QUANTIZATIONS, type Quantization } from '../../vector/spec.ts';
 
 export const SET_SIZE_MAX = 20_000_000;
@@ -119,7 +120,7 @@ type ByType<Union extends { readonly type: string }> = {
   [Variant in Union as Variant['type']]: Omit<Variant, 'type'>;
 };
 
-declare module '../../kv/request.ts' {
+declare module '../../kv/requests/request.ts' {
   interface PointWrites extends ByType<VectorWrite> {}
   interface PointReads extends ByType<VectorRead> {}
   interface CollectionScans extends ByType<SetScan | IndexScan> {}
@@ -129,10 +130,6 @@ declare module '../../kv/request.ts' {
     'vector-batch': { readonly writes: readonly Point[]; readonly edits: Uint8Array };
   }
 }
-
-/** The peer revision that introduced vectors. */
-export const VECTORS_REVISION = 5;
-export const PROJECT_REVISION = 10;
 
 export const settingsFields = {
   metric: field.optional(field.oneOf(...METRICS)),
@@ -150,10 +147,8 @@ export const searchFields = {
   filterEffort: field.number,
 };
 
-const RECALL_REVISION = 10;
-
 export const recallTraits = {
-  revision: ({ recallEffort }: RecallTerms): number =>
-    recallEffort === undefined ? VECTORS_REVISION : RECALL_REVISION,
+  peerRevision: ({ recallEffort }: RecallTerms): number =>
+    recallEffort === undefined ? PeerRevision.Vectors : PeerRevision.VectorTools,
 };
 export const recallTermsFields = { recallEffort: field.optional(field.number) };

@@ -10,13 +10,13 @@
 
 import { EnvelopeError } from '../../base/errors.ts';
 import { compareBytes } from '../../codec/bytes.ts';
-import type { Reading } from '../../kv/reading.ts';
+import type { Reading } from '../../kv/reads/reading.ts';
 import { RowFilter } from '../../vector/filter.ts';
 import { clamped, distanceFrom, lendFloats } from '../../vector/floats.ts';
-import { STEP_WORK } from '../../vector/lane.ts';
 import { CANDIDATES_MAX, DEFAULT_COUNT } from '../../vector/spec.ts';
 import type { Numbers, Steps, Structure } from '../../vector/structure.ts';
 import { perform, type Task } from '../../vector/tasks.ts';
+import { STEP_WORK } from '../../vector/workspace.ts';
 import type { Collection } from './collection.ts';
 import type { FieldRows } from './field_tables.ts';
 import type { Generation } from './generation.ts';
@@ -268,10 +268,10 @@ export class Search {
       );
       return outcome.ok ? outcome.value : null;
     }
-    const steps = perform(arena, indexes.lane, task);
+    const steps = perform(arena, indexes.workspace, task);
     for (;;) {
       const next = steps.next();
-      const mustPause = reading.spend(next.done === true ? indexes.lane.work : STEP_WORK);
+      const mustPause = reading.spend(next.done === true ? indexes.workspace.work : STEP_WORK);
       if (next.done === true) return next.value;
       // Searches share this working memory, so pause only in a script or transaction, where no other search can run.
       if (mustPause && !reading.mayWait) yield;

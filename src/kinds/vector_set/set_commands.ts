@@ -1,27 +1,21 @@
 /** The commands of Redis 8's vector sets. `set_points.ts` and `set_scans.ts` execute them. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes } from '../../codec/bytes.ts';
-import { applyEdits } from '../../kv/batch_apply.ts';
 import { pointsField } from '../../kv/core_operations.ts';
-import * as field from '../../kv/field_codecs.ts';
-import type { Request } from '../../kv/request.ts';
-import { editsField } from '../../kv/request_codec.ts';
-import type { Result } from '../../kv/result.ts';
-import { runTransaction } from '../../kv/transaction.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { Request } from '../../kv/requests/request.ts';
+import { editsField } from '../../kv/requests/request_codec.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { runTransaction } from '../../kv/transactions/transaction.ts';
 import type { Work } from '../../kv/work.ts';
+import { applyEdits } from '../../kv/write_batch_apply.ts';
 import type { Description } from '../../protocol/command.ts';
-import { entry, readsKey, writesKey } from '../../protocol/entry.ts';
+import { define, readsKey, writesKey } from '../../protocol/definition.ts';
 import { COUNT_MAX, DIMENSIONS_MAX } from '../../vector/spec.ts';
 import { parseDouble } from './components.ts';
 import type { Element } from './requests.ts';
-import {
-  PROJECT_REVISION,
-  recallTermsFields,
-  recallTraits,
-  searchFields,
-  settingsFields,
-  VECTORS_REVISION,
-} from './requests.ts';
+import { recallTermsFields, recallTraits, searchFields, settingsFields } from './requests.ts';
 import { readSet, writeSet } from './set_points.ts';
 import { scanSet } from './set_scans.ts';
 import { ANY, parser, type VectorArguments } from './vector_arguments.ts';
@@ -31,11 +25,11 @@ const SCANS = { ...READS, categories: ['read', 'vectorset', 'slow'] } as const;
 const WRITES = writesKey('vectors', 'vectorset');
 const EMPTY = new Uint8Array(0);
 
-const WRITE = { is: 'point-write', revision: VECTORS_REVISION, run: writeSet } as const;
-const READ = { is: 'point-read', revision: VECTORS_REVISION, run: readSet } as const;
+const WRITE = { is: 'point-write', peerRevision: PeerRevision.Vectors, run: writeSet } as const;
+const READ = { is: 'point-read', peerRevision: PeerRevision.Vectors, run: readSet } as const;
 const SCAN = {
   is: 'collection-scan',
-  revision: VECTORS_REVISION,
+  peerRevision: PeerRevision.Vectors,
   scan: scanSet,
   answersValues: true,
 } as const;
@@ -55,7 +49,7 @@ const element: field.Codec<Element> = {
 };
 
 export const SET_COMMANDS = [
-  entry('vector-add', {
+  define('vector-add', {
     commands: {
       VADD: {
         ...WRITES,
@@ -76,7 +70,7 @@ export const SET_COMMANDS = [
       reduce: field.optional(field.number),
     },
   }),
-  entry('vector-remove', {
+  define('vector-remove', {
     commands: {
       VREM: {
         ...WRITES,
@@ -88,7 +82,7 @@ export const SET_COMMANDS = [
     ...WRITE,
     fields: elementFields,
   }),
-  entry('vector-set-attributes', {
+  define('vector-set-attributes', {
     commands: {
       VSETATTR: {
         ...WRITES,
@@ -101,7 +95,7 @@ export const SET_COMMANDS = [
     ...WRITE,
     fields: { ...elementFields, attributes: field.bytes },
   }),
-  entry('vector-project', {
+  define('vector-project', {
     commands: {
       VPROJECT: {
         ...WRITES,
@@ -115,10 +109,10 @@ export const SET_COMMANDS = [
       },
     },
     ...WRITE,
-    revision: PROJECT_REVISION,
+    peerRevision: PeerRevision.VectorTools,
     fields: { ...field.ofKey, inputDimensions: field.number },
   }),
-  entry('vector-search', {
+  define('vector-search', {
     commands: {
       VSIM: {
         ...SCANS,
@@ -142,7 +136,7 @@ export const SET_COMMANDS = [
       visible,
     },
   }),
-  entry('vector-set', {
+  define('vector-set', {
     commands: {
       VCARD: {
         ...READS,
@@ -160,7 +154,7 @@ export const SET_COMMANDS = [
     ...READ,
     fields: { ...field.ofKey, aspect: field.oneOf('size', 'dimensions') },
   }),
-  entry('vector-element', {
+  define('vector-element', {
     commands: {
       VEMB: {
         ...READS,
@@ -185,7 +179,7 @@ export const SET_COMMANDS = [
     answersValues: true,
     fields: { ...elementFields, aspect: field.oneOf('exists', 'attributes', 'vector', 'raw') },
   }),
-  entry('vector-info', {
+  define('vector-info', {
     commands: {
       VINFO: {
         ...READS,
@@ -199,7 +193,7 @@ export const SET_COMMANDS = [
     answersValues: false,
     fields: { ...field.ofKey, visible, ...recallTermsFields },
   }),
-  entry('vector-links', {
+  define('vector-links', {
     commands: {
       VLINKS: {
         ...SCANS,
@@ -212,7 +206,7 @@ export const SET_COMMANDS = [
     cannotPause: true,
     fields: { ...elementFields, answer: field.oneOf('names', 'scores'), visible },
   }),
-  entry('vector-random', {
+  define('vector-random', {
     commands: {
       VRANDMEMBER: {
         ...SCANS,
@@ -224,7 +218,7 @@ export const SET_COMMANDS = [
     ...SCAN,
     fields: { ...field.ofKey, count: field.numberOrNull, seed: field.number, visible },
   }),
-  entry('vector-range', {
+  define('vector-range', {
     commands: {
       VRANGE: {
         ...SCANS,
@@ -236,9 +230,9 @@ export const SET_COMMANDS = [
     ...SCAN,
     fields: { ...field.ofKey, from: field.bytes, to: field.bytesOrNull, limit: field.number, visible },
   }),
-  entry('vector-batch', {
+  define('vector-batch', {
     is: 'other-write',
-    revision: VECTORS_REVISION,
+    peerRevision: PeerRevision.Vectors,
     fields: { writes: pointsField, edits: editsField },
     *apply({ keys }, { writes, edits }): Work<Result> {
       const result = yield* runTransaction(keys, {

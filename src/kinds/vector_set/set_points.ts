@@ -1,11 +1,11 @@
 /** The writes and the short reads of vector sets. A write checks everything first, so one that fails has written nothing. */
 
 import { assert } from '../../base/assert.ts';
-import { NO_VALUE } from '../../kv/answers.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import type { OfKey, RequestOf } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
-import { NEVER } from '../../kv/stored_value.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
+import { NO_VALUE } from '../../kv/requests/answers.ts';
+import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import {
   bytesOf,
   componentProblem,

@@ -2,11 +2,11 @@
 
 import { size } from '../../base/sizes.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import { NO_VALUE } from '../../kv/answers.ts';
-import { keysIn } from '../../kv/collections.ts';
-import type { Reading } from '../../kv/reading.ts';
-import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import type { Reading } from '../../kv/reads/reading.ts';
+import { keysIn } from '../../kv/records/collections.ts';
+import { NO_VALUE } from '../../kv/requests/answers.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { compileFilter, selectorsOf } from '../../vector/filter.ts';
 import {
   distance,

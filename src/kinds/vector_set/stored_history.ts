@@ -1,6 +1,6 @@
 /** Reads the history of one generation of a collection from the store, as the store is at each call. */
 
-import type { KeyValueIterator, StoreView } from '../../kv/key_value_store.ts';
+import type { KeyValueIterator, StoreView } from '../../kv/records/key_value_store.ts';
 import { lendFloats } from '../../vector/floats.ts';
 import type { Change, History } from '../../vector/structure.ts';
 import type { Collection } from './collection.ts';

@@ -5,14 +5,14 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { OK } from '../../kv/answers.ts';
-import { keyAfter, keysIn } from '../../kv/collections.ts';
-import { bucketPrefix, prefixRange } from '../../kv/key_space.ts';
-import type { Follower, FollowerHost } from '../../kv/kind.ts';
-import type { ApplyContext } from '../../kv/operation.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import { keyAfter, keysIn } from '../../kv/records/collections.ts';
+import { bucketPrefix, prefixRange } from '../../kv/records/key_space.ts';
+import type { Follower, FollowerHost } from '../../kv/records/kind.ts';
+import { decodeStored } from '../../kv/records/stored_value.ts';
+import { OK } from '../../kv/requests/answers.ts';
+import type { ApplyContext } from '../../kv/requests/operation.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
-import { decodeStored } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
 import { specProblem } from '../../vector/spec.ts';
 import { covers, type IndexDefinition } from './catalogue.ts';

@@ -4,7 +4,7 @@
  */
 import { equalBytes, fromUtf8, strictUtf8, utf8 } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import type { Request } from '../../kv/request.ts';
+import type { Request } from '../../kv/requests/request.ts';
 import {
   checkKeys,
   checkValue,

@@ -4,11 +4,11 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { LiveKeys } from '../../kv/live_keys.ts';
-import { type OfKey, TRANSACTION_VALUE_BYTES_MAX, VALUE_BYTES_MAX } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import type { Head } from '../../kv/records/stored_value.ts';
+import { type OfKey, TRANSACTION_VALUE_BYTES_MAX, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
-import type { Head } from '../../kv/stored_value.ts';
 import type { Work } from '../../kv/work.ts';
 import { FLOAT_BYTES } from '../../vector/floats.ts';
 import { Collection } from './collection.ts';

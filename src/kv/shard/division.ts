@@ -1,8 +1,8 @@
 /** How a request over the keys of several shards is divided into one request for each. See the trait `divide`. */
 
 import { compareBytes } from '../../codec/bytes.ts';
-import type { Point } from '../request.ts';
-import type { Result } from '../result.ts';
+import type { Point } from '../requests/request.ts';
+import type { Result } from '../requests/result.ts';
 
 /** Groups the positions of the keys by their shard. */
 export type Grouping = (keys: readonly Uint8Array[]) => readonly (readonly number[])[];

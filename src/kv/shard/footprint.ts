@@ -1,9 +1,9 @@
 /** The keys that a request touches, and whether a shard may execute it now. */
 
 import { hasKey } from '../../codec/slots.ts';
-import { isPoint, keysOf } from '../operation.ts';
-import { type OfKey, type Request, SYSTEM_BUCKET } from '../request.ts';
-import { failure, type Result } from '../result.ts';
+import { isPoint, keysOf } from '../requests/operation.ts';
+import { type OfKey, type Request, SYSTEM_BUCKET } from '../requests/request.ts';
+import { failure, type Result } from '../requests/result.ts';
 import { type Holdings, isLocked, isShard, lockName } from './shard_state.ts';
 
 /** `all`: any key of the shard, or of the cluster. */

@@ -10,44 +10,37 @@
 
 import { decode, encode } from '@msgpack/msgpack';
 import { assert } from '../../base/assert.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
-import { OK } from '../answers.ts';
 import { guardsField, pointsField } from '../core_operations.ts';
-import { Draft } from '../draft.ts';
-import * as field from '../field_codecs.ts';
-import { Owner } from '../key_space.ts';
-import { LANES_REVISION } from '../lanes.ts';
-import { LiveKeys } from '../live_keys.ts';
+import { Owner } from '../records/key_space.ts';
+import { LiveKeys } from '../records/live_keys.ts';
+import { OK } from '../requests/answers.ts';
+import * as field from '../requests/field_codecs.ts';
 import {
   type ApplyContext,
-  highestRevision,
+  highestPeerRevision,
   isOnceWrite,
   isPoint,
   isPointWrite,
   type Operation,
   operation,
   runWrite,
-} from '../operation.ts';
-import type { OfKey, OnceWrite, Point, PointWrite, RequestOf } from '../request.ts';
-import { nested } from '../request_codec.ts';
-import type { Result } from '../result.ts';
-import { decodeResult, encodeResult } from '../result_codec.ts';
-import { branchOf, runPoints } from '../transaction.ts';
-import { revisionOfGuards } from '../watch.ts';
+} from '../requests/operation.ts';
+import type { OfKey, OnceWrite, Point, PointWrite, RequestOf } from '../requests/request.ts';
+import { nested } from '../requests/request_codec.ts';
+import type { Result } from '../requests/result.ts';
+import { decodeResult, encodeResult } from '../requests/result_codec.ts';
+import { Draft } from '../transactions/draft.ts';
+import { branchOf, runPoints } from '../transactions/transaction.ts';
+import { peerRevisionOfGuards } from '../transactions/watch.ts';
 import type { Work } from '../work.ts';
 import { writeInLane } from './lane_writes.ts';
 import { type Once, writeOnceInShard } from './shard_sessions.ts';
-import {
-  type Intent,
-  lockName,
-  SHARDS_REVISION,
-  type ShardState,
-  saveIntent,
-  transactionKey,
-} from './shard_state.ts';
+import { type Intent, lockName, type ShardState, saveIntent, transactionKey } from './shard_state.ts';
 import { updateShard } from './split.ts';
 
-declare module '../request.ts' {
+declare module '../requests/request.ts' {
   interface OtherWrites {
     /**
      * Answers a transaction's result: whether the guards hold, and if so the points' results up to the first error. The
@@ -94,7 +87,7 @@ declare module '../request.ts' {
 const NOTHING: Result = { type: 'nothing' };
 const NAMES_PER_STEP = 256;
 const txn = field.text;
-const OWN = { is: 'other-write', revision: SHARDS_REVISION } as const;
+const OWN = { is: 'other-write', peerRevision: PeerRevision.Shards } as const;
 const onceWrite = nested(isOnceWrite, 'an intent');
 const writesField = field.list(onceWrite);
 const keyField: field.Codec<OfKey> = {
@@ -132,11 +125,11 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       points: pointsField,
       write: field.optional(onceWrite),
     },
-    revision: ({ guards, points, write }) =>
+    peerRevision: ({ guards, points, write }) =>
       Math.max(
-        SHARDS_REVISION,
-        revisionOfGuards(guards),
-        highestRevision(write === undefined ? points : [...points, write]),
+        PeerRevision.Shards,
+        peerRevisionOfGuards(guards),
+        highestPeerRevision(write === undefined ? points : [...points, write]),
       ),
     answersValues: true,
     apply: prepare,
@@ -144,7 +137,7 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
   operation('txn-continue', {
     ...OWN,
     fields: { txn, earlier: field.oneOf('kept', 'discarded'), points: pointsField },
-    revision: ({ points }) => Math.max(SHARDS_REVISION, highestRevision(points)),
+    peerRevision: ({ points }) => Math.max(PeerRevision.Shards, highestPeerRevision(points)),
     answersValues: true,
     apply: (applying, { txn, earlier, points }) => {
       const { keys } = applying;
@@ -162,7 +155,7 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       result: field.nullable<Result>({ encode: encodeResult, decode: decodeResult }),
       once: field.optional(onceField),
     },
-    revision: ({ once }) => (once?.lane === undefined ? SHARDS_REVISION : LANES_REVISION),
+    peerRevision: ({ once }) => (once?.lane === undefined ? PeerRevision.Shards : PeerRevision.Lanes),
     answersValues: true,
     apply: commit,
   }),

@@ -1,20 +1,28 @@
-/** Executes a driver's write at most once, in a shard or in a group that was never split. See `kv/lanes.ts`. */
-import * as field from '../field_codecs.ts';
-import { laneKey } from '../key_space.ts';
-import { addLane, answerInLane, isPlainPut, LANES_REVISION, lendLaneRecord } from '../lanes.ts';
-import type { LiveKeys } from '../live_keys.ts';
-import { answersValues, isOnceWrite, isPoint, operation, revisionNeeded, runWrite } from '../operation.ts';
-import { nested } from '../request_codec.ts';
-import { failure, type Result } from '../result.ts';
-import { loadSession, notOpen, storeSession } from '../sessions.ts';
-import { NEVER } from '../stored_value.ts';
+/** Executes a driver's write at most once, in a shard or in a group that was never split. See `kv/transactions/lanes.ts`. */
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { laneKey } from '../records/key_space.ts';
+import type { LiveKeys } from '../records/live_keys.ts';
+import { NEVER } from '../records/stored_value.ts';
+import * as field from '../requests/field_codecs.ts';
+import {
+  answersValues,
+  isOnceWrite,
+  isPoint,
+  operation,
+  peerRevisionNeeded,
+  runWrite,
+} from '../requests/operation.ts';
+import { nested } from '../requests/request_codec.ts';
+import { failure, type Result } from '../requests/result.ts';
+import { addLane, answerInLane, isPlainPut, lendLaneRecord } from '../transactions/lanes.ts';
+import { loadSession, notOpen, storeSession } from '../transactions/sessions.ts';
 import type { Work } from '../work.ts';
 import type { Once } from './shard_sessions.ts';
 import { isShard } from './shard_state.ts';
 
 export type InLane = Once & { readonly lane: number };
 
-declare module '../request.ts' {
+declare module '../requests/request.ts' {
   interface OtherWrites {
     'lane-write': InLane & { readonly write: OnceWrite };
   }
@@ -29,7 +37,7 @@ export const LANE_WRITE = operation('lane-write', {
     lane: field.number,
     openIndex: field.number,
   },
-  revision: ({ write }) => Math.max(LANES_REVISION, revisionNeeded(write)),
+  peerRevision: ({ write }) => Math.max(PeerRevision.Lanes, peerRevisionNeeded(write)),
   answersValues: ({ write }) => answersValues(write),
   apply(applying, once) {
     const { keys } = applying;

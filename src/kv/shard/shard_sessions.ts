@@ -5,15 +5,21 @@
  * A write says at which index of the first group its session was open. A shard without a record of the session takes it
  * only if it has forgotten no session since that index. So it never mistakes an ended session for a new one.
  */
-import { OK } from '../answers.ts';
-import * as field from '../field_codecs.ts';
-import type { LiveKeys } from '../live_keys.ts';
-import { answersValues, isOnceWrite, type Operation, operation, runWrite } from '../operation.ts';
-import { nested } from '../request_codec.ts';
-import { failure, type Result } from '../result.ts';
-import { forgetSession, loadSession, notOpen, storeSession, writeNumbered } from '../sessions.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import type { LiveKeys } from '../records/live_keys.ts';
+import { OK } from '../requests/answers.ts';
+import * as field from '../requests/field_codecs.ts';
+import { answersValues, isOnceWrite, type Operation, operation, runWrite } from '../requests/operation.ts';
+import { nested } from '../requests/request_codec.ts';
+import { failure, type Result } from '../requests/result.ts';
+import {
+  forgetSession,
+  loadSession,
+  notOpen,
+  storeSession,
+  writeNumbered,
+} from '../transactions/sessions.ts';
 import type { Work } from '../work.ts';
-import { SHARDS_REVISION } from './shard_state.ts';
 import { updateShard } from './split.ts';
 
 /** The number of a write in its session, which was open at `openIndex` of the first group. */
@@ -21,11 +27,11 @@ export interface Once {
   readonly session: number;
   readonly number: number;
   readonly openIndex: number;
-  /** Set for a driver's write: see `kv/lanes.ts`. */
+  /** Set for a driver's write: see `kv/transactions/lanes.ts`. */
   readonly lane?: number;
 }
 
-declare module '../request.ts' {
+declare module '../requests/request.ts' {
   interface OtherWrites {
     'shard-session-write': Omit<Once, 'lane'> & { readonly write: OnceWrite };
     /** In the first group: renews the session for its idle time and `RENEWAL_SHARE` more. Answers the entry's index. */
@@ -47,14 +53,14 @@ export const SHARD_SESSION_OPERATIONS: readonly Operation[] = [
       openIndex: field.number,
       write: nested(isOnceWrite, 'a session'),
     },
-    revision: SHARDS_REVISION,
+    peerRevision: PeerRevision.Shards,
     answersValues: ({ write }) => answersValues(write),
     apply: (applying, once) => writeOnceInShard(applying.keys, once, () => runWrite(applying, once.write)),
   }),
   operation('session-touch', {
     is: 'other-write',
     fields: { session: field.number, owner: field.text },
-    revision: SHARDS_REVISION,
+    peerRevision: PeerRevision.Shards,
     apply({ keys }, { session, owner }) {
       const record = loadSession(keys, session);
       if (record === null || record.owner !== owner) return notOpen(session);
@@ -71,7 +77,7 @@ export const SHARD_SESSION_OPERATIONS: readonly Operation[] = [
   operation('sessions-forget', {
     is: 'other-write',
     fields: { sessions: field.list(field.number), closedIndex: field.number },
-    revision: SHARDS_REVISION,
+    peerRevision: PeerRevision.Shards,
     apply({ keys }, { sessions, closedIndex }) {
       for (const session of sessions) forgetSession(keys.cells, session);
       updateShard(keys, { sessionsIndex: Math.max(closedIndex, keys.state.shard?.sessionsIndex ?? 0) });

@@ -11,13 +11,10 @@
 import { decode, encode } from '@msgpack/msgpack';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import type { SlotRange } from '../../codec/slots.ts';
-import { nameOf } from '../key_name.ts';
-import { Owner, rangeOf, storeKey, systemKey } from '../key_space.ts';
-import type { Cells, StoreView } from '../key_value_store.ts';
-import type { OfKey } from '../request.ts';
-
-/** The first peer revision whose nodes know shards. */
-export const SHARDS_REVISION = 8;
+import { nameOf } from '../records/key_name.ts';
+import { Owner, rangeOf, storeKey, systemKey } from '../records/key_space.ts';
+import type { Cells, StoreView } from '../records/key_value_store.ts';
+import type { OfKey } from '../requests/request.ts';
 
 /** The first group's range is empty once it has given its keys to the first shard. */
 export interface ShardRecord extends SlotRange {

@@ -5,23 +5,25 @@
  * Each half then holds the other's keys too. Reads skip them, and ticks delete them like any key. So collections, indexes
  * and digests need no special case, and all replicas of a shard hold the same records at the same index.
  */
+
 import { assert } from '../../base/assert.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { hasKey, SLOTS } from '../../codec/slots.ts';
-import { OK } from '../answers.ts';
-import { keyAfter } from '../collections.ts';
-import { eraseBuckets } from '../erase.ts';
-import * as field from '../field_codecs.ts';
-import { bucketRange, keyInStoreKey, Owner, rangeOf, userRange } from '../key_space.ts';
-import type { LiveKeys } from '../live_keys.ts';
-import { type ApplyContext, type Operation, operation } from '../operation.ts';
-import { SYSTEM_BUCKET } from '../request.ts';
-import type { Result } from '../result.ts';
-import { memberWeight } from '../sweep.ts';
-import { SHARDS_REVISION, type ShardRecord, type ShardState, saveShardRecord } from './shard_state.ts';
+import { eraseBuckets } from '../expiry/erase.ts';
+import { memberWeight } from '../expiry/sweep.ts';
+import { keyAfter } from '../records/collections.ts';
+import { bucketRange, keyInStoreKey, Owner, rangeOf, userRange } from '../records/key_space.ts';
+import type { LiveKeys } from '../records/live_keys.ts';
+import { OK } from '../requests/answers.ts';
+import * as field from '../requests/field_codecs.ts';
+import { type ApplyContext, type Operation, operation } from '../requests/operation.ts';
+import { SYSTEM_BUCKET } from '../requests/request.ts';
+import type { Result } from '../requests/result.ts';
+import { type ShardRecord, type ShardState, saveShardRecord } from './shard_state.ts';
 
-declare module '../request.ts' {
+declare module '../requests/request.ts' {
   interface OtherWrites {
     /** Gives the slots from `at` on to a new shard. The first group splits only once, at 0, and keeps none. */
     'shard-split': { readonly at: number };
@@ -41,19 +43,19 @@ export const SPLIT_OPERATIONS: readonly Operation[] = [
   operation('shard-split', {
     is: 'other-write',
     fields: { at: field.number },
-    revision: SHARDS_REVISION,
+    peerRevision: PeerRevision.Shards,
     apply: keepLowerSlots,
   }),
   operation('shard-adopt', {
     is: 'other-write',
     fields: { first: field.number },
-    revision: SHARDS_REVISION,
+    peerRevision: PeerRevision.Shards,
     apply: keepUpperSlots,
   }),
   operation('shard-mark', {
     is: 'key-scan',
     fields: { visible: field.patterns },
-    revision: SHARDS_REVISION,
+    peerRevision: PeerRevision.Shards,
     start({ store, state: { shard } }) {
       const counts = [shard?.end ?? SLOTS, store.appliedIndex, shard?.rootIndex ?? 0];
       const items = counts.map((count): Result => ({ type: 'count', count }));

@@ -8,24 +8,24 @@
  */
 
 import { addTo } from '../../base/add_to.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { Random } from '../../io/random.ts';
-import { storeKey } from '../../kv/key_space.ts';
-import { isWrite, keysOf, operationOf } from '../../kv/operation.ts';
-import { isEmptyAnswer } from '../../kv/readiness.ts';
-import type { Point, Read } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import { storeKey } from '../../kv/records/key_space.ts';
+import { isWrite, keysOf, operationOf } from '../../kv/requests/operation.ts';
+import type { Point, Read } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { countOf, itemsOf } from '../../kv/shard/division.ts';
+import { isEmptyAnswer } from '../../kv/transactions/readiness.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { ClientState } from '../front/client_state.ts';
 import { type Done, type Requester, STOPPING } from '../routing/router_job.ts';
-import { reportsRevision } from '../session/pending_run.ts';
+import { reportsRevision } from '../session/pending_batch.ts';
 import { KeyChecks } from './key_checks.ts';
 import { awaitedKeys } from './key_effects.ts';
 import { KeyLocator, type KeyLocatorOptions } from './key_locator.ts';
 import { type KeyWatches, watchName } from './key_watches.ts';
-import { LINES_REVISION } from './line_messages.ts';
 import { readinessOf } from './readiness_check.ts';
 import { Tickets } from './tickets.ts';
 import type { BlockedClient, KeyQueue, Waiter } from './waiter.ts';
@@ -102,7 +102,7 @@ export class BlockedClients {
     const waiter: Waiter = {
       from,
       request,
-      isInLine: isWrite(request) && this.#options.commonRevision() >= LINES_REVISION,
+      isInLine: isWrite(request) && this.#options.commonRevision() >= PeerRevision.WaitingLines,
       queues: [],
       sinceMs: clock.monotonicMs(),
       isAttempting: false,
@@ -322,7 +322,7 @@ export class BlockedClients {
   #onReady(waiter: Waiter): void {
     if (!waiter.isInLine) for (const queue of waiter.queues) this.#checks.plan(queue, 'leader');
     // After a downgrade the leader may keep no lines.
-    else if (this.#options.commonRevision() < LINES_REVISION && this.#isSleeping(waiter))
+    else if (this.#options.commonRevision() < PeerRevision.WaitingLines && this.#isSleeping(waiter))
       this.#attempt(waiter);
   }
 

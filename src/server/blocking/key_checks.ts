@@ -3,13 +3,13 @@
  * member of the cluster is too old to keep lines.
  *
  * When an applied entry writes a key (`key_watches.ts`), this node tries the key's waiters on a draft, oldest first
- * (`kv/readiness.ts`). Only those that would get something make a new attempt.
+ * (`kv/transactions/readiness.ts`). Only those that would get something make a new attempt.
  */
 
 import { sometimes } from '../../base/rare.ts';
 import type { Clock } from '../../io/clock.ts';
-import { bytesOfFields } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { bytesOfFields } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { itemsOf } from '../../kv/shard/division.ts';
 import type { KeyLocator } from './key_locator.ts';
 import { CHECKED_BYTES, CHECKED_WAITERS, readinessOf, TURN_MS } from './readiness_check.ts';

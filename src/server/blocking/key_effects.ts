@@ -1,7 +1,7 @@
 /** Says what a write may do to the elements of its keys, without executing it. Any doubt counts as both adding and taking. */
 
-import { isPoint, isWrite, keysOf } from '../../kv/operation.ts';
-import type { OfKey, Point, Write } from '../../kv/request.ts';
+import { isPoint, isWrite, keysOf } from '../../kv/requests/operation.ts';
+import type { OfKey, Point, Write } from '../../kv/requests/request.ts';
 
 export interface Effect {
   /** A blocked client may find something afterwards. */

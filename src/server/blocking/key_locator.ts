@@ -2,8 +2,8 @@
 
 import { toError } from '../../base/errors.ts';
 import type { Clock } from '../../io/clock.ts';
-import type { Point } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Point } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { GroupId } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { HostedGroup } from '../hosted_group.ts';

@@ -8,8 +8,8 @@
 
 import { addTo } from '../../base/add_to.ts';
 import type { Timer } from '../../io/clock.ts';
-import { decodeList, decodeText } from '../../kv/field_codecs.ts';
-import { nameOf } from '../../kv/key_name.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
+import { decodeList, decodeText } from '../../kv/requests/field_codecs.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import type { GroupId, Index } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';

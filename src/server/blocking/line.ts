@@ -1,6 +1,6 @@
 /** A leader's record of the clients that wait for one key, at any node. */
 
-import type { OfKey, Point } from '../../kv/request.ts';
+import type { OfKey, Point } from '../../kv/requests/request.ts';
 import type { Index } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 

@@ -1,17 +1,14 @@
 /**
  * The messages between the node of a blocked client (`tickets.ts`) and the leaders of its keys (`waiting_lines.ts`). They travel in
- * `snapshot` frames, on the link that also carries the node's forwarded runs, and so keep their order with those.
+ * `snapshot` frames, on the link that also carries the node's forwarded batches, and so keep their order with those.
  */
 
-import { decodeNumber } from '../../kv/field_codecs.ts';
-import { isPoint } from '../../kv/operation.ts';
-import type { Point } from '../../kv/request.ts';
-import { nested } from '../../kv/request_codec.ts';
+import { decodeNumber } from '../../kv/requests/field_codecs.ts';
+import { isPoint } from '../../kv/requests/operation.ts';
+import type { Point } from '../../kv/requests/request.ts';
+import { nested } from '../../kv/requests/request_codec.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { NodeMessage } from '../peers/node_messages.ts';
-
-/** The first peer revision whose leaders keep lines. */
-export const LINES_REVISION = 12;
 
 /** A ticket names one blocking command among those of its node. */
 export type LineMessage = { readonly group: GroupId; readonly ticket: number } & (

@@ -1,7 +1,7 @@
 /** The read that tells which waiters of a key would get something, and its limits. */
 
 import { size } from '../../base/sizes.ts';
-import type { OfKey, Point, RequestOf } from '../../kv/request.ts';
+import type { OfKey, Point, RequestOf } from '../../kv/requests/request.ts';
 
 /** One check tries at most this many waiters, and about this many bytes of their requests. */
 export const CHECKED_WAITERS = size('checked-waiters', 128, 2);

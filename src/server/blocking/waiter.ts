@@ -1,8 +1,8 @@
 /** One blocking command of a client, from its arrival to its answer. */
 
 import type { Timer } from '../../io/clock.ts';
-import type { OfKey, Point } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { OfKey, Point } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { KeyHome } from './key_locator.ts';
 

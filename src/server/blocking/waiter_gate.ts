@@ -1,19 +1,19 @@
 /**
  * Keeps later writes from taking the elements of blocked clients. From the proposal of a push until the pops of its waiters are in
- * the log, the key is reserved (`line.ts`). The leader refuses a write that could take from it, and this gate holds that write's run
+ * the log, the key is reserved (`line.ts`). The leader refuses a write that could take from it, and this gate holds that write's batch
  * and executes it again. The waiters' own attempts pass in the order of their calls.
  *
- * Writes that only add always pass, so waiters do not slow producers. A held run therefore waits only for the pushes before it:
+ * Writes that only add always pass, so waiters do not slow producers. A held batch therefore waits only for the pushes before it:
  * under a steady stream of jobs the key may never be free.
  */
 
 import { sometimes } from '../../base/rare.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import type { Clock } from '../../io/clock.ts';
-import { isPoint, keysOf } from '../../kv/operation.ts';
-import { isEvaluated, type Request, type Write } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
-import type { Caller, Run, RunDone, RunOutcome } from '../../kv/run.ts';
+import { isPoint, keysOf } from '../../kv/requests/operation.ts';
+import { isEvaluated, type Request, type Write } from '../../kv/requests/request.ts';
+import type { BatchDone, BatchOutcome, Caller, RequestBatch } from '../../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { Index, Term } from '../../log/entry.ts';
 import { CALLER_GONE, NOT_LEADER } from '../../replica/refusal.ts';
 import type { WriteGate } from '../../replica/replica_options.ts';
@@ -26,13 +26,13 @@ import { CALL_MS, type WaitingLines } from './waiting_lines.ts';
 /** Keeps a coordinator that begins again at this shard from spinning. */
 const GIVE_WAY_MS = 5;
 /** The answer to a prepare that did not get its locks. */
-const BUSY: RunOutcome = { results: [{ type: 'nothing' }], refusal: null };
+const BUSY: BatchOutcome = { results: [{ type: 'nothing' }], refusal: null };
 
 export interface WaiterGateOptions {
   readonly clock: Clock;
   readonly lines: WaitingLines;
   readonly hosted: () => HostedGroup;
-  /** A run passes after it was held for this long. */
+  /** A batch passes after it was held for this long. */
   readonly holdMsMax: number;
   readonly onStop: () => void;
 }
@@ -45,26 +45,26 @@ interface Hold {
   readonly term: Term;
 }
 
-interface HeldRun extends Hold {
-  readonly run: Run;
-  readonly done: RunDone;
+interface HeldBatch extends Hold {
+  readonly batch: RequestBatch;
+  readonly done: BatchDone;
   readonly caller: Caller | null;
   readonly sinceMs: number;
-  /** The last call that goes before the run. Null until those pushes have been checked. */
+  /** The last call that goes before the batch. Null until those pushes have been checked. */
   lastCall: number | null;
 }
 
 export class WaiterGate implements WriteGate {
   readonly #options: WaiterGateOptions;
   readonly #lines: WaitingLines;
-  readonly #held = new Set<HeldRun>();
+  readonly #held = new Set<HeldBatch>();
   readonly #holds = new WeakMap<Result, Hold>();
   /** The waiter whose attempt a request is. */
   readonly #attempts = new WeakMap<Request, Place>();
-  /** The first requests of the runs that have been held. They pass once they are executed again. */
+  /** The first requests of the batches that have been held. They pass once they are executed again. */
   readonly #released = new WeakSet<Request>();
   /** A script's effects are a new write each time, so a script that was held twice lets the next transaction pass. */
-  readonly #scriptPasses = new Set<HeldRun>();
+  readonly #scriptPasses = new Set<HeldBatch>();
 
   constructor(options: WaiterGateOptions) {
     this.#options = options;
@@ -77,16 +77,16 @@ export class WaiterGate implements WriteGate {
     };
   }
 
-  watch(run: Run, done: RunDone, caller: Caller | null): RunDone {
+  watch(batch: RequestBatch, done: BatchDone, caller: Caller | null): BatchDone {
     if (this.#lines.isEmpty) return done;
-    if (run.length === 1 && this.#lines.coming.size > 0) this.#identify(run[0]);
+    if (batch.length === 1 && this.#lines.coming.size > 0) this.#identify(batch[0]);
     return (outcome) => {
       const hold = outcome.refusal === null ? undefined : this.#holds.get(outcome.refusal);
       if (hold === undefined || outcome.results.length > 0) done(outcome);
       else {
         sometimes('a write waits for blocked clients');
         const sinceMs = this.#options.clock.monotonicMs();
-        this.#held.add({ ...hold, run, done, caller, sinceMs, lastCall: null });
+        this.#held.add({ ...hold, batch, done, caller, sinceMs, lastCall: null });
         this.#lines.planReview();
       }
     };
@@ -146,7 +146,7 @@ export class WaiterGate implements WriteGate {
   }
 
   /** A held prepare may have locks in other shards that the waiter needs. Its coordinator must free them and begin again. */
-  #mustGiveWay({ run: [first], lines, sinceMs }: HeldRun, nowMs: number): boolean {
+  #mustGiveWay({ batch: [first], lines, sinceMs }: HeldBatch, nowMs: number): boolean {
     if (first.type !== 'txn-prepare' || (first.waits && nowMs < sinceMs + GIVE_WAY_MS)) return false;
     return lines.some(({ called }) => [...called].some((place) => this.#lines.spansShards(place)));
   }
@@ -174,9 +174,9 @@ export class WaiterGate implements WriteGate {
     }
   }
 
-  #isDue(held: HeldRun): boolean {
-    const { run, lines, addedIndexes } = held;
-    const place = this.#attempts.get(run[0]);
+  #isDue(held: HeldBatch): boolean {
+    const { batch, lines, addedIndexes } = held;
+    const place = this.#attempts.get(batch[0]);
     if (place !== undefined && place.call > 0) return isNext(place);
     if (held.lastCall === null) {
       if (lines.some((line, at) => line.places.length > 0 && line.checkedIndex < addedIndexes[at]))
@@ -187,17 +187,17 @@ export class WaiterGate implements WriteGate {
     return !lines.some((line) => line.awaits(lastCall));
   }
 
-  #release(held: HeldRun): void {
-    const { run, done, caller } = held;
+  #release(held: HeldBatch): void {
+    const { batch, done, caller } = held;
     const { replica } = this.#options.hosted();
-    const [first] = run;
+    const [first] = batch;
     if (!isEvaluated(first) || !this.#released.has(first)) {
       this.#released.add(first);
-      replica.execute(run, done, caller);
+      replica.execute(batch, done, caller);
       return;
     }
     this.#scriptPasses.add(held);
-    const onOutcome: RunDone = (outcome) => {
+    const onOutcome: BatchDone = (outcome) => {
       this.#scriptPasses.delete(held);
       done(outcome);
     };

@@ -1,6 +1,6 @@
 /**
  * Orders the blocked clients of all nodes that take what they wait for, as BLPOP and XREADGROUP do. A group's leader keeps a line for
- * each awaited key. When a write of the key is applied, it tries the waiters on a draft, oldest first (`kv/readiness.ts`), and calls
+ * each awaited key. When a write of the key is applied, it tries the waiters on a draft, oldest first (`kv/transactions/readiness.ts`), and calls
  * those that would get something. Meanwhile `waiter_gate.ts` holds back the writes that could take their elements.
  *
  * The leader never pops for a client. The client's node answers a call with an ordinary write, so a dead node takes nothing, and
@@ -11,11 +11,11 @@ import { toError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
 import { hasKey } from '../../codec/slots.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
-import { nameOf } from '../../kv/key_name.ts';
-import { lentStoreKey } from '../../kv/key_space.ts';
-import { keysOf } from '../../kv/operation.ts';
-import { bytesOfFields, type OfKey } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
+import { lentStoreKey } from '../../kv/records/key_space.ts';
+import { keysOf } from '../../kv/requests/operation.ts';
+import { bytesOfFields, type OfKey } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { itemsOf } from '../../kv/shard/division.ts';
 import type { Index, Term } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';

@@ -1,7 +1,7 @@
 /** One request of a driver on its way through the node. A stream makes a call for each of its reads. */
 import type { Rights } from '../../access/rights.ts';
-import type { Request } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Request } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { ClientCommand, FoundCommand } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
 import type { ErrorInit, ResponseInit } from '../../wire/encoders.ts';

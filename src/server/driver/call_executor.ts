@@ -1,16 +1,16 @@
 /**
  * Executes the calls of one driver connection: checks the user's rights, puts a write into its lane, and answers each call
- * exactly once. `run_queues.ts` routes the requests.
+ * exactly once. `call_queues.ts` routes the requests.
  */
 
 import { Queue } from '../../base/queue.ts';
 import { witness } from '../../base/witness.ts';
-import { LANES_MAX } from '../../kv/lanes.ts';
-import { type Message, takeMessages } from '../../kv/messages.ts';
-import { isOnceWrite, isWrite } from '../../kv/operation.ts';
-import type { OnceWrite, Request } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { isOnceWrite, isWrite } from '../../kv/requests/operation.ts';
+import type { OnceWrite, Request } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Once } from '../../kv/shard/shard_sessions.ts';
+import { LANES_MAX } from '../../kv/transactions/lanes.ts';
+import { type Message, takeMessages } from '../../kv/transactions/messages.ts';
 import type { FoundCommand } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
 import { ErrorCode, type Once as WireOnce } from '../../wire/envelopedb_pb.ts';
@@ -21,11 +21,11 @@ import { TASKS } from '../handlers/handlers.ts';
 import { NOT_A_MEMBER } from '../pubsub/publisher.ts';
 import { isStaleRead } from '../routing/router_job.ts';
 import { Conversation, isRequest } from '../session/conversation.ts';
-import type { Claim } from '../shards/session_proofs.ts';
+import type { Claim } from '../shards/transactions/session_proofs.ts';
 import { type Body, type Call, errorBody } from './call.ts';
+import { CallQueues, type QueueListener, type Routed } from './call_queues.ts';
 import { errorOfCall, isRepeatable, type Problem, problemOfReply, problemOfResult } from './errors.ts';
 import { wireValueOf } from './responses.ts';
-import { type Routed, type RunListener, RunQueues } from './run_queues.ts';
 import { sessionOfHandle } from './session_handles.ts';
 
 const LATE: Problem = { code: ErrorCode.TIMEOUT, message: 'the time was up before the request started' };
@@ -59,14 +59,14 @@ export interface DriverInput {
   readonly unreadBytes: number;
 }
 
-export type Outlet = Pick<RunListener, 'hasRoom' | 'wake'>;
+export type Outlet = Pick<QueueListener, 'hasRoom' | 'wake'>;
 
-export class CallExecutor implements RunListener {
+export class CallExecutor implements QueueListener {
   readonly #client: ClientState<DriverInput>;
   readonly #door: FrontDoor;
   readonly #outlet: Outlet;
   readonly #conversation: Conversation;
-  readonly #queues: RunQueues;
+  readonly #queues: CallQueues;
   /** Calls that wait until this node has confirmed its copy of the users. */
   #unconfirmed: Call[] = [];
   #isConfirming = false;
@@ -85,7 +85,7 @@ export class CallExecutor implements RunListener {
     this.#door = door;
     this.#outlet = outlet;
     this.#conversation = new Conversation(client, door);
-    this.#queues = new RunQueues(door.node.shards, this);
+    this.#queues = new CallQueues(door.node.shards, this);
   }
 
   get hasRoom(): boolean {

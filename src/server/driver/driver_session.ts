@@ -9,7 +9,7 @@ import { toError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
-import { DEFAULT_BUCKET } from '../../kv/request.ts';
+import { DEFAULT_BUCKET } from '../../kv/requests/request.ts';
 import { ErrorCode, type Hello, type Request } from '../../wire/envelopedb_pb.ts';
 import { FIELDS_MAX, idIfTooManyFields } from '../../wire/field_count.ts';
 import { FrameReader, PREAMBLE, PROTOCOL_VERSION } from '../../wire/frame_reader.ts';

@@ -1,16 +1,16 @@
 /** Tells a driver what an error means: its code, whether the write may have happened, and whether to try again. */
 
-import { isFeedExpired } from '../../kv/feed.ts';
-import { isAdministration, isWrite } from '../../kv/operation.ts';
-import { isEvaluated, type Request } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
-import { isNotOpen } from '../../kv/sessions.ts';
+import { isFeedExpired } from '../../kv/reads/feed.ts';
+import { isAdministration, isWrite } from '../../kv/requests/operation.ts';
+import { isEvaluated, type Request } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { isCrossSlot } from '../../kv/shard/division.ts';
+import { isNotOpen } from '../../kv/transactions/sessions.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import type { ErrorInit } from '../../wire/encoders.ts';
 import { ErrorCode } from '../../wire/envelopedb_pb.ts';
-import { isUpgradeRefusal } from '../routing/run_frames.ts';
+import { isUpgradeRefusal } from '../routing/batch_frames.ts';
 import type { Call, Failure } from './call.ts';
 
 const FAILURE_CODES = {

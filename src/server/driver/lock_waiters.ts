@@ -5,9 +5,10 @@
  * A place is removed when its waiter acquires the lock, cancels, disconnects, or does not follow up on an answer. If this
  * node cannot remove it, the place lapses and the waiters after it do so.
  */
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
-import type { Request } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Request } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type * as wire from '../../wire/envelopedb_pb.ts';
 import { routeAside } from '../routing/pipeline.ts';
 import type { Shards } from '../shards/shards.ts';
@@ -20,8 +21,6 @@ import { isTicket, newTicket, WaiterQueue } from './waiter_queue.ts';
 
 /** A waiter that sends nothing for this long after an answer has given up. */
 const FOLLOW_UP_MS = 1000;
-/** The peer revision from which nodes keep queues. */
-const QUEUES_REVISION = 12;
 
 export class LockWaiters implements TurnHost {
   readonly translator: Translator;
@@ -98,7 +97,9 @@ export class LockWaiters implements TurnHost {
 
   /** An earlier node would read the stored answer of a repeated `Put` as a refusal. So there is no queue until all are new. */
   get #isUpgraded(): boolean {
-    return (this.#shards.peers.earliestMember()?.revision ?? QUEUES_REVISION) >= QUEUES_REVISION;
+    return (
+      (this.#shards.peers.earliestMember()?.revision ?? PeerRevision.LockQueues) >= PeerRevision.LockQueues
+    );
   }
 
   /** The connection may be gone, so this bypasses its executor. If the request fails, the place lapses. */

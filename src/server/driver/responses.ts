@@ -3,7 +3,7 @@
 import { unreachable } from '../../base/assert.ts';
 import { AssertionError } from '../../base/errors.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
 import type { Reply } from '../../protocol/reply.ts';
 import { inResp3 } from '../../protocol/reply.ts';

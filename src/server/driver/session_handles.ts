@@ -5,7 +5,7 @@
  * not share another's lanes. So it gets a handle: the id and 16 random bits, which are stored as part of the session's owner.
  */
 import { utf8 } from '../../codec/bytes.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { countOf } from '../../kv/shard/division.ts';
 import { invalid } from '../../protocol/arguments.ts';
 import { ask } from '../../protocol/command.ts';

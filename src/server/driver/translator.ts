@@ -4,8 +4,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { utf8 } from '../../codec/bytes.ts';
-import { plainPut } from '../../kv/lanes.ts';
-import { isPoint, isWrite } from '../../kv/operation.ts';
+import { isPoint, isWrite } from '../../kv/requests/operation.ts';
 import {
   type Condition,
   DEFAULT_BUCKET,
@@ -14,8 +13,9 @@ import {
   type Point,
   type ReadTerms,
   TIME_MS_MAX,
-} from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+} from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { plainPut } from '../../kv/transactions/lanes.ts';
 import {
   checkKeys,
   checkValue,
@@ -64,7 +64,7 @@ class Refused {
 
 export class Translator {
   readonly #context: CommandContext & { bucket: string; used: FoundCommand[] };
-  readonly #entries = new Map<string, FoundCommand>();
+  readonly #rows = new Map<string, FoundCommand>();
 
   constructor(limits: ProtocolLimits, commands: Commands) {
     this.#context = { commands, bucket: DEFAULT_BUCKET, used: [], ...limits };
@@ -110,7 +110,7 @@ export class Translator {
       const name = this.#useBucket(bucket);
       refuseIf(checkKeys(keys, this.#context));
       const command = make(name, (...words) => this.#parse(verb, words));
-      this.#context.used = [this.#entry(verb)];
+      this.#context.used = [this.#row(verb)];
       return [command, respond];
     });
     assert(meaning !== null, 'a read has a meaning');
@@ -204,7 +204,7 @@ export class Translator {
 
   #transaction(asked: wire.Transaction): [ClientCommand, Meaning['respond']] {
     const context = this.#context;
-    context.used.push(this.#entry('TXN'));
+    context.used.push(this.#row('TXN'));
     const parts = asked.guards.length + asked.success.length + asked.failure.length;
     if (parts > TRANSACTION_PARTS_MAX)
       refuse(
@@ -284,11 +284,11 @@ export class Translator {
 
   #parse(verb: string, words: readonly Word[]): ClientCommand {
     const args = words.map((word) => (word instanceof Uint8Array ? word : utf8(String(word))));
-    return understand(this.#entry(verb), args, this.#context);
+    return understand(this.#row(verb), args, this.#context);
   }
 
   #useKey(verb: string, key: Uint8Array): void {
-    this.#context.used.push(this.#entry(verb));
+    this.#context.used.push(this.#row(verb));
     if (key.length > this.#context.keyBytes) refuseIf(checkKeys([key], this.#context));
   }
 
@@ -301,11 +301,11 @@ export class Translator {
     return parsed;
   }
 
-  #entry(verb: string): FoundCommand {
-    let found = this.#entries.get(verb);
+  #row(verb: string): FoundCommand {
+    let found = this.#rows.get(verb);
     if (found === undefined) {
       found = this.#context.commands.find(utf8(verb)) ?? refuse(invalid(`unknown command '${verb}'`));
-      this.#entries.set(verb, found);
+      this.#rows.set(verb, found);
     }
     return found;
   }

@@ -2,10 +2,11 @@
  * An `AwaitChange` with a ticket. It takes or renews the ticket's place in the lock's queue, and ends when nobody is ahead
  * and the lock is free. It also ends after a short time: the driver then asks again, which shows that it is alive.
  */
-import { plainPut } from '../../kv/lanes.ts';
-import type { Request } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+
+import type { Request } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { countOf } from '../../kv/shard/division.ts';
+import { plainPut } from '../../kv/transactions/lanes.ts';
 import { invalid } from '../../protocol/arguments.ts';
 import { ask } from '../../protocol/command.ts';
 import type * as wire from '../../wire/envelopedb_pb.ts';

@@ -10,8 +10,14 @@
 import { concatBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import type { Random } from '../../io/random.ts';
-import { BUCKET_BYTES_MAX, type Guard, type OfKey, type Point, type Request } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import {
+  BUCKET_BYTES_MAX,
+  type Guard,
+  type OfKey,
+  type Point,
+  type Request,
+} from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
 
 /** A place lapses this long after its waiter last asked. That spans the time between two asks, and an election. */

@@ -1,8 +1,8 @@
 /** What a node tells a backup about the shards, apart from their tables. */
 import type { ShardPlace } from '../../embedded/backup/table_transfer.ts';
 import { memberOf } from '../../raft/configuration.ts';
+import type { Settings } from '../shards/placement/shard_settings.ts';
 import type { ShardContext } from '../shards/shard_context.ts';
-import type { Settings } from '../shards/shard_settings.ts';
 
 /** Lists each shard's reachable voters. The order is stable, so that an incremental backup meets the same tables. */
 export function placesOf(shards: ShardContext): ShardPlace[] {

@@ -21,7 +21,7 @@ import {
 } from '../../embedded/backup/table_transfer.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { ReadFile } from '../../io/disk.ts';
-import { SYSTEM_BUCKET } from '../../kv/request.ts';
+import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
 import type { HeldTables } from '../../lsm/store.ts';
 import { tablePath } from '../../lsm/store_files.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
@@ -31,7 +31,12 @@ import type { HostedGroup } from '../hosted_group.ts';
 import { directoryOf } from '../node_opening.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
 import type { ShardContext } from '../shards/shard_context.ts';
-import { abandonLock, type BackupLock, lockShards, unlockShards } from './backup_lock.ts';
+import {
+  abandonLock,
+  type BackupLock,
+  lockShards,
+  unlockShards,
+} from '../shards/transactions/backup_lock.ts';
 import { placesOf, portableSettings } from './backup_plan.ts';
 import type { ClientState } from './client_state.ts';
 

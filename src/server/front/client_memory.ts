@@ -8,9 +8,9 @@
 import type { Clock } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
 import type { Connection } from '../../io/network.ts';
-import { isWrite } from '../../kv/operation.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
-import { answerBytes, type Run } from '../../kv/run.ts';
+import { isWrite } from '../../kv/requests/operation.ts';
+import { answerBytes, type RequestBatch } from '../../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 
 export interface MemoryHolder {
   readonly heldBytes: number;
@@ -78,12 +78,16 @@ export class ClientMemory {
   }
 
   /** While memory is full, replaces long results of reads by an error. A read changes nothing, so refusing it late is safe. */
-  refuseLongReads(run: Run, results: readonly Result[], connection: Connection): readonly Result[] {
+  refuseLongReads(
+    batch: RequestBatch,
+    results: readonly Result[],
+    connection: Connection,
+  ): readonly Result[] {
     if (!this.isFull) return results;
     let room = ALLOWANCE_BYTES - connection.bufferedBytes;
     return results.map((result, at) => {
       const bytes = answerBytes(result);
-      if (!isWrite(run[at]) && bytes > Math.max(room, MEMORY_FULL.length)) return NO_MEMORY;
+      if (!isWrite(batch[at]) && bytes > Math.max(room, MEMORY_FULL.length)) return NO_MEMORY;
       room -= bytes;
       return result;
     });

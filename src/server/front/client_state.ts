@@ -3,8 +3,8 @@
 import type { Rights } from '../../access/rights.ts';
 import { DEFAULT_USER } from '../../access/user.ts';
 import type { Connection } from '../../io/network.ts';
-import type { ReadTerms, Request } from '../../kv/request.ts';
-import type { Run } from '../../kv/run.ts';
+import type { ReadTerms, Request } from '../../kv/requests/request.ts';
+import type { RequestBatch } from '../../kv/requests/request_batch.ts';
 import type { CommandParser } from '../../protocol/client_codec.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { HostedGroup } from '../hosted_group.ts';
@@ -12,9 +12,9 @@ import { FIRST_GROUP } from '../node_options.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
 import { Pipeline } from '../routing/pipeline.ts';
 import type { Done, Requester } from '../routing/router_job.ts';
+import type { MasterShare } from '../shards/commands/master_share.ts';
 import type { Shards } from '../shards/shards.ts';
 import type { LeaderWait } from './leader_wait.ts';
-import type { MasterShare } from './master_share.ts';
 import type { Users } from './users.ts';
 
 export interface Login {
@@ -91,12 +91,12 @@ export class ClientState<Parser extends Input = Input> {
     );
   }
 
-  /** Like `Pipeline.route`, in the group that the connection addresses or its shards. One run at a time. */
-  route(run: Run, done: Done, requester: Requester = this.wait): void {
+  /** Like `Pipeline.route`, in the group that the connection addresses or its shards. One batch at a time. */
+  route(batch: RequestBatch, done: Done, requester: Requester = this.wait): void {
     this.#pipeline.group = this.group;
-    const task = this.share?.taskFor(run, requester) ?? null;
-    if (task === null || this.group.group !== FIRST_GROUP) this.#pipeline.route(run, done, requester);
-    else this.#pipeline.performOnEach(run[0], task, done, requester);
+    const task = this.share?.taskFor(batch, requester) ?? null;
+    if (task === null || this.group.group !== FIRST_GROUP) this.#pipeline.route(batch, done, requester);
+    else this.#pipeline.performOnEach(batch[0], task, done, requester);
   }
 
   /** See `Pipeline.resume`. */

@@ -8,16 +8,15 @@
  * The messages travel in `snapshot` frames, whose unknown types every node ignores: see docs/formats.md.
  */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
-import { decodeBytes, decodeList, decodeNumber, decodeText } from '../../kv/field_codecs.ts';
+import { decodeBytes, decodeList, decodeNumber, decodeText } from '../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { FIRST_GROUP } from '../node_options.ts';
 import { NodeMessage } from '../peers/node_messages.ts';
 import type { Peers } from '../peers/peers.ts';
 import { bytesOfCursor, type Cursor, type CursorTable } from './cursor_table.ts';
 
-/** The first peer revision that answers a question. */
-const CURSORS_REVISION = 12;
 /** One message has the latest cursors that fit into this. Peers ask for the others. */
 const NEWS_BYTES_MAX = 512 * 1024;
 const WAIT_MS = 1000;
@@ -32,7 +31,7 @@ interface Question {
 
 export interface CursorExchangeOptions {
   readonly clock: Clock;
-  readonly peers: Pick<Peers, 'linked' | 'isUp' | 'revisionOf' | 'send'>;
+  readonly peers: Pick<Peers, 'linked' | 'isUp' | 'peerRevisionOf' | 'send'>;
 }
 
 export class CursorExchange {
@@ -65,7 +64,10 @@ export class CursorExchange {
     const linked = [...peers.linked()];
     const up = linked.filter((peer) => peers.isUp(peer));
     // A node that has just started waits for its links.
-    const asked = up.length === 0 ? linked : up.filter((peer) => peers.revisionOf(peer) >= CURSORS_REVISION);
+    const asked =
+      up.length === 0
+        ? linked
+        : up.filter((peer) => peers.peerRevisionOf(peer) >= PeerRevision.SharedCursors);
     if (asked.length === 0 || this.#isStopped) {
       done();
       return;

@@ -4,8 +4,8 @@
  */
 import { fromUtf8 } from '../../codec/bytes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
-import type { LongRead } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import type { LongRead } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { bytesOf, itemsOf } from '../../kv/shard/division.ts';
 import { parsePosition, UNREACHED } from '../../kv/shard/position.ts';
 import type { Requester } from '../routing/router_job.ts';

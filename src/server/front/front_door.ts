@@ -1,7 +1,7 @@
 /** The state that all client connections of a node share. */
 
 import { AccessLog, type Refused } from '../../access/access_log.ts';
-import { LoginLanes } from '../../access/login_lanes.ts';
+import { LoginQueues } from '../../access/login_queues.ts';
 import { Passwords } from '../../access/passwords.ts';
 import { DEFAULT_USER } from '../../access/user.ts';
 import type { Clock } from '../../io/clock.ts';
@@ -71,7 +71,7 @@ export class FrontDoor {
   readonly commands: Commands;
   readonly users: Users;
   readonly passwords: Passwords;
-  readonly logins: LoginLanes;
+  readonly logins: LoginQueues;
   readonly accessLog: AccessLog;
   readonly httpRefusals: HttpRefusals;
   readonly cursors: CursorTable;
@@ -114,7 +114,7 @@ export class FrontDoor {
     this.commands = options.commands ?? COMMAND_TABLE;
     this.users = new Users(first, clock);
     this.passwords = new Passwords(secretsOf(options));
-    this.logins = new LoginLanes(clock);
+    this.logins = new LoginQueues(clock);
     this.accessLog = new AccessLog(clock, options.logger);
     this.httpRefusals = new HttpRefusals(options);
     this.cursors = new CursorTable(options.random);

@@ -3,8 +3,8 @@
  * shards it covers the replicas on this node, one after another.
  */
 import type { Clock } from '../../io/clock.ts';
-import { DEFAULT_MAX_AGE_MS, type Read } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { DEFAULT_MAX_AGE_MS, type Read } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Replica } from '../../replica/replica.ts';
 
 const PAUSE_MS_MIN = 500;

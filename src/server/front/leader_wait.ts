@@ -1,15 +1,15 @@
 /**
- * Tracks when a connection's next run started to wait for a leader, and whether its client still waits.
+ * Tracks when a connection's next batch started to wait for a leader, and whether its client still waits.
  *
- * The wait counts from the arrival of the run's first command, so the commands of a pipeline share one wait. It restarts
- * whenever a leader serves a run, so a long pipeline gets the whole wait after a leader change.
+ * The wait counts from the arrival of the batch's first command, so the commands of a pipeline share one wait. It restarts
+ * whenever a leader serves a batch, so a long pipeline gets the whole wait after a leader change.
  *
  * A client that times out closes its connection, which looks the same as `nc -N` ending its input. Such a client has given
- * up only if its last run failed and the wait is over.
+ * up only if its last batch failed and the wait is over.
  */
 import { Queue } from '../../base/queue.ts';
 import type { Clock } from '../../io/clock.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Requester } from '../routing/router_job.ts';
 
 /** Input that arrives within this time of earlier input is given the same arrival time. */
@@ -31,7 +31,7 @@ export class LeaderWait implements Requester {
   #receivedBytes = 0;
   /** Input that arrives before this time may have waited since the connection was paused. */
   #backlogUntilMs = Number.NEGATIVE_INFINITY;
-  #runArrivedAtMs = Number.NEGATIVE_INFINITY;
+  #batchArrivedAtMs = Number.NEGATIVE_INFINITY;
   #progressAtMs = Number.NEGATIVE_INFINITY;
   #hasFailed = false;
   #hasInputEnded = false;
@@ -44,7 +44,7 @@ export class LeaderWait implements Requester {
   }
 
   get waitingSinceMs(): number {
-    return Math.max(this.#runArrivedAtMs, this.#progressAtMs);
+    return Math.max(this.#batchArrivedAtMs, this.#progressAtMs);
   }
 
   get hasGivenUp(): boolean {
@@ -73,9 +73,9 @@ export class LeaderWait implements Requester {
   }
 
   /** Called when the command just parsed starts a new batch. The wait counts from the arrival of its last byte. */
-  onRun(unparsedBytes: number): void {
+  onBatch(unparsedBytes: number): void {
     this.#forgetParsed(unparsedBytes);
-    this.#runArrivedAtMs = this.#arrivals.first?.atMs ?? this.#runArrivedAtMs;
+    this.#batchArrivedAtMs = this.#arrivals.first?.atMs ?? this.#batchArrivedAtMs;
   }
 
   /** Restarts the wait. Called when the connection got a reply while a leader was known. */

@@ -5,8 +5,8 @@
 import { toError } from '../../base/errors.ts';
 import { Queue } from '../../base/queue.ts';
 import type { Clock } from '../../io/clock.ts';
-import { TooLongInPlace } from '../../kv/evaluation.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { TooLongInPlace } from '../../kv/transactions/evaluation.ts';
 import type { Work } from '../../kv/work.ts';
 import { IN_PLACE } from '../../script/interpreter.ts';
 import { type LuaEnding, type LuaJob, loadLua, runLua, runLuaInSlices } from '../../script/lua.ts';

@@ -1,10 +1,10 @@
 /**
- * The latest slow runs of one node, in the form of Redis' SLOWLOG. An entry names the first command of the run and its key.
+ * The latest slow batches of one node, in the form of Redis' SLOWLOG. An entry names the first command of the batch and its key.
  * Values and passwords are never kept.
  */
 import type { Clock } from '../../io/clock.ts';
 import type { Connection } from '../../io/network.ts';
-import type { Request } from '../../kv/request.ts';
+import type { Request } from '../../kv/requests/request.ts';
 import type { Plain } from '../../protocol/reply.ts';
 
 export interface SlowLogLimits {
@@ -17,7 +17,7 @@ export const DEFAULT_SLOW_LOG: SlowLogLimits = { slowMs: 100, entriesMax: 128 };
 export const SLOW_ENTRIES_MAX = 10_000;
 const KEY_BYTES_MAX = 128;
 
-interface SlowRun {
+interface SlowBatch {
   readonly name: string;
   readonly request: Request | null;
   readonly commands: number;
@@ -50,7 +50,7 @@ export class SlowLog {
 
   add(
     client: { readonly connection: Connection; readonly name: string },
-    { name, request, commands, ms }: SlowRun,
+    { name, request, commands, ms }: SlowBatch,
   ): void {
     const words: Plain[] = name.toUpperCase().split('|');
     const key =

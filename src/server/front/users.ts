@@ -17,8 +17,8 @@ import {
 } from '../../access/user.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import type { Clock } from '../../io/clock.ts';
-import { SYSTEM_BUCKET } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { Requester } from '../routing/router_job.ts';
 

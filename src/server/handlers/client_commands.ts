@@ -1,6 +1,6 @@
 /** The CLIENT commands: name, list, unblock and close connections. */
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { integerIn, isWord, NOT_AN_INTEGER, printable } from '../../protocol/arguments.ts';
 import { errorReply, OK, type Reply, replyOf } from '../../protocol/reply.ts';
 import type { ClientState } from '../front/client_state.ts';

@@ -5,9 +5,9 @@ import { printable } from '../../protocol/arguments.ts';
 import { codedReply, errorReply, replyOf } from '../../protocol/reply.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
+import { SHARD_CLUSTER_HANDLERS } from '../shards/commands/cluster_commands.ts';
 import { type ClusterNode, clusterNodesOf, nameOf } from './cluster_nodes.ts';
 import { formatFields } from './info.ts';
-import { SHARD_CLUSTER_HANDLERS } from './shard_cluster_commands.ts';
 
 const DOWN = codedReply('CLUSTERDOWN', 'The cluster is down: no leader');
 

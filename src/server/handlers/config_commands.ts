@@ -1,7 +1,7 @@
 /** The CONFIG commands, for the Redis settings that apply here. A change affects only this node, until it restarts. */
 import { utf8 } from '../../codec/bytes.ts';
 import { LOG_LEVELS } from '../../io/logger.ts';
-import { Glob } from '../../kv/glob.ts';
+import { Glob } from '../../kv/reads/glob.ts';
 import { integerIn, printable } from '../../protocol/arguments.ts';
 import { DATABASES } from '../../protocol/databases.ts';
 import { errorReply, OK, replyOf } from '../../protocol/reply.ts';

@@ -7,6 +7,7 @@ import { errorReply, failureReply, OK, replyOf, timeReply } from '../../protocol
 import { checkScript } from '../../protocol/script_commands.ts';
 import type { Handler, TaskHandler } from '../front/front_door.ts';
 import { PUBSUB_TASKS } from '../pubsub/pubsub_tasks.ts';
+import { SHARD_HANDLERS, SHARD_TASKS } from '../shards/commands/shard_commands.ts';
 import { CLIENT_HANDLERS, SYNTAX_ERROR } from './client_commands.ts';
 import { CLUSTER_HANDLERS } from './cluster_commands.ts';
 import { configGet, configSet } from './config_commands.ts';
@@ -14,7 +15,6 @@ import { info } from './info.ts';
 import { auth, hello } from './login_commands.ts';
 import { role, wait, waitAof } from './replication.ts';
 import { killScript } from './script_kill.ts';
-import { SHARD_HANDLERS, SHARD_TASKS } from './shard_commands.ts';
 import { USER_HANDLERS, USER_TASKS } from './user_commands.ts';
 
 export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {

@@ -2,7 +2,7 @@
 
 import { DEFAULT_USER } from '../../access/user.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import { integerIn, isWord, printable } from '../../protocol/arguments.ts';
 import { quotedWord } from '../../protocol/quoted_word.ts';

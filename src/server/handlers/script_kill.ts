@@ -1,6 +1,6 @@
 /** SCRIPT KILL. Scripts run on leaders, so it goes to the leader of the connection's group, or of every shard. */
 
-import type { Result } from '../../kv/result.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import { codedReply, OK } from '../../protocol/reply.ts';
 import type { TaskHandler } from '../front/front_door.ts';

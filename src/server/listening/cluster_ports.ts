@@ -7,17 +7,16 @@
  * with a cluster port announces it over each new link, and asks for the peer's: `[63, port or 0, asks]`, in a `snapshot` frame.
  */
 
-import { decodeNumber } from '../../kv/field_codecs.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { decodeNumber } from '../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { FIRST_GROUP, type NodeOptions } from '../node_options.ts';
 import { NodeMessage } from '../peers/node_messages.ts';
 import type { Peers } from '../peers/peers.ts';
 
-/** The first peer revision with cluster ports. */
-const CLUSTER_PORT_REVISION = 12;
 const NONE = 0;
 
-type Links = Pick<Peers, 'linked' | 'isUp' | 'revisionOf' | 'send'>;
+type Links = Pick<Peers, 'linked' | 'isUp' | 'peerRevisionOf' | 'send'>;
 
 export class ClusterPorts {
   /** 0 if this node has none. */
@@ -38,7 +37,7 @@ export class ClusterPorts {
     const others = [...peers.linked()].filter(
       (peer) =>
         peers.isUp(peer) &&
-        (peers.revisionOf(peer) < CLUSTER_PORT_REVISION ||
+        (peers.peerRevisionOf(peer) < PeerRevision.ClusterPorts ||
           // Only a node with a cluster port is sure to announce itself unasked.
           (this.#announced.get(peer) ?? this.own) === NONE),
     );

@@ -10,7 +10,6 @@ import { PREAMBLE as DRIVER_PREAMBLE } from '../../wire/frame_reader.ts';
 import { DriverHub } from '../driver/driver_hub.ts';
 import { DriverSession, refusalBytes } from '../driver/driver_session.ts';
 import type { FrontDoor, NodeView } from '../front/front_door.ts';
-import { MasterShare } from '../front/master_share.ts';
 import { secretsOf } from '../node_options.ts';
 import { type Answer, PeerAcceptor } from '../peers/peer_acceptor.ts';
 import { deliverFrame, type Recipients } from '../peers/peer_inbox.ts';
@@ -18,6 +17,7 @@ import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from '../peers
 import type { Peers } from '../peers/peers.ts';
 import { clientRefusal, peerRefusal, SecretExchange, type SecurityOptions } from '../security.ts';
 import { Session } from '../session/session.ts';
+import { MasterShare } from '../shards/commands/master_share.ts';
 import { StrangerWatch } from './stranger_watch.ts';
 
 /** At shutdown, a client that was active this recently is expected to send another request. */

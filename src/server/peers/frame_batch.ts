@@ -2,6 +2,7 @@
  * Batches the outgoing frames of a connection: all frames of one event loop turn are written together. Short ones are bundled,
  * so the shards and clients of a node share a header and a checksum.
  */
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { writeFrame, writeFrameInParts } from '../../codec/frame.ts';
@@ -9,7 +10,7 @@ import { Packer } from '../../codec/message_pack.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Connection } from '../../io/network.ts';
-import { BUNDLES_REVISION, fieldsOf, type PeerFrame } from './peer_protocol.ts';
+import { fieldsOf, type PeerFrame } from './peer_protocol.ts';
 
 /** The connection is dropped when more bytes than this are unsent. */
 const BUFFER_BYTES_MAX = 128 * 1024 * 1024;
@@ -92,7 +93,7 @@ export class FrameBatch {
     const bundle = this.#bundle;
     const start = bundle.at;
     bundle.write(fieldsOf(frame));
-    if (bundle.hasLongPart || bundle.at >= BUNDLE_BYTES.value || this.peerRevision < BUNDLES_REVISION) {
+    if (bundle.hasLongPart || bundle.at >= BUNDLE_BYTES.value || this.peerRevision < PeerRevision.Bundles) {
       const parts = bundle.takeParts();
       if (start > 0) {
         this.#addFrame([parts[0].subarray(0, start)]);

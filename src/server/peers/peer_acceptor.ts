@@ -3,12 +3,13 @@
  * return on this connection. All other frames go out on this node's own link to the peer.
  */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Logger, LogLevel } from '../../io/logger.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
 import type { NodeId } from '../../raft/message.ts';
-import { isQuestion } from '../routing/run_frames.ts';
+import { isQuestion } from '../routing/batch_frames.ts';
 import { type SecretExchange, STRANGER_BYTES_MAX } from '../security.ts';
 import { FrameBatch } from './frame_batch.ts';
 import { ReadRequests } from './last_read.ts';
@@ -212,7 +213,7 @@ export class PeerAcceptor implements ConnectionHandler {
     const refusal = this.#options.refusalOf(frame);
     if (refusal === null) {
       this.#from = frame.from;
-      this.#takesAnswers = frame.revision >= 1;
+      this.#takesAnswers = frame.revision >= PeerRevision.AnswersInPlace;
       this.#answers.peerRevision = frame.revision;
       this.#options.onGreeted(frame.from);
       return;
@@ -227,7 +228,8 @@ export class PeerAcceptor implements ConnectionHandler {
     else this.#options.onTurnedAway(frame, why);
     this.#isOpen = false;
     if (holds === 'for-good') this.#connection.write(encodePeerFrame({ kind: 'refused', why }));
-    else if (frame.revision >= 2) this.#connection.write(encodePeerFrame({ kind: 'turned-away', why }));
+    else if (frame.revision >= PeerRevision.TurnedAway)
+      this.#connection.write(encodePeerFrame({ kind: 'turned-away', why }));
     this.#connection.close();
   }
 

@@ -58,7 +58,7 @@ export function deliverFrame(
       pubsub.onQuestions(from, frame, answer);
       return;
     case 'request':
-    case 'run':
+    case 'batch':
       (routers.get(frame.group) ?? shards.learnGroup(frame.group)?.router)?.onQuestion(frame, answer);
       return;
     case 'response':

@@ -16,7 +16,7 @@ import type { Logger } from '../../io/logger.ts';
 import type { Address, Connection, Network } from '../../io/network.ts';
 import type { Random } from '../../io/random.ts';
 import type { NodeId } from '../../raft/message.ts';
-import { isResponse, type Response } from '../routing/run_frames.ts';
+import { isResponse, type Response } from '../routing/batch_frames.ts';
 import type { SecretExchange } from '../security.ts';
 import { FrameBatch } from './frame_batch.ts';
 import type { LastRead } from './last_read.ts';

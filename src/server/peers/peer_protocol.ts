@@ -4,8 +4,8 @@
  *
  * From peer revision 14 on, short frames may be **bundled**: their bodies follow one another under one header.
  *
- * A frame may gain fields at its end, since nodes ignore unknown ones. Each node announces its protocol revision, and is
- * sent nothing newer.
+ * A frame may gain fields at its end, since nodes ignore unknown ones. `base/peer_revision.ts` lists what each
+ * peer revision has added.
  *
  * The dialling node starts with `PREAMBLE`, whose first byte no client protocol uses, and then a `hello`. With a cluster
  * secret, challenges and proofs come between the two; see `security.ts`.
@@ -15,7 +15,7 @@ import { EnvelopeError } from '../../base/errors.ts';
 import { FrameReader, writeFrame } from '../../codec/frame.ts';
 import { packIntoSharedBuffer } from '../../codec/message_pack.ts';
 import { unpackAll } from '../../codec/message_pack_reader.ts';
-import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
+import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { LastRead } from './last_read.ts';
@@ -23,26 +23,8 @@ import type { LastRead } from './last_read.ts';
 /** NUL, "EDB", then the version of the peer protocol. */
 export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03]);
 
-/**
- * The protocol revision of this node. The dialling node announces it in the hello, and the accepting node in each pong.
- * - 0: the base protocol, without the revision field
- * - 1: responses on the connection of their request
- * - 2: the `turned-away` frame
- * - 3: runs
- * - 4: the cluster secret, and more requests (see `revisionNeeded`)
- * - 5: vectors
- * - 6: erasing entries
- * - 7: runs that mix reads, writes and scripts
- * - 8: shards
- * - 9: the lanes of drivers' sessions
- * - 10: COPY and MEMORY USAGE that read a collection's members, and VPROJECT
- * - 11: hashes, lists, sets, sorted sets, streams, bit commands and pub/sub
- * - 12: fences, numbered pub/sub messages, and more requests
- * - 13: digests that take the checksums of decoded records, and runs that carry each script's source once
- * - 14: bundled frames
- */
+/** The peer revision of this node: the highest of `PeerRevision`. */
 export const PEER_REVISION = 14;
-export const BUNDLES_REVISION = 14;
 
 export const FrameKind = {
   Hello: 0,
@@ -52,7 +34,7 @@ export const FrameKind = {
   Ping: 4,
   Pong: 5,
   Snapshot: 6,
-  Run: 7,
+  RequestBatch: 7,
   Outcome: 8,
   PubSub: 9,
   Tally: 10,
@@ -88,7 +70,7 @@ export interface Hello {
 /** An encoded message, request or result. */
 type Fields = readonly unknown[];
 
-/** Run ids, both ends included. */
+/** Batch ids, both ends included. */
 export type IdRange = readonly [first: number, last: number];
 
 export type PeerFrame =
@@ -96,15 +78,15 @@ export type PeerFrame =
   | { readonly kind: 'raft'; readonly group: number; readonly message: Fields }
   | { readonly kind: 'request'; readonly group: number; readonly id: number; readonly request: Fields }
   | { readonly kind: 'response'; readonly group: number; readonly id: number; readonly result: Fields }
-  /** Requests that execute in order; see `run_frames.ts`. */
+  /** Requests that execute in order; see `batch_frames.ts`. */
   | {
-      readonly kind: 'run';
+      readonly kind: 'batch';
       readonly group: number;
       readonly id: number;
       readonly requests: readonly Fields[];
-      /** The only term in which its writes may be proposed; see `received_runs.ts`. */
+      /** The only term in which its writes may be proposed; see `received_batches.ts`. */
       readonly term?: number | undefined;
-      /** In a fence: the runs that the sender has given up. */
+      /** In a fence: the batches that the sender has given up. */
       readonly abandoned?: IdRange | undefined;
     }
   | {
@@ -113,7 +95,7 @@ export type PeerFrame =
       readonly id: number;
       readonly results: readonly Fields[];
       readonly refusal: Fields | null;
-      /** False if more results of the same run follow. */
+      /** False if more results of the same batch follow. */
       readonly isLast: boolean;
     }
   | { readonly kind: 'snapshot'; readonly group: number; readonly message: Fields }
@@ -205,10 +187,10 @@ function frameOf(fields: unknown): PeerFrame {
       return { kind: 'response', group: unsigned(a), id: unsigned(b), result: array(c) };
     case FrameKind.Snapshot:
       return { kind: 'snapshot', group: unsigned(a), message: array(b) };
-    case FrameKind.Run:
-      if (array(c).length === 0) throw malformed('a run is empty');
+    case FrameKind.RequestBatch:
+      if (array(c).length === 0) throw malformed('a batch is empty');
       return {
-        kind: 'run',
+        kind: 'batch',
         group: unsigned(a),
         id: unsigned(b),
         requests: array(c).map(array),
@@ -262,11 +244,11 @@ export function fieldsOf(frame: PeerFrame): unknown[] {
       return [FrameKind.Response, frame.group, frame.id, frame.result];
     case 'snapshot':
       return [FrameKind.Snapshot, frame.group, frame.message];
-    case 'run': {
+    case 'batch': {
       const { group, id, requests, term, abandoned } = frame;
-      if (term === undefined) return [FrameKind.Run, group, id, requests];
-      if (abandoned === undefined) return [FrameKind.Run, group, id, requests, term];
-      return [FrameKind.Run, group, id, requests, term, ...abandoned];
+      if (term === undefined) return [FrameKind.RequestBatch, group, id, requests];
+      if (abandoned === undefined) return [FrameKind.RequestBatch, group, id, requests, term];
+      return [FrameKind.RequestBatch, group, id, requests, term, ...abandoned];
     }
     case 'outcome':
       return [FrameKind.Outcome, frame.group, frame.id, frame.results, frame.refusal, frame.isLast];

@@ -3,11 +3,11 @@
 import { isSameAddress, isSameStored, parseAddress, storedAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { rarely } from '../../base/rare.ts';
 import type { Address } from '../../io/network.ts';
-import { decodeList, decodeNumber } from '../../kv/field_codecs.ts';
+import { decodeList, decodeNumber } from '../../kv/requests/field_codecs.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
-import { SHARDS_REVISION } from '../../kv/shard/shard_state.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type Member, memberOf } from '../../raft/configuration.ts';
@@ -16,8 +16,8 @@ import type { NodeId } from '../../raft/message.ts';
 import type { HardStateFile } from '../../replica/hard_state_file.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP, type NodeOptions, secretsOf } from '../node_options.ts';
+import type { OutdatedMember, Response } from '../routing/batch_frames.ts';
 import type { Router } from '../routing/router.ts';
-import type { OutdatedMember, Response } from '../routing/run_frames.ts';
 import { SecretExchange } from '../security.ts';
 import { CommonRevision } from './common_revision.ts';
 import { clusterChecksum, describeClusterMismatch } from './founders.ts';
@@ -25,7 +25,7 @@ import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
 import { NodeMessage } from './node_messages.ts';
 import type { Refusal } from './peer_acceptor.ts';
-import { PeerLanes } from './peer_lanes.ts';
+import { PeerLinks } from './peer_links.ts';
 import {
   frameBytesMax,
   type Hello,
@@ -52,7 +52,7 @@ export class Peers {
   readonly #groups: ReadonlyMap<GroupId, HostedGroup>;
   readonly #routers: ReadonlyMap<GroupId, Router>;
   readonly #onFailure: (error: Error) => void;
-  readonly #links = new Map<NodeId, PeerLanes>();
+  readonly #links = new Map<NodeId, PeerLinks>();
   readonly #identities: IdentityRegistry;
   readonly #common: CommonRevision;
   /** This node's own address. */
@@ -85,7 +85,7 @@ export class Peers {
         own: this.revision,
         announced: () => {
           const ids = [...this.#known().map((member) => member.id), ...this.#links.keys()];
-          return ids.map((peer) => this.lastRevisionOf(peer));
+          return ids.map((peer) => this.lastPeerRevisionOf(peer));
         },
         isLeader: () => this.#firstGroup.replica.isLeader,
         onPresumed: (revision) => {
@@ -127,12 +127,12 @@ export class Peers {
   }
 
   /** The protocol revision that the peer announced on the main link's current connection. */
-  revisionOf(peer: NodeId): number {
+  peerRevisionOf(peer: NodeId): number {
     return this.#links.get(peer)?.main.revision ?? 0;
   }
 
   /** The revision that the peer announced last, or null if it never has. */
-  lastRevisionOf(peer: NodeId): number | null {
+  lastPeerRevisionOf(peer: NodeId): number | null {
     return this.#links.get(peer)?.main.lastRevision ?? null;
   }
 
@@ -255,7 +255,7 @@ export class Peers {
         `node ${from} checks for node ${to} at the address of node ${id}: one of the two has moved`,
       );
     }
-    if (revision < SHARDS_REVISION && this.#firstGroup.stateMachine.shard !== null)
+    if (revision < PeerRevision.Shards && this.#firstGroup.stateMachine.shard !== null)
       return temporaryRefusal(
         `node ${from} runs a version without shards, and this cluster has some: upgrade it`,
       );
@@ -369,11 +369,11 @@ export class Peers {
     if (this.#hasStarted) link.main.start();
   }
 
-  #makeLink(peer: NodeId, address: Address): PeerLanes {
+  #makeLink(peer: NodeId, address: Address): PeerLinks {
     const { id, network, clock, random, logger, identity = 0 } = this.#options;
     const { timing = DEFAULT_TIMING, limits = DEFAULT_LIMITS } = this.#options;
     const shared = this.#options.security?.clusterSecret;
-    return new PeerLanes({
+    return new PeerLinks({
       newExchange:
         shared === undefined || shared.stage === 'accept'
           ? undefined

@@ -9,7 +9,7 @@
  *   only one that still runs, or a message that it sent to some nodes only, shows as a gap.
  */
 import type { Clock, Timer } from '../../io/clock.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { countOf, itemsOf } from '../../kv/shard/division.ts';
 import type { NodeId } from '../../raft/message.ts';
 

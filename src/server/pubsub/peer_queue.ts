@@ -4,7 +4,7 @@
  * the peer learns from the messages' numbers that it has missed some (`gaps.ts`).
  */
 import { Queue } from '../../base/queue.ts';
-import type { Result } from '../../kv/result.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { bytesOfQuestion, type Question } from './question.ts';
 
 const WINDOW_BYTES = 512 * 1024;

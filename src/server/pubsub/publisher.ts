@@ -1,18 +1,19 @@
 /**
  * Publishes the messages of one connection: those of PUBLISH, of transactions and of scripts. It does so when the results of a
- * run have arrived, in the order of the commands. So a message leaves after the writes before it have committed, and all
- * messages of a run share one round trip to the peers.
+ * batch have arrived, in the order of the commands. So a message leaves after the writes before it have committed, and all
+ * messages of a batch share one round trip to the peers.
  */
-import { type Message, takeMessages } from '../../kv/messages.ts';
-import { isWrite } from '../../kv/operation.ts';
-import { DEFAULT_BUCKET, type Request, type Transaction } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+
+import { isWrite } from '../../kv/requests/operation.ts';
+import { DEFAULT_BUCKET, type Request, type Transaction } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { countOf } from '../../kv/shard/division.ts';
 import { footprintOf } from '../../kv/shard/footprint.ts';
+import { type Message, takeMessages } from '../../kv/transactions/messages.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import { failureReply, type Reply, replyOf } from '../../protocol/reply.ts';
 import { isStaleRead } from '../routing/router_job.ts';
-import type { Slot } from '../session/pending_run.ts';
+import type { Slot } from '../session/pending_batch.ts';
 import type { TransactionQueue } from '../session/transaction_queue.ts';
 import type { PubSub } from './pubsub.ts';
 
@@ -59,21 +60,21 @@ export class Publisher {
     return reply;
   }
 
-  /** Call it first when a run has ended. A stale read does not wait for the writes before it, so it proves nothing. */
+  /** Call it first when a batch has ended. A stale read does not wait for the writes before it, so it proves nothing. */
   reviewRefusal(requests: readonly Request[], results: readonly Result[]): void {
     if (this.refusal === null) return;
     if (results.some((result, at) => !isClusterFailure(result) && !isStaleRead(requests[at])))
       this.refusal = null;
   }
 
-  /** Takes the results of a run that cannot publish. */
+  /** Takes the results of a batch that cannot publish. */
   onResults(requests: readonly Request[], results: readonly Result[]): void {
     for (let at = 0; at < results.length; at++) this.#onResult(requests[at], results[at]);
   }
 
   /**
    * Publishes for the commands before the first request that has no result.
-   * @param transactions Those of the run's EXECs, in order.
+   * @param transactions Those of the batch's EXECs, in order.
    * @param done Takes the results without their messages, when the counts are known. It may be called before this returns.
    */
   publish(

@@ -5,14 +5,14 @@
  * All of a node's questions take one path to each peer, in order, and none is repeated. A message thus arrives at most once,
  * and after the earlier messages of its connection. Subscribers that may have missed one are closed (`gaps.ts`).
  */
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { Queue } from '../../base/queue.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { Random } from '../../io/random.ts';
-import type { Message } from '../../kv/messages.ts';
-import type { Result } from '../../kv/result.ts';
-import { decodeResult, encodeResult } from '../../kv/result_codec.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { decodeResult, encodeResult } from '../../kv/requests/result_codec.ts';
 import { countOf } from '../../kv/shard/division.ts';
-import { PUBSUB_REVISION } from '../../protocol/pubsub_commands.ts';
+import type { Message } from '../../kv/transactions/messages.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { Answer } from '../peers/peer_acceptor.ts';
 import type { PeerFrame, Tally } from '../peers/peer_protocol.ts';
@@ -20,7 +20,7 @@ import type { Peers } from '../peers/peers.ts';
 import { Delivery, type DeliveryOptions } from './delivery.ts';
 import { Gaps } from './gaps.ts';
 import { PeerQueue } from './peer_queue.ts';
-import { NUMBERED_REVISION, QUESTION_CODEC, type Question } from './question.ts';
+import { QUESTION_CODEC, type Question } from './question.ts';
 import { Subscriptions } from './subscriptions.ts';
 
 /** The longest wait for a peer's answer. A peer that has been silent for this long is not waited for. */
@@ -31,7 +31,7 @@ const LOG_PAUSE_MS = 10_000;
 
 export interface PubSubOptions extends DeliveryOptions {
   readonly id: NodeId;
-  readonly peers: Pick<Peers, 'linked' | 'isUp' | 'revisionOf' | 'send' | 'inboundAtMs'>;
+  readonly peers: Pick<Peers, 'linked' | 'isUp' | 'peerRevisionOf' | 'send' | 'inboundAtMs'>;
   readonly voters: () => readonly NodeId[];
   readonly isMember: () => boolean;
   readonly random: Random;
@@ -121,7 +121,7 @@ export class PubSub {
     const nowMs = clock.monotonicMs();
     const { published } = this.counts;
     if (question.type === 'publish') this.#gaps.onMessages(id, this.#sender, published, 1, nowMs);
-    const revision = question.type === 'last' ? NUMBERED_REVISION : PUBSUB_REVISION;
+    const revision = question.type === 'last' ? PeerRevision.NumberedMessages : PeerRevision.PubSub;
     const poll: Poll | null = done && {
       answers: [],
       deadlineMs: nowMs + WAIT_MS,
@@ -131,7 +131,7 @@ export class PubSub {
     };
     this.delivery.add(question, poll && ((answer) => this.#onOwnAnswer(poll, answer)));
     for (const peer of peers.linked()) {
-      if (!peers.isUp(peer) || peers.revisionOf(peer) < revision) continue;
+      if (!peers.isUp(peer) || peers.peerRevisionOf(peer) < revision) continue;
       const queue = this.#queueOf(peer);
       const waiting = queue.isSilentSince(nowMs - WAIT_MS) ? null : poll;
       if (!queue.add(question, published, waiting && ((answer) => this.#onPeerAnswer(waiting, answer)))) {
@@ -248,7 +248,7 @@ export class PubSub {
     this.#isSendPlanned = false;
     if (this.#isStopped) return;
     for (const [peer, queue] of this.#queues) {
-      if (peers.revisionOf(peer) >= NUMBERED_REVISION) queue.announce(this.counts.published);
+      if (peers.peerRevisionOf(peer) >= PeerRevision.NumberedMessages) queue.announce(this.counts.published);
       for (;;) {
         const id = this.#nextId++;
         const frame = queue.takeFrame(id, clock.monotonicMs());

@@ -1,6 +1,6 @@
 /** The handlers of SUBSCRIBE, UNSUBSCRIBE and their variants, and of PUBSUB. */
-import { nameOf } from '../../kv/key_name.ts';
-import type { Result } from '../../kv/result.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import type { PubSubTaskName } from '../../protocol/command.ts';

@@ -1,7 +1,7 @@
 /** What one node asks all nodes, each of which answers for its own subscribers. Publishing asks how many got the message. */
-import * as field from '../../kv/field_codecs.ts';
-import { bytesOfMessage, type Message } from '../../kv/messages.ts';
-import { bytesOfFields } from '../../kv/request.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import { bytesOfFields } from '../../kv/requests/request.ts';
+import { bytesOfMessage, type Message } from '../../kv/transactions/messages.ts';
 
 export type Scope = Message['scope'] | 'pattern';
 
@@ -13,9 +13,6 @@ export type Question =
   | { readonly type: 'list'; readonly scope: Scope; readonly pattern: Uint8Array | null }
   /** Answers `Gaps.lastMessageOf`. */
   | { readonly type: 'last'; readonly node: number };
-
-/** The first peer revision that numbers its messages, and knows the question `last`. */
-export const NUMBERED_REVISION = 12;
 
 const scope = field.oneOf('channel', 'shard', 'pattern');
 

@@ -2,10 +2,10 @@
  * The subscriptions at this node, by channel, pattern and shard channel. Lookups that may pass over many of them are `Work`,
  * and subscriptions may change while such a lookup pauses.
  */
-import { Glob, splitGlob } from '../../kv/glob.ts';
-import { nameOf } from '../../kv/key_name.ts';
-import type { Message } from '../../kv/messages.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
+import { Glob, splitGlob } from '../../kv/reads/glob.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
+import type { Message } from '../../kv/transactions/messages.ts';
 import type { Work } from '../../kv/work.ts';
 import type { Scope } from './question.ts';
 import type { Subscriber } from './subscriber.ts';

@@ -1,17 +1,17 @@
 /**
- * Admits runs of large writes a few at a time, in order of arrival.
+ * Admits batches of large writes a few at a time, in order of arrival.
  *
  * A value of 16 MiB blocks the event loop for tens of milliseconds at each step, and is copied several times. Many such
  * writes at once would delay heartbeats, multiply memory use and overflow the connection to the leader. So they queue here,
- * and each starts in its own turn of the event loop. Smaller runs never wait.
+ * and each starts in its own turn of the event loop. Smaller batches never wait.
  */
 
 import { Queue } from '../../base/queue.ts';
 import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
-import { isWrite } from '../../kv/operation.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
-import type { Run } from '../../kv/run.ts';
+import { isWrite } from '../../kv/requests/operation.ts';
+import type { RequestBatch } from '../../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { bytesOfRequest } from '../session/command_class.ts';
 
 const MIB = 1024 * 1024;
@@ -23,7 +23,7 @@ const OVERLOADED = errorResult('overloaded', 'overloaded: too many large writes 
 
 /** Exactly one of the two functions is called. */
 export interface LargeWrite {
-  /** Must call `release` once, when the run is answered. */
+  /** Must call `release` once, when the batch is answered. */
   readonly start: (release: () => void, hasWaited: boolean) => void;
   readonly refuse: (why: Result) => void;
 }
@@ -42,25 +42,25 @@ export class LargeWrites {
   #inFlightBytes = 0;
   #timer: Timer | null = null;
 
-  /** @param waitMs A run that has waited this long is refused. */
+  /** @param waitMs A batch that has waited this long is refused. */
   constructor(clock: Clock, waitMs: number) {
     this.#clock = clock;
     this.#waitMs = waitMs;
   }
 
   /** Checks only the first request, because a large command is never batched with others. */
-  static isLarge([first]: Run): boolean {
+  static isLarge([first]: RequestBatch): boolean {
     return isWrite(first) && bytesOfRequest(first) >= LARGE_BYTES.value;
   }
 
-  add([first]: Run, write: LargeWrite): void {
+  add([first]: RequestBatch, write: LargeWrite): void {
     const bytes = bytesOfRequest(first);
     const hasWaited = this.#waiting.size > 0 || !this.#hasRoom(bytes);
     this.#waiting.push({ ...write, bytes, hasWaited, deadlineMs: this.#clock.monotonicMs() + this.#waitMs });
     if (this.#timer === null) this.#plan();
   }
 
-  /** Refuses all waiting runs. */
+  /** Refuses all waiting batches. */
   stop(why: Result): void {
     this.#timer?.cancel();
     while (this.#waiting.size > 0) this.#waiting.shift()?.refuse(why);
@@ -78,7 +78,7 @@ export class LargeWrites {
     };
   }
 
-  /** Sets the timer for the first waiting run: now if there is room, otherwise at its deadline. */
+  /** Sets the timer for the first waiting batch: now if there is room, otherwise at its deadline. */
   #plan(): void {
     this.#timer?.cancel();
     this.#timer = null;

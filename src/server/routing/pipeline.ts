@@ -1,6 +1,6 @@
 /**
- * The way from a client's requests to the routers, for all protocols. It holds a run until every request has its result. Each
- * shard gets its requests as one run, in order, and the shards work in parallel. A request over several shards waits for those
+ * The way from a client's requests to the routers, for all protocols. It holds a batch until every request has its result. Each
+ * shard gets its requests as one batch, in order, and the shards work in parallel. A request over several shards waits for those
  * before it, and those after it wait for it.
  *
  * A replica may answer only a prefix, which bounds the memory of replies. The caller gets that prefix, and calls `resume` when it
@@ -8,15 +8,15 @@
  * write of unknown outcome.
  */
 import { addTo } from '../../base/add_to.ts';
-import { isOnceWrite, isPoint, isWrite } from '../../kv/operation.ts';
-import { isEvaluated, type Request } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
-import { type Run, valueBytes } from '../../kv/run.ts';
+import { isOnceWrite, isPoint, isWrite } from '../../kv/requests/operation.ts';
+import { isEvaluated, type Request } from '../../kv/requests/request.ts';
+import { type RequestBatch, valueBytes } from '../../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { crossSlot } from '../../kv/shard/division.ts';
 import { footprintOf, hasReason } from '../../kv/shard/footprint.ts';
 import type { Once } from '../../kv/shard/shard_sessions.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
-import { reportsRevision } from '../session/pending_run.ts';
+import { reportsRevision } from '../session/pending_batch.ts';
 import { Shard } from '../shards/shard.ts';
 import { call, isError, type Target, type Task, withShardName } from '../shards/shard_calls.ts';
 import { readFor } from '../shards/shard_reads.ts';
@@ -32,16 +32,16 @@ const KEPT_BYTES_MAX = 8 * 1024 * 1024;
 const SCRIPT_SPANS_SHARDS = crossSlot(
   'the keys of a script, or of a transaction with a script or a scan, must lie in one shard',
 );
-const NO_RUN: Run = [];
+const NO_BATCH: RequestBatch = [];
 
 export class Pipeline {
   readonly #shards: Shards;
   readonly #order = new WriteOrder();
   /** The group that the connection addresses. Only the first one can be split. */
   group: Target;
-  #run = NO_RUN;
+  #batch = NO_BATCH;
   #done: Done = () => {};
-  /** Where the run has gone, if it went whole. */
+  /** Where the batch has gone, if it went whole. */
   #target: Target;
   #requester: Requester = { waitingSinceMs: 0, hasGivenUp: false };
   /** The results so far, at the positions of their requests. */
@@ -55,22 +55,22 @@ export class Pipeline {
     this.#target = shards.first;
   }
 
-  /** Calls `done` with the results of a non-empty prefix, possibly before returning. It drops the rest of an earlier run. */
-  route(run: Run, done: Done, requester: Requester): void {
+  /** Calls `done` with the results of a non-empty prefix, possibly before returning. It drops the rest of an earlier batch. */
+  route(batch: RequestBatch, done: Done, requester: Requester): void {
     if (this.#results.length > 0) this.#results = [];
-    this.#run = run;
+    this.#batch = batch;
     this.#done = done;
     this.#requester = requester;
     this.resume();
   }
 
-  /** Continues after a prefix, and calls the run's `done` again. */
+  /** Continues after a prefix, and calls the batch's `done` again. */
   resume(): void {
     const target = this.#isSplit ? this.#onlyTarget() : this.group;
     if (target === null) this.#advance();
     else {
       this.#target = target;
-      this.#order.route(target.router, this.#run, this.#onWhole, this.#requester);
+      this.#order.route(target.router, this.#batch, this.#onWhole, this.#requester);
     }
   }
 
@@ -102,11 +102,11 @@ export class Pipeline {
     return [...shards].sort((a, b) => a.first - b.first).map(({ router }) => router);
   }
 
-  /** The target that can take the whole run as it is, as with cluster clients. Such a run is not copied. */
+  /** The target that can take the whole batch as it is, as with cluster clients. Such a batch is not copied. */
   #onlyTarget(): Target | null {
-    const shard = targetOf(this.#shards, this.#run[0]);
+    const shard = targetOf(this.#shards, this.#batch[0]);
     if (this.#results.length > 0 || !(shard instanceof Shard)) return null;
-    for (const request of this.#run)
+    for (const request of this.#batch)
       if (targetOf(this.#shards, request) !== shard || this.#requestFor(shard, request) !== request)
         return null;
     return shard;
@@ -118,7 +118,7 @@ export class Pipeline {
       this.#afterRound(results[0]);
       return;
     }
-    this.#run = results.length === this.#run.length ? NO_RUN : this.#run.slice(results.length);
+    this.#batch = results.length === this.#batch.length ? NO_BATCH : this.#batch.slice(results.length);
     this.#done(results);
   };
 
@@ -129,7 +129,7 @@ export class Pipeline {
     }
     const parts = this.#divide();
     if (parts.size === 0) {
-      this.#perform(this.#run[0], this.#span(this.#run[0]), this.#requester, (result) => {
+      this.#perform(this.#batch[0], this.#span(this.#batch[0]), this.#requester, (result) => {
         this.#take(0, result);
         this.#afterRound(result);
       });
@@ -144,8 +144,8 @@ export class Pipeline {
         if (part[0].at === 0) [first] = results;
         if (--left === 0) this.#afterRound(first);
       };
-      const run = part.map(({ request }) => request);
-      this.#order.route(target.router, run, onResults, this.#requester);
+      const batch = part.map(({ request }) => request);
+      this.#order.route(target.router, batch, onResults, this.#requester);
     }
   }
 
@@ -165,10 +165,10 @@ export class Pipeline {
       (sum: number, result) => sum + (result ? valueBytes(result) : 0),
       0,
     );
-    for (let at = 0; at < this.#run.length; at++) {
+    for (let at = 0; at < this.#batch.length; at++) {
       if (this.#results[at] !== undefined) continue;
-      const target = targetOf(this.#shards, this.#run[at]);
-      const request = target instanceof Shard ? this.#requestFor(target, this.#run[at]) : this.#run[at];
+      const target = targetOf(this.#shards, this.#batch[at]);
+      const request = target instanceof Shard ? this.#requestFor(target, this.#batch[at]) : this.#batch[at];
       if (target === null || request === null) break;
       if (keptBytes <= KEPT_BYTES_MAX || at === 0 || parts.has(target)) addTo(parts, target, { at, request });
     }
@@ -213,7 +213,7 @@ export class Pipeline {
   }
 
   #take(at: number, result: Result): void {
-    const request = this.#run[at];
+    const request = this.#batch[at];
     if (isUnknown(result)) this.onUnknown(request);
     // The first group may have refused it, after a split that this node has not applied yet.
     if (isMisrouted(result)) this.#shards.map.learn(0);
@@ -243,7 +243,7 @@ export class Pipeline {
   #answer(): void {
     let count = 0;
     while (this.#results[count] !== undefined) count++;
-    this.#run = this.#run.slice(count);
+    this.#batch = this.#batch.slice(count);
     this.#refusedAtMs = null;
     this.#done(this.#results.splice(0, count) as Result[]);
   }

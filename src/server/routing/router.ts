@@ -1,30 +1,37 @@
 /**
- * Sends each run (a batch of one client's requests) to a node that can execute it. That is this node if it leads, or if the
- * run only reads and this follower is up to date (the replica then asks the leader for a read index). Otherwise it is the leader.
- * Without a leader the run waits for a bounded time.
+ * Sends each batch of one client's requests to a node that can execute it. That is this node if it leads, or if the
+ * batch only reads and this follower is up to date (the replica then asks the leader for a read index). Otherwise it is the leader.
+ * Without a leader the batch waits for a bounded time.
  *
- * A node may execute only a prefix of a run. The caller gets those results and routes the rest again. The router retries a
+ * A node may execute only a prefix of a batch. The caller gets those results and routes the rest again. The router retries a
  * write only if it certainly did not execute; otherwise the result is `unknown`.
  *
  * A read that hits disk damage is retried on the leader and on this node in turn, since one copy may be intact or repaired
  * soon. The caller sees the corruption error only when the time is up.
  *
- * Clients time out and retry, so a run that starts late could take effect twice. The wait for a leader therefore counts from
- * the requester's start time, and a run whose requester has given up never starts. A write that is already proposed or
+ * Clients time out and retry, so a batch that starts late could take effect twice. The wait for a leader therefore counts from
+ * the requester's start time, and a batch whose requester has given up never starts. A write that is already proposed or
  * forwarded gets the same wait, and then the result `unknown`. `write_order.ts` keeps later commands from overtaking it.
  */
 
 import { assert } from '../../base/assert.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { rarely, sometimes } from '../../base/rare.ts';
 import type { Timer } from '../../io/clock.ts';
-import type { Result } from '../../kv/result.ts';
-import { isDamage, type Run, type RunOutcome, unmixedPrefix } from '../../kv/run.ts';
+import {
+  type BatchOutcome,
+  isDamage,
+  type RequestBatch,
+  unmixedPrefix,
+} from '../../kv/requests/request_batch.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { hasReason } from '../../kv/shard/footprint.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { PeerFrame } from '../peers/peer_protocol.ts';
-import { ForwardedRuns } from './forwarded_runs.ts';
+import { type Question, type Response, upgradeRefusal } from './batch_frames.ts';
+import { ForwardedBatches } from './forwarded_batches.ts';
 import { LargeWrites } from './large_writes.ts';
-import { ReceivedRuns } from './received_runs.ts';
+import { ReceivedBatches } from './received_batches.ts';
 import type { RouterOptions } from './router_job.ts';
 import {
   type Done,
@@ -39,7 +46,6 @@ import {
   STOPPING,
   unknownResults,
 } from './router_job.ts';
-import { MIXED_RUNS_REVISION, type Question, type Response, upgradeRefusal } from './run_frames.ts';
 
 const SWEEP_MS = 50;
 
@@ -47,9 +53,9 @@ export class Router {
   readonly #options: RouterOptions;
   /** Jobs that wait for a leader. */
   #waiting: Job[] = [];
-  readonly #received: ReceivedRuns;
+  readonly #received: ReceivedBatches;
   /** Jobs that a peer executes. */
-  readonly #forwarded: ForwardedRuns;
+  readonly #forwarded: ForwardedBatches;
   /** Writes that this node has proposed. */
   readonly #proposed = new Set<Job>();
   /** When this node lost its leader. Null while it knows one, and at startup until it first loses one. */
@@ -65,8 +71,8 @@ export class Router {
     this.#options = options;
     this.#startedAtMs = options.clock.monotonicMs();
     this.#largeWrites = new LargeWrites(options.clock, options.timeouts.answerMs);
-    this.#received = new ReceivedRuns(options);
-    this.#forwarded = new ForwardedRuns(options, {
+    this.#received = new ReceivedBatches(options);
+    this.#forwarded = new ForwardedBatches(options, {
       onOutcome: (job, outcome) => this.#onOutcome(job, outcome),
       onReturned: (job) => this.#takeBack(job),
       onLost: (job, why) => this.#lose(job, why),
@@ -74,25 +80,25 @@ export class Router {
   }
 
   /**
-   * Calls `done` once, possibly before returning, with the results of a non-empty prefix of the run. The rest did not execute.
+   * Calls `done` once, possibly before returning, with the results of a non-empty prefix of the batch. The rest did not execute.
    * @param reader With `leader`, reads go to the leader first, because this node may lag without knowing it.
    */
   route(
-    run: Run,
+    batch: RequestBatch,
     done: Done,
     reader: 'nearest' | 'leader' = 'nearest',
     requester: Requester | null = null,
   ): void {
     if (this.#stopped || this.#draining) {
-      done(run.map(() => STOPPING));
+      done(batch.map(() => STOPPING));
       return;
     }
     this.#unanswered++;
-    if (!LargeWrites.isLarge(run)) {
-      this.#start(run, done, reader, requester, requester?.waitingSinceMs);
+    if (!LargeWrites.isLarge(batch)) {
+      this.#start(batch, done, reader, requester, requester?.waitingSinceMs);
       return;
     }
-    this.#largeWrites.add(run, {
+    this.#largeWrites.add(batch, {
       start: (release, hasWaited) => {
         // Time spent queued while a leader was known does not count as waiting for a leader.
         const sinceMs =
@@ -101,17 +107,17 @@ export class Router {
           release();
           done(results);
         };
-        this.#start(run, finish, reader, requester, sinceMs);
+        this.#start(batch, finish, reader, requester, sinceMs);
       },
       refuse: (why) => {
         this.#unanswered--;
-        done(run.map(() => why));
+        done(batch.map(() => why));
       },
     });
   }
 
   #start(
-    run: Run,
+    batch: RequestBatch,
     done: Done,
     reader: 'nearest' | 'leader',
     requester: Requester | null,
@@ -120,7 +126,7 @@ export class Router {
     const { clock, timeouts } = this.#options;
     const nowMs = clock.monotonicMs();
     const leaderDeadlineMs = (sinceMs ?? nowMs) + timeouts.noLeaderMs;
-    const job = new Job(run, done, requester, leaderDeadlineMs, nowMs + timeouts.answerMs);
+    const job = new Job(batch, done, requester, leaderDeadlineMs, nowMs + timeouts.answerMs);
     job.isForLeader = reader === 'leader';
     this.#dispatch(job);
   }
@@ -143,7 +149,7 @@ export class Router {
     }
   }
 
-  /** This node has known no leader for longer than a run waits for one. */
+  /** This node has known no leader for longer than a batch waits for one. */
   get isLongLeaderless(): boolean {
     const { replica, clock, timeouts } = this.#options;
     if (replica.leader !== null) return false;
@@ -156,7 +162,7 @@ export class Router {
   }
 
   /**
-   * Executes a run that a peer has forwarded.
+   * Executes a batch that a peer has forwarded.
    * @throws EnvelopeError `FORMAT`
    */
   onQuestion(frame: Question, answer: (response: PeerFrame) => void): void {
@@ -173,7 +179,7 @@ export class Router {
     this.#forwarded.onPeerDown(peer, lastRead);
   }
 
-  /** Refuses new runs from now on. Runs in flight complete as usual. */
+  /** Refuses new batches from now on. Batches in flight complete as usual. */
   drain(): void {
     this.#draining = true;
     this.#received.isDraining = true;
@@ -200,14 +206,14 @@ export class Router {
 
   #dispatch(job: Job): void {
     const { replica } = this.#options;
-    const [first] = job.run;
+    const [first] = job.batch;
     job.peer = null;
     const isForThisNode =
       replica.isLeader ||
       (!isWriting(job) && !job.isForLeader && (isStaleRead(first) || replica.servesReads));
     if (this.#stopped) this.#wait(job);
     else if (job.hasGivenUp && !isStaleRead(first)) {
-      sometimes('a run is dropped since its client has given up');
+      sometimes('a batch is dropped since its client has given up');
       this.#end(job);
     } else if (isForThisNode) this.#executeHere(job);
     else if (replica.leader === null || !this.#forward(job, replica.leader)) this.#wait(job);
@@ -216,29 +222,29 @@ export class Router {
   #executeHere(job: Job): void {
     const isProposal = isWriting(job);
     if (isProposal) this.#proposed.add(job);
-    const done = (outcome: RunOutcome): void => {
+    const done = (outcome: BatchOutcome): void => {
       // If the write is no longer in `#proposed`, it has timed out and was already answered with `unknown`.
       if (!isProposal || this.#proposed.delete(job)) this.#onOutcome(job, outcome);
     };
-    executeOnReplica(this.#options, job.run, done, job);
+    executeOnReplica(this.#options, job.batch, done, job);
   }
 
   /** Returns false if the job was neither sent nor answered. */
   #forward(job: Job, leader: NodeId): boolean {
-    const { revisionOf, earliestMember } = this.#options;
-    if (revisionOf(leader) < MIXED_RUNS_REVISION) job.run = unmixedPrefix(job.run);
-    const run = prefixUnderstoodBy(revisionOf(leader), job.run);
-    if (run.length === 0) {
-      const refused = upgradeRefusal(job.run[0], earliestMember());
+    const { peerRevisionOf, earliestMember } = this.#options;
+    if (peerRevisionOf(leader) < PeerRevision.MixedBatches) job.batch = unmixedPrefix(job.batch);
+    const batch = prefixUnderstoodBy(peerRevisionOf(leader), job.batch);
+    if (batch.length === 0) {
+      const refused = upgradeRefusal(job.batch[0], earliestMember());
       if (refused !== null) this.#finish(job, [refused]);
       return refused !== null;
     }
-    if (!this.#forwarded.send(job, run, leader)) return false;
+    if (!this.#forwarded.send(job, batch, leader)) return false;
     this.#planSweep();
     return true;
   }
 
-  #onOutcome(job: Job, { results, refusal }: RunOutcome): void {
+  #onOutcome(job: Job, { results, refusal }: BatchOutcome): void {
     if (refusal !== null && results.length + job.results.length === 0) this.#onRefused(job, refusal);
     else this.#finish(job, results);
   }
@@ -249,7 +255,7 @@ export class Router {
   }
 
   #onRefused(job: Job, refusal: Result): void {
-    const [first] = job.run;
+    const [first] = job.batch;
     if (isDamage(refusal)) {
       if (isStaleRead(first) || this.#stopped || this.#options.replica.isAlone) {
         this.#finish(job, [refusal]);
@@ -269,11 +275,11 @@ export class Router {
     this.#takeBack(job);
   }
 
-  /** Answers every request of the run with the same error. */
+  /** Answers every request of the batch with the same error. */
   #giveUp(job: Job, why: Result): void {
     this.#finish(
       job,
-      job.run.map(() => why),
+      job.batch.map(() => why),
     );
   }
 
@@ -293,7 +299,7 @@ export class Router {
   }
 
   #wait(job: Job): void {
-    assert(job.peer === null, 'a run is in one place at a time');
+    assert(job.peer === null, 'a batch is in one place at a time');
     const { clock, waitingMax } = this.#options;
     if (this.#stopped) this.#giveUp(job, STOPPING);
     else if (this.#waiting.length >= waitingMax || clock.monotonicMs() >= job.leaderDeadlineMs)
@@ -307,14 +313,14 @@ export class Router {
   /** Fails a job that no node accepted in time. */
   #end(job: Job): void {
     // A cause such as a full disk may stop only the writes, so the reads after them get their own chance.
-    if (job.refusal !== NO_LEADER) job.run = unmixedPrefix(job.run);
+    if (job.refusal !== NO_LEADER) job.batch = unmixedPrefix(job.batch);
     if (job.damage === null) this.#giveUp(job, job.refusal);
     else this.#finish(job, [job.damage]);
   }
 
   /** Fails a forwarded job that got no response. */
   #lose(job: Job, why: Result): void {
-    const unknown = unknownResults(job.run.slice(job.results.length, job.sent), why);
+    const unknown = unknownResults(job.batch.slice(job.results.length, job.sent), why);
     if (job.results.length + unknown.length > 0) this.#finish(job, unknown);
     else this.#giveUp(job, this.#stopped ? STOPPING : NO_LEADER);
   }
@@ -337,7 +343,7 @@ export class Router {
       sometimes('a proposed write is given up for lack of a leader');
       this.#proposed.delete(job);
       job.isAbandoned = true;
-      this.#finish(job, unknownResults(job.run, LOST));
+      this.#finish(job, unknownResults(job.batch, LOST));
     }
     this.#forwarded.expire(nowMs, (job) => this.#isStranded(job, nowMs));
     if (this.#waiting.length > 0 || this.#forwarded.size > 0 || this.#hasUndecided) this.#planSweep();

@@ -1,16 +1,16 @@
-/** The options of a router, its record of a run, and the errors that it answers with. */
+/** The options of a router, its record of a batch, and the errors that it answers with. */
 
 import type { Clock } from '../../io/clock.ts';
 import type { Random } from '../../io/random.ts';
-import { isWrite, revisionNeeded } from '../../kv/operation.ts';
-import type { Request } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
-import type { Caller, Run, RunDone } from '../../kv/run.ts';
+import { isWrite, peerRevisionNeeded } from '../../kv/requests/operation.ts';
+import type { Request } from '../../kv/requests/request.ts';
+import type { BatchDone, Caller, RequestBatch } from '../../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { GroupId } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { PEER_REVISION, type PeerFrame } from '../peers/peer_protocol.ts';
-import { type OutdatedMember, upgradeRefusal } from './run_frames.ts';
+import { type OutdatedMember, upgradeRefusal } from './batch_frames.ts';
 
 export type RoutedReplica = Pick<
   Replica,
@@ -23,12 +23,12 @@ export interface RouterOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly timeouts: RouterTimeouts;
-  /** Limit on the runs that wait for a leader. */
+  /** Limit on the batches that wait for a leader. */
   readonly waitingMax: number;
   /** Returns false if the frame was certainly not sent. */
   readonly send: (to: NodeId, frame: PeerFrame) => boolean;
   /** The protocol revision that the peer announced on the current connection, or 0 before that. */
-  readonly revisionOf: (peer: NodeId) => number;
+  readonly peerRevisionOf: (peer: NodeId) => number;
   /** The member with the oldest protocol revision, or null if none is older than this node. */
   readonly earliestMember: () => OutdatedMember | null;
   /** Probes a deposed leader. If it does not respond soon, the owner calls `onPeerDown`. */
@@ -36,9 +36,9 @@ export interface RouterOptions {
 }
 
 export interface RouterTimeouts {
-  /** How long a run waits for a leader. */
+  /** How long a batch waits for a leader. */
   readonly noLeaderMs: number;
-  /** How long a run waits for its results in total. */
+  /** How long a batch waits for its results in total. */
   readonly answerMs: number;
 }
 
@@ -49,13 +49,13 @@ export const LOST = errorResult(
   'the leader was lost before it answered: the write may or may not take effect',
 );
 
-/** The client that waits for a run. */
+/** The client that waits for a batch. */
 export interface Requester {
   /** A leader has called this blocked client to take an element. */
   readonly isCalledWaiter?: boolean;
-  /** Monotonic time from which the run's wait for a leader counts. */
+  /** Monotonic time from which the batch's wait for a leader counts. */
   readonly waitingSinceMs: number;
-  /** The client no longer waits and may have retried elsewhere, so the run must not start. */
+  /** The client no longer waits and may have retried elsewhere, so the batch must not start. */
   readonly hasGivenUp: boolean;
 }
 
@@ -63,14 +63,14 @@ export type Done = (results: readonly Result[]) => void;
 
 export class Job implements Caller {
   /** The requests to execute. It may be cut to the prefix that a leader understands. */
-  run: Run;
+  batch: RequestBatch;
   /** The results received so far, for the first requests of the batch. */
   readonly results: Result[] = [];
   readonly done: Done;
   readonly #requester: Requester | null;
-  /** A leader must accept the run by this time. */
+  /** A leader must accept the batch by this time. */
   readonly leaderDeadlineMs: number;
-  /** The results must arrive by this time. It moves later while the leader reports that it holds the run. */
+  /** The results must arrive by this time. It moves later while the leader reports that it holds the batch. */
   answerDeadlineMs: number;
   /** The deadline for `peer`'s response. It moves earlier when that peer is deposed or disconnected. */
   peerDeadlineMs = 0;
@@ -78,7 +78,7 @@ export class Job implements Caller {
   peer: NodeId | null = null;
   /** Number of requests sent to that peer. */
   sent = 0;
-  /** The connection that carried the run has ended. The response may still arrive on another one. */
+  /** The connection that carried the batch has ended. The response may still arrive on another one. */
   isCutOff = false;
   /** Send these reads to the leader. It may know more than this node, for example that a key has expired. */
   isForLeader = false;
@@ -86,17 +86,17 @@ export class Job implements Caller {
   isAbandoned = false;
   /** The corruption error that the first read hit. It is the result unless a retry succeeds in time. */
   damage: Result | null = null;
-  /** The result if no node accepts the run in time. */
+  /** The result if no node accepts the batch in time. */
   refusal = NO_LEADER;
 
   constructor(
-    run: Run,
+    batch: RequestBatch,
     done: Done,
     requester: Requester | null,
     leaderDeadlineMs: number,
     answerDeadlineMs: number,
   ) {
-    this.run = run;
+    this.batch = batch;
     this.done = done;
     this.#requester = requester;
     this.leaderDeadlineMs = leaderDeadlineMs;
@@ -113,34 +113,35 @@ export function isUnknown(result: Result): boolean {
 }
 
 /** Returns the batch's requests up to the first one that a node of this protocol revision does not understand. */
-export function prefixUnderstoodBy(revision: number, run: Run): Run {
-  const at = revision >= PEER_REVISION ? -1 : run.findIndex((request) => revisionNeeded(request) > revision);
-  return at < 0 ? run : run.slice(0, at);
+export function prefixUnderstoodBy(revision: number, batch: RequestBatch): RequestBatch {
+  const at =
+    revision >= PEER_REVISION ? -1 : batch.findIndex((request) => peerRevisionNeeded(request) > revision);
+  return at < 0 ? batch : batch.slice(0, at);
 }
 
 /** Proposes only writes that every member understands: an unknown entry would stop that member. */
 export function executeOnReplica(
   { replica, earliestMember }: RouterOptions,
-  run: Run,
-  done: RunDone,
+  batch: RequestBatch,
+  done: BatchDone,
   caller: Caller,
 ): void {
   const earliest = earliestMember();
   const end =
     earliest === null
       ? -1
-      : run.findIndex((request) => isWrite(request) && upgradeRefusal(request, earliest) !== null);
-  const refusal = end === 0 ? upgradeRefusal(run[0], earliest) : null;
+      : batch.findIndex((request) => isWrite(request) && upgradeRefusal(request, earliest) !== null);
+  const refusal = end === 0 ? upgradeRefusal(batch[0], earliest) : null;
   if (refusal !== null) done({ results: [refusal], refusal: null });
-  else replica.execute(end < 0 ? run : run.slice(0, end), done, caller);
+  else replica.execute(end < 0 ? batch : batch.slice(0, end), done, caller);
 }
 
-export function isWriting({ run }: Job): boolean {
-  return run.some(isWrite);
+export function isWriting({ batch }: Job): boolean {
+  return batch.some(isWrite);
 }
 
 /** The results up to the last write, when the outcome is unknown. Reads before it fail; those after it can be sent again. */
-export function unknownResults(requests: Run, why: Result): Result[] {
+export function unknownResults(requests: RequestBatch, why: Result): Result[] {
   return requests
     .slice(0, requests.findLastIndex(isWrite) + 1)
     .map((request) => (isWrite(request) ? why : NO_LEADER));

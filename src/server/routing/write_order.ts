@@ -3,16 +3,16 @@
  * or in a log without being committed, so a later command could overtake it.
  *
  * The connection's next command in that group therefore waits for a **fence**: a tick that commits. The leader refuses the
- * write from then on (`received_runs.ts`), so it took effect before the tick or never will. If the fence fails, the command is
+ * write from then on (`received_batches.ts`), so it took effect before the tick or never will. If the fence fails, the command is
  * refused, and the next one tries again. Other connections, and stale reads, do not wait.
  */
 import { sometimes } from '../../base/rare.ts';
-import type { Result } from '../../kv/result.ts';
-import type { Run } from '../../kv/run.ts';
+import type { RequestBatch } from '../../kv/requests/request_batch.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { Router } from './router.ts';
 import { type Done, isStaleRead, isUnknown, NO_LEADER, type Requester } from './router_job.ts';
 
-const FENCE: Run = [{ type: 'tick' }];
+const FENCE: RequestBatch = [{ type: 'tick' }];
 
 export class WriteOrder {
   /** For each group that a write of unknown outcome may change, the group whose log decides that. Null until the first one. */
@@ -30,12 +30,12 @@ export class WriteOrder {
   }
 
   /** Like `Router.route`, after the fence that the group needs. */
-  route(group: Router, run: Run, done: Done, requester: Requester | null): void {
-    if (this.isSettled || isStaleRead(run[0])) group.route(run, done, 'nearest', requester);
+  route(group: Router, batch: RequestBatch, done: Done, requester: Requester | null): void {
+    if (this.isSettled || isStaleRead(batch[0])) group.route(batch, done, 'nearest', requester);
     else {
       this.fence([group], requester, (refusal) => {
-        if (refusal === null) group.route(run, done, 'nearest', requester);
-        else done(run.map(() => refusal));
+        if (refusal === null) group.route(batch, done, 'nearest', requester);
+        else done(batch.map(() => refusal));
       });
     }
   }

@@ -1,14 +1,14 @@
-/** Classifies commands by which others they may share a run with, and estimates their size. */
+/** Classifies commands by which others they may share a batch with, and estimates their size. */
 
-import { bytesOfMessage } from '../../kv/messages.ts';
-import { isCollectionScan, isPoint, isWrite, maxItemsOfScan } from '../../kv/operation.ts';
-import { bytesOfFields, type Request } from '../../kv/request.ts';
-import { repeatedSourceBytes } from '../../kv/shared_sources.ts';
+import { isCollectionScan, isPoint, isWrite, maxItemsOfScan } from '../../kv/requests/operation.ts';
+import { bytesOfFields, type Request } from '../../kv/requests/request.ts';
+import { repeatedSourceBytes } from '../../kv/requests/shared_sources.ts';
+import { bytesOfMessage } from '../../kv/transactions/messages.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 
 /**
- * A `local` command is answered without the group, and joins any run. An `alone` command shares its run with no request. A
- * `publish` may follow requests, but none joins a run that it begins, since it must not wait for a leader.
+ * A `local` command is answered without the group, and joins any batch. An `alone` command shares its batch with no request. A
+ * `publish` may follow requests, but none joins a batch that it begins, since it must not wait for a leader.
  */
 export type CommandClass = 'read' | 'write' | 'alone' | 'local' | 'publish';
 

@@ -1,6 +1,6 @@
 /** Reads commands from a connection's parser, and enforces the limits that apply before login and while memory is full. */
 
-import { bytesOfFields } from '../../kv/request.ts';
+import { bytesOfFields } from '../../kv/requests/request.ts';
 import { fatal } from '../../protocol/arguments.ts';
 import type { CommandParser } from '../../protocol/client_codec.ts';
 import type { ClientCommand } from '../../protocol/command.ts';

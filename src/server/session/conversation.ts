@@ -5,11 +5,11 @@
 
 import { describeDenial, type Rights } from '../../access/rights.ts';
 import { assert, unreachable } from '../../base/assert.ts';
-import { isRequestType, isStep, isWrite } from '../../kv/operation.ts';
-import { DEFAULT_BUCKET, type Request } from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+import { isRequestType, isStep, isWrite } from '../../kv/requests/operation.ts';
+import { DEFAULT_BUCKET, type Request } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
-import { renumbered } from '../../kv/transaction.ts';
+import { renumbered } from '../../kv/transactions/transaction.ts';
 import { answer, type Dialect } from '../../protocol/answer.ts';
 import { type ClientCommand, type FoundCommand, nameOf } from '../../protocol/command.ts';
 import { formatTerms, withConsistency } from '../../protocol/read_terms.ts';
@@ -28,11 +28,11 @@ import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { HANDLERS } from '../handlers/handlers.ts';
 import { NO_AUTH } from '../handlers/login_commands.ts';
-import { movedReply } from '../handlers/shard_cluster_commands.ts';
 import { Publisher, withStamp } from '../pubsub/publisher.ts';
 import { replyWhileSubscribed } from '../pubsub/subscribed_mode.ts';
+import { movedReply } from '../shards/commands/cluster_commands.ts';
 import { type CommandClass, classOf } from './command_class.ts';
-import { reportsRevision } from './pending_run.ts';
+import { reportsRevision } from './pending_batch.ts';
 import { withSeeds } from './seeds.ts';
 import { TransactionQueue } from './transaction_queue.ts';
 import { WatchRenewal } from './watch_renewal.ts';
@@ -94,7 +94,7 @@ export class Conversation {
     return isPlain && this.#client.rights !== null ? 'write' : 'alone';
   }
 
-  /** The request of a command that is about to join a run, as far as its size and type are concerned. */
+  /** The request of a command that is about to join a batch, as far as its size and type are concerned. */
   preview(command: ClientCommand): Request | null {
     if (command.verb === 'exec') return this.#queue().requestFor(this.#rights);
     return 'request' in command ? command.request : null;

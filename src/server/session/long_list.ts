@@ -1,8 +1,8 @@
 /** Gathers the items of a long answer from its sources. KEYS has one in each shard, and their sorted items are merged. */
 
-import { PIECE_BYTES } from '../../kv/long_answer.ts';
-import { ITEM_BYTES } from '../../kv/request.ts';
-import type { PieceSource, PiecesResult, Result } from '../../kv/result.ts';
+import { PIECE_BYTES } from '../../kv/reads/long_answer.ts';
+import { ITEM_BYTES } from '../../kv/requests/request.ts';
+import type { PieceSource, PiecesResult, Result } from '../../kv/requests/result.ts';
 import { compareValues } from '../../kv/shard/division.ts';
 import type { PieceExchange } from './piece_exchange.ts';
 

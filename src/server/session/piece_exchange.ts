@@ -8,10 +8,10 @@
  */
 
 import type { Clock, Timer } from '../../io/clock.ts';
-import { decodeList, decodeNumber } from '../../kv/field_codecs.ts';
-import type { Piece } from '../../kv/long_answer.ts';
-import type { PieceSource } from '../../kv/result.ts';
-import { decodeResult, encodeResult } from '../../kv/result_codec.ts';
+import type { Piece } from '../../kv/reads/long_answer.ts';
+import { decodeList, decodeNumber } from '../../kv/requests/field_codecs.ts';
+import type { PieceSource } from '../../kv/requests/result.ts';
+import { decodeResult, encodeResult } from '../../kv/requests/result_codec.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { type OnPiece, OpenAnswers } from '../../replica/open_answers.ts';
 import { memoryPlan } from '../memory_plan.ts';

@@ -8,9 +8,9 @@
 import { sometimes } from '../../base/rare.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Timer } from '../../io/clock.ts';
-import { PIECE_BYTES } from '../../kv/long_answer.ts';
-import type { ListShape, PiecesResult, Result } from '../../kv/result.ts';
-import { answerBytes } from '../../kv/run.ts';
+import { PIECE_BYTES } from '../../kv/reads/long_answer.ts';
+import { answerBytes } from '../../kv/requests/request_batch.ts';
+import type { ListShape, PiecesResult, Result } from '../../kv/requests/result.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import { type Protocol, writeListItems } from '../../protocol/reply_writer.ts';
 import { ANSWER_LAPSE_MS } from '../../replica/open_answers.ts';

@@ -1,12 +1,12 @@
-/** Turns the results of a run into the bytes of its replies, and records statistics and slow commands. */
-import { errorResult, type PiecesResult, type Result } from '../../kv/result.ts';
+/** Turns the results of a batch into the bytes of its replies, and records statistics and slow commands. */
+import { errorResult, type PiecesResult, type Result } from '../../kv/requests/result.ts';
 import type { ClientCodec, RetryAdvice } from '../../protocol/client_codec.ts';
 import { MEMORY_FULL } from '../front/client_memory.ts';
 import type { ClientState } from '../front/client_state.ts';
 import { countError } from '../front/command_statistics.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import type { Conversation } from './conversation.ts';
-import type { PendingRun } from './pending_run.ts';
+import type { PendingBatch } from './pending_batch.ts';
 import type { ReplySender } from './reply_sender.ts';
 
 const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
@@ -33,18 +33,18 @@ export class Responder {
   }
 
   /**
-   * Answers the commands before the first request that has no result, and removes them from the run. Returns the
+   * Answers the commands before the first request that has no result, and removes them from the batch. Returns the
    * bytes up to the header of the first long answer. The sender gets the rest.
-   * @param ms How long the run took.
+   * @param ms How long the batch took.
    */
-  answer(run: PendingRun, results: readonly Result[], retry: RetryAdvice, ms: number): Uint8Array[] {
+  answer(batch: PendingBatch, results: readonly Result[], retry: RetryAdvice, ms: number): Uint8Array[] {
     const { counts: totals, slowLog } = this.#door;
     const answers: Uint8Array[] = [];
     let output = answers;
     let next = 0;
     let answered = 0;
     let longest = 0;
-    for (const slot of run.slots) {
+    for (const slot of batch.slots) {
       const { command, dialect, counts, request } = slot;
       if (request !== null && next === results.length) break;
       answered++;
@@ -71,12 +71,12 @@ export class Responder {
       if (pieces !== null) output = this.#sender.add(pieces, slot.protocol);
     }
     totals.commands += answered;
-    if (slowLog.isSlow(ms)) this.#logSlow(run, answered, ms);
-    run.removeAnswered(answered, next, longest);
+    if (slowLog.isSlow(ms)) this.#logSlow(batch, answered, ms);
+    batch.removeAnswered(answered, next, longest);
     return answers;
   }
 
-  #logSlow({ slots }: PendingRun, commands: number, ms: number): void {
+  #logSlow({ slots }: PendingBatch, commands: number, ms: number): void {
     const { command, counts, request } = slots.find((slot) => slot.request !== null) ?? slots[commands - 1];
     if (command.verb !== 'ask' || command.waitMs === 0)
       this.#door.slowLog.add(this.#client, { name: counts.name, request, commands, ms });

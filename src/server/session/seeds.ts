@@ -1,5 +1,5 @@
 import type { Random } from '../../io/random.ts';
-import type { Request } from '../../kv/request.ts';
+import type { Request } from '../../kv/requests/request.ts';
 
 /** Fills in the `seed` of a request that draws at random, such as SPOP, and of those that it carries. */
 export function withSeeds<Some extends Request>(request: Some, random: Random): Some {

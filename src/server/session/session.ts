@@ -2,10 +2,10 @@
  * One client connection: reads commands, executes them in order, and replies in order. The session controls order and flow;
  * the codec knows the bytes, and `conversation.ts` knows what each command means.
  *
- * Commands execute in runs (`pending_run.ts`). One run is in flight at a time, and commands that arrive meanwhile form the
+ * Commands execute in batches (`pending_batch.ts`). One batch is in flight at a time, and commands that arrive meanwhile form the
  * next one. So a client always reads its own earlier writes, and its writes take effect in the order sent.
  *
- * Memory is bounded by the size of a run, by a limit on unread replies, and across clients by `client_memory.ts`.
+ * Memory is bounded by the size of a batch, by a limit on unread replies, and across clients by `client_memory.ts`.
  */
 
 import type { Rights } from '../../access/rights.ts';
@@ -15,11 +15,11 @@ import { size } from '../../base/sizes.ts';
 import { witness } from '../../base/witness.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
-import { inPiecesIfLong } from '../../kv/long_answer.ts';
-import { isPoint, isWrite } from '../../kv/operation.ts';
-import type { Point, ReadTerms, Request } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
-import { isUnavailable } from '../../kv/run.ts';
+import { inPiecesIfLong } from '../../kv/reads/long_answer.ts';
+import { isPoint, isWrite } from '../../kv/requests/operation.ts';
+import type { Point, ReadTerms, Request } from '../../kv/requests/request.ts';
+import { isUnavailable } from '../../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import type { ClientCodec, CommandParser, RetryAdvice } from '../../protocol/client_codec.ts';
 import type { Ask, ClientCommand } from '../../protocol/command.ts';
@@ -29,14 +29,14 @@ import { ClientState } from '../front/client_state.ts';
 import { CursorLookup } from '../front/cursor_lookup.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { isFailure, LeaderWait } from '../front/leader_wait.ts';
-import type { MasterShare } from '../front/master_share.ts';
 import { TASKS } from '../handlers/handlers.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
 import { isUnknown } from '../routing/router_job.ts';
+import type { MasterShare } from '../shards/commands/master_share.ts';
 import { bytesOfCommand, type CommandClass, isBlocking } from './command_class.ts';
 import { CommandReader } from './command_reader.ts';
 import { Conversation, isRequest } from './conversation.ts';
-import { PendingRun } from './pending_run.ts';
+import { PendingBatch } from './pending_batch.ts';
 import { ReplySender } from './reply_sender.ts';
 import { Responder } from './responder.ts';
 
@@ -64,12 +64,12 @@ export class Session implements ConnectionHandler, MemoryHolder {
   readonly #responder: Responder;
   readonly #sender: ReplySender;
   readonly #cursorLookup: CursorLookup;
-  readonly #run = new PendingRun();
+  readonly #batch = new PendingBatch();
   /** A parsed command that could not join the current batch. It will start the next one. */
   #blocked: ClientCommand | null = null;
   /** The user's rights at the time when the current batch was checked. */
   #rights: Rights | null = null;
-  /** The result of fetching the users from the leader, if this run required that. */
+  /** The result of fetching the users from the leader, if this batch required that. */
   #confirmation: Result | null = null;
   #inFlight: 'nothing' | 'request' | 'task' = 'nothing';
   #isProceeding = false;
@@ -80,7 +80,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   /** The connection has released its buffers. */
   #isDestroyed = false;
   #drainedAtMs = 0;
-  /** The earliest time at which the current run could have started. Derived from other times, to save a clock read. */
+  /** The earliest time at which the current batch could have started. Derived from other times, to save a clock read. */
   #startedAtMs = 0;
   #answeredAtMs = Number.NEGATIVE_INFINITY;
 
@@ -119,7 +119,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   get heldBytes(): number {
     if (this.#isDestroyed) return 0;
     const blocked = this.#blocked === null ? 0 : bytesOfCommand(this.#blocked);
-    const commands = this.#run.heldBytes + blocked + this.#conversation.heldBytes + this.#sender.heldBytes;
+    const commands = this.#batch.heldBytes + blocked + this.#conversation.heldBytes + this.#sender.heldBytes;
     const { parser, subscriber } = this.#client;
     return commands + parser.heldBytes + (subscriber?.bytes ?? 0) + this.#connection.bufferedBytes;
   }
@@ -140,7 +140,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#connection.destroy();
   }
 
-  /** Takes no more commands, and closes the connection when the current run is answered. */
+  /** Takes no more commands, and closes the connection when the current batch is answered. */
   end(): void {
     this.#sender.hurry();
     if (this.#ending !== 'no') return;
@@ -218,14 +218,14 @@ export class Session implements ConnectionHandler, MemoryHolder {
     );
   }
 
-  /** Collects and executes runs until one is in flight or the input is used up. */
+  /** Collects and executes batches until one is in flight or the input is used up. */
   readonly #proceed = (): void => {
     if (this.#isProceeding) return;
     this.#isProceeding = true;
     try {
       while (!this.#mustWait && this.#ending !== 'closed') {
-        if (this.#run.slots.length === 0) this.#collect();
-        if (this.#run.slots.length > 0) this.#execute();
+        if (this.#batch.slots.length === 0) this.#collect();
+        if (this.#batch.slots.length > 0) this.#execute();
         else if (this.#blocked !== null && this.#ending === 'no') this.#prepare(this.#blocked);
         else {
           this.#conversation.publisher.refusal = null;
@@ -253,18 +253,18 @@ export class Session implements ConnectionHandler, MemoryHolder {
   }
 
   #collect(): void {
-    const run = this.#run;
-    while (!run.isFull && this.#ending === 'no') {
+    const batch = this.#batch;
+    while (!batch.isFull && this.#ending === 'no') {
       const { isFull } = this.#door.memory;
-      if (isFull && run.heldBytes > ALLOWANCE_BYTES) return;
+      if (isFull && batch.heldBytes > ALLOWANCE_BYTES) return;
       const command = this.#blocked ?? (isFull ? this.#reader.nextShort() : this.#reader.next());
       if (command === null) return;
-      if (run.slots.length === 0) this.#client.wait.onRun(this.#client.parser.unreadBytes);
+      if (batch.slots.length === 0) this.#client.wait.onBatch(this.#client.parser.unreadBytes);
       const kind = this.#conversation.classOf(command);
       const mayJoin = kind === 'local' || this.#mayJoin(command, kind);
       this.#blocked = mayJoin && !this.#cursorLookup.isNeeded(command) ? null : command;
       if (this.#blocked !== null) {
-        sometimes('a command waits for the next run');
+        sometimes('a command waits for the next batch');
         return;
       }
       this.#add(command, kind);
@@ -273,12 +273,12 @@ export class Session implements ConnectionHandler, MemoryHolder {
 
   #mayJoin(command: ClientCommand, kind: CommandClass): boolean {
     // Earlier replies must not wait with it.
-    if (kind === 'alone' && this.#run.slots.length > 0 && isBlocking(command)) return false;
-    if (this.#run.requests.length === 0 && this.#run.mayPublish && kind !== 'publish') return false;
-    if (this.#run.requests.length === 0 || kind === 'publish')
+    if (kind === 'alone' && this.#batch.slots.length > 0 && isBlocking(command)) return false;
+    if (this.#batch.requests.length === 0 && this.#batch.mayPublish && kind !== 'publish') return false;
+    if (this.#batch.requests.length === 0 || kind === 'publish')
       return this.#confirmation !== null || this.#conversation.hasFreshUsersFor(command);
     const request = kind === 'alone' ? null : this.#conversation.preview(command);
-    return request !== null && this.#run.accepts(request, kind, this.#termsOf(command));
+    return request !== null && this.#batch.accepts(request, kind, this.#termsOf(command));
   }
 
   #termsOf(command: ClientCommand): ReadTerms | undefined {
@@ -290,14 +290,14 @@ export class Session implements ConnectionHandler, MemoryHolder {
     const { protocol, usesCodes, rights, parser } = this.#client;
     const { dialect } = parser;
     const counts = this.#door.statistics.of(parser.used[0]);
-    if (this.#run.slots.length === 0) this.#startedAtMs = this.#activeAtMs;
+    if (this.#batch.slots.length === 0) this.#startedAtMs = this.#activeAtMs;
     const taken = this.#conversation.take(command);
     const isForGroup = isRequest(taken);
     // A subscriber's messages would come between the pieces.
     const request = !isForGroup ? null : this.#client.isSubscribed ? taken : inPiecesIfLong(taken);
     const reply = isForGroup ? null : taken;
     witness?.onCommand(this.#client, request);
-    this.#run.add(
+    this.#batch.add(
       { command, dialect, protocol, usesCodes, counts, request, reply },
       kind,
       this.#termsOf(command),
@@ -307,7 +307,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       this.#ending = 'after-answers';
   }
 
-  /** Fetches what the command needs from other nodes before it can begin a run: its cursors, or the users. */
+  /** Fetches what the command needs from other nodes before it can begin a batch: its cursors, or the users. */
   #prepare(command: ClientCommand): void {
     this.#inFlight = 'request';
     const done = (confirmation: Result | null): void => {
@@ -320,7 +320,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   }
 
   #execute(): void {
-    const { slots, requests } = this.#run;
+    const { slots, requests } = this.#batch;
     const { command, reply } = slots[slots.length - 1];
     const [request] = requests;
     const refusal = this.#confirmation?.type === 'error' ? this.#confirmation : null;
@@ -331,7 +331,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       return;
     }
     if (request === undefined || refusal !== null) {
-      if (this.#run.hasMaxCommands) this.#yieldTurn();
+      if (this.#batch.hasMaxCommands) this.#yieldTurn();
       if (refusal !== null && !this.#door.users.wasConfirmed)
         this.#conversation.publisher.refusal = plainAnswer(refusal);
       this.#answer(refusal === null ? [] : requests.map(() => refusal));
@@ -347,7 +347,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       });
     } else if (command.verb === 'ask' && command.waitMs > 0 && reply === null && isPoint(request))
       this.#block(command, request);
-    else if (this.#run.isBegun) this.#client.resume();
+    else if (this.#batch.isBegun) this.#client.resume();
     else this.#client.route(requests, this.#onResults);
   }
 
@@ -371,7 +371,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
 
   /** Redis does not answer a blocked client that leaves. BullMQ leaves that way, and would report an answer as an error. */
   #onUnblocked(result: Result): void {
-    if (result === INPUT_ENDED && this.#run.slots[0].dialect === 'resp') this.#close();
+    if (result === INPUT_ENDED && this.#batch.slots[0].dialect === 'resp') this.#close();
     this.#onResults([result]);
   }
 
@@ -397,7 +397,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
 
   #onTaskDone(reply: Reply): void {
     if (reply.type !== 'error') this.#noteProgress(this.#door.clock.monotonicMs());
-    const { slots } = this.#run;
+    const { slots } = this.#batch;
     // HELLO is answered in the protocol that it selects.
     slots[slots.length - 1] = { ...slots[slots.length - 1], reply, protocol: this.#client.protocol };
     this.#onResults([]);
@@ -406,29 +406,29 @@ export class Session implements ConnectionHandler, MemoryHolder {
   readonly #onResults = (results: readonly Result[]): void => {
     this.#inFlight = 'nothing';
     const { rights, parser } = this.#client;
-    const { requests } = this.#run;
+    const { requests } = this.#batch;
     this.#conversation.publisher.reviewRefusal(requests, results);
     // Stale reads and feeds may wait for a long time, so the user's rights may have changed meanwhile.
     if (rights !== this.#rights && requests.some(isStaleOrFeed))
       this.#answer(requests.map(() => RIGHTS_CHANGED));
     else this.#answer(this.#door.memory.refuseLongReads(requests, results, this.#connection));
     const hasInput = this.#blocked !== null || parser.unreadBytes > 0 || this.#reader.input !== 'open';
-    // Continue later, so that the next run does not re-enter the router or the replica.
-    if ((this.#run.slots.length > 0 || hasInput) && !this.#isProceeding)
+    // Continue later, so that the next batch does not re-enter the router or the replica.
+    if ((this.#batch.slots.length > 0 || hasInput) && !this.#isProceeding)
       this.#door.clock.later(this.#proceed);
   };
 
-  /** Publishes the messages of the executed prefix of the run, and then replies. */
+  /** Publishes the messages of the executed prefix of the batch, and then replies. */
   #answer(results: readonly Result[]): void {
     const { publisher, executing } = this.#conversation;
-    if (!this.#run.mayPublish) {
-      publisher.onResults(this.#run.requests, results);
+    if (!this.#batch.mayPublish) {
+      publisher.onResults(this.#batch.requests, results);
       this.#reply(results);
       return;
     }
     let isLater = false;
     this.#inFlight = 'request';
-    publisher.publish(this.#run.slots, results, executing, (plain) => {
+    publisher.publish(this.#batch.slots, results, executing, (plain) => {
       this.#inFlight = 'nothing';
       this.#reply(plain);
       if (isLater) this.#door.clock.later(this.#proceed);
@@ -436,7 +436,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     isLater = true;
   }
 
-  /** Sends the replies for the executed prefix of the run, in one write. */
+  /** Sends the replies for the executed prefix of the batch, in one write. */
   #reply(results: readonly Result[]): void {
     this.#answeredAtMs = this.#door.clock.monotonicMs();
     if (results.length > 0) {
@@ -444,19 +444,19 @@ export class Session implements ConnectionHandler, MemoryHolder {
       else this.#noteProgress(this.#answeredAtMs);
     }
     const ms = this.#answeredAtMs - this.#startedAtMs;
-    const answers = this.#responder.answer(this.#run, results, this.#retryAdvice(results), ms);
+    const answers = this.#responder.answer(this.#batch, results, this.#retryAdvice(results), ms);
     if (this.#ending === 'closed') return;
     this.#connection.write(joinInSlab(answers));
     this.#door.memory.update(this);
-    if (this.#ending === 'after-answers' && this.#run.slots.length === 0 && !this.#sender.isBusy)
+    if (this.#ending === 'after-answers' && this.#batch.slots.length === 0 && !this.#sender.isBusy)
       this.#close();
   }
 
   /** go-redis repeats a whole pipeline if the first reply invites a retry. That is safe only if none of it can take effect. */
   #retryAdvice(results: readonly Result[]): RetryAdvice {
-    if (!results.every(isUnavailable) || results.length !== this.#run.requests.length) return 'unsafe';
+    if (!results.every(isUnavailable) || results.length !== this.#batch.requests.length) return 'unsafe';
     if (this.#blocked !== null || !this.#client.parser.isEmpty) return 'unsafe';
-    if (this.#run.slots.some(({ command }) => command.verb === 'publish')) return 'unsafe';
+    if (this.#batch.slots.some(({ command }) => command.verb === 'publish')) return 'unsafe';
     return this.#client.group.replica.leader === null ? 'after-election' : 'now';
   }
 

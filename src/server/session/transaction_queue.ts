@@ -2,8 +2,10 @@
  * Collects one transaction of a connection: the watched keys with their revisions, and the commands between MULTI and EXEC.
  * EXEC sends all of it to the group as one request.
  */
+
 import type { Rights } from '../../access/rights.ts';
-import { isPoint, isStep } from '../../kv/operation.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { isPoint, isStep } from '../../kv/requests/operation.ts';
 import {
   bytesOfFields,
   COMMAND_OVERHEAD_BYTES,
@@ -12,10 +14,9 @@ import {
   type OfKeys,
   type Step,
   type Transaction,
-} from '../../kv/request.ts';
-import type { Result } from '../../kv/result.ts';
+} from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { countOf } from '../../kv/shard/division.ts';
-import { SHARED_SOURCES_REVISION } from '../../kv/shared_sources.ts';
 import type { ClientCommand, FoundCommand, ProtocolLimits } from '../../protocol/command.ts';
 import { errorReply, OK, QUEUED, type Reply } from '../../protocol/reply.ts';
 
@@ -42,11 +43,11 @@ export class TransactionQueue {
   #bytes = 0;
   /** The queue's copies of the scripts' sources. Null while a leader may need each source as often as it is used. */
   readonly #sources: WeakMap<Uint8Array, Uint8Array> | null;
-  /** EXEC needs its request twice: to see whether it fits into the run, and to send it. */
+  /** EXEC needs its request twice: to see whether it fits into the batch, and to send it. */
   #built: { readonly rights: Rights; readonly request: Transaction | Evaluated } | null = null;
 
   constructor({ keyBytes, valueBytes, commonRevision }: ProtocolLimits) {
-    this.#sources = (commonRevision?.() ?? 0) >= SHARED_SOURCES_REVISION ? new WeakMap() : null;
+    this.#sources = (commonRevision?.() ?? 0) >= PeerRevision.SharedSources ? new WeakMap() : null;
     this.#bytesMax = keyBytes + valueBytes + SPARE_BYTES;
   }
 

@@ -1,11 +1,11 @@
 /**
- * Moves a connection's watches of missing keys forward while they last (`kv/watch.ts`). The journal is bounded and starts anew at a
+ * Moves a connection's watches of missing keys forward while they last (`kv/transactions/watch.ts`). The journal is bounded and starts anew at a
  * restart, so it would soon not reach back to an old watch, and EXEC would fail without cause.
  */
 
 import { addTo } from '../../base/add_to.ts';
 import type { Timer } from '../../io/clock.ts';
-import type { Guard, RequestOf } from '../../kv/request.ts';
+import type { Guard, RequestOf } from '../../kv/requests/request.ts';
 import { countOf, itemsOf } from '../../kv/shard/division.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor } from '../front/front_door.ts';

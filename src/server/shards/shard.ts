@@ -1,5 +1,5 @@
 /** One shard as a node sees it: its replica here, if any, and its leader's last report. The shard's router uses it as its replica. */
-import type { Caller, Run, RunDone } from '../../kv/run.ts';
+import type { BatchDone, Caller, RequestBatch } from '../../kv/requests/request_batch.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
 import { isShard, type ShardState } from '../../kv/shard/shard_state.ts';
 import type { GroupId, Term } from '../../log/entry.ts';
@@ -11,8 +11,8 @@ import type { HostedGroup } from '../hosted_group.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
 import type { Router } from '../routing/router.ts';
 import type { RoutedReplica } from '../routing/router_job.ts';
-import { LockQueue } from './lock_queue.ts';
 import type { ShardReport } from './shard_report.ts';
+import { LockQueue } from './transactions/lock_queue.ts';
 
 export class Shard implements RoutedReplica {
   readonly first: number;
@@ -104,9 +104,9 @@ export class Shard implements RoutedReplica {
     return this.isCurrent && this.#hosted?.replica.servesReads === true;
   }
 
-  execute(run: Run, done: RunDone, caller: Caller | null = null): void {
+  execute(batch: RequestBatch, done: BatchDone, caller: Caller | null = null): void {
     if (this.#queue === null) done({ results: [], refusal: NOT_LEADER });
-    else this.#queue.execute(run, done, caller);
+    else this.#queue.execute(batch, done, caller);
   }
 
   reviewWaiting(): void {

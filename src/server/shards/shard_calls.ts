@@ -1,14 +1,14 @@
 /**
- * Runs work that spans several shards. The work is a generator: it yields the runs to send in parallel, or a pause, and is
+ * Runs work that spans several shards. The work is a generator: it yields the batches to send in parallel, or a pause, and is
  * resumed with their results.
  */
 import { toError } from '../../base/errors.ts';
 import { maybe } from '../../base/rare.ts';
 import { formatSlots } from '../../codec/slots.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
-import type { Request } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
-import type { Run } from '../../kv/run.ts';
+import type { Request } from '../../kv/requests/request.ts';
+import type { RequestBatch } from '../../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { Router } from '../routing/router.ts';
 import { NO_LEADER, type Requester } from '../routing/router_job.ts';
 import { Shard } from './shard.ts';
@@ -18,11 +18,11 @@ export type Target = Shard | { readonly router: Router };
 
 export interface Call {
   readonly target: Target;
-  readonly run: Run;
+  readonly batch: RequestBatch;
   readonly requester?: Requester | null;
 }
 
-/** A call's results are those of its whole run, or end with the first error. */
+/** A call's results are those of its whole batch, or end with the first error. */
 export type Task<T> = Generator<
   readonly Call[] | { readonly pauseMs: number },
   T,
@@ -61,7 +61,7 @@ export class ShardCalls {
     else this.#sendAll(next.value, (results) => this.start(task, done, results));
   }
 
-  /** Once stopped, it resumes at once. The routers then refuse every run, which ends the work. */
+  /** Once stopped, it resumes at once. The routers then refuse every batch, which ends the work. */
   pause(ms: number, resume: () => void): void {
     if (this.isStopped) {
       resume();
@@ -87,14 +87,14 @@ export class ShardCalls {
   #sendAll(calls: readonly Call[], done: (results: Result[][]) => void): void {
     const all = calls.map((): Result[] => []);
     let left = calls.length;
-    const send = ({ target, run, requester = null }: Call, results: Result[]): void =>
+    const send = ({ target, batch, requester = null }: Call, results: Result[]): void =>
       target.router.route(
-        run.slice(results.length),
+        batch.slice(results.length),
         (more) => {
           for (const result of more) results.push(withShardName(target, result));
           const failed = results.findIndex(isError);
           if (failed >= 0) results.length = failed + 1;
-          if (failed < 0 && results.length < run.length) send({ target, run, requester }, results);
+          if (failed < 0 && results.length < batch.length) send({ target, batch, requester }, results);
           else if (--left === 0) done(all);
         },
         'nearest',
@@ -109,7 +109,7 @@ export class ShardCalls {
 
 /** Sends one request, and returns its result. */
 export function* call(target: Target, request: Request): Task<Result> {
-  return (yield [{ target, run: [request] }])[0][0];
+  return (yield [{ target, batch: [request] }])[0][0];
 }
 
 export function isError(result: Result): boolean {

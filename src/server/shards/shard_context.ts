@@ -3,11 +3,11 @@ import type { NodeId } from '../../raft/message.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { NodeOptions } from '../node_options.ts';
 import type { Peers } from '../peers/peers.ts';
-import type { NodeState } from './placement.ts';
-import type { SessionProofs } from './session_proofs.ts';
+import type { NodeState } from './placement/placement.ts';
+import type { ShardSettings } from './placement/shard_settings.ts';
 import type { ShardCalls } from './shard_calls.ts';
 import type { ShardMap } from './shard_map.ts';
-import type { ShardSettings } from './shard_settings.ts';
+import type { SessionProofs } from './transactions/session_proofs.ts';
 
 export interface ShardContext {
   readonly options: NodeOptions;

@@ -7,10 +7,10 @@ import { isJoint } from '../../raft/configuration.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP } from '../node_options.ts';
+import { measureShard, type ShardSize } from './placement/shard_size.ts';
 import type { Shard } from './shard.ts';
 import type { ShardContext } from './shard_context.ts';
 import { encodePulse, membersIn, type Pulse, type ShardReport } from './shard_report.ts';
-import { measureShard, type ShardSize } from './shard_size.ts';
 
 /** A shard is measured at most once in this many pulses. */
 const MEASURE_PULSES = 10;

@@ -9,12 +9,12 @@ import { maybe } from '../../base/rare.ts';
 import { witness } from '../../base/witness.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { SLOTS } from '../../codec/slots.ts';
-import { answerTooLong } from '../../kv/answers.ts';
-import { isPoint, keysOf, operationOf } from '../../kv/operation.ts';
-import type { LongRead, PointRead, Read, ReadTerms, RequestOf } from '../../kv/request.ts';
-import { ANSWER_BYTES_MAX } from '../../kv/request.ts';
-import { errorResult, type Result } from '../../kv/result.ts';
-import { answerBytes } from '../../kv/run.ts';
+import { answerTooLong } from '../../kv/requests/answers.ts';
+import { isPoint, keysOf, operationOf } from '../../kv/requests/operation.ts';
+import type { LongRead, PointRead, Read, ReadTerms, RequestOf } from '../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
+import { answerBytes } from '../../kv/requests/request_batch.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { bytesOf, countOf, type Division, itemsOf } from '../../kv/shard/division.ts';
 import { footprintOf, WRONG_SHARD } from '../../kv/shard/footprint.ts';
 import { formatPosition, indexIn, type Mark, type Position } from '../../kv/shard/position.ts';
@@ -22,7 +22,7 @@ import type { Requester } from '../routing/router_job.ts';
 import type { Shard } from './shard.ts';
 import { isError, type Task } from './shard_calls.ts';
 import type { ShardMap } from './shard_map.ts';
-import { divide } from './transaction_plan.ts';
+import { divide } from './transactions/transaction_plan.ts';
 
 /** This many shards are read at once, which bounds the memory of their answers. */
 const PARALLEL_MAX = 16;
@@ -195,7 +195,7 @@ export class ShardReads {
       const batch = parts.slice(from, from + PARALLEL_MAX);
       const answers = yield batch.map(({ shard, read }) => ({
         target: shard,
-        run: [read, { type: 'shard-mark', ...(read.terms && { terms: read.terms }) }],
+        batch: [read, { type: 'shard-mark', ...(read.terms && { terms: read.terms }) }],
         requester: from === 0 ? requester : null,
       }));
       for (const [at, results] of answers.entries()) {

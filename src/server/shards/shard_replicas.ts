@@ -11,7 +11,7 @@ import { isShortage } from '../../base/shortage.ts';
 import { hasSlot, SLOTS } from '../../codec/slots.ts';
 import type { Timer } from '../../io/clock.ts';
 import { DEFAULT_JOURNAL_LIMITS } from '../../kv/journal.ts';
-import { encodeWrite } from '../../kv/write_codec.ts';
+import { encodeWrite } from '../../kv/requests/write_codec.ts';
 import { type Entry, EntryKind, type GroupId } from '../../log/entry.ts';
 import { type Configuration, encodeConfiguration, memberOf } from '../../raft/configuration.ts';
 import type { NodeId } from '../../raft/message.ts';

@@ -4,7 +4,7 @@
  */
 
 import { SLOTS, type SlotRange } from '../../codec/slots.ts';
-import * as field from '../../kv/field_codecs.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
 import type { Index, Term } from '../../log/entry.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { NodeMessage } from '../peers/node_messages.ts';

@@ -2,7 +2,7 @@
 import type { NodeId } from '../../raft/message.ts';
 import type { Replica } from '../../replica/replica.ts';
 import type { HostedGroup } from '../hosted_group.ts';
-import { type NodeState, planPlacement } from './placement.ts';
+import { type NodeState, planPlacement } from './placement/placement.ts';
 import type { Shard } from './shard.ts';
 import type { ShardContext } from './shard_context.ts';
 

@@ -5,16 +5,16 @@
 
 import { CorruptionError, DiskError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
-import { keyAfter, keysIn } from '../../kv/collections.ts';
-import { sessionOfKey, sessionRange } from '../../kv/key_space.ts';
+import { keyAfter, keysIn } from '../../kv/records/collections.ts';
+import { sessionOfKey, sessionRange } from '../../kv/records/key_space.ts';
 import type { ShardState } from '../../kv/shard/shard_state.ts';
 import { DEFAULTS } from '../../lsm/store_options.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import type { HostedGroup } from '../hosted_group.ts';
-import { repeatDecision } from './cross_shard.ts';
 import type { Shard } from './shard.ts';
 import { call, type Task } from './shard_calls.ts';
 import type { ShardContext } from './shard_context.ts';
+import { repeatDecision } from './transactions/cross_shard.ts';
 
 /** Each pulse checks at most this many sessions, of one shard. */
 const SESSIONS_MAX = 256;

@@ -17,11 +17,11 @@ import type { GroupParts, HostedGroup } from '../hosted_group.ts';
 import type { NodeOptions } from '../node_options.ts';
 import type { Peers } from '../peers/peers.ts';
 import type { Router } from '../routing/router.ts';
-import { Balancer } from './balancer.ts';
-import { CrossShard } from './cross_shard.ts';
-import type { NodeState } from './placement.ts';
+import { Balancer } from './placement/balancer.ts';
+import type { NodeState } from './placement/placement.ts';
+import { ShardSettings } from './placement/shard_settings.ts';
+import { StopCheck } from './placement/stop_check.ts';
 import { ReviewSchedule } from './review_schedule.ts';
-import { SessionProofs } from './session_proofs.ts';
 import { Shard } from './shard.ts';
 import { ShardCalls } from './shard_calls.ts';
 import type { ShardContext } from './shard_context.ts';
@@ -30,9 +30,9 @@ import { ShardMap } from './shard_map.ts';
 import { ShardReads } from './shard_reads.ts';
 import { ShardReplicas } from './shard_replicas.ts';
 import { membersIn } from './shard_report.ts';
-import { ShardSettings } from './shard_settings.ts';
 import { ShardUpkeep } from './shard_upkeep.ts';
-import { StopCheck } from './stop_check.ts';
+import { CrossShard } from './transactions/cross_shard.ts';
+import { SessionProofs } from './transactions/session_proofs.ts';
 
 export interface ShardsOptions {
   readonly shared: SharedParts;

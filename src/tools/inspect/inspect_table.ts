@@ -1,8 +1,8 @@
 /** Lists a table's sections and then its blocks. See `docs/formats/table.md`. */
 import { CorruptionError } from '../../base/errors.ts';
 import { LAYOUTS } from '../../kinds/collection/stored_collection.ts';
-import { isUserKey } from '../../kv/key_space.ts';
-import { decodeStored, NEVER } from '../../kv/stored_value.ts';
+import { isUserKey } from '../../kv/records/key_space.ts';
+import { decodeStored, NEVER } from '../../kv/records/stored_value.ts';
 import { BlockReader } from '../../lsm/block_reader.ts';
 import { RecordKind } from '../../lsm/record.ts';
 import { decodeReference } from '../../lsm/value_reference.ts';

@@ -1,7 +1,7 @@
 /** Puts large values back in place of their references, as far as the value tables can still be read. */
 import { CorruptionError } from '../../base/errors.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import { nameOf } from '../../kv/key_name.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
 import type { Index } from '../../log/entry.ts';
 import { BlockReader } from '../../lsm/block_reader.ts';
 import { LargeValue } from '../../lsm/large_value.ts';

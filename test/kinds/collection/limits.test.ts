@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { LAYOUTS, StoredCollection } from '../../../src/kinds/collection/stored_collection.ts';
-import { MET_BYTES_MAX } from '../../../src/kv/request.ts';
+import { MET_BYTES_MAX } from '../../../src/kv/requests/request.ts';
 import { finish } from '../../../src/kv/work.ts';
 import { ShardRig } from '../../shards/rig.ts';
 import { memoryKeys } from './memory_keys.ts';

@@ -1,10 +1,10 @@
 /** Keys over a map, for tests that call a kind's code directly. */
 import '../../../src/kinds/index.ts';
 import { compareBytes } from '../../../src/codec/bytes.ts';
-import { emptyCatalogue } from '../../../src/kv/collections.ts';
-import { Owner } from '../../../src/kv/key_space.ts';
-import type { Cells, KeyValueIterator } from '../../../src/kv/key_value_store.ts';
-import { LiveKeys } from '../../../src/kv/live_keys.ts';
+import { emptyCatalogue } from '../../../src/kv/records/collections.ts';
+import { Owner } from '../../../src/kv/records/key_space.ts';
+import type { Cells, KeyValueIterator } from '../../../src/kv/records/key_value_store.ts';
+import { LiveKeys } from '../../../src/kv/records/live_keys.ts';
 import { wholeOf } from '../../../src/lsm/large_value.ts';
 
 export function memoryKeys() {

@@ -2,7 +2,7 @@
 import { SimRandom } from '../../../sim/env/random.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
-import type { Point, Write } from '../../../src/kv/request.ts';
+import type { Point, Write } from '../../../src/kv/requests/request.ts';
 import { DEFAULT_LIMITS } from '../../../src/protocol/command.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';
 

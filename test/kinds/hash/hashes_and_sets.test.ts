@@ -1,6 +1,6 @@
 /** What a comparison with Redis cannot check: order, random choices, limits, shards, and the generic commands on large keys. */
 import { describe, expect, it, vi } from 'vitest';
-import { keysIn, memberRange } from '../../../src/kv/collections.ts';
+import { keysIn, memberRange } from '../../../src/kv/records/collections.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import { IS_LONG } from '../../long.ts';
 import { keyIn, ShardRig } from '../../shards/rig.ts';

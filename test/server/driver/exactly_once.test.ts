@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { Owner, rangeOf } from '../../../src/kv/key_space.ts';
+import { Owner, rangeOf } from '../../../src/kv/records/key_space.ts';
 import { keyIn, ShardRig } from '../../shards/rig.ts';
 import { ask, command, get, increment, operationOn, put, RawDriver } from './raw_driver.ts';
 

@@ -1,0 +1,38 @@
+/**
+ * The peer revision that brought each feature. A node announces its own in each hello and pong, and is sent nothing newer. A leader
+ * proposes a new kind of entry only once every member knows it. Revision 0 announces none.
+ */
+export const PeerRevision = {
+  /** Responses come on the connection of their request. */
+  AnswersInPlace: 1,
+  TurnedAway: 2,
+  /** One frame carries several requests. */
+  Batches: 3,
+  /** Also the cluster secret, and several requests. */
+  Users: 4,
+  Vectors: 5,
+  ErasingEntries: 6,
+  /** An earlier leader judges a whole batch by its first request, so it gets only reads, only writes or only scripts. */
+  MixedBatches: 7,
+  Shards: 8,
+  Lanes: 9,
+  /** COPY and MEMORY USAGE read the members of a collection. */
+  CopiedMembers: 10,
+  VectorTools: 10,
+  /** Hashes, lists, sets, sorted sets, streams and bit commands. */
+  Collections: 11,
+  PubSub: 11,
+  /** Revision 12 also brought fences. */
+  SecondVersions: 12,
+  ClusterPorts: 12,
+  LockQueues: 12,
+  NumberedMessages: 12,
+  PackedWrites: 12,
+  SharedCursors: 12,
+  StopChecks: 12,
+  WaitingLines: 12,
+  WatchOfMissingKeys: 12,
+  ChecksumDigests: 13,
+  SharedSources: 13,
+  Bundles: 14,
+} as const;

@@ -1,0 +1,208 @@
+/**
+ * Deletes the records of expired keys, expired sessions and dropped buckets. A tick sweeps a bounded number of them in key
+ * order, so every replica deletes the same records at the same entry.
+ *
+ * Writes only add to the expiry index, so an overwritten or deleted key leaves a stale entry. The sweep therefore checks the
+ * key's own expiry before it deletes the key.
+ */
+
+import { CorruptionError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
+import type { Index } from '../../log/entry.ts';
+import type { AnyValue } from '../../lsm/large_value.ts';
+import { loadCatalogue } from '../records/collections.ts';
+import { nameOf } from '../records/key_name.ts';
+import {
+  bucketOf,
+  bucketOfDropKey,
+  bucketRange,
+  dropKey,
+  dropRange,
+  expiryRange,
+  parseExpiryKey,
+  sessionOfKey,
+  timeKey,
+  userRange,
+} from '../records/key_space.ts';
+import type { KeyValueStore } from '../records/key_value_store.ts';
+import { kindOfValue } from '../records/kind.ts';
+import type { LiveKeys, MachineState } from '../records/live_keys.ts';
+import { collectionOf, decodeStored, encodeStored, NEVER } from '../records/stored_value.ts';
+import type { Upkeep } from '../records/upkeep.ts';
+import { SYSTEM_BUCKET } from '../requests/request.ts';
+import { isLocked, isShard, loadShardState } from '../shard/shard_state.ts';
+import { forgetSession } from '../transactions/sessions.ts';
+
+const SWEPT_KEYS_MAX = 256;
+/** It decides what a tick writes, so all replicas must have the same value. */
+export const SWEPT_EXPIRED_KEYS = size('swept-expired-keys', SWEPT_KEYS_MAX, 1);
+/** A value with members counts as this many keys, because its members are freed in the same entry. */
+const COLLECTION_KEYS = 64;
+/** Under the newer rules the sweep charges one extra key per this many bytes of a value, since it may have to read them. */
+export const SWEPT_BYTES_PER_KEY = 16 * 1024;
+
+/** An expired key that a transaction has locked is checked again after this long. */
+const LOCKED_PAUSE_MS = 1000;
+
+/** How many keys the sweep counts for freeing a value's members; 0 if it has none. */
+export function memberWeight(record: AnyValue): number {
+  if (collectionOf(record) === 0) return 0;
+  const found = decodeStored(record);
+  return Math.min(COLLECTION_KEYS, kindOfValue(found).sweptKeys?.(found) ?? COLLECTION_KEYS);
+}
+
+/** Loads the in-memory state from the store. */
+export function loadState(store: KeyValueStore): MachineState {
+  const time = store.get(timeKey);
+  const drops = new Map<string, Index>();
+  const iterator = store.iterator(dropRange);
+  try {
+    while (iterator.next()) {
+      drops.set(bucketOfDropKey(iterator.key().slice()), decodeStored(iterator.value()).revision);
+    }
+  } finally {
+    iterator.close();
+  }
+  const nowMs = time === null ? 0 : decodeStored(time).expiresAtMs;
+  return {
+    nowMs,
+    drops,
+    nextDueMs: firstExpiry(store),
+    catalogue: loadCatalogue(store),
+    shard: loadShardState(store),
+  };
+}
+
+/** Like `loadState`, but returns null if the records are damaged. */
+export function loadIfReadable(store: KeyValueStore): MachineState | null {
+  try {
+    return loadState(store);
+  } catch (error) {
+    if (error instanceof CorruptionError) return null;
+    throw error;
+  }
+}
+
+/** Marks a bucket as dropped. Its keys up to this entry count as deleted, and ticks sweep them. */
+export function dropBucket(keys: LiveKeys, bucket: string): void {
+  keys.cells.put(dropKey(bucket), encodeStored(new Uint8Array(0), keys.revision, NEVER));
+  keys.state.drops.set(bucket, keys.revision);
+}
+
+/** The buckets of clients that have a record in the store, live or not. */
+export function storedBuckets(store: KeyValueStore): string[] {
+  const buckets: string[] = [];
+  const iterator = store.iterator(userRange);
+  try {
+    while (iterator.next()) {
+      const { bucket, end } = bucketOf(iterator.key());
+      if (bucket !== SYSTEM_BUCKET) buckets.push(bucket);
+      iterator.seek(end);
+    }
+  } finally {
+    iterator.close();
+  }
+  return buckets;
+}
+
+/** Deletes a bounded number of expired and dropped keys. Each `bytesPerKey` bytes of a value count as one more key. */
+export function sweep(store: Upkeep, keys: LiveKeys, bytesPerKey = Number.POSITIVE_INFINITY): void {
+  const left = sweepExpired(store, keys, bytesPerKey);
+  if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
+}
+
+/** @returns how many more keys this tick may sweep. */
+function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number): number {
+  const { nowMs } = keys.state;
+  const due: Uint8Array[] = [];
+  const iterator = store.iterator(expiryRange);
+  try {
+    while (due.length < SWEPT_EXPIRED_KEYS.value && iterator.next()) {
+      if (parseExpiryKey(iterator.key()).expiresAtMs > nowMs) break;
+      due.push(iterator.key().slice());
+    }
+  } finally {
+    iterator.close();
+  }
+  let left = SWEPT_KEYS_MAX;
+  for (const entry of due) {
+    if (left <= 0) break;
+    const { key } = parseExpiryKey(entry);
+    const bytes = store.peek(key);
+    left -= bytes === null ? 1 : Math.max(1, memberWeight(bytes));
+    left -= Math.floor((bytes?.length ?? 0) / bytesPerKey);
+    keys.touchedBytes += bytes?.length ?? 0;
+    store.delete(entry);
+    if (bytes !== null) sweepKey(store, keys, key, bytes);
+  }
+  keys.state.nextDueMs = firstExpiry(store);
+  return left;
+}
+
+function sweepKey(store: Upkeep, keys: LiveKeys, key: Uint8Array, bytes: AnyValue): void {
+  const { expiresAtMs } = decodeStored(bytes);
+  if (expiresAtMs === NEVER) return;
+  const session = sessionOfKey(key);
+  const { shard, nowMs } = keys.state;
+  if (shard !== null && isShard(shard)) {
+    // Only the first group expires sessions, and a prepared transaction must find its keys again.
+    if (session !== null) return;
+    if (expiresAtMs <= nowMs && isLocked(shard, nameOf(key))) {
+      keys.remember(key, nowMs + LOCKED_PAUSE_MS);
+      return;
+    }
+  }
+  if (expiresAtMs > keys.state.nowMs) {
+    // A key got a new index entry when its expiry changed. A session did not, so add one now.
+    if (session !== null) keys.remember(key, expiresAtMs);
+  } else if (session !== null) forgetSession(store, session);
+  else {
+    keys.cells.delete(key);
+    store.expiredKeys++;
+  }
+}
+
+/** Deletes some keys of a dropped bucket. The bucket's drop marker stores the key at which to continue. */
+function sweepDropped(store: KeyValueStore, keys: LiveKeys, keysMax: number, bytesPerKey: number): void {
+  const { drops } = keys.state;
+  // Sorted, because the order of the map can differ between replicas.
+  const bucket = [...drops.keys()].sort()[0];
+  const dropped = bucket === undefined ? undefined : drops.get(bucket);
+  if (bucket === undefined || dropped === undefined) return;
+  const marker = store.get(dropKey(bucket));
+  const cursor = marker === null ? null : decodeStored(marker).copy();
+  const range = bucketRange(bucket);
+  const gone: Uint8Array[] = [];
+  let last: Uint8Array | null = null;
+  let seen = 0;
+  const iterator = store.iterator({
+    ...range,
+    gte: cursor === null || cursor.length === 0 ? range.gte : cursor,
+  });
+  try {
+    while (seen < keysMax && iterator.next()) {
+      seen += 1 + Math.floor(iterator.peek().length / bytesPerKey);
+      last = iterator.key().slice();
+      if (decodeStored(iterator.peek()).revision <= dropped) gone.push(last);
+      if (gone.at(-1) === last) seen += Math.max(0, memberWeight(iterator.peek()) - 1);
+    }
+  } finally {
+    iterator.close();
+  }
+  for (const key of gone) store.delete(key);
+  if (seen < keysMax || last === null) {
+    store.delete(dropKey(bucket));
+    drops.delete(bucket);
+  } else {
+    store.put(dropKey(bucket), encodeStored(last, dropped, NEVER));
+  }
+}
+
+export function firstExpiry(store: KeyValueStore): number {
+  const iterator = store.iterator(expiryRange);
+  try {
+    return iterator.next() ? parseExpiryKey(iterator.key()).expiresAtMs : Number.POSITIVE_INFINITY;
+  } finally {
+    iterator.close();
+  }
+}

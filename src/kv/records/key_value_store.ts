@@ -1,0 +1,72 @@
+/** What the state machine needs from a store. The LSM `Store` and a `Draft` implement it. */
+
+import type { Index } from '../../log/entry.ts';
+import type { DecodedRecord } from '../../lsm/decoded_record.ts';
+import type { AnyValue } from '../../lsm/large_value.ts';
+import type { Work } from '../work.ts';
+
+export interface KeyValueStore {
+  readonly appliedIndex: Index;
+  /** The writes that follow belong to this log entry. */
+  beginEntry(index: Index): void;
+  /** A large value must be the key's current one, perhaps with another head. */
+  put(key: Uint8Array, value: AnyValue): void;
+  /** @param order `after-put`: a draft had put the key first, which WATCH must notice. */
+  delete(key: Uint8Array, order?: 'after-put'): void;
+  /** Deletes the keys `[gte, lt)` with one range tombstone. */
+  deleteRange(gte: Uint8Array, lt: Uint8Array): void;
+  /** Returns a view that is valid until control returns to the event loop, or null for a missing key. */
+  get(key: Uint8Array): Uint8Array | null;
+  /** Like `get`, but does not read a large value, or encode a decoded one. */
+  peek(key: Uint8Array): AnyValue | null;
+  /** Offers the decoded form of the key's current value to the store's cache. */
+  keep?(key: Uint8Array, record: DecodedRecord): void;
+  /** The key's current value, if the store's cache has it. */
+  cached?(key: Uint8Array): DecodedRecord | null;
+  has(key: Uint8Array): boolean;
+  iterator(range?: IteratorRange): KeyValueIterator;
+  /** Takes a snapshot. A store without this method must not change during a read. */
+  pin?(): PinnedView;
+  /** Estimates from the tables. They differ between replicas, so applying an entry must not use them. */
+  approximateBytes?(gte: Uint8Array, lt: Uint8Array): number;
+  sampleKeys?(gte: Uint8Array, lt: Uint8Array, count: number): Uint8Array[];
+}
+
+export type StoreView = Pick<KeyValueStore, 'get' | 'peek' | 'iterator'>;
+/** The records that a command reads and writes: the store, or a draft over it. Writes copy their keys and values. */
+export type Cells = StoreView &
+  Pick<KeyValueStore, 'put' | 'delete' | 'deleteRange' | 'keep'> & {
+    /** Does in slices what the next call of `iterator` would otherwise do at once. */
+    prepareIterator?(): Work<void>;
+  };
+
+export interface PinnedView extends StoreView {
+  /** The memory that it keeps alive. */
+  readonly memtables?: readonly { readonly usedBytes: number }[];
+  /** Idempotent. */
+  release(): void;
+}
+
+export interface KeyRange {
+  readonly gte?: Uint8Array;
+  readonly lt?: Uint8Array;
+}
+
+export type IteratorRange = KeyRange & { readonly reverse?: boolean };
+
+export interface KeyValueIterator {
+  next(): boolean;
+  /** Like `next`, but examines at most `records` records, tombstones included. After `more`, call it again. */
+  nextWithin(records: number): 'key' | 'end' | 'more';
+  /** The number of records examined so far. */
+  readonly records: number;
+  /** Total bytes of the large records examined so far. */
+  readonly bytes?: number;
+  key(): Uint8Array;
+  value(): Uint8Array;
+  /** Like `value`, but does not read a large value. */
+  peek(): AnyValue;
+  /** The following `next` moves to the first key at or above `key`. */
+  seek(key: Uint8Array): void;
+  close(): void;
+}

@@ -1,0 +1,110 @@
+/**
+ * The questions that generic code asks about a stored value of any kind. The first byte of the value holds the kind's tag
+ * (`stored_value.ts`). `kinds/index.ts` installs the kinds when it is loaded.
+ */
+
+import { assert } from '../../base/assert.ts';
+import type { DerivedIndexes } from '../reads/reading.ts';
+import type { OfKey } from '../requests/request.ts';
+import type { Result } from '../requests/result.ts';
+import type { Work } from '../work.ts';
+import type { KeyValueStore } from './key_value_store.ts';
+import type { Catalogue, LiveKeys, MachineState } from './live_keys.ts';
+import type { Head, StoredValue } from './stored_value.ts';
+import { KNOWN_TAGS, TAG_MAX, unknownKind } from './stored_value.ts';
+
+export interface ValueKind {
+  /** Stored with each value, from 0 to `TAG_MAX`. Never reuse a tag. */
+  readonly tag: number;
+  /** The answer of TYPE. */
+  readonly name: string;
+  /** The first peer revision whose nodes know the kind. */
+  readonly peerRevision: number;
+  /** The bytes that MEMORY USAGE reports, without those of the key. */
+  size(keys: LiveKeys, key: OfKey, found: StoredValue): number;
+  /** The answer of OBJECT ENCODING. */
+  encoding(found: StoredValue): string;
+  /**
+   * For COPY: copies the value's members, if any, and returns the new value's header. A string is an error to reply.
+   * A kind that came after `PeerRevision.CopiedMembers` needs only `members`.
+   */
+  readonly copy?: ((keys: LiveKeys, found: StoredValue) => Head) | string;
+  /** Takes the place of `size` and `copy` in the requests of `PeerRevision.CopiedMembers`. Those two remain for earlier log entries. */
+  readonly members?: Members;
+  /** How many keys the sweep counts for a value with members, if that is not `COLLECTION_KEYS`. It must never change. */
+  readonly sweptKeys?: (found: StoredValue) => number;
+  /** The initial values of the fields that the kind adds to `Catalogue`. */
+  readonly catalogue?: Partial<Catalogue>;
+  /** Creates hooks, once per state machine, for a type that needs more than deleting its members with their key. */
+  readonly follow?: (host: FollowerHost) => Follower;
+}
+
+/** Work on all members of a value. The key holds a value of the kind. */
+export interface Members {
+  size(keys: LiveKeys, key: OfKey): Work<number>;
+  /** Returns the new value's header, or an error if it has written nothing. */
+  copy(keys: LiveKeys, key: OfKey): Work<Head | Result>;
+  /** What a copy counts towards `TRANSACTION_VALUE_BYTES_MAX`. It must not read the members. */
+  copiedBytes(keys: LiveKeys, key: OfKey): number;
+}
+
+/** Hooks that keep a data type's own records consistent with the keys while an entry is applied. Not a Raft follower. */
+export interface Follower {
+  /** Whether `settle` must see a write of this user key. Called for every write, so it must be cheap. */
+  watches(key: Uint8Array): boolean;
+  /** A record outside the user keys was written. */
+  onRecordWritten(key: Uint8Array): void;
+  /** A key no longer refers to this collection. After a RENAME, another key may refer to it. */
+  onReleased(collection: number): void;
+  /** All keys of the bucket (null: of all buckets) were erased by a range tombstone. */
+  onErased(bucket: string | null): void;
+  /**
+   * Called at the end of a log entry. It frees the collections of this data type that no key refers to any more.
+   * @param held The collections that the written keys refer to. Add those that this call has dealt with.
+   */
+  settle(writtenKeys: readonly Uint8Array[], held: Set<number>): Work<void>;
+  /** Called after the entry's last pause. An index that was woken earlier would not see the entry's writes. */
+  onSettled(): void;
+  /** Forgets what it has noted during the previous entry. */
+  reset(): void;
+  /** Whether `catchUp` has work. */
+  readonly hasBacklog: boolean;
+  /** Does a bounded part of the backlog. Each tick calls it. */
+  catchUp(): Work<void>;
+}
+
+/** The store as a data type's `Follower` hooks see it. */
+export interface FollowerHost extends KeyValueStore {
+  readonly state: MachineState;
+  /** Set it to have `settle` called when the entry ends. */
+  needsSettling: boolean;
+  updateCatalogue(change: Partial<Catalogue>): void;
+  /** Null in a fork, whose entries may never commit. */
+  readonly indexes: DerivedIndexes | null;
+}
+
+const KINDS: ValueKind[] = [];
+
+export function installValueKind(kind: ValueKind): void {
+  const { tag, name } = kind;
+  assert(tag >= 0 && tag <= TAG_MAX, 'the tag of a kind fits into the first byte of a value', { tag });
+  assert(
+    !KINDS.some((other) => other.tag === tag || other.name === name),
+    'each kind has its own tag and name',
+    { tag, name },
+  );
+  KINDS.push(kind);
+  KNOWN_TAGS.add(tag);
+}
+
+export function valueKinds(): readonly ValueKind[] {
+  assert(KINDS.length > 0, 'the program has imported kinds/index.ts');
+  return KINDS;
+}
+
+/** @throws CorruptionError when no kind has the value's tag. */
+export function kindOfValue({ tag }: Head): ValueKind {
+  const kind = valueKinds().find((known) => known.tag === tag);
+  if (kind === undefined) throw unknownKind(tag);
+  return kind;
+}

@@ -1,0 +1,173 @@
+/**
+ * A view of the store that hides expired keys and the keys of dropped buckets, even before they are swept.
+ *
+ * Only the state machine's time (`MachineState.nowMs`) decides expiry, never a clock. That time is the same on every replica
+ * and never goes back, so an expired key stays expired. A read passes the group's time only to detect a key that is overdue
+ * (`metDue`). The leader then advances the time with a log entry before it answers.
+ */
+
+import { EnvelopeError } from '../../base/errors.ts';
+import type { Index } from '../../log/entry.ts';
+import type { AnyValue } from '../../lsm/large_value.ts';
+import type { Listing } from '../reads/listing.ts';
+import type { Result } from '../requests/result.ts';
+import { errorResult, FAILURES, failure } from '../requests/result.ts';
+import type { ShardState } from '../shard/shard_state.ts';
+import { expiryKey, lentStoreKey } from './key_space.ts';
+import type { Cells } from './key_value_store.ts';
+import {
+  type DecodedValue,
+  decodeStored,
+  encodeStoredRange,
+  encodeWithExpiry,
+  encodeWithHead,
+  KNOWN_TAGS,
+  NEVER,
+  PLAIN,
+  type StoredValue,
+  unknownKind,
+} from './stored_value.ts';
+
+/** The state machine's in-memory state. All of it can be loaded from the store. */
+export interface MachineState {
+  /** The latest time in the entries applied; 0 as long as none needed it. */
+  nowMs: number;
+  /** Dropped buckets that are still being swept. Keys up to the given revision count as deleted. */
+  readonly drops: Map<string, Index>;
+  /** No key expires before this time. The leader uses it to decide when to tick. */
+  nextDueMs: number;
+  catalogue: Catalogue;
+  /** Null unless the cluster was split. */
+  shard: ShardState | null;
+}
+
+/** Facts that every write needs. They are stored as one record and cached in memory. A kind may add fields by declaration merging. */
+export interface Catalogue {
+  /** The number of keys that hold a collection. */
+  readonly sets: number;
+}
+
+export const WRONG_TYPE = FAILURES['wrong-type'][1];
+
+/** Thrown when a command finds a value of the wrong data type, before it has written anything. */
+export class WrongType extends EnvelopeError {
+  constructor() {
+    super('REFUSED', WRONG_TYPE);
+  }
+}
+
+/** Thrown when a command cannot go on, before it has written anything. The command answers `result`. */
+export class Refused {
+  readonly result: Result;
+
+  constructor(why: string | Result) {
+    this.result = typeof why === 'string' ? errorResult('invalid', why) : why;
+  }
+}
+
+/** @throws the error, unless it is a `WrongType` or `Refused`. */
+export function wrongTypeResult(error: unknown): Result {
+  if (error instanceof Refused) return error.result;
+  if (error instanceof WrongType) return failure('wrong-type');
+  throw error;
+}
+
+const EMPTY = new Uint8Array(0);
+
+export class LiveKeys {
+  readonly cells: Cells;
+  readonly state: MachineState;
+  /** The index of the entry being applied. */
+  revision: Index = 0;
+  /** The leader's time for the current read, used to detect overdue keys. 0 if the read has none. */
+  asOfMs = 0;
+  /** Bytes of the values that `find` has read since the last reset. They count towards an entry's cost. */
+  touchedBytes = 0;
+  /** The read has met a key that is still live, but should have expired by `asOfMs`. */
+  metDue = false;
+  /** Set while a read answers in pieces. */
+  listing: Listing | null = null;
+
+  constructor(cells: Cells, state: MachineState) {
+    this.cells = cells;
+    this.state = state;
+  }
+
+  /** @throws CorruptionError, DiskError */
+  find(bucket: string, key: Uint8Array): StoredValue | null {
+    const bytes = this.cells.peek(lentStoreKey(bucket, key, 0, key.length));
+    if (bytes === null) return null;
+    this.touchedBytes += bytes.length;
+    return this.live(bucket, bytes);
+  }
+
+  /** As `find`, for a command that works on one kind only. @throws WrongType */
+  findValue(bucket: string, key: Uint8Array, tag = PLAIN.tag): StoredValue | null {
+    const found = this.find(bucket, key);
+    if (found !== null && found.tag !== tag) throw new WrongType();
+    return found;
+  }
+
+  /** Decodes the record of a key of `bucket`; null if the key has expired or was dropped. */
+  live(bucket: string, bytes: AnyValue): StoredValue | null {
+    const stored = decodeStored(bytes);
+    if (stored.tag !== 0 && !KNOWN_TAGS.has(stored.tag)) throw unknownKind(stored.tag);
+    const { drops, nowMs } = this.state;
+    if (drops.size > 0 && stored.revision <= (drops.get(bucket) ?? -1)) return null;
+    if (stored.expiresAtMs !== NEVER) {
+      if (stored.expiresAtMs <= nowMs) return null;
+      if (stored.expiresAtMs <= this.asOfMs) this.metDue = true;
+    }
+    return stored;
+  }
+
+  /** @param expiresAtMs `NEVER` or a point in time. A time in the past deletes the key. */
+  put(bucket: string, key: Uint8Array, value: Uint8Array, expiresAtMs: number, head = PLAIN): void {
+    this.#put(bucket, key, encodeWithHead(head, value, this.revision, expiresAtMs), expiresAtMs);
+  }
+
+  putDecoded(bucket: string, key: Uint8Array, value: DecodedValue): void {
+    this.#put(bucket, key, value, value.header.expiresAtMs);
+  }
+
+  /** Like `put` of the key's current value, `found`. It does not read a large value. */
+  setExpiry(bucket: string, key: Uint8Array, found: StoredValue, expiresAtMs: number): void {
+    this.#put(bucket, key, encodeWithExpiry(found, this.revision, expiresAtMs), expiresAtMs);
+  }
+
+  #put(bucket: string, key: Uint8Array, stored: AnyValue, expiresAtMs: number): void {
+    const name = lentStoreKey(bucket, key, 0, key.length);
+    if (expiresAtMs === NEVER) {
+      this.cells.put(name, stored);
+    } else if (expiresAtMs <= this.state.nowMs) {
+      this.cells.delete(name);
+    } else {
+      this.cells.put(name, stored);
+      this.remember(name, expiresAtMs);
+    }
+  }
+
+  /** Like `put` without expiry, for a key and a value that are ranges of `bytes`. `view` is a view of `bytes`. */
+  putLasting(
+    bucket: string,
+    bytes: Uint8Array,
+    view: DataView,
+    keyStart: number,
+    keyEnd: number,
+    valueStart: number,
+    valueEnd: number,
+  ): void {
+    const name = lentStoreKey(bucket, bytes, keyStart, keyEnd);
+    this.cells.put(name, encodeStoredRange(bytes, valueStart, valueEnd, this.revision, NEVER, view));
+  }
+
+  delete(bucket: string, key: Uint8Array): void {
+    this.cells.delete(lentStoreKey(bucket, key, 0, key.length));
+  }
+
+  /** Schedules the sweep to check a store key at that time. The sweep deletes it only if it has expired by then. */
+  remember(name: Uint8Array, expiresAtMs: number): void {
+    this.cells.put(expiryKey(expiresAtMs, name), EMPTY);
+    if (expiresAtMs < this.state.nextDueMs) this.state.nextDueMs = expiresAtMs;
+  }
+}

@@ -1,0 +1,196 @@
+/**
+ * Frees the members of a collection in the entry that deletes, overwrites, expires or drops its key. `Upkeep` wraps the store and
+ * notes what is written, so no command has to free anything. It also runs the followers of the kinds (`kind.ts`).
+ *
+ * An owner record says which collection a key held, so the old value is never read. While the store has no collection, a write
+ * looks nothing up.
+ */
+
+import { equalBytes } from '../../codec/bytes.ts';
+import type { Index } from '../../log/entry.ts';
+import type { DecodedRecord } from '../../lsm/decoded_record.ts';
+import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';
+import type { DerivedIndexes } from '../reads/reading.ts';
+import { recordCost } from '../slices.ts';
+import type { Work } from '../work.ts';
+import {
+  decodeOwner,
+  encodeOwner,
+  eraseCollection,
+  keysIn,
+  lastIdKey,
+  leadingVarint,
+  lentOwnerKey,
+  ownerKey,
+  saveCatalogue,
+} from './collections.ts';
+import { isUserKey } from './key_space.ts';
+import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
+import type { Follower, FollowerHost } from './kind.ts';
+import { valueKinds } from './kind.ts';
+import type { Catalogue, MachineState } from './live_keys.ts';
+import type { Head } from './stored_value.ts';
+import { collectionOf, DecodedValue, decodeStored, PLAIN } from './stored_value.ts';
+
+/** Freeing a collection may pass a thousand tombstones, or add a range tombstone. */
+const ERASE_COST = 200;
+
+export class Upkeep implements FollowerHost {
+  indexes: DerivedIndexes | null = null;
+  state: MachineState;
+  needsSettling = false;
+  /** How many keys the sweep has deleted for their expiry, since the store was opened. */
+  expiredKeys = 0;
+  readonly followers: readonly Follower[];
+  /** The wrapped store. A caller that writes user keys to it must free their collections itself. */
+  readonly unwatched: KeyValueStore;
+  readonly #followerByTag = new Map<number, Follower>();
+  /** The user keys that this entry has written and that `settle` must check. */
+  #keys: Uint8Array[] = [];
+  /** The collections that this entry has created or released. They are freed unless a key holds them when it ends. */
+  #loose: number[] = [];
+
+  constructor(store: KeyValueStore, state: MachineState) {
+    this.unwatched = store;
+    this.state = state;
+    for (const { tag, follow } of valueKinds())
+      if (follow !== undefined) this.#followerByTag.set(tag, follow(this));
+    this.followers = [...this.#followerByTag.values()];
+  }
+
+  get appliedIndex(): Index {
+    return this.unwatched.appliedIndex;
+  }
+
+  beginEntry(index: Index): void {
+    if (this.#keys.length > 0) this.#keys = [];
+    if (this.needsSettling) {
+      this.needsSettling = false;
+      this.#loose = [];
+      for (const follower of this.followers) follower.reset();
+    }
+    this.unwatched.beginEntry(index);
+  }
+
+  put(key: Uint8Array, value: AnyValue): void {
+    if (!isUserKey(key)) this.#noteRecord(key, value);
+    else if (this.#isWatched(key)) this.#noteKey(key);
+    else this.#notePut(key, value);
+    this.unwatched.put(key, value);
+  }
+
+  delete(key: Uint8Array): void {
+    this.unwatched.delete(key);
+    if (isUserKey(key) && (this.#isWatched(key) || this.#hasOwner(key))) this.#noteKey(key);
+  }
+
+  /** Followers do not see the deleted keys. Only embedded stores delete ranges of user keys this way, and they have no indexes. */
+  deleteRange(gte: Uint8Array, lt: Uint8Array): void {
+    for (const key of this.ownersIn({ gte, lt })) this.#noteKey(key);
+    this.unwatched.deleteRange(gte, lt);
+  }
+
+  get(key: Uint8Array): Uint8Array | null {
+    return this.unwatched.get(key);
+  }
+
+  peek(key: Uint8Array): AnyValue | null {
+    return this.unwatched.peek(key);
+  }
+
+  keep(key: Uint8Array, record: DecodedRecord): void {
+    this.unwatched.keep?.(key, record);
+  }
+
+  has(key: Uint8Array): boolean {
+    return this.unwatched.has(key);
+  }
+
+  iterator(range?: KeyRange & { readonly reverse?: boolean }): KeyValueIterator {
+    return this.unwatched.iterator(range);
+  }
+
+  /** Lists up to `countMax` keys of the range whose value is a collection. */
+  ownersIn({ gte, lt }: Required<KeyRange>, countMax?: number): Uint8Array[] {
+    if (this.state.catalogue.sets === 0) return [];
+    return keysIn(this, { gte: ownerKey(gte), lt: ownerKey(lt) }, countMax).map((owner) => owner.subarray(2));
+  }
+
+  updateCatalogue(change: Partial<Catalogue>): void {
+    this.state.catalogue = { ...this.state.catalogue, ...change };
+    saveCatalogue(this.unwatched, this.state.catalogue);
+  }
+
+  /** Ends an entry for which `needsSettling` is set. @throws CorruptionError, DiskError */
+  *settle(): Work<void> {
+    const held = yield* this.#updateOwners();
+    for (const follower of this.followers) yield* follower.settle(this.#keys, held);
+    for (const id of this.#loose) {
+      if (held.has(id)) continue;
+      yield* eraseCollection(this.unwatched, id);
+      yield ERASE_COST;
+    }
+    for (const follower of this.followers) follower.onSettled();
+  }
+
+  #isWatched(key: Uint8Array): boolean {
+    const { followers } = this;
+    for (let at = 0; at < followers.length; at++) if (followers[at].watches(key)) return true;
+    return false;
+  }
+
+  #notePut(key: Uint8Array, value: AnyValue): void {
+    const collection = collectionOf(value);
+    const before = ArrayBuffer.isView(value) ? null : this.unwatched.cached?.(key);
+    if (!(before instanceof DecodedValue && before.header.collection === collection)) {
+      if (collection !== 0 || this.#hasOwner(key)) this.#noteKey(key);
+    }
+    // The key keeps its collection. If the entry is settled all the same, the order of its keys must not depend on the cache.
+    else if (collection !== 0) this.#keys.push(new Uint8Array(key));
+  }
+
+  #hasOwner(key: Uint8Array): boolean {
+    return this.state.catalogue.sets > 0 && this.unwatched.has(lentOwnerKey(key));
+  }
+
+  #noteKey(key: Uint8Array): void {
+    this.#keys.push(new Uint8Array(key));
+    this.needsSettling = true;
+  }
+
+  #noteRecord(key: Uint8Array, value: AnyValue): void {
+    for (const follower of this.followers) follower.onRecordWritten(key);
+    if (!equalBytes(key, lastIdKey)) return;
+    // A transaction can create a collection and delete its key again, so that no owner record ever names it.
+    for (let id = leadingVarint(this.get(lastIdKey)) + 1; id <= leadingVarint(wholeOf(value)); id++)
+      this.#loose.push(id);
+    this.needsSettling = true;
+  }
+
+  /** Updates the owner records of the written keys, and returns the collections that those keys hold now. */
+  *#updateOwners(): Work<Set<number>> {
+    const store = this.unwatched;
+    const held = new Set<number>();
+    let { sets } = this.state.catalogue;
+    for (const key of this.#keys) {
+      const bytes = store.peek(key);
+      const now: Head = bytes === null ? PLAIN : decodeStored(bytes);
+      const before = sets === 0 ? PLAIN : decodeOwner(store.get(ownerKey(key)));
+      held.add(now.collection);
+      yield 2 * recordCost(key.length, bytes?.length ?? 0);
+      if (now.collection === before.collection) continue;
+      sets += Math.sign(now.collection) - Math.sign(before.collection);
+      if (before.collection !== 0) this.#release(before);
+      if (now.collection === 0) store.delete(ownerKey(key));
+      else store.put(ownerKey(key), encodeOwner(now));
+    }
+    if (sets !== this.state.catalogue.sets) this.updateCatalogue({ sets });
+    return held;
+  }
+
+  #release({ tag, collection }: Head): void {
+    const follower = this.#followerByTag.get(tag);
+    if (follower === undefined) this.#loose.push(collection);
+    else follower.onReleased(collection);
+  }
+}

@@ -1,0 +1,23 @@
+/** Applies the entry of a script without executing it, by writing the records that its evaluation wrote. Only the leader has them. */
+
+import type { LiveKeys, MachineState } from '../records/live_keys.ts';
+import type { Result } from '../requests/result.ts';
+import type { TimedWrite } from '../requests/write_codec.ts';
+import type { Work } from '../work.ts';
+import type { Draft } from './draft.ts';
+
+/** The records that a fork has written, and its state after them. */
+export interface ForkWrites {
+  readonly draft: Draft;
+  readonly state: Pick<MachineState, 'nextDueMs'>;
+}
+
+/** An entry to apply. It was `executed` on a fork that had all earlier entries. */
+export type EntryToApply = TimedWrite & { readonly executed?: ForkWrites };
+
+/** The script's client gets the evaluation's answer, so the result has none. */
+export function* adopt(keys: LiveKeys, { draft, state }: ForkWrites): Work<Result> {
+  keys.state.nextDueMs = Math.min(keys.state.nextDueMs, state.nextDueMs);
+  yield* draft.commit(keys.cells);
+  return { type: 'transaction', branch: 'success', results: [] };
+}

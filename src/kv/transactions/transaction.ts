@@ -1,0 +1,108 @@
+/**
+ * Evaluates the guards, then runs one of two lists of commands atomically at one revision. If a command fails, nothing is
+ * written.
+ */
+
+import { assert } from '../../base/assert.ts';
+import { equalBytes } from '../../codec/bytes.ts';
+import { LiveKeys } from '../records/live_keys.ts';
+import { PLAIN } from '../records/stored_value.ts';
+import { answerTooLong, tooManyBytesRead } from '../requests/answers.ts';
+import { operationOf, runPoint } from '../requests/operation.ts';
+import {
+  ANSWER_BYTES_MAX,
+  type Guard,
+  MET_BYTES_MAX,
+  type Point,
+  TRANSACTION_VALUE_BYTES_MAX,
+  type Transaction,
+} from '../requests/request.ts';
+import { answerBytes } from '../requests/request_batch.ts';
+import { errorResult, type Result } from '../requests/result.ts';
+import { isWork, recordCost } from '../slices.ts';
+import type { Work } from '../work.ts';
+import { Draft } from './draft.ts';
+
+/** @throws CorruptionError, DiskError as writes do. */
+export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<Result> {
+  const branch = yield* branchOf(keys, transaction.guards);
+  if (typeof branch !== 'string') return branch;
+  const draft = new Draft(keys.cells);
+  const drafted = new LiveKeys(draft, keys.state);
+  drafted.revision = keys.revision;
+  const results = yield* runPoints(drafted, transaction[branch]);
+  // An aborted transaction still counts the bytes that it has read.
+  keys.touchedBytes += drafted.touchedBytes;
+  const last = results.at(-1);
+  if (last?.type === 'error') return aborted(results.length - 1, last.message);
+  yield* draft.commit();
+  return { type: 'transaction', branch, results };
+}
+
+/** Evaluates the guards. Returns an error if they read too much. */
+export function* branchOf(keys: LiveKeys, guards: readonly Guard[]): Work<'success' | 'failure' | Result> {
+  for (const guard of guards) {
+    const before = keys.touchedBytes;
+    const isTrue = holds(keys, guard);
+    if (keys.touchedBytes > MET_BYTES_MAX) return tooManyBytesRead();
+    if (!isTrue) return 'failure';
+    yield recordCost(guard.key.length, keys.touchedBytes - before);
+  }
+  return 'success';
+}
+
+/** Returns the results up to and including the first error. */
+export function* runPoints(keys: LiveKeys, points: readonly Point[]): Work<Result[]> {
+  const results: Result[] = [];
+  let bytes = 0;
+  let changedBytes = 0;
+  for (const point of points) {
+    const before = keys.touchedBytes;
+    changedBytes += operationOf(point).wholeValueBytes(keys, point);
+    if (changedBytes > TRANSACTION_VALUE_BYTES_MAX) return [...results, errorResult('invalid', TOO_MUCH)];
+    const started = runPoint(keys, point);
+    let result = isWork(started) ? yield* started : started;
+    bytes += answerBytes(result);
+    if (bytes > ANSWER_BYTES_MAX) result = answerTooLong();
+    else if (keys.touchedBytes > MET_BYTES_MAX) result = tooManyBytesRead();
+    results.push(result);
+    if (result.type === 'error') break;
+    // The draft copies what is written.
+    yield 2 * recordCost('key' in point ? point.key.length : 0, keys.touchedBytes - before);
+  }
+  return results;
+}
+
+export const TOO_MUCH = `the values that are changed have more than ${TRANSACTION_VALUE_BYTES_MAX} bytes together (max transaction value bytes)`;
+
+export function aborted(at: number, why: string): Result {
+  return errorResult('aborted', `command ${at + 1} of the transaction failed: ${why}`);
+}
+
+/** For a transaction that was made of only some of the client's commands. @param places Where the client had each. */
+export function renumbered(result: Result, places: readonly number[]): Result {
+  if (result.type !== 'error' || result.code !== 'aborted') return result;
+  const [, number, why] = /^command (\d+) of the transaction failed: (.*)/s.exec(result.message) ?? [];
+  const at = places[Number(number) - 1];
+  return at === undefined ? result : aborted(at, why);
+}
+
+function holds(keys: LiveKeys, guard: Guard): boolean {
+  const found = keys.find(guard.bucket, guard.key);
+  assert(guard.type !== 'missing', 'the leader has decided the guards of missing keys');
+  if (guard.type === 'value') {
+    const isEqual = found?.tag === PLAIN.tag && equalBytes(found.value, guard.value);
+    return guard.is === '=' ? isEqual : !isEqual;
+  }
+  const difference = (found?.revision ?? 0) - guard.revision;
+  switch (guard.is) {
+    case '=':
+      return difference === 0;
+    case '!=':
+      return difference !== 0;
+    case '<':
+      return difference < 0;
+    case '>':
+      return difference > 0;
+  }
+}
