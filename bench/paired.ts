@@ -15,14 +15,14 @@ import { formatTable } from './table.ts';
 import { runJobs } from './types/bullmq.ts';
 import { exchangeOf, fill, memberOf, randomBelow } from './types/commands.ts';
 
-const USAGE = `Usage: npm run bench -- paired --against BUILT_CHECKOUT [--pairs 4] [--turns 16] [--only PATTERN]
+const USAGE = `Usage: npm run bench -- paired --against BUILT_CHECKOUT [--pairs 4] [--turns 16] [--warm-up 8] [--only PATTERN]
 
+  --warm-up S     seconds of each workload before it is measured. V8's compiler is busy for much of that
   --only PATTERN  a regular expression for the names of the workloads
 
 Each figure is this checkout's divided by the other's: the geometric mean of the pairs, and its standard error.
 `;
 const TURN_SECONDS = 0.2;
-const WARM_UP_SECONDS = 4;
 const PIPELINE = 16;
 const MEMBERS = 5000;
 const MEMBER = 'm'.repeat(20);
@@ -77,7 +77,14 @@ const WORKLOADS: readonly Workload[] = [
 
 export async function benchPaired(args: readonly string[]): Promise<void> {
   const text = { type: 'string' } as const;
-  const options = { against: text, pairs: text, turns: text, only: text, help: { type: 'boolean' } } as const;
+  const options = {
+    against: text,
+    pairs: text,
+    turns: text,
+    'warm-up': text,
+    only: text,
+    help: { type: 'boolean' },
+  } as const;
   const { values } = parseArgs({ args: [...args], options });
   if (values.help === true) {
     process.stdout.write(USAGE);
@@ -85,6 +92,7 @@ export async function benchPaired(args: readonly string[]): Promise<void> {
   }
   if (values.against === undefined) throw new UsageError('name the other checkout with --against');
   const [pairs, turns] = [count(values.pairs, 'pairs', 4, 2), count(values.turns, 'turns', 16, 1)];
+  const warmUpSeconds = count(values['warm-up'], 'warm-up', 8, 1);
   const workloads = WORKLOADS.filter(({ name }) => new RegExp(values.only ?? '').test(name));
   const programs = [BUILT_MAIN, join(values.against, 'dist/src/cli/main.js')];
   const ratios = workloads.map((): number[][] => []);
@@ -100,7 +108,7 @@ export async function benchPaired(args: readonly string[]): Promise<void> {
       for (const { ports } of servers) await Promise.all([DATA.fill(ports[0]), fillForApps(ports[0])]);
       for (const [at, workload] of workloads.entries()) {
         process.stderr.write(`pair ${pair}/${pairs}: ${workload.name}\n`);
-        const [here, there] = inTurn(await measurePair(servers, workload, turns));
+        const [here, there] = inTurn(await measurePair(servers, workload, turns, warmUpSeconds));
         ratios[at].push(here.map((figure, column) => figure / there[column]));
       }
     } finally {
@@ -121,11 +129,12 @@ async function measurePair(
   servers: readonly Server[],
   { at: place, setUp, run }: Workload,
   turns: number,
+  warmUpSeconds: number,
 ): Promise<number[][]> {
   const ports = servers.map((server) => server.ports[place === 'follower' ? 1 : 0]);
   for (const port of ports) {
     await setUp?.(port);
-    await run(port, WARM_UP_SECONDS);
+    await run(port, warmUpSeconds);
   }
   const totals = servers.map(({ pids }) => ({ operations: 0, seconds: 0, beforeUs: pids.map(processorUs) }));
   for (let turn = 0; turn < turns; turn++) {

@@ -99,7 +99,10 @@ function failed({ code, message }: Extract<Result, { type: 'error' }>): Reply {
 }
 
 function list(dialect: Dialect, items: readonly Result[]): Reply {
-  return { type: 'array', items: items.map((item) => plain(dialect, item)) };
+  return {
+    type: 'array',
+    items: items.map((item) => (item.type === 'value' ? bulkReply(item.value) : plain(dialect, item))),
+  };
 }
 
 /** The reply to SCAN: the cursor and the keys. */

@@ -138,7 +138,7 @@ function putBulk(bytes: Uint8Array, start: number, value: Uint8Array): number {
   const { length } = value;
   const digitsEnd = start + 1 + digitsOf(length);
   bytes[start] = DOLLAR;
-  for (let at = digitsEnd - 1, rest = length; at > start; at--, rest = Math.floor(rest / 10))
+  for (let at = digitsEnd - 1, rest = length; at > start; at--, rest = (rest / 10) | 0)
     bytes[at] = ZERO + (rest % 10);
   bytes[digitsEnd] = CR;
   bytes[digitsEnd + 1] = LF;
@@ -150,7 +150,7 @@ function putBulk(bytes: Uint8Array, start: number, value: Uint8Array): number {
 
 function digitsOf(length: number): number {
   let digits = 1;
-  for (let rest = length; rest >= 10; rest = Math.floor(rest / 10)) digits++;
+  for (let rest = length; rest >= 10; rest = (rest / 10) | 0) digits++;
   return digits;
 }
 

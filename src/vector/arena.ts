@@ -3,7 +3,7 @@
  * space for each workspace (see `workspace.ts`), and the index owns the rest. Without WebAssembly SIMD or enough address space, the
  * arena is a plain buffer with the scalar kernel, which other threads cannot use.
  */
-import { PAGE_BYTES, PAGES_MAX } from '../codec/assembler.ts';
+import { PAGE_BYTES, PAGES_MAX } from './assembler.ts';
 import { CODE, type Kernel, type Shape, scalarKernel } from './kernel.ts';
 import { simdKernel } from './simd_kernel.ts';
 import { LINKS_MAX, type VectorSpec } from './spec.ts';

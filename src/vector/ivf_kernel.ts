@@ -4,6 +4,7 @@
  * are integers, and the scalar version gives the same ones.
  */
 
+import type { Arena } from './arena.ts';
 import {
   assemble,
   type Code,
@@ -17,8 +18,7 @@ import {
   set,
   Type,
   v128,
-} from '../codec/assembler.ts';
-import type { Arena } from './arena.ts';
+} from './assembler.ts';
 import { CODEWORDS, type IvfLayout, TILE_SLOTS } from './ivf_layout.ts';
 
 /** For each vector in `tiles` groups of 16, sums the table bytes that its code selects. Addresses count words. */

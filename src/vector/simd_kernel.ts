@@ -19,7 +19,7 @@ import {
   set,
   Type,
   v128,
-} from '../codec/assembler.ts';
+} from './assembler.ts';
 import { BIAS, CODE, SCALE, type Shape, SUMS } from './kernel.ts';
 
 const CACHE_LINE_BYTES = 64;

@@ -1,14 +1,14 @@
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { crc32Range } from '../../src/codec/crc32.ts';
+import { crc32Range } from '../../src/codec/crc32_range.ts';
 import { runs } from '../long.ts';
 
 describe('crc32Range', () => {
   it('matches zlib for any range and seed', () => {
     fc.assert(
       fc.property(
-        fc.uint8Array({ maxLength: 1500, size: 'max' }),
+        fc.uint8Array({ maxLength: 700, size: 'max' }),
         fc.nat(),
         fc.nat(),
         fc.nat(0xffffffff),

@@ -86,7 +86,7 @@ export class AnswerList {
 
   /** @throws Refused */
   add(item: Result | Uint8Array | null): void {
-    const result = item === null || item instanceof Uint8Array ? valueResult(item) : item;
+    const result = item === null || ArrayBuffer.isView(item) ? valueResult(item) : item;
     if (this.#listing !== null) this.#listing.bytes += answerBytes(result);
     else this.#bytes += answerBytes(result);
     if (this.#bytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());

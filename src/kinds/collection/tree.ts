@@ -32,6 +32,8 @@ export const MEMBER_OVERHEAD_BYTES = 16;
 const NODE_COST = 1;
 const MEMBER_COST = 0.3;
 const BYTES_PER_COST = 1024;
+/** A step in either direction from here stays outside every leaf. */
+const NO_PLACE = -2;
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /** The way to a place in a leaf. `indexes[n]` is the entry of `nodes[n]` that leads on; the last is the place itself. */
@@ -323,7 +325,8 @@ export class Cursor {
   readonly #direction: 1 | -1;
   #leaf: TreeNode;
   /** The current member's place in the leaf. */
-  #index = Number.NaN;
+  #index = NO_PLACE;
+  #memberCost = MEMBER_COST;
 
   constructor(tree: Tree, records: TreeRecords, rank: number, direction: 1 | -1) {
     this.#tree = tree;
@@ -338,11 +341,17 @@ export class Cursor {
     this.rank += this.#direction;
     this.#index += this.#direction;
     if (this.rank < 0 || this.rank >= this.#tree.size) return false;
-    if (!(this.#index >= 0 && this.#index < this.#leaf.count))
-      ({ leaf: this.#leaf, index: this.#index } = this.#tree.pathToRank(this.rank));
+    if (!(this.#index >= 0 && this.#index < this.#leaf.count)) this.#enterLeaf();
     this.#records.touch();
-    this.#records.cost += MEMBER_COST + this.#leaf.length / this.#leaf.count / BYTES_PER_COST;
+    this.#records.cost += this.#memberCost;
     return true;
+  }
+
+  #enterLeaf(): void {
+    const { leaf, index } = this.#tree.pathToRank(this.rank);
+    this.#leaf = leaf;
+    this.#index = index;
+    this.#memberCost = MEMBER_COST + leaf.length / leaf.count / BYTES_PER_COST;
   }
 
   key(): Uint8Array {
@@ -379,7 +388,7 @@ function edgeOf({ nodes, indexes }: Path, added: 0 | 1): 'first' | 'last' | null
 }
 
 function readValue(leaf: TreeNode, index: number, records: TreeRecords): Uint8Array {
-  return leaf.isReference(index) ? records.value(leaf.target(index)) : leaf.value(index);
+  return leaf.value(index) ?? records.value(leaf.target(index));
 }
 
 /** A split leaves an inner node at least two children, or long keys could make the tree ever higher. */

@@ -183,10 +183,10 @@ export class TreeNode extends DecodedRecord {
     return this.#buffer.copy(keyStart, valueStart);
   }
 
-  /** A copy of an entry's value, which must not be a reference. */
-  value(index: number): Uint8Array {
-    const { valueStart, end } = this.#at(index);
-    return this.#buffer.copy(valueStart, end);
+  /** A copy of an entry's value, or null if that is a reference. */
+  value(index: number): Uint8Array | null {
+    const { valueStart, end, mark } = this.#at(index);
+    return (mark & 1) === 1 ? null : this.#buffer.copy(valueStart, end);
   }
 
   valueLength(index: number): number {

@@ -68,13 +68,17 @@ export function singleRequestOutcome(request: Request, result: Result): BatchOut
 
 /** Bytes of a result as they count towards `ANSWER_BYTES_MAX`. */
 export function answerBytes(result: Result): number {
+  return result.type === 'value' ? ITEM_BYTES + (result.value?.length ?? 0) : otherAnswerBytes(result);
+}
+
+function otherAnswerBytes(result: Result): number {
   if (result.type === 'transaction') return answerBytes({ type: 'list', items: result.results });
   if (result.type === 'list' || result.type === 'map')
     return result.items.reduce((sum, item) => sum + answerBytes(item), ITEM_BYTES);
   if (result.type === 'script-error') return ITEM_BYTES + bytesOfFields(result.message);
   // A reply of TYPE must count as `ITEM_BYTES`, as in earlier versions, so that all replicas abort the same transactions.
   if (result.type === 'word') return Math.max(ITEM_BYTES, bytesOfFields(result.word));
-  return ITEM_BYTES + (result.type === 'value' ? (result.value?.length ?? 0) : 0);
+  return ITEM_BYTES;
 }
 
 /** Bytes of values in a result. */
@@ -83,6 +87,7 @@ export function valueBytes(result: Result): number {
   if (result.type === 'double') return ITEM_BYTES;
   if (result.type !== 'list' && result.type !== 'map' && result.type !== 'transaction') return 0;
   let bytes = 0;
-  for (const item of result.type === 'transaction' ? result.results : result.items) bytes += valueBytes(item);
+  for (const item of result.type === 'transaction' ? result.results : result.items)
+    bytes += item.type === 'value' ? (item.value?.length ?? 0) : valueBytes(item);
   return bytes;
 }

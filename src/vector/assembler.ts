@@ -1,8 +1,8 @@
 /**
- * Assembles the few WebAssembly instructions that the vector kernels and the checksum need (core specification 2.0, chapter 5). An instruction takes
+ * Assembles the few WebAssembly instructions that the kernels need (core specification 2.0, chapter 5). An instruction takes
  * its operands as arguments, so code reads like the folded text format.
  */
-import { utf8 } from './bytes.ts';
+import { utf8 } from '../codec/bytes.ts';
 
 export type Code = readonly number[];
 
@@ -73,7 +73,6 @@ export function repeat(local: number, from: Code, to: Code, step: number, body: 
 
 export const i32 = {
   load: load(0x28),
-  loadByte: load(0x2d),
   store: op(0x36, 0, 0),
   ne: op(0x47),
   lt: op(0x48),
@@ -114,9 +113,8 @@ export const i16x8 = { shrUnsigned: simd(0x8d), add: simd(0x8e), halves: [simd(0
 export const i32x4 = { lane: lane(0x1b), add: simd(0xae), dot: simd(0xba) };
 export const f32x4 = { lane: lane(0x1f), add: simd(0xe4), sub: simd(0xe5), mul: simd(0xe6) };
 
-/** A module that imports the memory `env.memory` and exports all routines. */
-export function assemble(routines: readonly Routine[], memory: 'shared' | 'unshared' = 'shared'): Uint8Array {
-  const limits = memory === 'shared' ? [0x03, 0, ...unsigned(PAGES_MAX)] : [0x00, 0];
+/** A module that imports the shared memory `env.memory` and exports all routines. */
+export function assemble(routines: readonly Routine[]): Uint8Array {
   const integers = (count: number): Code => sized(Array<number>(count).fill(Type.I32));
   const bodyOf = ({ locals, body }: Routine): Code =>
     sized([...listed(locals.map((type) => [1, type])), ...body.flat(), END]);
@@ -126,7 +124,7 @@ export function assemble(routines: readonly Routine[], memory: 'shared' | 'unsha
       1,
       routines.map(({ parameters }) => [0x60, ...integers(parameters), ...integers(1)]),
     ),
-    ...section(2, [[...named('env'), ...named('memory'), 0x02, ...limits]]),
+    ...section(2, [[...named('env'), ...named('memory'), 0x02, 0x03, 0, ...unsigned(PAGES_MAX)]]),
     ...section(
       3,
       routines.map((_routine, at) => [at]),
