@@ -48,6 +48,7 @@ function each(command: (n: number) => Words, setUp: readonly Words[] = []): Pick
 export const WORKLOADS: readonly Workload[] = [
   { name: 'SET', ...SINGLE, ...each(set) },
   { name: 'GET', ...SINGLE, ...each(get, ALL_KEYS) },
+  { name: 'SET at a follower', ...SINGLE, at: 'follower', ...each(set) },
   { name: 'SET, 16 shards', ...SINGLE, shards: 16, ...each(set) },
   { name: 'SET pipelined', ...PIPELINED, ...each(set) },
   {

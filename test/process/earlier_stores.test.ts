@@ -12,6 +12,7 @@ import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { open } from '../../src/index.ts';
 import { contents } from '../fixtures/contents.ts';
 import { allowedTo } from '../fixtures/rights.ts';
+import { HELD as BUNDLES } from '../fixtures/with_bundles.ts';
 import { HELD as CHECKSUMS } from '../fixtures/with_checksums.ts';
 import { HELD as COLLECTIONS } from '../fixtures/with_collections.ts';
 import { HELD as COPIES } from '../fixtures/with_copies.ts';
@@ -106,6 +107,7 @@ it.each([
   ['with-sharded-collections', '1313660f', SHARDED_COLLECTIONS],
   ['with-second-versions', 'b743bc5', SECOND_VERSIONS],
   ['with-checksums', '36a89e9', CHECKSUMS],
+  ['with-bundles', 'e316261', BUNDLES],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
