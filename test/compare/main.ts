@@ -13,6 +13,8 @@ const EXCHANGES_PER_CLUSTER = 1000;
 const EXCHANGES_PER_CONNECTION = 50;
 /** Simulated time for each exchange. It is fixed, so that both clusters show the same clock. */
 const EXCHANGE_MS = 40;
+/** Drawn delays would differ as soon as one checkout sent fewer frames, and with them times and revisions. */
+const FIXED_DELAY_US = { min: 10, max: 10 };
 
 const [checkout, count = '100000'] = process.argv.slice(2);
 if (checkout === undefined) {
@@ -40,7 +42,11 @@ function compareClusters(seed: number): void {
   // In a cluster of three, most connections go through a follower.
   const nodes = seed % 4 === 0 ? 3 : 1;
   const rigs = [new other.ServerRig(nodes), new ServerRig(nodes)];
-  for (const rig of rigs) rig.run(3000);
+  for (const rig of rigs) {
+    rig.network.setFaults({ latencyUs: FIXED_DELAY_US, fragmentPermille: 0, mergePermille: 0 });
+    for (const { disk } of rig.machines) disk.setFaults({ syncUs: FIXED_DELAY_US });
+    rig.run(3000);
+  }
   let session = '1';
   for (let sent = 0; sent < EXCHANGES_PER_CLUSTER; sent += EXCHANGES_PER_CONNECTION) {
     const node = random.between(1, nodes);
