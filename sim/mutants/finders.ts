@@ -15,7 +15,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     log-ahead-of-the-snapshot`,
   'collection-shards profile': `
     borrowed-key-stays commit-reported-as-abort parent-serves-reads pop-from-two-shards
-    sleeps-on-a-restarted-leader`,
+    own-drop-by-old-rules sleeps-on-a-restarted-leader`,
   'collections profile': `
     adopted-writes-unjournaled checksum-depends-on-cache
     message-before-its-writes messages-reversed remote-waiter-never-woken`,
@@ -79,6 +79,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     configuration-not-in-the-store earlier-ids-of-a-new-life leaving-members-unlisted newcomers-unheard
     no-links-to-new-members removal-told-while-joint`,
   'one-node profile': `
+    answered-prefix-resumed intent-kept-only-by-leader own-write-of-another-entry
     aborted-script-publishes aborted-transaction-publishes acknowledgement-unsaved
     change-of-member-clears-expiry copy-shares-members decided-twice discard-keeps-watches
     element-popped-twice entry-delivered-twice inner-count-unsaved long-member-stays merged-node-stays
