@@ -2,20 +2,26 @@
 import { expect, it } from 'vitest';
 import { CAN_COUNT, COUNT_TITLES, type Counts, countOperations } from './operation_counts.ts';
 
-/** For the leader and a follower, in the order of `COUNT_TITLES`. They lie about a quarter above the counts. */
+/**
+ * For the leader and a follower, in the order of `COUNT_TITLES`. Hand-offs and copies repeat, and their budgets lie 3 % above the
+ * counts. The others get a quarter: heartbeats add system calls and messages on a slow machine, and V8's compiler decides allocations.
+ */
 const BUDGETS: Record<string, { leader: number[]; follower: number[] }> = {
-  SET: { leader: [11.5, 1.2, 3.6, 33_000, 1700], follower: [6.7, 1.2, 1.3, 15_000, 650] },
-  GET: { leader: [7.2, 0.05, 3.6, 22_000, 350], follower: [2.5, 0.05, 1.2, 5700, 30] },
-  'SET, pipeline of 16': { leader: [0.75, 0.08, 0.24, 4200, 1600], follower: [0.42, 0.08, 0.09, 1700, 620] },
-  'GET, pipeline of 16': { leader: [0.45, 0.01, 0.24, 3200, 410], follower: [0.16, 0.01, 0.08, 360, 5] },
+  SET: { leader: [11.5, 1.03, 3.6, 26_000, 1341], follower: [6.4, 1.03, 1.3, 12_400, 479] },
+  GET: { leader: [7.2, 0.03, 3.6, 20_000, 275], follower: [2.5, 0.03, 1.2, 5600, 13] },
+  'SET, pipeline of 16': {
+    leader: [0.73, 0.0644, 0.24, 3550, 1271],
+    follower: [0.4, 0.0644, 0.08, 1650, 447],
+  },
+  'GET, pipeline of 16': { leader: [0.45, 0.002, 0.24, 3050, 337], follower: [0.16, 0.002, 0.08, 350, 1] },
   'SET and GET, pipeline of 16': {
-    leader: [0.93, 0.08, 0.25, 6100, 1150],
-    follower: [0.5, 0.08, 0.09, 1300, 300],
+    leader: [0.73, 0.0644, 0.24, 5000, 925],
+    follower: [0.41, 0.0644, 0.08, 1200, 218],
   },
   // The socket's buffer decides how many reads a long value takes, so only the budgets for copies are tight here.
   'SET of 1 MiB': {
-    leader: [250, 5, 25, 300_000, 7_000_000],
-    follower: [250, 5, 8, 300_000, 5_000_000],
+    leader: [250, 5, 25, 300_000, 6_480_000],
+    follower: [250, 5, 8, 300_000, 4_320_000],
   },
 };
 
