@@ -105,8 +105,10 @@ export function installSnapshot(client: StoreClient): void {
       history.append(workload.drawEntry(history.writes.length + 1));
     const records = new ModelCursor(history.current.scan({}, 0), { low: bytesOf(''), end: bytesOf('\x7f') });
     client.store.install(history.writes.length, records, (error) => {
-      if (error !== null) throw error;
-      isInstalled = true;
+      // A merge that meets a corrupted file fails the store, and the install with it.
+      if (error instanceof CorruptionError && client.run.corrupted.has(error.path)) machine.isHalted = true;
+      else if (error !== null) throw error;
+      else isInstalled = true;
     });
   });
   machine.waitFor('the install of a snapshot', () => isInstalled);

@@ -1,7 +1,7 @@
 /** The trials must raise no false alarm. `rare_bugs.test.ts` and `npm run mutants` show that they find bugs. */
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
-import { TRIALS } from '../../../sim/trials/all.ts';
+import { runTrials, TRIALS } from '../../../sim/trials/all.ts';
 import { runs } from '../../long.ts';
 
 describe.each(TRIALS)('the $name', ({ run }) => {
@@ -12,4 +12,9 @@ describe.each(TRIALS)('the $name', ({ run }) => {
         `seed ${seed}`,
       ).toBeNull();
   });
+});
+
+it('the store trial lets an install fail when a merge meets the file that it corrupted', () => {
+  const trials = TRIALS.filter(({ name }) => name === 'store trial');
+  expect(runTrials(new SimRandom('153'), () => {}, trials)).toBeNull();
 });
