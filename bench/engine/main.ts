@@ -32,7 +32,7 @@ const USAGE = `Usage: npm run bench -- engine [--keys N] [--rounds N] [--reopen-
   --workloads A,B  of ${Object.keys(WORKLOADS).join(', ')};
                    without a fill, the store is empty
   --directory DIR  where the stores are put, in a directory that is removed again
-  --markdown       with a line on how and where it was run: what docs/performance.md shows
+  --markdown       with a line on how and where it was run
 `;
 
 export async function benchEngine(args: readonly string[]): Promise<void> {
