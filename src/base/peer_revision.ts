@@ -35,4 +35,6 @@ export const PeerRevision = {
   ChecksumDigests: 13,
   SharedSources: 13,
   Bundles: 14,
+  /** Entries name their batch, whose results a node can recall. */
+  Origins: 15,
 } as const;

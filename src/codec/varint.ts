@@ -49,14 +49,27 @@ export class VarintReader {
   }
 
   read(): number {
-    let value = 0;
-    let scale = 1;
-    for (let i = 0; i < VARINT_BYTES_MAX && this.offset < this.#end; i++) {
-      const byte = this.#bytes[this.offset++];
-      value += (byte & 0x7f) * scale;
-      if (byte < 0x80) return value <= Number.MAX_SAFE_INTEGER ? value : -1;
-      scale *= 128;
+    const bytes = this.#bytes;
+    const end = this.#end;
+    let at = this.offset;
+    let low = 0;
+    // The first 28 bits need no floating point.
+    for (let shift = 0; shift < 28 && at < end; shift += 7) {
+      const byte = bytes[at++];
+      low |= (byte & 0x7f) << shift;
+      if (byte >= 0x80) continue;
+      this.offset = at;
+      return low;
     }
+    let high = 0;
+    for (let shift = 0; shift < 28 && at < end; shift += 7) {
+      const byte = bytes[at++];
+      high |= (byte & 0x7f) << shift;
+      if (byte >= 0x80) continue;
+      this.offset = at;
+      return high < 2 ** 25 ? high * 2 ** 28 + low : -1;
+    }
+    this.offset = at;
     return -1;
   }
 }

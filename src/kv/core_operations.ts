@@ -1,5 +1,6 @@
 /** The operations that belong to no kind: transactions, sessions, batches, drops, ticks, feeds, scripts and membership. */
 
+import { PeerRevision } from '../base/peer_revision.ts';
 import { eraseBuckets } from './expiry/erase.ts';
 import { pruneExpiryIndex } from './expiry/expiry_index.ts';
 import { dropBucket, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './expiry/sweep.ts';
@@ -167,6 +168,11 @@ export const CORE_OPERATIONS: readonly Operation[] = [
     answersValues: true,
   }),
   operation('script-kill', { is: 'administration', fields: {}, peerRevision: 12 }),
+  operation('recall', {
+    is: 'administration',
+    fields: { sender: field.number, numbers: field.list(field.number) },
+    peerRevision: PeerRevision.Origins,
+  }),
   operation('member-list', { is: 'administration', fields: {} }),
   operation('member-add', {
     is: 'administration',

@@ -60,7 +60,7 @@ export class Administrator {
   }
 
   /** `done` is called once, possibly before this returns. */
-  run(request: Administration, done: Done): void {
+  run(request: Exclude<Administration, { type: 'recall' }>, done: Done): void {
     const refusal = this.#refusal(request);
     if (refusal !== null) {
       done(refusal);

@@ -10,6 +10,7 @@ import { CorruptionError } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { witness } from '../base/witness.ts';
+import { hasOrigin } from '../kv/requests/origin.ts';
 import type { RequestOf, Write } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { decodeWriteInSlices, type TimedWrite, withTimeOf } from '../kv/requests/write_codec.ts';
@@ -20,6 +21,7 @@ import type { Raft } from '../raft/raft.ts';
 import type { ExecutedEntries } from './executed_entries.ts';
 import type { Outbox } from './outbox.ts';
 import type { Proposals } from './proposals.ts';
+import type { RecentResults } from './recent_results.ts';
 import type { TableRepair } from './repair/table_repair.ts';
 import type { ReplicaOptions } from './replica_options.ts';
 import type { Snapshots } from './transfer/snapshots.ts';
@@ -29,6 +31,7 @@ export interface ApplierOptions
   extends Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'prepareSplit'> {
   readonly raft: Pick<Raft, 'commitIndex'>;
   readonly proposals: Proposals;
+  readonly recent: Pick<RecentResults, 'add'>;
   readonly executed: Pick<ExecutedEntries, 'find'>;
   readonly outbox: Pick<Outbox, 'isHoldingBack'>;
   readonly snapshots: Pick<Snapshots, 'isInstalling'>;
@@ -128,7 +131,7 @@ export class Applier {
   }
 
   #applyEntry(entry: Entry): boolean {
-    const { log, stateMachine, proposals, onConfiguration } = this.#options;
+    const { log, stateMachine, proposals, recent, onConfiguration } = this.#options;
     let result: Result | null | 'unfinished' | 'not-begun' = null;
     if (entry.kind === EntryKind.Command) result = this.#applyCommand(entry);
     else if (entry.kind === EntryKind.Configuration) {
@@ -138,6 +141,7 @@ export class Applier {
     if (result === 'not-begun') return false;
     if (result === 'unfinished') return true;
     witness?.onApplied(log.group, entry.index, entry.term, result, stateMachine.nowMs);
+    if (result !== null && hasOrigin(entry.payload)) recent.add(entry, result);
     proposals.onApplied(entry, result);
     return true;
   }
@@ -148,7 +152,8 @@ export class Applier {
     let slices = this.#resume()?.slices;
     if (slices === undefined) {
       const isOwn = proposals.holds(entry);
-      const isWanted = isOwn || witness?.wantsResult(log.group, entry.index, entry.term);
+      const isWanted =
+        isOwn || hasOrigin(entry.payload) || witness?.wantsResult(log.group, entry.index, entry.term);
       const wanted = isWanted ? 'wanted' : 'not-wanted';
       const timed =
         this.#options.executed.find(entry) ?? writeOf(entry, isOwn ? proposals.writeOf(entry) : undefined);

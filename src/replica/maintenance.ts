@@ -14,7 +14,6 @@ import type { Output } from '../raft/output.ts';
 import type { Raft } from '../raft/raft.ts';
 import { configurationOf } from './known_configuration.ts';
 import { LogRetention } from './log_retention.ts';
-import type { Proposals } from './proposals.ts';
 import { BEING_REBUILT, DIVERGED } from './refusal.ts';
 import { DivergenceRepair } from './repair/divergence_repair.ts';
 import { DamageReport, dropFlushedDamagedEntries } from './repair/log_damage.ts';
@@ -28,7 +27,8 @@ import { Snapshots, snapshotPath } from './transfer/snapshots.ts';
 export interface MaintenanceOptions {
   readonly replica: ReplicaOptions;
   readonly raft: Raft;
-  readonly proposals: Pick<Proposals, 'onSnapshot'>;
+  /** Called when a raft snapshot has replaced the state up to this index. */
+  readonly onInstalled: (index: Index) => void;
   /** This node is the only member of its group. */
   readonly isAlone: () => boolean;
   /** See `Raft.transferLeadership`. */
@@ -320,7 +320,7 @@ export class Maintenance {
   /** A snapshot at `index` is in the store: resume Raft and the state machine from there. */
   #onInstalled(index: Index, term: Term): void {
     if (this.#stopped) return;
-    const { raft, proposals, planTurn } = this.#options;
+    const { raft, onInstalled, planTurn } = this.#options;
     const { logger, id, clock, log, store, onFailure } = this.#options.replica;
     logger.log('info', 'snapshot-installed', { node: id, index, term });
     try {
@@ -336,7 +336,7 @@ export class Maintenance {
       onFailure(toError(error));
       return;
     }
-    proposals.onSnapshot(index);
+    onInstalled(index);
     dropFlushedDamagedEntries(log, store);
     planTurn();
   }

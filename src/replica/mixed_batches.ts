@@ -17,6 +17,7 @@ import { size } from '../base/sizes.ts';
 import { witness } from '../base/witness.ts';
 import type { Timer } from '../io/clock.ts';
 import { isWrite } from '../kv/requests/operation.ts';
+import type { EntryOrigin } from '../kv/requests/origin.ts';
 import { type Evaluated, isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
 import {
   answerBytes,
@@ -33,6 +34,7 @@ import { failedEvaluation, resultOfEffects } from '../kv/transactions/evaluation
 import { cancel, type Work } from '../kv/work.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { BatchAnswers, type HeldResult } from './batch_answers.ts';
+import { isTooMuchToLog, originOfEntry } from './entry_origin.ts';
 import type { ExecutedEntries } from './executed_entries.ts';
 import { Forecast, type Prediction } from './forecast.ts';
 import { CALLER_GONE, DISK_FULL, NOT_LEADER } from './refusal.ts';
@@ -47,7 +49,7 @@ export interface MixedBatchesOptions extends ReplicaOptions {
   readonly term: () => Term;
   readonly timeMs: () => number;
   /** Calls `done` before it returns only if no entry was appended. */
-  readonly propose: (write: Write, timeMs: number, done: BatchDone) => void;
+  readonly propose: (write: Write, timeMs: number, origin: EntryOrigin | null, done: BatchDone) => void;
   /** Executes reads in the usual way, on the applied state. */
   readonly read: (reads: readonly Read[], done: BatchDone) => void;
   /** Calls `done` without a refusal once a round of heartbeats has confirmed this leader, and `index` is applied. */
@@ -321,6 +323,7 @@ export class MixedBatches {
     const request = job.batch[job.count];
     this.#sliceSteps += REQUEST_STEPS;
     if (!isWrite(request)) this.#read(job, request);
+    else if (isTooMuchToLog(job.caller, job.unconfirmed)) this.#endJob(job, null);
     else if (!isEvaluated(request)) this.#write(job, request as Write, timeMs(), null);
     else {
       const decided =
@@ -389,7 +392,8 @@ export class MixedBatches {
   #write(job: Job, write: Write, timeMs: number, predicted: Result | null): void {
     const at = job.count;
     let isDiskFull = false;
-    const isAppended = this.#append(job, write, timeMs, (outcome) => {
+    const origin = originOfEntry(job.caller, job.unconfirmed, at, predicted);
+    const isAppended = this.#append(job, write, timeMs, origin, (outcome) => {
       const [applied] = outcome.results;
       isDiskFull = applied === DISK_FULL;
       const isOfScript = predicted !== null && applied !== undefined;
@@ -410,10 +414,10 @@ export class MixedBatches {
   }
 
   /** Proposes an entry, which confirms the results held so far. Returns false if it was refused. */
-  #append(job: Job, write: Write, timeMs: number, done: BatchDone): boolean {
+  #append(job: Job, write: Write, timeMs: number, origin: EntryOrigin | null, done: BatchDone): boolean {
     const { log, propose } = this.#options;
     const entry: OwnEntry = { index: log.lastIndex + 1, before: NONE, after: NONE };
-    propose(write, timeMs, (outcome) => {
+    propose(write, timeMs, origin, (outcome) => {
       if (job.lastEntry === entry) job.lastEntry = null;
       job.answers.settle(entry.before, outcome, 'before a write');
       done(outcome);
@@ -452,7 +456,7 @@ export class MixedBatches {
     if (job.term !== term()) refuse();
     else if (job.needsTime) {
       sometimes('a tick commits the time that a predicted result saw');
-      if (!this.#append(job, TICK, timeMs(), () => {})) refuse();
+      if (!this.#append(job, TICK, timeMs(), null, () => {})) refuse();
     } else if (lastEntry?.index === job.seenIndex) lastEntry.after = unconfirmed;
     else {
       // In a later term, other entries may have taken the place of those that the results saw.

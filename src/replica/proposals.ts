@@ -3,7 +3,7 @@
  * of a batch are consecutive and are answered together.
  *
  * `unavailable` promises that a write never takes effect, so it is used only after another entry was *applied* at the
- * write's index. Until then any node that has the write may become leader and commit it, and the answer is `unknown`.
+ * write's index, or one of a later term before it. Until then any node that has the write may become leader and commit it, and the answer is `unknown`.
  */
 
 import { assert } from '../base/assert.ts';
@@ -109,18 +109,16 @@ export class Proposals {
 
   /** @param result The entry's result. Required if `holds(entry)` is true. */
   onApplied(entry: Entry, result: Result | null): void {
-    const oldest = this.#queue.first;
+    const queue = this.#queue;
+    // Terms never go back in a log, so no entry of an earlier term can commit any more.
+    for (let old = queue.first; old !== null && old.term < entry.term; old = queue.first) this.#lose(old);
+    const oldest = queue.first;
     if (oldest === null || firstUndecidedIndex(oldest) !== entry.index) return;
     if (this.holds(entry)) {
       assert(result !== null, 'the state machine returns a requested result');
       if (entry.index === oldest.last) this.onCommitted(oldest);
       this.#decide(oldest, result);
-      return;
-    }
-    // Another leader's entry took this index. The proposal's later entries are lost too: no log has them without this one.
-    sometimes('a proposal lost its place to another leader');
-    this.#queue.shift();
-    this.#answer(oldest, NOT_LEADER);
+    } else this.#lose(oldest);
   }
 
   /** Answers the proposals up to `index` with `unknown`: a snapshot does not show whether they committed. */
@@ -149,6 +147,13 @@ export class Proposals {
     if (firstUndecidedIndex(oldest) <= oldest.last) return;
     this.#queue.shift();
     this.#answer(oldest, oldest.refusal);
+  }
+
+  /** Another leader's entry has taken the proposal's place. Its later entries are lost too: no log has them without that one. */
+  #lose(oldest: Proposal): void {
+    sometimes('a proposal lost its place to another leader');
+    this.#queue.shift();
+    this.#answer(oldest, NOT_LEADER);
   }
 
   #giveUp(proposal: Proposal, why: Result): void {

@@ -9,6 +9,7 @@
  * - `applier.ts`: an entry is applied only when it is committed and locally durable.
  * - `replica_reads.ts`: a read runs only when its read index is confirmed and applied.
  * - `proposals.ts`: a write is reported as not executed only if it can never commit.
+ * - `recent_results.ts`: a batch is reported as never executed only by a replica that would remember it.
  * - `maintenance.ts`: a damaged or diverged state is not served.
  */
 
@@ -26,7 +27,7 @@ import {
 } from '../kv/requests/request_batch.ts';
 import type { Result } from '../kv/requests/result.ts';
 import type { Index, Term } from '../log/entry.ts';
-import { type Configuration, UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
+import { UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { ReadState } from '../raft/output.ts';
 import { Raft } from '../raft/raft.ts';
@@ -40,6 +41,8 @@ import { Maintenance } from './maintenance.ts';
 import type { TimedMessage } from './message_codec.ts';
 import { Outbox } from './outbox.ts';
 import { Proposals } from './proposals.ts';
+import { RaftNews } from './raft_news.ts';
+import { RecentResults, ResultBudget } from './recent_results.ts';
 import { LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, LEADER_REFETCHING, NOT_LEADER } from './refusal.ts';
 import { checkLogContinuesTables } from './repair/log_damage.ts';
 import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
@@ -63,6 +66,7 @@ export class Replica {
 
   readonly #outbox: Outbox;
   readonly #proposals = new Proposals();
+  readonly #recent: RecentResults;
   readonly #writes: ReplicaWrites;
   readonly #time: GroupTime;
   readonly #reads: ReplicaReads;
@@ -79,12 +83,9 @@ export class Replica {
   /** The highest commit index received from a leader. It may lie beyond our log. */
   #heardCommitIndex: Index = 0;
 
-  #lastConfigurations: readonly Configuration[];
+  readonly #news: RaftNews;
   /** Called when `raft.configurations` has changed. */
   onMembersChange: () => void = () => {};
-
-  #lastLeader: NodeId | null = null;
-  #lastTerm: Term = 0;
   /** Called when the known leader or the term has changed. */
   onLeaderChange: (leader: NodeId | null) => void = () => {};
 
@@ -109,7 +110,8 @@ export class Replica {
       nowMs: clock.monotonicMs(),
     });
     this.#raft = raft;
-    this.#lastConfigurations = raft.configurations;
+    this.#news = new RaftNews(options, raft);
+    this.#recent = new RecentResults(options.resultBudget ?? new ResultBudget(), store.appliedIndex);
     this.#sleep = options.shard === undefined ? null : new ShardSleep(options, options.shard, raft);
     const { onFailure, answerTimeoutMs } = options;
     const planTurn = (): void => this.#planTurn();
@@ -132,7 +134,10 @@ export class Replica {
     this.maintenance = new Maintenance({
       replica: options,
       raft,
-      proposals: this.#proposals,
+      onInstalled: (index) => {
+        this.#recent.onSnapshot(index);
+        this.#proposals.onSnapshot(index);
+      },
       isAlone: () => this.isAlone,
       handOver: (to) => this.transferLeadership(to),
       planTurn,
@@ -168,17 +173,14 @@ export class Replica {
       ...parts,
       counts: this.counts,
       read: (reads, done) => this.read(reads, done),
-      confirmThrough: (index, done) => {
-        const refusal = this.#refusalToRead();
-        if (refusal === null) this.#reads.confirmThrough(index, done);
-        else done({ results: [], refusal });
-      },
+      confirmThrough: (index, done) => this.#confirmThrough(index, done),
     });
     this.#administrator = new Administrator({ scripts: this.#writes.queue, ...options, ...parts });
     this.#applier = new Applier({
       raft,
       ...options,
       proposals: this.#proposals,
+      recent: this.#recent,
       executed: this.#writes.queue.executed,
       outbox: this.#outbox,
       snapshots: this.maintenance.snapshots,
@@ -235,9 +237,14 @@ export class Replica {
     return this.maintenance.snapshots.isInstalling;
   }
 
+  /** No entry that is proposed from now on can commit at this index, or before it. */
+  get decidedIndex(): Index {
+    return Math.max(this.#heardCommitIndex, this.#raft.commitIndex);
+  }
+
   /** The number of entries that are known to be committed but are not applied here. */
   get lag(): number {
-    return Math.max(0, Math.max(this.#heardCommitIndex, this.#raft.commitIndex) - this.appliedIndex);
+    return Math.max(0, this.decidedIndex - this.appliedIndex);
   }
 
   /** Whether this node should serve reads itself instead of forwarding them: it knows the leader and keeps up. */
@@ -291,9 +298,10 @@ export class Replica {
     this.#writes.propose([write], ({ results, refusal }) => done(refusal ?? results[0]), null);
   }
 
-  /** Executes a MEMBER command. `done` is called as in `propose`. */
+  /** Executes a request about the group, such as a MEMBER command. `done` is called as in `propose`. */
   administer(request: Administration, done: Done): void {
-    this.#administrator.run(request, done);
+    if (request.type !== 'recall') this.#administrator.run(request, done);
+    else this.#confirmThrough(0, ({ refusal }) => done(refusal ?? this.#recent.recall(request)));
   }
 
   /** Executes a batch of requests, or only its first few. `done` is called once, possibly before this returns. */
@@ -331,6 +339,12 @@ export class Replica {
         reads,
         done,
       );
+  }
+
+  #confirmThrough(index: Index, done: BatchDone): void {
+    const refusal = this.#refusalToRead();
+    if (refusal === null) this.#reads.confirmThrough(index, done);
+    else done({ results: [], refusal });
   }
 
   #refusalToRead(): Result | null {
@@ -399,6 +413,7 @@ export class Replica {
     this.#writes.queue.stop();
     this.#options.gate?.stop();
     this.#proposals.stop();
+    this.#recent.stop();
     this.#administrator.stop();
     this.#reads.stop();
   }
@@ -439,9 +454,13 @@ export class Replica {
     this.maintenance.review(nowMs);
     this.#reads.review(this.#readStates, nowMs);
     this.#time.review(nowMs);
+    this.#recent.budget.review(nowMs, 2 * this.#options.answerTimeoutMs);
     this.maintenance.reportDamage(nowMs);
-    this.#noticeLeader();
-    this.#noticeMembers();
+    if (this.#news.hasNewLeader(this.#raft)) this.onLeaderChange(this.#raft.leader);
+    if (this.#news.hasNewMembers(this.#raft)) {
+      this.#options.stateMachine.digest?.setActive(!this.isAlone);
+      this.onMembersChange();
+    }
     this.#sleep?.review(nowMs, this.isIdle && !this.#outbox.isHoldingBack);
     this.#setTimer();
     this.#options.shard?.afterTurn();
@@ -462,28 +481,6 @@ export class Replica {
     } catch (error) {
       this.#options.onFailure(toError(error));
     }
-  }
-
-  #noticeMembers(): void {
-    const { configurations } = this.#raft;
-    if (configurations === this.#lastConfigurations) return;
-    this.#lastConfigurations = configurations;
-    this.#options.stateMachine.digest?.setActive(!this.isAlone);
-    this.onMembersChange();
-  }
-
-  #noticeLeader(): void {
-    const { leader, term } = this.#raft;
-    if (leader === this.#lastLeader && term === this.#lastTerm) return;
-    this.#lastTerm = term;
-    const { id: node, logger } = this.#options;
-    if (leader === null && this.#lastLeader !== null) {
-      logger.log('info', 'leader-lost', { node, leader: this.#lastLeader, term });
-    } else if (leader !== null && leader !== this.#lastLeader) {
-      logger.log('info', 'leader-known', { node, leader, term });
-    }
-    this.#lastLeader = leader;
-    this.onLeaderChange(leader);
   }
 
   #setTimer(): void {

@@ -24,6 +24,7 @@ import type { DiskStatus } from './disk_status.ts';
 import type { HardStateFile } from './hard_state_file.ts';
 import type { TimedMessage } from './message_codec.ts';
 import type { OpenAnswers } from './open_answers.ts';
+import type { ResultBudget } from './recent_results.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 import type { SnapshotLimits } from './transfer/snapshots.ts';
 import type { Turns } from './turns.ts';
@@ -63,6 +64,8 @@ export interface ReplicaOptions {
   readonly vectors?: VectorTuning | undefined;
   readonly backfillPace?: BackfillPace;
   readonly openAnswers?: OpenAnswers;
+  /** Shared by the node's replicas. */
+  readonly resultBudget?: ResultBudget;
   readonly interpret: Interpreter;
   readonly scriptLimits?: ScriptLimits | undefined;
   readonly clock: Clock;

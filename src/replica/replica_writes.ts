@@ -5,6 +5,7 @@ import { witness } from '../base/witness.ts';
 import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
 import { builtBytes } from '../kv/requests/built_bytes.ts';
 import { needsSpace } from '../kv/requests/needs_space.ts';
+import type { EntryOrigin } from '../kv/requests/origin.ts';
 import { bytesOfFields, type Request, type Write } from '../kv/requests/request.ts';
 import {
   type BatchDone,
@@ -64,7 +65,7 @@ export class ReplicaWrites {
         hasMissingGuards(request) ? this.#decide(request, []) : { request, refusal: null },
       term: () => parts.raft.term,
       timeMs: () => parts.time.nowMs(),
-      propose: (write, timeMs, done) => this.#proposeBatch([write], done, timeMs),
+      propose: (write, timeMs, origin, done) => this.#proposeBatch([write], done, origin, timeMs),
     });
   }
 
@@ -82,13 +83,14 @@ export class ReplicaWrites {
 
   /** Proposes a batch of writes. It waits while a script runs, because the script's effects must be the next entry. */
   propose(writes: readonly Write[], done: BatchDone, caller: Caller | null): void {
+    const origin = caller?.origin ? { origin: caller.origin, place: null } : null;
     if (!this.queue.isRunning) {
-      this.#proposeBatch(writes, done);
+      this.#proposeBatch(writes, done, origin);
       return;
     }
     this.queue.hold(() => {
       if (caller?.hasGivenUp === true) done({ results: [], refusal: CALLER_GONE });
-      else this.#proposeBatch(writes, done);
+      else this.#proposeBatch(writes, done, origin);
     });
   }
 
@@ -102,7 +104,7 @@ export class ReplicaWrites {
   }
 
   /** Appends an entry for each write, up to the first one that is refused. */
-  #proposeBatch(writes: readonly Write[], done: BatchDone, atMs?: number): void {
+  #proposeBatch(writes: readonly Write[], done: BatchDone, origin: EntryOrigin | null, atMs?: number): void {
     let refusal = this.#refusalToWrite();
     if (refusal !== null) {
       done({ results: [], refusal });
@@ -127,6 +129,7 @@ export class ReplicaWrites {
         decided?.refusal === null ? decided.request : write,
         timeMs,
         time.commonRevision,
+        origin,
       );
       refusal = this.#hasSpaceFor(write, payload.length)
         ? this.#append(payload, proposals.bytes + bytes)

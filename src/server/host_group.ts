@@ -19,6 +19,7 @@ import { DEFAULT_FLOW } from '../raft/flow.ts';
 import type { BackfillPace } from '../replica/backfill_pace.ts';
 import type { MessageEncoder } from '../replica/message_codec.ts';
 import type { OpenAnswers } from '../replica/open_answers.ts';
+import type { ResultBudget } from '../replica/recent_results.ts';
 import { dropFlushedDamagedEntries, fenceIfEntriesLost } from '../replica/repair/log_damage.ts';
 import { Replica } from '../replica/replica.ts';
 import type { ShardHooks } from '../replica/replica_options.ts';
@@ -52,6 +53,7 @@ export interface SharedParts {
   readonly vectorMemory: VectorMemory;
   readonly watches: KeyWatches;
   readonly openAnswers: OpenAnswers;
+  readonly resultBudget: ResultBudget;
   readonly cursors: () => CursorTable;
   readonly audienceOf: (message: Message) => Work<number>;
   readonly first: () => HostedGroup;
@@ -109,6 +111,7 @@ export function hostGroup(
     vectors: { ...options.vectors, onMemoryChange: shared.vectorMemory.onChange },
     backfillPace: shared.backfillPace,
     openAnswers: shared.openAnswers,
+    resultBudget: shared.resultBudget,
     upgradeRefusal: (request) => upgradeRefusal(request, peers.earliestMember()),
     scriptLimits: options.scriptLimits,
     interpret: luaInterpreter({
@@ -168,6 +171,7 @@ export function makeRouter(group: GroupId, replica: RoutedReplica, { options, pe
     send: (to, frame) => peers.send(to, frame),
     peerRevisionOf: (peer) => peers.peerRevisionOf(peer),
     earliestMember: () => peers.earliestMember(),
+    commonRevision: () => peers.commonRevision(),
     doubt: (peer) => peers.doubt(peer),
   });
 }

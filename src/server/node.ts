@@ -20,6 +20,7 @@ import { DEFAULT_TIMING } from '../raft/core.ts';
 import { BackfillPace } from '../replica/backfill_pace.ts';
 import type { HardStateFile } from '../replica/hard_state_file.ts';
 import { MessageEncoder } from '../replica/message_codec.ts';
+import { ResultBudget } from '../replica/recent_results.ts';
 import type { Replica } from '../replica/replica.ts';
 import { Turns } from '../replica/turns.ts';
 import { KeyWatches } from './blocking/key_watches.ts';
@@ -119,6 +120,7 @@ export class Node {
     const pieces = new PieceExchange(options, peers, onFailure);
     const shared: SharedParts = {
       openAnswers: pieces.answers,
+      resultBudget: new ResultBudget(),
       options,
       log,
       peers,

@@ -82,7 +82,7 @@ describe('a leader that shuts down gracefully', () => {
     expect(clients.map((client) => client.take())).toEqual([':2\r\n', ':1\r\n']);
   });
 
-  it('leaves the outcome of forwarded writes unknown when its final goodbye frame is lost', () => {
+  it('lets forwarded writes take effect once when its final goodbye frame is lost', () => {
     const stopping = settle();
     const { rig, leader, follower } = stopping;
     const client = rig.connect(follower);
@@ -93,10 +93,10 @@ describe('a leader that shuts down gracefully', () => {
     rig.network.resetConnections(`node${follower}`, `node${leader}`);
     stop(stopping);
     rig.run(STOP_MS);
-    expect(client.take()).toMatch(/^-ERR unknown outcome: the leader was lost before it answered/);
+    expect(client.take()).toBe(':2\r\n');
   });
 
-  it('leaves the outcome of forwarded writes unknown when it crashes', () => {
+  it('lets forwarded writes take effect once when it crashes', () => {
     const stopping = settle();
     const { rig, leader, follower } = stopping;
     const client = rig.connect(follower);
@@ -106,7 +106,7 @@ describe('a leader that shuts down gracefully', () => {
     rig.crash(leader);
     rig.network.resetConnections(`node${follower}`, `node${leader}`);
     rig.run(STOP_MS);
-    expect(client.take()).toMatch(/^-ERR unknown outcome: the leader was lost before it answered/);
+    expect(client.take()).toBe(':1\r\n');
   });
 });
 

@@ -59,6 +59,7 @@ class Bench {
         return bench.leader === 1;
       },
       leaderTerm: 1,
+      decidedIndex: 0,
       isAlone: false,
       get servesReads() {
         return bench.here !== null;
@@ -79,6 +80,7 @@ class Bench {
       send: (to, frame) => this.#send(to, frame),
       peerRevisionOf: (peer) => (this.earlier.has(peer) ? 2 : 4),
       earliestMember: () => [...this.earlier].map((id) => ({ id, revision: 2 }))[0] ?? null,
+      commonRevision: () => 4,
       doubt: (peer) => this.doubted.push(peer),
     });
   }

@@ -142,7 +142,7 @@ describe('a session', () => {
     expect(client.ask('GET k\r\n')).toBe('$-1\r\n');
   });
 
-  it('reports an unknown outcome when the leader is lost during a write', () => {
+  it('executes a write once when its leader is lost during it', () => {
     const rig = new ServerRig(3);
     const leader = rig.leader();
     rig.run(200);
@@ -151,7 +151,7 @@ describe('a session', () => {
     rig.run(100);
     // The leader receives the request, and then cannot reach any node.
     for (const id of [1, 2, 3]) if (id !== leader) rig.network.block(`node${leader}`, `node${id}`);
-    expect(client.ask('SET k v\r\n', 15_000)).toMatch(/^-ERR unknown outcome: /);
+    expect(client.ask('INCR k\r\n', 15_000)).toBe(':1\r\n');
   });
 });
 

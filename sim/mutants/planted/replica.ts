@@ -391,7 +391,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'own-drop-by-old-rules',
     what: 'the leader applies its own erasing entry by other rules than its followers',
     file: 'src/kv/requests/write_codec.ts',
-    find: '    isErasing: bytes[0] === OpCode.Erasing,\n',
+    find: '    isErasing: opCodeIn(bytes) === OpCode.Erasing,\n',
     replace: '',
   },
 ];

@@ -6,7 +6,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'request-ids-restart',
     what: 'a restarted node reuses request ids, and accepts responses to requests from before the restart',
     file: 'src/server/routing/forwarded_batches.ts',
-    find: '    this.#nextId = options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);\n',
+    find: '    this.#nextId = firstId;\n',
     replace: '    this.#nextId = 1;\n',
   },
   {
@@ -48,8 +48,8 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'write-of-the-old-leader-repeated',
     what: 'a forwarded write is resent to the next leader, although the old one may have executed it',
     file: 'src/server/routing/forwarded_batches.ts',
-    find: '      if (isWriting(job)) {\n        job.peerDeadlineMs',
-    replace: '      if (isWriting(job) && job.batch.length === 1) {\n        job.peerDeadlineMs',
+    find: '      if (isWriting(job)) {\n        const waitMs',
+    replace: '      if (isWriting(job) && job.batch.length === 1) {\n        const waitMs',
   },
   {
     name: 'goodbye-unheard',

@@ -182,6 +182,7 @@ class InstallTrial {
         stateMachine: machine,
         raft,
         proposals: new Proposals(),
+        recent: { add: () => {} },
         executed: { find: () => null },
         outbox: { isHoldingBack: false },
         snapshots,

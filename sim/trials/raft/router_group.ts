@@ -170,6 +170,7 @@ export class FakeRaftGroup {
       get leaderTerm() {
         return node.believedTerm;
       },
+      decidedIndex: 0,
       servesReads: false,
       isAlone: false,
       execute: (batch, done) => {

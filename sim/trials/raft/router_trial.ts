@@ -7,6 +7,7 @@
  * an unknown outcome.
  */
 
+import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import { isWrite } from '../../../src/kv/requests/operation.ts';
 import type { Request } from '../../../src/kv/requests/request.ts';
@@ -203,6 +204,8 @@ class RouterTrial {
       send: (to, frame) => this.#links.send(id, to, frame),
       peerRevisionOf: (peer) => (peer === this.#earlier ? 2 : PEER_REVISION),
       earliestMember: () => null,
+      // Its replicas have no log. The world tests how lost answers are recalled.
+      commonRevision: () => PeerRevision.Origins - 1,
       // No node hangs in this trial.
       doubt: () => {},
     });

@@ -21,6 +21,7 @@ import { type Call, Connection } from '../oracle/call.ts';
 import type { Oracle } from '../oracle/oracle.ts';
 import type { WorldState } from '../state.ts';
 import { outcomeOf } from './outcome.ts';
+import type { UnknownOutcomes } from './unknown_outcomes.ts';
 import { knownMachines, spell } from './wire.ts';
 
 /** If all clients were patient, none would send anything while a node is away. */
@@ -39,6 +40,7 @@ export interface Audit {
   readonly world: WorldState;
   readonly oracle: Oracle;
   readonly generator: Generator;
+  readonly unknownOutcomes: UnknownOutcomes;
   /** Clients send nothing now. */
   readonly isQuiet: () => boolean;
   /** The calls that may be blocked, and about when they time out. */
@@ -328,6 +330,8 @@ export class AuditedClient {
     const isLost = call?.isOnce === true && !call.isRepeated && this.#random.chance(LOST_ANSWER_PERMILLE);
     const outcome = isLost ? 'unknown' : outcomeOf(this.#audit, call, reply);
     if (outcome === 'no-session') this.#session = null;
+    if (call !== undefined && reply instanceof ErrorReply)
+      this.#audit.unknownOutcomes.check(call, reply, world.machine(line.node));
     if (call === undefined) {
       if (outcome !== 'answered') this.leave();
       else if (reply instanceof ErrorReply)

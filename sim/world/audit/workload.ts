@@ -19,6 +19,7 @@ import { CursorReader } from './cursor_reader.ts';
 import { FeedReader } from './feed_reader.ts';
 import { LAST_MESSAGE, Messages } from './messages.ts';
 import { checkRecords } from './records.ts';
+import { UnknownOutcomes } from './unknown_outcomes.ts';
 import { Waiters } from './waiters.ts';
 import { advanceUntil } from './wire.ts';
 
@@ -71,6 +72,7 @@ export class AuditedWorkload implements Actor {
       world,
       oracle,
       generator,
+      unknownOutcomes: new UnknownOutcomes(world),
       blocked: new Map(),
       options: { requestMs, userPermille },
     };
@@ -85,6 +87,7 @@ export class AuditedWorkload implements Actor {
     this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
     this.#stopStorm = [
       repeat(world, Math.max(1, requestMs / 2), (nowMs) => {
+        this.audit.unknownOutcomes.look();
         if (!isQuiet()) for (const client of this.#clients) client.step(nowMs);
       }),
       repeat(world, Math.max(FOLLOWER_MS_MIN, FOLLOWER_REQUESTS * requestMs), () => {

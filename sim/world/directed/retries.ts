@@ -78,9 +78,9 @@ function failOverInPipeline(run: DirectedRun): void {
   run.crash(leader);
   run.waitFor('the end of a long pipeline', () => client.isClosed);
   const errors = client.answers.filter(({ type }) => type === 'error');
-  // The write that was in flight may be lost with the leader.
-  if (client.answers.length < 2 * LONG_PIPELINE_PAIRS || errors.length > 1 || !errors.every(isUnknown))
+  if (client.answers.length < 2 * LONG_PIPELINE_PAIRS || errors.length > 0)
     throw new Error(`a failover breaks a long pipeline: ${JSON.stringify(errors.slice(0, 2))}`);
+  run.call(run.machines[leader.id % 3]).expect(['INCRBY', 'long', '0'], LONG_PIPELINE_PAIRS);
 }
 
 /** A follower forwards a blocking pop, and does not hear the result. It must neither pop again nor report a refusal. */

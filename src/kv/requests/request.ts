@@ -242,6 +242,8 @@ export type Read = (PointRead | LongRead) & { readonly terms?: ReadTerms };
 export type Administration =
   /** Ends the script that the leader is running. Answers whether there was one. */
   | { readonly type: 'script-kill' }
+  /** The results of the sender's batches with these numbers: see `replica/recent_results.ts`. Any replica answers it. */
+  | { readonly type: 'recall'; readonly sender: number; readonly numbers: readonly number[] }
   | { readonly type: 'member-list' }
   /** A shard's members have the ids that the first group gave them. */
   | { readonly type: 'member-add'; readonly address: string; readonly identity: number; readonly id?: number }

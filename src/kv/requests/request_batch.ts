@@ -1,6 +1,7 @@
 /** A batch holds pipelined requests of one client, which are forwarded together and take effect in order. */
 
 import { isPoint, isWrite } from './operation.ts';
+import type { Origin } from './origin.ts';
 import {
   bytesOfFields,
   ITEM_BYTES,
@@ -30,6 +31,8 @@ export type BatchDone = (outcome: BatchOutcome) => void;
 /** The client that sent a batch. Once it gives up, writes not yet proposed are dropped, since it may have resent them. */
 export interface Caller {
   readonly hasGivenUp: boolean;
+  /** What the batch's entries are to name. */
+  readonly origin?: Origin | null | undefined;
 }
 
 /** Whether the read may share a batch with writes. */

@@ -13,6 +13,8 @@
  * - `06 time session number lane openIndex bucket key value`: a driver's plain put (`lanes.ts`; the value runs to the end);
  * - `07 time request`: as `03`, from peer revision 13 on. It writes the same, but digests take the checksums of its decoded
  *   records in place of their bytes (`state_digest.ts`).
+ *
+ * From peer revision 15 on, the types `11` to `17` and `31` to `37` are the same with an origin before the time (`origin.ts`).
  */
 
 import { EnvelopeError, toError } from '../../base/errors.ts';
@@ -26,6 +28,7 @@ import { isPlainPut, plainPut } from '../transactions/lanes.ts';
 import type { Work } from '../work.ts';
 import { CHUNK_BYTES, decodeRequestInSlices, unpackInSlices } from './long_payloads.ts';
 import { isAdministration, isWrite } from './operation.ts';
+import { afterOrigin, type EntryOrigin, ORIGIN_BITS, originBytes, writeOrigin } from './origin.ts';
 import { BUCKET_BYTES_MAX, isEvaluated, type Request, TIME_MS_MAX, type Write } from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
 import { checkEdits } from './write_batch.ts';
@@ -57,14 +60,19 @@ export function entryTimeOf(timeMs: number): number {
 const scratch = new Scratch();
 
 /** Like `encodeWrite`, but the next write or frame that is encoded overwrites the result. The caller must copy it at once. */
-export function lendEncodedWrite(write: Write, timeMs: number, revision = EARLIEST): Uint8Array {
+export function lendEncodedWrite(
+  write: Write,
+  timeMs: number,
+  revision = EARLIEST,
+  origin: EntryOrigin | null = null,
+): Uint8Array {
   const time = entryTimeOf(timeMs);
+  const headBytes = 1 + VARINT_BYTES_MAX + (origin === null ? 0 : originBytes(origin));
   if (write.type === 'lane-write' && isPlainPut(write.write)) {
     const bucket = encodeBucket(write.write.bucket);
     const { key, value } = write.write;
-    const bytes = scratch.lend(1 + 7 * VARINT_BYTES_MAX + bucket.length + key.length + value.length);
-    bytes[0] = OpCode.LanePut;
-    let at = writeVarint(bytes, writeVarint(bytes, 1, time), write.session);
+    const bytes = scratch.lend(headBytes + 6 * VARINT_BYTES_MAX + bucket.length + key.length + value.length);
+    let at = writeVarint(bytes, writeHead(bytes, OpCode.LanePut, origin, time), write.session);
     at = writeVarint(
       bytes,
       writeVarint(bytes, writeVarint(bytes, at, write.number), write.lane),
@@ -77,37 +85,52 @@ export function lendEncodedWrite(write: Write, timeMs: number, revision = EARLIE
     case 'set': {
       const bucket = encodeBucket(write.bucket);
       const { key, value } = write;
-      const bytes = scratch.lend(1 + 3 * VARINT_BYTES_MAX + bucket.length + key.length + value.length);
-      bytes[0] = OpCode.Set;
-      const at = writeBytes(bytes, writeBytes(bytes, writeVarint(bytes, 1, time), bucket), key);
+      const bytes = scratch.lend(
+        headBytes + 2 * VARINT_BYTES_MAX + bucket.length + key.length + value.length,
+      );
+      const at = writeBytes(
+        bytes,
+        writeBytes(bytes, writeHead(bytes, OpCode.Set, origin, time), bucket),
+        key,
+      );
       return bytes.subarray(0, copyRange(bytes, at, value, 0, value.length));
     }
     case 'delete': {
       const bucket = encodeBucket(write.bucket);
-      let size = 1 + 3 * VARINT_BYTES_MAX + bucket.length;
+      let size = headBytes + 2 * VARINT_BYTES_MAX + bucket.length;
       for (const key of write.keys) size += VARINT_BYTES_MAX + key.length;
       const bytes = scratch.lend(size);
-      bytes[0] = OpCode.Delete;
-      let at = writeBytes(bytes, writeVarint(bytes, 1, time), bucket);
+      let at = writeBytes(bytes, writeHead(bytes, OpCode.Delete, origin, time), bucket);
       at = writeVarint(bytes, at, write.keys.length);
       for (const key of write.keys) at = writeBytes(bytes, at, key);
       return bytes.subarray(0, at);
     }
     case 'batch': {
       const { edits } = write;
-      const bytes = scratch.lend(1 + VARINT_BYTES_MAX + edits.length);
-      bytes[0] = OpCode.Batch;
-      const at = writeVarint(bytes, 1, time);
+      const bytes = scratch.lend(headBytes + edits.length);
+      const at = writeHead(bytes, OpCode.Batch, origin, time);
       bytes.set(edits, at);
       return bytes.subarray(0, at + edits.length);
     }
     default: {
-      const bytes = packIntoSharedBuffer(encodeRequest(write), 1 + varintSize(time));
-      bytes[0] = opCodeOf(write, revision());
-      writeVarint(bytes, 1, time);
+      const bytes = packIntoSharedBuffer(
+        encodeRequest(write),
+        1 + (origin === null ? 0 : originBytes(origin)) + varintSize(time),
+      );
+      writeHead(bytes, opCodeOf(write, revision()), origin, time);
       return bytes;
     }
   }
+}
+
+/** Writes all that comes before the fields, and returns its end. */
+function writeHead(bytes: Uint8Array, opCode: number, origin: EntryOrigin | null, time: number): number {
+  bytes[0] = opCode;
+  return writeVarint(bytes, origin === null ? 1 : writeOrigin(bytes, origin), time);
+}
+
+function opCodeIn(payload: Uint8Array): number {
+  return payload[0] & ~ORIGIN_BITS;
 }
 
 function opCodeOf(write: Write, revision: number): number {
@@ -120,17 +143,17 @@ function opCodeOf(write: Write, revision: number): number {
  * @throws EnvelopeError `FORMAT` when the bytes are not a write.
  */
 export function decodeWrite(bytes: Uint8Array): TimedWrite {
-  const reader = new VarintReader(bytes, 1);
+  const reader = new VarintReader(bytes, afterOrigin(bytes));
   const timeMs = readTime(reader);
   // The most common entry has a short function, which V8 inlines whole and has no reason to compile again.
-  if (bytes[0] !== OpCode.Set) return decodeOther(bytes, reader, timeMs);
+  if (opCodeIn(bytes) !== OpCode.Set) return decodeOther(bytes, reader, timeMs);
   const bucket = readBucket(bytes, reader);
   const key = readBytes(bytes, reader);
   return { timeMs, write: { type: 'set', bucket, key, value: bytes.subarray(reader.offset) } };
 }
 
 function decodeOther(bytes: Uint8Array, reader: VarintReader, timeMs: number): TimedWrite {
-  switch (bytes[0]) {
+  switch (opCodeIn(bytes)) {
     case OpCode.LanePut: {
       const session = reader.read();
       const number = reader.read();
@@ -161,7 +184,7 @@ function decodeOther(bytes: Uint8Array, reader: VarintReader, timeMs: number): T
     case OpCode.Other:
     case OpCode.Erasing:
     case OpCode.Checksummed:
-      return toTimedWrite(bytes[0], timeMs, decodeRequest(unpackList(bytes, reader.offset)));
+      return toTimedWrite(opCodeIn(bytes), timeMs, decodeRequest(unpackList(bytes, reader.offset)));
     default:
       throw malformed(`unknown operation ${bytes[0]}`);
   }
@@ -170,21 +193,23 @@ function decodeOther(bytes: Uint8Array, reader: VarintReader, timeMs: number): T
 /** Like `decodeWrite`, for the node that has encoded this write and still has it. */
 export function withTimeOf(bytes: Uint8Array, write: Write): TimedWrite {
   return {
-    timeMs: readTime(new VarintReader(bytes, 1)),
+    timeMs: readTime(new VarintReader(bytes, afterOrigin(bytes))),
     write,
-    isErasing: bytes[0] === OpCode.Erasing,
-    takesChecksums: bytes[0] === OpCode.Checksummed,
+    isErasing: opCodeIn(bytes) === OpCode.Erasing,
+    takesChecksums: opCodeIn(bytes) === OpCode.Checksummed,
   };
 }
 
 /** As `decodeWrite`. A long payload is returned as work. */
 export function decodeWriteInSlices(bytes: Uint8Array): TimedWrite | Work<TimedWrite> {
-  const isRequest = bytes[0] === OpCode.Other || bytes[0] === OpCode.Checksummed;
-  return isRequest && bytes.length > CHUNK_BYTES.value ? decodeLong(bytes) : decodeWrite(bytes);
+  const isRequest = opCodeIn(bytes) === OpCode.Other || opCodeIn(bytes) === OpCode.Checksummed;
+  return isRequest && bytes.length - afterOrigin(bytes) >= CHUNK_BYTES.value
+    ? decodeLong(bytes)
+    : decodeWrite(bytes);
 }
 
 function* decodeLong(bytes: Uint8Array): Work<TimedWrite> {
-  const reader = new VarintReader(bytes, 1);
+  const reader = new VarintReader(bytes, afterOrigin(bytes));
   const timeMs = readTime(reader);
   let fields: unknown;
   try {
@@ -193,7 +218,7 @@ function* decodeLong(bytes: Uint8Array): Work<TimedWrite> {
     throw malformed(toError(error).message);
   }
   if (!Array.isArray(fields)) throw malformed('it is not a list');
-  return toTimedWrite(bytes[0], timeMs, yield* decodeRequestInSlices(fields));
+  return toTimedWrite(opCodeIn(bytes), timeMs, yield* decodeRequestInSlices(fields));
 }
 
 function readTime(reader: VarintReader): number {

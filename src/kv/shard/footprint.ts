@@ -21,6 +21,7 @@ const KEYLESS: ReadonlySet<Request['type']> = new Set([
   'tick',
   'packed-writes',
   'script-kill',
+  'recall',
   'session-open',
   'session-close',
   'session-touch',

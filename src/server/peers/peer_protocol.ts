@@ -15,6 +15,7 @@ import { EnvelopeError } from '../../base/errors.ts';
 import { FrameReader, writeFrame } from '../../codec/frame.ts';
 import { packIntoSharedBuffer } from '../../codec/message_pack.ts';
 import { unpackAll } from '../../codec/message_pack_reader.ts';
+import { distance, NUMBERS, type Origin } from '../../kv/requests/origin.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import type { NodeId } from '../../raft/message.ts';
@@ -24,7 +25,7 @@ import type { LastRead } from './last_read.ts';
 export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03]);
 
 /** The peer revision of this node: the highest of `PeerRevision`. */
-export const PEER_REVISION = 14;
+export const PEER_REVISION = 15;
 
 export const FrameKind = {
   Hello: 0,
@@ -88,6 +89,8 @@ export type PeerFrame =
       readonly term?: number | undefined;
       /** In a fence: the batches that the sender has given up. */
       readonly abandoned?: IdRange | undefined;
+      /** What the batch's entries are to name. A fence has none. */
+      readonly origin?: Origin | undefined;
     }
   | {
       readonly kind: 'outcome';
@@ -195,7 +198,8 @@ function frameOf(fields: unknown): PeerFrame {
         id: unsigned(b),
         requests: array(c).map(array),
         term: d === undefined ? undefined : unsigned(d),
-        abandoned: e === undefined ? undefined : [unsigned(e), unsigned(f)],
+        abandoned: e === undefined || g !== undefined ? undefined : [unsigned(e), unsigned(f)],
+        origin: g === undefined ? undefined : originOf(unsigned(e), unsigned(f), unsigned(g)),
       };
     case FrameKind.Outcome: {
       const [results, refusal] = [array(c).map(array), d === null ? null : array(d)];
@@ -245,8 +249,19 @@ export function fieldsOf(frame: PeerFrame): unknown[] {
     case 'snapshot':
       return [FrameKind.Snapshot, frame.group, frame.message];
     case 'batch': {
-      const { group, id, requests, term, abandoned } = frame;
+      const { group, id, requests, term, abandoned, origin } = frame;
       if (term === undefined) return [FrameKind.RequestBatch, group, id, requests];
+      if (origin !== undefined)
+        return [
+          FrameKind.RequestBatch,
+          group,
+          id,
+          requests,
+          term,
+          origin.sender,
+          origin.number,
+          origin.settled,
+        ];
       if (abandoned === undefined) return [FrameKind.RequestBatch, group, id, requests, term];
       return [FrameKind.RequestBatch, group, id, requests, term, ...abandoned];
     }
@@ -271,6 +286,12 @@ export function fieldsOf(frame: PeerFrame): unknown[] {
     case 'pong':
       return [FrameKind.Pong, frame.revision];
   }
+}
+
+function originOf(sender: number, number: number, settled: number): Origin {
+  if (Math.max(sender, number, settled) >= NUMBERS || distance(settled, number) < 0)
+    throw malformed('an origin is out of range');
+  return { sender, number, settled, predictions: null };
 }
 
 function unsigned(value: unknown): number {

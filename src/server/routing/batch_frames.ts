@@ -6,6 +6,7 @@
 import { EnvelopeError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import { peerRevisionNeeded } from '../../kv/requests/operation.ts';
+import type { Origin } from '../../kv/requests/origin.ts';
 import type { Request } from '../../kv/requests/request.ts';
 import {
   type BatchOutcome,
@@ -58,8 +59,9 @@ export function batchFrame(
   batch: RequestBatch,
   term?: Term,
   abandoned?: IdRange,
+  origin?: Origin,
 ): PeerFrame {
-  return { kind: 'batch', group, id, requests: batch.map(encodeRequest), term, abandoned };
+  return { kind: 'batch', group, id, requests: batch.map(encodeRequest), term, abandoned, origin };
 }
 
 /** Encodes only the first request, for a peer too old to accept several in one frame (see `PeerRevision.Batches`). */

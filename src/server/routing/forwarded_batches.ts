@@ -2,7 +2,7 @@
  * The batches that this node has forwarded to a leader, until they are answered, returned or lost.
  *
  * A forwarded write is never sent again unless it certainly did not execute: the leader refused it, or shut down and reported
- * that it had not read it. Otherwise its result is `unknown`, and the next fence tells the leader to refuse it if it has not
+ * that it had not read it. Otherwise it is lost (`lost_batches.ts`), and the next fence tells the leader to refuse it if it has not
  * proposed it yet (`received_batches.ts`). Reads may always be sent again.
  */
 
@@ -22,6 +22,8 @@ import { isWriting, type Job, LOST } from './router_job.ts';
 const LATE_RESPONSE_MS = 200;
 /** A longer wait, used when a response is likely: the peer read the requests before shutting down, or was deposed. */
 const LIKELY_RESPONSE_MS = 2000;
+/** The wait for a deposed leader's response, if the next leader can be asked instead. */
+const RECALL_AFTER_MS = 20;
 const LATE = errorResult(
   'unknown',
   'the leader did not answer in time: the write may or may not take effect',
@@ -41,17 +43,17 @@ export class ForwardedBatches {
   readonly #events: ForwardEvents;
   /** The forwarded jobs that await a response, by request id. */
   readonly #jobs = new Map<number, Job>();
-  /** Starts at a random number below 2^52, so that a response from before a restart cannot match a new batch. */
   #nextId: number;
   readonly #firstId: number;
   /** The ids up to the last batch that was given up without a response. */
   #abandoned: IdRange | undefined;
 
-  constructor(options: RouterOptions, events: ForwardEvents) {
+  /** @param firstId A random number below 2^52, so that a response from before a restart cannot match a new batch. */
+  constructor(options: RouterOptions, firstId: number, events: ForwardEvents) {
     this.#options = options;
     this.#events = events;
-    this.#nextId = options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
-    this.#firstId = this.#nextId;
+    this.#nextId = firstId;
+    this.#firstId = firstId;
   }
 
   get size(): number {
@@ -69,7 +71,9 @@ export class ForwardedBatches {
     const term = isWriting(job) ? replica.leaderTerm : undefined;
     const abandoned = batch[0].type === 'tick' ? this.#abandoned : undefined;
     const sent = peerRevisionOf(leader) >= PeerRevision.SharedSources ? withSharedSources(batch) : batch;
-    const frame = isWhole ? batchFrame(group, id, sent, term, abandoned) : requestFrame(group, id, batch);
+    const frame = isWhole
+      ? batchFrame(group, id, sent, term, abandoned, job.origin ?? undefined)
+      : requestFrame(group, id, batch);
     witness?.onSent(id, batch);
     if (!send(leader, frame)) return false;
     job.peer = leader;
@@ -100,12 +104,13 @@ export class ForwardedBatches {
 
   /** Reroutes reads that were sent to an old leader. Writes may have committed, so they wait briefly for a response. */
   onNewLeader(leader: NodeId): void {
-    const lastMs = this.#options.clock.monotonicMs() + LIKELY_RESPONSE_MS;
+    const nowMs = this.#options.clock.monotonicMs();
     const deposed = new Set<NodeId>();
     for (const [id, job] of this.#jobs) {
       if (job.peer === null || job.peer === leader) continue;
       if (isWriting(job)) {
-        job.peerDeadlineMs = Math.min(job.peerDeadlineMs, lastMs);
+        const waitMs = job.origin === null && !isAsking(job) ? LIKELY_RESPONSE_MS : RECALL_AFTER_MS;
+        job.peerDeadlineMs = Math.min(job.peerDeadlineMs, nowMs + waitMs);
         deposed.add(job.peer);
       } else {
         sometimes('a read is taken back from a deposed leader');
@@ -156,4 +161,9 @@ export class ForwardedBatches {
     this.#jobs.clear();
     for (const job of jobs) this.#events.onLost(job, LOST);
   }
+}
+
+/** Whether the job is a fence or a recall, which lost batches wait for and which may be repeated. */
+function isAsking({ batch: [first] }: Job): boolean {
+  return first.type === 'tick' || first.type === 'recall';
 }

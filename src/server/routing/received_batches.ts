@@ -10,15 +10,17 @@
  * other. Within that term, a fence names the batch ids that its sender has abandoned. So once a fence has committed, each of those
  * writes is before it in the log, or will never be in it.
  */
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { witness } from '../../base/witness.ts';
 import type { Timer } from '../../io/clock.ts';
+import type { Origin } from '../../kv/requests/origin.ts';
 import type { BatchDone, Caller, RequestBatch } from '../../kv/requests/request_batch.ts';
 import type { Term } from '../../log/entry.ts';
 import { CALLER_GONE } from '../../replica/refusal.ts';
 import type { IdRange, PeerFrame } from '../peers/peer_protocol.ts';
 import { batchOf, type Question, responsesTo } from './batch_frames.ts';
 import { LargeWrites } from './large_writes.ts';
-import { executeOnReplica, type RouterOptions, STOPPING } from './router_job.ts';
+import { executeOnReplica, NO_ORIGINS, type RouterOptions, STOPPING } from './router_job.ts';
 
 /** The sender's timeout may be shorter than this node's. */
 const REPORT_MS_MAX = 1000;
@@ -35,6 +37,10 @@ class Received implements Caller {
     this.#all = all;
     this.frame = frame;
     this.answer = answer;
+  }
+
+  get origin(): Origin | undefined {
+    return this.frame.kind === 'batch' ? this.frame.origin : undefined;
   }
 
   get hasGivenUp(): boolean {
@@ -120,6 +126,8 @@ export class ReceivedBatches {
 
   #executeUnlessLate(batch: RequestBatch, done: BatchDone, caller: Caller): void {
     if (caller.hasGivenUp) done({ results: [], refusal: CALLER_GONE });
+    else if (caller.origin && this.#options.commonRevision() < PeerRevision.Origins)
+      done({ results: [], refusal: NO_ORIGINS });
     else executeOnReplica(this.#options, batch, done, caller);
   }
 

@@ -4,7 +4,7 @@
  * Without a leader the batch waits for a bounded time.
  *
  * A node may execute only a prefix of a batch. The caller gets those results and routes the rest again. The router retries a
- * write only if it certainly did not execute; otherwise the result is `unknown`.
+ * write only if it certainly did not execute. If an answer is lost, `lost_batches.ts` finds out whether it did.
  *
  * A read that hits disk damage is retried on the leader and on this node in turn, since one copy may be intact or repaired
  * soon. The caller sees the corruption error only when the time is up.
@@ -31,16 +31,20 @@ import type { PeerFrame } from '../peers/peer_protocol.ts';
 import { type Question, type Response, upgradeRefusal } from './batch_frames.ts';
 import { ForwardedBatches } from './forwarded_batches.ts';
 import { LargeWrites } from './large_writes.ts';
+import { LostBatches } from './lost_batches.ts';
+import { needsOrigin, Origins } from './origins.ts';
 import { ReceivedBatches } from './received_batches.ts';
 import type { RouterOptions } from './router_job.ts';
 import {
   type Done,
   executeOnReplica,
+  hasUnknown,
   isStaleRead,
   isWriting,
   Job,
   LOST,
   NO_LEADER,
+  NO_ORIGINS,
   prefixUnderstoodBy,
   type Requester,
   STOPPING,
@@ -56,10 +60,13 @@ export class Router {
   readonly #received: ReceivedBatches;
   /** Jobs that a peer executes. */
   readonly #forwarded: ForwardedBatches;
+  readonly #origins: Origins;
+  readonly #lost: LostBatches;
   /** Writes that this node has proposed. */
   readonly #proposed = new Set<Job>();
   /** When this node lost its leader. Null while it knows one, and at startup until it first loses one. */
   #leaderLostAtMs: number | null = null;
+  #leaderChangedAtMs = Number.NEGATIVE_INFINITY;
   readonly #startedAtMs: number;
   readonly #largeWrites: LargeWrites;
   #sweep: Timer | null = null;
@@ -72,7 +79,20 @@ export class Router {
     this.#startedAtMs = options.clock.monotonicMs();
     this.#largeWrites = new LargeWrites(options.clock, options.timeouts.answerMs);
     this.#received = new ReceivedBatches(options);
-    this.#forwarded = new ForwardedBatches(options, {
+    const drawn = options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
+    this.#origins = new Origins(drawn);
+    this.#lost = new LostBatches({
+      askLeader: (request, done) => {
+        // A node that drains refuses new batches, but still finishes those that it has.
+        this.#unanswered++;
+        this.#start([request], ([result]) => done(result), 'leader', null);
+      },
+      askOwnReplica: (request, done) =>
+        options.replica.execute([request], ({ results, refusal }) => done(refusal ?? results[0])),
+      onRecalled: (job, results) => (results.length > 0 ? this.#finish(job, results) : this.#takeBack(job)),
+      onUnknown: (job, results) => this.#finish(job, results),
+    });
+    this.#forwarded = new ForwardedBatches(options, drawn, {
       onOutcome: (job, outcome) => this.#onOutcome(job, outcome),
       onReturned: (job) => this.#takeBack(job),
       onLost: (job, why) => this.#lose(job, why),
@@ -128,13 +148,14 @@ export class Router {
     const leaderDeadlineMs = (sinceMs ?? nowMs) + timeouts.noLeaderMs;
     const job = new Job(batch, done, requester, leaderDeadlineMs, nowMs + timeouts.answerMs);
     job.isForLeader = reader === 'leader';
-    this.#dispatch(job);
+    this.#dispatch(job, nowMs);
   }
 
   onLeaderChange(): void {
     const nowMs = this.#options.clock.monotonicMs();
     const { leader } = this.#options.replica;
     this.#leaderLostAtMs = leader === null ? (this.#leaderLostAtMs ?? nowMs) : null;
+    if (this.#proposed.size + this.#forwarded.size > 0) this.#leaderChangedAtMs = nowMs;
     if (leader !== null) this.#forwarded.onNewLeader(leader);
     this.#retryWaiting(nowMs);
     if (this.#hasUndecided) this.#planSweep();
@@ -145,7 +166,7 @@ export class Router {
     this.#waiting = [];
     for (const job of waiting) {
       if (nowMs >= job.leaderDeadlineMs) this.#end(job);
-      else this.#dispatch(job);
+      else this.#dispatch(job, nowMs);
     }
   }
 
@@ -174,7 +195,7 @@ export class Router {
     this.#forwarded.onResponse(from, frame);
   }
 
-  /** See `ForwardedRuns.onPeerDown`. */
+  /** See `ForwardedBatches.onPeerDown`. */
   onPeerDown(peer: NodeId, lastRead: number | null): void {
     this.#forwarded.onPeerDown(peer, lastRead);
   }
@@ -202,12 +223,14 @@ export class Router {
     this.#waiting = [];
     for (const job of waiting) this.#giveUp(job, STOPPING);
     this.#forwarded.stop();
+    this.#lost.expire(Number.POSITIVE_INFINITY, () => true);
   }
 
-  #dispatch(job: Job): void {
+  #dispatch(job: Job, nowMs: number): void {
     const { replica } = this.#options;
     const [first] = job.batch;
     job.peer = null;
+    job.dispatchedAtMs = nowMs;
     const isForThisNode =
       replica.isLeader ||
       (!isWriting(job) && !job.isForLeader && (isStaleRead(first) || replica.servesReads));
@@ -222,6 +245,7 @@ export class Router {
   #executeHere(job: Job): void {
     const isProposal = isWriting(job);
     if (isProposal) this.#proposed.add(job);
+    this.#beginAttempt(job, isProposal ? [] : null);
     const done = (outcome: BatchOutcome): void => {
       // If the write is no longer in `#proposed`, it has timed out and was already answered with `unknown`.
       if (!isProposal || this.#proposed.delete(job)) this.#onOutcome(job, outcome);
@@ -239,17 +263,59 @@ export class Router {
       if (refused !== null) this.#finish(job, [refused]);
       return refused !== null;
     }
+    this.#beginAttempt(job, null);
     if (!this.#forwarded.send(job, batch, leader)) return false;
     this.#planSweep();
     return true;
   }
 
+  /** @param predictions See `Origin`. */
+  #beginAttempt(job: Job, predictions: Result[] | null): void {
+    const { replica, commonRevision } = this.#options;
+    const hasOrigin =
+      job.mayHaveOrigin &&
+      job.batch.some(needsOrigin) &&
+      commonRevision() >= PeerRevision.Origins &&
+      !replica.isAlone;
+    if (hasOrigin) job.origin = this.#origins.next(replica.decidedIndex, predictions);
+  }
+
   #onOutcome(job: Job, { results, refusal }: BatchOutcome): void {
     if (refusal !== null && results.length + job.results.length === 0) this.#onRefused(job, refusal);
-    else this.#finish(job, results);
+    else if (job.origin === null || !(hasUnknown(results) || hasUnknown(job.results)))
+      this.#finish(job, results);
+    else {
+      // The leader's reports have postponed the deadline while its own time ran out.
+      job.answerDeadlineMs = Math.min(
+        job.answerDeadlineMs,
+        job.dispatchedAtMs + this.#options.timeouts.answerMs,
+      );
+      this.#recall(job, results);
+    }
+  }
+
+  /** @param unknown The job's further results, if the true ones cannot be had. */
+  #recall(job: Job, unknown: readonly Result[]): void {
+    const { clock, timeouts } = this.#options;
+    const nowMs = clock.monotonicMs();
+    // A batch that has waited for a long script may lose its leader after its usual time.
+    job.answerDeadlineMs = Math.max(job.answerDeadlineMs, this.#leaderChangedAtMs + timeouts.noLeaderMs);
+    if (
+      job.origin === null ||
+      this.#stopped ||
+      nowMs >= job.answerDeadlineMs ||
+      this.#isStranded(job, nowMs)
+    ) {
+      this.#finish(job, unknown);
+      return;
+    }
+    job.peer = null;
+    this.#lost.add(job, job.origin, [...job.results.splice(0), ...unknown]);
+    this.#planSweep();
   }
 
   #finish(job: Job, results: readonly Result[]): void {
+    job.settle();
     this.#unanswered--;
     job.done(job.results.length === 0 ? results : [...job.results, ...results]);
   }
@@ -269,6 +335,7 @@ export class Router {
       else this.#giveUp(job, refusal);
       return;
     } else {
+      if (refusal.type === 'error' && refusal.message === NO_ORIGINS.message) job.mayHaveOrigin = false;
       // Keep a refusal that names a cause: an election will not end that cause, so it says more than "no leader".
       job.refusal = refusal.type === 'error' && refusal.reason !== undefined ? refusal : NO_LEADER;
     }
@@ -290,16 +357,26 @@ export class Router {
       this.#finish(job, []);
       return;
     }
+    job.settle();
     job.isForLeader = job.peer === null;
     job.peer = null;
-    const { replica, clock } = this.#options;
-    const isInTime = !this.#stopped && clock.monotonicMs() < job.answerDeadlineMs;
-    if (isInTime && job.isForLeader && !replica.isLeader && replica.leader !== null) this.#dispatch(job);
+    const { replica, clock, timeouts } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const isInTime = !this.#stopped && nowMs < job.answerDeadlineMs;
+    // The batch's wait has passed in a frozen process, this one or the leader's. It must still get to the next leader.
+    if (isInTime && job.refusal === NO_LEADER && nowMs >= job.dispatchedAtMs + timeouts.noLeaderMs / 2)
+      job.leaderDeadlineMs = Math.max(
+        job.leaderDeadlineMs,
+        (this.#leaderLostAtMs ?? nowMs) + timeouts.noLeaderMs / 2,
+      );
+    if (isInTime && job.isForLeader && !replica.isLeader && replica.leader !== null)
+      this.#dispatch(job, nowMs);
     else this.#wait(job);
   }
 
   #wait(job: Job): void {
     assert(job.peer === null, 'a batch is in one place at a time');
+    job.settle();
     const { clock, waitingMax } = this.#options;
     if (this.#stopped) this.#giveUp(job, STOPPING);
     else if (this.#waiting.length >= waitingMax || clock.monotonicMs() >= job.leaderDeadlineMs)
@@ -318,10 +395,11 @@ export class Router {
     else this.#finish(job, [job.damage]);
   }
 
-  /** Fails a forwarded job that got no response. */
+  /** A forwarded job got no response. */
   #lose(job: Job, why: Result): void {
     const unknown = unknownResults(job.batch.slice(job.results.length, job.sent), why);
-    if (job.results.length + unknown.length > 0) this.#finish(job, unknown);
+    if (unknown.length > 0) this.#recall(job, unknown);
+    else if (job.results.length > 0) this.#onOutcome(job, { results: [], refusal: null });
     else this.#giveUp(job, this.#stopped ? STOPPING : NO_LEADER);
   }
 
@@ -346,7 +424,10 @@ export class Router {
       this.#finish(job, unknownResults(job.batch, LOST));
     }
     this.#forwarded.expire(nowMs, (job) => this.#isStranded(job, nowMs));
-    if (this.#waiting.length > 0 || this.#forwarded.size > 0 || this.#hasUndecided) this.#planSweep();
+    this.#lost.expire(nowMs, (job) => this.#isStranded(job, nowMs));
+    this.#lost.ask();
+    if (this.#waiting.length + this.#forwarded.size + this.#lost.size > 0 || this.#hasUndecided)
+      this.#planSweep();
   };
 
   /**

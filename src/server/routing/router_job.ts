@@ -11,10 +11,11 @@ import type { NodeId } from '../../raft/message.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { PEER_REVISION, type PeerFrame } from '../peers/peer_protocol.ts';
 import { type OutdatedMember, upgradeRefusal } from './batch_frames.ts';
+import type { OwnOrigin } from './origins.ts';
 
 export type RoutedReplica = Pick<
   Replica,
-  'isLeader' | 'isAlone' | 'leader' | 'leaderTerm' | 'servesReads' | 'execute'
+  'isLeader' | 'isAlone' | 'leader' | 'leaderTerm' | 'decidedIndex' | 'servesReads' | 'execute'
 >;
 
 export interface RouterOptions {
@@ -31,6 +32,8 @@ export interface RouterOptions {
   readonly peerRevisionOf: (peer: NodeId) => number;
   /** The member with the oldest protocol revision, or null if none is older than this node. */
   readonly earliestMember: () => OutdatedMember | null;
+  /** The peer revision that every member is known to understand. */
+  readonly commonRevision: () => number;
   /** Probes a deposed leader. If it does not respond soon, the owner calls `onPeerDown`. */
   readonly doubt: (peer: NodeId) => void;
 }
@@ -48,6 +51,13 @@ export const LOST = errorResult(
   'unknown',
   'the leader was lost before it answered: the write may or may not take effect',
 );
+
+/** The leader has heard of a member that is too old, and the sender has not. */
+export const NO_ORIGINS = {
+  type: 'error',
+  code: 'unavailable',
+  message: 'a member cannot apply entries with an origin',
+} as const satisfies Result;
 
 /** The client that waits for a batch. */
 export interface Requester {
@@ -69,7 +79,7 @@ export class Job implements Caller {
   readonly done: Done;
   readonly #requester: Requester | null;
   /** A leader must accept the batch by this time. */
-  readonly leaderDeadlineMs: number;
+  leaderDeadlineMs: number;
   /** The results must arrive by this time. It moves later while the leader reports that it holds the batch. */
   answerDeadlineMs: number;
   /** The deadline for `peer`'s response. It moves earlier when that peer is deposed or disconnected. */
@@ -88,6 +98,12 @@ export class Job implements Caller {
   damage: Result | null = null;
   /** The result if no node accepts the batch in time. */
   refusal = NO_LEADER;
+  /** When a replica or a peer last got the batch. */
+  dispatchedAtMs = 0;
+  /** The origin of the current attempt. Null if its results cannot be recalled. */
+  origin: OwnOrigin | null = null;
+  /** False once a leader has refused an origin. */
+  mayHaveOrigin = true;
 
   constructor(
     batch: RequestBatch,
@@ -103,6 +119,12 @@ export class Job implements Caller {
     this.answerDeadlineMs = answerDeadlineMs;
   }
 
+  /** The current attempt has ended. */
+  settle(): void {
+    if (this.origin !== null) this.origin.isSettled = true;
+    this.origin = null;
+  }
+
   get hasGivenUp(): boolean {
     return this.isAbandoned || this.#requester?.hasGivenUp === true;
   }
@@ -110,6 +132,11 @@ export class Job implements Caller {
 
 export function isUnknown(result: Result): boolean {
   return result.type === 'error' && result.code === 'unknown';
+}
+
+export function hasUnknown(results: readonly Result[]): boolean {
+  for (let at = 0; at < results.length; at++) if (isUnknown(results[at])) return true;
+  return false;
 }
 
 /** Returns the batch's requests up to the first one that a node of this protocol revision does not understand. */

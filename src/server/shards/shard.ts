@@ -2,7 +2,7 @@
 import type { BatchDone, Caller, RequestBatch } from '../../kv/requests/request_batch.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
 import { isShard, type ShardState } from '../../kv/shard/shard_state.ts';
-import type { GroupId, Term } from '../../log/entry.ts';
+import type { GroupId, Index, Term } from '../../log/entry.ts';
 import { isVoter } from '../../raft/configuration.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { NOT_LEADER } from '../../replica/refusal.ts';
@@ -83,6 +83,13 @@ export class Shard implements RoutedReplica {
     const { leader, report } = this;
     const reported = report?.leader === leader ? report.term : 0;
     return Math.max(reported, replica?.leader === leader ? replica.leaderTerm : 0);
+  }
+
+  get decidedIndex(): Index {
+    const { report } = this;
+    // A leader only appends to its log.
+    const reported = report !== null && report.term === this.leaderTerm ? report.lastIndex : 0;
+    return Math.max(this.isLeader ? 0 : reported, this.#hosted?.replica.decidedIndex ?? 0);
   }
 
   /** This node has a voting replica with the shard's own state. */
