@@ -252,7 +252,7 @@ export class Generator {
   #action(form: Form, way: Way): Action {
     const draws = this.#draws;
     const { random } = draws;
-    draws.hasOneSlot = random.chance(form === 'script' ? 750 : 150);
+    draws.hasOneSlot = random.chance(form === 'script' ? 500 : 150);
     const isConnected = way === 'connection' || way === 'session';
     if (form === 'command')
       return draws.command(isConnected ? ['only-in-script'] : ['blocks', 'only-in-script']);
@@ -267,7 +267,7 @@ export class Generator {
     }
     if (form === 'watch') return { watch: this.#some(1, 2, () => draws.word('anyKey')) };
     const hasScripts = random.chance(150);
-    draws.hasOneSlot ||= hasScripts && random.chance(750);
+    draws.hasOneSlot ||= hasScripts && random.chance(500);
     const step = () => (hasScripts && random.chance(400) ? this.#script() : draws.command(NOT_NESTED));
     return { multi: this.#some(1, this.#stepsMax, step) };
   }
@@ -289,6 +289,7 @@ export class Generator {
       verb: onlyReads && random.chance(500) ? `${verb}_RO` : verb,
       through: random.pick(['call', 'pcall']),
       ending: random.chance(850) ? 'return' : random.pick(['raise', 'error']),
+      ...(random.chance(300) && { declares: random.below(2) }),
     };
   }
 

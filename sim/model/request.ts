@@ -12,6 +12,8 @@ export interface Script {
   readonly through: 'call' | 'pcall';
   /** After the commands it may raise an error, which discards its writes, or return one, which keeps them. */
   readonly ending: 'return' | 'raise' | 'error';
+  /** It declares only so many of its keys. Default: all. */
+  readonly declares?: number;
 }
 
 export interface Multi {
@@ -105,6 +107,12 @@ export function keysIn(action: Action): string[] {
   return [...new Set([...own, ...commandsIn(action).flatMap((words) => parse(words).keys)])];
 }
 
+/** The keys that a node sees before it runs the action's scripts. */
+export function declaredKeysIn(action: Action): string[] {
+  if ('multi' in action) return [...new Set(action.multi.flatMap(declaredKeysIn))];
+  return keysIn(action).slice(0, 'script' in action ? action.declares : undefined);
+}
+
 /** The last command gets the answer. A session wraps only that one. `terms` follow a read's level. */
 export function wireOf({ action, level }: Request, terms: Words = []): Words[] {
   if ('multi' in action) return [['MULTI'], ...action.multi.map(wordsOf), ['EXEC']];
@@ -137,7 +145,7 @@ function wordsOf(action: Exclude<Action, Multi | Inert>): Words {
   if ('script' in action) {
     const { verb, through, ending, script } = action;
     const source = verb.startsWith('EVALSHA') ? DIGEST : SOURCE;
-    return [verb, source, ...counted([keysIn(action)]), through, ending, ...counted(script)];
+    return [verb, source, ...counted([declaredKeysIn(action)]), through, ending, ...counted(script)];
   }
   const { guards, success, failure } = action;
   return [

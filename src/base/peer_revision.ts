@@ -37,4 +37,6 @@ export const PeerRevision = {
   Bundles: 14,
   /** Entries name their batch, whose results a node can recall. */
   Origins: 15,
+  /** Scripts in lanes and across shards, and the calls of the proxy. */
+  SpanningScripts: 15,
 } as const;

@@ -133,7 +133,7 @@ async function warnOfFirstSplit(link: ClusterLink): Promise<void> {
     const scripts = Number(infos[at]?.get('cross_slot_scripts'));
     if (scripts > 0)
       process.stderr.write(
-        `warning: node ${id} has cross_slot_scripts:${scripts}. With shards, such scripts may get CROSSSLOT: give their keys one {tag}.\n`,
+        `warning: node ${id} has cross_slot_scripts:${scripts}. With shards, such scripts may be slower: give their keys one {tag}.\n`,
       );
   }
 }

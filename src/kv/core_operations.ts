@@ -19,7 +19,7 @@ import {
   peerRevisionNeeded,
   runWrite,
 } from './requests/operation.ts';
-import type { Guard } from './requests/request.ts';
+import type { Evaluated, Guard, ScriptLane } from './requests/request.ts';
 import { editsField, nested } from './requests/request_codec.ts';
 import type { Result } from './requests/result.ts';
 import { sweepForeignKeys } from './shard/split.ts';
@@ -49,6 +49,20 @@ const cursor: field.Codec<{ readonly cursor: number; readonly key: Uint8Array }>
     return { cursor: field.decodeNumber(cursor), key: field.decodeBytes(key) };
   },
 };
+
+const once = field.optional<ScriptLane>({
+  encode: ({ session, number, openIndex, lane, isRepeated }) => [
+    session,
+    number,
+    openIndex,
+    lane,
+    Number(isRepeated),
+  ],
+  decode: (raw) => {
+    const [session, number, openIndex, lane, repeated] = field.decodeList(raw).map(field.decodeNumber);
+    return { session, number, openIndex, lane, isRepeated: repeated === 1 };
+  },
+});
 
 export const CORE_OPERATIONS: readonly Operation[] = [
   operation('transaction', {
@@ -156,15 +170,20 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       knowsForms: field.optional(field.flag),
       takesMessages: field.optional(field.flag),
       sourceAt: field.optional(field.number),
+      once,
     },
-    peerRevision: 4,
+    peerRevision: peerRevisionOfScript,
     answersValues: true,
   }),
   operation('program', {
     is: 'evaluated',
-    fields: { guards: guardsField, steps: field.list(nested(isStep, 'a program')) },
-    peerRevision: ({ guards, steps }) =>
-      Math.max(4, peerRevisionOfGuards(guards), highestPeerRevision(steps)),
+    fields: { guards: guardsField, steps: field.list(nested(isStep, 'a program')), once },
+    peerRevision: (program) =>
+      Math.max(
+        peerRevisionOfScript(program),
+        peerRevisionOfGuards(program.guards),
+        highestPeerRevision(program.steps),
+      ),
     answersValues: true,
   }),
   operation('script-kill', { is: 'administration', fields: {}, peerRevision: 12 }),
@@ -172,6 +191,17 @@ export const CORE_OPERATIONS: readonly Operation[] = [
     is: 'administration',
     fields: { sender: field.number, numbers: field.list(field.number) },
     peerRevision: PeerRevision.Origins,
+  }),
+  operation('txn-run', {
+    is: 'administration',
+    fields: {
+      txn: field.text,
+      sequence: field.number,
+      action: field.oneOf('call', 'undo', 'keep', 'discard', 'lane'),
+      step: field.optional(nested(isStep, 'a locked shard')),
+      once,
+    },
+    peerRevision: PeerRevision.SpanningScripts,
   }),
   operation('member-list', { is: 'administration', fields: {} }),
   operation('member-add', {
@@ -185,6 +215,10 @@ export const CORE_OPERATIONS: readonly Operation[] = [
   operation('member-promote', { is: 'administration', fields: { id: field.number } }),
   operation('member-transfer', { is: 'administration', fields: { id: field.number } }),
 ];
+
+function peerRevisionOfScript({ once }: Evaluated): number {
+  return once === undefined ? PeerRevision.Users : PeerRevision.SpanningScripts;
+}
 
 function drop({ store, keys, journal, isErasing }: ApplyContext, bucket: string): Result {
   if (isErasing) eraseBuckets(store, keys, bucket);

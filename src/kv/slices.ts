@@ -33,6 +33,8 @@ export class Slices<T> {
   readonly work: Work<T>;
   /** The cost of the last slice. */
   cost = 0;
+  /** The last slice ended because the work waits for something else. */
+  isWaiting = false;
 
   constructor(work: Work<T>) {
     this.work = work;
@@ -44,6 +46,7 @@ export class Slices<T> {
     for (;;) {
       const next = this.work.next();
       if (next.done === true) return next.value;
+      this.isWaiting = next.value === 'wait';
       if (next.value === 'wait') return 'unfinished';
       this.cost += next.value;
       if (this.cost >= SLICE_COST || maybe('short-slice')) return 'unfinished';

@@ -8,7 +8,7 @@
  */
 
 import { assert } from '../base/assert.ts';
-import { CorruptionError, DiskError } from '../base/errors.ts';
+import type { CorruptionError } from '../base/errors.ts';
 import { witness } from '../base/witness.ts';
 import type { Index } from '../log/entry.ts';
 import { deleteKeys } from './delete_keys.ts';
@@ -20,10 +20,9 @@ import { readFeed } from './reads/feed.ts';
 import type { SteppedRead } from './reads/long_reads.ts';
 import type { DerivedIndexes } from './reads/reading.ts';
 import { Reading, SteppedReading } from './reads/reading.ts';
-import type { DamageGuard } from './reads/stepped_reads.ts';
-import { GuardedRead, PinnedRead, scanCollection } from './reads/stepped_reads.ts';
+import { damageGuard, GuardedRead, PinnedRead, scanCollection } from './reads/stepped_reads.ts';
 import { emptyCatalogue } from './records/collections.ts';
-import { configurationKey, lentStoreKey, timeKey } from './records/key_space.ts';
+import { configurationKey, laneKey, lentStoreKey, timeKey } from './records/key_space.ts';
 import type { KeyValueStore } from './records/key_value_store.ts';
 import { LiveKeys, type MachineState } from './records/live_keys.ts';
 import { encodeStored, NEVER } from './records/stored_value.ts';
@@ -36,11 +35,13 @@ import {
   type Point,
   type PointRead,
   type Request,
+  type RequestOf,
+  type ScriptLane,
   SYSTEM_BUCKET,
   type Transaction,
   type Write,
 } from './requests/request.ts';
-import { errorResult, type Result } from './requests/result.ts';
+import type { Result } from './requests/result.ts';
 import { expires } from './requests/write_batch.ts';
 import { decodeWrite, type TimedWrite } from './requests/write_codec.ts';
 import { shardRefusal } from './shard/footprint.ts';
@@ -50,6 +51,7 @@ import { StateBefore } from './state_before.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
 import { adopt, type EntryToApply, type ForkWrites } from './transactions/adopt.ts';
 import { Draft } from './transactions/draft.ts';
+import { answerInLane } from './transactions/lanes.ts';
 import { loadSession, type SessionRecord } from './transactions/sessions.ts';
 import { runTransaction } from './transactions/transaction.ts';
 import { finish, type Work } from './work.ts';
@@ -134,8 +136,9 @@ export class StateMachine {
    * A state machine that continues from this one without changing it. The fork reads through to this store, so it is valid
    * only while this one applies no entry that the fork lacks.
    */
-  fork(): StateMachine {
+  fork(changes?: Pick<MachineState, 'nowMs' | 'shard'>): StateMachine {
     const state = { ...this.#state, drops: new Map(this.#state.drops) };
+    if (changes !== undefined) Object.assign(state, changes);
     const fork = new StateMachine(Draft.fork(this.#store), NO_JOURNAL, 'throw', null, state);
     fork.#indexes = this.#indexes;
     return fork;
@@ -159,11 +162,16 @@ export class StateMachine {
   }
 
   /** Executes a request on a fork of the state machine, as part of entry `index`. @throws CorruptionError, DiskError */
-  attempt(index: Index, timeMs: number, request: Point | Transaction): ResultOrWork {
+  attempt(
+    index: Index,
+    timeMs: number,
+    request: Point | Transaction | RequestOf<'lane-write'>,
+  ): ResultOrWork {
     const keys = this.#keys;
     keys.revision = index;
     keys.touchedBytes = 0;
     this.#state.nowMs = Math.max(this.#state.nowMs, timeMs);
+    if (request.type === 'lane-write') return this.#write(request, 'wanted');
     return request.type === 'transaction' ? runTransaction(keys, request) : runPoint(keys, request);
   }
 
@@ -231,6 +239,12 @@ export class StateMachine {
   /** The session, if it is open in this group. @throws CorruptionError, DiskError */
   session(id: number): SessionRecord | null {
     return loadSession(this.#keys, id);
+  }
+
+  /** What the lane answers to this attempt, or null if it is to be executed. @throws CorruptionError, DiskError */
+  answerInLane({ session, lane, number }: ScriptLane): Result | null {
+    const record = this.#store.get(laneKey(session, lane));
+    return record === null ? null : answerInLane(record, number);
   }
 
   /** Lets a new shard's feeds continue from positions in its parent, which must be at the same index. */
@@ -472,17 +486,5 @@ export class StateMachine {
     this.#store.put(timeKey, encodeStored(EMPTY, this.#keys.revision, timeMs));
   }
 
-  /** Turns corruption and disk errors into error results. */
-  readonly #guarded: DamageGuard = (task) => {
-    try {
-      return task();
-    } catch (error) {
-      if (error instanceof CorruptionError) {
-        this.onDamage(error);
-        return errorResult('corruption', error.message);
-      }
-      if (error instanceof DiskError) return errorResult('internal', error.message);
-      throw error;
-    }
-  };
+  readonly #guarded = damageGuard((error) => this.onDamage(error));
 }

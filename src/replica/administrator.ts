@@ -70,6 +70,9 @@ export class Administrator {
       case 'script-kill':
         this.#options.scripts.kill(done);
         return;
+      case 'txn-run':
+        done(errorResult('invalid', 'only a shard can be locked'));
+        return;
       case 'member-list':
         // Confirm leadership first: a newer leader may have changed the membership.
         this.#options.reads.confirm((result) =>

@@ -9,7 +9,7 @@ import { size } from '../base/sizes.ts';
 import type { Write } from '../kv/requests/request.ts';
 import { withTimeOf } from '../kv/requests/write_codec.ts';
 import type { EntryToApply } from '../kv/transactions/adopt.ts';
-import type { Attempt } from '../kv/transactions/evaluation.ts';
+import type { Attempt } from '../kv/transactions/workspace.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 
 /** Further entries are executed again. */

@@ -15,12 +15,13 @@ import { size } from '../base/sizes.ts';
 import type { Evaluated, PointRead, Write } from '../kv/requests/request.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import { decodeWrite } from '../kv/requests/write_codec.ts';
+import { SCRIPT_SPANS_SHARDS } from '../kv/shard/division.ts';
 import { hasReason } from '../kv/shard/footprint.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
-import { type Attempt, evaluate } from '../kv/transactions/evaluation.ts';
-import type { EffectsEntry } from '../kv/transactions/script_effects.ts';
+import { type Effects, evaluate } from '../kv/transactions/evaluation.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../kv/transactions/script_limits.ts';
+import type { Attempt } from '../kv/transactions/workspace.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import { type Entry, EntryKind, type Index, type Term } from '../log/entry.ts';
 import { ExecutedEntries } from './executed_entries.ts';
@@ -61,7 +62,7 @@ type ForecastOptions = Pick<
 export interface Prediction {
   readonly result: Result;
   /** The effects of a script, or null if there are none. */
-  readonly write: EffectsEntry | null;
+  readonly write: Effects['write'];
   /** A key may have expired since the last entry. An entry must commit that time before a client sees the result. */
   readonly needsTime: boolean;
 }
@@ -81,7 +82,7 @@ export class Forecast {
   #fork: Fork | null = null;
   /** The latest evaluation, until its entry is appended. */
   #latest: {
-    readonly write: EffectsEntry;
+    readonly write: Write;
     readonly attempt: Attempt;
     readonly index: Index;
     readonly term: Term;
@@ -116,6 +117,9 @@ export class Forecast {
         attempt === undefined || write === null ? null : { write, attempt, index: options.index, term };
       if (crossesSlots === true) this.#options.onCrossSlot?.();
       if (hasReason(result, 'wrong-shard') || hasReason(result, 'locked')) return result;
+      // An error ends the batch, so no later command overtakes the script while it runs across shards.
+      if (hasReason(result, 'leaves-shard'))
+        return this.#maySpan ? result : { result: SCRIPT_SPANS_SHARDS, write, needsTime };
       return { result, write, needsTime };
     } catch (error) {
       return this.#failureOf(error);
@@ -123,6 +127,10 @@ export class Forecast {
       if (this.startedAtMs !== null) this.onBusy();
       this.startedAtMs = null;
     }
+  }
+
+  get #maySpan(): boolean {
+    return (this.#options.commonRevision?.() ?? PeerRevision.SpanningScripts) >= PeerRevision.SpanningScripts;
   }
 
   readonly #mayPack = (): boolean =>

@@ -86,7 +86,7 @@ export interface ReplicaOptions {
   /** The revision of the protocol that every member is known to understand; absent: this node's own. */
   readonly commonRevision?: () => number;
   readonly turns: Turns;
-  /** Called for each script that a split might make fail, because it does not keep to the slot of its first key. */
+  /** Called for each script that a split might slow down, because it does not keep to the slot of its first key. */
   readonly onCrossSlot?: () => void;
   readonly gate?: WriteGate;
   /** Set if the group is a shard. */

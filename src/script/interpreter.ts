@@ -5,7 +5,7 @@
  */
 import { maybe } from '../base/rare.ts';
 import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/transactions/evaluation.ts';
-import { finish, type Work } from '../kv/work.ts';
+import { cancel, finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { withoutForms } from '../protocol/script_forms.ts';
 import type { Share } from './budget.ts';
@@ -74,9 +74,22 @@ function fitsInPlace({ source, keys, args }: LuaJob): boolean {
 function callInPlace(call: Work<Reply>, { clock }: ScriptStore, onCost: (steps: number) => void): Reply {
   let parts = 0;
   let untilMs = 0;
-  return finish(call, (steps) => {
+  return finish(withoutWaits(call), (steps) => {
     onCost(steps);
     if (++parts === UNTIMED_PARTS) untilMs = clock.monotonicMs() + COMMAND_MS;
     else if (parts > UNTIMED_PARTS && clock.monotonicMs() > untilMs) throw new TooLongInPlace();
   });
+}
+
+/** A command waits if its shard is on another node. @throws TooLongInPlace */
+function* withoutWaits(call: Work<Reply>): Work<Reply> {
+  try {
+    for (let next = call.next(); ; next = call.next()) {
+      if (next.done === true) return next.value;
+      if (next.value === 'wait') throw new TooLongInPlace();
+      yield next.value;
+    }
+  } finally {
+    cancel(call);
+  }
 }

@@ -8,6 +8,7 @@ import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../kv/journal.ts';
 import { shardOfGroup } from '../kv/shard/shard_group.ts';
 import { StateDigest } from '../kv/state_digest.ts';
 import { StateMachine } from '../kv/state_machine.ts';
+import type { Interpreter } from '../kv/transactions/evaluation.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { Work } from '../kv/work.ts';
 import type { Entry, GroupId } from '../log/entry.ts';
@@ -76,7 +77,7 @@ export function hostGroup(
   shared: SharedParts,
   shard: ShardParts | null = null,
 ): HostedGroup {
-  const { options, log, peers, encoder, diskMonitor, cursors, onFailure } = shared;
+  const { options, log, peers, encoder, diskMonitor, onFailure } = shared;
   const { id, members, clock, random } = options;
   const logger = shard === null ? options.logger : withFields(options.logger, { shard: shard.hooks.first });
   const { group, store, hardState } = parts;
@@ -114,14 +115,7 @@ export function hostGroup(
     resultBudget: shared.resultBudget,
     upgradeRefusal: (request) => upgradeRefusal(request, peers.earliestMember()),
     scriptLimits: options.scriptLimits,
-    interpret: luaInterpreter({
-      commands: options.commands ?? COMMAND_TABLE,
-      limits: { ...(options.limits ?? DEFAULT_LIMITS), commonRevision: () => peers.commonRevision() },
-      runner: options.luaRunner,
-      cursors,
-      audienceOf: shared.audienceOf,
-      drawSeed: () => random.below(2 ** 32),
-    }),
+    interpret: interpreterOf(shared),
     clock,
     random,
     logger,
@@ -149,6 +143,17 @@ export function hostGroup(
   const router = shard?.router ?? makeRouter(group, replica, shared);
   const hosted: HostedGroup = { stateMachine, ...parts, log: groupLog, replica, router };
   return hosted;
+}
+
+export function interpreterOf({ options, peers, cursors, audienceOf }: SharedParts): Interpreter {
+  return luaInterpreter({
+    commands: options.commands ?? COMMAND_TABLE,
+    limits: { ...(options.limits ?? DEFAULT_LIMITS), commonRevision: () => peers.commonRevision() },
+    runner: options.luaRunner,
+    cursors,
+    audienceOf,
+    drawSeed: () => options.random.below(2 ** 32),
+  });
 }
 
 /** A shard has no founders: its first configuration is an entry of its log, so an empty replica takes itself for no voter. */

@@ -204,7 +204,7 @@ describe('a node', () => {
       say(line);
     rig.run(100);
     expect(say('INFO Stats')).toMatch(
-      /role:leader .* # Stats .*processed:8 .*replies:1 .*hits:2 keyspace_misses:1 .* cross_slot_scripts:0$/,
+      /role:leader .* # Stats .*processed:8 .*replies:1 .*hits:2 keyspace_misses:1 .* cross_slot_scripts:0 cross_shard_scripts:0 cross_shard_digests:$/,
     );
     expect(say('INFO')).toMatch(
       /connected_clients:1 .*# Keyspace db0:keys=2,expires=1,avg_ttl=0 db2:keys=1,expires=0,avg_ttl=0$/,

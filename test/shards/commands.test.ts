@@ -125,19 +125,6 @@ describe('commands over several shards', () => {
     expect(client.ask(`MGET ${A} ${B} ${C}`)).toEqual(['60', '60', '60']);
   });
 
-  it('let a script use the shard of its keys, and refuse any other without writing', () => {
-    client.ask('FLUSHALL');
-    const script = (body: string, ...keys: string[]) => client.ask(['EVAL', body, `${keys.length}`, ...keys]);
-    expect(script("redis.call('SET', KEYS[1], 1) return redis.call('INCR', '{t}other')", '{t}one')).toBe(1);
-    expect(script('return 1', A, B)).toMatch(/^-CROSSSLOT .*\{tag\}/);
-    expect(script(`redis.call('SET', KEYS[1], 1) redis.pcall('GET', '${B}') return 1`, A)).toMatch(
-      /^-CROSSSLOT/,
-    );
-    expect(script("redis.call('SET', KEYS[1], 1) return redis.call('KEYS', '*')", A)).toMatch(/^-CROSSSLOT/);
-    expect(script('return 7')).toBe(7);
-    expect(client.ask(`GET ${A}`)).toBeNull();
-  });
-
   it('execute a write of a session once, at any node and after a further split', () => {
     const own = split();
     const [one, other] = [own.client(1), own.client(2)];

@@ -147,8 +147,8 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     name: 'aborted-script-publishes',
     what: 'a script that fails still publishes its messages',
     file: 'src/kv/transactions/evaluation.ts',
-    find: "if (end === 'failed') return this.#end(null, result);",
-    replace: "if (end === 'failed') return this.#end(null, withMessages(result, this.#messages));",
+    find: "end === 'failed' ? result : withMessages(result, this.#messages)",
+    replace: 'withMessages(result, this.#messages)',
   },
   {
     name: 'aborted-transaction-publishes',

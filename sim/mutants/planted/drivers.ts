@@ -67,7 +67,7 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
     name: 'lane-dropped-across-shards',
     what: "a driver's write to several shards is executed outside its lane",
     file: 'src/server/routing/pipeline.ts',
-    find: 'transactions.execute(write, { session, number, lane, openIndex }, this.#requester)',
+    find: 'transactions.execute(write, once, this.#requester)',
     replace: 'transactions.execute(write, null, this.#requester)',
   },
   {

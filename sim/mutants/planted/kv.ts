@@ -5,7 +5,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
   {
     name: 'damage-is-absence',
     what: 'a read that hits corruption reports the key as missing',
-    file: 'src/kv/state_machine.ts',
+    file: 'src/kv/reads/stepped_reads.ts',
     find: "        return errorResult('corruption', error.message);\n",
     replace: "        return { type: 'value', value: null };\n",
   },
@@ -335,7 +335,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
   {
     name: 'effects-after-conflict',
     what: 'the effects of a script are applied although a watched key has changed',
-    file: 'src/kv/transactions/evaluation.ts',
+    file: 'src/kv/transactions/workspace.ts',
     find: " || compared.branch === 'failure'",
     replace: '',
   },
@@ -343,8 +343,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'effects-of-failed-script',
     what: 'a failed script keeps its writes',
     file: 'src/kv/transactions/evaluation.ts',
-    find: "if (end === 'failed') return this.#end(null, result);",
-    replace: "if (end === 'failed') return this.#end(this.#effects.toEntry(), result);",
+    find: "const write = end === 'failed' ? null : workspace.toEntry();",
+    replace: "const write = end === 'failed' && once !== undefined ? null : workspace.toEntry();",
   },
   {
     name: 'flushall-drops-users',

@@ -37,7 +37,9 @@ export function callThrough(driver: SimDriver, audit: Audit, done: () => void): 
     const { error } = outcome;
     if (!(error instanceof DriverError)) throw error;
     const { code, message, mayHaveApplied } = error;
-    // A driver cannot repeat a script or PUBLISH, and the node may not know what an earlier attempt did.
+    if (code === 'UNKNOWN_OUTCOME' && hasScript(request.action) && !call.isBeforeUpgrade)
+      audit.world.fail('unknown outcome', `a driver has not repeated ${call}: ${message}`);
+    // A driver cannot repeat PUBLISH, and the node may not know what an earlier attempt did.
     if (code === 'UNKNOWN_OUTCOME' || (code in PREFIXES && code !== 'SCRIPT' && mayHaveApplied))
       return 'unknown';
     if (!(code in PREFIXES)) return driver.endingOf(outcome);

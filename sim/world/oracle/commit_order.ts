@@ -1,6 +1,7 @@
 /**
  * Follows each call through the nodes to its log entries, by the reports of `src/base/witness.ts`, and announces those
- * entries in the order in which they are first applied. A transaction across shards counts at its home's commit.
+ * entries in the order in which they are first applied. A transaction across shards counts at its home's commit, and so does each
+ * script of a round, in order.
  *
  * It believes the product only about whether, where and at what time a call executed. If the product is wrong about that,
  * the model's state departs from the real one, and a later answer shows it.
@@ -38,7 +39,7 @@ export class CommitOrder implements Witness {
   readonly #listener: EntryListener;
   readonly #commandCounts = new WeakMap<object, number>();
   readonly #calls = new WeakMap<object, Call>();
-  readonly #transactions = new Map<string, { readonly call: Call; readonly parts: Part[] }>();
+  readonly #transactions = new Map<string, { readonly calls: Call[]; readonly parts: Part[] }>();
   readonly #frames = new Map<number, readonly (Call | undefined)[]>();
   /** By group, index and term. */
   readonly #proposed = new Map<string, Write>();
@@ -64,7 +65,7 @@ export class CommitOrder implements Witness {
   onDerived(made: object | string, source: object): void {
     const call = this.#callOf(source);
     if (call === undefined) return;
-    if (typeof made === 'string') this.#transactions.set(made, { call, parts: [] });
+    if (typeof made === 'string') this.#transactionOf(made).calls.push(call);
     else this.#link(made, call);
   }
 
@@ -115,22 +116,29 @@ export class CommitOrder implements Witness {
 
   #onEntry(write: Write, result: Result, part: Part): void {
     if (write.type === 'txn-prepare') {
-      if (result.type === 'transaction') this.#transactions.get(write.txn)?.parts.push(part);
+      if (result.type === 'transaction') this.#transactionOf(write.txn).parts.push(part);
     } else if (write.type === 'txn-commit') {
       const transaction = this.#transactions.get(write.txn);
       this.#transactions.delete(write.txn);
       if (transaction === undefined || result.type !== 'list') return;
       const [flag] = result.items;
       const event = flag.type === 'flag' && flag.value ? 'onExecuted' : 'onDecided';
-      this.#listener[event](transaction.call, momentOf(transaction.parts, []));
+      for (const call of transaction.calls) this.#listener[event](call, momentOf(transaction.parts, []));
     } else {
       const call = this.#callOf(write);
       if (call === undefined) return;
       // TXN has commands for that branch. For MULTI it means that a key had changed.
-      const hasFailedGuard = result.type === 'transaction' && result.branch === 'failure';
+      const answer = ('answer' in write && write.type === 'lane-write' && write.answer) || result;
+      const hasFailedGuard = answer.type === 'transaction' && answer.branch === 'failure';
       if (hasFailedGuard && 'multi' in call.request.action) return;
       this.#listener.onExecuted(call, momentOf([part], stringsIn(result)));
     }
+  }
+
+  #transactionOf(txn: string): { readonly calls: Call[]; readonly parts: Part[] } {
+    const transaction = this.#transactions.get(txn) ?? { calls: [], parts: [] };
+    this.#transactions.set(txn, transaction);
+    return transaction;
   }
 
   /** Sessions wrap a write anew on its way, so the inner write carries the link. */
@@ -144,7 +152,9 @@ export class CommitOrder implements Witness {
 }
 
 function innerOf(request: object): object {
-  return 'session' in request && 'write' in request ? (request.write as object) : request;
+  return 'session' in request && 'write' in request && !('answer' in request)
+    ? (request.write as object)
+    : request;
 }
 
 function isRefusal(result: Result): boolean {

@@ -7,7 +7,7 @@
  */
 import { Draft, type Moment, nameOf } from '../../model/database.ts';
 import { describe, ErrorReply, type Expected, matches, type Reply } from '../../model/reply.ts';
-import { hasScript, hasTrait, isWords, keysIn, type Request } from '../../model/request.ts';
+import { declaredKeysIn, hasScript, hasTrait, isWords, type Request } from '../../model/request.ts';
 import { Call, type Connection } from './call.ts';
 import { CommitOrder, type EntryListener } from './commit_order.ts';
 import { changedWatch, executeAt, explain, mayAbort, refusalOf } from './explain.ts';
@@ -89,10 +89,12 @@ export class Oracle implements EntryListener {
   }
 
   /** Whether the shards explain this CROSSSLOT error. */
-  mayCrossSlots({ request: { action }, keys }: Call, error: string): boolean {
+  mayCrossSlots({ request: { action }, keys, isBeforeUpgrade }: Call, error: string): boolean {
     const isEvaluated =
       hasScript(action) || (!isWords(action) && (keys === null || hasTrait(action, 'evaluated')));
-    return (isEvaluated || error.includes('a vector set')) && this.timeline.shardsOf(keys).length > 1;
+    // A script that declares no key starts in the first shard.
+    const isSpread = this.timeline.shardsOf(isEvaluated ? null : keys).length > 1;
+    return isSpread && (error.includes('a vector set') || (isEvaluated && isBeforeUpgrade));
   }
 
   /** The call's outcome is unknown, and its connection goes on. */
@@ -173,10 +175,10 @@ export class Oracle implements EntryListener {
     return this.#shardsOf(other).filter((first) => own.includes(first));
   }
 
-  /** A script is routed by the keys that it names. If it was not refused, it has ended before a scan of several shards. */
+  /** A script keeps its order with the shards of the keys that it declares. One that declares none keeps it with all. */
   #shardsOf({ keys, request: { action } }: Call): number[] {
-    const shards = this.timeline.shardsOf(keys);
-    return shards.length > 1 && hasScript(action) ? this.timeline.shardsOf(keysIn(action)) : shards;
+    const declared = hasScript(action) ? declaredKeysIn(action) : [];
+    return this.timeline.shardsOf(declared.length > 0 ? declared : keys);
   }
 
   #failAnswer(call: Call, reply: Reply, answers: readonly Expected[]): void {

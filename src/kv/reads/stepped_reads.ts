@@ -1,14 +1,13 @@
 /** Adapters that run long point reads and collection scans in steps, and turn their errors into results. */
 
-import { EnvelopeError } from '../../base/errors.ts';
+import { CorruptionError, DiskError, EnvelopeError } from '../../base/errors.ts';
 import { wrongTypeResult } from '../records/live_keys.ts';
 import { answerTooLong } from '../requests/answers.ts';
 import { operationOf, runPoint } from '../requests/operation.ts';
 import type { CollectionScan, PointRead } from '../requests/request.ts';
 import { ANSWER_BYTES_MAX } from '../requests/request.ts';
 import { answerBytes } from '../requests/request_batch.ts';
-import type { Result } from '../requests/result.ts';
-import { errorResult } from '../requests/result.ts';
+import { errorResult, type Result } from '../requests/result.ts';
 import { isWork, Slices } from '../slices.ts';
 import type { Work } from '../work.ts';
 import type { SteppedRead } from './long_reads.ts';
@@ -80,4 +79,20 @@ export function* scanCollection(reading: Reading, read: CollectionScan): Steps<R
       return errorResult('invalid', error.message);
     return wrongTypeResult(error);
   }
+}
+
+/** Turns corruption and disk errors into error results. */
+export function damageGuard(onDamage: (error: CorruptionError) => void): DamageGuard {
+  return (task) => {
+    try {
+      return task();
+    } catch (error) {
+      if (error instanceof CorruptionError) {
+        onDamage(error);
+        return errorResult('corruption', error.message);
+      }
+      if (error instanceof DiskError) return errorResult('internal', error.message);
+      throw error;
+    }
+  };
 }

@@ -40,6 +40,8 @@ export function builtBytes(write: Write | Point, machine: StateMachine): number 
     case 'shard-session-write':
     case 'lane-write':
       return builtBytes(write.write, machine);
+    case 'txn-write':
+      return write.writes.reduce((sum, one) => sum + builtBytes(one, machine), 0);
     case 'set-range':
       return paddingBytes(write, write.offset, machine);
     case 'bit-set':

@@ -180,6 +180,16 @@ export type Transaction = Extract<LargeWrite, { type: 'transaction' }>;
 export type OnceWrite = PointWrite | LargeWrite;
 export type Write = OnceWrite | Union<OtherWrites>;
 
+/** The place of a driver's script among its writes: see `kv/transactions/lanes.ts`. */
+export interface ScriptLane {
+  readonly session: number;
+  readonly number: number;
+  readonly openIndex: number;
+  readonly lane: number;
+  /** An earlier attempt may still be on its way. */
+  readonly isRepeated: boolean;
+}
+
 export interface Script extends OfKeys {
   readonly type: 'script';
   readonly source: Uint8Array;
@@ -197,6 +207,7 @@ export interface Script extends OfKeys {
   readonly takesMessages?: boolean;
   /** Only between nodes: the script has that one of its batch's sources. See `shared_sources.ts`. */
   readonly sourceAt?: number;
+  readonly once?: ScriptLane;
 }
 
 /** A request that a script or a MULTI block may contain. */
@@ -210,7 +221,12 @@ export type Step =
 /** Requests that only the leader executes, replicating their writes. A `program` is a MULTI block with scripts or scans. */
 export type Evaluated =
   | Script
-  | { readonly type: 'program'; readonly guards: readonly Guard[]; readonly steps: readonly Step[] };
+  | {
+      readonly type: 'program';
+      readonly guards: readonly Guard[];
+      readonly steps: readonly Step[];
+      readonly once?: ScriptLane;
+    };
 
 /**
  * The consistency level of a read:
@@ -244,6 +260,16 @@ export type Administration =
   | { readonly type: 'script-kill' }
   /** The results of the sender's batches with these numbers: see `replica/recent_results.ts`. Any replica answers it. */
   | { readonly type: 'recall'; readonly sender: number; readonly numbers: readonly number[] }
+  /** A coordinator's next action in a shard that it has locked: see `kv/shard/locked_shard.ts`. */
+  | {
+      readonly type: 'txn-run';
+      readonly txn: string;
+      /** The number of its earlier actions there. */
+      readonly sequence: number;
+      readonly action: 'call' | 'undo' | 'keep' | 'discard' | 'lane';
+      readonly step?: Step;
+      readonly once?: ScriptLane;
+    }
   | { readonly type: 'member-list' }
   /** A shard's members have the ids that the first group gave them. */
   | { readonly type: 'member-add'; readonly address: string; readonly identity: number; readonly id?: number }

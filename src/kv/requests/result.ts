@@ -99,6 +99,7 @@ export const FAILURES = {
     'unavailable',
     'a transaction over several shards holds the key, or its shard is splitting or has a new leader',
   ],
+  'leaves-shard': ['invalid', 'the script needs keys of another shard'],
   'session-unproven': ['unavailable', 'the shard needs a later proof that the session is open'],
 } as const satisfies Record<string, readonly [ErrorCode, string]>;
 

@@ -2,8 +2,8 @@
 
 import { hasKey } from '../../codec/slots.ts';
 import { isPoint, keysOf } from '../requests/operation.ts';
-import { type OfKey, type Request, SYSTEM_BUCKET } from '../requests/request.ts';
-import { failure, type Result } from '../requests/result.ts';
+import { isEvaluated, type OfKey, type Request, SYSTEM_BUCKET } from '../requests/request.ts';
+import { failure, type Reason, type Result } from '../requests/result.ts';
 import { type Holdings, isLocked, isShard, lockName } from './shard_state.ts';
 
 /** `all`: any key of the shard, or of the cluster. */
@@ -29,6 +29,8 @@ const KEYLESS: ReadonlySet<Request['type']> = new Set([
   'shard-adopt',
   'shard-mark',
   'txn-continue',
+  'txn-run',
+  'txn-write',
   'txn-commit',
   'txn-finish',
   'txn-inquire',
@@ -81,9 +83,11 @@ export function shardRefusal(state: Holdings, request: Request): Result | null {
     return state.intents.size > 0 ? LOCKED : null;
   }
   // A script without keys may still touch some, so the first group leaves it to a shard.
-  if (!isShard(state) && (request.type === 'script' || request.type === 'program')) return WRONG_SHARD;
+  if (!isShard(state) && isEvaluated(request)) return WRONG_SHARD;
   for (const { key } of footprint) if (!hasKey(state, key)) return WRONG_SHARD;
   if (state.intents.size === 0) return null;
+  // The holder of the whole shard may be running this very script, and will record that in its lane.
+  if (isEvaluated(request) && [...state.intents.values()].some(({ names }) => names === null)) return LOCKED;
   return footprint.some((key) => isLocked(state, lockName(key))) ? LOCKED : null;
 }
 
@@ -102,6 +106,6 @@ export function overlap(one: LockNames, other: LockNames): boolean {
   return false;
 }
 
-export function hasReason(result: Result | null | undefined, reason: 'wrong-shard' | 'locked'): boolean {
+export function hasReason(result: Result | null | undefined, reason: Reason): boolean {
   return result?.type === 'error' && result.reason === reason;
 }

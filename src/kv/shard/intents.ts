@@ -27,7 +27,7 @@ import {
   operation,
   runWrite,
 } from '../requests/operation.ts';
-import type { OfKey, OnceWrite, Point, PointWrite, RequestOf } from '../requests/request.ts';
+import type { OfKey, OnceWrite, Point, PointWrite, Request, RequestOf } from '../requests/request.ts';
 import { nested } from '../requests/request_codec.ts';
 import type { Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
@@ -39,6 +39,8 @@ import { writeInLane } from './lane_writes.ts';
 import { type Once, writeOnceInShard } from './shard_sessions.ts';
 import { type Intent, lockName, type ShardState, saveIntent, transactionKey } from './shard_state.ts';
 import { updateShard } from './split.ts';
+
+export type IntentWrite = OnceWrite | RequestOf<'packed-writes' | 'lane-write'>;
 
 declare module '../requests/request.ts' {
   interface OtherWrites {
@@ -67,6 +69,8 @@ declare module '../requests/request.ts' {
       readonly earlier: 'kept' | 'discarded';
       readonly points: readonly Point[];
     };
+    /** Gives the lock of a whole shard its writes: the effects of scripts, and their lanes. Answers `nothing` if it is gone. */
+    'txn-write': { readonly txn: string; readonly writes: readonly IntentWrite[] };
     /** Answers a list of whether it committed and the client's result, or `nothing` if the transaction was aborted. */
     'txn-commit': {
       readonly txn: string;
@@ -89,7 +93,7 @@ const NAMES_PER_STEP = 256;
 const txn = field.text;
 const OWN = { is: 'other-write', peerRevision: PeerRevision.Shards } as const;
 const onceWrite = nested(isOnceWrite, 'an intent');
-const writesField = field.list(onceWrite);
+const writesField = field.list(nested(isIntentWrite, 'an intent'));
 const keyField: field.Codec<OfKey> = {
   encode: ({ bucket, key }) => [bucket, key],
   decode: (raw) => {
@@ -98,15 +102,22 @@ const keyField: field.Codec<OfKey> = {
   },
 };
 const onceField: field.Codec<Once> = {
-  encode: ({ session, number, openIndex, lane }) => [
+  encode: ({ session, number, openIndex, lane, isTrial }) => [
     session,
     number,
     openIndex,
     ...(lane === undefined ? [] : [lane]),
+    ...(isTrial === true ? [1] : []),
   ],
   decode: (raw) => {
-    const [session, number, openIndex, lane] = field.decodeList(raw).map(field.decodeNumber);
-    return { session, number, openIndex, ...(lane !== undefined && { lane }) };
+    const [session, number, openIndex, lane, trial] = field.decodeList(raw).map(field.decodeNumber);
+    return {
+      session,
+      number,
+      openIndex,
+      ...(lane !== undefined && { lane }),
+      ...(trial === 1 && { isTrial: true }),
+    };
   },
 };
 
@@ -147,6 +158,16 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       return draftPoints(applying, txn, intent, writes, points);
     },
   }),
+  operation('txn-write', {
+    ...OWN,
+    fields: { txn, writes: writesField },
+    peerRevision: ({ writes }) => Math.max(PeerRevision.SpanningScripts, highestPeerRevision(writes)),
+    apply({ keys }, { txn, writes }) {
+      if (!shardOf(keys).intents.has(txn)) return NOTHING;
+      saveWrites(keys, txn, writes);
+      return OK;
+    },
+  }),
   operation('txn-commit', {
     ...OWN,
     fields: {
@@ -155,7 +176,10 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       result: field.nullable<Result>({ encode: encodeResult, decode: decodeResult }),
       once: field.optional(onceField),
     },
-    peerRevision: ({ once }) => (once?.lane === undefined ? PeerRevision.Shards : PeerRevision.Lanes),
+    peerRevision: ({ once }) => {
+      if (once?.isTrial === true) return PeerRevision.SpanningScripts;
+      return once?.lane === undefined ? PeerRevision.Shards : PeerRevision.Lanes;
+    },
     answersValues: true,
     apply: commit,
   }),
@@ -279,17 +303,35 @@ function* executeWrites(applying: ApplyContext, txn: string, intent: Intent): Wo
   const asPrepared = new LiveKeys(keys.cells, { ...keys.state, nowMs: intent.timeMs });
   asPrepared.revision = intent.revision;
   let result = OK;
+  let isAsPrepared = intent.names !== null;
   for (const write of loadWrites(keys, txn)) {
+    const isOfKeys = isPoint(write) || isOfScript(write);
+    isAsPrepared ||= isOfKeys;
     result = yield* runWrite(
-      isPoint(write) ? { ...applying, keys: asPrepared } : { ...applying, isErasing: true },
+      isOfKeys ? { ...applying, keys: asPrepared } : { ...applying, isErasing: true },
       write,
     );
+    keys.touchedBytes += isOfScript(write) ? takeTouchedBytes(asPrepared) : 0;
     yield 1;
   }
   keys.touchedBytes += asPrepared.touchedBytes;
-  if (intent.names !== null)
-    keys.state.nextDueMs = Math.min(keys.state.nextDueMs, asPrepared.state.nextDueMs);
+  if (isAsPrepared) keys.state.nextDueMs = Math.min(keys.state.nextDueMs, asPrepared.state.nextDueMs);
   return result;
+}
+
+/** Each script has its limits to itself, as it had when it ran. */
+function takeTouchedBytes(keys: LiveKeys): number {
+  const { touchedBytes } = keys;
+  keys.touchedBytes = 0;
+  return touchedBytes;
+}
+
+function isOfScript({ type }: Request): boolean {
+  return type === 'transaction' || type === 'packed-writes' || type === 'lane-write';
+}
+
+function isIntentWrite(request: Request): request is IntentWrite {
+  return isOnceWrite(request) || isOfScript(request);
 }
 
 function release(keys: LiveKeys, txn: string): void {
@@ -299,11 +341,11 @@ function release(keys: LiveKeys, txn: string): void {
   keys.state.shard = { ...shard, intents: without(shard.intents, txn) };
 }
 
-function saveWrites({ cells }: LiveKeys, txn: string, writes: readonly OnceWrite[]): void {
+function saveWrites({ cells }: LiveKeys, txn: string, writes: readonly IntentWrite[]): void {
   cells.put(transactionKey(Owner.IntentWrites, txn), encode(writesField.encode(writes)));
 }
 
-function loadWrites({ cells }: LiveKeys, txn: string): readonly OnceWrite[] {
+function loadWrites({ cells }: LiveKeys, txn: string): readonly IntentWrite[] {
   const bytes = cells.get(transactionKey(Owner.IntentWrites, txn));
   return bytes === null ? [] : writesField.decode(decode(new Uint8Array(bytes)));
 }

@@ -12,9 +12,15 @@ import {
   peerRevisionNeeded,
   runWrite,
 } from '../requests/operation.ts';
+import type { RequestOf, ScriptLane } from '../requests/request.ts';
+import { answerBytes } from '../requests/request_batch.ts';
 import { nested } from '../requests/request_codec.ts';
-import { failure, type Result } from '../requests/result.ts';
+import { errorResult, failure, type Result } from '../requests/result.ts';
+import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 import { addLane, answerInLane, isPlainPut, lendLaneRecord } from '../transactions/lanes.ts';
+import type { PackedWrites } from '../transactions/packed_writes.ts';
+import { isEmptyAnswer } from '../transactions/readiness.ts';
+import { NO_EFFECTS } from '../transactions/script_effects.ts';
 import { loadSession, notOpen, storeSession } from '../transactions/sessions.ts';
 import type { Work } from '../work.ts';
 import type { Once } from './shard_sessions.ts';
@@ -24,28 +30,42 @@ export type InLane = Once & { readonly lane: number };
 
 declare module '../requests/request.ts' {
   interface OtherWrites {
-    'lane-write': InLane & { readonly write: OnceWrite };
+    /** With an `answer`, the write holds a script's effects. The lane keeps that answer, and the result is the write's own. */
+    'lane-write': InLane & { readonly write: OnceWrite | PackedWrites; readonly answer?: Result };
   }
 }
+
+/** With the most that a script may write, this still fits a peer frame. */
+const KEPT_ANSWER_BYTES_MAX = 8 * 1024 * 1024;
+const NOT_KEPT = errorResult(
+  'invalid',
+  'the script has taken effect, but its answer was too long to keep for a retry',
+);
 
 export const LANE_WRITE = operation('lane-write', {
   is: 'other-write',
   fields: {
     session: field.number,
     number: field.number,
-    write: nested(isOnceWrite, 'a lane'),
+    write: nested((write) => isOnceWrite(write) || write.type === 'packed-writes', 'a lane'),
     lane: field.number,
     openIndex: field.number,
+    isTrial: field.optional(field.flag),
+    answer: field.optional<Result>({ encode: encodeResult, decode: decodeResult }),
   },
-  peerRevision: ({ write }) => Math.max(PeerRevision.Lanes, peerRevisionNeeded(write)),
+  peerRevision: ({ write, isTrial, answer }) =>
+    Math.max(
+      isTrial === undefined && answer === undefined ? PeerRevision.Lanes : PeerRevision.SpanningScripts,
+      peerRevisionNeeded(write),
+    ),
   answersValues: ({ write }) => answersValues(write),
   apply(applying, once) {
     const { keys } = applying;
     const { write } = once;
-    if (!isPlainPut(write))
-      return writeInLane(keys, once, () =>
-        runWrite(isPoint(write) ? applying : { ...applying, isErasing: true }, write),
-      );
+    if (!isPlainPut(write)) {
+      const execute = () => runWrite(isPoint(write) ? applying : { ...applying, isErasing: true }, write);
+      return writeInLane(keys, once, execute, once.answer);
+    }
     const key = laneKey(once.session, once.lane);
     const known = enterLane(keys, once, key);
     if (known !== null) return known;
@@ -56,13 +76,38 @@ export const LANE_WRITE = operation('lane-write', {
   },
 });
 
-export function* writeInLane(keys: LiveKeys, once: InLane, execute: () => Work<Result>): Work<Result> {
+/** @param answer What the lane keeps in place of a transaction's result. */
+export function* writeInLane(
+  keys: LiveKeys,
+  once: InLane,
+  execute: () => Work<Result>,
+  answer?: Result,
+): Work<Result> {
   const key = laneKey(once.session, once.lane);
   const known = enterLane(keys, once, key);
   if (known !== null) return known;
   const result = yield* execute();
-  keys.cells.put(key, lendLaneRecord(once.number, result));
+  if (once.isTrial === true && isEmptyAnswer(result)) return result;
+  keys.cells.put(
+    key,
+    lendLaneRecord(once.number, result.type === 'transaction' ? (answer ?? result) : result),
+  );
   return result;
+}
+
+/**
+ * The write that keeps a script's answer in its lane, or null if none is needed. A script that writes nothing needs one only if it
+ * is repeated: an earlier attempt might otherwise arrive later, find another state, and write.
+ */
+export function recordOfScript(
+  once: ScriptLane | undefined,
+  result: Result,
+  hasWritten: boolean,
+): RequestOf<'lane-write'> | null {
+  if (once === undefined || !(hasWritten || once.isRepeated)) return null;
+  const { session, number, lane, openIndex } = once;
+  const answer = answerBytes(result) <= KEPT_ANSWER_BYTES_MAX ? result : NOT_KEPT;
+  return { type: 'lane-write', session, number, write: NO_EFFECTS, lane, openIndex, answer };
 }
 
 /** Returns the stored answer or a refusal, or null if the write is to be executed. */

@@ -29,11 +29,13 @@ export interface Once {
   readonly openIndex: number;
   /** Set for a driver's write: see `kv/transactions/lanes.ts`. */
   readonly lane?: number;
+  /** An attempt of a blocking command. If it finds nothing, the lane stays open for the next. */
+  readonly isTrial?: boolean;
 }
 
 declare module '../requests/request.ts' {
   interface OtherWrites {
-    'shard-session-write': Omit<Once, 'lane'> & { readonly write: OnceWrite };
+    'shard-session-write': Omit<Once, 'lane' | 'isTrial'> & { readonly write: OnceWrite };
     /** In the first group: renews the session for its idle time and `RENEWAL_SHARE` more. Answers the entry's index. */
     'session-touch': { readonly session: number; readonly owner: string };
     /** In a shard: these sessions had ended by that index of the first group. */

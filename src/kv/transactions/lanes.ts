@@ -10,7 +10,7 @@ import { concatBytes } from '../../codec/bytes.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
 import { laneKey } from '../records/key_space.ts';
 import type { Cells } from '../records/key_value_store.ts';
-import type { OnceWrite, RequestOf } from '../requests/request.ts';
+import type { RequestOf, Write } from '../requests/request.ts';
 import { errorResult, type Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 
@@ -26,7 +26,7 @@ const decoder = new Decoder();
 const head = new Uint8Array(2 * VARINT_BYTES_MAX + 1);
 
 /** The most common write of drivers. It has a short log entry, and does not look up the key that it replaces. */
-export function isPlainPut(write: OnceWrite): write is RequestOf<'set-if'> {
+export function isPlainPut(write: Write): write is RequestOf<'set-if'> {
   return (
     write.type === 'set-if' &&
     write.condition.type === 'always' &&

@@ -23,6 +23,8 @@ import { TooLarge } from './script_limits.ts';
 
 export type EffectsEntry = Transaction | PackedWrites;
 
+export const NO_EFFECTS: Transaction = { type: 'transaction', guards: [], success: [], failure: [] };
+
 const MIB = 1024 * 1024;
 /** A transaction is encoded in one turn. Each of its writes counts as `COMMAND_OVERHEAD_BYTES` more. */
 const TRANSACTION_BYTES_MAX = VALUE_BYTES_MAX + 2 * MIB;

@@ -5,11 +5,9 @@
 
 import { Queue } from '../../base/queue.ts';
 import { witness } from '../../base/witness.ts';
-import { isOnceWrite, isWrite } from '../../kv/requests/operation.ts';
-import type { OnceWrite, Request } from '../../kv/requests/request.ts';
+import { isWrite } from '../../kv/requests/operation.ts';
+import type { Evaluated, OnceWrite, Request } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import type { Once } from '../../kv/shard/shard_sessions.ts';
-import { LANES_MAX } from '../../kv/transactions/lanes.ts';
 import { type Message, takeMessages } from '../../kv/transactions/messages.ts';
 import type { FoundCommand } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
@@ -21,19 +19,13 @@ import { TASKS } from '../handlers/handlers.ts';
 import { NOT_A_MEMBER } from '../pubsub/publisher.ts';
 import { isStaleRead } from '../routing/router_job.ts';
 import { Conversation, isRequest } from '../session/conversation.ts';
-import type { Claim } from '../shards/transactions/session_proofs.ts';
 import { type Body, type Call, errorBody } from './call.ts';
 import { CallQueues, type QueueListener, type Routed } from './call_queues.ts';
 import { errorOfCall, isRepeatable, type Problem, problemOfReply, problemOfResult } from './errors.ts';
 import { wireValueOf } from './responses.ts';
-import { sessionOfHandle } from './session_handles.ts';
+import { inLane, NO_SESSION, SessionClaims } from './session_claims.ts';
 
 const LATE: Problem = { code: ErrorCode.TIMEOUT, message: 'the time was up before the request started' };
-const NO_SESSION: Problem = { code: ErrorCode.NO_SESSION, message: 'a write needs an open session' };
-const BAD_ONCE: Problem = {
-  code: ErrorCode.INVALID,
-  message: `a lane is below ${LANES_MAX}, and a number is from 1 to 2^53 - 1`,
-};
 const NOT_REPEATABLE: Problem = {
   code: ErrorCode.UNKNOWN_OUTCOME,
   message: 'an earlier attempt may have taken effect, and this command cannot be repeated safely',
@@ -74,11 +66,7 @@ export class CallExecutor implements QueueListener {
   readonly #tasks = new Queue<Call>();
   #isTaskRunning = false;
   #backloggedMessages = 0;
-  /** That a session is open, as last found in this turn. */
-  #proof: Once | null = null;
-  #provenHandle = 0n;
-  /** The calls that wait for the leader to confirm their session. */
-  readonly #unproven = new Map<bigint, ((answer: Once | Result) => void)[]>();
+  readonly claims: SessionClaims;
 
   constructor(client: ClientState<DriverInput>, door: FrontDoor, outlet: Outlet) {
     this.#client = client;
@@ -86,6 +74,7 @@ export class CallExecutor implements QueueListener {
     this.#outlet = outlet;
     this.#conversation = new Conversation(client, door);
     this.#queues = new CallQueues(door.node.shards, this);
+    this.claims = new SessionClaims(client, door.node.shards, () => this.wake());
   }
 
   get hasRoom(): boolean {
@@ -104,7 +93,7 @@ export class CallExecutor implements QueueListener {
   }
 
   pump(): void {
-    this.#proof = null;
+    this.claims.onTurnEnd();
     if (this.#unconfirmed.length > 0 && !this.#isConfirming) this.#confirmUsers();
     if (this.#tasks.size > 0 && !this.#isTaskRunning && this.hasRoom) this.#runTask();
     this.#queues.pump();
@@ -136,8 +125,7 @@ export class CallExecutor implements QueueListener {
       else if (result.type !== 'error' && result.type !== 'script-error')
         this.#finish(call, this.#bodyOf(call, result), nowMs);
       else {
-        if (result.type === 'error' && result.reason === 'session-unproven' && request.type === 'lane-write')
-          node.shards.sessions.doubt(request.session);
+        this.claims.onError(request, result);
         // The conversation logs what a script was denied.
         if (result.type === 'script-error') this.#bodyOf(call, result);
         this.#fail(call, problemOfResult(result, request));
@@ -150,6 +138,7 @@ export class CallExecutor implements QueueListener {
       request: request.type === 'lane-write' ? request.write : request,
       commands: results.length,
       ms: nowMs - arrivedAtMs,
+      spansShards: node.shards.scripts.seen.has(request),
     });
   }
 
@@ -200,7 +189,8 @@ export class CallExecutor implements QueueListener {
     if (once !== undefined && taken !== null) witness?.onCall(client, Number(once.number), taken);
     if (taken !== null && !isRequest(taken)) this.#reply(call, taken);
     else if (taken !== null && this.#isCutOff && !isStaleRead(taken)) this.#fail(call, CUT_OFF);
-    else if (taken !== null && once !== undefined && isOnceWrite(taken)) this.#admitOnce(call, once, taken);
+    else if (taken !== null && once !== undefined && this.claims.hasLane(taken))
+      this.#admitOnce(call, once, taken);
     else if (once?.repeated === true && !isRepeatable(command)) this.#fail(call, NOT_REPEATABLE);
     else if (command.verb === 'publish' && !this.#door.pubsub.mayPublish) this.#reply(call, NOT_A_MEMBER);
     else if (command.verb === 'publish')
@@ -212,47 +202,12 @@ export class CallExecutor implements QueueListener {
     else this.#route(call, taken);
   }
 
-  #admitOnce(call: Call, { session: handle, lane, number: asked }: WireOnce, write: OnceWrite): void {
-    const number = Number(asked);
-    if (lane >= LANES_MAX || number < 1 || number > Number.MAX_SAFE_INTEGER) {
-      this.#fail(call, BAD_ONCE);
-      return;
-    }
-    if (handle === 0n) {
+  #admitOnce(call: Call, once: WireOnce, write: OnceWrite | Evaluated): void {
+    this.claims.claim(once, (answer) => {
+      if (!('code' in answer)) this.#route(call, inLane(write, answer, once));
       // Every client begins like this, so it does not count as an error.
-      call.done(call, errorBody(errorOfCall(call, NO_SESSION)));
-      return;
-    }
-    if (this.#proof === null || this.#provenHandle !== handle) {
-      this.#proof = this.#door.node.shards.sessions.proveLocally(this.#claim(handle));
-      this.#provenHandle = handle;
-    }
-    if (this.#proof !== null) this.#route(call, laneWrite(this.#proof, lane, number, write));
-    else
-      this.#prove(handle, (answer) => {
-        if (!('type' in answer)) this.#route(call, laneWrite(answer, lane, number, write));
-        else if ('message' in answer) this.#fail(call, problemOfResult(answer, null));
-      });
-  }
-
-  #claim(handle: bigint): Claim {
-    return { ...sessionOfHandle(handle, this.#client.userName), number: 0 };
-  }
-
-  /** Asks the first group's leader whether the session is open. The calls of a session share one question. */
-  #prove(handle: bigint, done: (answer: Once | Result) => void): void {
-    const waiting = this.#unproven.get(handle);
-    if (waiting !== undefined) {
-      waiting.push(done);
-      return;
-    }
-    const all = [done];
-    this.#unproven.set(handle, all);
-    const { calls, sessions } = this.#door.node.shards;
-    calls.start(sessions.prove(this.#claim(handle)), (answer) => {
-      this.#unproven.delete(handle);
-      for (const each of all) each(answer);
-      this.wake();
+      else if (answer === NO_SESSION) call.done(call, errorBody(errorOfCall(call, answer)));
+      else this.#fail(call, answer);
     });
   }
 
@@ -310,8 +265,4 @@ export class CallExecutor implements QueueListener {
     counts.commands++;
     call.done(call, body);
   }
-}
-
-function laneWrite({ session, openIndex }: Once, lane: number, number: number, write: OnceWrite): Request {
-  return { type: 'lane-write', session, number, write, lane, openIndex };
 }

@@ -87,7 +87,7 @@ export function errorOfCall({ meaning: { command }, once, request }: Call, probl
     (once?.repeated === true && !settlesEarlierAttempts(problem, request, once.session));
   const error = { ...refusal(problem), mayHaveApplied: isInDoubt && mayWrite(command) };
   if (code !== ErrorCode.UNKNOWN_OUTCOME) return error;
-  return { ...error, retryable: request?.type === 'lane-write' || isRepeatable(command) };
+  return { ...error, retryable: isInLane(request) || isRepeatable(command) };
 }
 
 /** Whether the error shows that the call's earlier attempts changed nothing either. */
@@ -103,5 +103,12 @@ function settlesEarlierAttempts(
     code === ErrorCode.WRONG_TYPE ||
     code === ErrorCode.ABORTED ||
     (code === ErrorCode.INVALID && request.write.type !== 'transaction' && 'key' in request.write)
+  );
+}
+
+function isInLane(request: Request | null): boolean {
+  return (
+    request !== null &&
+    (request.type === 'lane-write' || (isEvaluated(request) && request.once !== undefined))
   );
 }

@@ -22,6 +22,8 @@ interface SlowBatch {
   readonly request: Request | null;
   readonly commands: number;
   readonly ms: number;
+  /** It has a script that ran across shards. */
+  readonly spansShards: boolean;
 }
 
 export class SlowLog {
@@ -50,7 +52,7 @@ export class SlowLog {
 
   add(
     client: { readonly connection: Connection; readonly name: string },
-    { name, request, commands, ms }: SlowBatch,
+    { name, request, commands, ms, spansShards }: SlowBatch,
   ): void {
     const words: Plain[] = name.toUpperCase().split('|');
     const key =
@@ -58,6 +60,7 @@ export class SlowLog {
         ? request.key
         : request !== null && 'keys' in request && request.keys[0];
     if (key) words.push(key.slice(0, KEY_BYTES_MAX));
+    if (spansShards) words.push('(across shards)');
     if (commands > 1) words.push(`... (${commands - 1} more in the pipeline)`);
     const seconds = Math.floor(this.#clock.wallMs() / 1000);
     this.#entries.push([

@@ -102,6 +102,8 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       pubsub_patterns: subscriptions.sizeOf('pattern'),
       pubsubshard_channels: subscriptions.sizeOf('shard'),
       cross_slot_scripts: counts.crossSlotScripts,
+      cross_shard_scripts: node.shards.scripts.seen.count,
+      cross_shard_digests: node.shards.scripts.seen.describe(),
     },
     Replication: { ...replicationFields(client, door), master_replid: hexId(0, node.shards.peers.cluster) },
     CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },

@@ -51,10 +51,14 @@ export function needsOrigin(request: Request): boolean {
     case 'lane-write':
     case 'txn-prepare':
     case 'txn-continue':
+    case 'txn-write':
     case 'txn-finish':
     case 'txn-inquire':
     case 'txn-forget':
       return false;
+    case 'script':
+    case 'program':
+      return request.once === undefined;
     default:
       return isWrite(request) && !isAdministration(request);
   }

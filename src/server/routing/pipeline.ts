@@ -8,11 +8,12 @@
  * write of unknown outcome.
  */
 import { addTo } from '../../base/add_to.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { isOnceWrite, isPoint, isWrite } from '../../kv/requests/operation.ts';
-import { isEvaluated, type Request } from '../../kv/requests/request.ts';
+import { type Evaluated, isEvaluated, type Request } from '../../kv/requests/request.ts';
 import { type RequestBatch, valueBytes } from '../../kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
-import { crossSlot } from '../../kv/shard/division.ts';
+import { SCRIPT_SPANS_SHARDS } from '../../kv/shard/division.ts';
 import { footprintOf, hasReason } from '../../kv/shard/footprint.ts';
 import type { Once } from '../../kv/shard/shard_sessions.ts';
 import { DEFAULT_TIMEOUTS } from '../node_options.ts';
@@ -29,9 +30,6 @@ import { WriteOrder } from './write_order.ts';
 const RETRY_MS = 5;
 /** While the kept results have more bytes than this, only the shard of the first request goes on. */
 const KEPT_BYTES_MAX = 8 * 1024 * 1024;
-const SCRIPT_SPANS_SHARDS = crossSlot(
-  'the keys of a script, or of a transaction with a script or a scan, must lie in one shard',
-);
 const NO_BATCH: RequestBatch = [];
 
 export class Pipeline {
@@ -48,6 +46,8 @@ export class Pipeline {
   #results: (Result | undefined)[] = [];
   /** When the first request was first refused for a reason that soon passes. */
   #refusedAtMs: number | null = null;
+  /** The batch's scripts that have turned out to need other shards than those of their keys. Null until there is one. */
+  #leaving: Set<Request> | null = null;
 
   constructor(shards: Shards) {
     this.#shards = shards;
@@ -58,6 +58,7 @@ export class Pipeline {
   /** Calls `done` with the results of a non-empty prefix, possibly before returning. It drops the rest of an earlier batch. */
   route(batch: RequestBatch, done: Done, requester: Requester): void {
     if (this.#results.length > 0) this.#results = [];
+    this.#leaving = null;
     this.#batch = batch;
     this.#done = done;
     this.#requester = requester;
@@ -105,7 +106,7 @@ export class Pipeline {
   /** The target that can take the whole batch as it is, as with cluster clients. Such a batch is not copied. */
   #onlyTarget(): Target | null {
     const shard = targetOf(this.#shards, this.#batch[0]);
-    if (this.#results.length > 0 || !(shard instanceof Shard)) return null;
+    if (this.#results.length > 0 || this.#leaving !== null || !(shard instanceof Shard)) return null;
     for (const request of this.#batch)
       if (targetOf(this.#shards, request) !== shard || this.#requestFor(shard, request) !== request)
         return null;
@@ -128,6 +129,10 @@ export class Pipeline {
       return;
     }
     const parts = this.#divide();
+    if (parts.size === 0 && isEvaluated(this.#batch[0]) && this.#mayRunScripts) {
+      this.#runScripts();
+      return;
+    }
     if (parts.size === 0) {
       this.#perform(this.#batch[0], this.#span(this.#batch[0]), this.#requester, (result) => {
         this.#take(0, result);
@@ -149,6 +154,34 @@ export class Pipeline {
     }
   }
 
+  get #mayRunScripts(): boolean {
+    return this.#shards.peers.commonRevision() >= PeerRevision.SpanningScripts;
+  }
+
+  /** Runs the first requests that are scripts over several shards. They may touch any key, so they wait for all fences. */
+  #runScripts(): void {
+    const { scripts, map } = this.#shards;
+    const requests: Evaluated[] = [];
+    for (const [at, request] of this.#batch.entries()) {
+      if (!isEvaluated(request) || this.#results[at] !== undefined || this.#targetOf(request) !== null) break;
+      requests.push(request);
+    }
+    const done: Done = (results) => {
+      for (const [at, result] of results.entries()) this.#take(at, result);
+      // A round's home decides the script, and that may be any shard.
+      if (results.some(isUnknown)) this.#order.onUnknownAnywhere(map.all.map(({ router }) => router));
+      this.#afterRound(results[0]);
+    };
+    const routers = this.#order.isSettled ? [] : map.all.map(({ router }) => router);
+    this.#order.fence(routers, this.#requester, (refusal) =>
+      refusal === null ? scripts.execute(requests, this.#requester, done) : done([refusal]),
+    );
+  }
+
+  #targetOf(request: Request): Target | null {
+    return this.#leaving?.has(request) === true ? null : targetOf(this.#shards, request);
+  }
+
   /** Starts the task that answers a request over several shards, after the fences that they need. */
   #perform(request: Request, task: Task<Result>, requester: Requester, end: (result: Result) => void): void {
     const routers = this.#order.isSettled || isStaleRead(request) ? [] : this.#routersOf(request);
@@ -165,11 +198,15 @@ export class Pipeline {
       (sum: number, result) => sum + (result ? valueBytes(result) : 0),
       0,
     );
+    let isAlone = false;
     for (let at = 0; at < this.#batch.length; at++) {
       if (this.#results[at] !== undefined) continue;
-      const target = targetOf(this.#shards, this.#batch[at]);
+      const target = this.#targetOf(this.#batch[at]);
       const request = target instanceof Shard ? this.#requestFor(target, this.#batch[at]) : this.#batch[at];
       if (target === null || request === null) break;
+      // A script that declares no key may well need other shards, so none of their requests may pass it.
+      isAlone ||= isEvaluated(request) && footprintOf(request).length === 0;
+      if (isAlone && parts.size > Number(parts.has(target))) break;
       if (keptBytes <= KEPT_BYTES_MAX || at === 0 || parts.has(target)) addTo(parts, target, { at, request });
     }
     return parts;
@@ -200,8 +237,8 @@ export class Pipeline {
     }
     if (isOnceWrite(request)) return yield* transactions.execute(request, null, this.#requester);
     if (request.type === 'lane-write') {
-      const { session, number, lane, openIndex, write } = request;
-      return yield* transactions.execute(write, { session, number, lane, openIndex }, this.#requester);
+      const { type: _type, write, ...once } = request;
+      if (isOnceWrite(write)) return yield* transactions.execute(write, once, this.#requester);
     }
     if (request.type !== 'session-write')
       return errorResult('invalid', `'${request.type}' cannot write several shards`);
@@ -218,6 +255,7 @@ export class Pipeline {
     // The first group may have refused it, after a split that this node has not applied yet.
     if (isMisrouted(result)) this.#shards.map.learn(0);
     if (result.type !== 'error') this.#results[at] = result;
+    else if (result.reason === 'leaves-shard') this.#leaving = (this.#leaving ?? new Set()).add(request);
     else if (result.reason === 'session-unproven' && request.type === 'session-write')
       this.#shards.sessions.doubt(request.session);
     else if (!isMisrouted(result) && !(hasReason(result, 'locked') && isStaleRead(request)))
@@ -227,6 +265,10 @@ export class Pipeline {
   /** @param first What the first request was answered, which may be a refusal that calls for another attempt. */
   #afterRound(first: Result | undefined): void {
     const { options, calls } = this.#shards;
+    if (hasReason(first, 'leaves-shard')) {
+      this.#advance();
+      return;
+    }
     if (this.#results[0] === undefined) {
       const nowMs = options.clock.monotonicMs();
       this.#refusedAtMs ??= nowMs;

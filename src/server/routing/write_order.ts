@@ -18,6 +18,8 @@ export class WriteOrder {
   /** For each group that a write of unknown outcome may change, the group whose log decides that. Null until the first one. */
   #deciders: Map<Router, Router> | null = null;
 
+  #isAnywhere = false;
+
   /** No command has to wait. */
   get isSettled(): boolean {
     return this.#deciders === null || this.#deciders.size === 0;
@@ -27,6 +29,13 @@ export class WriteOrder {
   onUnknown(groups: readonly Router[]): void {
     this.#deciders ??= new Map();
     for (const group of groups) this.#deciders.set(group, groups[groups.length - 1]);
+  }
+
+  /** Like `onUnknown`, for a write that any of these groups may decide. The next command waits for a fence in each. */
+  onUnknownAnywhere(groups: readonly Router[]): void {
+    this.#deciders ??= new Map();
+    for (const group of groups) this.#deciders.set(group, group);
+    this.#isAnywhere = true;
   }
 
   /** Like `Router.route`, after the fence that the group needs. */
@@ -47,7 +56,10 @@ export class WriteOrder {
     done: (refusal: Result | null) => void,
   ): void {
     const deciders = this.#deciders;
-    const decider = groups.map((group) => deciders?.get(group)).find((one) => one !== undefined);
+    if (deciders?.size === 0) this.#isAnywhere = false;
+    const decider = (this.#isAnywhere ? [...(deciders?.keys() ?? [])] : groups)
+      .map((group) => deciders?.get(group))
+      .find((one) => one !== undefined);
     if (deciders === null || decider === undefined) {
       done(null);
       return;

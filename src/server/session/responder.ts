@@ -78,8 +78,10 @@ export class Responder {
 
   #logSlow({ slots }: PendingBatch, commands: number, ms: number): void {
     const { command, counts, request } = slots.find((slot) => slot.request !== null) ?? slots[commands - 1];
+    const { slowLog, node } = this.#door;
+    const spansShards = request !== null && node.shards.scripts.seen.has(request);
     if (command.verb !== 'ask' || command.waitMs === 0)
-      this.#door.slowLog.add(this.#client, { name: counts.name, request, commands, ms });
+      slowLog.add(this.#client, { name: counts.name, request, commands, ms, spansShards });
   }
 }
 

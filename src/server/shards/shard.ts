@@ -12,6 +12,7 @@ import { DEFAULT_TIMEOUTS } from '../node_options.ts';
 import type { Router } from '../routing/router.ts';
 import type { RoutedReplica } from '../routing/router_job.ts';
 import type { ShardReport } from './shard_report.ts';
+import { LockServer } from './transactions/lock_access.ts';
 import { LockQueue } from './transactions/lock_queue.ts';
 
 export class Shard implements RoutedReplica {
@@ -28,6 +29,7 @@ export class Shard implements RoutedReplica {
   readonly #shared: SharedParts;
   #hosted: HostedGroup | null = null;
   #queue: LockQueue | null = null;
+  #lockServer: LockServer | null = null;
   #lastLeader: NodeId | null = null;
 
   constructor(first: number, end: number, shared: SharedParts) {
@@ -49,6 +51,7 @@ export class Shard implements RoutedReplica {
     const queue = this.#queue;
     this.#hosted = hosted;
     this.#queue = hosted && new LockQueue(hosted, clock, timeouts.noLeaderMs);
+    this.#lockServer = hosted && new LockServer(hosted, this.#shared.options, this.#shared.onFailure);
     queue?.review();
     this.noticeLeader();
   }
@@ -112,11 +115,15 @@ export class Shard implements RoutedReplica {
   }
 
   execute(batch: RequestBatch, done: BatchDone, caller: Caller | null = null): void {
+    const [first] = batch;
     if (this.#queue === null) done({ results: [], refusal: NOT_LEADER });
+    else if (first.type === 'txn-run')
+      this.#lockServer?.run(first, (result) => done({ results: [result], refusal: null }));
     else this.#queue.execute(batch, done, caller);
   }
 
   reviewWaiting(): void {
+    this.#lockServer?.review();
     this.#queue?.review();
   }
 

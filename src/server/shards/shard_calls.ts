@@ -5,7 +5,7 @@
 import { toError } from '../../base/errors.ts';
 import { maybe } from '../../base/rare.ts';
 import { formatSlots } from '../../codec/slots.ts';
-import type { Clock, Timer } from '../../io/clock.ts';
+import type { Clock } from '../../io/clock.ts';
 import type { Request } from '../../kv/requests/request.ts';
 import type { RequestBatch } from '../../kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
@@ -24,10 +24,18 @@ export interface Call {
 
 /** A call's results are those of its whole batch, or end with the first error. */
 export type Task<T> = Generator<
-  readonly Call[] | { readonly pauseMs: number },
+  readonly Call[] | { readonly pauseMs: number; readonly alarm?: Alarm },
   T,
   readonly (readonly Result[])[]
 >;
+
+/** Ends a task's pause early. */
+export class Alarm {
+  /** Set during a pause. */
+  onRing: (() => void) | null = null;
+
+  readonly ring = (): void => this.onRing?.();
+}
 
 /** In the simulator, one of the calls of a step is sometimes this late. */
 const LATE_CALL_MS = 700;
@@ -35,7 +43,7 @@ const LATE_CALL_MS = 700;
 export class ShardCalls {
   readonly #clock: Clock;
   readonly #onFailure: (error: Error) => void;
-  readonly #pauses = new Map<Timer, () => void>();
+  readonly #pauses = new Set<() => void>();
   isStopped = false;
 
   constructor(clock: Clock, onFailure: (error: Error) => void) {
@@ -57,31 +65,33 @@ export class ShardCalls {
       return;
     }
     if (next.done === true) done(next.value);
-    else if ('pauseMs' in next.value) this.pause(next.value.pauseMs, () => this.start(task, done));
+    else if ('pauseMs' in next.value)
+      this.pause(next.value.pauseMs, () => this.start(task, done), next.value.alarm);
     else this.#sendAll(next.value, (results) => this.start(task, done, results));
   }
 
-  /** Once stopped, it resumes at once. The routers then refuse every batch, which ends the work. */
-  pause(ms: number, resume: () => void): void {
+  /** A pause of 0 lasts until the end of the turn. Once stopped, it resumes at once. The routers then refuse every batch, which ends the work. */
+  pause(ms: number, resume: () => void, alarm?: Alarm): void {
     if (this.isStopped) {
       resume();
       return;
     }
-    const timer = this.#clock.after(ms, () => {
-      this.#pauses.delete(timer);
+    const timer = ms === 0 ? null : this.#clock.after(ms, () => end());
+    const end = (): void => {
+      if (!this.#pauses.delete(end)) return;
+      timer?.cancel();
       resume();
-    });
-    this.#pauses.set(timer, resume);
+    };
+    this.#pauses.add(end);
+    if (ms === 0) this.#clock.later(end);
+    // The alarm rings inside a router, which the task must not re-enter.
+    if (alarm !== undefined) alarm.onRing = () => this.#clock.later(end);
   }
 
   /** Call it after the routers have stopped. */
   stop(): void {
     this.isStopped = true;
-    for (const [timer, resume] of this.#pauses) {
-      timer.cancel();
-      resume();
-    }
-    this.#pauses.clear();
+    for (const end of this.#pauses) end();
   }
 
   #sendAll(calls: readonly Call[], done: (results: Result[][]) => void): void {

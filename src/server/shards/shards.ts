@@ -12,7 +12,7 @@ import type { NodeId } from '../../raft/message.ts';
 import { isMajority } from '../../raft/quorum.ts';
 import type { TimedMessage } from '../../replica/message_codec.ts';
 import type { ShardHooks } from '../../replica/replica_options.ts';
-import type { SharedParts } from '../host_group.ts';
+import { interpreterOf, type SharedParts } from '../host_group.ts';
 import type { GroupParts, HostedGroup } from '../hosted_group.ts';
 import type { NodeOptions } from '../node_options.ts';
 import type { Peers } from '../peers/peers.ts';
@@ -32,6 +32,7 @@ import { ShardReplicas } from './shard_replicas.ts';
 import { membersIn } from './shard_report.ts';
 import { ShardUpkeep } from './shard_upkeep.ts';
 import { CrossShard } from './transactions/cross_shard.ts';
+import { ScriptRounds } from './transactions/script_rounds.ts';
 import { SessionProofs } from './transactions/session_proofs.ts';
 
 export interface ShardsOptions {
@@ -52,6 +53,7 @@ export class Shards implements ShardContext {
   readonly settings: ShardSettings;
   readonly sessions: SessionProofs;
   readonly transactions: CrossShard;
+  readonly scripts: ScriptRounds;
   readonly reads: ShardReads;
   readonly gossip: ShardGossip;
   readonly stopCheck: StopCheck;
@@ -83,6 +85,8 @@ export class Shards implements ShardContext {
     this.settings = new ShardSettings(this.first);
     this.sessions = new SessionProofs(this.first, options.clock);
     this.transactions = new CrossShard(options, this.map, this.calls);
+    const { map, calls, transactions } = this;
+    this.scripts = new ScriptRounds({ options, map, calls, transactions, interpret: interpreterOf(shared) });
     this.reads = new ShardReads(this.map);
     this.gossip = new ShardGossip(this);
     this.stopCheck = new StopCheck(this, groups);

@@ -115,13 +115,34 @@ describe("a driver's write", () => {
     rig.expectNoFailure();
   });
 
-  it('has changed nothing if its script spans shards', () => {
+  it.each([
+    [[A]],
+    [[A, B]],
+    [[]],
+  ])('is executed once if it is a script that declares %j and leaves its shard', (keys) => {
     const rig = new ShardRig(1);
     rig.operate('SHARD SPLIT INTO 2');
-    expect(new RawDriver(rig, 1).call(command(`EVAL return 2 ${A} ${B}`)).error).toMatchObject({
-      code: 'INVALID',
-      mayHaveApplied: false,
-    });
+    const driver = new RawDriver(rig, 1);
+    const once = driver.open();
+    const words = ['EVAL', `return redis.call('INCR', '${B}')`, `${keys.length}`, ...keys].map(utf8);
+    const send = (number: number, repeated: boolean) =>
+      driver.call(ask('command', { words }, once(0, number, repeated)));
+    expect([send(1, false), send(1, true), send(2, false)].map(({ reply }) => reply.integer)).toEqual([
+      1, 1, 2,
+    ]);
+  });
+
+  it('is not executed late if it is a script whose retry has found nothing to do', () => {
+    const driver = new RawDriver(new ShardRig(1), 1);
+    const once = driver.open();
+    const words = ['EVAL', "return redis.call('EXISTS', 'q') == 1 and redis.call('LPOP', 'q') or 0", '0'].map(
+      utf8,
+    );
+    const send = (repeated: boolean) => driver.call(ask('command', { words }, once(0, 1, repeated)));
+    expect(send(true)).toEqual({ reply: { integer: 0 } });
+    driver.call(command('RPUSH q job'));
+    expect(send(false)).toEqual({ reply: { integer: 0 } });
+    expect(driver.call(command('LLEN q'))).toEqual({ reply: { integer: 1 } });
   });
 
   it('needs a session, unlike a read', () => {
@@ -141,16 +162,16 @@ describe("a driver's write", () => {
     expect(driver.call(increment(A, { once })).error.code).toBe('NO_SESSION');
   });
 
-  it('is not repeated if it is a script or changes the users', () => {
+  it('is executed once if it is a script, and not repeated if it changes the users', () => {
     const driver = new RawDriver(new ShardRig(1), 1);
     const once = driver.open();
-    const script = (verb: string, source: string, repeated: boolean) =>
-      driver.call(ask('command', { words: [verb, source, '0'].map(utf8) }, once(0, 1, repeated)));
+    const script = (verb: string, source: string, repeated: boolean, lane = 0) =>
+      driver.call(ask('command', { words: [verb, source, '0'].map(utf8) }, once(lane, 1, repeated)));
     const inDoubt = { code: 'UNKNOWN_OUTCOME', mayHaveApplied: true, retryable: false };
     expect(script('EVAL', "return redis.call('INCR', 'n')", false)).toEqual({ reply: { integer: 1 } });
-    expect(script('EVAL', "return redis.call('INCR', 'n')", true).error).toMatchObject(inDoubt);
+    expect(script('EVAL', "return redis.call('INCR', 'n')", true)).toEqual({ reply: { integer: 1 } });
     expect(script('EVAL_RO', "return redis.call('GET', 'n')", true)).toEqual({ reply: { data: '1' } });
-    expect(script('EVAL', "error('no')", false).error).toMatchObject({
+    expect(script('EVAL', "error('no')", false, 1).error).toMatchObject({
       code: 'SCRIPT',
       mayHaveApplied: true,
     });

@@ -36,7 +36,7 @@ function draw(seed: number, count: number): Request[] {
 }
 
 describe('the generator', () => {
-  const requests = Array.from({ length: 60 }, (_none, seed) => draw(seed, 400)).flat();
+  const requests = Array.from({ length: 80 }, (_none, seed) => draw(seed, 400)).flat();
   const commands = requests.flatMap(({ action }) => commandsIn(action));
 
   it('sends every command of the server that no reason excuses', () => {

@@ -27,14 +27,14 @@ import {
 import { answerBytes } from '../../../kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import { itemsOf } from '../../../kv/shard/division.ts';
-import { footprintOf, hasReason } from '../../../kv/shard/footprint.ts';
+import { type Footprint, footprintOf, hasReason } from '../../../kv/shard/footprint.ts';
 import type { Once } from '../../../kv/shard/shard_sessions.ts';
 import { aborted } from '../../../kv/transactions/transaction.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import { CALLER_GONE } from '../../../replica/refusal.ts';
 import { priorityMark } from '../../blocking/priority.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from '../../node_options.ts';
-import type { Requester } from '../../routing/router_job.ts';
+import { isUnknown, type Requester } from '../../routing/router_job.ts';
 import type { Shard } from '../shard.ts';
 import { type Call, call, isError, type ShardCalls, type Task } from '../shard_calls.ts';
 import type { ShardMap } from '../shard_map.ts';
@@ -43,7 +43,7 @@ import { type ShardOf, TransactionPlan } from './transaction_plan.ts';
 export type Spanning = Point | OnceWrite;
 
 /** One attempt at a transaction. It has its own id, so that a late message of an earlier attempt cannot touch it. */
-interface Attempt {
+export interface Attempt {
   readonly txn: string;
   readonly number: number;
   readonly requester: Requester;
@@ -56,8 +56,26 @@ interface Attempt {
   readonly sentBytes: Map<Shard, number>;
 }
 
+/** What an attempt has found under its locks. A null result: only the commit will tell. */
+interface Evaluated {
+  readonly result: Result | null;
+  readonly writes: boolean;
+}
+
+interface Locks {
+  readonly footprint: Footprint;
+  readonly guards: readonly Guard[];
+  /** A write of whole shards. */
+  readonly write?: OnceWrite;
+  readonly answersValues?: boolean;
+  readonly patienceMs?: number;
+}
+
 /** The attempt has written nothing and is to be repeated. */
-const AGAIN = errorResult('unavailable', 'a transaction over several shards could not get its locks in time');
+export const AGAIN = errorResult(
+  'unavailable',
+  'a transaction over several shards could not get its locks in time',
+);
 const PATIENCE_DOUBLINGS_MAX = 4;
 /** Each round executes the earlier rounds' writes again, so the cost grows with the square of their number. */
 const ROUNDS_MAX = 128;
@@ -103,15 +121,33 @@ export class CrossShard {
     }
   }
 
+  /** Begins an attempt that locks these shards as a whole. It ends with `commit` or `abort`. */
+  begin(shards: readonly Shard[], number: number, requester: Requester): Attempt {
+    const sorted = shards.toSorted((a, b) => a.first - b.first);
+    const shardOf: ShardOf = (key) => sorted.findLast(({ first }) => first <= slotOf(key)) ?? sorted[0];
+    return this.#attemptOn(sorted, shardOf, number, requester);
+  }
+
+  /** Returns the branch that the guards choose, or why the attempt has failed. @param patienceMs How long the locks last at least. */
+  *lockShards(
+    attempt: Attempt,
+    guards: readonly Guard[],
+    patienceMs: number,
+  ): Task<'success' | 'failure' | Result> {
+    const round = yield* this.#prepare(attempt, { footprint: 'all', guards, patienceMs }, new Map());
+    return round instanceof Map ? branchOf(round) : round;
+  }
+
+  abort({ txn, asked }: Attempt): void {
+    this.#calls.start(finish(txn, [...asked], 'abort'));
+    asked.clear();
+  }
+
   get #electionTimeoutMs(): number {
     return (this.#options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
   }
 
   #newAttempt(request: Spanning, number: number, requester: Requester): Attempt {
-    const { id, random } = this.#options;
-    this.#name ||= [id, random.below(2 ** 32), random.below(2 ** 32)]
-      .map((part) => part.toString(36))
-      .join('.');
     const footprint = footprintOf(request);
     // The map may change during the attempt. Its rounds must all divide the keys alike.
     const bySlot = new Map(
@@ -120,6 +156,14 @@ export class CrossShard {
     const shards =
       footprint === 'all' ? this.#map.all : [...new Set(bySlot.values())].sort((a, b) => a.first - b.first);
     const shardOf: ShardOf = (key) => bySlot.get(slotOf(key)) ?? shards[0];
+    return this.#attemptOn(shards, shardOf, number, requester);
+  }
+
+  #attemptOn(shards: readonly Shard[], shardOf: ShardOf, number: number, requester: Requester): Attempt {
+    const { id, random } = this.#options;
+    this.#name ||= [id, random.below(2 ** 32), random.below(2 ** 32)]
+      .map((part) => part.toString(36))
+      .join('.');
     return {
       txn: `${this.#name}.${(this.#attempts++).toString(36)}${priorityMark(requester, number)}`,
       number,
@@ -132,14 +176,20 @@ export class CrossShard {
   }
 
   *#try(attempt: Attempt, request: Spanning, once: Once | null): Task<Result> {
-    const { txn, shards, asked, requester } = attempt;
-    witness?.onDerived(txn, request);
+    witness?.onDerived(attempt.txn, request);
     const evaluated = yield* this.#evaluate(attempt, request);
-    const failure = 'failure' in evaluated ? evaluated.failure : requester.hasGivenUp ? CALLER_GONE : null;
-    if (failure !== null || 'failure' in evaluated) {
-      this.#calls.start(finish(txn, [...asked], 'abort'));
-      return failure ?? AGAIN;
+    if ('failure' in evaluated || attempt.requester.hasGivenUp) {
+      this.abort(attempt);
+      return 'failure' in evaluated ? evaluated.failure : CALLER_GONE;
     }
+    const result = yield* this.commit(attempt, evaluated, once);
+    return isUnknown(result) && !isWrite(request) ? errorResult('unavailable', 'no leader') : result;
+  }
+
+  /** Returns the client's result, or `AGAIN` if the attempt was aborted meanwhile. */
+  *commit(attempt: Attempt, evaluated: Evaluated, once: Once | null): Task<Result> {
+    const { txn, shards, asked } = attempt;
+    asked.clear();
     const [home, others] = [shards[shards.length - 1], shards.slice(0, -1)];
     sometimes('a coordinator has prepared all shards');
     if (maybe('slow-coordinator')) yield { pauseMs: this.#options.random.below(4) * this.#electionTimeoutMs };
@@ -154,10 +204,7 @@ export class CrossShard {
       result: once === null && evaluated.result !== null ? { type: 'ok' } : evaluated.result,
       ...(once && { once }),
     });
-    if (decided.type === 'error' && decided.code === 'unknown') {
-      if (isWrite(request)) return decided;
-      return errorResult('unavailable', 'no leader');
-    }
+    if (isUnknown(decided)) return decided;
     const [flag, answer] = itemsOf(decided);
     const hasCommitted = flag?.type === 'flag' && flag.value;
     sometimes('a coordinator has the decision of the home');
@@ -174,18 +221,22 @@ export class CrossShard {
     return once === null ? (evaluated.result ?? answer) : answer;
   }
 
-  /** Locks the keys and executes the commands without effect. A null result: only the commit will tell. */
-  *#evaluate(
-    attempt: Attempt,
-    request: Spanning,
-  ): Task<{ result: Result | null; writes: boolean } | { failure: Result }> {
+  /** Locks the keys and executes the commands without effect. */
+  *#evaluate(attempt: Attempt, request: Spanning): Task<Evaluated | { failure: Result }> {
     const isTransaction = request.type === 'transaction';
     const points = isTransaction ? request.success : isPoint(request) ? [request] : [];
     let plan = new TransactionPlan(points, attempt.shardOf);
-    let round = yield* this.#prepare(attempt, request, isTransaction ? request.guards : [], plan.nextRound());
+    const footprint = footprintOf(request);
+    const locks: Locks = {
+      footprint,
+      guards: isTransaction ? request.guards : [],
+      answersValues: isTransaction || !isWrite(request),
+      ...(footprint === 'all' && !isPoint(request) && { write: request }),
+    };
+    let round = yield* this.#prepare(attempt, locks, plan.nextRound());
     if (!(round instanceof Map)) return { failure: round };
-    if (footprintOf(request) === 'all') return { result: null, writes: true };
-    const branch = [...round.values()].some((one) => one.branch === 'failure') ? 'failure' : 'success';
+    if (footprint === 'all') return { result: null, writes: true };
+    const branch = branchOf(round);
     const isOtherBranch = isTransaction && branch === 'failure';
     if (isOtherBranch) plan = new TransactionPlan(request.failure, attempt.shardOf);
     else plan.take(resultsOf(round));
@@ -215,12 +266,10 @@ export class CrossShard {
 
   *#prepare(
     attempt: Attempt,
-    request: Spanning,
-    guards: readonly Guard[],
+    { footprint, guards, write, answersValues, patienceMs = 0 }: Locks,
     parts: Map<Shard, Point[]>,
   ): Task<Round | Result> {
     const { txn, number, shards, shardOf, asked, requester } = attempt;
-    const footprint = footprintOf(request);
     const [locks, ownGuards] = [new Map<Shard, OfKey[]>(), new Map<Shard, Guard[]>()];
     if (footprint !== 'all') for (const key of footprint) addTo(locks, shardOf(key.key), key);
     for (const guard of guards) addTo(ownGuards, shardOf(guard.key), guard);
@@ -230,13 +279,15 @@ export class CrossShard {
       txn,
       home: home.first,
       epoch: home.epoch,
-      patienceMs: Math.ceil(
-        this.#electionTimeoutMs *
-          (1 + shards.length / 64) *
-          2 ** Math.min(number + 1, PATIENCE_DOUBLINGS_MAX),
-      ),
+      patienceMs:
+        patienceMs +
+        Math.ceil(
+          this.#electionTimeoutMs *
+            (1 + shards.length / 64) *
+            2 ** Math.min(number + 1, PATIENCE_DOUBLINGS_MAX),
+        ),
       waits: number > 0,
-      ...(footprint === 'all' && !isPoint(request) && { write: request }),
+      ...(write && { write }),
     } as const;
     const calls = shards.map((shard, at): Call & { target: Shard } => {
       const own = {
@@ -248,7 +299,6 @@ export class CrossShard {
       return { target: shard, batch: [prepare], requester: number === 0 || at === 0 ? requester : null };
     });
     const all: Round = new Map();
-    const answersValues = request.type === 'transaction' || !isWrite(request);
     const parallel = number > 0 ? 1 : answersValues ? READS_PARALLEL_MAX : calls.length;
     for (let from = 0, bytes = 0; from < calls.length; from += parallel) {
       // The answer may be shorter than the shards' results: COPY reads a value and answers a number.
@@ -290,6 +340,10 @@ function* collect(
     else if (result.type !== 'transaction') failure ??= AGAIN;
   }
   return failure ?? round;
+}
+
+function branchOf(round: Round): 'success' | 'failure' {
+  return [...round.values()].some(({ branch }) => branch === 'failure') ? 'failure' : 'success';
 }
 
 function resultsOf(round: Round): Map<Shard, readonly Result[]> {

@@ -1,0 +1,141 @@
+/**
+ * Runs the commands of scripts in a shard that their coordinator has locked as a whole. The lock keeps its keys from changing, so
+ * any replica that has applied the lock can do this, on a fork and without the log. The coordinator logs the effects afterwards.
+ *
+ * | action    | effect                                                                    |
+ * | `call`    | executes a command of the current script                                  |
+ * | `undo`    | takes back the last write: another shard's part of that command has failed |
+ * | `keep`    | ends the script. Later ones see its writes, which are the result          |
+ * | `discard` | ends the script, and undoes its writes                                    |
+ * | `lane`    | answers what a lane has stored, in a list of at most one                  |
+ */
+
+import { assert } from '../../base/assert.ts';
+import { OK } from '../requests/answers.ts';
+import { isWrite } from '../requests/operation.ts';
+import type { RequestOf, Script, Step } from '../requests/request.ts';
+import type { Result } from '../requests/result.ts';
+import { isWork } from '../slices.ts';
+import type { StateMachine } from '../state_machine.ts';
+import type { EffectsEntry } from '../transactions/script_effects.ts';
+import type { ScriptLimits } from '../transactions/script_limits.ts';
+import { Workspace, type WorkspaceOptions } from '../transactions/workspace.ts';
+import { cancel, type Work } from '../work.ts';
+import type { Intent } from './shard_state.ts';
+
+export type Action = Omit<RequestOf<'txn-run'>, 'type' | 'txn' | 'sequence'>;
+export type Outcome = { readonly result: Result } | { readonly effects: EffectsEntry | null };
+
+/** The transaction was aborted, or this replica can no longer show the locked state. */
+export class LockLost extends Error {}
+
+export interface LockedReplica {
+  readonly stateMachine: StateMachine;
+  /** False while its store must not be read. */
+  readonly isReadable: () => boolean;
+}
+
+export class LockedShard {
+  readonly txn: string;
+  /** The number of actions so far. */
+  sequence = 0;
+  readonly #replica: LockedReplica;
+  readonly #intent: Intent;
+  readonly #options: WorkspaceOptions;
+  /** The state after the scripts that were kept. */
+  readonly #machine: StateMachine;
+  #workspace: Workspace | null = null;
+  /** The current script's writes. */
+  #writes: Exclude<Step, Script>[] = [];
+
+  /** Null unless the replica has applied the lock, and still holds it. */
+  static open(replica: LockedReplica, txn: string, limits: ScriptLimits): LockedShard | null {
+    const intent = replica.stateMachine.shard?.intents.get(txn);
+    return intent?.names === null && replica.isReadable()
+      ? new LockedShard(replica, txn, intent, limits)
+      : null;
+  }
+
+  private constructor(replica: LockedReplica, txn: string, intent: Intent, limits: ScriptLimits) {
+    const { shard } = replica.stateMachine;
+    const { revision: index, timeMs } = intent;
+    this.txn = txn;
+    this.#replica = replica;
+    this.#intent = intent;
+    this.#options = { index, timeMs, limits, mayPack: () => true, isPart: true };
+    // The writes will take effect as of the lock's time, whatever ticks have followed it.
+    this.#machine = replica.stateMachine.fork({
+      nowMs: timeMs,
+      shard: shard && { ...shard, intents: new Map() },
+    });
+  }
+
+  get isHeld(): boolean {
+    const { stateMachine, isReadable } = this.#replica;
+    return stateMachine.shard?.intents.get(this.txn) === this.#intent && isReadable();
+  }
+
+  /** @throws LockLost, TooLarge, CorruptionError, DiskError */
+  *run(action: Action): Work<Outcome> {
+    const work = this.#act(action);
+    this.sequence++;
+    try {
+      // The fork reads through to the store. Once the lock is gone, it would see a mix of two states.
+      while (this.isHeld) {
+        const next = work.next();
+        if (next.done === true) return next.value;
+        yield next.value;
+      }
+    } finally {
+      cancel(work);
+    }
+    throw new LockLost();
+  }
+
+  *#act({ action, step, once }: Action): Work<Outcome> {
+    switch (action) {
+      case 'call':
+        assert(step !== undefined && step.type !== 'script', 'a call has a command');
+        return { result: yield* this.#call(step) };
+      case 'undo':
+        for (const write of this.#end().slice(0, -1)) yield* this.#call(write);
+        return { result: OK };
+      case 'keep':
+        return { effects: yield* this.#keep() };
+      case 'discard':
+        this.#end();
+        return { result: OK };
+      case 'lane': {
+        const answer = once && this.#machine.answerInLane(once);
+        return { result: { type: 'list', items: answer ? [answer] : [] } };
+      }
+    }
+  }
+
+  *#call(step: Exclude<Step, Script>): Work<Result> {
+    this.#workspace ??= new Workspace(this.#machine, this.#options);
+    const result = yield* this.#workspace.call(step);
+    if (isWrite(step) && result.type !== 'error') this.#writes.push(step);
+    return result;
+  }
+
+  *#keep(): Work<EffectsEntry | null> {
+    const { index, timeMs } = this.#options;
+    const [write, executed] = [this.#workspace?.toEntry() ?? null, this.#workspace?.toAttempt()];
+    this.#end();
+    if (write === null) return null;
+    const started = this.#machine.begin(
+      index,
+      { timeMs, write, ...(executed && { executed }) },
+      'not-wanted',
+    );
+    if (isWork(started)) yield* started;
+    return write;
+  }
+
+  /** Drops the current script's workspace, and returns its writes. */
+  #end(): Exclude<Step, Script>[] {
+    this.#workspace = null;
+    return this.#writes.splice(0);
+  }
+}

@@ -1,0 +1,175 @@
+/** The shards that one round of scripts has locked, as one store: it divides each command among them, and collects their writes. */
+
+import { addTo } from '../../../base/add_to.ts';
+import { assert } from '../../../base/assert.ts';
+import { sometimes } from '../../../base/rare.ts';
+import { SLOTS, slotOf } from '../../../codec/slots.ts';
+import { isLongRead, isPoint, isWrite, keysOf, operationOf } from '../../../kv/requests/operation.ts';
+import {
+  bytesOfFields,
+  type Evaluated,
+  type Point,
+  type Script,
+  type ScriptLane,
+  type Step,
+} from '../../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { itemsOf } from '../../../kv/shard/division.ts';
+import { footprintOf } from '../../../kv/shard/footprint.ts';
+import type { IntentWrite } from '../../../kv/shard/intents.ts';
+import type { Action } from '../../../kv/shard/locked_shard.ts';
+import type { CommandTarget } from '../../../kv/transactions/evaluation.ts';
+import type { Work } from '../../../kv/work.ts';
+import type { Shard } from '../shard.ts';
+import { isError } from '../shard_calls.ts';
+import type { LockAccess } from './lock_access.ts';
+import { divide } from './transaction_plan.ts';
+
+export interface Locked {
+  readonly shard: Shard;
+  /** The end of its slots when it was locked. */
+  readonly end: number;
+  readonly access: LockAccess;
+}
+
+/** A script needs a shard that is not locked: that of these slots, or all. */
+export class NotLocked extends Error {
+  readonly slots: readonly number[] | 'all';
+
+  constructor(slots: readonly number[] | 'all') {
+    super('a script needs a shard that is not locked');
+    this.slots = slots;
+  }
+}
+
+type Command = Exclude<Step, Script>;
+
+export class LockedShards implements CommandTarget {
+  readonly nowMs: number;
+  /** The writes of the scripts that were kept, and their size. */
+  readonly writes = new Map<Shard, IntentWrite[]>();
+  bytes = 0;
+  /** The requests that have run on it, in order. */
+  readonly executed: Evaluated[] = [];
+  readonly #all: readonly Locked[];
+  /** Those in which the current script has written. */
+  readonly #written = new Set<Locked>();
+  /** Those in which it has executed any command. */
+  readonly #touched = new Set<Locked>();
+
+  /** @param all In slot order. */
+  constructor(all: readonly Locked[], nowMs: number) {
+    this.#all = all;
+    this.nowMs = nowMs;
+  }
+
+  /** @throws NotLocked, LockLost, TooLarge */
+  *call(step: Command): Work<Result> {
+    const footprint = footprintOf(step);
+    if (footprint === 'all') return yield* this.#callAll(step);
+    const missing = footprint.map(({ key }) => slotOf(key)).filter((slot) => this.#find(slot) === undefined);
+    if (missing.length > 0) throw new NotLocked(missing);
+    if (footprint.length > 1 && isPoint(step)) return yield* this.#callParts(step);
+    return yield* this.#call(footprint.length === 0 ? this.#all[0] : this.#of(footprint[0].key), step);
+  }
+
+  /** What the lane has stored in the shard of that slot, or null. */
+  *answerInLane(once: ScriptLane, slot: number): Work<Result | null> {
+    return itemsOf(yield* resultOf(this.#ofSlot(slot), { action: 'lane', once }))[0] ?? null;
+  }
+
+  /** Ends the current script, and returns whether it has written. */
+  *keep(): Work<boolean> {
+    let hasWritten = false;
+    for (const locked of this.#touched) {
+      const outcome = yield* locked.access({ action: this.#written.has(locked) ? 'keep' : 'discard' });
+      if (!('effects' in outcome) || outcome.effects === null) continue;
+      this.add(locked.shard.first, outcome.effects);
+      hasWritten = true;
+    }
+    this.#touched.clear();
+    this.#written.clear();
+    return hasWritten;
+  }
+
+  /** Ends the current script, and undoes its writes. */
+  *discard(): Work<void> {
+    this.#written.clear();
+    yield* this.keep();
+  }
+
+  add(slot: number, write: IntentWrite): void {
+    addTo(this.writes, this.#ofSlot(slot).shard, write);
+    this.bytes += bytesOfFields(write);
+  }
+
+  #find(slot: number): Locked | undefined {
+    return this.#all.find(({ shard, end }) => slot >= shard.first && slot < end);
+  }
+
+  #ofSlot(slot: number): Locked {
+    const locked = this.#find(slot);
+    assert(locked !== undefined, 'the shard of the slot is locked', { slot });
+    return locked;
+  }
+
+  #of(key: Uint8Array): Locked {
+    return this.#ofSlot(slotOf(key));
+  }
+
+  #call(locked: Locked, step: Command): Work<Result> {
+    this.#touched.add(locked);
+    if (isWrite(step)) this.#written.add(locked);
+    return resultOf(locked, { action: 'call', step });
+  }
+
+  /** A command that fails changes nothing, so the parts before a failed one are undone. */
+  *#callParts(point: Point): Work<Result> {
+    const written: Locked[] = [];
+    for (let division = divide(point, (key) => this.#of(key).shard); ; ) {
+      const results: Result[] = [];
+      for (const part of division.parts) {
+        const locked = this.#of(keysOf(part)[0].key);
+        const result = yield* this.#call(locked, part);
+        if (isError(result)) {
+          if (written.length > 0) sometimes('a script undoes a part of a command');
+          for (const earlier of written.reverse()) yield* earlier.access({ action: 'undo' });
+          return result;
+        }
+        if (isWrite(part)) written.push(locked);
+        results.push(result);
+      }
+      if ('join' in division) return division.join(results);
+      division = division.next(results);
+    }
+  }
+
+  /** Scans or empties a bucket. */
+  *#callAll(step: Command): Work<Result> {
+    if (this.#all.reduce((slots, { shard, end }) => slots + end - shard.first, 0) < SLOTS)
+      throw new NotLocked('all');
+    const { merge, finish, label } = operationOf(step);
+    if (isLongRead(step) && merge === null)
+      return errorResult('invalid', `'${label}' cannot read several shards`);
+    const results: Result[] = [];
+    for (const locked of this.#all) {
+      const result = yield* this.#call(locked, step);
+      if (isError(result)) return result;
+      results.push(result);
+    }
+    if (!isLongRead(step) || merge === null) return results[0];
+    // Merging in pairs copies each item only log(shards) times.
+    for (let at = 0; at + 1 < results.length; at += 2) {
+      results.push(merge(step, results[at], results[at + 1]));
+      if (isError(results[results.length - 1])) return results[results.length - 1];
+      yield itemsOf(results[results.length - 1]).length;
+    }
+    return finish(step, results[results.length - 1]);
+  }
+}
+
+function* resultOf({ access }: Locked, action: Action): Work<Result> {
+  const outcome = yield* access(action);
+  assert('result' in outcome, 'only keeping a script gives effects');
+  return outcome.result;
+}
