@@ -14,9 +14,11 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'catch-up profile': `
     log-ahead-of-the-snapshot`,
   'collection-shards profile': `
+    round-forgets-earlier-scripts round-keeps-a-stopped-script round-scans-locked-shards-only
     borrowed-key-stays commit-reported-as-abort parent-serves-reads pop-from-two-shards
     own-drop-by-old-rules sleeps-on-a-restarted-leader`,
   'collections profile': `
+    lost-batch-never-recalled recalled-batch-sent-again recall-forgets-predictions
     adopted-writes-unjournaled checksum-depends-on-cache
     message-before-its-writes messages-reversed remote-waiter-never-woken`,
   'command trial': `
@@ -107,6 +109,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
     refused-iterator-holds-tables snapshot-ignored-by-compaction snapshot-too-new suspended-entry-is-read
     table-name-not-synced table-not-synced tombstone-dropped-early value-keeps-old-head
     value-table-removed-by-narrow-repair value-table-unsynced versions-torn-apart`,
+  'proxy profile': `
+    relay-outside-its-lane proxy-drops-watches proxy-delivers-both-copies proxy-publishes-beside-writes`,
   'retries profile': `
     proposed-write-waits-on request-ids-restart uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
     write-outlives-its-client`,

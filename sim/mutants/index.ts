@@ -4,6 +4,7 @@ import type { Mutant } from './mutant.ts';
 import { COLLECTION_MUTANTS } from './planted/collections.ts';
 import { DRIVER_MUTANTS } from './planted/drivers.ts';
 import { EMBEDDED_MUTANTS } from './planted/embedded.ts';
+import { FAILOVER_MUTANTS } from './planted/failover.ts';
 import { KV_MUTANTS } from './planted/kv.ts';
 import { LARGE_VALUE_MUTANTS } from './planted/large_values.ts';
 import { LOG_MUTANTS } from './planted/log.ts';
@@ -27,6 +28,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SHARD_MUTANTS,
   ...COLLECTION_MUTANTS,
   ...DRIVER_MUTANTS,
+  ...FAILOVER_MUTANTS,
   ...EMBEDDED_MUTANTS,
   ...VECTOR_MUTANTS,
   ...TOOLS_MUTANTS,

@@ -127,6 +127,7 @@ function drawAudit(random: SimRandom): Pick<WorldOptions, 'audit'> {
     isSplit: false,
     requestMs: 40,
     userPermille: random.pick([0, 500]),
+    hasProxy: random.fork('proxy').chance(300),
   };
   return clients === 0 ? {} : { audit };
 }

@@ -47,6 +47,8 @@ export interface AuditOptions {
   readonly requestMs?: number;
   /** The share of clients that are users with limited rights. */
   readonly userPermille?: number;
+  /** Some clients and subscribers connect to a proxy. */
+  readonly hasProxy?: boolean;
   readonly hasBackups?: boolean;
   readonly hasRepairs?: boolean;
   /** See `GeneratorOptions`. */

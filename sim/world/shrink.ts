@@ -109,7 +109,13 @@ async function simplifyOptions(search: Search): Promise<void> {
     await attempt({ tinySizes: now().tinySizes.filter((other) => other !== name) });
   const { audit, ...unaudited } = now();
   if (audit !== undefined && now().profile === undefined) await search.change({ options: unaudited });
-  for (const plain of [{ hasBackups: false }, { hasRepairs: false }, { drivers: 0 }, { userPermille: 0 }]) {
+  for (const plain of [
+    { hasProxy: false },
+    { hasBackups: false },
+    { hasRepairs: false },
+    { drivers: 0 },
+    { userPermille: 0 },
+  ]) {
     const { audit: drawn } = now();
     if (drawn !== undefined) await attempt({ audit: { ...drawn, ...plain } });
   }

@@ -56,6 +56,8 @@ export interface WorldState extends MembersWorld {
   readonly failed: boolean;
   /** Counts crashes and kills. */
   crashes: number;
+  /** When a client's FLUSHALL last took effect. That may be in the calm, if the client has left without an answer. */
+  flushedAtUs: number;
   /** The nemesis sets these four hooks to aim its faults. */
   onElection: (node: number) => void;
   onMark: (node: number, name: string) => void;

@@ -105,6 +105,7 @@ export class World implements WorldState {
   readonly #features: (readonly string[])[] = [];
   #failure: Failure | null = null;
   crashes = 0;
+  flushedAtUs = -1;
 
   /**
    * @param script The scenario to replay, or null to draw everything from the seed.

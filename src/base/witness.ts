@@ -7,8 +7,18 @@ export interface Witness {
   onCommand(client: { readonly name: string }, request: object | null): void;
   /** A driver's call has become this request. */
   onCall(client: { readonly name: string }, number: number, request: object): void;
-  /** `made` acts for `source`: it is a script's effects, a read at another level, or the id of a transaction across shards. */
-  onDerived(made: object | string, source: object): void;
+  /** A proxy has put the commands of these numbers, from one connection, into the body of a call. */
+  onRelaying(client: { readonly name: string }, numbers: readonly number[], body: object): void;
+  /** A driver or a proxy sends this body under this id. */
+  onCallSent(connection: object, id: number, body: object): void;
+  /** The command at this position of a proxy's call has become this request. The connection is the node's end. */
+  onRelayed(connection: object, id: number, position: number, request: object | null): void;
+  /** `made` executes these requests together, in order. */
+  onMerged(made: object, sources: readonly object[]): void;
+  /** `made` acts for `source`: it is a script's effects, or a read at another level. */
+  onDerived(made: object, source: object): void;
+  /** A transaction across shards has evaluated the request with this result, and is about to commit. */
+  onCommitting(txn: string, request: object, result: object | null): void;
   onSent(frameId: number, requests: readonly object[]): void;
   onReceived(frameId: number, requests: readonly object[]): void;
   onProposed(group: number, index: number, term: number, write: object): void;

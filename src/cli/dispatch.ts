@@ -17,7 +17,7 @@ const COMMANDS = [...NODE_COMMANDS, ...CONSOLE_COMMANDS, ...TOOL_COMMANDS, ...EX
 const CONFIG: CommandSpec = {
   name: 'config',
   summary: 'Check and print the settings that a node would run with, and where each comes from',
-  usage: 'envelopedb config [node|server|cluster] [options of that command]',
+  usage: 'envelopedb config [node|server|cluster|proxy] [options of that command]',
   positionals: [],
   options: {},
 };

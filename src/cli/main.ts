@@ -12,7 +12,7 @@ function exitOnUnhandledSignals(): void {
   }
 }
 
-if (['node', 'server', 'cluster'].includes(process.argv[2])) catchStopSignals();
+if (['node', 'server', 'cluster', 'proxy'].includes(process.argv[2])) catchStopSignals();
 else if (process.pid === 1) exitOnUnhandledSignals();
 
 // Not awaited: `entry/hold_signals.js` passes on the signals it has held once this module has finished.

@@ -1,4 +1,4 @@
-/** The commands that run nodes. They also take their options from a file and from the environment: see `config.ts`. */
+/** The commands that run nodes, or a proxy. They also take their options from a file and from the environment: see `config.ts`. */
 
 import { parseHost } from '../base/address.ts';
 import type { LogLevel } from '../io/logger.ts';
@@ -12,6 +12,7 @@ import { given, givenPath } from './given.ts';
 import { startNode } from './host.ts';
 import { hostOptionsOf, type NodeCommand, runNode } from './node.ts';
 import { count, type OptionSpec, port, textOption } from './options.ts';
+import { checkProxy, PROXY_COMMAND } from './proxy.ts';
 import { LOGIN_FLAGS, PEER_FLAGS, PORT_FLAGS, SERVING_FLAGS, securityOf } from './security_flags.ts';
 import { SETTINGS, tuningOf } from './settings.ts';
 
@@ -61,6 +62,10 @@ function clusterPortOf(text: string): number | 'auto' {
 
 /** Validates the options as far as possible without starting a node. */
 export function checkNode({ name }: Subcommand, values: Values): void {
+  if (name === PROXY_COMMAND.name) {
+    checkProxy(values);
+    return;
+  }
   tuningOf(values);
   securityOf(values);
   for (const host of ['host', 'admin-host'])
@@ -172,4 +177,5 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
       await startNode({ ...common, type: 'founder', id: 1, members: [self], directory: common.data });
     },
   },
+  PROXY_COMMAND,
 ];

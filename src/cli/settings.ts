@@ -9,6 +9,7 @@ import { CACHE_BYTES_DEFAULT } from '../log/log.ts';
 import { LIMITS } from '../lsm/option_limits.ts';
 import { type CompactionStrategy, DEFAULTS } from '../lsm/store_options.ts';
 import { DEFAULT_LIMITS } from '../protocol/command.ts';
+import { DEFAULT_SENTINEL_NAMES } from '../protocol/sentinel_command.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
 import { DEFAULT_SNAPSHOT_LIMITS } from '../replica/transfer/snapshots.ts';
@@ -77,6 +78,11 @@ export const SETTINGS = {
   'log-format': choice(['text', 'json'], 'Format of log events'),
   'slowlog-ms': ms(DEFAULT_SLOW_LOG.slowMs, 0, HOUR_MS, 'Commands that take this long are kept for SLOWLOG'),
   'slowlog-entries': count(DEFAULT_SLOW_LOG.entriesMax, 0, SLOW_ENTRIES_MAX, 'Entries that SLOWLOG keeps'),
+  'sentinel-names': textOption(
+    'NAMES',
+    'The masters that SENTINEL MASTERS lists, separated by commas',
+    DEFAULT_SENTINEL_NAMES.join(),
+  ),
 
   'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches, vectors and clients'),
   'connections-max': count(CONNECTIONS_MAX, 1, 1_000_000, 'Connections at a time'),
@@ -234,6 +240,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     // The disk owns the page cache, so the node's budget excludes it.
     memoryBytes: number('memory-bytes') - number('page-cache-bytes'),
     diskReserveBytes: number('disk-reserve-bytes'),
+    sentinelNames: sentinelNamesOf(values),
     slowLog: { slowMs: number('slowlog-ms'), entriesMax: number('slowlog-entries') },
     log: {
       segmentBytes: Math.min(SEGMENT_BYTES_MAX, Math.floor(number('log-bytes') / SEGMENTS)),
@@ -260,4 +267,10 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     throw new UsageError(toError(error).message);
   }
   return tuning;
+}
+
+export function sentinelNamesOf(values: Values): string[] {
+  return String(values['sentinel-names'] ?? DEFAULT_SENTINEL_NAMES.join())
+    .split(',')
+    .flatMap((name) => name.trim() || []);
 }

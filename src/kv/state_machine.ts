@@ -314,7 +314,8 @@ export class StateMachine {
       if (store.needsSettling) return this.#finishEntry(write, OK, result);
       return result === 'wanted' ? OK : null;
     }
-    const started = executed === undefined ? this.#execute(write, result) : adopt(this.#keys, executed);
+    const started =
+      executed === undefined ? this.#execute(write, result) : adopt(this.#keys, executed, write);
     if (isWork(started) || store.needsSettling) return this.#finishEntry(write, started, result);
     return this.#endEntry(write, started, result);
   }

@@ -64,6 +64,13 @@ export class ClientParser implements CommandParser {
     this.#resp = new RespParser(this.#input, this.#context);
   }
 
+  /** Drops all buffered input, and expects a new command. */
+  reset(): void {
+    this.abandon();
+    this.#isAbandoned = false;
+    this.#isInCommand = false;
+  }
+
   get isEmpty(): boolean {
     return !this.#isInCommand && this.#input.bytes === 0;
   }

@@ -68,6 +68,7 @@ export type ClientCommand =
 export type NodeCommandName =
   | 'info'
   | 'role'
+  | 'sentinel'
   | 'time'
   | 'wait'
   | 'waitaof'

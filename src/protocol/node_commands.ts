@@ -140,6 +140,11 @@ export const NODE_COMMANDS = commandsOnly({
       SET: task('shard|set', ADMIN, 2),
     }),
   },
+  SENTINEL: {
+    group: 'replication',
+    help: ['subcommand [name]', "The cluster as Redis' sentinels would report it"],
+    ...immediateCommand('sentinel', PLAIN, 1, ANY),
+  },
   WAIT: {
     group: 'replication',
     help: ['replicas ms', 'How many followers hold each acknowledged write at least'],

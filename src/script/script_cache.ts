@@ -32,6 +32,11 @@ export class ScriptCache {
     return digest;
   }
 
+  /** Like `add`, but returns the cache's copy of the source, which is the same object each time. */
+  keep(source: Uint8Array): Uint8Array {
+    return this.#use(this.add(source)) ?? source;
+  }
+
   find(digest: Uint8Array): Uint8Array | null {
     return this.#use(printable(digest).toLowerCase());
   }

@@ -76,6 +76,8 @@ export interface NodeOptions {
   readonly diskReserveBytes?: number;
   /** `CONFIG SET loglevel` changes this. */
   readonly logging?: { level: LogLevel | 'silent' };
+  /** The masters that SENTINEL MASTERS lists. */
+  readonly sentinelNames?: readonly string[];
   readonly slowLog?: SlowLogLimits;
   /** The budget for memtables, caches and clients together; see `memory_plan.ts`. By default clients get 1 GiB. */
   readonly memoryBytes?: number;

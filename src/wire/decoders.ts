@@ -1,10 +1,10 @@
 /**
- * Decoders for a get, a put and their result, for which the library takes 1 to 2 µs each. They know only the usual form:
+ * Decoders for a get, a put, a relay and their answers, for which the library takes 1 to 2 µs each. They know only the usual form:
  * fields in ascending order, and numbers below 2^49. For anything else they return null, and the library decides. Tests
  * compare the two.
  */
 import { strictUtf8 } from '../codec/bytes.ts';
-import type { Once, Operation, Request, Response } from './envelopedb_pb.ts';
+import type { Once, Operation, Relayed, Request, Response } from './envelopedb_pb.ts';
 
 const UINT32_MAX = 2 ** 32 - 1;
 /** Seven bytes of a varint. */
@@ -44,8 +44,16 @@ class Fields {
 
   /** Moves into a nested message and returns its end, or -1 if it is absent. */
   enter(field: number, end: number): number {
-    if (this.at >= end || this.#bytes[this.at] !== 8 * field + 2) return -1;
-    this.at++;
+    const tag = 8 * field + 2;
+    // Tags from 128 to 255 are themselves, and then a 1.
+    const width = tag < 0x80 ? 1 : 2;
+    if (
+      this.at + width > end ||
+      this.#bytes[this.at] !== tag ||
+      (width === 2 && this.#bytes[this.at + 1] !== 1)
+    )
+      return -1;
+    this.at += width;
     const length = this.#varint(end);
     this.isUnusual ||= this.at + length > end;
     return Math.min(this.at + length, end);
@@ -61,6 +69,13 @@ class Fields {
     const bytes = this.#bytes.subarray(this.at, own);
     this.at = own;
     return bytes;
+  }
+
+  list(field: number, end: number): Uint8Array[] {
+    const items: Uint8Array[] = [];
+    while (this.at < end && this.#bytes[this.at] === 8 * field + 2 && !this.isUnusual)
+      items.push(this.bytes(field, end));
+    return items;
   }
 
   #varint(end: number): number {
@@ -83,14 +98,17 @@ export function readRequest(message: Uint8Array): Request | null {
   const id = fields.integer(1, end, UINT32_MAX);
   const timeoutMs = fields.integer(2, end, UINT32_MAX);
   const once = readOnce(fields.enter(3, end));
-  const value = readOperation(fields.enter(5, end));
-  if (!fields.finish() || value === null) return null;
-  return { $typeName: 'envelopedb.v1.Request', id, timeoutMs, once, body: { case: 'operation', value } };
+  const relayEnd = fields.enter(19, end);
+  const body = relayEnd < 0 ? readOperation(fields.enter(5, end)) : readRelay(relayEnd);
+  if (!fields.finish() || body === null) return null;
+  return { $typeName: 'envelopedb.v1.Request', id, timeoutMs, once, body };
 }
 
 export function readResponse(message: Uint8Array): Response | null {
   fields.start(message);
   const id = fields.integer(1, message.length, UINT32_MAX);
+  const relayedEnd = fields.enter(12, message.length);
+  if (relayedEnd >= 0) return readRelayed(id, relayedEnd);
   const end = fields.enter(2, message.length);
   const ok = fields.integer(1, end, 1) === 1;
   const bytes = fields.bytes(2, end);
@@ -110,15 +128,60 @@ function readOnce(end: number): Once | undefined {
   return { $typeName: 'envelopedb.v1.Once', session, lane, number, repeated: false };
 }
 
-function readOperation(end: number): Operation | null {
-  const name = fields.bytes(1, end);
-  const bucket = name.length === 0 ? '' : strictUtf8(name);
+function readOperation(end: number): Request['body'] | null {
+  const bucket = readBucket(end);
   const key = fields.bytes(2, end);
   const kind = readKind(end);
   fields.leave(end);
+  if (bucket === null || kind === null) return null;
+  return { case: 'operation', value: { $typeName: 'envelopedb.v1.Operation', bucket, key, kind } };
+}
+
+function readRelay(end: number): Request['body'] | null {
+  const bucket = readBucket(end);
+  const input = fields.bytes(2, end);
+  const resp3 = fields.integer(3, end, 1) === 1;
+  const spareMs = fields.integer(4, end, UINT32_MAX);
+  const settings = fields.bytes(5, end);
+  fields.leave(end);
+  if (bucket === null) return null;
+  return {
+    case: 'relay',
+    value: {
+      $typeName: 'envelopedb.v1.Relay',
+      bucket,
+      input,
+      resp3,
+      spareMs,
+      settings,
+      watched: [],
+      sources: [],
+      anchor: [],
+      checksOnly: false,
+    },
+  };
+}
+
+function readRelayed(id: number, end: number): Response | null {
+  const replies = fields.list(1, end);
+  fields.leave(end);
+  if (!fields.finish()) return null;
+  const value: Relayed = {
+    $typeName: 'envelopedb.v1.Relayed',
+    replies,
+    status: 0,
+    bucket: '',
+    watched: [],
+    anchor: [],
+  };
+  return { $typeName: 'envelopedb.v1.Response', id, body: { case: 'relayed', value } };
+}
+
+function readBucket(end: number): string | null {
+  const name = fields.bytes(1, end);
   // The library drops a leading byte order mark.
-  if (bucket === null || kind === null || name[0] === 0xef) return null;
-  return { $typeName: 'envelopedb.v1.Operation', bucket, key, kind };
+  if (name[0] === 0xef) return null;
+  return name.length === 0 ? '' : strictUtf8(name);
 }
 
 function readKind(outerEnd: number): Operation['kind'] | null {

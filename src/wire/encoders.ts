@@ -7,7 +7,9 @@ import type { BackwardWriter } from './backward_writer.ts';
 import {
   type ChangesSchema,
   ErrorSchema,
+  type OperationSchema,
   type PageSchema,
+  type RelaySchema,
   type RequestSchema,
   type ResponseSchema,
   type ResultSchema,
@@ -20,21 +22,15 @@ export type ResultInit = MessageInitShape<typeof ResultSchema>;
 export type ValueInit = MessageInitShape<typeof ValueSchema>;
 export type ErrorInit = MessageInitShape<typeof ErrorSchema>;
 
-/** Writes a get or a put. Returns false, having written nothing, for any other request. */
+/** Writes a get, a put or a usual relay. Returns false, having written nothing, for any other request. */
 export function writeRequest(writer: BackwardWriter, request: RequestInit): boolean {
   const { id, timeoutMs, once, consistency, body } = request;
-  if (body?.case !== 'operation' || consistency !== undefined) return false;
-  const { bucket, key, kind } = body.value;
-  if (kind?.case === 'put' && kind.value.condition?.case === undefined && kind.value.ticket === undefined) {
-    const { value, ttlMs } = kind.value;
-    if (ttlMs) writer.integer(2, ttlMs);
-    if (value?.length) writer.bytes(1, value);
-    writer.enclose(4, 0);
-  } else if (kind?.case === 'get') writer.enclose(3, 0);
-  else return false;
-  if (key?.length) writer.bytes(2, key);
-  if (bucket) writer.text(1, bucket);
-  writer.enclose(5, 0);
+  if (consistency !== undefined) return false;
+  const isWritten =
+    body?.case === 'operation'
+      ? writeOperation(writer, body.value)
+      : body?.case === 'relay' && writeRelay(writer, body.value);
+  if (!isWritten) return false;
   if (once !== undefined) {
     const before = writer.length;
     if (once.repeated) writer.integer(4, 1);
@@ -45,6 +41,35 @@ export function writeRequest(writer: BackwardWriter, request: RequestInit): bool
   }
   if (timeoutMs) writer.integer(2, timeoutMs);
   if (id) writer.integer(1, id);
+  return true;
+}
+
+function writeOperation(
+  writer: BackwardWriter,
+  { bucket, key, kind }: MessageInitShape<typeof OperationSchema>,
+): boolean {
+  if (kind?.case === 'put' && kind.value.condition?.case === undefined && kind.value.ticket === undefined) {
+    const { value, ttlMs } = kind.value;
+    if (ttlMs) writer.integer(2, ttlMs);
+    if (value?.length) writer.bytes(1, value);
+    writer.enclose(4, 0);
+  } else if (kind?.case === 'get') writer.enclose(3, 0);
+  else return false;
+  if (key?.length) writer.bytes(2, key);
+  if (bucket) writer.text(1, bucket);
+  writer.enclose(5, 0);
+  return true;
+}
+
+function writeRelay(writer: BackwardWriter, relay: MessageInitShape<typeof RelaySchema>): boolean {
+  const { bucket, input, resp3, spareMs, settings, watched, sources, anchor, checksOnly } = relay;
+  if (watched?.length || sources?.length || anchor?.length || checksOnly) return false;
+  if (settings?.length) writer.bytes(5, settings);
+  if (spareMs) writer.integer(4, spareMs);
+  if (resp3) writer.integer(3, 1);
+  if (input?.length) writer.bytes(2, input);
+  if (bucket) writer.text(1, bucket);
+  writer.enclose(19, 0);
   return true;
 }
 
@@ -78,6 +103,13 @@ export function writeResponse(writer: BackwardWriter, { id, body }: ResponseInit
     case 'reply':
       writeValue(writer, 8, body.value);
       break;
+    case 'relayed': {
+      const { replies, status, bucket, watched, anchor } = body.value;
+      if (status || bucket || watched?.length || anchor?.length) return false;
+      for (const reply of reversed(replies)) writer.bytes(1, reply);
+      writer.enclose(12, 0);
+      break;
+    }
     default:
       return false;
   }

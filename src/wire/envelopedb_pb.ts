@@ -12,7 +12,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file envelopedb/v1/envelopedb.proto.
  */
 export const file_envelopedb_v1_envelopedb: GenFile = /*@__PURE__*/
-  fileDesc("Ch5lbnZlbG9wZWRiL3YxL2VudmVsb3BlZGIucHJvdG8SDWVudmVsb3BlZGIudjEi+gUKB1JlcXVlc3QSCgoCaWQYASABKA0SEgoKdGltZW91dF9tcxgCIAEoDRIhCgRvbmNlGAMgASgLMhMuZW52ZWxvcGVkYi52MS5PbmNlEi8KC2NvbnNpc3RlbmN5GAQgASgLMhouZW52ZWxvcGVkYi52MS5Db25zaXN0ZW5jeRItCglvcGVyYXRpb24YBSABKAsyGC5lbnZlbG9wZWRiLnYxLk9wZXJhdGlvbkgAEjEKC3RyYW5zYWN0aW9uGAYgASgLMhouZW52ZWxvcGVkYi52MS5UcmFuc2FjdGlvbkgAEioKCGdldF9tYW55GAcgASgLMhYuZW52ZWxvcGVkYi52MS5HZXRNYW55SAASMgoMYXdhaXRfY2hhbmdlGAggASgLMhouZW52ZWxvcGVkYi52MS5Bd2FpdENoYW5nZUgAEiMKBHNjYW4YCSABKAsyEy5lbnZlbG9wZWRiLnYxLlNjYW5IABIjCgRmZWVkGAogASgLMhMuZW52ZWxvcGVkYi52MS5GZWVkSAASNAoNdmVjdG9yX3NlYXJjaBgLIAEoCzIbLmVudmVsb3BlZGIudjEuVmVjdG9yU2VhcmNoSAASKQoHY29tbWFuZBgMIAEoCzIWLmVudmVsb3BlZGIudjEuQ29tbWFuZEgAEicKBmNyZWRpdBgNIAEoCzIVLmVudmVsb3BlZGIudjEuQ3JlZGl0SAASJwoGY2FuY2VsGA4gASgLMhUuZW52ZWxvcGVkYi52MS5DYW5jZWxIABIjCgRwaW5nGA8gASgLMhMuZW52ZWxvcGVkYi52MS5QaW5nSAASJQoFaGVsbG8YECABKAsyFC5lbnZlbG9wZWRiLnYxLkhlbGxvSAASMgoMb3Blbl9zZXNzaW9uGBEgASgLMhouZW52ZWxvcGVkYi52MS5PcGVuU2Vzc2lvbkgAEjQKDWNsb3NlX3Nlc3Npb24YEiABKAsyGy5lbnZlbG9wZWRiLnYxLkNsb3NlU2Vzc2lvbkgAQgYKBGJvZHkiwQMKCFJlc3BvbnNlEgoKAmlkGAEgASgNEicKBnJlc3VsdBgCIAEoCzIVLmVudmVsb3BlZGIudjEuUmVzdWx0SAASJQoFZXJyb3IYAyABKAsyFC5lbnZlbG9wZWRiLnYxLkVycm9ySAASNwoLdHJhbnNhY3Rpb24YBCABKAsyIC5lbnZlbG9wZWRiLnYxLlRyYW5zYWN0aW9uUmVzdWx0SAASIwoEcGFnZRgFIAEoCzITLmVudmVsb3BlZGIudjEuUGFnZUgAEikKB2NoYW5nZXMYBiABKAsyFi5lbnZlbG9wZWRiLnYxLkNoYW5nZXNIABIjCgRoaXRzGAcgASgLMhMuZW52ZWxvcGVkYi52MS5IaXRzSAASJQoFcmVwbHkYCCABKAsyFC5lbnZlbG9wZWRiLnYxLlZhbHVlSAASIwoEcG9uZxgJIAEoCzITLmVudmVsb3BlZGIudjEuUG9uZ0gAEikKB3dlbGNvbWUYCiABKAsyFi5lbnZlbG9wZWRiLnYxLldlbGNvbWVIABIsCglzaGFyZF9tYXAYCyABKAsyFy5lbnZlbG9wZWRiLnYxLlNoYXJkTWFwSABCBgoEYm9keSKgAQoFSGVsbG8SDwoHdmVyc2lvbhgBIAEoDRIQCghmZWF0dXJlcxgCIAMoCRIMCgR1c2VyGAMgASgJEhUKCHBhc3N3b3JkGAQgASgMSACIAQESEwoLY2xpZW50X25hbWUYBSABKAkSFAoMbGlicmFyeV9uYW1lGAYgASgJEhcKD2xpYnJhcnlfdmVyc2lvbhgHIAEoCUILCglfcGFzc3dvcmQipAEKB1dlbGNvbWUSDwoHdmVyc2lvbhgBIAEoDRIQCghmZWF0dXJlcxgCIAMoCRIMCgR1c2VyGAMgASgJEg8KB25vZGVfaWQYBCABKA0SKgoJc2hhcmRfbWFwGAUgASgLMhcuZW52ZWxvcGVkYi52MS5TaGFyZE1hcBIZChFyZXF1ZXN0X2J5dGVzX21heBgGIAEoDRIQCghpZGVudGl0eRgHIAEoBCJUCghTaGFyZE1hcBIiCgVub2RlcxgBIAMoCzITLmVudmVsb3BlZGIudjEuTm9kZRIkCgZzaGFyZHMYAiADKAsyFC5lbnZlbG9wZWRiLnYxLlNoYXJkIkAKBE5vZGUSCgoCaWQYASABKA0SDAoEaG9zdBgCIAEoCRIMCgRwb3J0GAMgASgNEhAKCGlkZW50aXR5GAQgASgEIisKBVNoYXJkEhIKCmZpcnN0X3Nsb3QYASABKA0SDgoGbGVhZGVyGAIgASgNIgYKBFBpbmciBgoEUG9uZyIICgZDYW5jZWwiGwoGQ3JlZGl0EhEKCXJlc3BvbnNlcxgBIAEoDSJtCgVFcnJvchImCgRjb2RlGAEgASgOMhguZW52ZWxvcGVkYi52MS5FcnJvckNvZGUSDwoHbWVzc2FnZRgCIAEoCRIYChBtYXlfaGF2ZV9hcHBsaWVkGAMgASgIEhEKCXJldHJ5YWJsZRgEIAEoCCIeCgtPcGVuU2Vzc2lvbhIPCgdpZGxlX21zGAEgASgNIh8KDENsb3NlU2Vzc2lvbhIPCgdzZXNzaW9uGAEgASgEIkcKBE9uY2USDwoHc2Vzc2lvbhgBIAEoBBIMCgRsYW5lGAIgASgNEg4KBm51bWJlchgDIAEoBBIQCghyZXBlYXRlZBgEIAEoCCJgCgtDb25zaXN0ZW5jeRInCgVsZXZlbBgBIAEoDjIYLmVudmVsb3BlZGIudjEuUmVhZExldmVsEhIKCm1heF9hZ2VfbXMYAiABKA0SFAoMbWluX3JldmlzaW9uGAMgASgEIsMECglPcGVyYXRpb24SDgoGYnVja2V0GAEgASgJEgsKA2tleRgCIAEoDBIhCgNnZXQYAyABKAsyEi5lbnZlbG9wZWRiLnYxLkdldEgAEiEKA3B1dBgEIAEoCzISLmVudmVsb3BlZGIudjEuUHV0SAASJwoGZGVsZXRlGAUgASgLMhUuZW52ZWxvcGVkYi52MS5EZWxldGVIABItCglpbmNyZW1lbnQYBiABKAsyGC5lbnZlbG9wZWRiLnYxLkluY3JlbWVudEgAEicKBmV4cGlyZRgHIAEoCzIVLmVudmVsb3BlZGIudjEuRXhwaXJlSAASMQoMdGltZV90b19saXZlGAggASgLMhkuZW52ZWxvcGVkYi52MS5UaW1lVG9MaXZlSAASKgoIanNvbl9nZXQYCSABKAsyFi5lbnZlbG9wZWRiLnYxLkpzb25HZXRIABIqCghqc29uX3NldBgKIAEoCzIWLmVudmVsb3BlZGIudjEuSnNvblNldEgAEjAKC2pzb25fZGVsZXRlGAsgASgLMhkuZW52ZWxvcGVkYi52MS5Kc29uRGVsZXRlSAASLgoKdmVjdG9yX2FkZBgMIAEoCzIYLmVudmVsb3BlZGIudjEuVmVjdG9yQWRkSAASNAoNdmVjdG9yX3JlbW92ZRgNIAEoCzIbLmVudmVsb3BlZGIudjEuVmVjdG9yUmVtb3ZlSAASJwoGZXhpc3RzGA4gASgLMhUuZW52ZWxvcGVkYi52MS5FeGlzdHNIAEIGCgRraW5kIkUKBlJlc3VsdBIKCgJvaxgBIAEoCBINCgV2YWx1ZRgCIAEoDBIQCghyZXZpc2lvbhgDIAEoBBIOCgZudW1iZXIYBCABKBIiBQoDR2V0IggKBkV4aXN0cyKRAQoDUHV0Eg0KBXZhbHVlGAEgASgMEg4KBnR0bF9tcxgCIAEoBBIVCgtpZl9yZXZpc2lvbhgDIAEoBEgAEhIKCGlmX3ZhbHVlGAQgASgMSAASEwoJaWZfZXhpc3RzGAUgASgISAASEwoGdGlja2V0GAYgASgMSAGIAQFCCwoJY29uZGl0aW9uQgkKB190aWNrZXQiCAoGRGVsZXRlIhcKCUluY3JlbWVudBIKCgJieRgBIAEoEiIYCgZFeHBpcmUSDgoGdHRsX21zGAEgASgEIgwKClRpbWVUb0xpdmUiFwoHSnNvbkdldBIMCgRwYXRoGAEgASgJIiUKB0pzb25TZXQSDAoEcGF0aBgBIAEoCRIMCgRqc29uGAIgASgMIhoKCkpzb25EZWxldGUSDAoEcGF0aBgBIAEoCSJACglWZWN0b3JBZGQSDwoHZWxlbWVudBgBIAEoDBIOCgZ2ZWN0b3IYAiADKAISEgoKYXR0cmlidXRlcxgDIAEoDCIfCgxWZWN0b3JSZW1vdmUSDwoHZWxlbWVudBgBIAEoDCInCgdHZXRNYW55Eg4KBmJ1Y2tldBgBIAEoCRIMCgRrZXlzGAIgAygMIkwKC0F3YWl0Q2hhbmdlEg4KBmJ1Y2tldBgBIAEoCRILCgNrZXkYAiABKAwSEAoIcmV2aXNpb24YAyABKAQSDgoGdGlja2V0GAQgASgMIokBCgtUcmFuc2FjdGlvbhIkCgZndWFyZHMYASADKAsyFC5lbnZlbG9wZWRiLnYxLkd1YXJkEikKB3N1Y2Nlc3MYAiADKAsyGC5lbnZlbG9wZWRiLnYxLk9wZXJhdGlvbhIpCgdmYWlsdXJlGAMgAygLMhguZW52ZWxvcGVkYi52MS5PcGVyYXRpb24igwEKBUd1YXJkEg4KBmJ1Y2tldBgBIAEoCRILCgNrZXkYAiABKAwSLQoKY29tcGFyaXNvbhgDIAEoDjIZLmVudmVsb3BlZGIudjEuQ29tcGFyaXNvbhISCghyZXZpc2lvbhgEIAEoBEgAEg8KBXZhbHVlGAUgASgMSABCCQoHb3BlcmFuZCJOChFUcmFuc2FjdGlvblJlc3VsdBIRCglzdWNjZWVkZWQYASABKAgSJgoHcmVzdWx0cxgCIAMoCzIVLmVudmVsb3BlZGIudjEuUmVzdWx0IoIBCgRTY2FuEg4KBmJ1Y2tldBgBIAEoCRINCgVzdGFydBgCIAEoDBIQCgNlbmQYAyABKAxIAIgBARIOCgZwcmVmaXgYBCABKAwSDwoHcmV2ZXJzZRgFIAEoCBIRCglrZXlzX29ubHkYBiABKAgSDQoFbGltaXQYByABKA1CBgoEX2VuZCJJCgRQYWdlEiUKB2VudHJpZXMYASADKAsyFC5lbnZlbG9wZWRiLnYxLkVudHJ5EhEKBG5leHQYAiABKAxIAIgBAUIHCgVfbmV4dCIyCgVFbnRyeRILCgNrZXkYASABKAwSEgoFdmFsdWUYAiABKAxIAIgBAUIICgZfdmFsdWUiOAoERmVlZBIOCgZidWNrZXQYASABKAkSDgoGcHJlZml4GAIgASgMEhAKCHBvc2l0aW9uGAMgASgJIkMKB0NoYW5nZXMSJgoHY2hhbmdlcxgBIAMoCzIVLmVudmVsb3BlZGIudjEuQ2hhbmdlEhAKCHBvc2l0aW9uGAIgASgJInMKBkNoYW5nZRInCgR0eXBlGAEgASgOMhkuZW52ZWxvcGVkYi52MS5DaGFuZ2VUeXBlEgsKA2tleRgCIAEoDBINCgV2YWx1ZRgDIAEoDBIQCghyZXZpc2lvbhgEIAEoBBISCgpjb2xsZWN0aW9uGAUgASgJIpYBCgxWZWN0b3JTZWFyY2gSDgoGYnVja2V0GAEgASgJEg0KA2tleRgCIAEoDEgAEg8KBWluZGV4GAMgASgJSAASDgoGdmVjdG9yGAQgAygCEg0KBWNvdW50GAUgASgNEg4KBmZpbHRlchgGIAEoCRIOCgZlZmZvcnQYByABKA0SDQoFZXhhY3QYCCABKAhCCAoGc291cmNlIigKBEhpdHMSIAoEaGl0cxgBIAMoCzISLmVudmVsb3BlZGIudjEuSGl0IjEKA0hpdBIMCgRuYW1lGAEgASgMEg0KBXNjb3JlGAIgASgBEg0KBXZhbHVlGAMgASgMIigKB0NvbW1hbmQSDgoGYnVja2V0GAEgASgJEg0KBXdvcmRzGAIgAygMItYBCgVWYWx1ZRIOCgRkYXRhGAEgASgMSAASDgoEdGV4dBgCIAEoCUgAEhEKB2ludGVnZXIYAyABKBJIABIOCgRyZWFsGAQgASgBSAASDgoEZmxhZxgFIAEoCEgAEiUKBGxpc3QYBiABKAsyFS5lbnZlbG9wZWRiLnYxLlZhbHVlc0gAEiQKA21hcBgHIAEoCzIVLmVudmVsb3BlZGIudjEuVmFsdWVzSAASJQoFZXJyb3IYCCABKAsyFC5lbnZlbG9wZWRiLnYxLkVycm9ySABCBgoEa2luZCItCgZWYWx1ZXMSIwoFaXRlbXMYASADKAsyFC5lbnZlbG9wZWRiLnYxLlZhbHVlKrQDCglFcnJvckNvZGUSGgoWRVJST1JfQ09ERV9VTlNQRUNJRklFRBAAEhYKEkVSUk9SX0NPREVfSU5WQUxJRBABEhkKFUVSUk9SX0NPREVfV1JPTkdfVFlQRRACEhYKEkVSUk9SX0NPREVfQUJPUlRFRBADEhoKFkVSUk9SX0NPREVfVU5BVkFJTEFCTEUQBBIZChVFUlJPUl9DT0RFX09WRVJMT0FERUQQBRIeChpFUlJPUl9DT0RFX1VOS05PV05fT1VUQ09NRRAGEhYKEkVSUk9SX0NPREVfVElNRU9VVBAHEh4KGkVSUk9SX0NPREVfVU5BVVRIRU5USUNBVEVEEAgSFQoRRVJST1JfQ09ERV9ERU5JRUQQCRIZChVFUlJPUl9DT0RFX05PX1NFU1NJT04QChIbChdFUlJPUl9DT0RFX0ZFRURfRVhQSVJFRBALEhUKEUVSUk9SX0NPREVfU0NSSVBUEAwSGQoVRVJST1JfQ09ERV9DT1JSVVBUSU9OEA0SFwoTRVJST1JfQ09ERV9JTlRFUk5BTBAOEhcKE0VSUk9SX0NPREVfUFJPVE9DT0wQDypTCglSZWFkTGV2ZWwSGgoWUkVBRF9MRVZFTF9VTlNQRUNJRklFRBAAEhQKEFJFQURfTEVWRUxfTEVBU0UQARIUChBSRUFEX0xFVkVMX1NUQUxFEAIqbwoKQ29tcGFyaXNvbhIaChZDT01QQVJJU09OX1VOU1BFQ0lGSUVEEAASGAoUQ09NUEFSSVNPTl9OT1RfRVFVQUwQARITCg9DT01QQVJJU09OX0xFU1MQAhIWChJDT01QQVJJU09OX0dSRUFURVIQAypsCgpDaGFuZ2VUeXBlEhsKF0NIQU5HRV9UWVBFX1VOU1BFQ0lGSUVEEAASEwoPQ0hBTkdFX1RZUEVfUFVUEAESFgoSQ0hBTkdFX1RZUEVfREVMRVRFEAISFAoQQ0hBTkdFX1RZUEVfRFJPUBADYgZwcm90bzM");
+  fileDesc("Ch5lbnZlbG9wZWRiL3YxL2VudmVsb3BlZGIucHJvdG8SDWVudmVsb3BlZGIudjEiygYKB1JlcXVlc3QSCgoCaWQYASABKA0SEgoKdGltZW91dF9tcxgCIAEoDRIhCgRvbmNlGAMgASgLMhMuZW52ZWxvcGVkYi52MS5PbmNlEi8KC2NvbnNpc3RlbmN5GAQgASgLMhouZW52ZWxvcGVkYi52MS5Db25zaXN0ZW5jeRItCglvcGVyYXRpb24YBSABKAsyGC5lbnZlbG9wZWRiLnYxLk9wZXJhdGlvbkgAEjEKC3RyYW5zYWN0aW9uGAYgASgLMhouZW52ZWxvcGVkYi52MS5UcmFuc2FjdGlvbkgAEioKCGdldF9tYW55GAcgASgLMhYuZW52ZWxvcGVkYi52MS5HZXRNYW55SAASMgoMYXdhaXRfY2hhbmdlGAggASgLMhouZW52ZWxvcGVkYi52MS5Bd2FpdENoYW5nZUgAEiMKBHNjYW4YCSABKAsyEy5lbnZlbG9wZWRiLnYxLlNjYW5IABIjCgRmZWVkGAogASgLMhMuZW52ZWxvcGVkYi52MS5GZWVkSAASNAoNdmVjdG9yX3NlYXJjaBgLIAEoCzIbLmVudmVsb3BlZGIudjEuVmVjdG9yU2VhcmNoSAASKQoHY29tbWFuZBgMIAEoCzIWLmVudmVsb3BlZGIudjEuQ29tbWFuZEgAEicKBmNyZWRpdBgNIAEoCzIVLmVudmVsb3BlZGIudjEuQ3JlZGl0SAASJwoGY2FuY2VsGA4gASgLMhUuZW52ZWxvcGVkYi52MS5DYW5jZWxIABIjCgRwaW5nGA8gASgLMhMuZW52ZWxvcGVkYi52MS5QaW5nSAASJQoFaGVsbG8YECABKAsyFC5lbnZlbG9wZWRiLnYxLkhlbGxvSAASMgoMb3Blbl9zZXNzaW9uGBEgASgLMhouZW52ZWxvcGVkYi52MS5PcGVuU2Vzc2lvbkgAEjQKDWNsb3NlX3Nlc3Npb24YEiABKAsyGy5lbnZlbG9wZWRiLnYxLkNsb3NlU2Vzc2lvbkgAEiUKBXJlbGF5GBMgASgLMhQuZW52ZWxvcGVkYi52MS5SZWxheUgAEicKBmxpc3RlbhgUIAEoCzIVLmVudmVsb3BlZGIudjEuTGlzdGVuSABCBgoEYm9keSKbBAoIUmVzcG9uc2USCgoCaWQYASABKA0SJwoGcmVzdWx0GAIgASgLMhUuZW52ZWxvcGVkYi52MS5SZXN1bHRIABIlCgVlcnJvchgDIAEoCzIULmVudmVsb3BlZGIudjEuRXJyb3JIABI3Cgt0cmFuc2FjdGlvbhgEIAEoCzIgLmVudmVsb3BlZGIudjEuVHJhbnNhY3Rpb25SZXN1bHRIABIjCgRwYWdlGAUgASgLMhMuZW52ZWxvcGVkYi52MS5QYWdlSAASKQoHY2hhbmdlcxgGIAEoCzIWLmVudmVsb3BlZGIudjEuQ2hhbmdlc0gAEiMKBGhpdHMYByABKAsyEy5lbnZlbG9wZWRiLnYxLkhpdHNIABIlCgVyZXBseRgIIAEoCzIULmVudmVsb3BlZGIudjEuVmFsdWVIABIjCgRwb25nGAkgASgLMhMuZW52ZWxvcGVkYi52MS5Qb25nSAASKQoHd2VsY29tZRgKIAEoCzIWLmVudmVsb3BlZGIudjEuV2VsY29tZUgAEiwKCXNoYXJkX21hcBgLIAEoCzIXLmVudmVsb3BlZGIudjEuU2hhcmRNYXBIABIpCgdyZWxheWVkGAwgASgLMhYuZW52ZWxvcGVkYi52MS5SZWxheWVkSAASLQoJcHVibGlzaGVkGA0gASgLMhguZW52ZWxvcGVkYi52MS5QdWJsaXNoZWRIAEIGCgRib2R5IqABCgVIZWxsbxIPCgd2ZXJzaW9uGAEgASgNEhAKCGZlYXR1cmVzGAIgAygJEgwKBHVzZXIYAyABKAkSFQoIcGFzc3dvcmQYBCABKAxIAIgBARITCgtjbGllbnRfbmFtZRgFIAEoCRIUCgxsaWJyYXJ5X25hbWUYBiABKAkSFwoPbGlicmFyeV92ZXJzaW9uGAcgASgJQgsKCV9wYXNzd29yZCKkAQoHV2VsY29tZRIPCgd2ZXJzaW9uGAEgASgNEhAKCGZlYXR1cmVzGAIgAygJEgwKBHVzZXIYAyABKAkSDwoHbm9kZV9pZBgEIAEoDRIqCglzaGFyZF9tYXAYBSABKAsyFy5lbnZlbG9wZWRiLnYxLlNoYXJkTWFwEhkKEXJlcXVlc3RfYnl0ZXNfbWF4GAYgASgNEhAKCGlkZW50aXR5GAcgASgEIlQKCFNoYXJkTWFwEiIKBW5vZGVzGAEgAygLMhMuZW52ZWxvcGVkYi52MS5Ob2RlEiQKBnNoYXJkcxgCIAMoCzIULmVudmVsb3BlZGIudjEuU2hhcmQiQAoETm9kZRIKCgJpZBgBIAEoDRIMCgRob3N0GAIgASgJEgwKBHBvcnQYAyABKA0SEAoIaWRlbnRpdHkYBCABKAQiKwoFU2hhcmQSEgoKZmlyc3Rfc2xvdBgBIAEoDRIOCgZsZWFkZXIYAiABKA0iBgoEUGluZyIGCgRQb25nIggKBkNhbmNlbCIbCgZDcmVkaXQSEQoJcmVzcG9uc2VzGAEgASgNIm0KBUVycm9yEiYKBGNvZGUYASABKA4yGC5lbnZlbG9wZWRiLnYxLkVycm9yQ29kZRIPCgdtZXNzYWdlGAIgASgJEhgKEG1heV9oYXZlX2FwcGxpZWQYAyABKAgSEQoJcmV0cnlhYmxlGAQgASgIIh4KC09wZW5TZXNzaW9uEg8KB2lkbGVfbXMYASABKA0iHwoMQ2xvc2VTZXNzaW9uEg8KB3Nlc3Npb24YASABKAQiRwoET25jZRIPCgdzZXNzaW9uGAEgASgEEgwKBGxhbmUYAiABKA0SDgoGbnVtYmVyGAMgASgEEhAKCHJlcGVhdGVkGAQgASgIImAKC0NvbnNpc3RlbmN5EicKBWxldmVsGAEgASgOMhguZW52ZWxvcGVkYi52MS5SZWFkTGV2ZWwSEgoKbWF4X2FnZV9tcxgCIAEoDRIUCgxtaW5fcmV2aXNpb24YAyABKAQiwwQKCU9wZXJhdGlvbhIOCgZidWNrZXQYASABKAkSCwoDa2V5GAIgASgMEiEKA2dldBgDIAEoCzISLmVudmVsb3BlZGIudjEuR2V0SAASIQoDcHV0GAQgASgLMhIuZW52ZWxvcGVkYi52MS5QdXRIABInCgZkZWxldGUYBSABKAsyFS5lbnZlbG9wZWRiLnYxLkRlbGV0ZUgAEi0KCWluY3JlbWVudBgGIAEoCzIYLmVudmVsb3BlZGIudjEuSW5jcmVtZW50SAASJwoGZXhwaXJlGAcgASgLMhUuZW52ZWxvcGVkYi52MS5FeHBpcmVIABIxCgx0aW1lX3RvX2xpdmUYCCABKAsyGS5lbnZlbG9wZWRiLnYxLlRpbWVUb0xpdmVIABIqCghqc29uX2dldBgJIAEoCzIWLmVudmVsb3BlZGIudjEuSnNvbkdldEgAEioKCGpzb25fc2V0GAogASgLMhYuZW52ZWxvcGVkYi52MS5Kc29uU2V0SAASMAoLanNvbl9kZWxldGUYCyABKAsyGS5lbnZlbG9wZWRiLnYxLkpzb25EZWxldGVIABIuCgp2ZWN0b3JfYWRkGAwgASgLMhguZW52ZWxvcGVkYi52MS5WZWN0b3JBZGRIABI0Cg12ZWN0b3JfcmVtb3ZlGA0gASgLMhsuZW52ZWxvcGVkYi52MS5WZWN0b3JSZW1vdmVIABInCgZleGlzdHMYDiABKAsyFS5lbnZlbG9wZWRiLnYxLkV4aXN0c0gAQgYKBGtpbmQiRQoGUmVzdWx0EgoKAm9rGAEgASgIEg0KBXZhbHVlGAIgASgMEhAKCHJldmlzaW9uGAMgASgEEg4KBm51bWJlchgEIAEoEiIFCgNHZXQiCAoGRXhpc3RzIpEBCgNQdXQSDQoFdmFsdWUYASABKAwSDgoGdHRsX21zGAIgASgEEhUKC2lmX3JldmlzaW9uGAMgASgESAASEgoIaWZfdmFsdWUYBCABKAxIABITCglpZl9leGlzdHMYBSABKAhIABITCgZ0aWNrZXQYBiABKAxIAYgBAUILCgljb25kaXRpb25CCQoHX3RpY2tldCIICgZEZWxldGUiFwoJSW5jcmVtZW50EgoKAmJ5GAEgASgSIhgKBkV4cGlyZRIOCgZ0dGxfbXMYASABKAQiDAoKVGltZVRvTGl2ZSIXCgdKc29uR2V0EgwKBHBhdGgYASABKAkiJQoHSnNvblNldBIMCgRwYXRoGAEgASgJEgwKBGpzb24YAiABKAwiGgoKSnNvbkRlbGV0ZRIMCgRwYXRoGAEgASgJIkAKCVZlY3RvckFkZBIPCgdlbGVtZW50GAEgASgMEg4KBnZlY3RvchgCIAMoAhISCgphdHRyaWJ1dGVzGAMgASgMIh8KDFZlY3RvclJlbW92ZRIPCgdlbGVtZW50GAEgASgMIicKB0dldE1hbnkSDgoGYnVja2V0GAEgASgJEgwKBGtleXMYAiADKAwiTAoLQXdhaXRDaGFuZ2USDgoGYnVja2V0GAEgASgJEgsKA2tleRgCIAEoDBIQCghyZXZpc2lvbhgDIAEoBBIOCgZ0aWNrZXQYBCABKAwiiQEKC1RyYW5zYWN0aW9uEiQKBmd1YXJkcxgBIAMoCzIULmVudmVsb3BlZGIudjEuR3VhcmQSKQoHc3VjY2VzcxgCIAMoCzIYLmVudmVsb3BlZGIudjEuT3BlcmF0aW9uEikKB2ZhaWx1cmUYAyADKAsyGC5lbnZlbG9wZWRiLnYxLk9wZXJhdGlvbiKDAQoFR3VhcmQSDgoGYnVja2V0GAEgASgJEgsKA2tleRgCIAEoDBItCgpjb21wYXJpc29uGAMgASgOMhkuZW52ZWxvcGVkYi52MS5Db21wYXJpc29uEhIKCHJldmlzaW9uGAQgASgESAASDwoFdmFsdWUYBSABKAxIAEIJCgdvcGVyYW5kIk4KEVRyYW5zYWN0aW9uUmVzdWx0EhEKCXN1Y2NlZWRlZBgBIAEoCBImCgdyZXN1bHRzGAIgAygLMhUuZW52ZWxvcGVkYi52MS5SZXN1bHQiggEKBFNjYW4SDgoGYnVja2V0GAEgASgJEg0KBXN0YXJ0GAIgASgMEhAKA2VuZBgDIAEoDEgAiAEBEg4KBnByZWZpeBgEIAEoDBIPCgdyZXZlcnNlGAUgASgIEhEKCWtleXNfb25seRgGIAEoCBINCgVsaW1pdBgHIAEoDUIGCgRfZW5kIkkKBFBhZ2USJQoHZW50cmllcxgBIAMoCzIULmVudmVsb3BlZGIudjEuRW50cnkSEQoEbmV4dBgCIAEoDEgAiAEBQgcKBV9uZXh0IjIKBUVudHJ5EgsKA2tleRgBIAEoDBISCgV2YWx1ZRgCIAEoDEgAiAEBQggKBl92YWx1ZSI4CgRGZWVkEg4KBmJ1Y2tldBgBIAEoCRIOCgZwcmVmaXgYAiABKAwSEAoIcG9zaXRpb24YAyABKAkiQwoHQ2hhbmdlcxImCgdjaGFuZ2VzGAEgAygLMhUuZW52ZWxvcGVkYi52MS5DaGFuZ2USEAoIcG9zaXRpb24YAiABKAkicwoGQ2hhbmdlEicKBHR5cGUYASABKA4yGS5lbnZlbG9wZWRiLnYxLkNoYW5nZVR5cGUSCwoDa2V5GAIgASgMEg0KBXZhbHVlGAMgASgMEhAKCHJldmlzaW9uGAQgASgEEhIKCmNvbGxlY3Rpb24YBSABKAkilgEKDFZlY3RvclNlYXJjaBIOCgZidWNrZXQYASABKAkSDQoDa2V5GAIgASgMSAASDwoFaW5kZXgYAyABKAlIABIOCgZ2ZWN0b3IYBCADKAISDQoFY291bnQYBSABKA0SDgoGZmlsdGVyGAYgASgJEg4KBmVmZm9ydBgHIAEoDRINCgVleGFjdBgIIAEoCEIICgZzb3VyY2UiKAoESGl0cxIgCgRoaXRzGAEgAygLMhIuZW52ZWxvcGVkYi52MS5IaXQiMQoDSGl0EgwKBG5hbWUYASABKAwSDQoFc2NvcmUYAiABKAESDQoFdmFsdWUYAyABKAwiKAoHQ29tbWFuZBIOCgZidWNrZXQYASABKAkSDQoFd29yZHMYAiADKAwi1gEKBVZhbHVlEg4KBGRhdGEYASABKAxIABIOCgR0ZXh0GAIgASgJSAASEQoHaW50ZWdlchgDIAEoEkgAEg4KBHJlYWwYBCABKAFIABIOCgRmbGFnGAUgASgISAASJQoEbGlzdBgGIAEoCzIVLmVudmVsb3BlZGIudjEuVmFsdWVzSAASJAoDbWFwGAcgASgLMhUuZW52ZWxvcGVkYi52MS5WYWx1ZXNIABIlCgVlcnJvchgIIAEoCzIULmVudmVsb3BlZGIudjEuRXJyb3JIAEIGCgRraW5kIi0KBlZhbHVlcxIjCgVpdGVtcxgBIAMoCzIULmVudmVsb3BlZGIudjEuVmFsdWUiuAEKBVJlbGF5Eg4KBmJ1Y2tldBgBIAEoCRINCgVpbnB1dBgCIAEoDBINCgVyZXNwMxgDIAEoCBIQCghzcGFyZV9tcxgEIAEoDRIQCghzZXR0aW5ncxgFIAEoDBInCgd3YXRjaGVkGAYgAygLMhYuZW52ZWxvcGVkYi52MS5XYXRjaGVkEg8KB3NvdXJjZXMYByADKAwSDgoGYW5jaG9yGAggAygMEhMKC2NoZWNrc19vbmx5GAkgASgIIo8BCgdSZWxheWVkEg8KB3JlcGxpZXMYASADKAwSKgoGc3RhdHVzGAIgASgOMhouZW52ZWxvcGVkYi52MS5SZWxheVN0YXR1cxIOCgZidWNrZXQYAyABKAkSJwoHd2F0Y2hlZBgEIAMoCzIWLmVudmVsb3BlZGIudjEuV2F0Y2hlZBIOCgZhbmNob3IYBSADKAwiSQoHV2F0Y2hlZBIOCgZidWNrZXQYASABKAkSCwoDa2V5GAIgASgMEhAKCHJldmlzaW9uGAMgASgEEg8KB21pc3NpbmcYBCABKAgiGQoGTGlzdGVuEg8KB3N0YW5kYnkYASABKAgiQgoJUHVibGlzaGVkEgoKAmlkGAEgASgJEg0KBXNjb3BlGAIgASgJEgwKBG5hbWUYAyABKAwSDAoEcHVzaBgEIAEoDCq0AwoJRXJyb3JDb2RlEhoKFkVSUk9SX0NPREVfVU5TUEVDSUZJRUQQABIWChJFUlJPUl9DT0RFX0lOVkFMSUQQARIZChVFUlJPUl9DT0RFX1dST05HX1RZUEUQAhIWChJFUlJPUl9DT0RFX0FCT1JURUQQAxIaChZFUlJPUl9DT0RFX1VOQVZBSUxBQkxFEAQSGQoVRVJST1JfQ09ERV9PVkVSTE9BREVEEAUSHgoaRVJST1JfQ09ERV9VTktOT1dOX09VVENPTUUQBhIWChJFUlJPUl9DT0RFX1RJTUVPVVQQBxIeChpFUlJPUl9DT0RFX1VOQVVUSEVOVElDQVRFRBAIEhUKEUVSUk9SX0NPREVfREVOSUVEEAkSGQoVRVJST1JfQ09ERV9OT19TRVNTSU9OEAoSGwoXRVJST1JfQ09ERV9GRUVEX0VYUElSRUQQCxIVChFFUlJPUl9DT0RFX1NDUklQVBAMEhkKFUVSUk9SX0NPREVfQ09SUlVQVElPThANEhcKE0VSUk9SX0NPREVfSU5URVJOQUwQDhIXChNFUlJPUl9DT0RFX1BST1RPQ09MEA8qUwoJUmVhZExldmVsEhoKFlJFQURfTEVWRUxfVU5TUEVDSUZJRUQQABIUChBSRUFEX0xFVkVMX0xFQVNFEAESFAoQUkVBRF9MRVZFTF9TVEFMRRACKm8KCkNvbXBhcmlzb24SGgoWQ09NUEFSSVNPTl9VTlNQRUNJRklFRBAAEhgKFENPTVBBUklTT05fTk9UX0VRVUFMEAESEwoPQ09NUEFSSVNPTl9MRVNTEAISFgoSQ09NUEFSSVNPTl9HUkVBVEVSEAMqbAoKQ2hhbmdlVHlwZRIbChdDSEFOR0VfVFlQRV9VTlNQRUNJRklFRBAAEhMKD0NIQU5HRV9UWVBFX1BVVBABEhYKEkNIQU5HRV9UWVBFX0RFTEVURRACEhQKEENIQU5HRV9UWVBFX0RST1AQAyqbAQoLUmVsYXlTdGF0dXMSHAoYUkVMQVlfU1RBVFVTX1VOU1BFQ0lGSUVEEAASGgoWUkVMQVlfU1RBVFVTX1RJTUVEX09VVBABEhcKE1JFTEFZX1NUQVRVU19TSU5HTFkQAhIeChpSRUxBWV9TVEFUVVNfTkVFRFNfU09VUkNFUxADEhkKFVJFTEFZX1NUQVRVU19BTkNIT1JFRBAEYgZwcm90bzM");
 
 /**
  * Every frame from a client holds one Request.
@@ -135,6 +135,18 @@ export type Request = Message<"envelopedb.v1.Request"> & {
      */
     value: CloseSession;
     case: "closeSession";
+  } | {
+    /**
+     * @generated from field: envelopedb.v1.Relay relay = 19;
+     */
+    value: Relay;
+    case: "relay";
+  } | {
+    /**
+     * @generated from field: envelopedb.v1.Listen listen = 20;
+     */
+    value: Listen;
+    case: "listen";
   } | { case: undefined; value?: undefined };
 };
 
@@ -227,6 +239,20 @@ export type Response = Message<"envelopedb.v1.Response"> & {
      */
     value: ShardMap;
     case: "shardMap";
+  } | {
+    /**
+     * @generated from field: envelopedb.v1.Relayed relayed = 12;
+     */
+    value: Relayed;
+    case: "relayed";
+  } | {
+    /**
+     * Answers Listen.
+     *
+     * @generated from field: envelopedb.v1.Published published = 13;
+     */
+    value: Published;
+    case: "published";
   } | { case: undefined; value?: undefined };
 };
 
@@ -251,7 +277,8 @@ export type Hello = Message<"envelopedb.v1.Hello"> & {
   version: number;
 
   /**
-   * The optional features that the client wants. There is one: "shard-map", for maps pushed when they change.
+   * The optional features that the client wants: "shard-map", for maps pushed when they change, and "relay", for Relay
+   * and Listen. With "relay" the client's certificate names no user.
    *
    * @generated from field: repeated string features = 2;
    */
@@ -1647,6 +1674,215 @@ export const ValuesSchema: GenMessage<Values> = /*@__PURE__*/
   messageDesc(file_envelopedb_v1_envelopedb, 46);
 
 /**
+ * Executes commands of a Redis client in order, as on a new connection with this state. With `once`, all its writes take
+ * effect together, and at most once.
+ *
+ * @generated from message envelopedb.v1.Relay
+ */
+export type Relay = Message<"envelopedb.v1.Relay"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * Whole commands, as the client has sent them. A transaction must end here.
+   *
+   * @generated from field: bytes input = 2;
+   */
+  input: Uint8Array;
+
+  /**
+   * @generated from field: bool resp3 = 3;
+   */
+  resp3: boolean;
+
+  /**
+   * A command that waits stops this long before the request's timeout.
+   *
+   * @generated from field: uint32 spare_ms = 4;
+   */
+  spareMs: number;
+
+  /**
+   * The client's last ERRORS and CONSISTENCY commands. They get no reply.
+   *
+   * @generated from field: bytes settings = 5;
+   */
+  settings: Uint8Array;
+
+  /**
+   * From the answers to WATCH. They apply to the first transaction.
+   *
+   * @generated from field: repeated envelopedb.v1.Watched watched = 6;
+   */
+  watched: Watched[];
+
+  /**
+   * The scripts that EVALSHA names.
+   *
+   * @generated from field: repeated bytes sources = 7;
+   */
+  sources: Uint8Array[];
+
+  /**
+   * From an answer with RELAY_STATUS_ANCHORED.
+   *
+   * @generated from field: repeated bytes anchor = 8;
+   */
+  anchor: Uint8Array[];
+
+  /**
+   * Only checks the user's rights. Each reply is OK or the denial.
+   *
+   * @generated from field: bool checks_only = 9;
+   */
+  checksOnly: boolean;
+};
+
+/**
+ * Describes the message envelopedb.v1.Relay.
+ * Use `create(RelaySchema)` to create a new message.
+ */
+export const RelaySchema: GenMessage<Relay> = /*@__PURE__*/
+  messageDesc(file_envelopedb_v1_envelopedb, 47);
+
+/**
+ * @generated from message envelopedb.v1.Relayed
+ */
+export type Relayed = Message<"envelopedb.v1.Relayed"> & {
+  /**
+   * One for each of the first commands, in RESP. The others were not executed.
+   *
+   * @generated from field: repeated bytes replies = 1;
+   */
+  replies: Uint8Array[];
+
+  /**
+   * @generated from field: envelopedb.v1.RelayStatus status = 2;
+   */
+  status: RelayStatus;
+
+  /**
+   * The bucket in use afterwards, if that has changed.
+   *
+   * @generated from field: string bucket = 3;
+   */
+  bucket: string;
+
+  /**
+   * @generated from field: repeated envelopedb.v1.Watched watched = 4;
+   */
+  watched: Watched[];
+
+  /**
+   * @generated from field: repeated bytes anchor = 5;
+   */
+  anchor: Uint8Array[];
+};
+
+/**
+ * Describes the message envelopedb.v1.Relayed.
+ * Use `create(RelayedSchema)` to create a new message.
+ */
+export const RelayedSchema: GenMessage<Relayed> = /*@__PURE__*/
+  messageDesc(file_envelopedb_v1_envelopedb, 48);
+
+/**
+ * @generated from message envelopedb.v1.Watched
+ */
+export type Watched = Message<"envelopedb.v1.Watched"> & {
+  /**
+   * @generated from field: string bucket = 1;
+   */
+  bucket: string;
+
+  /**
+   * @generated from field: bytes key = 2;
+   */
+  key: Uint8Array;
+
+  /**
+   * The key's revision. For a missing key, the index since which it is missing.
+   *
+   * @generated from field: uint64 revision = 3;
+   */
+  revision: bigint;
+
+  /**
+   * @generated from field: bool missing = 4;
+   */
+  missing: boolean;
+};
+
+/**
+ * Describes the message envelopedb.v1.Watched.
+ * Use `create(WatchedSchema)` to create a new message.
+ */
+export const WatchedSchema: GenMessage<Watched> = /*@__PURE__*/
+  messageDesc(file_envelopedb_v1_envelopedb, 49);
+
+/**
+ * Streams the messages of this connection's subscriptions, which Relay makes. The first response is empty. It needs no credit.
+ * Cancelling it ends all subscriptions.
+ *
+ * @generated from message envelopedb.v1.Listen
+ */
+export type Listen = Message<"envelopedb.v1.Listen"> & {
+  /**
+   * The subscriptions repeat those at another node, so PUBLISH and PUBSUB do not count them.
+   *
+   * @generated from field: bool standby = 1;
+   */
+  standby: boolean;
+};
+
+/**
+ * Describes the message envelopedb.v1.Listen.
+ * Use `create(ListenSchema)` to create a new message.
+ */
+export const ListenSchema: GenMessage<Listen> = /*@__PURE__*/
+  messageDesc(file_envelopedb_v1_envelopedb, 50);
+
+/**
+ * @generated from message envelopedb.v1.Published
+ */
+export type Published = Message<"envelopedb.v1.Published"> & {
+  /**
+   * The same at every node.
+   *
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * The subscription that it matches: "channel", "pattern" or "shard", and its name.
+   *
+   * @generated from field: string scope = 2;
+   */
+  scope: string;
+
+  /**
+   * @generated from field: bytes name = 3;
+   */
+  name: Uint8Array;
+
+  /**
+   * The message as a push of RESP3.
+   *
+   * @generated from field: bytes push = 4;
+   */
+  push: Uint8Array;
+};
+
+/**
+ * Describes the message envelopedb.v1.Published.
+ * Use `create(PublishedSchema)` to create a new message.
+ */
+export const PublishedSchema: GenMessage<Published> = /*@__PURE__*/
+  messageDesc(file_envelopedb_v1_envelopedb, 51);
+
+/**
  * @generated from enum envelopedb.v1.ErrorCode
  */
 export const ErrorCode = {
@@ -1882,4 +2118,53 @@ export type ChangeType = (typeof ChangeType)[keyof typeof ChangeType] | UnknownE
  */
 export const ChangeTypeSchema: GenEnum<ChangeType> = /*@__PURE__*/
   enumDesc(file_envelopedb_v1_envelopedb, 3);
+
+/**
+ * @generated from enum envelopedb.v1.RelayStatus
+ */
+export const RelayStatus = {
+  /**
+   * @generated from enum value: RELAY_STATUS_UNSPECIFIED = 0;
+   */
+  UNSPECIFIED: 0,
+
+  /**
+   * The command has waited, and found nothing.
+   *
+   * @generated from enum value: RELAY_STATUS_TIMED_OUT = 1;
+   */
+  TIMED_OUT: 1,
+
+  /**
+   * The commands cannot execute together, and none has. Send each in a call of its own.
+   *
+   * @generated from enum value: RELAY_STATUS_SINGLY = 2;
+   */
+  SINGLY: 2,
+
+  /**
+   * Repeat the call with `sources`.
+   *
+   * @generated from enum value: RELAY_STATUS_NEEDS_SOURCES = 3;
+   */
+  NEEDS_SOURCES: 3,
+
+  /**
+   * The command waits for what is new from now on. Repeat the call with `anchor`, so that "now" is the same at every node.
+   *
+   * @generated from enum value: RELAY_STATUS_ANCHORED = 4;
+   */
+  ANCHORED: 4,
+} as const;
+
+/**
+ * @generated from enum envelopedb.v1.RelayStatus
+ */
+export type RelayStatus = (typeof RelayStatus)[keyof typeof RelayStatus] | UnknownEnum;
+
+/**
+ * Describes the enum envelopedb.v1.RelayStatus.
+ */
+export const RelayStatusSchema: GenEnum<RelayStatus> = /*@__PURE__*/
+  enumDesc(file_envelopedb_v1_envelopedb, 4);
 

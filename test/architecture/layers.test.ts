@@ -84,7 +84,9 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'tools/inspect',
   ],
   'server/admin': ['access', 'protocol', 'base', 'io', 'io/node', 'codec', 'lsm', 'server'],
+  proxy: ['base', 'io', 'codec', 'wire', 'kv', 'kinds', 'protocol', 'access', 'script', 'server', 'client'],
   cli: [
+    'proxy',
     'kinds',
     'vector',
     'server/admin',

@@ -1,22 +1,15 @@
-/** The TCP balancer that docs/redis.md asks for: it gives each connection to the next node that accepts it. */
+/** A TCP balancer, which gives each connection to the next node that accepts it. */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { onTestFinished } from 'vitest';
 
 const HOST = '127.0.0.1';
 
-/** Sees one connection. */
-export interface Observer {
-  onRequestBytes(bytes: Buffer): void;
-  onReplyBytes(bytes: Buffer): void;
-  onClose(): void;
-}
-
 /** Shared by all balancers, so that workers with a single connection start at different nodes. */
 let turn = 0;
 
 /** Returns the balancer's URL. It stops with the current test. */
-export async function startBalancer(ports: readonly number[], observe?: () => Observer): Promise<string> {
+export async function startBalancer(ports: readonly number[]): Promise<string> {
   const clients = new Set<Socket>();
   const server = createServer({ noDelay: true }, async (client) => {
     clients.add(client);
@@ -25,7 +18,7 @@ export async function startBalancer(ports: readonly number[], observe?: () => Ob
     if (node === null || client.destroyed) {
       client.destroy();
       node?.destroy();
-    } else join(client, node, observe?.());
+    } else join(client, node);
   });
   await once(server.listen(0, HOST), 'listening');
   onTestFinished(() => {
@@ -50,12 +43,7 @@ async function connectToAny(ports: readonly number[]): Promise<Socket | null> {
   return null;
 }
 
-function join(client: Socket, node: Socket, observer: Observer | undefined): void {
-  if (observer !== undefined) {
-    client.on('data', (bytes) => observer.onRequestBytes(bytes));
-    node.on('data', (bytes) => observer.onReplyBytes(bytes));
-    node.on('close', () => observer.onClose());
-  }
+function join(client: Socket, node: Socket): void {
   client.pipe(node).pipe(client);
   client.on('close', () => node.destroy());
   node.on('close', () => client.end());

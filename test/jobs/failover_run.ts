@@ -1,12 +1,14 @@
 /**
- * Runs numbered jobs through a library while the leader is killed again and again.
+ * Runs numbered jobs through a library while nodes are killed again and again.
  *
  * A producer reads lines `FIRST END`, enqueues those jobs, and prints `added N` or `refused N` for each. A worker prints
  * `done N`. A worker that exits is started again, as a service manager would do.
  */
-import { afterAll, beforeAll, onTestFinished, vi } from 'vitest';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, expect, onTestFinished, vi } from 'vitest';
 import { IS_LONG, limitMs } from '../long.ts';
 import { ProcessCluster } from '../process/cluster.ts';
+import { ProxyProcess } from '../process/proxy_process.ts';
 import { type Command, Program } from './program.ts';
 
 export interface Size {
@@ -14,7 +16,9 @@ export interface Size {
   readonly kills: number;
 }
 
-export const FULL_SIZE: Size = { jobs: 10_000, kills: 5 };
+export const SHARD_COUNTS = [1, 4];
+const FULL_SIZE: Size = { jobs: 10_000, kills: 10 };
+const PROBE_EVERY_MS = 10;
 
 /** Only catches hangs. */
 const PATIENCE = { timeout: limitMs(100_000), interval: 20 };
@@ -29,11 +33,12 @@ export function until<T>(check: () => T | Promise<T>): Promise<T> {
 }
 
 /** Starts three nodes with their defaults for the tests of the enclosing block. */
-export function useCluster(): () => ProcessCluster {
+export function useCluster(shards = 1): () => ProcessCluster {
   let cluster: ProcessCluster;
   beforeAll(async () => {
     cluster = await ProcessCluster.start();
     await cluster.leader();
+    if (shards > 1) await cluster.split(shards);
   });
   afterAll(() => cluster?.stop());
   return () => cluster;
@@ -43,11 +48,62 @@ export function urlOf(port: number): string {
   return `redis://127.0.0.1:${port}`;
 }
 
+/** Runs jobs through a proxy. No client may see an error, and each job must run once. */
+export async function expectEachJobOnce(
+  name: string,
+  cluster: ProcessCluster,
+  boundedJobs: number,
+  producer: (url: string) => Command,
+  workers: readonly ((url: string) => Command)[],
+): Promise<void> {
+  const size = sizeOr({ jobs: boundedJobs, kills: 2 });
+  const proxy = await ProxyProcess.start(cluster.ports);
+  onTestFinished(async () => void (await proxy.end()));
+  const run = new FailoverRun(cluster);
+  const endProbe = await startProbe(proxy.url);
+  for (const worker of workers) run.startWorker(worker(proxy.url));
+  await run.produce(producer(proxy.url), size);
+  await until(() => expect(run.undone()).toEqual([]));
+  const summary = run.summary();
+  console.info(`${name}: ${summary}, longest pause ${await endProbe()} ms`);
+  expect(summary).toContain(
+    `${size.jobs} jobs acknowledged, 0 not, 0 of the acknowledged not run, 0 runs repeated, 0 workers exited`,
+  );
+  expect(run.errors).not.toMatch(/error|exception|traceback|warn.*redis/i);
+}
+
+/** Counts in a key. The returned function stops it, checks the count, and gives the longest wait for a reply. */
+async function startProbe(url: string): Promise<() => Promise<number>> {
+  const client = new Redis(url);
+  onTestFinished(() => client.disconnect());
+  await client.del('probe');
+  const replies: unknown[] = [];
+  let [isEnded, longestMs] = [false, 0];
+  const probing = (async () => {
+    while (!isEnded) {
+      const startMs = performance.now();
+      replies.push(await client.incr('probe').catch(String));
+      longestMs = Math.max(longestMs, performance.now() - startMs);
+      await new Promise((resolve) => setTimeout(resolve, PROBE_EVERY_MS));
+    }
+  })();
+  onTestFinished(() => {
+    isEnded = true;
+  });
+  return async () => {
+    isEnded = true;
+    await probing;
+    expect(replies.filter((reply, at) => reply !== at + 1)).toEqual([]);
+    return Math.round(longestMs);
+  };
+}
+
 export class FailoverRun {
   readonly #cluster: ProcessCluster;
   readonly #added = new Set<number>();
   readonly #done = new Set<number>();
   readonly #workers = new Set<Program>();
+  readonly #programs: Program[] = [];
   readonly #startedAt = performance.now();
   #refusals = 0;
   #repeats = 0;
@@ -59,7 +115,7 @@ export class FailoverRun {
   }
 
   startWorker(command: Command): void {
-    const worker = new Program(command, (line) => this.#onLine(line));
+    const worker = this.#start(command);
     this.#workers.add(worker);
     onTestFinished(() => void this.#workers.delete(worker));
     void worker.exitCode.then(() => {
@@ -69,15 +125,9 @@ export class FailoverRun {
     });
   }
 
-  async killWorkers(): Promise<void> {
-    const workers = [...this.#workers];
-    this.#workers.clear();
-    await Promise.all(workers.map((worker) => worker.kill()));
-  }
-
-  /** Enqueues the jobs in one batch for each kill. The leader dies while the batch is being added and worked on. */
-  async produce(command: Command, { jobs, kills }: Size): Promise<void> {
-    const producer = new Program(command, (line) => this.#onLine(line));
+  /** Enqueues the jobs in one batch for each kill. A node dies while the batch is being added and worked on: the leader, and every third time another. */
+  async produce(command: Command, { jobs, kills }: Size): Promise<Program> {
+    const producer = this.#start(command);
     const batch = jobs / kills;
     const reach = (count: number, doneAbove: number) =>
       until(() => {
@@ -91,18 +141,30 @@ export class FailoverRun {
       const leader = await this.#cluster.leader();
       producer.send(`${Math.max(first, 1)} ${first + batch}`);
       await reach(first + batch / 4, this.#done.size + batch / 20);
-      await this.#cluster.end(leader, 'SIGKILL');
+      const { ports } = this.#cluster;
+      const victim = this.#kills % 3 === 2 ? ports[(ports.indexOf(leader) + 1) % ports.length] : leader;
+      await this.#cluster.end(victim, 'SIGKILL');
       this.#kills++;
       await this.#cluster.leader();
-      this.#cluster.start(leader);
+      this.#cluster.start(victim);
     }
     await reach(jobs, 0);
     await this.#cluster.leader();
+    return producer;
   }
 
   /** The jobs whose enqueueing was acknowledged, and that have not run. */
   undone(): number[] {
     return [...this.#added].filter((job) => !this.#done.has(job));
+  }
+
+  doneFrom(first: number): number {
+    return [...this.#done].filter((job) => job >= first).length;
+  }
+
+  /** What the programs have written to their standard error. */
+  get errors(): string {
+    return this.#programs.map(({ errors }) => errors).join('');
   }
 
   get acknowledged(): number {
@@ -119,6 +181,12 @@ export class FailoverRun {
       `${this.#workerExits} workers exited`,
       `${Math.round((performance.now() - this.#startedAt) / 1000)} s`,
     ].join(', ');
+  }
+
+  #start(command: Command): Program {
+    const program = new Program(command, (line) => this.#onLine(line));
+    this.#programs.push(program);
+    return program;
   }
 
   #onLine(line: string): void {

@@ -16,6 +16,7 @@ const REAPER = 'read -r _; kill -s KILL -- "-$0"';
 /** It ends with the current test. If that fails, the end of its standard error is shown. */
 export class Program {
   readonly exitCode: Promise<number | null>;
+  errors = '';
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #reaper: ChildProcessWithoutNullStreams;
 
@@ -25,11 +26,10 @@ export class Program {
     this.#child.on('exit', () => this.#reaper.stdin.end());
     this.exitCode = once(this.#child, 'close').then(([code]) => code);
     createInterface(this.#child.stdout).on('line', onLine);
-    let errors = '';
     this.#child.stderr.on('data', (bytes) => {
-      errors += bytes;
+      this.errors += bytes;
     });
-    onTestFailed(() => console.error(`${words.join(' ')}\n${errors.slice(-SHOWN_CHARACTERS)}`));
+    onTestFailed(() => console.error(`${words.join(' ')}\n${this.errors.slice(-SHOWN_CHARACTERS)}`));
     onTestFinished(() => this.kill());
   }
 

@@ -208,6 +208,21 @@ export class ProcessCluster {
     }
   }
 
+  /** @param flags Those that the command needs to connect. */
+  async split(shards: number, ...flags: string[]): Promise<void> {
+    await this.allConnected();
+    const output = await this.run(
+      'shard',
+      'split',
+      'into',
+      `${shards}`,
+      '--node',
+      `${HOST}:${this.ports[0]}`,
+      ...flags,
+    );
+    if (!output.includes(`${shards} shards`)) throw new Error(output);
+  }
+
   async stop(): Promise<void> {
     for (const port of this.#children.keys()) if (this.isRunning(port)) await this.end(port, 'SIGKILL');
     rmSync(this.directory, { recursive: true, force: true });

@@ -159,8 +159,9 @@ export class ServerRig {
     return this.#client.connect({ host: `node${id}`, port: PORT }, handler);
   }
 
-  connect(id: number, port = PORT): TestClient {
-    return new TestClient(this, this.#client, { host: `node${id}`, port });
+  /** @param id A node's, or the name of another host. */
+  connect(id: number | string, port = PORT): TestClient {
+    return new TestClient(this, this.#client, { host: typeof id === 'string' ? id : `node${id}`, port });
   }
 }
 

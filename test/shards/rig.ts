@@ -27,7 +27,7 @@ export class ShardClient {
   readonly #rig: ServerRig;
   readonly #reader = new ReplyReader();
 
-  constructor(rig: ServerRig, id: number, port?: number) {
+  constructor(rig: ServerRig, id: number | string, port?: number) {
     this.#rig = rig;
     this.raw = rig.connect(id, port);
   }

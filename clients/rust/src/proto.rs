@@ -9,7 +9,7 @@ pub struct Request {
     pub once: ::core::option::Option<Once>,
     #[prost(message, optional, tag = "4")]
     pub consistency: ::core::option::Option<Consistency>,
-    #[prost(oneof = "request::Body", tags = "5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18")]
+    #[prost(oneof = "request::Body", tags = "5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20")]
     pub body: ::core::option::Option<request::Body>,
 }
 /// Nested message and enum types in `Request`.
@@ -44,13 +44,17 @@ pub mod request {
         OpenSession(super::OpenSession),
         #[prost(message, tag = "18")]
         CloseSession(super::CloseSession),
+        #[prost(message, tag = "19")]
+        Relay(super::Relay),
+        #[prost(message, tag = "20")]
+        Listen(super::Listen),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Response {
     #[prost(uint32, tag = "1")]
     pub id: u32,
-    #[prost(oneof = "response::Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11")]
+    #[prost(oneof = "response::Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
     pub body: ::core::option::Option<response::Body>,
 }
 /// Nested message and enum types in `Response`.
@@ -77,6 +81,10 @@ pub mod response {
         Welcome(super::Welcome),
         #[prost(message, tag = "11")]
         ShardMap(super::ShardMap),
+        #[prost(message, tag = "12")]
+        Relayed(super::Relayed),
+        #[prost(message, tag = "13")]
+        Published(super::Published),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -507,6 +515,67 @@ pub struct Values {
     #[prost(message, repeated, tag = "1")]
     pub items: ::prost::alloc::vec::Vec<Value>,
 }
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Relay {
+    #[prost(string, tag = "1")]
+    pub bucket: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub input: ::prost::bytes::Bytes,
+    #[prost(bool, tag = "3")]
+    pub resp3: bool,
+    #[prost(uint32, tag = "4")]
+    pub spare_ms: u32,
+    #[prost(bytes = "bytes", tag = "5")]
+    pub settings: ::prost::bytes::Bytes,
+    #[prost(message, repeated, tag = "6")]
+    pub watched: ::prost::alloc::vec::Vec<Watched>,
+    #[prost(bytes = "bytes", repeated, tag = "7")]
+    pub sources: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(bytes = "bytes", repeated, tag = "8")]
+    pub anchor: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(bool, tag = "9")]
+    pub checks_only: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Relayed {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    pub replies: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(enumeration = "RelayStatus", tag = "2")]
+    pub status: i32,
+    #[prost(string, tag = "3")]
+    pub bucket: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "4")]
+    pub watched: ::prost::alloc::vec::Vec<Watched>,
+    #[prost(bytes = "bytes", repeated, tag = "5")]
+    pub anchor: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Watched {
+    #[prost(string, tag = "1")]
+    pub bucket: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub key: ::prost::bytes::Bytes,
+    #[prost(uint64, tag = "3")]
+    pub revision: u64,
+    #[prost(bool, tag = "4")]
+    pub missing: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Listen {
+    #[prost(bool, tag = "1")]
+    pub standby: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Published {
+    #[prost(string, tag = "1")]
+    pub id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub scope: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub name: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "4")]
+    pub push: ::prost::bytes::Bytes,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum ErrorCode {
@@ -664,6 +733,41 @@ impl ChangeType {
             "CHANGE_TYPE_PUT" => Some(Self::Put),
             "CHANGE_TYPE_DELETE" => Some(Self::Delete),
             "CHANGE_TYPE_DROP" => Some(Self::Drop),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum RelayStatus {
+    Unspecified = 0,
+    TimedOut = 1,
+    Singly = 2,
+    NeedsSources = 3,
+    Anchored = 4,
+}
+impl RelayStatus {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "RELAY_STATUS_UNSPECIFIED",
+            Self::TimedOut => "RELAY_STATUS_TIMED_OUT",
+            Self::Singly => "RELAY_STATUS_SINGLY",
+            Self::NeedsSources => "RELAY_STATUS_NEEDS_SOURCES",
+            Self::Anchored => "RELAY_STATUS_ANCHORED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "RELAY_STATUS_UNSPECIFIED" => Some(Self::Unspecified),
+            "RELAY_STATUS_TIMED_OUT" => Some(Self::TimedOut),
+            "RELAY_STATUS_SINGLY" => Some(Self::Singly),
+            "RELAY_STATUS_NEEDS_SOURCES" => Some(Self::NeedsSources),
+            "RELAY_STATUS_ANCHORED" => Some(Self::Anchored),
             _ => None,
         }
     }

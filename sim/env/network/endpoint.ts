@@ -108,6 +108,10 @@ export class Endpoint implements Connection {
     return this.#state === 'connecting';
   }
 
+  get peer(): Endpoint | null {
+    return this.#peer;
+  }
+
   setPeer(peer: Endpoint): void {
     this.#peer = peer;
   }

@@ -320,8 +320,8 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
     name: 'adopted-writes-unjournaled',
     what: "the leader's feeds and WATCH miss the writes of a script",
     file: 'src/kv/state_machine.ts',
-    find: 'adopt(this.#keys, executed)',
-    replace: 'adopt(new LiveKeys(this.#store, this.#state), executed)',
+    find: 'adopt(this.#keys, executed, write)',
+    replace: 'adopt(new LiveKeys(this.#store, this.#state), executed, write)',
   },
   {
     name: 'rider-of-an-unknown-write',

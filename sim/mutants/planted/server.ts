@@ -233,8 +233,8 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'rule-unchecked-at-exec',
     what: 'EXEC executes commands that were forbidden after they were queued',
     file: 'src/server/session/conversation.ts',
-    find: 'refusal ??= this.#refusalOf(command, used);',
-    replace: 'refusal ??= this.#refusalOf(command, used.slice(1));',
+    find: 'refusal ??= this.refusalOf(command, used);',
+    replace: 'refusal ??= this.refusalOf(command, used.slice(1));',
   },
   {
     name: 'unknown-outcome-invites-retry',

@@ -1,5 +1,5 @@
 /**
- * A client whose every answer the oracle checks. It sends the generator's requests in pipelines to any node, in RESP2, RESP3 or
+ * A client whose every answer the oracle checks. It sends the generator's requests in pipelines to any node or the proxy, in RESP2, RESP3 or
  * text, perhaps as a user with limited rights.
  * With a session it repeats unanswered writes at other nodes. It sometimes leaves before its answers, also while it is blocked.
  *
@@ -21,6 +21,7 @@ import { type Call, Connection } from '../oracle/call.ts';
 import type { Oracle } from '../oracle/oracle.ts';
 import type { WorldState } from '../state.ts';
 import { outcomeOf } from './outcome.ts';
+import { PROXY_HOST, type SimProxy } from './sim_proxy.ts';
 import type { UnknownOutcomes } from './unknown_outcomes.ts';
 import { knownMachines, spell } from './wire.ts';
 
@@ -33,6 +34,9 @@ const LOST_ANSWER_PERMILLE = 150;
 const WAKE_AHEAD_US = 5000;
 const CHASED_KEYS_MAX = 3;
 const RECONNECT_PERMILLE = 50;
+/** Stands for the proxy where a node's id is expected. */
+const PROXY = 0;
+const PROXY_PERMILLE = 500;
 /** A session keeps the answers of this many writes. */
 const SESSION_WINDOW = 64;
 
@@ -40,6 +44,7 @@ export interface Audit {
   readonly world: WorldState;
   readonly oracle: Oracle;
   readonly generator: Generator;
+  readonly proxy: SimProxy | null;
   readonly unknownOutcomes: UnknownOutcomes;
   /** Clients send nothing now. */
   readonly isQuiet: () => boolean;
@@ -215,6 +220,7 @@ export class AuditedClient {
 
   #drawNode(random = this.#random): number {
     if (this.#line?.client.isClosed === false && !random.chance(RECONNECT_PERMILLE)) return this.#line.node;
+    if (this.#audit.proxy !== null && random.chance(PROXY_PERMILLE)) return PROXY;
     return random.pick(knownMachines(this.#audit.world)).id;
   }
 
@@ -257,11 +263,13 @@ export class AuditedClient {
     const old = this.#line;
     if (old?.node === node && !old.client.isClosed && `${old.rules}` === `${rules}`) return old;
     if (this.#line !== null) this.leave();
-    const { world, oracle } = this.#audit;
+    const { world, oracle, proxy } = this.#audit;
+    // A scenario may have lost its proxy in shrinking.
+    const host = node === PROXY && proxy !== null ? PROXY_HOST : world.machine(node || 1).host;
     const name = `${this.#name}-${++this.#lines}`;
     const line: Line = {
       node,
-      client: new LineClient(this.#network, world.machine(node).host, ''),
+      client: new LineClient(this.#network, host, ''),
       order: new Connection(),
       calls: new Map(),
       isResp3: this.#random.chance(250),
@@ -272,6 +280,7 @@ export class AuditedClient {
       database: 0,
       level: undefined,
     };
+    line.order.isToProxy = host === PROXY_HOST;
     line.client.onData = () => this.#receive(line);
     oracle.commitOrder.senders.set(name, line.calls);
     this.#line = line;
@@ -305,7 +314,9 @@ export class AuditedClient {
       Object.assign(line, { database, level });
       add(exchange);
     }
-    this.#dueAtMs = this.#audit.world.scheduler.nowUs / 1000 + this.#random.pick(PATIENCES_MS);
+    this.#dueAtMs =
+      this.#audit.world.scheduler.nowUs / 1000 +
+      this.#random.pick(PATIENCES_MS) * (line.node === PROXY ? 2 : 1);
     if (line.held === null) line.client.send(bytesOf(text));
     else line.held += text;
   }
@@ -330,8 +341,10 @@ export class AuditedClient {
     const isLost = call?.isOnce === true && !call.isRepeated && this.#random.chance(LOST_ANSWER_PERMILLE);
     const outcome = isLost ? 'unknown' : outcomeOf(this.#audit, call, reply);
     if (outcome === 'no-session') this.#session = null;
-    if (call !== undefined && reply instanceof ErrorReply)
-      this.#audit.unknownOutcomes.check(call, reply, world.machine(line.node));
+    if (call !== undefined && reply instanceof ErrorReply) {
+      if (line.node === PROXY) this.#audit.proxy?.checkError(call, reply);
+      else this.#audit.unknownOutcomes.check(call, reply, world.machine(line.node));
+    }
     if (call === undefined) {
       if (outcome !== 'answered') this.leave();
       else if (reply instanceof ErrorReply)

@@ -1,5 +1,5 @@
 /**
- * Subscribers that come and go at any node, and get the unique messages of the audited clients. A message arrives at most once,
+ * Subscribers that come and go at any node or the proxy, and get the unique messages of the audited clients. A message arrives at most once,
  * after the writes before it have committed, and never from a request that failed. A subscriber that gets a message has got the
  * earlier ones of its connection.
  */
@@ -9,10 +9,11 @@ import { CHANNELS, SHARD_CHANNEL } from '../../model/commands/messages.ts';
 import { describe, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
 import { commandsIn } from '../../model/request.ts';
 import { LineClient } from '../clients/line_client.ts';
-import type { Machine } from '../machine.ts';
 import type { Call } from '../oracle/call.ts';
 import type { Oracle } from '../oracle/oracle.ts';
 import type { WorldState } from '../state.ts';
+import type { Audit } from './audited_client.ts';
+import { PROXY_HOST } from './sim_proxy.ts';
 import { encode, knownMachines } from './wire.ts';
 
 /** The calm publishes it until that is answered, so it may arrive twice. */
@@ -43,6 +44,8 @@ export interface Subscriber {
 export class Messages {
   readonly #world: WorldState;
   readonly #oracle: Oracle;
+  readonly #hasProxy: boolean;
+  readonly #hasFaults: boolean;
   readonly #random: SimRandom;
   readonly #network: Network;
   readonly #published = new Map<string, Published>();
@@ -50,7 +53,11 @@ export class Messages {
   readonly #sequences = new Map<object, Published[]>();
   #subscribers: Subscriber[] = [];
 
-  constructor(world: WorldState, oracle: Oracle) {
+  constructor({ world, oracle, proxy }: Audit) {
+    this.#hasProxy = proxy !== null;
+    this.#hasFaults = Object.entries(world.options.faults).some(
+      ([name, ms]) => name.endsWith('EveryMs') && ms > 0,
+    );
     this.#world = world;
     this.#oracle = oracle;
     this.#random = world.random.fork('messages');
@@ -62,10 +69,12 @@ export class Messages {
   step(): void {
     for (const { line } of this.#subscribers) if (this.#random.chance(50)) line.endSending();
     this.#subscribers = this.#subscribers.filter(({ line }) => !line.isClosed);
-    if (this.#subscribers.length < SUBSCRIBERS) this.subscribe(this.#random.pick(knownMachines(this.#world)));
+    if (this.#subscribers.length >= SUBSCRIBERS) return;
+    const isProxied = this.#hasProxy && this.#random.chance(500);
+    this.subscribe(isProxied ? PROXY_HOST : this.#random.pick(knownMachines(this.#world)).host);
   }
 
-  subscribe({ host }: Machine): Subscriber {
+  subscribe(host: string): Subscriber {
     const commands = [this.#random.pick(SUBSCRIPTIONS), ['SSUBSCRIBE', SHARD_CHANNEL]];
     const line = new LineClient(this.#network, host, encode(commands));
     const subscriber = { line, received: new Set<Published>(), firstSerial: null };
@@ -127,6 +136,8 @@ export class Messages {
       this.#fail('was delivered twice', call);
     for (const other of this.#sequences.get(call.connection ?? call) ?? []) {
       if (other.call !== call && (call.isRepeated || other.call.isRepeated)) continue;
+      // A proxy publishes through several nodes, and none waits long for a peer.
+      if (other.call !== call && call.connection?.isToProxy && this.#hasFaults) continue;
       const isReceived = subscriber.received.has(other);
       if (other.serial > message.serial && isReceived)
         this.#fail(`was delivered after one of ${other.call}`, call);

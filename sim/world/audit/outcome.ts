@@ -8,7 +8,8 @@ import type { WorldState } from '../state.ts';
 export type Outcome = 'answered' | 'refused' | 'unknown' | 'no-session';
 
 /** RESP3 has Redis' codes. */
-const NOT_EXECUTED = /^(UNAVAILABLE|OVERLOADED|NOSCRIPT|TRYAGAIN|CLUSTERDOWN) |max number of clients/;
+const NOT_EXECUTED =
+  /^(UNAVAILABLE|OVERLOADED|NOSCRIPT|TRYAGAIN|CLUSTERDOWN) |max number of clients|^ERR no answer within/;
 const NEEDS_UPGRADE = /upgrade all nodes first|a vector set cannot be copied/;
 const DEFECT = /^(CORRUPTION|INTERNAL) /;
 

@@ -24,6 +24,7 @@ interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
   readonly clients: number;
   readonly splitPermille: number;
   readonly driversPermille: number;
+  readonly proxyPermille: number;
   /** The share of runs with the general world's slow machines and long outages. They have little time with leaders. */
   readonly harshPermille: number;
   /** The share of runs without tiny memtables, chunks and slices, which cost most of the time. */
@@ -36,6 +37,7 @@ const USUAL = {
   clients: 5,
   splitPermille: 1000,
   driversPermille: 250,
+  proxyPermille: 250,
   harshPermille: 0,
   leanPermille: 750,
 };
@@ -45,6 +47,7 @@ const WEIGHTS: readonly Weights[] = [
   { ...USUAL, name: 'collections', permille: 350, stormMs: 4000, splitPermille: 0 },
   { ...USUAL, name: 'collection-shards', permille: 600, stormMs: 4000 },
   { ...USUAL, ...DRIVEN, name: 'driver-shards', permille: 300 },
+  { ...USUAL, name: 'proxy', permille: 200, stormMs: 4000, splitPermille: 500, proxyPermille: 1000 },
   { ...USUAL, name: 'shards', permille: 150, stormMs: 8000, nodes: [3, 4, 4, 5, 7], harshPermille: 300 },
   { ...USUAL, ...DRIVEN, name: 'drivers', permille: 250, splitPermille: 0, harshPermille: 200 },
   {
@@ -90,6 +93,7 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     isSplit: random.chance(weights.splitPermille),
     drivers: random.chance(weights.driversPermille) ? DRIVER_COUNT : 0,
     userPermille: random.pick([0, 0, 300, 600]),
+    hasProxy: random.fork('proxy').chance(weights.proxyPermille),
     hasBackups: random.chance(BACKUPS_PERMILLE),
     hasRepairs: random.fork('repairs').chance(REPAIRS_PERMILLE),
     ...(weights.subjects ? { subjects: weights.subjects } : random.chance(UPGRADE_PERMILLE) && { upgrade }),

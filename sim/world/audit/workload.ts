@@ -19,6 +19,7 @@ import { CursorReader } from './cursor_reader.ts';
 import { FeedReader } from './feed_reader.ts';
 import { LAST_MESSAGE, Messages } from './messages.ts';
 import { checkRecords } from './records.ts';
+import { PROXY_HOST, SimProxy } from './sim_proxy.ts';
 import { UnknownOutcomes } from './unknown_outcomes.ts';
 import { Waiters } from './waiters.ts';
 import { advanceUntil } from './wire.ts';
@@ -52,11 +53,15 @@ export class AuditedWorkload implements Actor {
     const others = options.clients + (options.explorers ?? 0);
     const oracle = new Oracle({
       nowUs: () => scheduler.nowUs,
+      onFlushedAll: () => {
+        world.flushedAtUs = scheduler.nowUs;
+      },
       fail: (message) => world.fail('oracle', message),
       ageFactor: ageFactorOf(options),
     });
     const without: Trait[] = isSplit ? ['unsplit'] : [];
-    if (others + drivers > 0) without.push('flushes-all');
+    // A proxy may still execute a command in the calm, when others write.
+    if (others + drivers > 0 || audited.hasProxy) without.push('flushes-all');
     const generator = new Generator({
       random: world.random.fork('generator'),
       latest: oracle.latest,
@@ -72,6 +77,8 @@ export class AuditedWorkload implements Actor {
       world,
       oracle,
       generator,
+      // A proxy needs all nodes upgraded.
+      proxy: audited.hasProxy && upgrade === undefined ? new SimProxy(world) : null,
       unknownOutcomes: new UnknownOutcomes(world),
       blocked: new Map(),
       options: { requestMs, userPermille },
@@ -82,7 +89,7 @@ export class AuditedWorkload implements Actor {
       (_none, at) => new AuditedClient(this.audit, others + at + 1, at === 1 ? 'chaser' : 'client'),
     );
     this.#reader = new AuditedClient(this.audit, 0, 'reader');
-    this.#messages = new Messages(world, oracle);
+    this.#messages = new Messages(this.audit);
     this.#followers = [new FeedReader(this.audit), new CursorReader(this.audit)];
     this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
     this.#stopStorm = [
@@ -111,15 +118,17 @@ export class AuditedWorkload implements Actor {
 
   onCalm(): void {
     for (const stop of this.#stopStorm) stop();
+    this.audit.proxy?.onCalm();
     for (const client of [...this.#clients, ...this.#followers]) client.leave();
   }
 
   finish(): void {
-    const { world } = this.audit;
+    const { world, proxy } = this.audit;
     this.#readAll();
     if (!world.failed) this.#waiters?.check();
     if (!world.failed) this.#checkDelivery();
     this.#messages.finish();
+    if (!world.failed) proxy?.finish();
   }
 
   afterBlackout(): void {
@@ -130,8 +139,11 @@ export class AuditedWorkload implements Actor {
   /** Without faults, a message reaches the subscribers of all nodes. */
   #checkDelivery(): void {
     const { world } = this.audit;
-    const subscribers = world.inService().map((machine) => this.#messages.subscribe(machine));
-    advanceUntil(world, PATIENCE_MS, () => subscribers.every(({ firstSerial }) => firstSerial !== null));
+    const hosts = [...world.inService().map(({ host }) => host), ...(this.audit.proxy ? [PROXY_HOST] : [])];
+    const subscribers = hosts.map((host) => this.#messages.subscribe(host));
+    advanceUntil(world, PATIENCE_MS, () =>
+      subscribers.every(({ firstSerial, line }) => firstSerial !== null || line.isClosed),
+    );
     this.#askUntilAnswered([{ database: DATABASES[0], action: ['PUBLISH', CHANNELS[0], LAST_MESSAGE] }]);
     // A node that has just started may close its first subscribers.
     const missing = (): number =>

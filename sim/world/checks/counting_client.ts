@@ -28,6 +28,8 @@ export class CountingClient {
   readonly #open = new Set<number>();
   #isReading = false;
   #askedAtMs = 0;
+  /** When the last acknowledged write was sent. */
+  #writeAskedAtMs = 0;
 
   constructor(key: string, network: Network, random: SimRandom, bucket = 'default') {
     this.#bucket = bucket;
@@ -56,6 +58,12 @@ export class CountingClient {
     }
   }
 
+  /** All keys were deleted at this time. */
+  onFlushed(atMs: number): void {
+    if (atMs >= this.#writeAskedAtMs) this.#open.add(0);
+    else this.#open.delete(0);
+  }
+
   end(): void {
     this.#client?.leave();
     this.#client = null;
@@ -64,6 +72,7 @@ export class CountingClient {
   #onWritten(answer: Answer, nowMs: number): void {
     if (answer !== 'OK') this.problem = `a write was answered with ${describeAnswer(answer)}`;
     this.wroteAtMs = nowMs;
+    this.#writeAskedAtMs = this.#askedAtMs;
     this.#current = this.#asked;
     this.acknowledged = this.#asked;
     this.#open.delete(this.#asked);

@@ -203,6 +203,7 @@ export class Service {
       client = new CountingClient(key, this.#network, this.#random.fork(key), BUCKET);
       this.#clients.set(machine, client);
     }
+    client.onFlushed(this.#world.flushedAtUs / 1000);
     client.step(nowMs, [machine.host]);
     if (client.problem !== null)
       this.#world.fail('service', `client at node ${machine.id}: ${client.problem}`);

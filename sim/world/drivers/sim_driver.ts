@@ -16,6 +16,7 @@ import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { WorldState } from '../state.ts';
+import { cutOff, loseAnswers } from './outages.ts';
 
 export const TIMEOUT_MS_MAX = 8000;
 const TIMEOUTS_MS = [5, 300, 2000, ...Array<number>(9).fill(TIMEOUT_MS_MAX)];
@@ -137,13 +138,7 @@ export class SimDriver {
 
   /** Breaks its connections. For that long it cannot make new ones. */
   cutOff(outageMs: number): void {
-    const { network, machines, scheduler } = this.world;
-    for (const { host } of machines) {
-      network.resetConnections(this.name, host);
-      if (outageMs === 0) continue;
-      network.block(this.name, host);
-      scheduler.after(outageMs * 1000, () => network.unblock(this.name, host));
-    }
+    cutOff(this.world, this.name, outageMs);
   }
 
   fail(what: string): void {
@@ -171,7 +166,10 @@ export class SimDriver {
     engine.connect((error) => {
       if (error === null) {
         onConnected(this);
-        if (this.random.chance(500)) this.loop(DEAF_EVERY_MS_MAX, (next) => this.#loseAnswers(next));
+        if (this.random.chance(500))
+          this.loop(DEAF_EVERY_MS_MAX, (next) =>
+            loseAnswers(this.world, this.name, this.random.pick(DEAF_MS), next),
+          );
       } else {
         engine.close(() => {});
         this.soon(RECONNECT_MS, () => {
@@ -187,18 +185,5 @@ export class SimDriver {
 
   #breakConnections(): void {
     if (!this.isCalm) this.cutOff(this.random.chance(100) ? this.random.pick(OUTAGES_MS) : 0);
-  }
-
-  /** For a while requests arrive, but no answer does. Then the connections break. */
-  #loseAnswers(done: () => void): void {
-    const { network, machines, scheduler } = this.world;
-    for (const { host } of machines) network.block(host, this.name);
-    scheduler.after(this.random.pick(DEAF_MS) * 1000, () => {
-      for (const { host } of machines) {
-        network.resetConnections(this.name, host);
-        network.unblock(host, this.name);
-      }
-      done();
-    });
   }
 }

@@ -19,6 +19,7 @@ export interface Placement {
 
 /** What the oracle remembers of one connection. */
 export class Connection {
+  isToProxy = false;
   /** Its calls that may still restrict later ones, oldest first. */
   earlier: Call[] = [];
   /** Those of its current pipeline. */
@@ -47,6 +48,8 @@ export class Call {
   minimum: { readonly revision: number; readonly position: number } | null = null;
   /** It was sent again, so it has lost its place in the connection's order. */
   isRepeated = false;
+  /** A node has merged it with others. If that failed, the proxy has sent it again by itself. */
+  wasMerged = false;
   /** It was sent in the storm of a run with an upgrade. */
   isBeforeUpgrade = false;
   /** It was refused, or answered with an error, or EXEC was aborted. */

@@ -7,9 +7,11 @@
  * the model's state departs from the real one, and a later answer shows it.
  */
 import type { Witness } from '../../../src/base/witness.ts';
-import type { Write } from '../../../src/kv/requests/request.ts';
+import type { Request, Write } from '../../../src/kv/requests/request.ts';
 import type { Result } from '../../../src/kv/requests/result.ts';
 import { shardOfGroup } from '../../../src/kv/shard/shard_group.ts';
+import { isEmptyAnswer } from '../../../src/kv/transactions/readiness.ts';
+import { Endpoint } from '../../env/network/endpoint.ts';
 import type { Moment } from '../../model/database.ts';
 import { textOf } from '../../model/reply.ts';
 import type { Call } from './call.ts';
@@ -20,6 +22,11 @@ interface Part {
   readonly first: number;
   readonly nowMs: number;
   readonly index: number;
+}
+
+interface Transaction {
+  readonly calls: Call[];
+  readonly parts: Part[];
 }
 
 export interface EntryListener {
@@ -38,9 +45,18 @@ export class CommitOrder implements Witness {
   readonly #timeline: Timeline;
   readonly #listener: EntryListener;
   readonly #commandCounts = new WeakMap<object, number>();
-  readonly #calls = new WeakMap<object, Call>();
-  readonly #transactions = new Map<string, { readonly calls: Call[]; readonly parts: Part[] }>();
-  readonly #frames = new Map<number, readonly (Call | undefined)[]>();
+  /** A request stands for one call, unless a node has merged a proxy's commands. */
+  readonly #calls = new WeakMap<object, readonly Call[]>();
+  /** A proxy's calls, for each command of a body. */
+  readonly #bodies = new WeakMap<object, readonly (Call | undefined)[]>();
+  /** The same by the node's end of a connection, and id. */
+  readonly #relays = new WeakMap<object, Map<number, readonly (Call | undefined)[]>>();
+  /** For merged calls: the position of each one's first result. */
+  readonly #merged = new WeakMap<readonly Call[], readonly number[]>();
+  /** The calls that have their answer in a lane, by session, lane and number. */
+  readonly #answeredInLanes = new Set<string>();
+  readonly #transactions = new Map<string, Transaction>();
+  readonly #frames = new Map<number, readonly (readonly Call[] | undefined)[]>();
   /** By group, index and term. */
   readonly #proposed = new Map<string, Write>();
   readonly #appliedIndex = new Map<number, number>();
@@ -59,18 +75,58 @@ export class CommitOrder implements Witness {
   }
 
   onCall({ name }: { readonly name: string }, number: number, request: object): void {
-    this.#link(request, this.senders.get(name)?.get(number));
+    const call = this.senders.get(name)?.get(number);
+    this.#link(request, call && [call]);
   }
 
-  onDerived(made: object | string, source: object): void {
-    const call = this.#callOf(source);
-    if (call === undefined) return;
-    if (typeof made === 'string') this.#transactionOf(made).calls.push(call);
-    else this.#link(made, call);
+  onRelaying({ name }: { readonly name: string }, numbers: readonly number[], body: object): void {
+    this.#bodies.set(
+      body,
+      numbers.map((number) => this.senders.get(name)?.get(number)),
+    );
+  }
+
+  onCallSent(connection: object, id: number, body: object): void {
+    const calls = this.#bodies.get(body);
+    const peer = connection instanceof Endpoint ? connection.peer : null;
+    if (calls !== undefined && peer !== null)
+      this.#relays.set(peer, (this.#relays.get(peer) ?? new Map()).set(id, calls));
+  }
+
+  onRelayed(connection: object, id: number, position: number, request: object | null): void {
+    const call = this.#relays.get(connection)?.get(id)?.[position];
+    if (request !== null) this.#link(request, call && [call]);
+  }
+
+  onMerged(made: object, sources: readonly object[]): void {
+    const [calls, positions]: [Call[], number[]] = [[], []];
+    let position = 0;
+    for (const source of sources as readonly Request[]) {
+      for (const call of this.#callsOf(source) ?? []) positions[calls.push(call) - 1] = position;
+      position +=
+        source.type === 'program'
+          ? source.steps.length
+          : source.type === 'transaction'
+            ? source.success.length
+            : 1;
+    }
+    for (const call of calls) call.wasMerged = true;
+    this.#merged.set(calls, positions);
+    if (calls.length > 0) this.#link(made, calls);
+  }
+
+  onDerived(made: object, source: object): void {
+    this.#link(made, this.#callsOf(source));
+  }
+
+  onCommitting(txn: string, request: object, result: object | null): void {
+    const calls = this.#callsOf(request);
+    if (calls !== undefined && !this.#hasFailedTogether(calls, result as Result | null))
+      this.#transactionOf(txn).calls.push(...calls);
   }
 
   onSent(frameId: number, requests: readonly object[]): void {
-    const calls = requests.map((request) => this.#callOf(request));
+    const calls = requests.map((request) => this.#callsOf(request));
     if (calls.some((call) => call !== undefined)) this.#frames.set(frameId, calls);
   }
 
@@ -85,12 +141,12 @@ export class CommitOrder implements Witness {
     this.onProposal(write);
     const isOfTransaction = write.type === 'txn-prepare' || write.type === 'txn-commit';
     if (write.type === 'shard-split') this.#timeline.addBorder(write.at);
-    if (isOfTransaction || write.type === 'shard-split' || this.#callOf(write) !== undefined)
+    if (isOfTransaction || write.type === 'shard-split' || this.#callsOf(write) !== undefined)
       this.#proposed.set(`${group} ${index} ${term}`, write);
   }
 
   onEvaluated(request: object, timeMs: number): void {
-    this.#calls.get(request)?.timesMs.push(Math.floor(timeMs));
+    for (const call of this.#calls.get(request) ?? []) call.timesMs.push(Math.floor(timeMs));
   }
 
   wantsResult(group: number, index: number, term: number): boolean {
@@ -125,28 +181,47 @@ export class CommitOrder implements Witness {
       const event = flag.type === 'flag' && flag.value ? 'onExecuted' : 'onDecided';
       for (const call of transaction.calls) this.#listener[event](call, momentOf(transaction.parts, []));
     } else {
-      const call = this.#callOf(write);
-      if (call === undefined) return;
+      const calls = this.#callsOf(write);
+      if (calls === undefined || this.#isRepeatedInLane(write, result)) return;
       // TXN has commands for that branch. For MULTI it means that a key had changed.
       const answer = ('answer' in write && write.type === 'lane-write' && write.answer) || result;
       const hasFailedGuard = answer.type === 'transaction' && answer.branch === 'failure';
-      if (hasFailedGuard && 'multi' in call.request.action) return;
-      this.#listener.onExecuted(call, momentOf([part], stringsIn(result)));
+      if (hasFailedGuard && 'multi' in calls[0].request.action) return;
+      const positions = this.#merged.get(calls);
+      if (positions === undefined) this.#listener.onExecuted(calls[0], momentOf([part], stringsIn(result)));
+      else if (answer.type === 'transaction')
+        for (const [at, call] of calls.entries()) {
+          const own = answer.results.slice(positions[at], positions[at + 1]);
+          this.#listener.onExecuted(call, momentOf([part], own.flatMap(stringsIn)));
+        }
     }
   }
 
-  #transactionOf(txn: string): { readonly calls: Call[]; readonly parts: Part[] } {
+  /** A proxy then sends the commands again, one by one. */
+  #hasFailedTogether(calls: readonly Call[], result: Result | null): boolean {
+    return this.#merged.has(calls) && result?.type !== 'transaction';
+  }
+
+  #isRepeatedInLane(write: Write, result: Result): boolean {
+    if (write.type !== 'lane-write') return false;
+    const name = `${write.session} ${write.lane} ${write.number}`;
+    if (this.#answeredInLanes.has(name)) return true;
+    if (write.isTrial !== true || !isEmptyAnswer(result)) this.#answeredInLanes.add(name);
+    return false;
+  }
+
+  #transactionOf(txn: string): Transaction {
     const transaction = this.#transactions.get(txn) ?? { calls: [], parts: [] };
     this.#transactions.set(txn, transaction);
     return transaction;
   }
 
   /** Sessions wrap a write anew on its way, so the inner write carries the link. */
-  #link(request: object, call: Call | undefined): void {
-    if (call !== undefined) this.#calls.set(innerOf(request), call);
+  #link(request: object, calls: readonly Call[] | undefined): void {
+    if (calls !== undefined) this.#calls.set(innerOf(request), calls);
   }
 
-  #callOf(request: object): Call | undefined {
+  #callsOf(request: object): readonly Call[] | undefined {
     return this.#calls.get(innerOf(request));
   }
 }

@@ -72,7 +72,7 @@ export function explain(
 
 function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<Placement> {
   yield* call.placements.filter(({ position }) => position >= floor);
-  if (call.placements.length > 0) return;
+  if (call.placements.length > 0 && !call.wasMerged) return;
   const { latest } = timeline;
   const timesMs = call.timesMs.length > 0 ? [...new Set(call.timesMs)] : [0];
   for (let position = floor; position <= timeline.position; position++) {

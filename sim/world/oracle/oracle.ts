@@ -15,6 +15,7 @@ import { Timeline, timeIn } from './timeline.ts';
 
 export interface OracleOptions {
   readonly nowUs: () => number;
+  readonly onFlushedAll?: () => void;
   readonly fail: (message: string) => void;
   /** A stale read may exceed its `MAXAGE` by this factor, because clocks drift. Infinite if they may stop. */
   readonly ageFactor: number;
@@ -72,6 +73,7 @@ export class Oracle implements EntryListener {
     if (call.hasTakenEffect) this.#fail(call, 'was executed twice');
     if (changedKey !== null) this.#fail(call, `was executed although ${changedKey} had changed`);
     timeline.addRecords(draft.records());
+    if (hasTrait(call.request.action, 'flushes-all')) this.#options.onFlushedAll?.();
     call.executed = { position: timeline.position, answer, hasChanged };
     if (call.barred !== null && call.hasTakenEffect) this.#fail(call, `took effect after ${call.barred}`);
     if (hasChanged && this.#writers.push(call) > 2000) this.#writers = this.#writers.slice(1000);

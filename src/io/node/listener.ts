@@ -1,6 +1,6 @@
 /**
  * Listens on an address. An unknown host name is retried for a while, since a new container may not resolve it yet. If the
- * name has several addresses, the listener takes the first local one.
+ * name has several addresses, the listener takes the first local one. A host that begins with a slash is the path of a Unix socket.
  *
  * Errors have the system's error name as their code, and give the address and advice.
  */
@@ -47,7 +47,7 @@ export class NodeListener implements Listener {
   constructor(options: NodeListenerOptions) {
     this.#options = options;
     const { address } = options;
-    this.#name = formatAddress(address);
+    this.#name = isSocketPath(address) ? address.host : formatAddress(address);
     this.#server = createServer(SOCKET_OPTIONS);
     this.#server.on('connection', (socket: Socket) => this.#accept(socket));
     this.#server.on('error', (error: NodeJS.ErrnoException) => this.#onServerError(error));
@@ -55,7 +55,8 @@ export class NodeListener implements Listener {
     this.#server.on('listening', () => {
       if (this.#isClosed) this.#server.close();
     });
-    if (isIP(address.host) === 0) this.#lookUp();
+    if (isSocketPath(address)) this.#server.listen(address.host);
+    else if (isIP(address.host) === 0) this.#lookUp();
     else this.#listen(address.host);
   }
 
@@ -132,6 +133,10 @@ export class NodeListener implements Listener {
     const advice = ADVICE[code] ?? message;
     this.#options.onError(new EnvelopeError(code, `cannot listen on ${this.#name}: ${code}: ${advice}`));
   }
+}
+
+function isSocketPath({ host }: Address): boolean {
+  return host.startsWith('/');
 }
 
 const NOBODY: ConnectionHandler = { onData: () => {}, onClose: () => {} };

@@ -116,8 +116,7 @@ function effectsOf({ once }: Evaluated, workspace: Workspace, { end, result }: S
   const record = recordOfScript(once, result, write !== null);
   if (record === null) return { write, result, crossesSlots, attempt: workspace.toAttempt() };
   if (write === null) return { write: record, result, crossesSlots };
-  const attempt = workspace.record(record) ? workspace.toAttempt() : undefined;
-  return { write: { ...record, write }, result, crossesSlots, attempt };
+  return { write: { ...record, write }, result, crossesSlots, attempt: workspace.toAttempt() };
 }
 
 /** The client's reply once a script's writes have been applied: the script's result, or an error if they failed. */

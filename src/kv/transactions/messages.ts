@@ -11,6 +11,8 @@ export interface Message {
   readonly scope: 'channel' | 'shard';
   readonly channel: Uint8Array;
   readonly payload: Uint8Array;
+  /** Set if a retry may publish the message again. A node delivers each id once. */
+  readonly id?: string | undefined;
 }
 
 /** Limits the messages of a script, or of all scripts of a transaction. With the longest answer they still fit a peer frame. */

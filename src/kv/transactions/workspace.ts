@@ -137,11 +137,6 @@ export class Workspace {
     return null;
   }
 
-  /** Writes a lane's record, and returns whether its session has allowed that. */
-  record(write: RequestOf<'lane-write'>): boolean {
-    return finished(this.#machine.attempt(this.#index, this.#timeMs, write)).type === 'transaction';
-  }
-
   /** @throws TooLarge, OutsideShard, CorruptionError, DiskError */
   *call(step: Exclude<Step, Script>): Work<Result> {
     if (this.#machine.shard !== null) this.#checkShard(step, this.#machine.shard);

@@ -3,6 +3,7 @@
 import { AggregatorRegistry, Registry } from 'prom-client';
 import type { PageCache } from '../../io/node/page_cache.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
+import type { CommandStatistics } from '../front/command_statistics.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { memoryPlan } from '../memory_plan.ts';
 import type { Node } from '../node.ts';
@@ -57,9 +58,8 @@ export class Metrics {
   }
 }
 
-function clients(out: Families, door: FrontDoor): void {
-  const { counts, node } = door;
-  const { all } = door.statistics;
+/** The families that a proxy has too. */
+export function requests(out: Families, { all }: CommandStatistics): void {
   out.counter(
     'requests_total',
     'Commands answered',
@@ -77,6 +77,11 @@ function clients(out: Families, door: FrontDoor): void {
     'From the start of a command to its reply',
     all.map(({ name, durations }) => [{ command: name }, durations]),
   );
+}
+
+function clients(out: Families, door: FrontDoor): void {
+  const { counts, node } = door;
+  requests(out, door.statistics);
   out.counter('slow_requests_total', 'Entries made in the slow log', door.slowLog.count);
   out.counter(
     'keyspace_lookups_total',

@@ -228,7 +228,7 @@ export class BlockedClients {
       this.#onAttempted(waiter, result, startedAtMs);
     };
     const anchor = operationOf(request).anchor(request);
-    if (anchor === null) from.client.route([request], onResults, requester);
+    if (anchor === null) from.client.route([from.wrap?.(request) ?? request], onResults, requester);
     else {
       const onAnchor: Done = ([result]) => {
         if (result.type !== 'error') waiter.request = anchor.bind(result);

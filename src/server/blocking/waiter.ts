@@ -1,7 +1,7 @@
 /** One blocking command of a client, from its arrival to its answer. */
 
 import type { Timer } from '../../io/clock.ts';
-import type { OfKey, Point } from '../../kv/requests/request.ts';
+import type { OfKey, Point, Request } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { KeyHome } from './key_locator.ts';
@@ -9,6 +9,8 @@ import type { KeyHome } from './key_locator.ts';
 /** The connection that sent the command. */
 export interface BlockedClient {
   readonly client: ClientState;
+  /** Makes the request that an attempt sends, if that is not the command's own. */
+  readonly wrap?: (request: Point) => Request;
   /** The error if the user has lost a right that the command needs; otherwise null. */
   refusal(): Result | null;
   /** @param attemptMs When the last attempt began. The time before it was not the node's work. */

@@ -134,15 +134,16 @@ export class WaiterGate implements WriteGate {
    * A node sends its attempts soon after their announcements, and in the same order. Taking another client's equal request for one
    * would only change their order.
    */
-  #identify(request: Request): void {
-    if (!isPoint(request) || this.#attempts.has(request)) return;
+  #identify(attempt: Request): void {
+    const request = attempt.type === 'lane-write' ? attempt.write : attempt;
+    if (!isPoint(request) || this.#attempts.has(attempt)) return;
     const isAlike = (place: Place): boolean =>
       place.request.type === request.type && equalBytes(keysOf(place.request)[0].key, keysOf(request)[0].key);
     const alike = [...this.#lines.coming].filter(isAlike);
     const place = alike.find(({ node }) => node === alike[alike.length - 1].node);
     if (place === undefined) return;
     this.#lines.coming.delete(place);
-    this.#attempts.set(request, place);
+    this.#attempts.set(attempt, place);
   }
 
   /** A held prepare may have locks in other shards that the waiter needs. Its coordinator must free them and begin again. */

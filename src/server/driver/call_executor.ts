@@ -21,15 +21,18 @@ import { isStaleRead } from '../routing/router_job.ts';
 import { Conversation, isRequest } from '../session/conversation.ts';
 import { type Body, type Call, errorBody } from './call.ts';
 import { CallQueues, type QueueListener, type Routed } from './call_queues.ts';
-import { errorOfCall, isRepeatable, type Problem, problemOfReply, problemOfResult } from './errors.ts';
+import {
+  errorOfCall,
+  isRepeatable,
+  NOT_REPEATABLE,
+  type Problem,
+  problemOfReply,
+  problemOfResult,
+} from './errors.ts';
 import { wireValueOf } from './responses.ts';
 import { inLane, NO_SESSION, SessionClaims } from './session_claims.ts';
 
 const LATE: Problem = { code: ErrorCode.TIMEOUT, message: 'the time was up before the request started' };
-const NOT_REPEATABLE: Problem = {
-  code: ErrorCode.UNKNOWN_OUTCOME,
-  message: 'an earlier attempt may have taken effect, and this command cannot be repeated safely',
-};
 const CUT_OFF: Problem = { code: ErrorCode.UNAVAILABLE, message: 'no leader' };
 const RIGHTS_CHANGED: Problem = {
   code: ErrorCode.UNAVAILABLE,

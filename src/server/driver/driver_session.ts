@@ -10,9 +10,9 @@ import { size } from '../../base/sizes.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
 import { DEFAULT_BUCKET } from '../../kv/requests/request.ts';
-import { ErrorCode, type Hello, type Request } from '../../wire/envelopedb_pb.ts';
+import { ErrorCode, type Hello, type Relay as RelayMessage, type Request } from '../../wire/envelopedb_pb.ts';
 import { FIELDS_MAX, idIfTooManyFields } from '../../wire/field_count.ts';
-import { FrameReader, PREAMBLE, PROTOCOL_VERSION } from '../../wire/frame_reader.ts';
+import { Feature, FrameReader, PREAMBLE, PROTOCOL_VERSION } from '../../wire/frame_reader.ts';
 import { decodeRequest, encodeResponse } from '../../wire/messages.ts';
 import { ALLOWANCE_BYTES, MEMORY_FULL, type MemoryHolder } from '../front/client_memory.ts';
 import { ClientState } from '../front/client_state.ts';
@@ -25,6 +25,8 @@ import type { DriverHub, HubMember } from './driver_hub.ts';
 import { type Problem, refusal } from './errors.ts';
 import { greet } from './greeting.ts';
 import { LockWaiters } from './lock_waiters.ts';
+import { Relay } from './relay/relay.ts';
+import { Relays } from './relay/relays.ts';
 import { sessionMeaning } from './session_handles.ts';
 import { readerOf, Stream, type StreamHost } from './streams.ts';
 
@@ -44,7 +46,6 @@ const WAITING_BYTES_MAX = 64 * 1024;
 const TURN_REQUESTS = 1024;
 /** A client whose pings cannot be read hears from the node this often. */
 const PONG_MS = 500;
-const MAP_FEATURE = 'shard-map';
 const PONG: Body = { case: 'pong', value: {} };
 const NO_MEMORY: Problem = { code: ErrorCode.OVERLOADED, message: MEMORY_FULL };
 
@@ -65,7 +66,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   readonly #executor: CallExecutor;
   readonly #frames = new FrameReader();
   readonly #requestBytesMax: number;
-  readonly #calls = new Map<number, Call>();
+  readonly #calls = new Map<number, Call | Relay>();
   #callBytes = 0;
   readonly #streams = new Map<number, Stream>();
   #streamBytes = 0;
@@ -84,6 +85,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   #hasBacklog = false;
   #isTurnPlanned = false;
   #wantsMaps = false;
+  /** Null unless the client is a proxy. */
+  #relays: Relays | null = null;
 
   constructor(connection: Connection, door: FrontDoor, hub: DriverHub) {
     const { clock, limits, node } = door;
@@ -145,6 +148,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   /** Takes no more requests, and closes the connection when the calls in flight are answered. */
   end(): void {
     if (this.#state !== 'closed') this.#state = 'ending';
+    for (const call of this.#calls.values()) if (call instanceof Relay) call.hurry();
     this.wake();
   }
 
@@ -297,10 +301,23 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     else if (body.case === 'cancel') {
       this.#calls.get(id)?.cancel();
       this.#streams.get(id)?.end();
+      this.#relays?.stopListening(id);
     } else if (this.#calls.has(id) || this.#streams.has(id)) this.#breakOff(`the id ${id} is in use`);
     else if (body.case === 'ping') this.send(id, PONG);
     else if (frame.length > ALLOWANCE_BYTES && this.#door.memory.isFull) this.#refuse(id, NO_MEMORY, request);
+    else if (body.case === 'relay' && this.#relays !== null)
+      this.#startRelay(request, body.value, frame.length, this.#relays);
+    else if (body.case === 'listen' && this.#relays !== null)
+      this.#relays.listen(id, body.value, this, (one) => this.send(id, one));
     else this.#start(request, frame.length);
+  }
+
+  #startRelay(request: Request, value: RelayMessage, bytes: number, relays: Relays): void {
+    const terms = { id: request.id, bytes };
+    const relay = new Relay(relays, request, value, (body) => this.#onCallDone(terms, body));
+    this.#calls.set(request.id, relay);
+    this.#callBytes += bytes + CALL_OVERHEAD_BYTES;
+    relay.start();
   }
 
   #start(request: Request, bytes: number): void {
@@ -319,7 +336,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     this.#executor.submit(call);
   }
 
-  readonly #onCallDone = ({ id, bytes }: Call, body: Body): void => {
+  readonly #onCallDone = ({ id, bytes }: Pick<Call, 'id' | 'bytes'>, body: Body): void => {
     this.#calls.delete(id);
     this.#callBytes -= bytes + CALL_OVERHEAD_BYTES;
     this.send(id, body);
@@ -347,6 +364,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   #onHello(id: number, hello: Hello): void {
     const client = this.#client;
     this.#state = 'greeting';
+    client.isRelaying = hello.features.includes(Feature.Relay);
+    client.review(this.#door.users);
     greet(hello, client, this.#door, (problem) => {
       if (this.#state !== 'greeting') return;
       if (problem !== null) {
@@ -355,10 +374,11 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
         return;
       }
       this.#state = 'open';
-      this.#wantsMaps = hello.features.includes(MAP_FEATURE);
+      this.#wantsMaps = hello.features.includes(Feature.ShardMap);
+      if (client.isRelaying) this.#relays = new Relays(client, this.#door, this.#executor.claims);
       const value = {
         version: PROTOCOL_VERSION,
-        features: this.#wantsMaps ? [MAP_FEATURE] : [],
+        features: Object.values(Feature).filter((feature) => hello.features.includes(feature)),
         user: client.userName,
         nodeId: this.#door.node.options.id,
         shardMap: this.#hub.join(this, client),
@@ -408,6 +428,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     this.#frames.clear();
     this.#client.wait.onClosed();
     this.#hub.leave(this);
+    this.#relays?.stopListening();
     for (const call of this.#calls.values()) call.cancel();
     for (const stream of this.#streams.values()) stream.end();
   }

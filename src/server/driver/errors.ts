@@ -38,6 +38,11 @@ export interface Problem {
   readonly message: string;
 }
 
+export const NOT_REPEATABLE: Problem = {
+  code: ErrorCode.UNKNOWN_OUTCOME,
+  message: 'an earlier attempt may have taken effect, and this command cannot be repeated safely',
+};
+
 export function problemOfReply({ text, code }: Failure): Problem {
   const prefix = text.slice(0, Math.max(0, text.indexOf(' ')));
   const named = PREFIX_CODES.get(prefix);

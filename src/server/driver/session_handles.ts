@@ -27,7 +27,7 @@ export function sessionOfHandle(handle: bigint, user: string): { session: number
   };
 }
 
-/** Returns null for any other request. A user needs no right to SESSION, only to some command that writes. */
+/** Returns null for any other request. A user needs no right to SESSION, only to some command that writes or publishes. */
 export function sessionMeaning({ body }: Request, client: ClientState, door: FrontDoor): Meaning | null {
   if (body.case !== 'openSession' && body.case !== 'closeSession') return null;
   const closing = ask({
@@ -37,7 +37,7 @@ export function sessionMeaning({ body }: Request, client: ClientState, door: Fro
   const named = door.commands.find(utf8('SESSION'));
   const writers = [...(named === null ? [] : [named]), ...door.commands.all]
     .flatMap((one) => one.subcommands?.all ?? [one])
-    .filter(({ access }) => access === 'write');
+    .filter(({ access, name }) => access === 'write' || name.endsWith('publish'));
   const used = [writers.find((one) => client.rights?.check(closing, [one]) === null) ?? writers[0]];
   if (body.case === 'closeSession') return { command: closing, used, respond: () => CLOSED };
   const idleMs = body.value.idleMs || IDLE_MS;

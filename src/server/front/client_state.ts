@@ -53,6 +53,8 @@ export class ClientState<Parser extends Input = Input> {
   /** Null while the client must log in. */
   rights: Rights | null = null;
   login: Login | null = null;
+  /** The client is a proxy. Its certificate must lend its own clients no rights. */
+  isRelaying = false;
   /** Null until the first subscription. */
   subscriber: Subscriber | null = null;
 
@@ -117,7 +119,7 @@ export class ClientState<Parser extends Input = Input> {
 
   /** Sets the rights from the login, else from the certificate, else from `default` if that user needs no password. */
   review(users: Users): void {
-    const certified = this.connection.tls?.name ?? null;
+    const certified = this.isRelaying ? null : (this.connection.tls?.name ?? null);
     if (this.login === null && certified !== null && users.table.has(certified)) {
       this.rights = users.rightsOf(certified);
       return;
@@ -126,42 +128,5 @@ export class ClientState<Parser extends Input = Input> {
     // Check the password again: the login may have used an outdated copy of the users.
     const hashes = rights?.user.hashes;
     this.rights = hashes === null || hashes?.includes(this.login?.hash ?? '') === true ? rights : null;
-  }
-
-  /** The line of CLIENT LIST. */
-  describe(nowMs: number, { localAddress, isBlocked }: { localAddress: string; isBlocked: boolean }): string {
-    const { bucket, unreadBytes } = this.parser;
-    const secondsSince = (atMs: number): number => Math.floor((nowMs - atMs) / 1000);
-    const fields = {
-      id: this.id,
-      addr: this.connection.remote,
-      laddr: localAddress,
-      name: this.name,
-      age: secondsSince(this.connectedAtMs),
-      idle: secondsSince(Math.max(this.heardAtMs, this.connectedAtMs)),
-      flags: `${this.isSubscribed ? 'P' : ''}${isBlocked ? 'b' : ''}` || 'N',
-      db: /^db(\d+)$/.exec(bucket)?.[1] ?? 0,
-      sub: this.subscriber?.names.channel.size ?? 0,
-      psub: this.subscriber?.names.pattern.size ?? 0,
-      ssub: this.subscriber?.names.shard.size ?? 0,
-      qbuf: unreadBytes,
-      omem: this.connection.bufferedBytes,
-      'tot-mem': unreadBytes + this.connection.bufferedBytes,
-      // These fields have fixed values. They are here because redis-py 4 fails without them.
-      multi: -1,
-      'qbuf-free': 0,
-      'argv-mem': 0,
-      obl: 0,
-      oll: 0,
-      cmd: this.lastCommand,
-      user: this.userName,
-      redir: -1,
-      resp: this.protocol,
-      'lib-name': this.libraryName,
-      'lib-ver': this.libraryVersion,
-    };
-    return Object.entries(fields)
-      .map((field) => field.join('='))
-      .join(' ');
   }
 }

@@ -6,6 +6,7 @@ import { Passwords } from '../../access/passwords.ts';
 import { DEFAULT_USER } from '../../access/user.ts';
 import type { Clock } from '../../io/clock.ts';
 import { COMMAND_TABLE } from '../../kinds/index.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { type Commands, DEFAULT_LIMITS, type ProtocolLimits } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
@@ -24,6 +25,7 @@ import { replicasWithKeys } from '../shards/shard_status.ts';
 import type { Shards } from '../shards/shards.ts';
 import type { VectorMemory } from '../vector_memory.ts';
 import { BackupSource } from './backup_source.ts';
+import { clientLine } from './client_line.ts';
 import { ClientMemory, type MemoryHolder } from './client_memory.ts';
 import type { ClientState } from './client_state.ts';
 import { CommandStatistics } from './command_statistics.ts';
@@ -34,6 +36,7 @@ import { HttpRefusals } from './http_refusals.ts';
 import { KeyCounts } from './key_counts.ts';
 import { RateMeter } from './rate_meter.ts';
 import { ScriptChecks } from './script_checks.ts';
+import { SentinelAskers } from './sentinel_askers.ts';
 import { DEFAULT_SLOW_LOG, SlowLog } from './slow_log.ts';
 import { Users } from './users.ts';
 
@@ -86,6 +89,7 @@ export class FrontDoor {
   readonly blocked: BlockedClients;
   readonly pubsub: PubSub;
   readonly scripts = new ScriptCache();
+  readonly sentinelAskers = new SentinelAskers();
   readonly scriptChecks: ScriptChecks;
   /** Each client with its session. `end` closes a session after its pending replies. */
   readonly clients = new Map<ClientState, MemoryHolder & { end(): void }>();
@@ -187,6 +191,11 @@ export class FrontDoor {
     this.clients.get(client)?.end();
   }
 
+  /** See `BlockedClients.unblock`. */
+  unblock(client: ClientState, answer: Result): boolean {
+    return this.blocked.unblock(client, answer);
+  }
+
   /** The cluster port for a client that came to it, otherwise the first port. */
   portOf({ share }: ClientState): number {
     return share === null ? this.node.port() : this.clusterPorts.own;
@@ -199,7 +208,7 @@ export class FrontDoor {
   /** The client's line in CLIENT LIST. */
   describe(client: ClientState): string {
     const isBlocked = this.blocked.isBlocked(client);
-    return client.describe(this.clock.monotonicMs(), {
+    return clientLine(client, this.clock.monotonicMs(), {
       localAddress: this.localAddressOf(client),
       isBlocked,
     });

@@ -1,10 +1,24 @@
 /** The CLIENT commands: name, list, unblock and close connections. */
+
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import type { Clock } from '../../io/clock.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { integerIn, isWord, NOT_AN_INTEGER, printable } from '../../protocol/arguments.ts';
 import { errorReply, OK, type Reply, replyOf } from '../../protocol/reply.ts';
-import type { ClientState } from '../front/client_state.ts';
-import type { FrontDoor, Handler } from '../front/front_door.ts';
+import type { ListedClient } from '../front/client_line.ts';
+
+/** The clients of a node, or of a proxy. */
+export interface ClientRegistry {
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly listedClients: readonly ListedClient[];
+  describe(client: ListedClient): string;
+  localAddressOf(client: ListedClient): string;
+  kill(client: ListedClient): void;
+  /** Returns whether the client was blocked. */
+  unblock(client: ListedClient, answer: Result): boolean;
+}
+
+type Handler = (args: readonly Uint8Array[], client: ListedClient, door: ClientRegistry) => Reply;
 
 const NAME_BYTES_MAX = 1024;
 const TIMED_OUT: Result = { type: 'nothing' };
@@ -20,7 +34,7 @@ export function refuseName(name: Uint8Array): Reply | null {
 }
 
 function setName(
-  client: ClientState,
+  client: ListedClient,
   field: 'name' | 'libraryName' | 'libraryVersion',
   name: Uint8Array,
 ): Reply {
@@ -29,11 +43,11 @@ function setName(
   return refusal ?? OK;
 }
 
-function lines(clients: readonly ClientState[], door: FrontDoor): Reply {
+function lines(clients: readonly ListedClient[], door: ClientRegistry): Reply {
   return { type: 'verbatim', text: clients.map((client) => `${door.describe(client)}\n`).join('') };
 }
 
-type Filter = (client: ClientState) => boolean;
+type Filter = (client: ListedClient) => boolean;
 
 /** Other nodes are not listed as clients, so no client has one of Redis' last three types. */
 function typeFilter(word: Uint8Array): Filter | Reply {
@@ -43,7 +57,7 @@ function typeFilter(word: Uint8Array): Filter | Reply {
   return ({ isSubscribed }) => type === (isSubscribed ? 'pubsub' : 'normal');
 }
 
-function killFilter(name: string, word: Uint8Array, door: FrontDoor): Filter | Reply {
+function killFilter(name: string, word: Uint8Array, door: ClientRegistry): Filter | Reply {
   const [text, number] = [fromUtf8(word), integerIn(word, 1, Number.MAX_SAFE_INTEGER)];
   switch (name) {
     case 'ID':
@@ -100,14 +114,14 @@ const list: Handler = ([filter, ...values], _client, door) => {
   return lines(named, door);
 };
 
-const unblock: Handler = ([word, how], _client, { clients, blocked }) => {
+const unblock: Handler = ([word, how], _client, door) => {
   const isError = how !== undefined && isWord(how, 'ERROR');
   if (how !== undefined && !isError && !isWord(how, 'TIMEOUT'))
     return errorReply('CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
   const id = idOf(word);
   if (id === null) return errorReply(NOT_AN_INTEGER.message);
-  const client = [...clients.keys()].find((one) => one.id === id);
-  return replyOf(Number(client !== undefined && blocked.unblock(client, isError ? UNBLOCKED : TIMED_OUT)));
+  const client = door.listedClients.find((one) => one.id === id);
+  return replyOf(Number(client !== undefined && door.unblock(client, isError ? UNBLOCKED : TIMED_OUT)));
 };
 
 function idOf(word: Uint8Array): number | null {

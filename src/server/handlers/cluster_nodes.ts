@@ -24,8 +24,9 @@ export function nameOf(id: NodeId): string {
 export function clusterNodesOf(
   { group, connection }: ClientState,
   { node, clusterPorts }: FrontDoor,
+  ports: 'advertised' | 'first' = 'advertised',
 ): ClusterNode[] {
-  const { areAdvertised } = clusterPorts;
+  const areAdvertised = ports === 'advertised' && clusterPorts.areAdvertised;
   const unreachable = String(node.shards.peers.watch.status().unreachable).split(' ').map(Number);
   return group.replica.raft.configuration.members.flatMap(({ id, address }) => {
     const parsed = parseAddress(address.replace(/:0$/, `:${node.port()}`));

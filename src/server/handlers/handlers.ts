@@ -13,7 +13,7 @@ import { CLUSTER_HANDLERS } from './cluster_commands.ts';
 import { configGet, configSet } from './config_commands.ts';
 import { info } from './info.ts';
 import { auth, hello } from './login_commands.ts';
-import { role, wait, waitAof } from './replication.ts';
+import { role, sentinel, wait, waitAof } from './replication.ts';
 import { killScript } from './script_kill.ts';
 import { USER_HANDLERS, USER_TASKS } from './user_commands.ts';
 
@@ -24,6 +24,7 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
   ...USER_HANDLERS,
   info,
   role,
+  sentinel,
   wait,
   waitaof: waitAof,
   'config|get': configGet,

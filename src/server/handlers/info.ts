@@ -16,10 +16,13 @@ export const info: Handler = (args, client, door) => {
   const isAll = asked.size === 0 || ['all', 'default', 'everything'].some((word) => asked.has(word));
   // Many clients send one plain INFO when they connect, so the first one does not start a key count.
   if (asked.size === 0 ? client.hasAskedInfo : isAll || asked.has('keyspace')) door.keyCounts.refresh();
+  const isRedisClient =
+    client.isRelaying ||
+    (!client.hasAskedInfo && door.sentinelAskers.hasAsked(client.connection, client.connectedAtMs));
   client.hasAskedInfo = true;
   const [own, redis] = [door.node.status(), redisSections(client, door)];
   // Our section and the Replication section both define `role`. A reply contains only one of the two.
-  const hasRedisRole = !isAll && asked.has('replication') && !asked.has('envelopedb');
+  const hasRedisRole = !asked.has('envelopedb') && (isAll ? isRedisClient : asked.has('replication'));
   if (hasRedisRole) redis.Replication = { role: ROLE, ...redis.Replication };
   const { role, ...withoutRole } = own;
   const all = [

@@ -16,7 +16,7 @@ import { refuseName } from './client_commands.ts';
 import { modeOf, ROLE } from './replication.ts';
 
 export const NO_AUTH = codedReply('NOAUTH', 'Authentication required.');
-const WRONG = codedReply('WRONGPASS', 'invalid username-password pair or user is disabled.');
+export const WRONG_PASSWORD = codedReply('WRONGPASS', 'invalid username-password pair or user is disabled.');
 /** Do not reword this message: Redis clients recognize the error by its text. */
 const NEEDLESS = errorReply('AUTH <password> called without any password configured for the default user');
 
@@ -46,7 +46,7 @@ function logIn(
     const username = args.length === 1 ? name : printable(args[0]);
     if (login !== null) client.logIn(login, door.users);
     else door.noteRefusal(client, { reason: 'auth', context: 'toplevel', object: 'AUTH', username });
-    done(login === null ? WRONG : OK);
+    done(login === null ? WRONG_PASSWORD : OK);
   });
 }
 
@@ -98,29 +98,31 @@ export const hello: TaskHandler = (args, client, door, done) => {
     }
     client.protocol = asked.protocol ?? client.protocol;
     client.name = asked.name ?? client.name;
-    done(
-      replyOf({
-        server: 'envelopedb',
-        version: REDIS_VERSION,
-        proto: client.protocol,
-        id: client.id,
-        mode: modeOf(client),
-        role: ROLE,
-        modules: [],
-      }),
-    );
+    done(helloReply(client, modeOf(client)));
   };
   if (asked.login === undefined) greet(client.rights === null ? NO_AUTH : OK);
   else auth(asked.login, client, door, greet);
 };
 
-interface HelloArguments {
+export function helloReply({ protocol, id }: Pick<ClientState, 'protocol' | 'id'>, mode: string): Reply {
+  return replyOf({
+    server: 'envelopedb',
+    version: REDIS_VERSION,
+    proto: protocol,
+    id,
+    mode,
+    role: ROLE,
+    modules: [],
+  });
+}
+
+export interface HelloArguments {
   protocol?: Protocol;
   login?: readonly Uint8Array[];
   name?: string;
 }
 
-function parseHello([version, ...options]: readonly Uint8Array[]): HelloArguments | Reply {
+export function parseHello([version, ...options]: readonly Uint8Array[]): HelloArguments | Reply {
   if (version === undefined) return {};
   const protocol = integerIn(version, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
   if (protocol === null) return errorReply('Protocol version is not an integer or out of range');

@@ -5,7 +5,8 @@
  */
 import { toError } from '../../base/errors.ts';
 import { Queue } from '../../base/queue.ts';
-import { utf8 } from '../../codec/bytes.ts';
+import { RecentMap } from '../../base/recent_map.ts';
+import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
 import type { Result } from '../../kv/requests/result.ts';
@@ -25,6 +26,9 @@ export const UNREAD_MESSAGE_BYTES_MAX = 32 * 1024 * 1024;
 /** Estimates in microseconds: a write to a socket, and copying. */
 const WRITE_COST = 20;
 const BYTES_PER_COST = 1000;
+/** A proxy repeats a call for less than this long. */
+const REPEATED_WITHIN_MS = 60_000;
+const REMEMBERED_MAX = 100_000;
 const WORDS = { channel: utf8('message'), pattern: utf8('pmessage'), shard: utf8('smessage') };
 
 export interface DeliveryOptions {
@@ -37,6 +41,9 @@ export interface DeliveryOptions {
 interface Job {
   readonly question: Question;
   readonly done: ((answer: Result) => void) | null;
+  /** The process that has published the message, and its number there. */
+  readonly sender: number;
+  readonly number: number;
 }
 
 export class Delivery {
@@ -50,6 +57,8 @@ export class Delivery {
   readonly #jobs = new Queue<Job>();
   /** The work of the first job, once it has begun. */
   #work: Work<Result> | null = null;
+  /** The answers to the latest messages that have an id. */
+  readonly #delivered = new RecentMap<Result>(REPEATED_WITHIN_MS, REMEMBERED_MAX);
   readonly #unflushed = new Set<Subscriber>();
   #isPlanned = false;
   #pause: Timer | null = null;
@@ -61,8 +70,8 @@ export class Delivery {
   }
 
   /** Calls `done` in a later turn, and in the order of the questions. */
-  add(question: Question, done: Job['done']): void {
-    this.#jobs.push({ question, done });
+  add(question: Question, done: Job['done'], sender = 0, number = 0): void {
+    this.#jobs.push({ question, done, sender, number });
     this.waitingBytes += bytesOfQuestion(question);
     if (!this.#isPlanned) this.#options.clock.later(this.#onTurn);
     this.#isPlanned = true;
@@ -102,7 +111,7 @@ export class Delivery {
     const answered: [Job, Result][] = [];
     let cost = 0;
     for (let job = this.#jobs.first; job !== null && cost < SLICE_COST; job = this.#jobs.first) {
-      this.#work ??= this.#begin(job.question);
+      this.#work ??= this.#begin(job);
       const next = this.#work.next();
       if (next.done !== true) {
         cost += next.value === 'wait' ? SLICE_COST : next.value;
@@ -118,8 +127,12 @@ export class Delivery {
     for (const [{ done }, answer] of answered) done?.(answer);
   }
 
-  #begin(question: Question): Work<Result> {
-    if (question.type === 'publish') return this.#deliver(question);
+  #begin(job: Job): Work<Result> {
+    const { question } = job;
+    if (question.type === 'publish')
+      return question.id === undefined
+        ? this.#deliver(question, job)
+        : this.#deliverOnce(question, question.id, job);
     if (question.type === 'last') return this.#lastMessageOf(question.node);
     return question.type === 'count'
       ? this.#subscriptions.count(question.scope, question.names)
@@ -131,7 +144,13 @@ export class Delivery {
     return this.#gaps.lastMessageOf(node);
   }
 
-  *#deliver(message: Message): Work<Result> {
+  *#deliverOnce(message: Message, id: string, job: Job): Work<Result> {
+    const result = this.#delivered.get(id) ?? (yield* this.#deliver(message, job));
+    this.#delivered.set(id, result, this.#options.clock.monotonicMs());
+    return result;
+  }
+
+  *#deliver(message: Message, { sender, number }: Job): Work<Result> {
     const { version } = this.#subscriptions;
     const topics = yield* this.#subscriptions.topicsOf(message);
     if (topics.length === 0) return { type: 'count', count: 0 };
@@ -147,8 +166,20 @@ export class Delivery {
         const { protocol } = subscriber.client;
         const head = heads[protocol] ?? writePushHead(words, protocol);
         heads[protocol] = head;
-        count++;
-        yield this.#send(subscriber, head, tail);
+        if (!subscriber.isStandby) count++;
+        const { outlet } = subscriber;
+        const isRelayed =
+          outlet !== null && subscriber.unreadBytes + head.length + tail.length <= UNREAD_MESSAGE_BYTES_MAX;
+        if (isRelayed) {
+          this.counts.delivered++;
+          outlet({
+            id: message.id ?? `${sender}.${number}`,
+            scope,
+            name: bytes,
+            push: concatBytes([head, tail]),
+          });
+        }
+        yield isRelayed ? WRITE_COST + tail.length / BYTES_PER_COST : this.#send(subscriber, head, tail);
       }
     }
     return { type: 'count', count };

@@ -41,15 +41,17 @@ function isClusterFailure(result: Result): boolean {
   return result.type === 'error' && ['unknown', 'unavailable', 'overloaded'].includes(result.code);
 }
 
+export type MessageSink = Pick<PubSub, 'mayPublish' | 'isBacklogged' | 'publish'>;
+
 export class Publisher {
   /** If set, PUBLISH gets this reply and publishes nothing. It lasts until a leader is reached, or the pipeline ends. */
   refusal: Reply | null = null;
-  readonly #pubsub: PubSub;
+  readonly #pubsub: MessageSink;
   readonly #replies = new Map<ClientCommand, Reply>();
   #unanswered = 0;
   #done: () => void = () => {};
 
-  constructor(pubsub: PubSub) {
+  constructor(pubsub: MessageSink) {
     this.#pubsub = pubsub;
   }
 

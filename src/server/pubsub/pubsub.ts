@@ -129,7 +129,12 @@ export class PubSub {
       peersLeft: 0,
       done,
     };
-    this.delivery.add(question, poll && ((answer) => this.#onOwnAnswer(poll, answer)));
+    this.delivery.add(
+      question,
+      poll && ((answer) => this.#onOwnAnswer(poll, answer)),
+      this.#senderOrNull ?? 0,
+      published,
+    );
     for (const peer of peers.linked()) {
       if (!peers.isUp(peer) || peers.peerRevisionOf(peer) < revision) continue;
       const queue = this.#queueOf(peer);
@@ -152,16 +157,17 @@ export class PubSub {
     // The frame is from a connection that the peer has given up, and later messages have overtaken it.
     if (last?.sender === sender && id <= last.id) return;
     this.#received.set(from, { sender, id });
-    if (frame.last !== undefined) {
-      const count = questions.reduce((sum, { type }) => sum + Number(type === 'publish'), 0);
+    const count = questions.reduce((sum, { type }) => sum + Number(type === 'publish'), 0);
+    if (frame.last !== undefined)
       this.#gaps.onMessages(from, sender, frame.last, count, this.#options.clock.monotonicMs());
-    }
     if (this.subscriptions.subscribers > 0) this.#options.onTraffic();
     const answers: unknown[][] = [];
     const onAnswer = (result: Result): void => {
       if (answers.push(encodeResult(result)) === questions.length) answer({ kind: 'tally', id, answers });
     };
-    for (const question of questions) this.delivery.add(question, onAnswer);
+    let number = (frame.last ?? 0) - count;
+    for (const question of questions)
+      this.delivery.add(question, onAnswer, sender, question.type === 'publish' ? ++number : 0);
   }
 
   /** @throws EnvelopeError `FORMAT` */

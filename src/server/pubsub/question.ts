@@ -18,7 +18,12 @@ const scope = field.oneOf('channel', 'shard', 'pattern');
 
 export const QUESTION_CODEC = field.union<Question>(
   {
-    publish: { scope: field.oneOf('channel', 'shard'), channel: field.bytes, payload: field.bytes },
+    publish: {
+      scope: field.oneOf('channel', 'shard'),
+      channel: field.bytes,
+      payload: field.bytes,
+      id: field.optional(field.text),
+    },
     count: { scope, names: field.list(field.bytes) },
     list: { scope, pattern: field.bytesOrNull },
     last: { node: field.number },

@@ -14,6 +14,14 @@ export interface SubscribedClient {
   readonly protocol: Protocol;
 }
 
+/** A message for a proxy, which gets it from two nodes. */
+export interface RelayedMessage {
+  readonly id: string;
+  readonly scope: Scope;
+  readonly name: Uint8Array;
+  readonly push: Uint8Array;
+}
+
 export class Subscriber {
   readonly client: SubscribedClient;
   readonly holder: MemoryHolder;
@@ -23,6 +31,10 @@ export class Subscriber {
     pattern: new Map(),
     shard: new Map(),
   };
+  /** Set if the connection is a proxy's. It takes each message in place of `push`. */
+  outlet: ((message: RelayedMessage) => void) | null = null;
+  /** The proxy has the same subscriptions at another node, where they are counted. */
+  isStandby = false;
   /** The memory that the subscriptions are counted as. */
   bytes = 0;
   #parts: Uint8Array[] = [];

@@ -16,6 +16,8 @@ export interface Topic {
   readonly bytes: Uint8Array;
   /** Each subscriber, with the `version` at which it subscribed. */
   readonly subscribers: Map<Subscriber, number>;
+  /** The subscribers that are no standbys. */
+  counted: number;
   /** A pattern is compiled for its first message, since that happens in slices and subscribing does not. */
   glob: Glob | null;
 }
@@ -64,9 +66,16 @@ export class Subscriptions {
     const name = nameOf(bytes);
     if (subscriber.names[scope].has(name)) return;
     const topics = this.#topics[scope];
-    const topic = topics.get(name) ?? { scope, bytes: bytes.slice(), subscribers: new Map(), glob: null };
+    const topic = topics.get(name) ?? {
+      scope,
+      bytes: bytes.slice(),
+      subscribers: new Map(),
+      counted: 0,
+      glob: null,
+    };
     topics.set(name, topic);
     topic.subscribers.set(subscriber, ++this.version);
+    if (!subscriber.isStandby) topic.counted++;
     if (this.all.size === 0) this.onFirstSubscriber();
     this.all.add(subscriber);
     subscriber.names[scope].set(name, topic.bytes);
@@ -76,6 +85,7 @@ export class Subscriptions {
   remove(subscriber: Subscriber, scope: Scope, name: string): void {
     const topic = this.#topics[scope].get(name);
     if (topic === undefined || !topic.subscribers.delete(subscriber)) return;
+    if (!subscriber.isStandby) topic.counted--;
     if (topic.subscribers.size === 0) this.#topics[scope].delete(name);
     subscriber.names[scope].delete(name);
     subscriber.bytes -= bytesOfSubscription(scope, topic.bytes);
@@ -111,13 +121,13 @@ export class Subscriptions {
 
   /** How many subscriptions at this node the message would reach. */
   *audienceOf(message: Message): Work<number> {
-    return (yield* this.topicsOf(message)).reduce((sum, { subscribers }) => sum + subscribers.size, 0);
+    return (yield* this.topicsOf(message)).reduce((sum, { counted }) => sum + counted, 0);
   }
 
   *count(scope: Scope, names: readonly Uint8Array[]): Work<Result> {
     const items: Result[] = [];
     for (const name of names) {
-      items.push({ type: 'count', count: this.#topics[scope].get(nameOf(name))?.subscribers.size ?? 0 });
+      items.push({ type: 'count', count: this.#topics[scope].get(nameOf(name))?.counted ?? 0 });
       yield 1 + name.length / 100;
     }
     return { type: 'list', items };

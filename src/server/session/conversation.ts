@@ -6,7 +6,7 @@
 import { describeDenial, type Rights } from '../../access/rights.ts';
 import { assert, unreachable } from '../../base/assert.ts';
 import { isRequestType, isStep, isWrite } from '../../kv/requests/operation.ts';
-import { DEFAULT_BUCKET, type Request } from '../../kv/requests/request.ts';
+import { DEFAULT_BUCKET, type Guard, type Request } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import { renumbered } from '../../kv/transactions/transaction.ts';
@@ -28,7 +28,7 @@ import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { HANDLERS } from '../handlers/handlers.ts';
 import { NO_AUTH } from '../handlers/login_commands.ts';
-import { Publisher, withStamp } from '../pubsub/publisher.ts';
+import { type MessageSink, Publisher, withStamp } from '../pubsub/publisher.ts';
 import { replyWhileSubscribed } from '../pubsub/subscribed_mode.ts';
 import { movedReply } from '../shards/commands/cluster_commands.ts';
 import { type CommandClass, classOf } from './command_class.ts';
@@ -59,11 +59,11 @@ export class Conversation {
   readonly #executing: TransactionQueue[] = [];
   #executingBytes = 0;
 
-  constructor(client: ClientState, door: FrontDoor) {
+  constructor(client: ClientState, door: FrontDoor, sink: MessageSink = door.pubsub) {
     this.#client = client;
     this.#door = door;
     this.#renewal = new WatchRenewal(client, door, () => this.#transaction);
-    this.publisher = new Publisher(door.pubsub);
+    this.publisher = new Publisher(sink);
   }
 
   onClosed(): void {
@@ -77,6 +77,11 @@ export class Conversation {
 
   get executing(): readonly TransactionQueue[] {
     return this.#executing;
+  }
+
+  /** The guards of the next transaction. A relay carries them from one conversation to another. */
+  get watched(): Guard[] {
+    return this.#queue().watched;
   }
 
   /** Between MULTI and EXEC. */
@@ -105,7 +110,7 @@ export class Conversation {
     const client = this.#client;
     const { used } = client.parser;
     client.lastCommand = used[0]?.name ?? client.lastCommand;
-    const refusal = this.#refusalOf(command, used);
+    const refusal = this.refusalOf(command, used);
     if (refusal !== null) {
       // A pipelining client sends EXEC before it sees this error. The transaction must not run partly or unwatched.
       const isWatch = command.verb === 'watch' || (command.verb === 'invalid' && command.unwatched === true);
@@ -223,7 +228,7 @@ export class Conversation {
     return this.#client.rights;
   }
 
-  #refusalOf(command: ClientCommand, used: readonly FoundCommand[]): Reply | null {
+  refusalOf(command: ClientCommand, used: readonly FoundCommand[]): Reply | null {
     const client = this.#client;
     if (command.verb === 'invalid') {
       if (command.isHttp === true) this.#door.httpRefusals.onRefused(client.connection);
@@ -297,8 +302,8 @@ export class Conversation {
     let refusal = queue.isBroken ? DISCARDED : null;
     const write = queue.requestFor(this.#rights);
     // The user's rights may have changed since the commands were queued and the keys watched.
-    for (const { command, used } of queue.commands) refusal ??= this.#refusalOf(command, used);
-    refusal ??= this.#refusalOf({ verb: 'ask', request: write, form: 'plain', waitMs: 0 }, []);
+    for (const { command, used } of queue.commands) refusal ??= this.refusalOf(command, used);
+    refusal ??= this.refusalOf({ verb: 'ask', request: write, form: 'plain', waitMs: 0 }, []);
     this.#endTransaction();
     if (refusal !== null) return refusal;
     if (once !== null && write.type !== 'transaction')

@@ -16,14 +16,14 @@ export class Responder {
   readonly #client: ClientState;
   readonly #conversation: Conversation;
   readonly #door: FrontDoor;
-  readonly #sender: ReplySender;
+  readonly #sender: Pick<ReplySender, 'add'>;
 
   constructor(
     codec: ClientCodec,
     client: ClientState,
     conversation: Conversation,
     door: FrontDoor,
-    sender: ReplySender,
+    sender: Pick<ReplySender, 'add'>,
   ) {
     this.#codec = codec;
     this.#client = client;

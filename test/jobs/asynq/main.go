@@ -61,18 +61,12 @@ func produce(redis asynq.RedisConnOpt) {
 }
 
 func work(redis asynq.RedisConnOpt) {
-	config := asynq.Config{
-		// By default a recovered task waits 15 s or more, and a server looks for work every 1 s and for retries every 5 s.
-		RetryDelayFunc:           func(int, error, *asynq.Task) time.Duration { return 0 },
-		TaskCheckInterval:        200 * time.Millisecond,
-		DelayedTaskCheckInterval: 500 * time.Millisecond,
-	}
 	count := func(_ context.Context, task *asynq.Task) error {
 		fmt.Printf("done %s\n", task.Payload())
 		return nil
 	}
 	for range servers {
-		check(asynq.NewServer(redis, config).Start(asynq.HandlerFunc(count)))
+		check(asynq.NewServer(redis, asynq.Config{}).Start(asynq.HandlerFunc(count)))
 	}
 	select {}
 }

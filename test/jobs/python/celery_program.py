@@ -1,7 +1,7 @@
 """`ROLE URL`: a Celery application.
 
 `serve` is a worker with the default settings. `features` uses it, and prints each feature that works.
-`produce` and `work` are Celery's side of failover_run.ts.
+`produce` and `serve` are Celery's side of failover_run.ts.
 """
 
 import os
@@ -57,23 +57,9 @@ def check_features():
     print("ping")
 
 
-def run_worker():
-    app.worker_main(["--quiet", "worker", "--concurrency=2", f"--hostname=worker-{os.getpid()}"])
-
-
 if role == "features":
     check_features()
 elif role == "serve":
-    run_worker()
-elif role == "produce":
-    produce(lambda number: count.apply_async((number,), task_id=f"job-{number}"))
+    app.worker_main(["--quiet", "worker", "--concurrency=2", f"--hostname=worker-{os.getpid()}"])
 else:
-    # Without this, a worker exits at the first error reply, such as an unknown outcome.
-    app.conf.broker_channel_error_retry = True
-    # By default a task that a worker had reserved returns to the queue after an hour.
-    app.conf.broker_transport_options = {
-        "visibility_timeout": 3,
-        "unacked_restore_interval": 0.1,
-        "unacked_mutex_expire": 2,
-    }
-    run_worker()
+    produce(lambda number: count.apply_async((number,), task_id=f"job-{number}"))

@@ -1,7 +1,7 @@
 """`ROLE URL [QUEUE...]`: an RQ application. Its jobs are functions of the standard library.
 
 `serve` is a worker with the default settings. `features` uses it, and prints each feature that works.
-`produce` and `work` are RQ's side of failover_run.ts. `kept` prints the unfinished jobs on record.
+`produce` and `work` are RQ's side of failover_run.ts.
 """
 
 import sys
@@ -58,9 +58,6 @@ elif role == "serve":
     Worker(queues, connection=redis).work(with_scheduler=True)
 elif role == "produce":
     produce(enqueue)
-elif role == "work":
+else:
     # The default worker forks for each job, which takes longer than all its commands.
     SimpleWorker(queues, connection=redis).work(logging_level="WARNING")
-else:
-    print(*queues[0].intermediate_queue.get_job_ids())
-    print(*queues[0].started_job_registry.get_job_ids(), *queues[0].failed_job_registry.get_job_ids())

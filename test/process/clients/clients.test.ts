@@ -1,19 +1,25 @@
-/** Redis' clients, unmodified, against three real nodes. All talk to the leader, which is killed in the middle. */
+/** Redis' clients, unmodified, against three real nodes. All talk to the leader or a proxy, and the leader is killed in the middle. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { makeAuthority } from '../certificates.ts';
 import { ProcessCluster } from '../cluster.ts';
+import { ProxyProcess } from '../proxy_process.ts';
 import { NODE_CLIENTS } from './node_clients.mjs';
 import { buildOtherClients, OTHER_CLIENTS } from './other_clients.mjs';
 
 type Job = () => Promise<number>;
 
 const CLIENTS: Record<string, (target: object) => Job | Promise<Job>> = { ...NODE_CLIENTS, ...OTHER_CLIENTS };
-const NAMES = Object.keys(CLIENTS);
+/** These clients know several nodes. */
+const FINDS_NODES = /cluster|sentinel/;
 const LOGIN = { username: 'app', password: 'for-a-test' };
 
 beforeAll(buildOtherClients, 600_000);
 
-describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
+describe.each(['plain', 'TLS and a password', 'four shards', 'through the proxy'])('%s', (mode) => {
+  const isProxied = mode === 'through the proxy';
+  const NAMES = Object.keys(CLIENTS).filter(
+    (name) => !isProxied || !/cluster|sentinel|MasterReplica/.test(name),
+  );
   const jobs = new Map<string, Job>();
   const endings: (() => unknown)[] = [];
   let cluster: ProcessCluster;
@@ -28,15 +34,19 @@ describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
 
   beforeAll(async () => {
     const { ca, caFile, issue, remove } = await makeAuthority();
-    const isSecure = mode !== 'plain';
+    const isSecure = mode === 'TLS and a password';
     cluster = await ProcessCluster.start(isSecure ? (await issue()).flags : []);
     endings.push(remove, () => cluster.stop());
     if (isSecure) cluster.access = { tls: { ca } };
     await cluster.allAnswer();
+    await cluster.leader();
+    if (mode === 'four shards') await cluster.split(4);
     port = await cluster.leader();
+    const proxy = isProxied ? await ProxyProcess.start(cluster.ports) : null;
+    endings.push(() => proxy?.end());
     if (isSecure) await cluster.lock(LOGIN.username, LOGIN.password);
     target = {
-      port,
+      port: proxy?.port ?? port,
       ports: cluster.ports,
       onEnd: (end: () => unknown) => endings.push(end),
       ...(isSecure && { ca, caFile, login: LOGIN }),
@@ -57,7 +67,10 @@ describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
     beforeAll(async () => {
       await cluster.end(port, 'SIGKILL');
     });
-    it.each(NAMES.filter((name) => name.includes('cluster')))('%s follows the new leader', goesOn);
+    it.each(NAMES.filter((name) => FINDS_NODES.test(name)))('%s follows the new leader', goesOn);
+    it.each(isProxied ? NAMES : [])('%s notices nothing', async (name) => {
+      expect(await jobs.get(name)?.()).toBe(3);
+    });
   });
 
   describe('after the killed node is back', () => {
@@ -65,6 +78,6 @@ describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
       cluster.start(port);
       await cluster.allAnswer();
     });
-    it.each(NAMES.filter((name) => !name.includes('cluster')))('%s continues', goesOn);
+    it.each(NAMES.filter((name) => !FINDS_NODES.test(name)))('%s continues', goesOn);
   });
 });

@@ -133,7 +133,7 @@ export const NODE_COUNTERS = {
   },
 };
 
-/** Clients with `cluster` in their name keep working while the node is down. The others know only that node. */
+/** Clients with `cluster` or `sentinel` in their name keep working while the node is down. The others know only that node. */
 export const NODE_CLIENTS = {
   ioredis: (target) => plainJob(ioredis(target), 'ioredis'),
   'node-redis 4': async (target) => plainJob(await nodeRedis(target, redis4), 'redis4'),
@@ -155,6 +155,18 @@ export const NODE_CLIENTS = {
     await client.connect();
     target.onEnd(() => client.destroy());
     return plainJob(client, 'node-cluster');
+  },
+  'ioredis sentinel': (target) => {
+    const { ports, ca, login } = target;
+    const client = new Redis({
+      name: 'mymaster',
+      sentinels: ports.map((port) => ({ host, port })),
+      ...ioOptions(target),
+      ...(ca && { enableTLSForSentinelMode: true, sentinelTLS: { ca } }),
+      ...(login && { sentinelUsername: login.username, sentinelPassword: login.password }),
+    }).on('error', ignore);
+    target.onEnd(() => client.disconnect());
+    return plainJob(client, 'io-sentinel');
   },
   keyv: (target) => {
     const [kept, passing] = [keyv(target, 'kept'), keyv(target, 'passing')];

@@ -25,6 +25,7 @@ const LANGUAGES = [
     programs: {
       'redis-py': python(REDIS_PY, `${HERE}redis_py.py`, 'plain'),
       'redis-py cluster': python(REDIS_PY, `${HERE}redis_py.py`, 'cluster'),
+      'redis-py sentinel': python(REDIS_PY, `${HERE}redis_py.py`, 'sentinel'),
       'redis-py 4 cluster': python(REDIS_PY_4, `${HERE}redis_py.py`, 'cluster'),
     },
     counters: {
@@ -45,9 +46,13 @@ const LANGUAGES = [
         target,
         `${HERE}java/Client.java`,
         `${HERE}java/Count.java`,
+        `${HERE}java/WithSentinel.java`,
       ]);
     },
-    programs: { "Lettuce's MasterReplica": [...JAVA, 'Client'] },
+    programs: {
+      "Lettuce's MasterReplica": [...JAVA, 'Client'],
+      'Lettuce sentinel': [...JAVA, 'WithSentinel'],
+    },
     counters: { Lettuce: [...JAVA, 'Count'] },
   },
   {
@@ -57,7 +62,7 @@ const LANGUAGES = [
       await runGo('go', ['build', '-o', `${BUILT}/go-count`, './count'], `${HERE}go`);
     },
     counters: { 'go-redis': [`${BUILT}/go-count`] },
-    programs: { 'go-redis': [`${BUILT}/go-client`] },
+    programs: { 'go-redis': [`${BUILT}/go-client`], 'go-redis sentinel': [`${BUILT}/go-client`, 'sentinel'] },
   },
   {
     needs: ['cargo --version', 'pkg-config openssl'],

@@ -2,11 +2,18 @@
 import os
 import struct
 import sys
+from urllib.parse import urlsplit
 
 import redis
 
 kind, url = sys.argv[1:]
-client = (redis.RedisCluster if kind == "cluster" else redis.Redis).from_url(url)
+if kind == "sentinel":
+    nodes = [urlsplit(one) for one in [url, *os.environ["FOLLOWERS"].split()]]
+    access = {"username": nodes[0].username, "password": nodes[0].password, "ssl": nodes[0].scheme == "rediss"}
+    sentinels = redis.Sentinel([(node.hostname, node.port) for node in nodes], sentinel_kwargs=access, **access)
+    client = sentinels.master_for("mymaster")
+else:
+    client = (redis.RedisCluster if kind == "cluster" else redis.Redis).from_url(url)
 key = f"python:{os.getpid()}"
 
 

@@ -283,6 +283,65 @@ func (ChangeType) EnumDescriptor() ([]byte, []int) {
 	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{3}
 }
 
+type RelayStatus int32
+
+const (
+	RelayStatus_RELAY_STATUS_UNSPECIFIED RelayStatus = 0
+	// The command has waited, and found nothing.
+	RelayStatus_RELAY_STATUS_TIMED_OUT RelayStatus = 1
+	// The commands cannot execute together, and none has. Send each in a call of its own.
+	RelayStatus_RELAY_STATUS_SINGLY RelayStatus = 2
+	// Repeat the call with `sources`.
+	RelayStatus_RELAY_STATUS_NEEDS_SOURCES RelayStatus = 3
+	// The command waits for what is new from now on. Repeat the call with `anchor`, so that "now" is the same at every node.
+	RelayStatus_RELAY_STATUS_ANCHORED RelayStatus = 4
+)
+
+// Enum value maps for RelayStatus.
+var (
+	RelayStatus_name = map[int32]string{
+		0: "RELAY_STATUS_UNSPECIFIED",
+		1: "RELAY_STATUS_TIMED_OUT",
+		2: "RELAY_STATUS_SINGLY",
+		3: "RELAY_STATUS_NEEDS_SOURCES",
+		4: "RELAY_STATUS_ANCHORED",
+	}
+	RelayStatus_value = map[string]int32{
+		"RELAY_STATUS_UNSPECIFIED":   0,
+		"RELAY_STATUS_TIMED_OUT":     1,
+		"RELAY_STATUS_SINGLY":        2,
+		"RELAY_STATUS_NEEDS_SOURCES": 3,
+		"RELAY_STATUS_ANCHORED":      4,
+	}
+)
+
+func (x RelayStatus) Enum() *RelayStatus {
+	p := new(RelayStatus)
+	*p = x
+	return p
+}
+
+func (x RelayStatus) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RelayStatus) Descriptor() protoreflect.EnumDescriptor {
+	return file_envelopedb_v1_envelopedb_proto_enumTypes[4].Descriptor()
+}
+
+func (RelayStatus) Type() protoreflect.EnumType {
+	return &file_envelopedb_v1_envelopedb_proto_enumTypes[4]
+}
+
+func (x RelayStatus) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RelayStatus.Descriptor instead.
+func (RelayStatus) EnumDescriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{4}
+}
+
 // Every frame from a client holds one Request.
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -310,6 +369,8 @@ type Request struct {
 	//	*Request_Hello
 	//	*Request_OpenSession
 	//	*Request_CloseSession
+	//	*Request_Relay
+	//	*Request_Listen
 	Body          isRequest_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -506,6 +567,24 @@ func (x *Request) GetCloseSession() *CloseSession {
 	return nil
 }
 
+func (x *Request) GetRelay() *Relay {
+	if x != nil {
+		if x, ok := x.Body.(*Request_Relay); ok {
+			return x.Relay
+		}
+	}
+	return nil
+}
+
+func (x *Request) GetListen() *Listen {
+	if x != nil {
+		if x, ok := x.Body.(*Request_Listen); ok {
+			return x.Listen
+		}
+	}
+	return nil
+}
+
 type isRequest_Body interface {
 	isRequest_Body()
 }
@@ -566,6 +645,14 @@ type Request_CloseSession struct {
 	CloseSession *CloseSession `protobuf:"bytes,18,opt,name=close_session,json=closeSession,proto3,oneof"`
 }
 
+type Request_Relay struct {
+	Relay *Relay `protobuf:"bytes,19,opt,name=relay,proto3,oneof"`
+}
+
+type Request_Listen struct {
+	Listen *Listen `protobuf:"bytes,20,opt,name=listen,proto3,oneof"`
+}
+
 func (*Request_Operation) isRequest_Body() {}
 
 func (*Request_Transaction) isRequest_Body() {}
@@ -594,6 +681,10 @@ func (*Request_OpenSession) isRequest_Body() {}
 
 func (*Request_CloseSession) isRequest_Body() {}
 
+func (*Request_Relay) isRequest_Body() {}
+
+func (*Request_Listen) isRequest_Body() {}
+
 // Every frame from a node holds one Response.
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -611,6 +702,8 @@ type Response struct {
 	//	*Response_Pong
 	//	*Response_Welcome
 	//	*Response_ShardMap
+	//	*Response_Relayed
+	//	*Response_Published
 	Body          isResponse_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -750,6 +843,24 @@ func (x *Response) GetShardMap() *ShardMap {
 	return nil
 }
 
+func (x *Response) GetRelayed() *Relayed {
+	if x != nil {
+		if x, ok := x.Body.(*Response_Relayed); ok {
+			return x.Relayed
+		}
+	}
+	return nil
+}
+
+func (x *Response) GetPublished() *Published {
+	if x != nil {
+		if x, ok := x.Body.(*Response_Published); ok {
+			return x.Published
+		}
+	}
+	return nil
+}
+
 type isResponse_Body interface {
 	isResponse_Body()
 }
@@ -797,6 +908,15 @@ type Response_ShardMap struct {
 	ShardMap *ShardMap `protobuf:"bytes,11,opt,name=shard_map,json=shardMap,proto3,oneof"`
 }
 
+type Response_Relayed struct {
+	Relayed *Relayed `protobuf:"bytes,12,opt,name=relayed,proto3,oneof"`
+}
+
+type Response_Published struct {
+	// Answers Listen.
+	Published *Published `protobuf:"bytes,13,opt,name=published,proto3,oneof"`
+}
+
 func (*Response_Result) isResponse_Body() {}
 
 func (*Response_Error) isResponse_Body() {}
@@ -817,12 +937,17 @@ func (*Response_Welcome) isResponse_Body() {}
 
 func (*Response_ShardMap) isResponse_Body() {}
 
+func (*Response_Relayed) isResponse_Body() {}
+
+func (*Response_Published) isResponse_Body() {}
+
 // The first request. The client sends nothing else until it is answered.
 type Hello struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The highest version that the client speaks: 1.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
-	// The optional features that the client wants. There is one: "shard-map", for maps pushed when they change.
+	// The optional features that the client wants: "shard-map", for maps pushed when they change, and "relay", for Relay
+	// and Listen. With "relay" the client's certificate names no user.
 	Features []string `protobuf:"bytes,2,rep,name=features,proto3" json:"features,omitempty"`
 	// Empty for the user `default`.
 	User string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
@@ -3844,11 +3969,393 @@ func (x *Values) GetItems() []*Value {
 	return nil
 }
 
+// Executes commands of a Redis client in order, as on a new connection with this state. With `once`, all its writes take
+// effect together, and at most once.
+type Relay struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	// Whole commands, as the client has sent them. A transaction must end here.
+	Input []byte `protobuf:"bytes,2,opt,name=input,proto3" json:"input,omitempty"`
+	Resp3 bool   `protobuf:"varint,3,opt,name=resp3,proto3" json:"resp3,omitempty"`
+	// A command that waits stops this long before the request's timeout.
+	SpareMs uint32 `protobuf:"varint,4,opt,name=spare_ms,json=spareMs,proto3" json:"spare_ms,omitempty"`
+	// The client's last ERRORS and CONSISTENCY commands. They get no reply.
+	Settings []byte `protobuf:"bytes,5,opt,name=settings,proto3" json:"settings,omitempty"`
+	// From the answers to WATCH. They apply to the first transaction.
+	Watched []*Watched `protobuf:"bytes,6,rep,name=watched,proto3" json:"watched,omitempty"`
+	// The scripts that EVALSHA names.
+	Sources [][]byte `protobuf:"bytes,7,rep,name=sources,proto3" json:"sources,omitempty"`
+	// From an answer with RELAY_STATUS_ANCHORED.
+	Anchor [][]byte `protobuf:"bytes,8,rep,name=anchor,proto3" json:"anchor,omitempty"`
+	// Only checks the user's rights. Each reply is OK or the denial.
+	ChecksOnly    bool `protobuf:"varint,9,opt,name=checks_only,json=checksOnly,proto3" json:"checks_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Relay) Reset() {
+	*x = Relay{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Relay) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Relay) ProtoMessage() {}
+
+func (x *Relay) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Relay.ProtoReflect.Descriptor instead.
+func (*Relay) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *Relay) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *Relay) GetInput() []byte {
+	if x != nil {
+		return x.Input
+	}
+	return nil
+}
+
+func (x *Relay) GetResp3() bool {
+	if x != nil {
+		return x.Resp3
+	}
+	return false
+}
+
+func (x *Relay) GetSpareMs() uint32 {
+	if x != nil {
+		return x.SpareMs
+	}
+	return 0
+}
+
+func (x *Relay) GetSettings() []byte {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *Relay) GetWatched() []*Watched {
+	if x != nil {
+		return x.Watched
+	}
+	return nil
+}
+
+func (x *Relay) GetSources() [][]byte {
+	if x != nil {
+		return x.Sources
+	}
+	return nil
+}
+
+func (x *Relay) GetAnchor() [][]byte {
+	if x != nil {
+		return x.Anchor
+	}
+	return nil
+}
+
+func (x *Relay) GetChecksOnly() bool {
+	if x != nil {
+		return x.ChecksOnly
+	}
+	return false
+}
+
+type Relayed struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// One for each of the first commands, in RESP. The others were not executed.
+	Replies [][]byte    `protobuf:"bytes,1,rep,name=replies,proto3" json:"replies,omitempty"`
+	Status  RelayStatus `protobuf:"varint,2,opt,name=status,proto3,enum=envelopedb.v1.RelayStatus" json:"status,omitempty"`
+	// The bucket in use afterwards, if that has changed.
+	Bucket        string     `protobuf:"bytes,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Watched       []*Watched `protobuf:"bytes,4,rep,name=watched,proto3" json:"watched,omitempty"`
+	Anchor        [][]byte   `protobuf:"bytes,5,rep,name=anchor,proto3" json:"anchor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Relayed) Reset() {
+	*x = Relayed{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Relayed) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Relayed) ProtoMessage() {}
+
+func (x *Relayed) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Relayed.ProtoReflect.Descriptor instead.
+func (*Relayed) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *Relayed) GetReplies() [][]byte {
+	if x != nil {
+		return x.Replies
+	}
+	return nil
+}
+
+func (x *Relayed) GetStatus() RelayStatus {
+	if x != nil {
+		return x.Status
+	}
+	return RelayStatus_RELAY_STATUS_UNSPECIFIED
+}
+
+func (x *Relayed) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *Relayed) GetWatched() []*Watched {
+	if x != nil {
+		return x.Watched
+	}
+	return nil
+}
+
+func (x *Relayed) GetAnchor() [][]byte {
+	if x != nil {
+		return x.Anchor
+	}
+	return nil
+}
+
+type Watched struct {
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Key    []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// The key's revision. For a missing key, the index since which it is missing.
+	Revision      uint64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	Missing       bool   `protobuf:"varint,4,opt,name=missing,proto3" json:"missing,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Watched) Reset() {
+	*x = Watched{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Watched) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Watched) ProtoMessage() {}
+
+func (x *Watched) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Watched.ProtoReflect.Descriptor instead.
+func (*Watched) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *Watched) GetBucket() string {
+	if x != nil {
+		return x.Bucket
+	}
+	return ""
+}
+
+func (x *Watched) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Watched) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Watched) GetMissing() bool {
+	if x != nil {
+		return x.Missing
+	}
+	return false
+}
+
+// Streams the messages of this connection's subscriptions, which Relay makes. The first response is empty. It needs no credit.
+// Cancelling it ends all subscriptions.
+type Listen struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The subscriptions repeat those at another node, so PUBLISH and PUBSUB do not count them.
+	Standby       bool `protobuf:"varint,1,opt,name=standby,proto3" json:"standby,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Listen) Reset() {
+	*x = Listen{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Listen) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Listen) ProtoMessage() {}
+
+func (x *Listen) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Listen.ProtoReflect.Descriptor instead.
+func (*Listen) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *Listen) GetStandby() bool {
+	if x != nil {
+		return x.Standby
+	}
+	return false
+}
+
+type Published struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The same at every node.
+	Id string `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	// The subscription that it matches: "channel", "pattern" or "shard", and its name.
+	Scope string `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
+	Name  []byte `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// The message as a push of RESP3.
+	Push          []byte `protobuf:"bytes,4,opt,name=push,proto3" json:"push,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Published) Reset() {
+	*x = Published{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Published) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Published) ProtoMessage() {}
+
+func (x *Published) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Published.ProtoReflect.Descriptor instead.
+func (*Published) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{51}
+}
+
+func (x *Published) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Published) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *Published) GetName() []byte {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *Published) GetPush() []byte {
+	if x != nil {
+		return x.Push
+	}
+	return nil
+}
+
 var File_envelopedb_v1_envelopedb_proto protoreflect.FileDescriptor
 
 const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\n" +
-	"\x1eenvelopedb/v1/envelopedb.proto\x12\renvelopedb.v1\"\xa5\a\n" +
+	"\x1eenvelopedb/v1/envelopedb.proto\x12\renvelopedb.v1\"\x84\b\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1d\n" +
 	"\n" +
@@ -3869,8 +4376,10 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\x04ping\x18\x0f \x01(\v2\x13.envelopedb.v1.PingH\x00R\x04ping\x12,\n" +
 	"\x05hello\x18\x10 \x01(\v2\x14.envelopedb.v1.HelloH\x00R\x05hello\x12?\n" +
 	"\fopen_session\x18\x11 \x01(\v2\x1a.envelopedb.v1.OpenSessionH\x00R\vopenSession\x12B\n" +
-	"\rclose_session\x18\x12 \x01(\v2\x1b.envelopedb.v1.CloseSessionH\x00R\fcloseSessionB\x06\n" +
-	"\x04body\"\x96\x04\n" +
+	"\rclose_session\x18\x12 \x01(\v2\x1b.envelopedb.v1.CloseSessionH\x00R\fcloseSession\x12,\n" +
+	"\x05relay\x18\x13 \x01(\v2\x14.envelopedb.v1.RelayH\x00R\x05relay\x12/\n" +
+	"\x06listen\x18\x14 \x01(\v2\x15.envelopedb.v1.ListenH\x00R\x06listenB\x06\n" +
+	"\x04body\"\x84\x05\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12/\n" +
 	"\x06result\x18\x02 \x01(\v2\x15.envelopedb.v1.ResultH\x00R\x06result\x12,\n" +
@@ -3883,7 +4392,9 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\x04pong\x18\t \x01(\v2\x13.envelopedb.v1.PongH\x00R\x04pong\x122\n" +
 	"\awelcome\x18\n" +
 	" \x01(\v2\x16.envelopedb.v1.WelcomeH\x00R\awelcome\x126\n" +
-	"\tshard_map\x18\v \x01(\v2\x17.envelopedb.v1.ShardMapH\x00R\bshardMapB\x06\n" +
+	"\tshard_map\x18\v \x01(\v2\x17.envelopedb.v1.ShardMapH\x00R\bshardMap\x122\n" +
+	"\arelayed\x18\f \x01(\v2\x16.envelopedb.v1.RelayedH\x00R\arelayed\x128\n" +
+	"\tpublished\x18\r \x01(\v2\x18.envelopedb.v1.PublishedH\x00R\tpublishedB\x06\n" +
 	"\x04body\"\xec\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
@@ -4085,7 +4596,36 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\x05error\x18\b \x01(\v2\x14.envelopedb.v1.ErrorH\x00R\x05errorB\x06\n" +
 	"\x04kind\"4\n" +
 	"\x06Values\x12*\n" +
-	"\x05items\x18\x01 \x03(\v2\x14.envelopedb.v1.ValueR\x05items*\xb4\x03\n" +
+	"\x05items\x18\x01 \x03(\v2\x14.envelopedb.v1.ValueR\x05items\"\x87\x02\n" +
+	"\x05Relay\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x14\n" +
+	"\x05input\x18\x02 \x01(\fR\x05input\x12\x14\n" +
+	"\x05resp3\x18\x03 \x01(\bR\x05resp3\x12\x19\n" +
+	"\bspare_ms\x18\x04 \x01(\rR\aspareMs\x12\x1a\n" +
+	"\bsettings\x18\x05 \x01(\fR\bsettings\x120\n" +
+	"\awatched\x18\x06 \x03(\v2\x16.envelopedb.v1.WatchedR\awatched\x12\x18\n" +
+	"\asources\x18\a \x03(\fR\asources\x12\x16\n" +
+	"\x06anchor\x18\b \x03(\fR\x06anchor\x12\x1f\n" +
+	"\vchecks_only\x18\t \x01(\bR\n" +
+	"checksOnly\"\xb9\x01\n" +
+	"\aRelayed\x12\x18\n" +
+	"\areplies\x18\x01 \x03(\fR\areplies\x122\n" +
+	"\x06status\x18\x02 \x01(\x0e2\x1a.envelopedb.v1.RelayStatusR\x06status\x12\x16\n" +
+	"\x06bucket\x18\x03 \x01(\tR\x06bucket\x120\n" +
+	"\awatched\x18\x04 \x03(\v2\x16.envelopedb.v1.WatchedR\awatched\x12\x16\n" +
+	"\x06anchor\x18\x05 \x03(\fR\x06anchor\"i\n" +
+	"\aWatched\x12\x16\n" +
+	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x18\n" +
+	"\amissing\x18\x04 \x01(\bR\amissing\"\"\n" +
+	"\x06Listen\x12\x18\n" +
+	"\astandby\x18\x01 \x01(\bR\astandby\"Y\n" +
+	"\tPublished\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05scope\x18\x02 \x01(\tR\x05scope\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\fR\x04name\x12\x12\n" +
+	"\x04push\x18\x04 \x01(\fR\x04push*\xb4\x03\n" +
 	"\tErrorCode\x12\x1a\n" +
 	"\x16ERROR_CODE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12ERROR_CODE_INVALID\x10\x01\x12\x19\n" +
@@ -4119,7 +4659,13 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\x17CHANGE_TYPE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fCHANGE_TYPE_PUT\x10\x01\x12\x16\n" +
 	"\x12CHANGE_TYPE_DELETE\x10\x02\x12\x14\n" +
-	"\x10CHANGE_TYPE_DROP\x10\x03b\x06proto3"
+	"\x10CHANGE_TYPE_DROP\x10\x03*\x9b\x01\n" +
+	"\vRelayStatus\x12\x1c\n" +
+	"\x18RELAY_STATUS_UNSPECIFIED\x10\x00\x12\x1a\n" +
+	"\x16RELAY_STATUS_TIMED_OUT\x10\x01\x12\x17\n" +
+	"\x13RELAY_STATUS_SINGLY\x10\x02\x12\x1e\n" +
+	"\x1aRELAY_STATUS_NEEDS_SOURCES\x10\x03\x12\x19\n" +
+	"\x15RELAY_STATUS_ANCHORED\x10\x04b\x06proto3"
 
 var (
 	file_envelopedb_v1_envelopedb_proto_rawDescOnce sync.Once
@@ -4133,123 +4679,136 @@ func file_envelopedb_v1_envelopedb_proto_rawDescGZIP() []byte {
 	return file_envelopedb_v1_envelopedb_proto_rawDescData
 }
 
-var file_envelopedb_v1_envelopedb_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_envelopedb_v1_envelopedb_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_envelopedb_v1_envelopedb_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_envelopedb_v1_envelopedb_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_envelopedb_v1_envelopedb_proto_goTypes = []any{
 	(ErrorCode)(0),            // 0: envelopedb.v1.ErrorCode
 	(ReadLevel)(0),            // 1: envelopedb.v1.ReadLevel
 	(Comparison)(0),           // 2: envelopedb.v1.Comparison
 	(ChangeType)(0),           // 3: envelopedb.v1.ChangeType
-	(*Request)(nil),           // 4: envelopedb.v1.Request
-	(*Response)(nil),          // 5: envelopedb.v1.Response
-	(*Hello)(nil),             // 6: envelopedb.v1.Hello
-	(*Welcome)(nil),           // 7: envelopedb.v1.Welcome
-	(*ShardMap)(nil),          // 8: envelopedb.v1.ShardMap
-	(*Node)(nil),              // 9: envelopedb.v1.Node
-	(*Shard)(nil),             // 10: envelopedb.v1.Shard
-	(*Ping)(nil),              // 11: envelopedb.v1.Ping
-	(*Pong)(nil),              // 12: envelopedb.v1.Pong
-	(*Cancel)(nil),            // 13: envelopedb.v1.Cancel
-	(*Credit)(nil),            // 14: envelopedb.v1.Credit
-	(*Error)(nil),             // 15: envelopedb.v1.Error
-	(*OpenSession)(nil),       // 16: envelopedb.v1.OpenSession
-	(*CloseSession)(nil),      // 17: envelopedb.v1.CloseSession
-	(*Once)(nil),              // 18: envelopedb.v1.Once
-	(*Consistency)(nil),       // 19: envelopedb.v1.Consistency
-	(*Operation)(nil),         // 20: envelopedb.v1.Operation
-	(*Result)(nil),            // 21: envelopedb.v1.Result
-	(*Get)(nil),               // 22: envelopedb.v1.Get
-	(*Exists)(nil),            // 23: envelopedb.v1.Exists
-	(*Put)(nil),               // 24: envelopedb.v1.Put
-	(*Delete)(nil),            // 25: envelopedb.v1.Delete
-	(*Increment)(nil),         // 26: envelopedb.v1.Increment
-	(*Expire)(nil),            // 27: envelopedb.v1.Expire
-	(*TimeToLive)(nil),        // 28: envelopedb.v1.TimeToLive
-	(*JsonGet)(nil),           // 29: envelopedb.v1.JsonGet
-	(*JsonSet)(nil),           // 30: envelopedb.v1.JsonSet
-	(*JsonDelete)(nil),        // 31: envelopedb.v1.JsonDelete
-	(*VectorAdd)(nil),         // 32: envelopedb.v1.VectorAdd
-	(*VectorRemove)(nil),      // 33: envelopedb.v1.VectorRemove
-	(*GetMany)(nil),           // 34: envelopedb.v1.GetMany
-	(*AwaitChange)(nil),       // 35: envelopedb.v1.AwaitChange
-	(*Transaction)(nil),       // 36: envelopedb.v1.Transaction
-	(*Guard)(nil),             // 37: envelopedb.v1.Guard
-	(*TransactionResult)(nil), // 38: envelopedb.v1.TransactionResult
-	(*Scan)(nil),              // 39: envelopedb.v1.Scan
-	(*Page)(nil),              // 40: envelopedb.v1.Page
-	(*Entry)(nil),             // 41: envelopedb.v1.Entry
-	(*Feed)(nil),              // 42: envelopedb.v1.Feed
-	(*Changes)(nil),           // 43: envelopedb.v1.Changes
-	(*Change)(nil),            // 44: envelopedb.v1.Change
-	(*VectorSearch)(nil),      // 45: envelopedb.v1.VectorSearch
-	(*Hits)(nil),              // 46: envelopedb.v1.Hits
-	(*Hit)(nil),               // 47: envelopedb.v1.Hit
-	(*Command)(nil),           // 48: envelopedb.v1.Command
-	(*Value)(nil),             // 49: envelopedb.v1.Value
-	(*Values)(nil),            // 50: envelopedb.v1.Values
+	(RelayStatus)(0),          // 4: envelopedb.v1.RelayStatus
+	(*Request)(nil),           // 5: envelopedb.v1.Request
+	(*Response)(nil),          // 6: envelopedb.v1.Response
+	(*Hello)(nil),             // 7: envelopedb.v1.Hello
+	(*Welcome)(nil),           // 8: envelopedb.v1.Welcome
+	(*ShardMap)(nil),          // 9: envelopedb.v1.ShardMap
+	(*Node)(nil),              // 10: envelopedb.v1.Node
+	(*Shard)(nil),             // 11: envelopedb.v1.Shard
+	(*Ping)(nil),              // 12: envelopedb.v1.Ping
+	(*Pong)(nil),              // 13: envelopedb.v1.Pong
+	(*Cancel)(nil),            // 14: envelopedb.v1.Cancel
+	(*Credit)(nil),            // 15: envelopedb.v1.Credit
+	(*Error)(nil),             // 16: envelopedb.v1.Error
+	(*OpenSession)(nil),       // 17: envelopedb.v1.OpenSession
+	(*CloseSession)(nil),      // 18: envelopedb.v1.CloseSession
+	(*Once)(nil),              // 19: envelopedb.v1.Once
+	(*Consistency)(nil),       // 20: envelopedb.v1.Consistency
+	(*Operation)(nil),         // 21: envelopedb.v1.Operation
+	(*Result)(nil),            // 22: envelopedb.v1.Result
+	(*Get)(nil),               // 23: envelopedb.v1.Get
+	(*Exists)(nil),            // 24: envelopedb.v1.Exists
+	(*Put)(nil),               // 25: envelopedb.v1.Put
+	(*Delete)(nil),            // 26: envelopedb.v1.Delete
+	(*Increment)(nil),         // 27: envelopedb.v1.Increment
+	(*Expire)(nil),            // 28: envelopedb.v1.Expire
+	(*TimeToLive)(nil),        // 29: envelopedb.v1.TimeToLive
+	(*JsonGet)(nil),           // 30: envelopedb.v1.JsonGet
+	(*JsonSet)(nil),           // 31: envelopedb.v1.JsonSet
+	(*JsonDelete)(nil),        // 32: envelopedb.v1.JsonDelete
+	(*VectorAdd)(nil),         // 33: envelopedb.v1.VectorAdd
+	(*VectorRemove)(nil),      // 34: envelopedb.v1.VectorRemove
+	(*GetMany)(nil),           // 35: envelopedb.v1.GetMany
+	(*AwaitChange)(nil),       // 36: envelopedb.v1.AwaitChange
+	(*Transaction)(nil),       // 37: envelopedb.v1.Transaction
+	(*Guard)(nil),             // 38: envelopedb.v1.Guard
+	(*TransactionResult)(nil), // 39: envelopedb.v1.TransactionResult
+	(*Scan)(nil),              // 40: envelopedb.v1.Scan
+	(*Page)(nil),              // 41: envelopedb.v1.Page
+	(*Entry)(nil),             // 42: envelopedb.v1.Entry
+	(*Feed)(nil),              // 43: envelopedb.v1.Feed
+	(*Changes)(nil),           // 44: envelopedb.v1.Changes
+	(*Change)(nil),            // 45: envelopedb.v1.Change
+	(*VectorSearch)(nil),      // 46: envelopedb.v1.VectorSearch
+	(*Hits)(nil),              // 47: envelopedb.v1.Hits
+	(*Hit)(nil),               // 48: envelopedb.v1.Hit
+	(*Command)(nil),           // 49: envelopedb.v1.Command
+	(*Value)(nil),             // 50: envelopedb.v1.Value
+	(*Values)(nil),            // 51: envelopedb.v1.Values
+	(*Relay)(nil),             // 52: envelopedb.v1.Relay
+	(*Relayed)(nil),           // 53: envelopedb.v1.Relayed
+	(*Watched)(nil),           // 54: envelopedb.v1.Watched
+	(*Listen)(nil),            // 55: envelopedb.v1.Listen
+	(*Published)(nil),         // 56: envelopedb.v1.Published
 }
 var file_envelopedb_v1_envelopedb_proto_depIdxs = []int32{
-	18, // 0: envelopedb.v1.Request.once:type_name -> envelopedb.v1.Once
-	19, // 1: envelopedb.v1.Request.consistency:type_name -> envelopedb.v1.Consistency
-	20, // 2: envelopedb.v1.Request.operation:type_name -> envelopedb.v1.Operation
-	36, // 3: envelopedb.v1.Request.transaction:type_name -> envelopedb.v1.Transaction
-	34, // 4: envelopedb.v1.Request.get_many:type_name -> envelopedb.v1.GetMany
-	35, // 5: envelopedb.v1.Request.await_change:type_name -> envelopedb.v1.AwaitChange
-	39, // 6: envelopedb.v1.Request.scan:type_name -> envelopedb.v1.Scan
-	42, // 7: envelopedb.v1.Request.feed:type_name -> envelopedb.v1.Feed
-	45, // 8: envelopedb.v1.Request.vector_search:type_name -> envelopedb.v1.VectorSearch
-	48, // 9: envelopedb.v1.Request.command:type_name -> envelopedb.v1.Command
-	14, // 10: envelopedb.v1.Request.credit:type_name -> envelopedb.v1.Credit
-	13, // 11: envelopedb.v1.Request.cancel:type_name -> envelopedb.v1.Cancel
-	11, // 12: envelopedb.v1.Request.ping:type_name -> envelopedb.v1.Ping
-	6,  // 13: envelopedb.v1.Request.hello:type_name -> envelopedb.v1.Hello
-	16, // 14: envelopedb.v1.Request.open_session:type_name -> envelopedb.v1.OpenSession
-	17, // 15: envelopedb.v1.Request.close_session:type_name -> envelopedb.v1.CloseSession
-	21, // 16: envelopedb.v1.Response.result:type_name -> envelopedb.v1.Result
-	15, // 17: envelopedb.v1.Response.error:type_name -> envelopedb.v1.Error
-	38, // 18: envelopedb.v1.Response.transaction:type_name -> envelopedb.v1.TransactionResult
-	40, // 19: envelopedb.v1.Response.page:type_name -> envelopedb.v1.Page
-	43, // 20: envelopedb.v1.Response.changes:type_name -> envelopedb.v1.Changes
-	46, // 21: envelopedb.v1.Response.hits:type_name -> envelopedb.v1.Hits
-	49, // 22: envelopedb.v1.Response.reply:type_name -> envelopedb.v1.Value
-	12, // 23: envelopedb.v1.Response.pong:type_name -> envelopedb.v1.Pong
-	7,  // 24: envelopedb.v1.Response.welcome:type_name -> envelopedb.v1.Welcome
-	8,  // 25: envelopedb.v1.Response.shard_map:type_name -> envelopedb.v1.ShardMap
-	8,  // 26: envelopedb.v1.Welcome.shard_map:type_name -> envelopedb.v1.ShardMap
-	9,  // 27: envelopedb.v1.ShardMap.nodes:type_name -> envelopedb.v1.Node
-	10, // 28: envelopedb.v1.ShardMap.shards:type_name -> envelopedb.v1.Shard
-	0,  // 29: envelopedb.v1.Error.code:type_name -> envelopedb.v1.ErrorCode
-	1,  // 30: envelopedb.v1.Consistency.level:type_name -> envelopedb.v1.ReadLevel
-	22, // 31: envelopedb.v1.Operation.get:type_name -> envelopedb.v1.Get
-	24, // 32: envelopedb.v1.Operation.put:type_name -> envelopedb.v1.Put
-	25, // 33: envelopedb.v1.Operation.delete:type_name -> envelopedb.v1.Delete
-	26, // 34: envelopedb.v1.Operation.increment:type_name -> envelopedb.v1.Increment
-	27, // 35: envelopedb.v1.Operation.expire:type_name -> envelopedb.v1.Expire
-	28, // 36: envelopedb.v1.Operation.time_to_live:type_name -> envelopedb.v1.TimeToLive
-	29, // 37: envelopedb.v1.Operation.json_get:type_name -> envelopedb.v1.JsonGet
-	30, // 38: envelopedb.v1.Operation.json_set:type_name -> envelopedb.v1.JsonSet
-	31, // 39: envelopedb.v1.Operation.json_delete:type_name -> envelopedb.v1.JsonDelete
-	32, // 40: envelopedb.v1.Operation.vector_add:type_name -> envelopedb.v1.VectorAdd
-	33, // 41: envelopedb.v1.Operation.vector_remove:type_name -> envelopedb.v1.VectorRemove
-	23, // 42: envelopedb.v1.Operation.exists:type_name -> envelopedb.v1.Exists
-	37, // 43: envelopedb.v1.Transaction.guards:type_name -> envelopedb.v1.Guard
-	20, // 44: envelopedb.v1.Transaction.success:type_name -> envelopedb.v1.Operation
-	20, // 45: envelopedb.v1.Transaction.failure:type_name -> envelopedb.v1.Operation
-	2,  // 46: envelopedb.v1.Guard.comparison:type_name -> envelopedb.v1.Comparison
-	21, // 47: envelopedb.v1.TransactionResult.results:type_name -> envelopedb.v1.Result
-	41, // 48: envelopedb.v1.Page.entries:type_name -> envelopedb.v1.Entry
-	44, // 49: envelopedb.v1.Changes.changes:type_name -> envelopedb.v1.Change
-	3,  // 50: envelopedb.v1.Change.type:type_name -> envelopedb.v1.ChangeType
-	47, // 51: envelopedb.v1.Hits.hits:type_name -> envelopedb.v1.Hit
-	50, // 52: envelopedb.v1.Value.list:type_name -> envelopedb.v1.Values
-	50, // 53: envelopedb.v1.Value.map:type_name -> envelopedb.v1.Values
-	15, // 54: envelopedb.v1.Value.error:type_name -> envelopedb.v1.Error
-	49, // 55: envelopedb.v1.Values.items:type_name -> envelopedb.v1.Value
-	56, // [56:56] is the sub-list for method output_type
-	56, // [56:56] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	19, // 0: envelopedb.v1.Request.once:type_name -> envelopedb.v1.Once
+	20, // 1: envelopedb.v1.Request.consistency:type_name -> envelopedb.v1.Consistency
+	21, // 2: envelopedb.v1.Request.operation:type_name -> envelopedb.v1.Operation
+	37, // 3: envelopedb.v1.Request.transaction:type_name -> envelopedb.v1.Transaction
+	35, // 4: envelopedb.v1.Request.get_many:type_name -> envelopedb.v1.GetMany
+	36, // 5: envelopedb.v1.Request.await_change:type_name -> envelopedb.v1.AwaitChange
+	40, // 6: envelopedb.v1.Request.scan:type_name -> envelopedb.v1.Scan
+	43, // 7: envelopedb.v1.Request.feed:type_name -> envelopedb.v1.Feed
+	46, // 8: envelopedb.v1.Request.vector_search:type_name -> envelopedb.v1.VectorSearch
+	49, // 9: envelopedb.v1.Request.command:type_name -> envelopedb.v1.Command
+	15, // 10: envelopedb.v1.Request.credit:type_name -> envelopedb.v1.Credit
+	14, // 11: envelopedb.v1.Request.cancel:type_name -> envelopedb.v1.Cancel
+	12, // 12: envelopedb.v1.Request.ping:type_name -> envelopedb.v1.Ping
+	7,  // 13: envelopedb.v1.Request.hello:type_name -> envelopedb.v1.Hello
+	17, // 14: envelopedb.v1.Request.open_session:type_name -> envelopedb.v1.OpenSession
+	18, // 15: envelopedb.v1.Request.close_session:type_name -> envelopedb.v1.CloseSession
+	52, // 16: envelopedb.v1.Request.relay:type_name -> envelopedb.v1.Relay
+	55, // 17: envelopedb.v1.Request.listen:type_name -> envelopedb.v1.Listen
+	22, // 18: envelopedb.v1.Response.result:type_name -> envelopedb.v1.Result
+	16, // 19: envelopedb.v1.Response.error:type_name -> envelopedb.v1.Error
+	39, // 20: envelopedb.v1.Response.transaction:type_name -> envelopedb.v1.TransactionResult
+	41, // 21: envelopedb.v1.Response.page:type_name -> envelopedb.v1.Page
+	44, // 22: envelopedb.v1.Response.changes:type_name -> envelopedb.v1.Changes
+	47, // 23: envelopedb.v1.Response.hits:type_name -> envelopedb.v1.Hits
+	50, // 24: envelopedb.v1.Response.reply:type_name -> envelopedb.v1.Value
+	13, // 25: envelopedb.v1.Response.pong:type_name -> envelopedb.v1.Pong
+	8,  // 26: envelopedb.v1.Response.welcome:type_name -> envelopedb.v1.Welcome
+	9,  // 27: envelopedb.v1.Response.shard_map:type_name -> envelopedb.v1.ShardMap
+	53, // 28: envelopedb.v1.Response.relayed:type_name -> envelopedb.v1.Relayed
+	56, // 29: envelopedb.v1.Response.published:type_name -> envelopedb.v1.Published
+	9,  // 30: envelopedb.v1.Welcome.shard_map:type_name -> envelopedb.v1.ShardMap
+	10, // 31: envelopedb.v1.ShardMap.nodes:type_name -> envelopedb.v1.Node
+	11, // 32: envelopedb.v1.ShardMap.shards:type_name -> envelopedb.v1.Shard
+	0,  // 33: envelopedb.v1.Error.code:type_name -> envelopedb.v1.ErrorCode
+	1,  // 34: envelopedb.v1.Consistency.level:type_name -> envelopedb.v1.ReadLevel
+	23, // 35: envelopedb.v1.Operation.get:type_name -> envelopedb.v1.Get
+	25, // 36: envelopedb.v1.Operation.put:type_name -> envelopedb.v1.Put
+	26, // 37: envelopedb.v1.Operation.delete:type_name -> envelopedb.v1.Delete
+	27, // 38: envelopedb.v1.Operation.increment:type_name -> envelopedb.v1.Increment
+	28, // 39: envelopedb.v1.Operation.expire:type_name -> envelopedb.v1.Expire
+	29, // 40: envelopedb.v1.Operation.time_to_live:type_name -> envelopedb.v1.TimeToLive
+	30, // 41: envelopedb.v1.Operation.json_get:type_name -> envelopedb.v1.JsonGet
+	31, // 42: envelopedb.v1.Operation.json_set:type_name -> envelopedb.v1.JsonSet
+	32, // 43: envelopedb.v1.Operation.json_delete:type_name -> envelopedb.v1.JsonDelete
+	33, // 44: envelopedb.v1.Operation.vector_add:type_name -> envelopedb.v1.VectorAdd
+	34, // 45: envelopedb.v1.Operation.vector_remove:type_name -> envelopedb.v1.VectorRemove
+	24, // 46: envelopedb.v1.Operation.exists:type_name -> envelopedb.v1.Exists
+	38, // 47: envelopedb.v1.Transaction.guards:type_name -> envelopedb.v1.Guard
+	21, // 48: envelopedb.v1.Transaction.success:type_name -> envelopedb.v1.Operation
+	21, // 49: envelopedb.v1.Transaction.failure:type_name -> envelopedb.v1.Operation
+	2,  // 50: envelopedb.v1.Guard.comparison:type_name -> envelopedb.v1.Comparison
+	22, // 51: envelopedb.v1.TransactionResult.results:type_name -> envelopedb.v1.Result
+	42, // 52: envelopedb.v1.Page.entries:type_name -> envelopedb.v1.Entry
+	45, // 53: envelopedb.v1.Changes.changes:type_name -> envelopedb.v1.Change
+	3,  // 54: envelopedb.v1.Change.type:type_name -> envelopedb.v1.ChangeType
+	48, // 55: envelopedb.v1.Hits.hits:type_name -> envelopedb.v1.Hit
+	51, // 56: envelopedb.v1.Value.list:type_name -> envelopedb.v1.Values
+	51, // 57: envelopedb.v1.Value.map:type_name -> envelopedb.v1.Values
+	16, // 58: envelopedb.v1.Value.error:type_name -> envelopedb.v1.Error
+	50, // 59: envelopedb.v1.Values.items:type_name -> envelopedb.v1.Value
+	54, // 60: envelopedb.v1.Relay.watched:type_name -> envelopedb.v1.Watched
+	4,  // 61: envelopedb.v1.Relayed.status:type_name -> envelopedb.v1.RelayStatus
+	54, // 62: envelopedb.v1.Relayed.watched:type_name -> envelopedb.v1.Watched
+	63, // [63:63] is the sub-list for method output_type
+	63, // [63:63] is the sub-list for method input_type
+	63, // [63:63] is the sub-list for extension type_name
+	63, // [63:63] is the sub-list for extension extendee
+	0,  // [0:63] is the sub-list for field type_name
 }
 
 func init() { file_envelopedb_v1_envelopedb_proto_init() }
@@ -4272,6 +4831,8 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 		(*Request_Hello)(nil),
 		(*Request_OpenSession)(nil),
 		(*Request_CloseSession)(nil),
+		(*Request_Relay)(nil),
+		(*Request_Listen)(nil),
 	}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[1].OneofWrappers = []any{
 		(*Response_Result)(nil),
@@ -4284,6 +4845,8 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 		(*Response_Pong)(nil),
 		(*Response_Welcome)(nil),
 		(*Response_ShardMap)(nil),
+		(*Response_Relayed)(nil),
+		(*Response_Published)(nil),
 	}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[2].OneofWrappers = []any{}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[16].OneofWrappers = []any{
@@ -4331,8 +4894,8 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_envelopedb_v1_envelopedb_proto_rawDesc), len(file_envelopedb_v1_envelopedb_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   47,
+			NumEnums:      5,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -39,10 +39,16 @@ export interface CallContext {
   readonly running: Set<RunningCall>;
 }
 
-export interface CallTerms {
+export interface CallTerms<K extends Kind = never> {
   /** May be Infinity. */
   readonly timeoutMs: number;
   readonly consistency?: ConsistencyInit;
+  /** The key of a body that shows none. Such a call does not wait for a leader that has been replaced. */
+  readonly key?: Uint8Array;
+  /** A body that could write does not, so it needs no lane. */
+  readonly onlyReads?: boolean;
+  /** Returns a body that is sent in place of giving this answer, or null. It keeps the call's lane and number. */
+  amend?(answer: Answer<K>): Body<K> | null;
 }
 
 /** Called once; for a stream, with each response and at last with an error. */
@@ -57,7 +63,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   nodeId = 0;
   attempts = 0;
   readonly #context: CallContext;
-  readonly #consistency: ConsistencyInit;
+  readonly #terms: CallTerms<K>;
   readonly #done: Done<K>;
   #timeoutMs: number;
   #deadlineMs = 0;
@@ -69,6 +75,8 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   #channel: Channel | null = null;
   #id = 0;
   #failures = 0;
+  /** The number of attempts at the last tick. */
+  #tickedAttempts = -1;
   #lastFailure: Failure | null = null;
   /** The lane and number of a write, for all its attempts. -1 for a read. */
   #lane = -1;
@@ -77,10 +85,10 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   /** An earlier attempt may have taken effect. The call then keeps that attempt's session. */
   #isInDoubt = false;
 
-  constructor(context: CallContext, body: Body<K>, terms: CallTerms, done: Done<K>) {
+  constructor(context: CallContext, body: Body<K>, terms: CallTerms<K>, done: Done<K>) {
     this.#context = context;
     this.body = body;
-    this.#consistency = terms.consistency;
+    this.#terms = terms;
     this.#timeoutMs = terms.timeoutMs;
     this.#done = done;
   }
@@ -88,7 +96,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   start(): void {
     const { running, session } = this.#context;
     running.add(this);
-    if (canWrite(this.body)) {
+    if (canWrite(this.body) && this.#terms.onlyReads !== true) {
       this.#lane = session.takeLane();
       this.#number = session.nextNumber();
     }
@@ -102,7 +110,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
     this.#deadlineMs = nowMs + timeoutMs;
     this.#deadlineTimer?.cancel();
     this.#deadlineTimer = null;
-    if (!this.#isOver) this.onTick(nowMs);
+    if (!this.#isOver) this.#watchDeadline(nowMs);
     return nowMs;
   }
 
@@ -130,7 +138,30 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
     this.#end({ ok: false, error: new DriverError(code, message, { mayHaveApplied }) });
   }
 
+  /** Gives up the attempt in flight, and makes another. */
+  repeat(): void {
+    if (this.#channel === null) return;
+    this.#channel.cancel(this.#id);
+    this.#channel = null;
+    this.#isInDoubt ||= this.#lane >= 0;
+    this.nodeId = 0;
+    this.#attemptNow();
+  }
+
   onTick(nowMs: number): void {
+    const { key } = this.#terms;
+    // The attempt has lasted a whole tick, and its node may be frozen or cut off.
+    if (
+      key !== undefined &&
+      this.#tickedAttempts === this.attempts &&
+      this.#context.pool.hasOtherLeader(key, this.nodeId)
+    )
+      this.repeat();
+    this.#tickedAttempts = this.attempts;
+    if (!this.#isOver) this.#watchDeadline(nowMs);
+  }
+
+  #watchDeadline(nowMs: number): void {
     const restMs = this.#deadlineMs - nowMs;
     if (restMs > 2 * TICK_MS || this.#deadlineTimer !== null) return;
     this.#deadlineTimer = this.#context.seams.clock.after(Math.max(0, restMs), () => this.#onDeadline());
@@ -162,13 +193,24 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
     } else if (isStream(this.body)) {
       this.#failures = 0;
       this.#lastFailure = null;
-      this.onlyNodeId = 0;
+      if (body.case !== 'published') this.onlyNodeId = 0;
       if (body.case === 'page' && body.value.next === undefined) this.#endAttempt();
       this.#done({ ok: true, value: body.value as Answer<K> });
     } else {
       this.#endAttempt();
-      this.#end({ ok: true, value: body.value as Answer<K> });
+      this.#onAnswer(body.value as Answer<K>);
     }
+  }
+
+  #onAnswer(answer: Answer<K>): void {
+    const amended = this.#terms.amend?.(answer) ?? null;
+    if (amended === null) {
+      this.#end({ ok: true, value: answer });
+      return;
+    }
+    this.body = amended;
+    this.nodeId = 0;
+    this.#attemptNow();
   }
 
   #attemptNow(): void {
@@ -183,7 +225,10 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
     }
     const { pool } = this.#context;
     const { onlyNodeId } = this;
-    const channel = onlyNodeId === 0 ? pool.route(keyOf(this.body), this.nodeId) : pool.channelTo(onlyNodeId);
+    const channel =
+      onlyNodeId === 0
+        ? pool.route(this.#terms.key ?? keyOf(this.body), this.nodeId)
+        : pool.channelTo(onlyNodeId);
     if (channel !== null) this.#send(channel, restMs > UINT32_MAX ? 0 : restMs);
     else if (onlyNodeId === 0) pool.wait(this);
     else if (pool.isDialling(onlyNodeId)) this.#attemptAfterPause();
@@ -198,7 +243,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
         : { session: this.#sessionId, lane: this.#lane, number: this.#number, repeated: this.#isInDoubt };
     const id = channel.nextId();
     const failure = channel.send(
-      { id, timeoutMs, once, consistency: this.#consistency, body: this.body },
+      { id, timeoutMs, once, consistency: this.#terms.consistency, body: this.body },
       this,
     );
     if (failure !== null) {

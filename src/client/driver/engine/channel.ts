@@ -6,10 +6,12 @@
  */
 import { type Address, formatAddress } from '../../../base/address.ts';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
+import { witness } from '../../../base/witness.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
 import type { Connection } from '../../../io/network.ts';
 import type { Response, ShardMap, Welcome } from '../../../wire/envelopedb_pb.ts';
 import {
+  Feature,
   FrameReader,
   LENGTH_BYTES,
   PREAMBLE,
@@ -37,6 +39,8 @@ export interface Login {
   readonly user: string;
   readonly password: Uint8Array | undefined;
   readonly clientName: string;
+  /** The connection carries the commands of other clients, so its certificate names no user. */
+  readonly relays?: true;
 }
 
 /** Receives the responses with one id. */
@@ -80,7 +84,9 @@ export class Channel {
     this.#seams = seams;
     this.#owner = owner;
     this.#silenceMsMax = login.password === undefined ? SILENCE_MS_MAX : LOGIN_MS_MAX;
-    const hello = { ...login, ...LIBRARY, version: PROTOCOL_VERSION, features: ['shard-map'] };
+    const { relays, ...credentials } = login;
+    const features = relays ? [Feature.ShardMap, Feature.Relay] : [Feature.ShardMap];
+    const hello = { ...credentials, ...LIBRARY, version: PROTOCOL_VERSION, features };
     const frame = encodeRequest({ id: this.nextId(), body: { case: 'hello', value: hello } });
     this.#connection = seams.network.connect(address, {
       onData: (bytes) => this.#onData(bytes),
@@ -110,6 +116,7 @@ export class Channel {
       return { code: 'INVALID', message };
     }
     this.#receivers.set(request.id, receiver);
+    witness?.onCallSent(this.#connection, request.id, request.body?.value ?? request);
     this.#write(frame);
     return null;
   }

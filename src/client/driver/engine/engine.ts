@@ -13,23 +13,27 @@ import type { Body, Kind } from './requests.ts';
 import { type DriverSeams, TICK_MS } from './seams.ts';
 import { Session } from './session.ts';
 
-const OPEN_SESSION: CallTerms = { timeoutMs: 10_000 };
-const CLOSE_SESSION: CallTerms = { timeoutMs: 1000 };
+const OPEN_SESSION = { timeoutMs: 10_000 };
+const CLOSE_SESSION = { timeoutMs: 1000 };
 
 export interface EngineOptions {
   readonly addresses: readonly Address[];
   readonly login: Login;
   /** 0 for the cluster's default. */
   readonly sessionIdleMs: number;
+  /** Stays connected to all nodes, so that it hears of a new leader while the old one is silent. */
+  readonly isEager?: true;
 }
 
 export class Engine {
   readonly #context: CallContext;
   #tick: Timer;
+  readonly #isEager: boolean;
   #isClosed = false;
 
   /** Call `connect` next, and `close` in the end even if that fails. */
-  constructor({ addresses, login, sessionIdleMs }: EngineOptions, seams: DriverSeams) {
+  constructor({ addresses, login, sessionIdleMs, isEager }: EngineOptions, seams: DriverSeams) {
+    this.#isEager = isEager === true;
     const pool = new Pool(addresses, login, seams);
     const session = new Session((done) => this.#openSession(sessionIdleMs, done));
     this.#context = { seams, pool, session, running: new Set() };
@@ -39,6 +43,10 @@ export class Engine {
   /** The nodes of the latest map. */
   get nodeIds(): readonly number[] {
     return this.#context.pool.nodeIds;
+  }
+
+  get map(): Pick<Pool, 'shardOf' | 'isSplit' | 'reachedAddresses'> {
+    return this.#context.pool;
   }
 
   /** Succeeds with the first connection, and fails once every address has failed. */
@@ -53,7 +61,7 @@ export class Engine {
    * Starts a call. If it cannot be sent at all, `done` is called before this returns.
    * @param onlyNodeId See `Call.onlyNodeId`.
    */
-  call<K extends Kind>(body: Body<K>, terms: CallTerms, done: Done<K>, onlyNodeId = 0): Call<K> {
+  call<K extends Kind>(body: Body<K>, terms: CallTerms<K>, done: Done<K>, onlyNodeId = 0): Call<K> {
     const call = new Call(this.#context, body, terms, done);
     call.onlyNodeId = onlyNodeId;
     if (this.#isClosed) call.fail(CLOSED);
@@ -91,6 +99,7 @@ export class Engine {
     const { pool, running, seams } = this.#context;
     this.#tick = seams.clock.after(TICK_MS, this.#onTick);
     pool.onTick();
+    if (this.#isEager) pool.dialAll();
     const nowMs = seams.clock.monotonicMs();
     for (const call of running) call.onTick(nowMs);
   };

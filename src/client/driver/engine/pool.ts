@@ -67,8 +67,8 @@ export class Pool {
    */
   route(key: Uint8Array | null, avoidedId: number): Channel | null {
     // The nodes that it is connected to may all be cut off from the majority.
-    if (avoidedId !== 0) this.#dialAll();
-    const leaderId = key === null ? 0 : this.#leaderOf(key);
+    if (avoidedId !== 0) this.dialAll();
+    const leaderId = key === null ? 0 : (this.shardOf(key)?.leader ?? 0);
     const leader = leaderId === 0 || leaderId === avoidedId ? null : this.channelTo(leaderId);
     if (leader !== null) return leader;
     const others = [...this.#open.values()].filter(({ nodeId }) => nodeId !== avoidedId);
@@ -91,7 +91,7 @@ export class Pool {
   /** Call it only while no connection is open. */
   wait(waiter: Waiter): void {
     this.#waiters.add(waiter);
-    this.#dialAll();
+    this.dialAll();
   }
 
   stopWaiting(waiter: Waiter): void {
@@ -111,9 +111,28 @@ export class Pool {
     for (const waiter of this.#takeWaiters()) waiter.onRefused(CLOSED);
   }
 
-  #leaderOf(key: Uint8Array): number {
+  /** The addresses at which nodes have welcomed this client. */
+  get reachedAddresses(): Address[] {
+    const reached = [...this.#endpoints.values()].filter(
+      ({ channel }) => channel !== null && channel.nodeId !== 0,
+    );
+    return reached.map(({ address }) => address);
+  }
+
+  /** Whether the key has a leader other than that node, and a connection to it is open. */
+  hasOtherLeader(key: Uint8Array, nodeId: number): boolean {
+    const leader = this.shardOf(key)?.leader ?? nodeId;
+    return leader !== nodeId && this.#open.has(leader);
+  }
+
+  get isSplit(): boolean {
+    return this.#shards.length > 1;
+  }
+
+  /** Undefined before the first map. */
+  shardOf(key: Uint8Array): Shard | undefined {
     const shards = this.#shards;
-    if (shards.length <= 1) return shards[0]?.leader ?? 0;
+    if (shards.length <= 1) return shards[0];
     const slot = slotOf(key);
     let low = 0;
     for (let high = shards.length - 1; low < high; ) {
@@ -121,10 +140,10 @@ export class Pool {
       if (shards[middle].firstSlot <= slot) low = middle;
       else high = middle - 1;
     }
-    return shards[low].leader;
+    return shards[low];
   }
 
-  #dialAll(): void {
+  dialAll(): void {
     for (const endpoint of this.#endpoints.values())
       if (!this.#open.has(endpoint.nodeId)) this.#dial(endpoint);
   }
@@ -205,7 +224,10 @@ export class Pool {
       if (!failure.isRefusal && (this.#state === 'running' || hasOtherAddress)) return null;
       failures.push(failure);
     }
-    const { code } = failures.find(({ isRefusal }) => isRefusal) ?? failures[0];
+    const refused = failures.find(({ isRefusal }) => isRefusal);
+    // A proxy may start before the nodes, and its clients wait for them as in a failover.
+    if (refused === undefined && this.#login.relays) return null;
+    const { code } = refused ?? failures[0];
     return { code, message: `cannot connect: ${failures.map(({ message }) => message).join('; ')}` };
   }
 

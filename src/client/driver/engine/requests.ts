@@ -15,6 +15,8 @@ export const ANSWERS = {
   feed: 'changes',
   vectorSearch: 'hits',
   command: 'reply',
+  relay: 'relayed',
+  listen: 'published',
 } as const;
 
 export type Kind = keyof typeof ANSWERS;
@@ -48,11 +50,12 @@ export function keyOf(body: AnyBody): Uint8Array | null {
 }
 
 export function canWrite(body: AnyBody): boolean {
-  if (body.case !== 'operation') return body.case === 'transaction' || body.case === 'command';
+  if (body.case !== 'operation')
+    return body.case === 'transaction' || body.case === 'command' || body.case === 'relay';
   const kind = body.value.kind?.case;
   return kind !== 'get' && kind !== 'exists' && kind !== 'timeToLive' && kind !== 'jsonGet';
 }
 
 export function isStream(body: AnyBody): boolean {
-  return body.case === 'scan' || body.case === 'feed';
+  return body.case === 'scan' || body.case === 'feed' || body.case === 'listen';
 }

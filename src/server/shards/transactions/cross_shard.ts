@@ -176,12 +176,12 @@ export class CrossShard {
   }
 
   *#try(attempt: Attempt, request: Spanning, once: Once | null): Task<Result> {
-    witness?.onDerived(attempt.txn, request);
     const evaluated = yield* this.#evaluate(attempt, request);
     if ('failure' in evaluated || attempt.requester.hasGivenUp) {
       this.abort(attempt);
       return 'failure' in evaluated ? evaluated.failure : CALLER_GONE;
     }
+    witness?.onCommitting(attempt.txn, request, evaluated.result);
     const result = yield* this.commit(attempt, evaluated, once);
     return isUnknown(result) && !isWrite(request) ? errorResult('unavailable', 'no leader') : result;
   }

@@ -50,7 +50,7 @@ export class LockedShards implements CommandTarget {
   readonly writes = new Map<Shard, IntentWrite[]>();
   bytes = 0;
   /** The requests that have run on it, in order. */
-  readonly executed: Evaluated[] = [];
+  readonly executed = new Map<Evaluated, Result>();
   readonly #all: readonly Locked[];
   /** Those in which the current script has written. */
   readonly #written = new Set<Locked>();

@@ -222,7 +222,7 @@ export class ScriptRounds {
     if (ending instanceof NotLocked) return ending;
     const record = recordOfScript(once, ending.result, isKept && (yield* store.keep()));
     if (record !== null) store.add(slot, record);
-    if (branch === 'success') store.executed.push(request);
+    if (branch === 'success') store.executed.set(request, ending.result);
     return ending.result;
   }
 
@@ -253,7 +253,7 @@ export class ScriptRounds {
       // Without a commit nothing takes effect, so an unknown outcome of this step is not one of the round.
       if (result.type !== 'ok') return isError(result) && !isUnknown(result) ? result : AGAIN;
     }
-    for (const request of store.executed) witness?.onDerived(txn, request);
+    for (const [request, result] of store.executed) witness?.onCommitting(txn, request, result);
     const decided = yield* this.#parts.transactions.commit(
       attempt,
       { result: OK, writes: calls.length > 0 },
@@ -262,7 +262,7 @@ export class ScriptRounds {
     if (isError(decided)) return decided;
     if ([...results.values()].filter(({ length }) => length > 0).length > 1)
       sometimes('scripts share a round');
-    for (const request of store.executed) this.seen.add(request);
+    for (const request of store.executed.keys()) this.seen.add(request);
     return null;
   }
 

@@ -6,15 +6,18 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 )
 
+var own = fmt.Sprint("go:", os.Getpid())
+
 var count = redis.NewScript("return redis.call('INCR', KEYS[1])")
 
 func useVectors(ctx context.Context, client *redis.Client) error {
-	const key = "go:vectors"
+	key := own + ":vectors"
 	east := &redis.VectorValues{Val: []float64{1, 0}}
 	client.Del(ctx, key)
 	got := fmt.Sprintln(
@@ -56,15 +59,34 @@ func job(ctx context.Context, client *redis.Client) (int, error) {
 	if _, err := transaction.Exec(ctx); err != nil || text.Val() != "v" {
 		return 0, fmt.Errorf("a transaction gives %v, %v", text, err)
 	}
-	return count.Run(ctx, client, []string{"go:count"}).Int()
+	return count.Run(ctx, client, []string{own + ":count"}).Int()
 }
 
-func main() {
-	options, err := redis.ParseURL(os.Args[1])
+func connect(url string, hasSentinels bool) *redis.Client {
+	options, err := redis.ParseURL(url)
 	if err != nil {
 		panic(err)
 	}
-	client := redis.NewClient(options)
+	if !hasSentinels {
+		return redis.NewClient(options)
+	}
+	addresses := []string{options.Addr}
+	for _, follower := range strings.Fields(os.Getenv("FOLLOWERS")) {
+		addresses = append(addresses, follower[strings.LastIndexAny(follower, "@/")+1:])
+	}
+	return redis.NewFailoverClient(&redis.FailoverOptions{
+		MasterName:       "mymaster",
+		SentinelAddrs:    addresses,
+		SentinelUsername: options.Username,
+		SentinelPassword: options.Password,
+		Username:         options.Username,
+		Password:         options.Password,
+		TLSConfig:        options.TLSConfig,
+	})
+}
+
+func main() {
+	client := connect(os.Args[len(os.Args)-1], os.Args[1] == "sentinel")
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		if n, err := job(context.Background(), client); err == nil {
 			fmt.Println(n)

@@ -44,6 +44,14 @@ class ChangeType(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     CHANGE_TYPE_PUT: _ClassVar[ChangeType]
     CHANGE_TYPE_DELETE: _ClassVar[ChangeType]
     CHANGE_TYPE_DROP: _ClassVar[ChangeType]
+
+class RelayStatus(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    RELAY_STATUS_UNSPECIFIED: _ClassVar[RelayStatus]
+    RELAY_STATUS_TIMED_OUT: _ClassVar[RelayStatus]
+    RELAY_STATUS_SINGLY: _ClassVar[RelayStatus]
+    RELAY_STATUS_NEEDS_SOURCES: _ClassVar[RelayStatus]
+    RELAY_STATUS_ANCHORED: _ClassVar[RelayStatus]
 ERROR_CODE_UNSPECIFIED: ErrorCode
 ERROR_CODE_INVALID: ErrorCode
 ERROR_CODE_WRONG_TYPE: ErrorCode
@@ -71,9 +79,14 @@ CHANGE_TYPE_UNSPECIFIED: ChangeType
 CHANGE_TYPE_PUT: ChangeType
 CHANGE_TYPE_DELETE: ChangeType
 CHANGE_TYPE_DROP: ChangeType
+RELAY_STATUS_UNSPECIFIED: RelayStatus
+RELAY_STATUS_TIMED_OUT: RelayStatus
+RELAY_STATUS_SINGLY: RelayStatus
+RELAY_STATUS_NEEDS_SOURCES: RelayStatus
+RELAY_STATUS_ANCHORED: RelayStatus
 
 class Request(_message.Message):
-    __slots__ = ("id", "timeout_ms", "once", "consistency", "operation", "transaction", "get_many", "await_change", "scan", "feed", "vector_search", "command", "credit", "cancel", "ping", "hello", "open_session", "close_session")
+    __slots__ = ("id", "timeout_ms", "once", "consistency", "operation", "transaction", "get_many", "await_change", "scan", "feed", "vector_search", "command", "credit", "cancel", "ping", "hello", "open_session", "close_session", "relay", "listen")
     ID_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     ONCE_FIELD_NUMBER: _ClassVar[int]
@@ -92,6 +105,8 @@ class Request(_message.Message):
     HELLO_FIELD_NUMBER: _ClassVar[int]
     OPEN_SESSION_FIELD_NUMBER: _ClassVar[int]
     CLOSE_SESSION_FIELD_NUMBER: _ClassVar[int]
+    RELAY_FIELD_NUMBER: _ClassVar[int]
+    LISTEN_FIELD_NUMBER: _ClassVar[int]
     id: int
     timeout_ms: int
     once: Once
@@ -110,10 +125,12 @@ class Request(_message.Message):
     hello: Hello
     open_session: OpenSession
     close_session: CloseSession
-    def __init__(self, id: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., once: _Optional[_Union[Once, _Mapping]] = ..., consistency: _Optional[_Union[Consistency, _Mapping]] = ..., operation: _Optional[_Union[Operation, _Mapping]] = ..., transaction: _Optional[_Union[Transaction, _Mapping]] = ..., get_many: _Optional[_Union[GetMany, _Mapping]] = ..., await_change: _Optional[_Union[AwaitChange, _Mapping]] = ..., scan: _Optional[_Union[Scan, _Mapping]] = ..., feed: _Optional[_Union[Feed, _Mapping]] = ..., vector_search: _Optional[_Union[VectorSearch, _Mapping]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ..., cancel: _Optional[_Union[Cancel, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., open_session: _Optional[_Union[OpenSession, _Mapping]] = ..., close_session: _Optional[_Union[CloseSession, _Mapping]] = ...) -> None: ...
+    relay: Relay
+    listen: Listen
+    def __init__(self, id: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., once: _Optional[_Union[Once, _Mapping]] = ..., consistency: _Optional[_Union[Consistency, _Mapping]] = ..., operation: _Optional[_Union[Operation, _Mapping]] = ..., transaction: _Optional[_Union[Transaction, _Mapping]] = ..., get_many: _Optional[_Union[GetMany, _Mapping]] = ..., await_change: _Optional[_Union[AwaitChange, _Mapping]] = ..., scan: _Optional[_Union[Scan, _Mapping]] = ..., feed: _Optional[_Union[Feed, _Mapping]] = ..., vector_search: _Optional[_Union[VectorSearch, _Mapping]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ..., cancel: _Optional[_Union[Cancel, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., open_session: _Optional[_Union[OpenSession, _Mapping]] = ..., close_session: _Optional[_Union[CloseSession, _Mapping]] = ..., relay: _Optional[_Union[Relay, _Mapping]] = ..., listen: _Optional[_Union[Listen, _Mapping]] = ...) -> None: ...
 
 class Response(_message.Message):
-    __slots__ = ("id", "result", "error", "transaction", "page", "changes", "hits", "reply", "pong", "welcome", "shard_map")
+    __slots__ = ("id", "result", "error", "transaction", "page", "changes", "hits", "reply", "pong", "welcome", "shard_map", "relayed", "published")
     ID_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
@@ -125,6 +142,8 @@ class Response(_message.Message):
     PONG_FIELD_NUMBER: _ClassVar[int]
     WELCOME_FIELD_NUMBER: _ClassVar[int]
     SHARD_MAP_FIELD_NUMBER: _ClassVar[int]
+    RELAYED_FIELD_NUMBER: _ClassVar[int]
+    PUBLISHED_FIELD_NUMBER: _ClassVar[int]
     id: int
     result: Result
     error: Error
@@ -136,7 +155,9 @@ class Response(_message.Message):
     pong: Pong
     welcome: Welcome
     shard_map: ShardMap
-    def __init__(self, id: _Optional[int] = ..., result: _Optional[_Union[Result, _Mapping]] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., transaction: _Optional[_Union[TransactionResult, _Mapping]] = ..., page: _Optional[_Union[Page, _Mapping]] = ..., changes: _Optional[_Union[Changes, _Mapping]] = ..., hits: _Optional[_Union[Hits, _Mapping]] = ..., reply: _Optional[_Union[Value, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., shard_map: _Optional[_Union[ShardMap, _Mapping]] = ...) -> None: ...
+    relayed: Relayed
+    published: Published
+    def __init__(self, id: _Optional[int] = ..., result: _Optional[_Union[Result, _Mapping]] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., transaction: _Optional[_Union[TransactionResult, _Mapping]] = ..., page: _Optional[_Union[Page, _Mapping]] = ..., changes: _Optional[_Union[Changes, _Mapping]] = ..., hits: _Optional[_Union[Hits, _Mapping]] = ..., reply: _Optional[_Union[Value, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., shard_map: _Optional[_Union[ShardMap, _Mapping]] = ..., relayed: _Optional[_Union[Relayed, _Mapping]] = ..., published: _Optional[_Union[Published, _Mapping]] = ...) -> None: ...
 
 class Hello(_message.Message):
     __slots__ = ("version", "features", "user", "password", "client_name", "library_name", "library_version")
@@ -577,3 +598,69 @@ class Values(_message.Message):
     ITEMS_FIELD_NUMBER: _ClassVar[int]
     items: _containers.RepeatedCompositeFieldContainer[Value]
     def __init__(self, items: _Optional[_Iterable[_Union[Value, _Mapping]]] = ...) -> None: ...
+
+class Relay(_message.Message):
+    __slots__ = ("bucket", "input", "resp3", "spare_ms", "settings", "watched", "sources", "anchor", "checks_only")
+    BUCKET_FIELD_NUMBER: _ClassVar[int]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    RESP3_FIELD_NUMBER: _ClassVar[int]
+    SPARE_MS_FIELD_NUMBER: _ClassVar[int]
+    SETTINGS_FIELD_NUMBER: _ClassVar[int]
+    WATCHED_FIELD_NUMBER: _ClassVar[int]
+    SOURCES_FIELD_NUMBER: _ClassVar[int]
+    ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    CHECKS_ONLY_FIELD_NUMBER: _ClassVar[int]
+    bucket: str
+    input: bytes
+    resp3: bool
+    spare_ms: int
+    settings: bytes
+    watched: _containers.RepeatedCompositeFieldContainer[Watched]
+    sources: _containers.RepeatedScalarFieldContainer[bytes]
+    anchor: _containers.RepeatedScalarFieldContainer[bytes]
+    checks_only: bool
+    def __init__(self, bucket: _Optional[str] = ..., input: _Optional[bytes] = ..., resp3: bool = ..., spare_ms: _Optional[int] = ..., settings: _Optional[bytes] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., sources: _Optional[_Iterable[bytes]] = ..., anchor: _Optional[_Iterable[bytes]] = ..., checks_only: bool = ...) -> None: ...
+
+class Relayed(_message.Message):
+    __slots__ = ("replies", "status", "bucket", "watched", "anchor")
+    REPLIES_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    BUCKET_FIELD_NUMBER: _ClassVar[int]
+    WATCHED_FIELD_NUMBER: _ClassVar[int]
+    ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    replies: _containers.RepeatedScalarFieldContainer[bytes]
+    status: RelayStatus
+    bucket: str
+    watched: _containers.RepeatedCompositeFieldContainer[Watched]
+    anchor: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, replies: _Optional[_Iterable[bytes]] = ..., status: _Optional[_Union[RelayStatus, str]] = ..., bucket: _Optional[str] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., anchor: _Optional[_Iterable[bytes]] = ...) -> None: ...
+
+class Watched(_message.Message):
+    __slots__ = ("bucket", "key", "revision", "missing")
+    BUCKET_FIELD_NUMBER: _ClassVar[int]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    MISSING_FIELD_NUMBER: _ClassVar[int]
+    bucket: str
+    key: bytes
+    revision: int
+    missing: bool
+    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., revision: _Optional[int] = ..., missing: bool = ...) -> None: ...
+
+class Listen(_message.Message):
+    __slots__ = ("standby",)
+    STANDBY_FIELD_NUMBER: _ClassVar[int]
+    standby: bool
+    def __init__(self, standby: bool = ...) -> None: ...
+
+class Published(_message.Message):
+    __slots__ = ("id", "scope", "name", "push")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    SCOPE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    PUSH_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    scope: str
+    name: bytes
+    push: bytes
+    def __init__(self, id: _Optional[str] = ..., scope: _Optional[str] = ..., name: _Optional[bytes] = ..., push: _Optional[bytes] = ...) -> None: ...

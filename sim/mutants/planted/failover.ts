@@ -1,0 +1,75 @@
+/** Planted bugs in what hides a failover or a split from clients: the recall of lost batches, scripts across shards, and the proxy. */
+import type { Mutant } from '../mutant.ts';
+
+export const FAILOVER_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'lost-batch-never-recalled',
+    what: 'a node answers `unknown outcome` although the next leader knows the result',
+    file: 'src/server/routing/lost_batches.ts',
+    find: 'if (this.#lost.delete(lost)) this.#options.onRecalled(lost.job, results);',
+    replace: 'if (this.#lost.delete(lost) && results) this.#options.onUnknown(lost.job, lost.unknown);',
+  },
+  {
+    name: 'recalled-batch-sent-again',
+    what: 'a node sends a lost batch again although its entries have committed',
+    file: 'src/server/routing/lost_batches.ts',
+    find: 'executedPrefix(lost, entries.get(lost.origin.number) ?? [])',
+    replace: 'executedPrefix(lost, [])',
+  },
+  {
+    name: 'recall-forgets-predictions',
+    what: 'the reads and scripts of a recalled batch lose their answers',
+    file: 'src/server/routing/lost_batches.ts',
+    find: 'if (predictions !== null) decodePredictions(predictions, predicted);',
+    replace: 'if (predictions === undefined) decodePredictions(predictions, predicted);',
+  },
+  {
+    name: 'round-forgets-earlier-scripts',
+    what: 'a script across shards does not see the writes of those before it in its round',
+    file: 'src/kv/shard/locked_shard.ts',
+    find: '    if (write === null) return null;\n',
+    replace: '    if (write === null || executed) return write;\n',
+  },
+  {
+    name: 'round-keeps-a-stopped-script',
+    what: 'a script that needs another shard keeps the writes of its first run',
+    file: 'src/server/shards/transactions/script_rounds.ts',
+    find: '    if (!isKept) yield* store.discard();\n',
+    replace: '    if (!isKept) yield* store.keep();\n',
+  },
+  {
+    name: 'round-scans-locked-shards-only',
+    what: 'a script scans only the shards that its round happens to hold',
+    file: 'src/server/shards/transactions/locked_shards.ts',
+    find: 'slots + end - shard.first, 0) < SLOTS)',
+    replace: 'slots + end - shard.first, 0) < SLOTS - SLOTS)',
+  },
+  {
+    name: 'relay-outside-its-lane',
+    what: "a proxy's write is executed again when the proxy repeats it",
+    file: 'src/server/driver/relay/relay.ts',
+    find: 'this.#claim(once, (place) => send(inLane(write, place, once)));',
+    replace: 'this.#claim(once, (place) => send(once.repeated ? write : inLane(write, place, once)));',
+  },
+  {
+    name: 'proxy-drops-watches',
+    what: 'a proxy sends EXEC without the keys that its client watches',
+    file: 'src/proxy/part.ts',
+    find: 'if (first.watched.length > 0) value.watched',
+    replace: 'if (first.watched.length > 1) value.watched',
+  },
+  {
+    name: 'proxy-delivers-both-copies',
+    what: 'a subscriber of a proxy gets a message from both of its nodes',
+    file: 'src/proxy/subscriptions.ts',
+    find: 'if (this.#isClosed || this.#single.delete(copy)) return;',
+    replace: 'if (this.#isClosed) return;',
+  },
+  {
+    name: 'proxy-publishes-beside-writes',
+    what: 'a proxy sends a message in parallel with the writes before it',
+    file: 'src/proxy/round.ts',
+    find: 'this.#isOrdered || unit.mayPublish || part === SEVERAL;',
+    replace: 'this.#isOrdered || part === SEVERAL;',
+  },
+];

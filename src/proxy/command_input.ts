@@ -1,0 +1,82 @@
+/** Parses a client's commands as a node does, and keeps the bytes of each, which the proxy passes on unchanged. */
+
+import { Queue } from '../base/queue.ts';
+import { concatBytes } from '../codec/bytes.ts';
+import { ClientParser } from '../protocol/client_parser.ts';
+import type { ClientCommand, Commands, FoundCommand, ProtocolLimits } from '../protocol/command.ts';
+
+const EMPTY = new Uint8Array(0);
+/** Room for the framing and the options of the longest command that a parser accepts. */
+const SPARE_BYTES = 4 * 1024 * 1024;
+
+export interface Parsed {
+  readonly command: ClientCommand;
+  /** Its row of the command table. */
+  readonly found: FoundCommand | undefined;
+  /** Empty if the command is invalid. */
+  readonly bytes: Uint8Array;
+  /** Counts the connection's commands. */
+  readonly number: number;
+}
+
+export class CommandInput {
+  readonly parser: ClientParser;
+  readonly #commandBytesMax: number;
+  /** The input after the last whole command. */
+  readonly #chunks = new Queue<Uint8Array>();
+  #offset = 0;
+  #bytes = 0;
+  #count = 0;
+
+  constructor(limits: ProtocolLimits, commands: Commands) {
+    this.parser = new ClientParser(limits, commands);
+    this.#commandBytesMax = limits.keyBytes + limits.valueBytes + SPARE_BYTES;
+  }
+
+  get heldBytes(): number {
+    return Math.max(this.#bytes, this.parser.heldBytes);
+  }
+
+  push(bytes: Uint8Array): void {
+    this.parser.push(bytes);
+    this.#chunks.push(bytes);
+    this.#bytes += bytes.length;
+  }
+
+  /** Null if more bytes are needed. @param input `ended`: an incomplete last command is an invalid one. */
+  next(input: 'open' | 'ended'): Parsed | null {
+    const { parser } = this;
+    const command = parser.next() ?? (input === 'ended' ? parser.end() : null);
+    const parsedBytes = this.#bytes - parser.unreadBytes;
+    if (command === null) {
+      // The parser skips a command that is too long, and empty lines.
+      if (parser.isEmpty || parsedBytes > this.#commandBytesMax) this.#take(parsedBytes, 'dropped');
+      return null;
+    }
+    const bytes = this.#take(parsedBytes, command.verb === 'invalid' ? 'dropped' : 'kept');
+    return { command, found: parser.used[0], bytes, number: this.#count++ };
+  }
+
+  abandon(): void {
+    this.parser.abandon();
+    this.#take(this.#bytes, 'dropped');
+  }
+
+  #take(length: number, what: 'kept' | 'dropped'): Uint8Array {
+    const parts: Uint8Array[] = [];
+    this.#bytes -= length;
+    for (
+      let left = length, chunk = this.#chunks.first;
+      left > 0 && chunk !== null;
+      chunk = this.#chunks.first
+    ) {
+      const end = Math.min(chunk.length, this.#offset + left);
+      if (what === 'kept')
+        parts.push(this.#offset === 0 && end === chunk.length ? chunk : chunk.subarray(this.#offset, end));
+      left -= end - this.#offset;
+      this.#offset = end === chunk.length ? 0 : end;
+      if (end === chunk.length) this.#chunks.shift();
+    }
+    return parts.length > 1 ? concatBytes(parts) : (parts[0] ?? EMPTY);
+  }
+}

@@ -1,0 +1,178 @@
+/** The commands that the proxy executes itself, because they are about the client's connection: logins, subscriptions, CLIENT. */
+
+import type { Failure } from '../client/driver/driver_error.ts';
+import type { Engine } from '../client/driver/engine/engine.ts';
+import { fromUtf8 } from '../codec/bytes.ts';
+import { isWord } from '../protocol/arguments.ts';
+import type { ClientCommand } from '../protocol/command.ts';
+import { errorReply, failureReply, OK, type Reply, replyOf } from '../protocol/reply.ts';
+import { DEFAULT_SENTINEL_NAMES, sentinelReply } from '../protocol/sentinel_command.ts';
+import { CLIENT_HANDLERS, SYNTAX_ERROR } from '../server/handlers/client_commands.ts';
+import { helloReply, NO_AUTH, parseHello, WRONG_PASSWORD } from '../server/handlers/login_commands.ts';
+import type { Parsed } from './command_input.ts';
+import { ANONYMOUS, type Credentials, failureOf } from './logins.ts';
+import { isError } from './part.ts';
+import type { ProxyClient } from './proxy_client.ts';
+import type { ProxyParts } from './proxy_parts.ts';
+import { Subscriptions } from './subscriptions.ts';
+
+type Answer = (reply: Reply | Uint8Array) => void;
+
+const OWN = /^(hello|auth|[ps]?(un)?subscribe|sentinel|client\|.*|script\|(exists|flush))$/;
+/** These affect other clients, so a node checks the user's rights first. */
+const CHECKED = /^(client\|(list|kill|unblock)|script\|(exists|flush))$/;
+
+export interface OwnCommandsHost {
+  /** Takes a push in RESP3. */
+  onMessage(push: Uint8Array): void;
+  /** Closes the connection at once. */
+  evict(): void;
+}
+
+export function isOwn(command: ClientCommand): boolean {
+  return (command.verb === 'task' || command.verb === 'node') && OWN.test(command.name);
+}
+
+export class OwnCommands {
+  readonly #client: ProxyClient;
+  readonly #parts: ProxyParts;
+  readonly #host: OwnCommandsHost;
+  #subscriberEngine: Engine | null = null;
+  #isClosed = false;
+
+  constructor(client: ProxyClient, parts: ProxyParts, host: OwnCommandsHost) {
+    this.#client = client;
+    this.#parts = parts;
+    this.#host = host;
+  }
+
+  /** Makes sure that a node accepts the client as it is. `done` gets the error if none does. */
+  confirm(done: (refusal: Reply | null) => void): void {
+    this.#logIn(this.#client.login?.credentials ?? ANONYMOUS, NO_AUTH, done);
+  }
+
+  /** `done` is called once, possibly before this returns. */
+  execute({ command, bytes }: Parsed, done: Answer): void {
+    if (command.verb !== 'task' && command.verb !== 'node') return;
+    const { name, args } = command;
+    if (name === 'hello') this.#hello(args, done);
+    else if (name === 'auth')
+      this.#logIn(credentialsOf(args), WRONG_PASSWORD, (refusal) => done(refusal ?? OK));
+    else if (name.endsWith('subscribe'))
+      this.#subscriptions().change(name, args, { input: bytes, ...this.#client.state }, done);
+    else if (!CHECKED.test(name)) done(this.#answer(name, args));
+    else this.#check(bytes, (refusal) => done(refusal ?? this.#answer(name, args)));
+  }
+
+  /** Ends the client's subscriptions and its login. */
+  reset(): void {
+    const client = this.#client;
+    const { logins } = this.#parts;
+    client.subscriber?.close();
+    client.subscriber = null;
+    if (this.#subscriberEngine !== null) logins.closeEngine(this.#subscriberEngine);
+    this.#subscriberEngine = null;
+    if (client.login !== null) logins.release(client.login);
+    client.login = null;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.reset();
+  }
+
+  #logIn(credentials: Credentials, wrong: Reply, done: (refusal: Reply | null) => void): void {
+    const client = this.#client;
+    const { logins } = this.#parts;
+    const login = logins.acquire(credentials);
+    const finish = (failure: Failure | null): void => {
+      const spare = failure === null && !this.#isClosed ? client.login : login;
+      if (failure === null && !this.#isClosed) client.login = login;
+      if (spare !== null) logins.release(spare);
+      if (failure === null) done(null);
+      else done(failure.code === 'UNAUTHENTICATED' ? wrong : failureReply('unavailable', failure.message));
+    };
+    // A password may have been removed since it was last accepted.
+    if (login.isConfirmed && credentials === ANONYMOUS) finish(null);
+    else logins.confirm(login, finish);
+  }
+
+  #hello(args: readonly Uint8Array[], done: Answer): void {
+    const client = this.#client;
+    const asked = parseHello(args);
+    if ('type' in asked) {
+      done(asked);
+      return;
+    }
+    const greet = (refusal: Reply | null): void => {
+      if (refusal === null) {
+        client.protocol = asked.protocol ?? client.protocol;
+        client.name = asked.name ?? client.name;
+      }
+      done(refusal ?? helloReply(client, 'standalone'));
+    };
+    if (asked.login !== undefined) this.#logIn(credentialsOf(asked.login), WRONG_PASSWORD, greet);
+    else if (client.login === null) this.confirm(greet);
+    else greet(null);
+  }
+
+  #check(input: Uint8Array, done: (refusal: Reply | Uint8Array | null) => void): void {
+    const body = { case: 'relay', value: { input, checksOnly: true, ...this.#client.state } } as const;
+    this.#client.login?.engine.call(
+      body,
+      { timeoutMs: this.#parts.timeoutMs, onlyReads: true },
+      (outcome) => {
+        if (!outcome.ok) done(failureReply('unavailable', failureOf(outcome.error).message));
+        else done(outcome.value.replies.find(isError) ?? null);
+      },
+    );
+  }
+
+  #answer(name: string, args: readonly Uint8Array[]): Reply {
+    const parts = this.#parts;
+    const { scripts, options } = parts;
+    if (name in CLIENT_HANDLERS)
+      return CLIENT_HANDLERS[name as keyof typeof CLIENT_HANDLERS](args, this.#client, parts);
+    if (name === 'script|exists') return replyOf(args.map((digest) => Number(scripts.find(digest) !== null)));
+    if (name === 'script|flush') {
+      if (args.some((how) => !isWord(how, 'ASYNC') && !isWord(how, 'SYNC'))) return SYNTAX_ERROR;
+      scripts.clear();
+      return OK;
+    }
+    const master = parts.addressOf(this.#client);
+    if (master.port === 0)
+      return errorReply('SENTINEL needs a port, and this connection came to a Unix socket');
+    return sentinelReply(args, {
+      names: options.sentinelNames ?? DEFAULT_SENTINEL_NAMES,
+      master,
+      replicas: [],
+      sentinels: [],
+    });
+  }
+
+  #subscriptions(): Subscriptions {
+    const client = this.#client;
+    const { logins, options, timeoutMs, counts } = this.#parts;
+    this.#subscriberEngine ??= logins.newEngine(client.login?.credentials ?? ANONYMOUS, 'messages');
+    client.subscriber ??= new Subscriptions({
+      engine: this.#subscriberEngine,
+      clock: options.clock,
+      random: options.random,
+      timeoutMs,
+      onMessage: (push) => this.#host.onMessage(push),
+      onGap: (why) => {
+        counts.closedSubscribers++;
+        options.logger.log('warn', 'subscribers-closed', { subscribers: 1, why });
+        this.#host.evict();
+      },
+    });
+    return client.subscriber;
+  }
+}
+
+function credentialsOf(args: readonly Uint8Array[]): Credentials {
+  return {
+    user: args.length === 1 ? '' : fromUtf8(args[0]),
+    password: new Uint8Array(args[args.length - 1]),
+  };
+}

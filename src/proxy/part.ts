@@ -1,0 +1,178 @@
+/**
+ * Sends the units of one part of a round to the cluster, in order, until each has its reply. The driver's engine repeats each call
+ * under its lane and number, so that it takes effect once whichever nodes fail (`server/driver/relay/relay.ts`).
+ */
+
+import type { Outcome } from '../base/errors.ts';
+import { sometimes } from '../base/rare.ts';
+import { size } from '../base/sizes.ts';
+import { witness } from '../base/witness.ts';
+import type { Call } from '../client/driver/engine/call.ts';
+import type { Engine } from '../client/driver/engine/engine.ts';
+import type { Fields } from '../client/driver/engine/requests.ts';
+import { joinInSlab } from '../codec/slab.ts';
+import type { Clock } from '../io/clock.ts';
+import { isBlocking } from '../server/session/command_class.ts';
+import { type Relayed, RelayStatus } from '../wire/envelopedb_pb.ts';
+import type { Unit } from './unit.ts';
+
+/** A blocking command waits in calls of at most this length. Each renews the session that its lane belongs to. */
+const WAIT_MS_MAX = size('proxy-wait-ms', 60_000, 300);
+/** A lane keeps the replies to the reads among its writes. Beyond this many bytes of them, reads get calls of their own. */
+const KEPT_READ_BYTES_MAX = 256 * 1024;
+const ANY_KEY = new Uint8Array(0);
+const MINUS = 0x2d;
+
+/** The connection that the units come from. */
+export interface PartOwner {
+  readonly name: string;
+  readonly engine: Engine;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly timeoutMs: number;
+  /** The fields that stand for the connection's state. */
+  readonly state: Fields<'relay'>;
+  /** The length that a reply to a read is expected to have. */
+  readBytes: number;
+  /** A unit that went alone has got its reply. */
+  onAnswered(unit: Unit, answer: Relayed): void;
+  /** Called once. With an error, the first `sent` units without a reply were in the call that has failed. */
+  onPartDone(
+    failure: { readonly error: Error; readonly units: readonly Unit[]; readonly sent: number } | null,
+  ): void;
+}
+
+export class Part {
+  readonly #owner: PartOwner;
+  /** Those without a reply. */
+  #units: readonly Unit[];
+  /** So many of the first units are sent one by one. */
+  #singles = 0;
+  #call: Call<'relay'> | null = null;
+  /** When the first unit stops waiting, if it waits. */
+  #waitsUntilMs: number | null = null;
+  #anchor: Uint8Array[] = [];
+
+  constructor(owner: PartOwner, units: readonly Unit[]) {
+    this.#owner = owner;
+    this.#units = units;
+  }
+
+  get isBlocked(): boolean {
+    return this.#waitsUntilMs !== null && isBlocking(this.#units[0].last.command);
+  }
+
+  send(): void {
+    const owner = this.#owner;
+    const units = this.#nextUnits();
+    const [first] = units;
+    const commands = units.length === 1 ? first.commands : units.flatMap((unit) => unit.commands);
+    const input = commands.length === 1 ? commands[0].bytes : joinInSlab(commands.map(({ bytes }) => bytes));
+    const value: Fields<'relay'> = { input, ...owner.state };
+    witness?.onRelaying(
+      owner,
+      commands.map(({ number }) => number),
+      value,
+    );
+    if (first.watched.length > 0) value.watched = [...first.watched];
+    if (this.#anchor.length > 0) value.anchor = this.#anchor;
+    const waitMs = this.#waitMsOf(first);
+    if (waitMs > 0) value.spareMs = owner.timeoutMs;
+    const terms = {
+      timeoutMs: owner.timeoutMs + waitMs,
+      key: first.keys?.[0] ?? units.find(({ keys }) => keys?.length)?.keys?.[0] ?? ANY_KEY,
+      onlyReads: !units.some(({ mayWrite, mayPublish }) => mayWrite || mayPublish),
+      amend: (answer: Relayed) => this.#amended(value, units, answer),
+    };
+    const call = owner.engine.call({ case: 'relay', value }, terms, (outcome) =>
+      this.#onOutcome(units, outcome),
+    );
+    this.#call ??= call;
+  }
+
+  /** Ends a wait now. The node answers with an element if it has taken one. */
+  unblock(): void {
+    this.#waitsUntilMs = this.#owner.clock.monotonicMs();
+    this.#call?.restartTimeout(this.#owner.timeoutMs);
+    this.#call?.repeat();
+  }
+
+  cancel(): void {
+    this.#call?.cancel();
+  }
+
+  #nextUnits(): readonly Unit[] {
+    const units = this.#units;
+    if (units.length === 1) return units;
+    if (this.#singles > 0) return [units[0]];
+    const reads = units.reduce((count, { mayWrite }) => count + Number(!mayWrite), 0);
+    if (reads * this.#owner.readBytes <= KEPT_READ_BYTES_MAX) return units;
+    const end = units.findIndex(({ mayWrite }) => mayWrite !== units[0].mayWrite);
+    return end < 0 ? units : units.slice(0, end);
+  }
+
+  #waitMsOf({ commands: [{ command }] }: Unit): number {
+    if (command.verb !== 'ask' || command.waitMs === 0) return 0;
+    const nowMs = this.#owner.clock.monotonicMs();
+    this.#waitsUntilMs ??= nowMs + command.waitMs;
+    const leftMs = Math.max(1, this.#waitsUntilMs - nowMs);
+    return isBlocking(command) ? Math.min(leftMs, WAIT_MS_MAX.value) : leftMs;
+  }
+
+  #amended(value: Fields<'relay'>, units: readonly Unit[], { status, anchor }: Relayed) {
+    if (status === RelayStatus.NEEDS_SOURCES && value.sources === undefined) {
+      sometimes('a proxy gives a node its scripts');
+      value.sources = [...new Set(units.flatMap(({ sources }) => sources))];
+    } else if (status === RelayStatus.ANCHORED && value.anchor === undefined) {
+      this.#anchor = anchor.map((bytes) => bytes.slice());
+      value.anchor = this.#anchor;
+    } else return null;
+    return { case: 'relay', value } as const;
+  }
+
+  #onOutcome(units: readonly Unit[], outcome: Outcome<Relayed>): void {
+    const owner = this.#owner;
+    this.#call = null;
+    if (!outcome.ok) {
+      this.#waitsUntilMs = null;
+      owner.onPartDone({ error: outcome.error, units: this.#units, sent: units.length });
+      return;
+    }
+    const { status, replies } = outcome.value;
+    const isWaiting =
+      status === RelayStatus.TIMED_OUT && owner.clock.monotonicMs() < (this.#waitsUntilMs ?? 0);
+    if (status === RelayStatus.SINGLY) {
+      sometimes('a proxy sends commands singly that failed together');
+      this.#singles = units.length;
+    } else if (!isWaiting) {
+      const answered = this.#take(units, replies);
+      if (answered === 1 && !units[0].isPlain) owner.onAnswered(units[0], outcome.value);
+      this.#units = this.#units.slice(answered);
+      this.#singles = Math.max(0, this.#singles - answered);
+      this.#waitsUntilMs = null;
+    }
+    if (this.#units.length > 0) this.send();
+    else owner.onPartDone(null);
+  }
+
+  /** Gives the units their replies, and returns how many have one. */
+  #take(units: readonly Unit[], replies: readonly Uint8Array[]): number {
+    let [next, count, longestRead] = [0, 0, 0];
+    for (const unit of units) {
+      const end = next + unit.commands.length;
+      if (end > replies.length) break;
+      unit.reply = replies[end - 1];
+      // The proxy has told the client that these commands were queued. So EXEC says which one the node has refused.
+      if (end - next > 1 && unit.reply[0] === MINUS)
+        unit.reply = replies.slice(next, end).find(isError) ?? unit.reply;
+      if (!unit.mayWrite) longestRead = Math.max(longestRead, unit.reply.length);
+      next = end;
+      count++;
+    }
+    if (longestRead > 0) this.#owner.readBytes = Math.max(longestRead, this.#owner.readBytes >> 1);
+    return count;
+  }
+}
+
+export function isError(reply: Uint8Array | null): boolean {
+  return reply?.[0] === MINUS;
+}

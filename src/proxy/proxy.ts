@@ -1,0 +1,166 @@
+/**
+ * The proxy: runs beside an application, and keeps its Redis connections through the loss of any node. It stores nothing. It parses
+ * commands as a node does, keeps each connection's state, and sends the commands on with the driver's engine. See docs/proxy.md.
+ */
+
+import { type Address, formatAddress } from '../base/address.ts';
+import type { Failure } from '../client/driver/driver_error.ts';
+import type { Clock } from '../io/clock.ts';
+import type { Connection, Listener } from '../io/network.ts';
+import { COMMAND_TABLE } from '../kinds/index.ts';
+import type { Result } from '../kv/requests/result.ts';
+import { RESP_CODEC } from '../protocol/codecs.ts';
+import { DEFAULT_LIMITS, type ProtocolLimits } from '../protocol/command.ts';
+import { errorReply } from '../protocol/reply.ts';
+import { ScriptCache } from '../script/script_cache.ts';
+import { clientLine } from '../server/front/client_line.ts';
+import { ClientMemory } from '../server/front/client_memory.ts';
+import { CommandStatistics } from '../server/front/command_statistics.ts';
+import { CONNECTIONS_MAX } from '../server/node_options.ts';
+import { PEER_REVISION } from '../server/peers/peer_protocol.ts';
+import { ANONYMOUS, Logins } from './logins.ts';
+import type { ProxyClient } from './proxy_client.ts';
+import { PROXY_MEMORY_BYTES, PROXY_TIMEOUT_MS, type ProxyOptions } from './proxy_options.ts';
+import type { ProxyParts } from './proxy_parts.ts';
+import { ProxySession } from './proxy_session.ts';
+
+/** Kubernetes waits a second for a probe. */
+const PROBE_MS = 800;
+const TOO_MANY = RESP_CODEC.write(
+  errorReply('max number of clients reached'),
+  { protocol: 2, usesCodes: false },
+  'unsafe',
+);
+
+export class RedisProxy implements ProxyParts {
+  readonly options: ProxyOptions;
+  readonly clock: Clock;
+  readonly limits: ProtocolLimits;
+  readonly commands = COMMAND_TABLE;
+  readonly timeoutMs: number;
+  readonly logins: Logins;
+  readonly scripts = new ScriptCache();
+  readonly memory: ClientMemory;
+  readonly statistics = new CommandStatistics();
+  readonly counts = { clients: 0, rejected: 0, bytesIn: 0, bytesOut: 0, closedSubscribers: 0 };
+  readonly #sessions = new Map<
+    ProxyClient,
+    { readonly session: ProxySession; readonly listener: Listener }
+  >();
+  readonly #listeners: readonly Listener[];
+  #isStopped = false;
+
+  constructor(options: ProxyOptions) {
+    const { network, clock, logger, onFailure } = options;
+    this.options = options;
+    this.clock = clock;
+    this.limits = { ...(options.limits ?? DEFAULT_LIMITS), commonRevision: () => PEER_REVISION };
+    this.timeoutMs = options.timeoutMs ?? PROXY_TIMEOUT_MS;
+    this.logins = new Logins(options, this.timeoutMs);
+    const sessions = () => [...this.#sessions.values()].map(({ session }) => session);
+    this.memory = new ClientMemory(
+      { clientBytesMax: options.memoryBytes ?? PROXY_MEMORY_BYTES },
+      sessions,
+      options,
+    );
+    this.#listeners = options.listen.map((address) => {
+      const onError = (error: Error): void => {
+        // Failing to open a port is fatal. Failing to accept one connection is not.
+        if (this.counts.clients === 0) onFailure(error);
+        else logger.log('warn', 'accept-failed', { why: error.message });
+      };
+      const listener: Listener = network.listen(
+        address,
+        (connection) => this.#accept(connection, listener),
+        onError,
+      );
+      return listener;
+    });
+  }
+
+  /** The port of each address that it listens on; 0 until that is known, and for a Unix socket. */
+  get ports(): number[] {
+    return this.#listeners.map(({ port }) => port);
+  }
+
+  get connections(): number {
+    return this.#sessions.size;
+  }
+
+  get listedClients(): ProxyClient[] {
+    return [...this.#sessions.keys()].filter(({ isKilled }) => !isKilled);
+  }
+
+  /** Calls `done` with why no node can be reached, or with null. A node that wants a password has been reached. */
+  probe(done: (problem: string | null) => void): void {
+    if (this.#isStopped) {
+      done('stopping');
+      return;
+    }
+    const login = this.logins.acquire(ANONYMOUS);
+    const finish = (failure: Failure | null): void => {
+      this.logins.release(login);
+      done(failure === null || failure.code === 'UNAUTHENTICATED' ? null : failure.message);
+    };
+    this.logins.confirm(login, finish, PROBE_MS);
+  }
+
+  /** Answers the commands in flight, within their timeout, and closes all connections. */
+  stop(done: () => void): void {
+    this.#isStopped = true;
+    for (const listener of this.#listeners) listener.close();
+    const sessions = [...this.#sessions.values()];
+    const patience = this.clock.after(this.timeoutMs, () => {
+      for (const { session } of sessions) session.evict();
+    });
+    for (const { session } of sessions) session.end();
+    this.logins.close(() => {
+      patience.cancel();
+      done();
+    });
+  }
+
+  addressOf(client: ProxyClient): Address {
+    return { host: client.connection.localHost ?? '', port: this.#sessions.get(client)?.listener.port ?? 0 };
+  }
+
+  localAddressOf(client: ProxyClient): string {
+    return formatAddress(this.addressOf(client));
+  }
+
+  describe(client: ProxyClient): string {
+    const isBlocked = this.#sessions.get(client)?.session.isBlocked === true;
+    return clientLine(client, this.clock.monotonicMs(), {
+      localAddress: this.localAddressOf(client),
+      isBlocked,
+    });
+  }
+
+  kill(client: ProxyClient): void {
+    client.isKilled = true;
+    this.#sessions.get(client)?.session.end();
+  }
+
+  unblock(client: ProxyClient, answer: Result): boolean {
+    return this.#sessions.get(client)?.session.unblock(answer) === true;
+  }
+
+  onClosed(client: ProxyClient): void {
+    const session = this.#sessions.get(client)?.session;
+    this.#sessions.delete(client);
+    if (session !== undefined) this.memory.update(session);
+  }
+
+  #accept(connection: Connection, listener: Listener): void {
+    if (this.#isStopped || this.#sessions.size >= (this.options.connectionsMax ?? CONNECTIONS_MAX)) {
+      this.counts.rejected++;
+      connection.handler = { onData: () => {}, onClose: () => {} };
+      connection.write(TOO_MANY);
+      connection.close();
+      return;
+    }
+    const session = new ProxySession(connection, this);
+    connection.handler = session;
+    this.#sessions.set(session.client, { session, listener });
+  }
+}

@@ -1,0 +1,77 @@
+/** What the proxy knows of one client: the state that a node would keep for its connection, and that must outlive any node. */
+
+import { DEFAULT_USER } from '../access/user.ts';
+import type { Fields } from '../client/driver/engine/requests.ts';
+import { concatBytes } from '../codec/bytes.ts';
+import type { Connection } from '../io/network.ts';
+import { DEFAULT_BUCKET } from '../kv/requests/request.ts';
+import type { Protocol } from '../protocol/reply_writer.ts';
+import type { ListedClient } from '../server/front/client_line.ts';
+import type { CommandInput } from './command_input.ts';
+import type { Login } from './logins.ts';
+import type { Subscriptions } from './subscriptions.ts';
+
+export class ProxyClient implements ListedClient {
+  readonly id: number;
+  readonly connection: Connection;
+  readonly parser: CommandInput['parser'];
+  readonly connectedAtMs: number;
+  heardAtMs = Number.NEGATIVE_INFINITY;
+  protocol: Protocol = 2;
+  usesCodes = false;
+  name = '';
+  libraryName = '';
+  libraryVersion = '';
+  lastCommand = 'NULL';
+  isKilled = false;
+  /** Null until the first command that needs one. */
+  login: Login | null = null;
+  /** Null until the first subscription. */
+  subscriber: Subscriptions | null = null;
+  /** The last ERRORS and CONSISTENCY commands that have changed a setting. */
+  readonly #settings = new Map<string, Uint8Array>();
+  #joinedSettings: Uint8Array | null = null;
+
+  constructor(id: number, connection: Connection, input: CommandInput, nowMs: number) {
+    this.id = id;
+    this.connection = connection;
+    this.parser = input.parser;
+    this.connectedAtMs = nowMs;
+  }
+
+  get userName(): string {
+    return this.login?.credentials.user || DEFAULT_USER;
+  }
+
+  get isSubscribed(): boolean {
+    return this.subscriber?.isSubscribed === true;
+  }
+
+  /** Its reads have a level of their own, which a transaction would not keep. */
+  get hasReadLevel(): boolean {
+    return this.#settings.has('consistency');
+  }
+
+  /** The fields of a relay that stand for this state. */
+  get state(): Fields<'relay'> {
+    const { bucket } = this.parser;
+    const state = { bucket: bucket === DEFAULT_BUCKET ? '' : bucket, resp3: this.protocol === 3 };
+    return this.#joinedSettings === null ? state : { ...state, settings: this.#joinedSettings };
+  }
+
+  /** @param command Null for the default. */
+  setSetting(name: 'errors' | 'consistency', command: Uint8Array | null): void {
+    if (command === null) this.#settings.delete(name);
+    else this.#settings.set(name, command.slice());
+    this.usesCodes = this.#settings.has('errors');
+    this.#joinedSettings = this.#settings.size === 0 ? null : concatBytes([...this.#settings.values()]);
+  }
+
+  reset(): void {
+    this.parser.bucket = DEFAULT_BUCKET;
+    this.protocol = 2;
+    this.name = '';
+    this.setSetting('errors', null);
+    this.setSetting('consistency', null);
+  }
+}

@@ -1,0 +1,135 @@
+/** Decides for each command of a client whether the proxy answers it or a node does, and follows what changes the connection. */
+
+import { codedReply, errorReply, failureReply, OK, type Reply } from '../protocol/reply.ts';
+import { replyWhileSubscribed } from '../server/pubsub/subscribed_mode.ts';
+import type { Relayed } from '../wire/envelopedb_pb.ts';
+import type { Parsed } from './command_input.ts';
+import { isOwn } from './own_commands.ts';
+import { isError } from './part.ts';
+import type { ProxyClient } from './proxy_client.ts';
+import type { ProxyParts } from './proxy_parts.ts';
+import { TransactionBlock } from './transaction_block.ts';
+import { Unit } from './unit.ts';
+
+const NO_SCRIPT = codedReply('NOSCRIPT', 'No matching script. Please use EVAL.');
+const NO_GROUPS = errorReply("'group' does not work through the proxy: connect to a node");
+const BEFORE_LOGIN = /^(auth|hello|quit|reset)$/;
+
+export class ProxyConversation {
+  readonly #client: ProxyClient;
+  readonly #proxy: ProxyParts;
+  readonly #block: TransactionBlock;
+
+  constructor(client: ProxyClient, proxy: ProxyParts) {
+    this.#client = client;
+    this.#proxy = proxy;
+    this.#block = new TransactionBlock(proxy.limits);
+  }
+
+  get heldBytes(): number {
+    return this.#block.bytes;
+  }
+
+  /** The command needs a login first, or `own_commands.ts` executes it. Both wait for the replies to earlier commands. */
+  mustWait(parsed: Parsed): boolean {
+    const { command } = parsed;
+    if (command.verb === 'reset' || this.needsLogin(parsed)) return true;
+    return isOwn(command) && !this.#block.isOpen && this.#replyInMode(parsed) === null;
+  }
+
+  needsLogin({ command, found }: Parsed): boolean {
+    return this.#client.login === null && command.verb !== 'invalid' && !BEFORE_LOGIN.test(found?.name ?? '');
+  }
+
+  /** Returns what a node is to execute, or the reply. */
+  take(parsed: Parsed): Unit | Reply {
+    const { command, found } = parsed;
+    const block = this.#block;
+    this.#client.lastCommand = found?.name ?? this.#client.lastCommand;
+    if (command.verb === 'invalid')
+      return this.refuse(
+        parsed,
+        command.code === undefined
+          ? errorReply(command.message)
+          : failureReply(command.code, command.message),
+      );
+    const inMode = this.#replyInMode(parsed);
+    if (inMode !== null) return inMode;
+    switch (command.verb) {
+      case 'quit':
+        return OK;
+      case 'multi':
+        return block.open(parsed);
+      case 'exec':
+        return this.#withLevel(block.exec(parsed));
+      case 'discard':
+        if (!block.isOpen) return errorReply('DISCARD without MULTI');
+        block.end();
+        return OK;
+      case 'group':
+        return this.refuse(parsed, NO_GROUPS);
+    }
+    const source = this.#sourceOf(parsed);
+    if (command.verb === 'evalsha' && source === null) return this.refuse(parsed, NO_SCRIPT);
+    if (block.isOpen) return block.add(parsed, source);
+    if (command.verb === 'say') return command.reply;
+    if (command.verb !== 'unwatch')
+      return this.#withLevel(new Unit([parsed], source === null ? undefined : [source]));
+    block.end();
+    return OK;
+  }
+
+  /** A pipelining client sends EXEC before it sees this error. The transaction must not run partly or unwatched. */
+  refuse({ command }: Parsed, reply: Reply): Reply {
+    const isWatch = command.verb === 'watch' || (command.verb === 'invalid' && command.unwatched === true);
+    if (command.verb === 'exec') this.#block.end();
+    else if (isWatch || this.#block.isOpen) this.#block.refuse();
+    return reply;
+  }
+
+  reset(): Reply {
+    this.#block.end();
+    this.#client.reset();
+    return { type: 'simple', text: 'RESET' };
+  }
+
+  /** A node has answered a unit that may have changed the connection. */
+  onAnswered(unit: Unit, { bucket, watched }: Relayed): void {
+    const client = this.#client;
+    if (bucket !== '') client.parser.bucket = bucket;
+    if (isError(unit.reply)) {
+      this.onFailed(unit);
+      return;
+    }
+    this.#block.watch(watched);
+    for (const { command, bytes } of unit.commands) {
+      if (command.verb === 'errors') client.setSetting('errors', command.form === 'codes' ? bytes : null);
+      else if (command.verb === 'consistency' && command.terms !== null)
+        client.setSetting('consistency', command.terms.consistency === 'linearizable' ? null : bytes);
+      else if (command.verb === 'task' && command.name === 'script|load')
+        this.#proxy.scripts.add(command.args[0]);
+    }
+  }
+
+  onFailed({ last }: Unit): void {
+    if (last.command.verb === 'watch') this.#block.refuse();
+  }
+
+  #replyInMode({ command, found }: Parsed): Reply | null {
+    const { isSubscribed, protocol } = this.#client;
+    return protocol === 2 && isSubscribed ? replyWhileSubscribed(command, found?.name ?? '') : null;
+  }
+
+  /** The cache's own copy of the command's script, or null. */
+  #sourceOf({ command }: Parsed): Uint8Array | null {
+    const { scripts } = this.#proxy;
+    if (command.verb === 'evalsha') return scripts.find(command.request.source);
+    return command.verb === 'eval' ? scripts.keep(command.request.source) : null;
+  }
+
+  /** A read at a level of its own must not become part of a transaction. */
+  #withLevel(unit: Unit | Reply): Unit | Reply {
+    if (unit instanceof Unit && this.#client.hasReadLevel && !unit.mayWrite) unit.isPlain = false;
+    return unit;
+  }
+}

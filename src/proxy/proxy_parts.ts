@@ -1,0 +1,28 @@
+/** What the sessions of a proxy share. */
+
+import type { Address } from '../base/address.ts';
+import type { Commands, ProtocolLimits } from '../protocol/command.ts';
+import type { ScriptCache } from '../script/script_cache.ts';
+import type { ClientMemory } from '../server/front/client_memory.ts';
+import type { CommandStatistics } from '../server/front/command_statistics.ts';
+import type { ClientRegistry } from '../server/handlers/client_commands.ts';
+import type { Logins } from './logins.ts';
+import type { ProxyClient } from './proxy_client.ts';
+import type { ProxyOptions } from './proxy_options.ts';
+
+export interface ProxyParts extends ClientRegistry {
+  readonly options: ProxyOptions;
+  readonly limits: ProtocolLimits;
+  readonly commands: Commands;
+  readonly timeoutMs: number;
+  readonly logins: Logins;
+  /** The proxy answers NOSCRIPT by this cache. A retry can then give any node the source. */
+  readonly scripts: ScriptCache;
+  readonly memory: ClientMemory;
+  readonly statistics: CommandStatistics;
+  /** Totals since the start. */
+  readonly counts: Record<'clients' | 'rejected' | 'bytesIn' | 'bytesOut' | 'closedSubscribers', number>;
+  /** Where the client has reached the proxy. */
+  addressOf(client: ProxyClient): Address;
+  onClosed(client: ProxyClient): void;
+}

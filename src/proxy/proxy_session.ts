@@ -1,0 +1,360 @@
+/**
+ * One client connection of the proxy: reads commands, has them executed in order, and replies in order. Like a node's session it has
+ * one round in flight, and commands that arrive meanwhile form the next one (`round.ts`).
+ *
+ * When the cluster gives no answer in time, the round's replies are the connection's last. Otherwise a write of unknown outcome could
+ * overtake later commands, or they would run without the SELECT or the AUTH before them.
+ */
+
+import { assert } from '../base/assert.ts';
+import { toError } from '../base/errors.ts';
+import type { Engine } from '../client/driver/engine/engine.ts';
+import type { Fields } from '../client/driver/engine/requests.ts';
+import { joinInSlab } from '../codec/slab.ts';
+import type { Clock } from '../io/clock.ts';
+import type { Connection, ConnectionHandler } from '../io/network.ts';
+import type { Result } from '../kv/requests/result.ts';
+import { plainAnswer } from '../protocol/answer.ts';
+import { RESP_CODEC } from '../protocol/codecs.ts';
+import { errorReply, type FailureCode, failureReply, type Reply } from '../protocol/reply.ts';
+import { ALLOWANCE_BYTES, MEMORY_FULL, type MemoryHolder } from '../server/front/client_memory.ts';
+import { countError } from '../server/front/command_statistics.ts';
+import { NO_AUTH } from '../server/handlers/login_commands.ts';
+import { UNREAD_MESSAGE_BYTES_MAX } from '../server/pubsub/delivery.ts';
+import { type Relayed, RelayStatus } from '../wire/envelopedb_pb.ts';
+import { CommandInput, type Parsed } from './command_input.ts';
+import { failureOf } from './logins.ts';
+import { OwnCommands, type OwnCommandsHost } from './own_commands.ts';
+import { Part, type PartOwner } from './part.ts';
+import { ProxyClient } from './proxy_client.ts';
+import { ProxyConversation } from './proxy_conversation.ts';
+import type { ProxyParts } from './proxy_parts.ts';
+import { Round } from './round.ts';
+import { Unit } from './unit.ts';
+
+/** The session executes no more commands while the client leaves this many bytes of replies unread. */
+const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
+/** The session stops reading from the connection while this much input waits for earlier commands to finish. */
+const WAITING_BYTES_MAX = 64 * 1024;
+const ARRAY = new Uint8Array([0x2a]);
+const NO_MEMORY = failureReply('overloaded', MEMORY_FULL);
+
+export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner, OwnCommandsHost {
+  countedBytes = 0;
+  readBytes = 0;
+  readonly client: ProxyClient;
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+  readonly #connection: Connection;
+  readonly #proxy: ProxyParts;
+  readonly #input: CommandInput;
+  readonly #own: OwnCommands;
+  readonly #conversation: ProxyConversation;
+  #round = new Round();
+  #startedAtMs = 0;
+  #parts: Part[] = [];
+  /** The parts of the round that are not done, or 1 during a command of the proxy's own. */
+  #busy = 0;
+  /** What could not join the last round: a command that is not interpreted yet, or a unit. */
+  #next: Parsed | Unit | null = null;
+  /** The reply to a blocking command that CLIENT UNBLOCK has ended, if it finds nothing. */
+  #unblocked: Result | null = null;
+  #hasInputEnded = false;
+  #ending: 'no' | 'after-answers' | 'closed' = 'no';
+  /** The connection has released its buffers. */
+  #isDestroyed = false;
+  #isProceeding = false;
+  #isPaused = false;
+  #activeAtMs: number;
+
+  constructor(connection: Connection, proxy: ProxyParts) {
+    this.#connection = connection;
+    this.#proxy = proxy;
+    this.clock = proxy.options.clock;
+    this.timeoutMs = proxy.timeoutMs;
+    this.#activeAtMs = this.clock.monotonicMs();
+    this.#input = new CommandInput(proxy.limits, proxy.commands);
+    this.client = new ProxyClient(++proxy.counts.clients, connection, this.#input, this.#activeAtMs);
+    this.#own = new OwnCommands(this.client, proxy, this);
+    this.#conversation = new ProxyConversation(this.client, proxy);
+  }
+
+  get name(): string {
+    return this.client.name;
+  }
+
+  get engine(): Engine {
+    assert(this.client.login !== null, 'a client has a login before its commands are relayed');
+    return this.client.login.engine;
+  }
+
+  get state(): Fields<'relay'> {
+    return this.client.state;
+  }
+
+  get isBlocked(): boolean {
+    return this.#busy > 0 && this.#parts[0]?.isBlocked === true;
+  }
+
+  get heldBytes(): number {
+    if (this.#isDestroyed) return 0;
+    return (
+      this.#input.heldBytes +
+      this.#round.bytes +
+      this.#conversation.heldBytes +
+      this.#connection.bufferedBytes
+    );
+  }
+
+  isIdleSince(ms: number): boolean {
+    return this.#busy === 0 && this.#activeAtMs < ms;
+  }
+
+  evict(): void {
+    this.#isDestroyed = true;
+    this.#release();
+    this.#connection.destroy();
+  }
+
+  /** Takes no more commands, and closes the connection when the current round is answered. */
+  end(): void {
+    if (this.#ending !== 'no') return;
+    this.#ending = 'after-answers';
+    if (this.isBlocked) this.#parts[0].unblock();
+    this.clock.later(this.#proceed);
+  }
+
+  unblock(answer: Result): boolean {
+    if (!this.isBlocked || this.#unblocked !== null) return false;
+    this.#unblocked = answer;
+    this.#parts[0].unblock();
+    return true;
+  }
+
+  onData(bytes: Uint8Array): void {
+    if (this.#ending !== 'no') return;
+    this.#activeAtMs = this.client.heardAtMs = this.clock.monotonicMs();
+    this.#proxy.counts.bytesIn += bytes.length;
+    this.#input.push(bytes);
+    this.#proceed();
+  }
+
+  onDrain(): void {
+    this.#activeAtMs = this.clock.monotonicMs();
+    this.#proceed();
+  }
+
+  /** The client may still read, so its commands are answered. But one that was killed looks the same, and must take no element. */
+  onEnd(): void {
+    this.#hasInputEnded = true;
+    if (this.isBlocked) this.#close();
+    else this.#proceed();
+  }
+
+  onClose(): void {
+    this.#isDestroyed = true;
+    this.#release();
+    this.#proxy.onClosed(this.client);
+  }
+
+  onMessage(push: Uint8Array): void {
+    if (this.#connection.bufferedBytes + push.length > UNREAD_MESSAGE_BYTES_MAX) {
+      this.#proxy.counts.closedSubscribers++;
+      this.#proxy.options.logger.log('warn', 'subscriber-cut-off', {
+        client: this.client.id,
+        remote: this.#connection.remote,
+      });
+      this.evict();
+      return;
+    }
+    this.#write(this.client.protocol === 3 ? [push] : [ARRAY, push.subarray(1)]);
+    this.#proxy.memory.update(this);
+  }
+
+  onAnswered(unit: Unit, answer: Relayed): void {
+    if (answer.status === RelayStatus.TIMED_OUT && this.#unblocked?.type === 'error')
+      unit.reply = this.#encode(plainAnswer(this.#unblocked));
+    this.#conversation.onAnswered(unit, answer);
+  }
+
+  onPartDone(failure: Parameters<PartOwner['onPartDone']>[0]): void {
+    if (failure !== null) this.#fail(failure.error, failure.units, failure.sent);
+    if (--this.#busy === 0) this.#reply();
+  }
+
+  /** Collects and executes rounds until one is in flight or the input is used up. */
+  readonly #proceed = (): void => {
+    if (this.#isProceeding) return;
+    this.#isProceeding = true;
+    try {
+      while (
+        this.#busy === 0 &&
+        this.#ending !== 'closed' &&
+        this.#connection.bufferedBytes < UNREAD_BYTES_MAX
+      ) {
+        if (this.#ending === 'no') this.#collect();
+        if (this.#round.units.length > 0) this.#execute();
+        else if (this.#next !== null && !(this.#next instanceof Unit) && this.#ending === 'no')
+          this.#executeOwn(this.#next);
+        else {
+          if (this.#hasInputEnded || this.#ending === 'after-answers') this.#close();
+          break;
+        }
+      }
+      this.#applyBackPressure();
+      this.#proxy.memory.update(this);
+    } catch (error) {
+      this.#proxy.options.onFailure(toError(error));
+    }
+    this.#isProceeding = false;
+  };
+
+  #applyBackPressure(): void {
+    const isFull =
+      this.#ending !== 'closed' &&
+      this.client.parser.unreadBytes > WAITING_BYTES_MAX &&
+      (this.#busy > 0 || this.#connection.bufferedBytes >= UNREAD_BYTES_MAX);
+    if (isFull === this.#isPaused) return;
+    this.#isPaused = isFull;
+    if (isFull) this.#connection.pause();
+    else this.#connection.resume();
+  }
+
+  #collect(): void {
+    const round = this.#round;
+    this.#startedAtMs = this.#activeAtMs;
+    while (!round.isFull && this.#ending === 'no') {
+      const next = this.#next ?? this.#input.next(this.#hasInputEnded ? 'ended' : 'open');
+      this.#next = next;
+      if (next === null || (!(next instanceof Unit) && this.#conversation.mustWait(next))) return;
+      const taken = next instanceof Unit ? next : this.#take(next);
+      if (!(taken instanceof Unit)) round.addAnswered(this.#answered(next as Parsed, taken));
+      else if (!round.add(taken, this.engine.map)) {
+        this.#next = taken;
+        return;
+      }
+      this.#next = null;
+    }
+  }
+
+  #take(parsed: Parsed): Unit | Reply {
+    const { command, bytes } = parsed;
+    if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
+      this.#ending = 'after-answers';
+    if (bytes.length > ALLOWANCE_BYTES && this.#proxy.memory.isFull)
+      return this.#conversation.refuse(parsed, NO_MEMORY);
+    return this.#conversation.take(parsed);
+  }
+
+  #answered(parsed: Parsed, reply: Reply | Uint8Array): Unit {
+    const unit = new Unit([parsed]);
+    unit.reply = reply instanceof Uint8Array ? reply : this.#encode(reply);
+    return unit;
+  }
+
+  #execute(): void {
+    const { parts } = this.#round;
+    if (parts.size === 0) {
+      this.#reply();
+      return;
+    }
+    this.#busy = parts.size;
+    this.#parts = [];
+    for (const units of parts.values()) this.#parts.push(new Part(this, units));
+    for (const part of this.#parts) part.send();
+    if (this.#hasInputEnded && this.isBlocked) this.#close();
+  }
+
+  /** Executes a command that must wait for all earlier ones, or gets the login that the command needs. */
+  #executeOwn(parsed: Parsed): void {
+    const finish = (reply: Reply | Uint8Array | null): void => {
+      this.#busy = 0;
+      if (isUnavailable(reply) && this.#ending === 'no') this.#ending = 'after-answers';
+      if (reply !== null) {
+        this.#next = null;
+        this.#round.addAnswered(this.#answered(parsed, reply));
+      }
+      this.#reply();
+    };
+    this.#busy = 1;
+    this.#parts = [];
+    this.client.lastCommand = parsed.found?.name ?? this.client.lastCommand;
+    if (this.#conversation.needsLogin(parsed))
+      this.#own.confirm((refusal) => finish(refusal && this.#conversation.refuse(parsed, refusal)));
+    else if (parsed.command.verb !== 'reset') this.#own.execute(parsed, finish);
+    else {
+      this.#own.reset();
+      finish(this.#conversation.reset());
+    }
+  }
+
+  #fail(error: Error, units: readonly Unit[], sent: number): void {
+    const { code, message, mayHaveApplied } = failureOf(error);
+    const why = (failure: FailureCode): Reply =>
+      failureReply(failure, failure === 'unknown' ? `unknown outcome: ${message}` : message);
+    const refusal =
+      code === 'UNAUTHENTICATED'
+        ? NO_AUTH
+        : code === 'INVALID'
+          ? errorReply(message)
+          : why(code === 'OVERLOADED' ? 'overloaded' : 'unavailable');
+    if (mayHaveApplied || code !== 'INVALID') this.#ending = 'after-answers';
+    for (const [at, unit] of units.entries()) {
+      const isUnknown = mayHaveApplied && at < sent && (unit.mayWrite || unit.mayPublish);
+      const reply = isUnknown ? why('unknown') : refusal;
+      unit.reply = this.#encode(reply);
+      this.#conversation.onFailed(unit);
+      if (reply.type === 'error' && reply.code !== undefined)
+        countError(this.#proxy.statistics.of(unit.last.found), reply.code);
+    }
+  }
+
+  /** Sends the replies of the round, in one write. */
+  #reply(): void {
+    const { units } = this.#round;
+    const { statistics } = this.#proxy;
+    this.#round = new Round();
+    this.#unblocked = null;
+    if (this.#ending === 'closed') return;
+    this.#activeAtMs = this.clock.monotonicMs();
+    const replies: Uint8Array[] = [];
+    for (const { last, reply } of units) {
+      assert(reply !== null, 'a round ends when all its units are answered');
+      statistics.of(last.found).durations.add(this.#activeAtMs - this.#startedAtMs);
+      replies.push(reply);
+    }
+    if (replies.length > 0) this.#write(replies);
+    // Continue later, so that the next round does not re-enter the engine.
+    const hasWork =
+      this.#next !== null || !this.client.parser.isEmpty || this.#hasInputEnded || this.#ending !== 'no';
+    if (hasWork && !this.#isProceeding) this.clock.later(this.#proceed);
+    else this.#proxy.memory.update(this);
+  }
+
+  #write(parts: readonly Uint8Array[]): void {
+    const bytes = joinInSlab(parts);
+    this.#proxy.counts.bytesOut += bytes.length;
+    this.#connection.write(bytes);
+  }
+
+  #encode(reply: Reply): Uint8Array {
+    return RESP_CODEC.write(reply, this.client, 'unsafe');
+  }
+
+  #close(): void {
+    if (this.#ending === 'closed') return;
+    this.#release();
+    this.#connection.close();
+  }
+
+  #release(): void {
+    this.#ending = 'closed';
+    for (const part of this.#parts) part.cancel();
+    this.#input.abandon();
+    this.#own.close();
+  }
+}
+
+function isUnavailable(reply: Reply | Uint8Array | null): boolean {
+  return reply !== null && 'code' in reply && reply.code === 'unavailable';
+}

@@ -1,0 +1,66 @@
+/**
+ * The units of one connection that are in flight together. Each shard's units form a **part**, which goes to that shard's leader, and
+ * the parts run in parallel. So commands keep their order within each shard, as at a node.
+ */
+
+import { addTo } from '../base/add_to.ts';
+import { size } from '../base/sizes.ts';
+import type { Engine } from '../client/driver/engine/engine.ts';
+import type { Unit } from './unit.ts';
+
+const ROUND_COMMANDS = size('proxy-round-commands', 1024, 3);
+const ROUND_BYTES = 1024 * 1024;
+/** The part of the units that may need several shards. */
+const SEVERAL = -1;
+
+export class Round {
+  /** In the order of the replies. Those that the proxy has answered itself are in no part. */
+  readonly units: Unit[] = [];
+  readonly parts = new Map<number, Unit[]>();
+  bytes = 0;
+  #commands = 0;
+  /** Later units must follow all earlier ones, so they join only if there is one part. */
+  #isOrdered = false;
+  #isClosed = false;
+
+  get isFull(): boolean {
+    return this.#isClosed || this.#commands >= ROUND_COMMANDS.value || this.bytes >= ROUND_BYTES;
+  }
+
+  addAnswered(unit: Unit): void {
+    this.units.push(unit);
+    this.#commands++;
+    this.bytes += unit.reply?.length ?? 0;
+  }
+
+  /** Returns false if the unit must wait for the next round. */
+  add(unit: Unit, map: Engine['map']): boolean {
+    const [first] = this.parts.keys();
+    const part = partOf(unit, map) ?? first ?? 0;
+    // Messages leave after the writes before them, and in order. A unit over several shards may touch any of them.
+    const isOrdered = this.#isOrdered || unit.mayPublish || part === SEVERAL;
+    if (first !== undefined) {
+      const isApart = isOrdered && (this.parts.size > 1 || part !== first);
+      if (!unit.isPlain || isApart || this.bytes + unit.bytes > ROUND_BYTES) return false;
+    }
+    this.units.push(unit);
+    addTo(this.parts, part, unit);
+    this.bytes += unit.bytes;
+    this.#commands += unit.commands.length;
+    this.#isOrdered = isOrdered;
+    this.#isClosed = !unit.isPlain;
+    return true;
+  }
+}
+
+/** The first slot of the unit's shard. Null if it names no key, and fits any. */
+function partOf({ keys }: Unit, map: Engine['map']): number | null {
+  if (keys === null) return map.isSplit ? SEVERAL : 0;
+  let part: number | null = null;
+  for (const key of keys) {
+    const own = map.shardOf(key)?.firstSlot ?? 0;
+    if (part !== null && own !== part) return SEVERAL;
+    part = own;
+  }
+  return part;
+}

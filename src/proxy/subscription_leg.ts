@@ -1,0 +1,105 @@
+/** A client's subscriptions at one node. A leg never moves or recovers: if anything fails, it ends, and another takes its place. */
+
+import { Queue } from '../base/queue.ts';
+import type { Call } from '../client/driver/engine/call.ts';
+import type { Engine } from '../client/driver/engine/engine.ts';
+import type { Fields } from '../client/driver/engine/requests.ts';
+import type { Published } from '../wire/envelopedb_pb.ts';
+
+export interface LegOptions {
+  readonly engine: Engine;
+  readonly nodeId: number;
+  readonly isStandby: boolean;
+  readonly timeoutMs: number;
+  readonly onMessage: (message: Published) => void;
+  /** All commands so far are answered. */
+  readonly onIdle: () => void;
+  /** Called at most once, and not after `end`. */
+  readonly onLost: () => void;
+}
+
+interface Command {
+  readonly relay: Fields<'relay'>;
+  readonly done: (reply: Uint8Array) => void;
+}
+
+export class SubscriptionLeg {
+  readonly nodeId: number;
+  readonly isStandby: boolean;
+  readonly #options: LegOptions;
+  readonly #commands = new Queue<Command>();
+  #stream: Call<'listen'> | null = null;
+  #call: Call<'relay'> | null = null;
+  #state: 'opening' | 'open' | 'ended' = 'opening';
+
+  constructor(options: LegOptions) {
+    this.nodeId = options.nodeId;
+    this.isStandby = options.isStandby;
+    this.#options = options;
+  }
+
+  get isIdle(): boolean {
+    return this.#state === 'open' && this.#commands.size === 0;
+  }
+
+  start(): void {
+    const { engine, nodeId, isStandby, timeoutMs, onMessage } = this.#options;
+    const body = { case: 'listen', value: { standby: isStandby } } as const;
+    const stream = engine.call(
+      body,
+      { timeoutMs },
+      (outcome) => {
+        if (!outcome.ok) this.#lose();
+        else if (this.#state === 'open') onMessage(outcome.value);
+        else {
+          this.#state = 'open';
+          this.#stream?.restartTimeout(Number.POSITIVE_INFINITY);
+          this.#sendNext();
+        }
+      },
+      nodeId,
+    );
+    this.#stream = stream;
+  }
+
+  /** The commands are executed one after the other. */
+  add(relay: Fields<'relay'>, done: Command['done']): void {
+    this.#commands.push({ relay, done });
+    if (this.#state === 'open' && this.#commands.size === 1) this.#sendNext();
+  }
+
+  end(): void {
+    this.#state = 'ended';
+    this.#stream?.cancel();
+    this.#call?.cancel();
+  }
+
+  #sendNext(): void {
+    const { engine, nodeId, timeoutMs, onIdle } = this.#options;
+    const command = this.#commands.first;
+    if (command === null) {
+      onIdle();
+      return;
+    }
+    this.#call = engine.call(
+      { case: 'relay', value: command.relay },
+      { timeoutMs, onlyReads: true },
+      (outcome) => {
+        const reply = outcome.ok ? outcome.value.replies.at(0) : undefined;
+        if (reply === undefined) this.#lose();
+        else {
+          command.done(reply);
+          this.#commands.shift();
+          if (this.#state === 'open') this.#sendNext();
+        }
+      },
+      nodeId,
+    );
+  }
+
+  #lose(): void {
+    if (this.#state === 'ended') return;
+    this.end();
+    this.#options.onLost();
+  }
+}

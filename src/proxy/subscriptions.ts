@@ -1,0 +1,216 @@
+/**
+ * A client's subscriptions. They are kept at two nodes, and the first copy of each message goes to the client. So it misses nothing
+ * when one node dies, and another takes that one's place. If both are lost at once, the client is closed, as a node would do.
+ */
+
+import { sometimes } from '../base/rare.ts';
+import { RecentMap } from '../base/recent_map.ts';
+import { encodeCommand } from '../client/command_connection.ts';
+import type { Engine } from '../client/driver/engine/engine.ts';
+import type { Fields } from '../client/driver/engine/requests.ts';
+import type { Clock, Timer } from '../io/clock.ts';
+import type { Random } from '../io/random.ts';
+import { nameOf } from '../kv/records/key_name.ts';
+import type { Scope } from '../server/pubsub/question.ts';
+import type { Published } from '../wire/envelopedb_pb.ts';
+import { isError } from './part.ts';
+import { SubscriptionLeg } from './subscription_leg.ts';
+
+const LEGS = 2;
+/** The pause before another node is tried. */
+const REPLACE_MS = 50;
+/** A new leg's messages wait this long. They might overtake earlier ones that only the other leg gets. */
+const HOLD_MS = 500;
+/** A leg that lags by more has been dropped for its silence, or by its node. */
+const COPY_WITHIN_MS = 10_000;
+const COPIES_MAX = 250_000;
+const NAMES_PER_COMMAND = 1000;
+const PREFIXES: Readonly<Record<Scope, string>> = { channel: '', pattern: 'p', shard: 's' };
+const SCOPES = ['channel', 'pattern', 'shard'] as const;
+
+export interface SubscriptionsOptions {
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly timeoutMs: number;
+  /** Takes a push in RESP3. */
+  readonly onMessage: (push: Uint8Array) => void;
+  /** A message may have been missed, or a command was not answered in time. Call `close`. */
+  readonly onGap: (why: string) => void;
+}
+
+/** A SUBSCRIBE, an UNSUBSCRIBE or one of their variants. */
+interface Change {
+  readonly name: string;
+  readonly args: readonly Uint8Array[];
+  readonly relay: Fields<'relay'>;
+  readonly done: (reply: Uint8Array) => void;
+  readonly timer: Timer;
+  reply: Uint8Array | null;
+  /** The messages that have come meanwhile. Those of new subscriptions must follow the confirmation. */
+  readonly held: Published[];
+}
+
+interface Leg {
+  readonly line: SubscriptionLeg;
+  /** It has had all the subscriptions that the client was told of. */
+  isReady: boolean;
+  held: Published[] | null;
+  timer: Timer | null;
+}
+
+export class Subscriptions {
+  readonly names: Readonly<Record<Scope, Map<string, Uint8Array>>> = {
+    channel: new Map(),
+    pattern: new Map(),
+    shard: new Map(),
+  };
+  readonly #options: SubscriptionsOptions;
+  readonly #legs = new Set<Leg>();
+  /** The messages whose second copy has not come yet. */
+  readonly #single = new RecentMap<true>(COPY_WITHIN_MS, COPIES_MAX);
+  #change: Change | null = null;
+  #turn: number;
+  #pause: Timer | null = null;
+  #isClosed = false;
+
+  constructor(options: SubscriptionsOptions) {
+    this.#options = options;
+    this.#turn = options.random.below(2 ** 16);
+    options.engine.connect((error) => {
+      if (this.#isClosed) return;
+      if (error === null) this.#addLegs();
+      else options.onGap(error.message);
+    });
+  }
+
+  get isSubscribed(): boolean {
+    return SCOPES.some((scope) => this.names[scope].size > 0);
+  }
+
+  /** Executes one command at a time, at all legs. */
+  change(name: string, args: readonly Uint8Array[], relay: Fields<'relay'>, done: Change['done']): void {
+    const { clock, timeoutMs, onGap } = this.#options;
+    const timer = clock.after(timeoutMs, () => onGap('no node has confirmed a subscription in time'));
+    const change: Change = { name, args, relay, done, timer, reply: null, held: [] };
+    this.#change = change;
+    for (const leg of [...this.#legs]) this.#send(leg, change);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#pause?.cancel();
+    this.#change?.timer.cancel();
+    for (const leg of this.#legs) this.#drop(leg);
+  }
+
+  #addLegs(): void {
+    const { nodeIds } = this.#options.engine;
+    for (let tries = 0; tries < nodeIds.length && this.#legs.size < LEGS && !this.#isClosed; tries++) {
+      const nodeId = nodeIds[this.#turn++ % nodeIds.length];
+      if (![...this.#legs].some(({ line }) => line.nodeId === nodeId)) this.#addLeg(nodeId);
+    }
+  }
+
+  #addLeg(nodeId: number): void {
+    const { engine, timeoutMs, onGap } = this.#options;
+    const line = new SubscriptionLeg({
+      engine,
+      nodeId,
+      timeoutMs,
+      isStandby: [...this.#legs].some((other) => !other.line.isStandby),
+      onMessage: (message) => (leg.held === null ? this.#take(message) : leg.held.push(message)),
+      onIdle: () => this.#onIdle(leg),
+      onLost: () => this.#onLost(leg),
+    });
+    const leg: Leg = { line, isReady: !this.isSubscribed, held: this.isSubscribed ? [] : null, timer: null };
+    this.#legs.add(leg);
+    for (const scope of SCOPES) {
+      const names = [...this.names[scope].values()];
+      for (let at = 0; at < names.length; at += NAMES_PER_COMMAND) {
+        const input = encodeCommand([
+          `${PREFIXES[scope]}subscribe`,
+          ...names.slice(at, at + NAMES_PER_COMMAND),
+        ]);
+        line.add({ input }, (reply) => isError(reply) && onGap('a node has refused a subscription'));
+      }
+    }
+    if (this.#change !== null) this.#send(leg, this.#change);
+    line.start();
+  }
+
+  #send({ line }: Leg, change: Change): void {
+    line.add(change.relay, (reply) => {
+      change.reply ??= reply;
+    });
+  }
+
+  #onIdle(leg: Leg): void {
+    if (!leg.isReady) leg.timer = this.#options.clock.after(HOLD_MS, () => this.#release(leg));
+    leg.isReady = true;
+    this.#finishChange();
+  }
+
+  #onLost(leg: Leg): void {
+    const { clock, onGap } = this.#options;
+    this.#release(leg);
+    this.#drop(leg);
+    const ready = [...this.#legs].filter(({ isReady }) => isReady);
+    if (ready.length === 0 && this.isSubscribed) onGap('the nodes that it subscribed at were all lost');
+    if (this.#isClosed) return;
+    if (leg.isReady && this.isSubscribed) sometimes("a proxy's subscriber outlives one of its nodes");
+    for (const other of ready) this.#release(other);
+    // A leg that starts later has no subscription from before the confirmation.
+    if (ready.length === 0 && this.#change !== null) this.#change.reply = null;
+    this.#pause ??= clock.after(REPLACE_MS, () => {
+      this.#pause = null;
+      this.#addLegs();
+    });
+    this.#finishChange();
+  }
+
+  #drop(leg: Leg): void {
+    this.#legs.delete(leg);
+    leg.line.end();
+    leg.timer?.cancel();
+  }
+
+  #release(leg: Leg): void {
+    const held = leg.held ?? [];
+    leg.held = null;
+    for (const message of held) this.#take(message);
+  }
+
+  /** Confirms the command once every leg that counts has executed it. */
+  #finishChange(): void {
+    const change = this.#change;
+    const ready = [...this.#legs].filter(({ isReady }) => isReady);
+    if (change?.reply == null || ready.length === 0 || !ready.every(({ line }) => line.isIdle)) return;
+    const { name, args, reply, timer, held, done } = change;
+    this.#change = null;
+    timer.cancel();
+    const names = this.names[/^p(un)?s/.test(name) ? 'pattern' : /^s(un|s)/.test(name) ? 'shard' : 'channel'];
+    if (!isError(reply) && !name.includes('unsubscribe'))
+      for (const one of args) names.set(nameOf(one), one.slice());
+    else if (!isError(reply)) {
+      for (const message of held.splice(0)) this.#deliver(message);
+      if (args.length === 0) names.clear();
+      for (const one of args) names.delete(nameOf(one));
+    }
+    done(reply);
+    for (const message of held) this.#deliver(message);
+  }
+
+  #take(message: Published): void {
+    const { id, scope, name } = message;
+    const copy = scope === 'pattern' ? `${id} ${nameOf(name)}` : id;
+    if (this.#isClosed || this.#single.delete(copy)) return;
+    this.#single.set(copy, true, this.#options.clock.monotonicMs());
+    if (this.#change === null) this.#deliver(message);
+    else this.#change.held.push(message);
+  }
+
+  #deliver({ scope, name, push }: Published): void {
+    if (!this.#isClosed && this.names[scope as Scope]?.has(nameOf(name))) this.#options.onMessage(push);
+  }
+}

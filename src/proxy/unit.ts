@@ -1,0 +1,83 @@
+/** A **unit** is what a node executes as a whole: one command, or a transaction from MULTI to EXEC. This says how each may be sent. */
+
+import { isPoint, isWrite, keysOf } from '../kv/requests/operation.ts';
+import type { Script } from '../kv/requests/request.ts';
+import { footprintOf } from '../kv/shard/footprint.ts';
+import { isWord } from '../protocol/arguments.ts';
+import type { ClientCommand } from '../protocol/command.ts';
+import { textOf } from '../script/values.ts';
+import { mayWrite } from '../server/driver/errors.ts';
+import type { Watched } from '../wire/envelopedb_pb.ts';
+import type { Parsed } from './command_input.ts';
+
+const NONE: readonly never[] = [];
+/** Whether a script's source names PUBLISH. */
+const publishing = new WeakMap<Uint8Array, boolean>();
+
+export class Unit {
+  readonly commands: readonly Parsed[];
+  /** The sources of its scripts. */
+  readonly sources: readonly Uint8Array[];
+  readonly watched: readonly Watched[];
+  /** The keys that it names. Null if it may touch any. */
+  keys: Uint8Array[] | null = [];
+  bytes = 0;
+  /** It may share a call with other units. */
+  isPlain: boolean;
+  mayWrite = false;
+  mayPublish = false;
+  /** Null until it is answered. */
+  reply: Uint8Array | null = null;
+
+  constructor(
+    commands: readonly Parsed[],
+    sources: readonly Uint8Array[] = NONE,
+    watched: readonly Watched[] = NONE,
+  ) {
+    this.commands = commands;
+    this.sources = sources;
+    this.watched = watched;
+    this.isPlain = watched.length === 0;
+    for (const { command, bytes } of commands) {
+      this.bytes += bytes.length;
+      this.#add(command);
+    }
+    for (const source of sources) this.mayPublish ||= namesPublish(source);
+  }
+
+  get last(): Parsed {
+    return this.commands[this.commands.length - 1];
+  }
+
+  #add(command: ClientCommand): void {
+    if (command.verb === 'ask') {
+      const { request } = command;
+      const isNamed = isPoint(request);
+      const footprint = isNamed ? keysOf(request) : footprintOf(request);
+      this.isPlain &&= isNamed && command.waitMs === 0 && !('terms' in request);
+      this.mayWrite ||= isWrite(request);
+      if (footprint === 'all') this.keys = null;
+      else for (const { key } of footprint) this.keys?.push(key);
+    } else if (command.verb === 'eval' || command.verb === 'evalsha') this.#addScript(command.request);
+    else {
+      this.mayPublish ||= command.verb === 'publish';
+      this.mayWrite ||= command.verb === 'exec' || mayWrite(command);
+      this.isPlain &&=
+        command.verb === 'exec' ? command.once === null : ['multi', 'say', 'publish'].includes(command.verb);
+      if (command.verb === 'watch') for (const key of command.request.keys) this.keys?.push(key);
+    }
+  }
+
+  #addScript({ keys, args, mode }: Script): void {
+    this.mayWrite ||= mode === 'write';
+    this.mayPublish ||= args.some((word) => isWord(word, 'PUBLISH') || isWord(word, 'SPUBLISH'));
+    if (keys.length === 0) this.keys = null;
+    for (const key of keys) this.keys?.push(key);
+  }
+}
+
+function namesPublish(source: Uint8Array): boolean {
+  const known = publishing.get(source) ?? /publish/i.test(textOf(source));
+  publishing.set(source, known);
+  return known;
+}

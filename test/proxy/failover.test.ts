@@ -1,0 +1,195 @@
+/** A client of the proxy keeps its connection and its state whichever node fails, and each command takes effect once. */
+import { describe, expect, it } from 'vitest';
+import { CASES, failOver, kill, leaderOf } from '../server/failover_cases.ts';
+import { keyIn } from '../shards/rig.ts';
+import { ProxyRig } from './rig.ts';
+
+describe.each(Object.keys(CASES))('%s', (name) => {
+  it.each([1, 2])('survives the death of the leader, with %i shards', (shards) => {
+    const rig = new ProxyRig(shards);
+    const client = rig.application();
+    failOver(
+      rig,
+      name,
+      () => client,
+      () => kill(rig, leaderOf(rig)),
+    );
+  });
+
+  it('survives the loss of its answers', () => {
+    const rig = new ProxyRig(2);
+    const client = rig.application();
+    const loseAnswers = () => {
+      for (const id of [1, 2, 3]) rig.network.block(`node${id}`, 'proxy');
+      rig.run(100);
+      for (const id of [1, 2, 3]) {
+        rig.network.resetConnections('proxy', `node${id}`);
+        rig.network.unblock(`node${id}`, 'proxy');
+      }
+      return () => {};
+    };
+    failOver(rig, name, () => client, loseAnswers);
+  });
+});
+
+it('does not wait for a frozen leader', () => {
+  const rig = new ProxyRig();
+  const client = rig.application();
+  expect(client.ask('INCR n')).toBe(1);
+  rig.run(1000);
+  const { process } = rig.machine(rig.leader());
+  const startUs = rig.scheduler.nowUs;
+  process.pause();
+  expect(client.ask('INCR n')).toBe(2);
+  expect(rig.scheduler.nowUs - startUs).toBeLessThan(1_000_000);
+  process.resume();
+  rig.run(2000);
+  expect(client.ask('INCR n')).toBe(3);
+});
+
+it('keeps the login, the bucket, the protocol and the scripts through the restart of every node', () => {
+  const rig = new ProxyRig();
+  const client = rig.application();
+  expect(rig.client().ask('ACL SETUSER app on >secret ~app:* +@all')).toBe('OK');
+  expect(client.ask('AUTH app wrong')).toMatch(/^-WRONGPASS/);
+  expect(client.pipeline('AUTH app secret', 'SELECT 3', 'SET app:k v')).toEqual(['OK', 'OK', 'OK']);
+  const digest = client.ask(['SCRIPT', 'LOAD', "return redis.call('GET', KEYS[1])"]);
+  client.ask('HELLO 3');
+  rig.restartAll();
+  expect(client.ask(`EVALSHA ${digest} 1 app:k`)).toBe('v');
+  expect(client.ask('GET other')).toMatch(/^-NOPERM/);
+  expect(client.raw.askUntilAnswered('*2\r\n$3\r\nGET\r\n$5\r\napp:x\r\n')).toBe('_\r\n');
+  expect(rig.client().pipeline('GET app:k', 'SELECT 3', 'GET app:k')).toEqual([null, 'OK', 'v']);
+});
+
+it.each([1, 2])('keeps WATCH through the restart of every node, with %i shards', (shards) => {
+  const rig = new ProxyRig(shards);
+  const [calm, disturbed] = [rig.application(), rig.application()];
+  const [a, b] = [keyIn(0, 2), keyIn(1, 2)];
+  calm.ask(`WATCH ${a} quiet`);
+  disturbed.ask(`WATCH ${a} ${b}`);
+  rig.restartAll();
+  rig.client().pipeline(`SET ${b} 1`, `DEL ${b}`);
+  expect(disturbed.pipeline('MULTI', 'INCR n', 'EXEC')).toEqual(['OK', 'QUEUED', null]);
+  expect(calm.pipeline('MULTI', 'INCR n', 'EXEC')).toEqual(['OK', 'QUEUED', [1]]);
+});
+
+it.each([
+  ['BLPOP jobs 0', 'RPUSH jobs new', ['jobs', 'new']],
+  ['BLMOVE jobs active LEFT LEFT 0', 'RPUSH jobs new', 'new'],
+  ['XREAD BLOCK 0 STREAMS s $', 'XADD s 2-0 f new', [['s', [['2-0', ['f', 'new']]]]]],
+])('%s waits through the restart of every node', (block, add, answer) => {
+  const rig = new ProxyRig(2);
+  const [client, other] = [rig.application(), rig.application()];
+  other.ask('XADD s 1-0 f old');
+  client.send(block);
+  rig.run(200);
+  rig.restartAll((id) => id === 3 && other.ask(add));
+  expect(client.next()).toEqual(answer);
+});
+
+it('ends a wait at its time, and takes nothing afterwards', () => {
+  const rig = new ProxyRig();
+  const client = rig.application();
+  client.ask('SET warm up');
+  const startUs = rig.scheduler.nowUs;
+  client.send('BLPOP jobs 2');
+  rig.run(500);
+  rig.kill(rig.leader());
+  expect(client.next()).toBe(null);
+  expect(Math.round((rig.scheduler.nowUs - startUs) / 1e5)).toBe(20);
+  expect(client.pipeline('RPUSH jobs a', 'LLEN jobs')).toEqual([1, 1]);
+});
+
+it('takes no element for a client that has left', () => {
+  const rig = new ProxyRig();
+  const client = rig.application();
+  client.send('BLPOP jobs 0');
+  rig.run(500);
+  client.raw.end();
+  rig.run(100);
+  rig.client().ask('RPUSH jobs a');
+  rig.run(500);
+  expect(rig.client().ask('LLEN jobs')).toBe(1);
+});
+
+it('gives a subscriber every message once and in order, while each node restarts', () => {
+  const rig = new ProxyRig();
+  const [subscriber, publisher] = [rig.application(), rig.application()];
+  expect(subscriber.ask('SUBSCRIBE news')).toEqual(['subscribe', 'news', 1]);
+  let sent = 0;
+  const publish = (count: number) => {
+    for (let left = count; left > 0; left--) {
+      expect(publisher.ask(`PUBLISH news ${sent++}`)).toBeTypeOf('number');
+      rig.run(10);
+    }
+  };
+  expect(publisher.ask('PUBLISH news first')).toBe(1);
+  expect(subscriber.next()).toEqual(['message', 'news', 'first']);
+  for (const id of [1, 2, 3, 1, 2, 3]) {
+    publisher.send(`PUBLISH news ${sent++}`);
+    rig.run(0.4 * id);
+    rig.kill(id);
+    expect(publisher.next()).toBeTypeOf('number');
+    publish(50);
+    rig.boot(id);
+    publish(200);
+  }
+  rig.run(1000);
+  const got = [];
+  for (let reply = subscriber.poll(); reply !== undefined; reply = subscriber.poll())
+    got.push(Number(reply[2]));
+  expect(got).toEqual(Array.from({ length: sent }, (_none, at) => at));
+  expect(subscriber.raw.isClosed).toBe(false);
+});
+
+it('follows the cluster when the only node that it was given is removed', () => {
+  const rig = new ProxyRig();
+  const client = rig.application();
+  expect(client.ask('INCR n')).toBe(1);
+  rig.addNode();
+  expect(rig.client(2).ask('MEMBER REMOVE 1')).toBe(1);
+  rig.run(2000);
+  rig.kill(1);
+  expect(client.ask('INCR n')).toBe(2);
+  rig.client(2).ask('ACL SETUSER app on >secret ~* +@all');
+  expect(rig.application().pipeline('AUTH app secret', 'INCR n')).toEqual(['OK', 3]);
+});
+
+it('lets a client wait for a cluster that is still starting, but not for a wrong password', () => {
+  const rig = new ProxyRig();
+  rig.client().ask('ACL SETUSER app on >secret ~* +@all');
+  for (const id of [1, 2, 3]) rig.kill(id);
+  const client = rig.application();
+  client.send('INCR n');
+  rig.run(3000);
+  for (const id of [1, 2]) rig.boot(id);
+  expect(client.next()).toBe(1);
+  const startUs = rig.scheduler.nowUs;
+  expect(client.ask('AUTH app wrong')).toMatch(/^-WRONGPASS/);
+  expect(rig.scheduler.nowUs - startUs).toBeLessThan(1_000_000);
+});
+
+it.each(['SELECT 1', 'AUTH app secret'])('executes nothing after a %s that has got no answer', (command) => {
+  const rig = new ProxyRig(1, { timeoutMs: 1000 });
+  const client = rig.application();
+  client.ask('SET warm up');
+  for (const { process } of rig.machines) process.pause();
+  client.send(command, 'SET k v');
+  expect(client.next()).toMatch(/^-ERR no answer/);
+  for (const { process } of rig.machines) process.resume();
+  rig.run(3000);
+  expect([client.poll(), client.raw.isClosed, rig.client().ask('GET k')]).toEqual([undefined, true, null]);
+});
+
+it('reports an unknown outcome when no majority returns in time, and then closes the connection', () => {
+  const rig = new ProxyRig(1, { timeoutMs: 2000 });
+  const client = rig.application();
+  client.ask('INCR n');
+  const leader = rig.leader();
+  for (const id of [1, 2, 3]) if (id !== leader) rig.kill(id);
+  expect(client.ask('INCR n')).toMatch(/^-ERR unknown outcome/);
+  rig.run(100);
+  expect(client.raw.isClosed).toBe(true);
+  expect(rig.application().ask('GET n')).toMatch(/^-ERR no answer within 2000 ms/);
+});
