@@ -25,7 +25,7 @@ import { emptyCatalogue } from './records/collections.ts';
 import { configurationKey, laneKey, lentStoreKey, timeKey } from './records/key_space.ts';
 import type { KeyValueStore } from './records/key_value_store.ts';
 import { LiveKeys, type MachineState } from './records/live_keys.ts';
-import { encodeStored, NEVER } from './records/stored_value.ts';
+import { encodeStored, encodeStoredRange, NEVER } from './records/stored_value.ts';
 import { Upkeep } from './records/upkeep.ts';
 import { OK } from './requests/answers.ts';
 import type { ApplyContext } from './requests/operation.ts';
@@ -42,6 +42,7 @@ import {
   type Write,
 } from './requests/request.ts';
 import type { Result } from './requests/result.ts';
+import { SetInPayload } from './requests/set_in_payload.ts';
 import { expires } from './requests/write_batch.ts';
 import { decodeWrite, type TimedWrite } from './requests/write_codec.ts';
 import { shardRefusal } from './shard/footprint.ts';
@@ -308,8 +309,15 @@ export class StateMachine {
     this.#moveTime(timeMs, write);
     if (write.type === 'set') {
       const index = this.#keys.revision;
-      const key = lentStoreKey(write.bucket, write.key, 0, write.key.length);
-      store.put(key, encodeStored(write.value, index, NEVER));
+      let key: Uint8Array;
+      if (write instanceof SetInPayload) {
+        const { bucket, payload, keyStart, keyEnd } = write;
+        key = lentStoreKey(bucket, payload, keyStart, keyEnd);
+        store.put(key, encodeStoredRange(payload, keyEnd, payload.length, index, NEVER));
+      } else {
+        key = lentStoreKey(write.bucket, write.key, 0, write.key.length);
+        store.put(key, encodeStored(write.value, index, NEVER));
+      }
       this.#journal.add(index, ChangeKind.Key, key);
       if (store.needsSettling) return this.#finishEntry(write, OK, result);
       return result === 'wanted' ? OK : null;

@@ -1,4 +1,5 @@
 import { copyRange } from '../codec/bytes.ts';
+import { crc32 } from '../codec/crc32.ts';
 import { crc32Range } from '../codec/crc32_range.ts';
 import type { Entry, GroupId, Index, Term } from './entry.ts';
 import {
@@ -104,7 +105,7 @@ export class RecordWriter {
 
   #write(target: Uint8Array, at: number, segment: number, offset: number, payload: Uint8Array): void {
     this.#view.setUint32(RecordField.Length, payload.length, true);
-    this.#view.setUint32(RecordField.PayloadCrc, crc32Range(payload, 0, payload.length), true);
+    this.#view.setUint32(RecordField.PayloadCrc, crc32(payload), true);
     const crc = crc32Range(this.#header, 0, RecordField.HeaderCrc, placeSeed(segment, offset));
     this.#view.setUint32(RecordField.HeaderCrc, crc, true);
     copyRange(target, at, this.#header, 0, RECORD_HEADER_BYTES);

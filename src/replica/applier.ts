@@ -13,7 +13,7 @@ import { witness } from '../base/witness.ts';
 import { hasOrigin } from '../kv/requests/origin.ts';
 import type { RequestOf, Write } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
-import { decodeWriteInSlices, type TimedWrite, withTimeOf } from '../kv/requests/write_codec.ts';
+import { decodeToApply, type TimedWrite, withTimeOf } from '../kv/requests/write_codec.ts';
 import { isWork, SLICE_COST, Slices } from '../kv/slices.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import { type Entry, EntryKind } from '../log/entry.ts';
@@ -202,6 +202,6 @@ export class Applier {
 
 /** The node that has proposed an entry need not decode it, unless it logged other guards than its client gave. */
 function writeOf({ payload }: Entry, proposed: Write | undefined): TimedWrite | Work<TimedWrite> {
-  if (proposed === undefined || hasMissingGuards(proposed)) return decodeWriteInSlices(payload);
+  if (proposed === undefined || hasMissingGuards(proposed)) return decodeToApply(payload);
   return withTimeOf(payload, proposed);
 }

@@ -69,7 +69,10 @@ export async function expectEachJobOnce(
   expect(summary).toContain(
     `${size.jobs} jobs acknowledged, 0 not, 0 of the acknowledged not run, 0 runs repeated, 0 workers exited`,
   );
-  expect(run.errors).not.toMatch(/error|exception|traceback|warn.*redis/i);
+  // Celery warns when it runs as root.
+  expect(run.errors.replace(/^.*_raise_security_error.*$/gm, '')).not.toMatch(
+    /error|exception|traceback|warn.*redis/i,
+  );
 }
 
 /** Counts in a key. The returned function stops it, checks the count, and gives the longest wait for a reply. */

@@ -31,6 +31,7 @@ import { isAdministration, isWrite } from './operation.ts';
 import { afterOrigin, type EntryOrigin, ORIGIN_BITS, originBytes, writeOrigin } from './origin.ts';
 import { BUCKET_BYTES_MAX, isEvaluated, type Request, TIME_MS_MAX, type Write } from './request.ts';
 import { decodeRequest, encodeRequest } from './request_codec.ts';
+import { SetInPayload } from './set_in_payload.ts';
 import { checkEdits } from './write_batch.ts';
 
 const OpCode = { Set: 1, Delete: 2, Other: 3, Batch: 4, Erasing: 5, LanePut: 6, Checksummed: 7 } as const;
@@ -150,6 +151,17 @@ export function decodeWrite(bytes: Uint8Array): TimedWrite {
   const bucket = readBucket(bytes, reader);
   const key = readBytes(bytes, reader);
   return { timeMs, write: { type: 'set', bucket, key, value: bytes.subarray(reader.offset) } };
+}
+
+/** Like `decodeWriteInSlices`, for a write that is only applied. */
+export function decodeToApply(bytes: Uint8Array): TimedWrite | Work<TimedWrite> {
+  if (opCodeIn(bytes) !== OpCode.Set) return decodeWriteInSlices(bytes);
+  const reader = new VarintReader(bytes, afterOrigin(bytes));
+  const timeMs = readTime(reader);
+  const bucket = readBucket(bytes, reader);
+  const length = reader.read();
+  if (length < 0 || reader.offset + length > bytes.length) throw malformed('a field is cut short');
+  return { timeMs, write: new SetInPayload(bucket, bytes, reader.offset, reader.offset + length) };
 }
 
 function decodeOther(bytes: Uint8Array, reader: VarintReader, timeMs: number): TimedWrite {

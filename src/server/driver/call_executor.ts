@@ -123,7 +123,7 @@ export class CallExecutor implements QueueListener {
     for (let at = 0; at < results.length; at++) {
       const call = calls[at];
       const { request, rights } = call;
-      const result = takeMessages(request, results[at], this.#publish);
+      const result = takeMessages(request, results[at], this.#publisherFor(request));
       if (rights !== client.rights && !isWrite(request)) this.#fail(call, RIGHTS_CHANGED);
       else if (result.type !== 'error' && result.type !== 'script-error')
         this.#finish(call, this.#bodyOf(call, result), nowMs);
@@ -143,6 +143,14 @@ export class CallExecutor implements QueueListener {
       ms: nowMs - arrivedAtMs,
       spansShards: node.shards.scripts.seen.has(request),
     });
+  }
+
+  /** A script in a lane may be repeated at another node. Its messages get ids, so that nodes drop the copies. */
+  #publisherFor(request: Request): (message: Message) => void {
+    if (request.type !== 'script' || request.once === undefined) return this.#publish;
+    const { session, number } = request.once;
+    let count = 0;
+    return (message) => this.#publish({ id: `${session} ${number} ${count++}`, ...message });
   }
 
   /** Publishes a script's message. While messages pile up, the connection starts no more requests. */

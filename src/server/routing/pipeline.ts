@@ -272,8 +272,12 @@ export class Pipeline {
     if (this.#results[0] === undefined) {
       const nowMs = options.clock.monotonicMs();
       this.#refusedAtMs ??= nowMs;
-      const isLate = nowMs >= this.#refusedAtMs + (options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs;
+      const { noLeaderMs, answerMs } = options.timeouts ?? DEFAULT_TIMEOUTS;
+      const isSplitting = first !== undefined && isMisrouted(first);
+      const isLate = nowMs >= this.#refusedAtMs + (isSplitting ? answerMs : noLeaderMs);
       if (!isLate && !calls.isStopped) {
+        // A leader has answered, so the wait for the new shard's leader begins only now.
+        if (isSplitting) this.#requester.onProgress?.(nowMs);
         calls.pause(RETRY_MS, () => this.#advance());
         return;
       }

@@ -143,9 +143,12 @@ export class Router {
     requester: Requester | null,
     sinceMs?: number,
   ): void {
-    const { clock, timeouts } = this.#options;
+    const { clock, timeouts, replica } = this.#options;
     const nowMs = clock.monotonicMs();
-    const leaderDeadlineMs = (sinceMs ?? nowMs) + timeouts.noLeaderMs;
+    const leaderDeadlineMs = Math.max(
+      (sinceMs ?? nowMs) + timeouts.noLeaderMs,
+      replica.expectsLeaderUntilMs ?? 0,
+    );
     const job = new Job(batch, done, requester, leaderDeadlineMs, nowMs + timeouts.answerMs);
     job.isForLeader = reader === 'leader';
     this.#dispatch(job, nowMs);
@@ -174,7 +177,8 @@ export class Router {
   get isLongLeaderless(): boolean {
     const { replica, clock, timeouts } = this.#options;
     if (replica.leader !== null) return false;
-    return clock.monotonicMs() > (this.#leaderLostAtMs ?? this.#startedAtMs) + timeouts.noLeaderMs;
+    const sinceMs = this.#leaderLostAtMs ?? this.#startedAtMs;
+    return clock.monotonicMs() > Math.max(sinceMs + timeouts.noLeaderMs, replica.expectsLeaderUntilMs ?? 0);
   }
 
   /** This node has proposed writes and knows no leader that could commit them. */

@@ -16,7 +16,10 @@ import type { OwnOrigin } from './origins.ts';
 export type RoutedReplica = Pick<
   Replica,
   'isLeader' | 'isAlone' | 'leader' | 'leaderTerm' | 'decidedIndex' | 'servesReads' | 'execute'
->;
+> & {
+  /** A shard that a split has just made gets until this time to elect its first leader. */
+  readonly expectsLeaderUntilMs?: number;
+};
 
 export interface RouterOptions {
   readonly group: GroupId;
@@ -67,6 +70,8 @@ export interface Requester {
   readonly waitingSinceMs: number;
   /** The client no longer waits and may have retried elsewhere, so the batch must not start. */
   readonly hasGivenUp: boolean;
+  /** Restarts the wait for a leader. */
+  onProgress?(nowMs: number): void;
 }
 
 export type Done = (results: readonly Result[]) => void;

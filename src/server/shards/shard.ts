@@ -15,6 +15,14 @@ import type { ShardReport } from './shard_report.ts';
 import { LockServer } from './transactions/lock_access.ts';
 import { LockQueue } from './transactions/lock_queue.ts';
 
+/** What a shard needs to know of the rest of the cluster. */
+export interface Neighbours {
+  /** A shard has had no leader for long, so the locks of its transactions may stay. */
+  isDegraded(): boolean;
+  /** Group 1 has a leader. */
+  isWorking(): boolean;
+}
+
 export class Shard implements RoutedReplica {
   readonly first: number;
   readonly group: GroupId;
@@ -27,12 +35,17 @@ export class Shard implements RoutedReplica {
   /** Counts the reviews by `ShardUpkeep`. It starts at the first slot, so that the shards' rarer checks do not coincide. */
   reviews: number;
   readonly #shared: SharedParts;
+  readonly #neighbours: Neighbours;
+  /** When this node learned of the shard. Null once it has known a leader. */
+  #learnedAtMs: number | null;
   #hosted: HostedGroup | null = null;
   #queue: LockQueue | null = null;
   #lockServer: LockServer | null = null;
   #lastLeader: NodeId | null = null;
 
-  constructor(first: number, end: number, shared: SharedParts) {
+  constructor(first: number, end: number, shared: SharedParts, neighbours: Neighbours) {
+    this.#neighbours = neighbours;
+    this.#learnedAtMs = shared.options.clock.monotonicMs();
     this.first = first;
     this.end = end;
     this.reviews = first;
@@ -50,7 +63,10 @@ export class Shard implements RoutedReplica {
     const { clock, timeouts = DEFAULT_TIMEOUTS } = this.#shared.options;
     const queue = this.#queue;
     this.#hosted = hosted;
-    this.#queue = hosted && new LockQueue(hosted, clock, timeouts.noLeaderMs);
+    const { noLeaderMs, answerMs } = timeouts;
+    // A split or a busy key is worth waiting for. The other half of the time is for the answer.
+    const waitMs = () => (this.#neighbours.isDegraded() ? noLeaderMs : Math.max(noLeaderMs, answerMs / 2));
+    this.#queue = hosted && new LockQueue(hosted, clock, waitMs);
     this.#lockServer = hosted && new LockServer(hosted, this.#shared.options, this.#shared.onFailure);
     queue?.review();
     this.noticeLeader();
@@ -78,6 +94,11 @@ export class Shard implements RoutedReplica {
     const isReported = report !== null && report.state !== 'retired' && peers.isUp(report.leader);
     if (isReported && report.term > (replica?.raft.term ?? 0)) return report.leader;
     return replica?.leader ?? (isReported && !this.isCurrent ? report.leader : null);
+  }
+
+  get expectsLeaderUntilMs(): number {
+    const { answerMs } = this.#shared.options.timeouts ?? DEFAULT_TIMEOUTS;
+    return this.#learnedAtMs !== null && this.#neighbours.isWorking() ? this.#learnedAtMs + answerMs : 0;
   }
 
   get leaderTerm(): Term {
@@ -132,6 +153,7 @@ export class Shard implements RoutedReplica {
     const { leader } = this;
     if (leader === this.#lastLeader) return;
     this.#lastLeader = leader;
+    this.#learnedAtMs = null;
     this.router.onLeaderChange();
   }
 }

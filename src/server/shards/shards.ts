@@ -22,7 +22,7 @@ import type { NodeState } from './placement/placement.ts';
 import { ShardSettings } from './placement/shard_settings.ts';
 import { StopCheck } from './placement/stop_check.ts';
 import { ReviewSchedule } from './review_schedule.ts';
-import { Shard } from './shard.ts';
+import { type Neighbours, Shard } from './shard.ts';
 import { ShardCalls } from './shard_calls.ts';
 import type { ShardContext } from './shard_context.ts';
 import { ShardGossip } from './shard_gossip.ts';
@@ -74,8 +74,12 @@ export class Shards implements ShardContext {
     this.peers = shared.peers;
     this.first = shared.first();
     this.#startedAtMs = options.clock.monotonicMs();
+    const neighbours: Neighbours = {
+      isDegraded: () => this.map.all.some(({ router }) => router.isLongLeaderless),
+      isWorking: () => this.first.replica.leader !== null,
+    };
     this.map = new ShardMap((first, end) => {
-      const shard = new Shard(first, end, shared);
+      const shard = new Shard(first, end, shared, neighbours);
       routers.set(shard.group, shard.router);
       if (this.calls.isStopped) shard.router.stop();
       this.#planPulse();

@@ -116,7 +116,7 @@ export class CrossShard {
       const result = yield* this.#try(this.#newAttempt(request, number, requester), request, once);
       if (result !== AGAIN || clock.monotonicMs() >= deadlineMs) return result;
       // The first attempt waits for no lock, so its time does not count. It may have waited for a long script.
-      if (number === 0) deadlineMs = clock.monotonicMs() + timeouts.answerMs / 2;
+      if (number === 0) deadlineMs = clock.monotonicMs() + timeouts.answerMs;
       sometimes('a transaction over several shards begins again');
     }
   }

@@ -18,7 +18,7 @@ interface Waiter {
   readonly done: BatchDone;
   readonly caller: Caller | null;
   readonly names: LockNames;
-  readonly deadlineMs: number;
+  readonly sinceMs: number;
   /** The applied index at the last attempt. Infinite during an attempt. */
   triedAt: number;
 }
@@ -29,10 +29,10 @@ const STILL_LOCKED: BatchOutcome = { results: [], refusal: LOCKED };
 export class LockQueue {
   readonly #group: Pick<HostedGroup, 'replica' | 'stateMachine'>;
   readonly #clock: Clock;
-  readonly #waitMs: number;
+  readonly #waitMs: () => number;
   readonly #waiters = new Set<Waiter>();
 
-  constructor(group: Pick<HostedGroup, 'replica' | 'stateMachine'>, clock: Clock, waitMs: number) {
+  constructor(group: Pick<HostedGroup, 'replica' | 'stateMachine'>, clock: Clock, waitMs: () => number) {
     this.#group = group;
     this.#clock = clock;
     this.#waitMs = waitMs;
@@ -63,11 +63,12 @@ export class LockQueue {
     if (this.#waiters.size === 0) return;
     const { replica, stateMachine } = this.#group;
     const nowMs = this.#clock.monotonicMs();
+    const waitMs = this.#waitMs();
     for (const waiter of [...this.#waiters]) {
       const [first] = waiter.batch;
       if (waiter.triedAt === Number.POSITIVE_INFINITY || !this.#waiters.has(waiter)) continue;
       if (
-        nowMs >= waiter.deadlineMs ||
+        nowMs >= waiter.sinceMs + waitMs ||
         !replica.isLeader ||
         replica.isStopped ||
         waiter.caller?.hasGivenUp === true
@@ -110,7 +111,7 @@ export class LockQueue {
       done,
       caller,
       names,
-      deadlineMs: this.#clock.monotonicMs() + this.#waitMs,
+      sinceMs: this.#clock.monotonicMs(),
       triedAt,
     });
     this.#group.replica.review();

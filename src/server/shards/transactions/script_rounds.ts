@@ -277,7 +277,7 @@ export class ScriptRounds {
       : [];
     for (const queue of queues) {
       const own = results.get(queue) ?? [];
-      if (queue.failures++ === 0) queue.deadlineMs = this.#nowMs + answerMs / 2;
+      if (queue.failures++ === 0) queue.deadlineMs = this.#nowMs + answerMs;
       if (isUnknown(failure)) {
         if (own.length > 0) queue.done(own.map(() => failure));
       } else if (
