@@ -12,6 +12,7 @@ import { benchInstructions } from './instructions/main.ts';
 import { benchMemory } from './memory.ts';
 import { benchMetrics } from './metrics.ts';
 import { benchPaired } from './paired.ts';
+import { benchProxy } from './proxy.ts';
 import { benchQueue } from './queue.ts';
 import { benchReads } from './reads.ts';
 import { benchRebuild } from './rebuild.ts';
@@ -29,6 +30,7 @@ const BENCHES: Readonly<
   app: { what: 'one shared ioredis connection with mixed commands, against Redis', run: benchApp },
   types: { what: "Redis' collections, blocking and BullMQ, beside Redis", run: benchTypes },
   drivers: { what: 'each driver against the Redis client of its language', run: benchDrivers },
+  proxy: { what: 'the proxy against a follower; BullMQ on shards without a tag', run: benchProxy },
   paired: { what: 'this checkout against another, in many short turns', run: benchPaired },
   counts: { what: 'system calls, hand-offs, messages and bytes per operation', run: benchCounts },
   instructions: { what: 'instructions per operation, counted by valgrind', run: benchInstructions },

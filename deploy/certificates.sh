@@ -1,6 +1,6 @@
 #!/bin/sh
-# Makes an authority and the certificates node, admin and backup, with OpenSSL 3. The nodes' certificate is valid for
-# localhost and for each NAME, which is a host name or an address. A second run renews all three, with the same authority.
+# Makes an authority and the certificates node, admin, backup and proxy, with OpenSSL 3. The nodes' certificate is valid for
+# localhost and for each NAME, which is a host name or an address. A second run renews all four, with the same authority.
 set -eu
 if [ $# -lt 1 ]; then
   echo "usage: sh certificates.sh DIRECTORY [NAME...]" >&2
@@ -38,5 +38,6 @@ issue() {
 issue node -subj /CN=envelopedb-node -addext "subjectAltName=$names"
 issue admin -subj /CN=admin
 issue backup -subj /CN=backup
+issue proxy -subj /CN=envelopedb-proxy
 # A container reads these as another user. The directory keeps the users of this machine out.
 chmod 644 ca.crt node.crt node.key

@@ -45,11 +45,11 @@ export const measureBullMq: Part = async (servers, { rounds }) => {
   return [['BullMQ', 'jobs added and done/s', 'x Redis', 'leader us', 'follower us'], ...lines];
 };
 
-export async function runJobs(port: number, jobs: number): Promise<LoadResult> {
+export async function runJobs(port: number, jobs: number, prefix = 'bull'): Promise<LoadResult> {
   const { Queue, Worker }: BullMq = createRequire(join(await nodeLibraries(), 'bench.js'))('bullmq');
   const [name, connection] = [`bench${queues++}`, { host: '127.0.0.1', port }];
-  const queue = new Queue(name, { connection });
-  const worker = new Worker(name, async () => {}, { connection, concurrency: CONCURRENCY });
+  const queue = new Queue(name, { connection, prefix });
+  const worker = new Worker(name, async () => {}, { connection, prefix, concurrency: CONCURRENCY });
   let [added, done] = [0, 0];
   const finished = new Promise<void>((resolve, reject) => {
     worker.on('completed', () => ++done === jobs && resolve());

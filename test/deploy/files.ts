@@ -1,8 +1,8 @@
 /** Reads the files of `deploy`, and the commands that docs/deploy.md gives for them. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { onTestFailed, onTestFinished, vi } from 'vitest';
-import { Lab, type Program, ROOT } from './lab.ts';
+import { expect, onTestFailed, onTestFinished, vi } from 'vitest';
+import { type Host, Lab, type Program, ROOT } from './lab.ts';
 
 export function deployFile(name: string): string {
   return readFileSync(join(ROOT, 'deploy', name), 'utf8');
@@ -57,3 +57,16 @@ export function until<T>(check: () => T | Promise<T>): Promise<T> {
 
 export const asUser = (name: string, directory = 'tls'): string =>
   `--tls-ca ${directory}/ca.crt --tls-cert ${directory}/${name}.crt --tls-key ${directory}/${name}.key`;
+
+/** Makes a user at the node, and writes through the proxy on the host's loopback. */
+export async function expectProxyWorks(lab: Lab, host: Host, node: string): Promise<void> {
+  await lab.shell(
+    host,
+    `echo 'ACL SETUSER app on >secret ~* +@all' | envelopedb cli ${node} ${asUser('admin')}`,
+  );
+  const script = `const socket = net.connect(6379, '127.0.0.1');
+    socket.end('GET k\\r\\nAUTH app secret\\r\\nSET proxied yes\\r\\n').pipe(process.stdout);`;
+  await until(async () =>
+    expect(await lab.run(host, { command: ['node', '-e', script] })).toMatch(/^-NOAUTH .*\r\n\+OK\r\n\+OK/),
+  );
+}

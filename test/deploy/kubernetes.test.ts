@@ -2,12 +2,12 @@
  * Runs the pods of deploy/kubernetes.yaml in a `Lab`. The test plays controller, kubelet and DNS by their documented rules:
  * in which order pods start, when their names resolve, and where probes come from.
  */
-import { cpSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, cpSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { LOADER } from '../loader.ts';
-import { asUser, deployFile, documented, inImage, labOfTest, until } from './files.ts';
+import { asUser, deployFile, documented, expectProxyWorks, inImage, labOfTest, until } from './files.ts';
 import {
   HAS_LAB,
   type Host,
@@ -140,6 +140,34 @@ class Pod {
   }
 }
 
+/** @param behindService A pod that the service `envelopedb` leads to. */
+async function expectSidecarWorks(lab: Lab, behindService: Host): Promise<void> {
+  const { initContainers, volumes } = parseAllDocuments(deployFile('sidecar.yaml'))[0].toJS().spec.template
+    .spec;
+  const [{ args, env, ports, startupProbe, volumeMounts }]: Container[] = initContainers;
+  const creation = documented('Kubernetes', `generic ${volumes[0].secret.secretName}`);
+  const source = lab.makeDirectory('secret/proxy');
+  for (const [, file] of creation.matchAll(/--from-file=(\S+)/g))
+    cpSync(join(lab.directory, file), join(source, basename(file)));
+  // Kubernetes makes the files of a secret readable by all.
+  chmodSync(join(source, 'proxy.key'), 0o644);
+  chmodSync(join(source, 'proxy.crt'), 0o644);
+  lab.setName('envelopedb', behindService.address);
+  const host = await lab.addHost();
+  const environment = Object.fromEntries(env.map(({ name, value = '' }) => [name, value]));
+  const mounts: Mount[] = [
+    { source, target: volumeMounts[0].mountPath, access: 'ro' },
+    // The image's working directory.
+    { source: lab.makeDirectory('sidecar'), target: '/data', access: 'ro' },
+  ];
+  const sidecar = lab.start(host, inImage({ command: args, environment, mounts }));
+  const port = ports.find(({ name }) => name === startupProbe.httpGet?.port)?.containerPort;
+  const probe = `http.get('http://${host.address}:${port}${startupProbe.httpGet?.path}', ({ statusCode }) => process.exit(statusCode < 400 ? 0 : 3))`;
+  await until(() => lab.run(behindService, { command: ['node', '-e', probe] }));
+  await expectProxyWorks(lab, host, 'envelopedb:9001');
+  expect(await sidecar.stop()).toBe(0);
+}
+
 it('both services and the disruption budget select the pods, and the budget keeps a majority running', () => {
   const { labels } = set.template.metadata;
   expect(peers).toMatchObject({ clusterIP: 'None', selector: labels });
@@ -178,6 +206,8 @@ it.skipIf(!HAS_LAB)(
     await Promise.all(pods.map((pod) => pod.becomeReady()));
     // A forwarded port arrives on the pod's loopback.
     await until(() => lab.shell(pods[0].life.host, documented('Kubernetes', 'users.txt')));
+
+    await expectSidecarWorks(lab, pods[0].life.host);
 
     const names = pods.map(({ dnsName }) => dnsName);
     const writer = lab.start(

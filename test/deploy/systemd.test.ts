@@ -2,10 +2,15 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { asUser, deployFile, documented, labOfTest, until } from './files.ts';
+import { asUser, deployFile, documented, expectProxyWorks, labOfTest, until } from './files.ts';
 import { HAS_LAB, type Lab, LEFT_OUT, type Mount, type Program } from './lab.ts';
 
-const UNITS = ['envelopedb.service', 'envelopedb-backup.service', 'envelopedb-backup.timer'];
+const UNITS = [
+  'envelopedb.service',
+  'envelopedb-backup.service',
+  'envelopedb-backup.timer',
+  'envelopedb-proxy.service',
+];
 const DAY_SECONDS = 86_400;
 
 /**
@@ -16,10 +21,15 @@ function programsOf(lab: Lab, unit: string, machine: string): Program[] {
   const text = deployFile(`systemd/${unit}`).replaceAll('\\\n', ' ');
   const values = (name: string) =>
     [...text.matchAll(new RegExp(`^${name}=(.*)$`, 'gm'))].map(([, value]) => value);
-  const [state] = values('StateDirectory');
   const mounts: Mount[] = [
     { source: lab.makeDirectory(`${machine}/tmp`), target: '/tmp', access: 'rw' },
-    { source: lab.makeDirectory(`${machine}/${state}`), target: `/var/lib/${state}`, access: 'rw' },
+    ...values('StateDirectory').map(
+      (state): Mount => ({
+        source: lab.makeDirectory(`${machine}/${state}`),
+        target: `/var/lib/${state}`,
+        access: 'rw',
+      }),
+    ),
     { source: lab.makeDirectory(`${machine}/etc`), target: '/etc/envelopedb', access: 'ro' },
   ];
   return values('ExecStart').map((line) => ({
@@ -54,6 +64,18 @@ it.skipIf(!HAS_LAB)(
     );
     await until(() => lab.shell(hosts[0], documented('systemd', 'users.txt')));
     expect(await lab.shell(hosts[0], documented('systemd', 'can-stop'))).toContain('may be stopped');
+
+    const application = await lab.addHost();
+    lab.makeDirectory('application/etc');
+    await lab.shell(
+      application,
+      `cp ${documented('systemd', 'proxy.toml')
+        .match(/\S+\.(toml|crt|key)/g)
+        ?.join(' ')} application/etc`,
+    );
+    const proxy = lab.start(application, programsOf(lab, UNITS[3], 'application')[0]);
+    await expectProxyWorks(lab, application, 'db1.example:9001');
+    expect(await proxy.stop()).toBe(0);
 
     const backups = lab.makeDirectory(`${machines[0]}/envelopedb-backups`);
     for (const [name, days] of [

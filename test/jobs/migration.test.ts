@@ -1,4 +1,4 @@
-/** Runs the five commands of docs/redis.md as they are written, on free ports. */
+/** Runs the commands of docs/redis.md as they are written, on free ports. */
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
@@ -14,7 +14,7 @@ import { nodeLibraries } from './node_libraries.ts';
 import { Program } from './program.ts';
 
 const PAGE = readFileSync('docs/redis.md', 'utf8');
-const PORTS = ['9001', '9002', '9003', '6379'];
+const PORTS = ['9001', '9002', '9003', '6379', '6380'];
 const hasTools = REDIS_7 !== undefined && spawnSync('redis-cli', ['--version']).status === 0;
 
 function blockOf(language: string): string {
@@ -22,14 +22,13 @@ function blockOf(language: string): string {
 }
 
 it.skipIf(!canRun('the move from Redis', hasTools ? null : 'Redis 7.0 with redis-cli'))(
-  'moves a BullMQ application from Redis to three nodes in five commands',
+  'moves a BullMQ application from Redis to three nodes in six commands',
   async () => {
     const libraries = await nodeLibraries();
     const directory = mkdtempSync(join(tmpdir(), 'envelopedb-move-'));
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
     symlinkSync(libraries, join(directory, 'node_modules'));
     cpSync('test/jobs/node/mail_app.mjs', join(directory, 'app.mjs'));
-    writeFileSync(join(directory, 'connection.mjs'), blockOf('js'));
     const firstPort = await freeRange(PORTS.length);
     const real = (port: string) => firstPort + PORTS.indexOf(port);
     const start = (line: string, output: string[] = []) => {
@@ -47,7 +46,7 @@ it.skipIf(!canRun('the move from Redis', hasTools ? null : 'Redis 7.0 with redis
     const [redisLog, clusterLog, sentBefore, sentAfter]: string[][] = [[], [], [], []];
     const redis = start(`exec -a redis-server ${REDIS_7} --bind 127.0.0.1 --port 6379`, redisLog);
     await until(() => expect(redisLog.join()).toMatch(/ready to accept/i));
-    const oldApp = start('HOLD=1 REDIS_URLS=redis://127.0.0.1:6379 exec node app.mjs', sentBefore);
+    const oldApp = start('HOLD=1 REDIS_URL=redis://127.0.0.1:6379 exec node app.mjs', sentBefore);
     writeFileSync(join(directory, 'app.pid'), String(oldApp.pid));
     const oldQueue = openQueue('6379');
     const waiting = Array.from({ length: 200 }, (_none, number) => `waiting ${number}`);
@@ -59,10 +58,11 @@ it.skipIf(!canRun('the move from Redis', hasTools ? null : 'Redis 7.0 with redis
     await oldQueue.close();
 
     const commands = blockOf('sh').split('\n');
-    expect(commands).toHaveLength(5);
-    const [startNodes, stopApp, copy, stopRedis, startApp] = commands;
+    expect(commands).toHaveLength(6);
+    const [startNodes, startProxy, stopApp, copy, stopRedis, startApp] = commands;
     start(startNodes, clusterLog);
     await until(() => expect(clusterLog.join()).toContain('a prompt'));
+    start(startProxy);
     await run(stopApp);
     expect(await oldApp.exitCode).toBe(0);
     await run(copy);

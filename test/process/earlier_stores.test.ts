@@ -20,9 +20,11 @@ import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
+import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
 import { HELD as SECOND_VERSIONS } from '../fixtures/with_second_versions.ts';
 import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
 import { HELD as SHARDS } from '../fixtures/with_shards.ts';
+import { HELD as SPANNING_SCRIPTS } from '../fixtures/with_spanning_scripts.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
@@ -108,6 +110,8 @@ it.each([
   ['with-second-versions', 'b743bc5', SECOND_VERSIONS],
   ['with-checksums', '36a89e9', CHECKSUMS],
   ['with-bundles', 'e316261', BUNDLES],
+  ['with-origins', 'b5c2dc8', ORIGINS],
+  ['with-spanning-scripts', 'b5c2dc8', SPANNING_SCRIPTS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });

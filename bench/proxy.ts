@@ -1,0 +1,87 @@
+/** `npm run bench -- proxy`: what the proxy costs against a follower, and what BullMQ pays for a split without a `{tag}`. */
+import { parseArgs } from 'node:util';
+import { count } from '../sim/cli/arguments.ts';
+import { ProcessCluster } from '../test/process/cluster.ts';
+import { ProxyProcess } from '../test/process/proxy_process.ts';
+import { APP_WORKLOADS, fillForApps, runApp } from './app_load.ts';
+import { measure, measureInTurns } from './rounds.ts';
+import { type Server, startCluster } from './servers.ts';
+import { formatTable } from './table.ts';
+import { runJobs } from './types/bullmq.ts';
+
+const USAGE = 'Usage: npm run bench -- proxy [--rounds 3] [--only rate|tags]\n';
+const WARM_UP_SECONDS = 4;
+const SHARDS = 4;
+const JOBS = 2000;
+
+export async function benchProxy(args: readonly string[]): Promise<void> {
+  const options = {
+    rounds: { type: 'string' },
+    only: { type: 'string' },
+    help: { type: 'boolean' },
+  } as const;
+  const { values } = parseArgs({ args: [...args], options });
+  if (values.help === true) {
+    process.stdout.write(USAGE);
+    return;
+  }
+  const rounds = count(values.rounds, 'rounds', 3, 1);
+  if (values.only !== 'tags') await compareRates(rounds);
+  if (values.only !== 'rate') await compareTags(rounds);
+}
+
+async function compareRates(rounds: number): Promise<void> {
+  const server = await startCluster();
+  const proxy = await ProxyProcess.start(server.ports);
+  try {
+    const ports = [server.ports[1], proxy.port];
+    const loads = [
+      ...APP_WORKLOADS.map((workload) => ({
+        name: workload.name,
+        run: (port: number, seconds: number) => runApp(port, workload, seconds),
+      })),
+      { name: 'BullMQ jobs', run: (port: number) => runJobs(port, JOBS) },
+    ];
+    const lines = [['calls a second', 'follower', 'proxy', 'ratio']];
+    await fillForApps(ports[0]);
+    for (const { name, run } of loads) {
+      for (const port of ports) await run(port, WARM_UP_SECONDS);
+      const rows = ports.map((port, at) => ({
+        name: `${name}: ${lines[0][at + 1]}`,
+        run: () => measure(server, () => run(port, 1)),
+      }));
+      lines.push(lineOf(name, await measureInTurns(rows, rounds)));
+    }
+    process.stdout.write(formatTable(lines));
+  } finally {
+    await proxy.end();
+    await server.stop();
+  }
+}
+
+async function compareTags(rounds: number): Promise<void> {
+  const cluster = await ProcessCluster.start();
+  try {
+    await cluster.leader();
+    await cluster.split(SHARDS);
+    const { ports } = cluster;
+    const server: Server = {
+      ports,
+      pids: ports.map((port) => cluster.pidOf(port)),
+      stop: () => cluster.stop(),
+    };
+    const rows = ['{bull}', 'bull'].map((prefix) => ({
+      name: `prefix ${prefix}`,
+      run: () => measure(server, () => runJobs(ports[0], JOBS, prefix)),
+    }));
+    for (const { run } of rows) await run();
+    const line = lineOf(`BullMQ, ${SHARDS} shards`, await measureInTurns(rows, rounds));
+    process.stdout.write(formatTable([['jobs a second', 'with a tag', 'without', 'ratio'], line]));
+  } finally {
+    await cluster.stop();
+  }
+}
+
+function lineOf(name: string, [first, second]: readonly { readonly rate: number }[]): string[] {
+  return [name, first.rate.toFixed(0), second.rate.toFixed(0), (second.rate / first.rate).toFixed(2)];
+}
