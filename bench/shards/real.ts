@@ -258,7 +258,6 @@ export function measureFailover(): Promise<Row[]> {
     await writeAll();
     const startMs = performance.now();
     process.kill(pids[2], 'SIGKILL');
-    // A write that is sent to the dying node has an unknown outcome.
     await eventually('a write to each shard', 30_000, () => writeAll().catch(() => null));
     return [
       [

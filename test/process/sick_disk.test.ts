@@ -116,7 +116,7 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
     sicken(leader, 'sync', '', HANGS);
     const inFlight = ask(own, 'SET', 'a', '1');
     expect(await writeUntilReplaced(followers[0], leader)).toBeLessThan(RESUME_MS);
-    expect(await Promise.race([inFlight, cluster.info(leader)])).toMatch(/^ERR unknown outcome/);
+    expect(await inFlight).toBe('OK');
     expect(await ask(own, 'SET', 'a', '2')).toBe('OK');
     expect(await ask(own, 'GET', 'a')).toBe('2');
     expect(await ask(own, 'MEMBER', 'TRANSFER', id)).toMatch(/cannot lead: its disk/);
