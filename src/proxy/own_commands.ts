@@ -10,7 +10,7 @@ import { DEFAULT_SENTINEL_NAMES, sentinelReply } from '../protocol/sentinel_comm
 import { CLIENT_HANDLERS, SYNTAX_ERROR } from '../server/handlers/client_commands.ts';
 import { helloReply, NO_AUTH, parseHello, WRONG_PASSWORD } from '../server/handlers/login_commands.ts';
 import type { Parsed } from './command_input.ts';
-import { ANONYMOUS, type Credentials, failureOf } from './logins.ts';
+import { ANONYMOUS, type Credentials, failureOf, type Login } from './logins.ts';
 import { isError } from './part.ts';
 import type { ProxyClient } from './proxy_client.ts';
 import type { ProxyParts } from './proxy_parts.ts';
@@ -38,6 +38,7 @@ export class OwnCommands {
   readonly #parts: ProxyParts;
   readonly #host: OwnCommandsHost;
   #subscriberEngine: Engine | null = null;
+  #subscriberLogin: Login | null = null;
   #isClosed = false;
 
   constructor(client: ProxyClient, parts: ProxyParts, host: OwnCommandsHost) {
@@ -58,8 +59,7 @@ export class OwnCommands {
     if (name === 'hello') this.#hello(args, done);
     else if (name === 'auth')
       this.#logIn(credentialsOf(args), WRONG_PASSWORD, (refusal) => done(refusal ?? OK));
-    else if (name.endsWith('subscribe'))
-      this.#subscriptions().change(name, args, { input: bytes, ...this.#client.state }, done);
+    else if (name.endsWith('subscribe')) this.#subscribe(name, args, bytes, done);
     else if (!CHECKED.test(name)) done(this.#answer(name, args));
     else this.#check(bytes, (refusal) => done(refusal ?? this.#answer(name, args)));
   }
@@ -67,18 +67,33 @@ export class OwnCommands {
   /** Ends the client's subscriptions and its login. */
   reset(): void {
     const client = this.#client;
-    const { logins } = this.#parts;
-    client.subscriber?.close();
-    client.subscriber = null;
-    if (this.#subscriberEngine !== null) logins.closeEngine(this.#subscriberEngine);
-    this.#subscriberEngine = null;
-    if (client.login !== null) logins.release(client.login);
+    this.#endSubscriptions();
+    if (client.login !== null) this.#parts.logins.release(client.login);
     client.login = null;
   }
 
   close(): void {
     this.#isClosed = true;
     this.reset();
+  }
+
+  #endSubscriptions(): void {
+    this.#client.subscriber?.close();
+    this.#client.subscriber = null;
+    if (this.#subscriberEngine !== null) this.#parts.logins.closeEngine(this.#subscriberEngine);
+    this.#subscriberEngine = null;
+  }
+
+  /** Subscriptions stay with the login that has made the first of them. After another AUTH, both must allow a new one. */
+  #subscribe(name: string, args: readonly Uint8Array[], input: Uint8Array, done: Answer): void {
+    const client = this.#client;
+    const change = (): void => this.#subscriptions().change(name, args, { input, ...client.state }, done);
+    if (!client.isSubscribed && this.#subscriberLogin !== client.login) {
+      this.#endSubscriptions();
+      this.#subscriberLogin = client.login;
+    }
+    if (this.#subscriberLogin === client.login) change();
+    else this.#check(input, (refusal) => (refusal !== null ? done(refusal) : this.#isClosed || change()));
   }
 
   #logIn(credentials: Credentials, wrong: Reply, done: (refusal: Reply | null) => void): void {

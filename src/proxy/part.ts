@@ -7,6 +7,7 @@ import type { Outcome } from '../base/errors.ts';
 import { sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { witness } from '../base/witness.ts';
+import { DriverError } from '../client/driver/driver_error.ts';
 import type { Call } from '../client/driver/engine/call.ts';
 import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
@@ -35,6 +36,8 @@ export interface PartOwner {
   readBytes: number;
   /** A unit that went alone has got its reply. */
   onAnswered(unit: Unit, answer: Relayed): void;
+  /** Some units have their replies, and others not yet. Call `send` when there is room for more. */
+  onProgress(part: Part): void;
   /** Called once. With an error, the first `sent` units without a reply were in the call that has failed. */
   onPartDone(
     failure: { readonly error: Error; readonly units: readonly Unit[]; readonly sent: number } | null,
@@ -59,6 +62,11 @@ export class Part {
 
   get isBlocked(): boolean {
     return this.#waitsUntilMs !== null && isBlocking(this.#units[0].last.command);
+  }
+
+  /** Its first unit without a reply. */
+  get next(): Unit {
+    return this.#units[0];
   }
 
   send(): void {
@@ -132,9 +140,12 @@ export class Part {
   #onOutcome(units: readonly Unit[], outcome: Outcome<Relayed>): void {
     const owner = this.#owner;
     this.#call = null;
-    if (!outcome.ok) {
+    if (!outcome.ok || (outcome.value.status === RelayStatus.SINGLY && units.length === 1)) {
       this.#waitsUntilMs = null;
-      owner.onPartDone({ error: outcome.error, units: this.#units, sent: units.length });
+      const error = outcome.ok
+        ? new DriverError('INVALID', 'a node cannot execute this transaction')
+        : outcome.error;
+      owner.onPartDone({ error, units: this.#units, sent: units.length });
       return;
     }
     const { status, replies } = outcome.value;
@@ -150,8 +161,9 @@ export class Part {
       this.#singles = Math.max(0, this.#singles - answered);
       this.#waitsUntilMs = null;
     }
-    if (this.#units.length > 0) this.send();
-    else owner.onPartDone(null);
+    if (this.#units.length === 0) owner.onPartDone(null);
+    else if (isWaiting || status === RelayStatus.SINGLY) this.send();
+    else owner.onProgress(this);
   }
 
   /** Gives the units their replies, and returns how many have one. */

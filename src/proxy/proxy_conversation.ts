@@ -71,6 +71,8 @@ export class ProxyConversation {
     }
     const source = this.#sourceOf(parsed);
     if (command.verb === 'evalsha' && source === null) return this.refuse(parsed, NO_SCRIPT);
+    if (block.isOpen && isOwn(command))
+      return this.refuse(parsed, errorReply(`'${found?.name}' does not work inside MULTI through the proxy`));
     if (block.isOpen) return block.add(parsed, source);
     if (command.verb === 'say') return command.reply;
     if (command.verb !== 'unwatch')

@@ -37,6 +37,7 @@ const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
 /** The session stops reading from the connection while this much input waits for earlier commands to finish. */
 const WAITING_BYTES_MAX = 64 * 1024;
 const ARRAY = new Uint8Array([0x2a]);
+const SENT = new Uint8Array(0);
 const NO_MEMORY = failureReply('overloaded', MEMORY_FULL);
 
 export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner, OwnCommandsHost {
@@ -53,6 +54,10 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
   #round = new Round();
   #startedAtMs = 0;
   #parts: Part[] = [];
+  /** Parts that wait until the client has read more replies. */
+  readonly #stalled = new Set<Part>();
+  /** The replies of the round that wait for earlier ones. */
+  #heldReplyBytes = 0;
   /** The parts of the round that are not done, or 1 during a command of the proxy's own. */
   #busy = 0;
   /** What could not join the last round: a command that is not interpreted yet, or a unit. */
@@ -101,6 +106,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     return (
       this.#input.heldBytes +
       this.#round.bytes +
+      this.#heldReplyBytes +
       this.#conversation.heldBytes +
       this.#connection.bufferedBytes
     );
@@ -141,6 +147,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
 
   onDrain(): void {
     this.#activeAtMs = this.clock.monotonicMs();
+    this.#resumeParts();
     this.#proceed();
   }
 
@@ -180,6 +187,26 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
   onPartDone(failure: Parameters<PartOwner['onPartDone']>[0]): void {
     if (failure !== null) this.#fail(failure.error, failure.units, failure.sent);
     if (--this.#busy === 0) this.#reply();
+    else if (this.#stalled.size > 0) this.#resumeParts();
+  }
+
+  onProgress(part: Part): void {
+    this.#stalled.add(part);
+    this.#resumeParts();
+  }
+
+  /** Sends the replies that are due, and lets the parts go on for whose replies there is room. */
+  #resumeParts(): void {
+    if (this.#stalled.size === 0 || this.#ending === 'closed') return;
+    const round = this.#round;
+    this.#sendReplies(round.takeAnswered());
+    this.#heldReplyBytes = round.replyBytes;
+    this.#proxy.memory.update(this);
+    for (const part of [...this.#stalled]) {
+      const heldBytes = part.next === round.units[0] ? 0 : this.#heldReplyBytes;
+      const hasRoom = this.#connection.bufferedBytes + heldBytes < UNREAD_BYTES_MAX;
+      if (hasRoom && this.#stalled.delete(part)) part.send();
+    }
   }
 
   /** Collects and executes rounds until one is in flight or the input is used up. */
@@ -309,26 +336,33 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     }
   }
 
-  /** Sends the replies of the round, in one write. */
+  /** Sends the remaining replies of the round. */
   #reply(): void {
     const { units } = this.#round;
-    const { statistics } = this.#proxy;
     this.#round = new Round();
     this.#unblocked = null;
+    this.#heldReplyBytes = 0;
     if (this.#ending === 'closed') return;
-    this.#activeAtMs = this.clock.monotonicMs();
-    const replies: Uint8Array[] = [];
-    for (const { last, reply } of units) {
-      assert(reply !== null, 'a round ends when all its units are answered');
-      statistics.of(last.found).durations.add(this.#activeAtMs - this.#startedAtMs);
-      replies.push(reply);
-    }
-    if (replies.length > 0) this.#write(replies);
+    this.#sendReplies(units);
     // Continue later, so that the next round does not re-enter the engine.
     const hasWork =
       this.#next !== null || !this.client.parser.isEmpty || this.#hasInputEnded || this.#ending !== 'no';
     if (hasWork && !this.#isProceeding) this.clock.later(this.#proceed);
     else this.#proxy.memory.update(this);
+  }
+
+  #sendReplies(units: readonly Unit[]): void {
+    const { statistics } = this.#proxy;
+    this.#activeAtMs = this.clock.monotonicMs();
+    const replies: Uint8Array[] = [];
+    for (const unit of units) {
+      assert(unit.reply !== null, 'a unit is answered before its turn');
+      statistics.of(unit.last.found).durations.add(this.#activeAtMs - this.#startedAtMs);
+      replies.push(unit.reply);
+      // The round's parts still refer to the unit.
+      unit.reply = SENT;
+    }
+    if (replies.length > 0) this.#write(replies);
   }
 
   #write(parts: readonly Uint8Array[]): void {
@@ -350,6 +384,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
   #release(): void {
     this.#ending = 'closed';
     for (const part of this.#parts) part.cancel();
+    this.#stalled.clear();
     this.#input.abandon();
     this.#own.close();
   }

@@ -23,6 +23,17 @@ export class Round {
   #isOrdered = false;
   #isClosed = false;
 
+  /** Removes the units that have their replies, up to the first that has none. */
+  takeAnswered(): Unit[] {
+    const count = this.units.findIndex(({ reply }) => reply === null);
+    return this.units.splice(0, count < 0 ? this.units.length : count);
+  }
+
+  /** The bytes of the replies that wait for an earlier one. */
+  get replyBytes(): number {
+    return this.units.reduce((sum, { reply }) => sum + (reply?.length ?? 0), 0);
+  }
+
   get isFull(): boolean {
     return this.#isClosed || this.#commands >= ROUND_COMMANDS.value || this.bytes >= ROUND_BYTES;
   }

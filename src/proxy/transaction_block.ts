@@ -42,8 +42,9 @@ export class TransactionBlock {
   add(parsed: Parsed, source: Uint8Array | null): Reply {
     if (!this.#fits(parsed.bytes.length))
       return errorReply(`the transaction is longer than ${this.#bytesMax} bytes (max transaction bytes)`);
+    if (this.#isBroken) return QUEUED;
     if (source !== null) this.#sources.push(source);
-    if (!this.#isBroken) this.#commands.push(parsed);
+    this.#commands.push(parsed);
     return QUEUED;
   }
 
@@ -55,6 +56,7 @@ export class TransactionBlock {
   refuse(): void {
     this.#isBroken = true;
     this.#commands.length = Math.min(1, this.#commands.length);
+    this.#sources = [];
     this.#watched = [];
     this.bytes = 0;
   }

@@ -1,5 +1,6 @@
 /** The proxy answers as a node does. */
 import { expect, it } from 'vitest';
+import { keyIn } from '../shards/rig.ts';
 import { ProxyRig } from './rig.ts';
 
 const COMMANDS = [
@@ -135,6 +136,55 @@ it("leaves the replicas' digests equal when a lane's first write is a script", (
     ({ node }) => node?.internals.shards.first.stateMachine.digest?.windows[0],
   );
   expect(digests).toEqual(Array(3).fill({ index: 1024, digest: digests[0]?.digest }));
+});
+
+it('executes nothing of a transaction whose MULTI is forbidden', () => {
+  const rig = new ProxyRig();
+  rig.client().ask('ACL SETUSER app on nopass ~* +@read +@write');
+  const replies = rig.application().pipeline('AUTH app x', 'MULTI', 'INCR a', 'BLPOP q 1', 'EXEC', 'GET a');
+  expect(replies.slice(4)).toEqual([expect.stringMatching(/^-NOPERM/), null]);
+});
+
+it.each([
+  'UNSUBSCRIBE news',
+  'PING',
+])('checks a subscription against the latest login, after %s', (between) => {
+  const rig = new ProxyRig();
+  rig.client().ask('ACL SETUSER low on nopass &news +@all');
+  const { raw } = rig.application();
+  expect(raw.ask(`HELLO 3\r\nSUBSCRIBE news\r\n${between}\r\nAUTH low x\r\n`)).toMatch(/\+OK\r\n$/);
+  expect(raw.ask('SUBSCRIBE secret\r\n')).toMatch(/^-NOPERM/);
+  expect(raw.ask('SUBSCRIBE news\r\n')).toMatch(/^>3.*news\r\n:1\r\n$/s);
+});
+
+it('keeps nothing of a transaction that will fail', () => {
+  const rig = new ProxyRig();
+  const replies = rig.application().pipeline('MULTI', 'CLIENT SETNAME x', 'INCR n', 'EXEC', 'GET n');
+  expect(replies.map((reply) => reply?.split(' ')[0])).toEqual([
+    'OK',
+    '-ERR',
+    'QUEUED',
+    '-EXECABORT',
+    undefined,
+  ]);
+});
+
+it.each([1, 2])('holds only some of the long replies to a pipeline, with %i shards', (shards) => {
+  const MIB = 1024 * 1024;
+  const rig = new ProxyRig(shards);
+  const client = rig.application();
+  const keys = [keyIn(0, 2), keyIn(1, 2)];
+  for (const key of keys) client.ask(`SETRANGE ${key} ${MIB} x`);
+  let [received, mostBytes] = [0, 0];
+  client.raw.send(`${keys.map((key) => `GET ${key}\r\n`.repeat(60)).join('')}`);
+  for (let ms = 0; received < 120 * MIB && ms < 60_000; ms++) {
+    rig.run(1);
+    const bytes = client.raw.take().length;
+    received += bytes;
+    mostBytes = Math.max(mostBytes, rig.proxy.memory.bytes, bytes);
+  }
+  expect(received).toBeGreaterThanOrEqual(120 * MIB);
+  expect(mostBytes).toBeLessThan(64 * MIB);
 });
 
 it('lists, unblocks and kills its own clients', () => {

@@ -86,6 +86,8 @@ export class Relay implements MessageSink {
   #bucket = '';
   #wait: RelayWait | null = null;
   #messages = 0;
+  /** The proxy has told its client that the commands up to EXEC are queued, so they must not run by themselves. */
+  #refusedMulti: Reply | null = null;
   /** The users and the cursors have been fetched. */
   #isPrepared = false;
 
@@ -206,8 +208,10 @@ export class Relay implements MessageSink {
     const kind = conversation.classOf(command);
     const taken = this.#relay.checksOnly
       ? (conversation.refusalOf(command, used) ?? OK)
-      : conversation.take(command);
+      : (this.#refusedMulti ?? conversation.take(command));
     const [request, reply] = isRequest(taken) ? [taken, null] : [null, taken];
+    if (command.verb === 'exec') this.#refusedMulti = null;
+    else if (command.verb === 'multi' && !conversation.isQueueing) this.#refusedMulti = reply;
     const counts = this.#host.door.statistics.of(used[0]);
     witness?.onRelayed(this.#client.connection, this.#request.id, this.#batch.slots.length, request);
     this.#batch.add({ command, dialect, protocol, usesCodes, counts, request, reply }, kind, terms);
@@ -218,6 +222,7 @@ export class Relay implements MessageSink {
     const { door } = this.#host;
     const again = (): void => {
       this.#isPrepared = true;
+      this.#refusedMulti = null;
       this.#batch = new PendingBatch();
       this.#conversation = new Conversation(this.#client, door, this);
       this.start();
