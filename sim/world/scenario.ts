@@ -128,7 +128,9 @@ function problemOf({ options, strokes, batches }: Scenario): string | null {
   for (const [at, { client, node, requests }] of batches.entries()) {
     if (!isWithin(client, 1, 2 * COUNT_MAX))
       return `\`batches[${at}].client\` is not a number from 1 to ${2 * COUNT_MAX}`;
-    if (!isWithin(node, 1, machines)) return `\`batches[${at}].node\` is not a node from 1 to ${machines}`;
+    // 0 stands for the proxy.
+    if (!isWithin(node, options.audit === undefined ? 1 : 0, machines))
+      return `\`batches[${at}].node\` is not a node from 1 to ${machines}`;
     if (!Array.isArray(requests)) return `\`batches[${at}].requests\` is not a list`;
     for (const [place, request] of requests.entries()) {
       if (!canBeDescribed(() => describe(request)))

@@ -346,7 +346,10 @@ export class AuditedClient {
       else this.#audit.unknownOutcomes.check(call, reply, world.machine(line.node));
     }
     if (call === undefined) {
-      if (outcome !== 'answered') this.leave();
+      // A node without a leader checks a login against its own copy, which may lack a user that another has just made.
+      const isEarly =
+        line.node === PROXY && reply instanceof ErrorReply && reply.text.startsWith('WRONGPASS');
+      if (outcome !== 'answered' || isEarly) this.leave();
       else if (reply instanceof ErrorReply)
         world.fail('wrong answer', `${exchange.commands.join('; ')} was answered ${describe(reply)}`);
       else exchange.onReply?.(reply);

@@ -1,6 +1,6 @@
 /**
  * Tracks the log entries of each client write. Clients write unique values, so a value in a second entry means that a node
- * proposed it again. That is allowed only if the first entry can never commit, because another entry was committed at its
+ * proposed it again. That is allowed only if one of the two can never commit, because another entry was committed at its
  * index or an entry of a later term before it. Otherwise one request could take effect twice.
  */
 import { SYSTEM_BUCKET, type Write } from '../../../src/kv/requests/request.ts';
@@ -35,13 +35,14 @@ export class WriteLedger {
     if (name === null) return null;
     const places = this.#places.get(name) ?? [];
     this.#places.set(name, places);
-    const before = places.at(-1);
+    const mayCommit = (place: Place): boolean => {
+      // Terms never decrease along a log, so an entry cannot commit after one of a later term.
+      if (commitIndex < place.index) return (committedTermAt(commitIndex) ?? 0) <= place.term;
+      return (committedTermAt(place.index) ?? place.term) === place.term;
+    };
+    const before = isNumbered ? undefined : places.findLast(mayCommit);
     places.push({ index, term });
-    if (before === undefined || isNumbered) return null;
-    const committed = committedTermAt(before.index);
-    if (committed !== null && committed !== before.term) return null;
-    // Terms never decrease along a log, so the earlier entry cannot commit after an entry of a later term.
-    if (commitIndex < before.index && (committedTermAt(commitIndex) ?? 0) > before.term) return null;
+    if (before === undefined || !mayCommit({ index, term })) return null;
     return (
       `the write of ${name} is in entry ${index} of term ${term}, ` +
       `while entry ${before.index} of term ${before.term} may yet take effect or has done so`
