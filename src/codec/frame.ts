@@ -30,6 +30,13 @@ export function writeFrame(body: Uint8Array): Uint8Array {
   return frame;
 }
 
+/** Makes a frame of a body that has room for the header before it. */
+export function writeFrameInPlace(frame: Uint8Array): Uint8Array {
+  writeUint32(frame, 0, frame.length - FRAME_HEADER_BYTES);
+  writeUint32(frame, 4, crc32(frame.subarray(FRAME_HEADER_BYTES)));
+  return frame;
+}
+
 /** Frames a body that is given in parts, without copying them. They must never change. */
 export function writeFrameInParts(parts: readonly Uint8Array[]): Uint8Array[] {
   const header = slabBytes(FRAME_HEADER_BYTES);

@@ -14,6 +14,8 @@ import { PackType } from './message_pack_types.ts';
 /** A byte string of at least this length becomes a separate part. */
 const UNCOPIED_BYTES = size('uncopied-message-bytes', 64 * 1024, 48);
 const FIRST_BYTES = 2048;
+/** A packer that gives its bytes away cuts them from buffers of this size. */
+const SLAB_BYTES = 32 * 1024;
 /** A packer drops a larger buffer. Each connection has a packer that leaves long strings uncopied. */
 const KEPT_BYTES_MAX = { copied: 4 * 1024 * 1024, uncopied: 256 * 1024 } as const;
 const BYTE_ORDER_MARK = '\ufeff';
@@ -31,10 +33,29 @@ export class Packer {
   /** The parts before `bytes`, if a long byte string has come. */
   #parts: Uint8Array[] = [];
   readonly #longBytes: 'copied' | 'uncopied';
+  readonly #headBytes: number;
 
-  /** @param longBytes An uncopied byte string must never change. */
-  constructor(longBytes: 'copied' | 'uncopied') {
+  /**
+   * @param longBytes An uncopied byte string must never change.
+   * @param headBytes Room before the first value, for `takeWithHead`.
+   */
+  constructor(longBytes: 'copied' | 'uncopied', headBytes = 0) {
     this.#longBytes = longBytes;
+    this.#headBytes = headBytes;
+    this.at = headBytes;
+  }
+
+  /** The bytes written after the last long part. */
+  get length(): number {
+    return this.at - this.#headBytes;
+  }
+
+  /** Returns the room for a head and all that was written, which must have no long part. The packer never touches them again. */
+  takeWithHead(): Uint8Array {
+    const { bytes, at } = this;
+    this.bytes = bytes.length - at >= FIRST_BYTES ? bytes.subarray(at) : new Uint8Array(SLAB_BYTES);
+    this.at = this.#headBytes;
+    return bytes.subarray(0, at);
   }
 
   get hasLongPart(): boolean {
@@ -51,9 +72,9 @@ export class Packer {
 
   /** Returns the bytes after the last long part, which are valid until the next `write`. */
   takeBytes(): Uint8Array {
-    const bytes = this.bytes.subarray(0, this.at);
+    const bytes = this.bytes.subarray(this.#headBytes, this.at);
     if (this.at >= KEPT_BYTES_MAX[this.#longBytes]) this.bytes = new Uint8Array(FIRST_BYTES);
-    this.at = 0;
+    this.at = this.#headBytes;
     return bytes;
   }
 

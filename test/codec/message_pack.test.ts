@@ -15,3 +15,17 @@ it.each([
   expect(Buffer.from(concatBytes(parts)).equals(encode(value))).toBe(true);
   expect(parts.filter((part) => part === LONG).length).toBe(2);
 });
+
+it('a packer never changes the bytes that it has given away with their head', () => {
+  const packer = new Packer('uncopied', 8);
+  const values = Array.from({ length: 200 }, (_none, at) => new Uint8Array(37 * at).fill(at));
+  const taken = values.map((value) => {
+    packer.write(value);
+    return packer.takeWithHead();
+  });
+  for (const [at, bytes] of taken.entries()) {
+    const alone = new Packer('copied');
+    alone.write(values[at]);
+    expect(Buffer.compare(bytes.subarray(8), alone.takeBytes())).toBe(0);
+  }
+});

@@ -5,7 +5,7 @@
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
-import { writeFrame, writeFrameInParts } from '../../codec/frame.ts';
+import { FRAME_HEADER_BYTES, writeFrame, writeFrameInParts, writeFrameInPlace } from '../../codec/frame.ts';
 import { Packer } from '../../codec/message_pack.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Clock } from '../../io/clock.ts';
@@ -30,7 +30,7 @@ export class FrameBatch {
   readonly #onOverflow: () => void;
   #parts: Uint8Array[] = [];
   /** The bodies of the open bundle, which follows `#parts`. */
-  readonly #bundle = new Packer('uncopied');
+  readonly #bundle = new Packer('uncopied', FRAME_HEADER_BYTES);
   #flushIsPlanned = false;
   /** Bytes of all parts ever pushed, and of the parts not yet written. */
   #pushedBytes = 0;
@@ -51,7 +51,7 @@ export class FrameBatch {
   get isCongested(): boolean {
     if (this.#connection.bufferedBytes > 0) return true;
     const writtenMs = Math.max(0, this.#sentByMs - this.#clock.monotonicMs());
-    return writtenMs + (this.#gatheredBytes + this.#bundle.at) / SLOW_BYTES_PER_MS > CONGESTED_MS;
+    return writtenMs + (this.#gatheredBytes + this.#bundle.length) / SLOW_BYTES_PER_MS > CONGESTED_MS;
   }
 
   push(frame: PeerFrame): void {
@@ -60,12 +60,12 @@ export class FrameBatch {
       const sentBytes = this.#pushedBytes - this.#gatheredBytes - this.#connection.bufferedBytes;
       if (this.#chunkEnd > 0 && sentBytes < this.#chunkEnd) return;
       this.#add(frame);
-      this.#chunkEnd = this.#pushedBytes + this.#bundle.at;
+      this.#chunkEnd = this.#pushedBytes + this.#bundle.length;
     } else this.#add(frame);
   }
 
   flush(): void {
-    if (this.#bundle.at > 0) this.#addFrame(this.#bundle.takeParts());
+    if (this.#bundle.length > 0) this.#addPart(writeFrameInPlace(this.#bundle.takeWithHead()));
     const parts = this.#parts;
     if (parts.length === 0) return;
     this.#sentByMs =
@@ -85,15 +85,19 @@ export class FrameBatch {
   /** Drops the unwritten frames. */
   clear(): void {
     this.#parts = [];
-    this.#bundle.at = 0;
+    this.#bundle.at = FRAME_HEADER_BYTES;
     this.#gatheredBytes = 0;
   }
 
   #add(frame: PeerFrame): void {
     const bundle = this.#bundle;
-    const start = bundle.at;
+    const start = bundle.length;
     bundle.write(fieldsOf(frame));
-    if (bundle.hasLongPart || bundle.at >= BUNDLE_BYTES.value || this.peerRevision < PeerRevision.Bundles) {
+    if (
+      bundle.hasLongPart ||
+      bundle.length >= BUNDLE_BYTES.value ||
+      this.peerRevision < PeerRevision.Bundles
+    ) {
       const parts = bundle.takeParts();
       if (start > 0) {
         this.#addFrame([parts[0].subarray(0, start)]);
@@ -108,11 +112,14 @@ export class FrameBatch {
 
   /** @param body A single part is copied. */
   #addFrame(body: readonly Uint8Array[]): void {
-    for (const part of body.length === 1 ? [writeFrame(body[0])] : writeFrameInParts(body)) {
-      this.#parts.push(part);
-      this.#gatheredBytes += part.length;
-      this.#pushedBytes += part.length;
-    }
+    for (const part of body.length === 1 ? [writeFrame(body[0])] : writeFrameInParts(body))
+      this.#addPart(part);
+  }
+
+  #addPart(part: Uint8Array): void {
+    this.#parts.push(part);
+    this.#gatheredBytes += part.length;
+    this.#pushedBytes += part.length;
   }
 
   readonly #onTurnEnd = (): void => {
