@@ -14,11 +14,10 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'catch-up profile': `
     log-ahead-of-the-snapshot`,
   'collection-shards profile': `
-    round-forgets-earlier-scripts round-keeps-a-stopped-script round-scans-locked-shards-only
     borrowed-key-stays commit-reported-as-abort parent-serves-reads pop-from-two-shards
     own-drop-by-old-rules sleeps-on-a-restarted-leader`,
   'collections profile': `
-    lost-batch-never-recalled recalled-batch-sent-again recall-forgets-predictions
+    lost-batch-never-recalled recalled-batch-sent-again
     adopted-writes-unjournaled checksum-depends-on-cache
     message-before-its-writes messages-reversed remote-waiter-never-woken`,
   'command trial': `
@@ -81,6 +80,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     configuration-not-in-the-store earlier-ids-of-a-new-life leaving-members-unlisted newcomers-unheard
     no-links-to-new-members removal-told-while-joint`,
   'one-node profile': `
+    proxy-drops-watches round-keeps-a-stopped-script round-scans-locked-shards-only
     answered-prefix-resumed intent-kept-only-by-leader own-write-of-another-entry
     aborted-script-publishes aborted-transaction-publishes acknowledgement-unsaved
     change-of-member-clears-expiry copy-shares-members decided-twice discard-keeps-watches
@@ -110,7 +110,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     table-name-not-synced table-not-synced tombstone-dropped-early value-keeps-old-head
     value-table-removed-by-narrow-repair value-table-unsynced versions-torn-apart`,
   'proxy profile': `
-    relay-outside-its-lane proxy-drops-watches proxy-delivers-both-copies proxy-publishes-beside-writes`,
+    round-forgets-earlier-scripts`,
   'retries profile': `
     proposed-write-waits-on request-ids-restart uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
     write-outlives-its-client`,
