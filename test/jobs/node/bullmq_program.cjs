@@ -36,7 +36,11 @@ function work() {
   // A cluster client loses replies with its node. Such a job waits for its lock to expire. These three are 30 s, 30 s and 15 s by default.
   const timeouts = { lockDuration: 5000, stalledInterval: 1000, runRetryDelay: 500 };
   // By default a job fails when it stalls twice, and the leader dies more often here than in any real cluster.
-  const options = { connection, concurrency: CONCURRENCY, ...(isCluster && { maxStalledCount: 10, ...timeouts }) };
+  const options = {
+    connection,
+    concurrency: CONCURRENCY,
+    ...(isCluster && { maxStalledCount: 10, ...timeouts }),
+  };
   new Worker(name, async (job) => console.log(`done ${job.data.number}`), options).on('error', report);
 }
 

@@ -35,7 +35,11 @@ describe.each(['plain', 'TLS and a password', 'four shards', 'through the proxy'
   beforeAll(async () => {
     const { ca, caFile, issue, remove } = await makeAuthority();
     const isSecure = mode === 'TLS and a password';
-    cluster = await ProcessCluster.start(isSecure ? (await issue()).flags : []);
+    // Cluster clients need the cluster ports of a split cluster.
+    cluster =
+      mode === 'four shards'
+        ? await ProcessCluster.startWithClusterPorts()
+        : await ProcessCluster.start(isSecure ? (await issue()).flags : []);
     endings.push(remove, () => cluster.stop());
     if (isSecure) cluster.access = { tls: { ca } };
     await cluster.allAnswer();
