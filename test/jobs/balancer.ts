@@ -5,7 +5,6 @@ import { onTestFinished } from 'vitest';
 
 const HOST = '127.0.0.1';
 
-/** Shared by all balancers, so that workers with a single connection start at different nodes. */
 let turn = 0;
 
 /** Returns the balancer's URL. It stops with the current test. */

@@ -157,7 +157,7 @@ it.each([
   expect(raw.ask('SUBSCRIBE news\r\n')).toMatch(/^>3.*news\r\n:1\r\n$/s);
 });
 
-it('keeps nothing of a transaction that will fail', () => {
+it('refuses CLIENT inside MULTI, and discards the transaction', () => {
   const rig = new ProxyRig();
   const replies = rig.application().pipeline('MULTI', 'CLIENT SETNAME x', 'INCR n', 'EXEC', 'GET n');
   expect(replies.map((reply) => reply?.split(' ')[0])).toEqual([
