@@ -35,7 +35,6 @@ import {
   type Point,
   type PointRead,
   type Request,
-  type RequestOf,
   type ScriptLane,
   SYSTEM_BUCKET,
   type Transaction,
@@ -46,6 +45,7 @@ import { SetInPayload } from './requests/set_in_payload.ts';
 import { expires } from './requests/write_batch.ts';
 import { decodeWrite, type TimedWrite } from './requests/write_codec.ts';
 import { shardRefusal } from './shard/footprint.ts';
+import type { LaneWrite } from './shard/lane_writes.ts';
 import type { ShardState } from './shard/shard_state.ts';
 import { firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { StateBefore } from './state_before.ts';
@@ -163,11 +163,7 @@ export class StateMachine {
   }
 
   /** Executes a request on a fork of the state machine, as part of entry `index`. @throws CorruptionError, DiskError */
-  attempt(
-    index: Index,
-    timeMs: number,
-    request: Point | Transaction | RequestOf<'lane-write'>,
-  ): ResultOrWork {
+  attempt(index: Index, timeMs: number, request: Point | Transaction | LaneWrite): ResultOrWork {
     const keys = this.#keys;
     keys.revision = index;
     keys.touchedBytes = 0;

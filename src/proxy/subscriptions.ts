@@ -158,7 +158,7 @@ export class Subscriptions {
     const ready = [...this.#legs].filter(({ isReady }) => isReady);
     if (ready.length === 0 && this.isSubscribed) onGap('the nodes that it subscribed at were all lost');
     if (this.#isClosed) return;
-    if (leg.isReady && this.isSubscribed) sometimes("a proxy's subscriber outlives one of its nodes");
+    if (leg.isReady && this.isSubscribed) sometimes('a subscriber at a proxy outlives one of its nodes');
     for (const other of ready) this.#release(other);
     // A leg that starts later has no subscription from before the confirmation.
     if (ready.length === 0 && this.#change !== null) this.#change.reply = null;

@@ -166,6 +166,7 @@ describe('the package with install scripts blocked', () => {
       'certificates.sh',
       'compose.yaml',
       'kubernetes.yaml',
+      'sidecar.yaml',
       'systemd',
       'users.txt',
     ]);

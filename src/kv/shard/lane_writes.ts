@@ -35,6 +35,9 @@ declare module '../requests/request.ts' {
   }
 }
 
+/** Import this name: a declaration file that says `RequestOf<'lane-write'>` does not bring the declaration above. */
+export type LaneWrite = RequestOf<'lane-write'>;
+
 /** With the most that a script may write, this still fits a peer frame. */
 const KEPT_ANSWER_BYTES_MAX = 8 * 1024 * 1024;
 const NOT_KEPT = errorResult(
@@ -103,7 +106,7 @@ export function recordOfScript(
   once: ScriptLane | undefined,
   result: Result,
   hasWritten: boolean,
-): RequestOf<'lane-write'> | null {
+): LaneWrite | null {
   if (once === undefined || !(hasWritten || once.isRepeated)) return null;
   const { session, number, lane, openIndex } = once;
   const answer = answerBytes(result) <= KEPT_ANSWER_BYTES_MAX ? result : NOT_KEPT;

@@ -13,14 +13,13 @@ import {
   ANSWER_BYTES_MAX,
   type Evaluated,
   type Request,
-  type RequestOf,
   type Script,
   type Step,
 } from '../requests/request.ts';
 import { answerBytes } from '../requests/request_batch.ts';
 import { errorResult, type Result } from '../requests/result.ts';
 import { footprintOf } from '../shard/footprint.ts';
-import { recordOfScript } from '../shard/lane_writes.ts';
+import { type LaneWrite, recordOfScript } from '../shard/lane_writes.ts';
 import type { StateMachine } from '../state_machine.ts';
 import type { Work } from '../work.ts';
 import { bytesOfMessage, type Message, SCRIPT_MESSAGE_BYTES_MAX, withMessages } from './messages.ts';
@@ -68,7 +67,7 @@ export interface ScriptOptions extends Pick<ScriptStore, 'clock' | 'limits'> {
 
 export interface Effects {
   /** Null if nothing is to be written. */
-  readonly write: EffectsEntry | RequestOf<'lane-write'> | null;
+  readonly write: EffectsEntry | LaneWrite | null;
   /** The client's answer, once the write is applied. */
   readonly result: Result;
   /** It touched several slots, or one that it had not declared. A cluster with shards would run it more slowly. */
