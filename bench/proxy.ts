@@ -9,7 +9,7 @@ import { type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
 import { runJobs } from './types/bullmq.ts';
 
-const USAGE = 'Usage: npm run bench -- proxy [--rounds 3] [--only rate|tags]\n';
+const USAGE = 'Usage: npm run bench -- proxy [--rounds 7] [--only rate|tags]\n';
 const WARM_UP_SECONDS = 4;
 const SHARDS = 4;
 const JOBS = 2000;
@@ -25,7 +25,7 @@ export async function benchProxy(args: readonly string[]): Promise<void> {
     process.stdout.write(USAGE);
     return;
   }
-  const rounds = count(values.rounds, 'rounds', 3, 1);
+  const rounds = count(values.rounds, 'rounds', 7, 1);
   if (values.only !== 'tags') await compareRates(rounds);
   if (values.only !== 'rate') await compareTags(rounds);
 }

@@ -69,6 +69,10 @@ export interface CommonHostOptions {
   readonly logLevel: LogLevel | 'silent';
 }
 
+export function spaceOutCollections(): void {
+  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
+}
+
 /** Starts the node and returns once it listens. The process ends when a stop is requested, or the node fails later. */
 export async function startNode(options: HostOptions): Promise<Node> {
   const { directory, flags = {} } = options;
@@ -77,7 +81,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
   setStopper(stopperOf(null, logger));
   // Honour a pending stop signal before anything is written or cleared.
   await receiveSignals();
-  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
+  spaceOutCollections();
   const security = securityOf(flags);
   const network = networkOf(flags, logger);
   await checkHandshake(flags);

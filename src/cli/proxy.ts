@@ -14,7 +14,7 @@ import { PROXY_MEMORY_BYTES, PROXY_TIMEOUT_MS } from '../proxy/proxy_options.ts'
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given, givenPath } from './given.ts';
-import { loggerOf } from './host.ts';
+import { loggerOf, spaceOutCollections } from './host.ts';
 import { bytes, ms, port, textOption } from './options.ts';
 import { accessOf, TLS_FLAGS } from './security_flags.ts';
 import { SETTINGS, sentinelNamesOf } from './settings.ts';
@@ -91,6 +91,7 @@ async function runProxy(values: Values): Promise<void> {
   const socket = listen.find((address) => address.port === 0)?.host;
   logger.log('info', 'starting', { version: version(), nodejs: process.version });
   setStopper({ stop: () => process.exit(0) });
+  spaceOutCollections();
   if (socket !== undefined) await removeIfAbandoned(socket);
   const proxy = new RedisProxy({
     nodes,

@@ -13,6 +13,7 @@ import type { ProxyOptions } from './proxy_options.ts';
 
 /** An engine outlives its last client by this long, since many applications connect for each request. */
 const LINGER_MS = 60_000;
+const LOG_PAUSE_MS = 10_000;
 const CHECK = { case: 'relay', value: { input: utf8('PING\r\n'), checksOnly: true } } as const;
 
 export interface Credentials {
@@ -39,6 +40,7 @@ export class Logins {
   /** Where nodes were last reached. All of those in the options may have been replaced since the start. */
   #reached: readonly Address[] = [];
   #closing = 0;
+  #logAtMs = 0;
   #onClosed: (() => void) | null = null;
 
   constructor(options: ProxyOptions, timeoutMs: number) {
@@ -78,6 +80,7 @@ export class Logins {
     login.engine.call(CHECK, { timeoutMs, onlyReads: true }, (outcome) => {
       const failure = outcome.ok ? null : failureOf(outcome.error);
       if (failure === null || failure.code === 'UNAUTHENTICATED') login.isConfirmed = failure === null;
+      else this.#logFailure(failure);
       done(failure);
     });
   }
@@ -107,6 +110,14 @@ export class Logins {
     this.#onClosed = done;
     for (const login of this.#logins.values()) if (login.clients === 0) this.#drop(login);
     this.#reportClosed();
+  }
+
+  /** Libraries drop the error of a handshake and connect again, so only the log shows its cause. */
+  #logFailure({ code, message }: Failure): void {
+    const { clock, logger } = this.#options;
+    if (code === 'CLOSED' || clock.monotonicMs() < this.#logAtMs) return;
+    this.#logAtMs = clock.monotonicMs() + LOG_PAUSE_MS;
+    logger.log('warn', 'cluster-unavailable', { why: message });
   }
 
   #drop(login: Login): void {

@@ -45,6 +45,7 @@ import { RaftNews } from './raft_news.ts';
 import { RecentResults, ResultBudget } from './recent_results.ts';
 import { LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, LEADER_REFETCHING, NOT_LEADER } from './refusal.ts';
 import { checkLogContinuesTables } from './repair/log_damage.ts';
+import { ReplayPolicy } from './replay_policy.ts';
 import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
 import { ReplicaReads } from './replica_reads.ts';
 import { ReplicaWrites } from './replica_writes.ts';
@@ -74,6 +75,7 @@ export class Replica {
   readonly #administrator: Administrator;
   readonly maintenance: Maintenance;
   readonly #disks: DiskPolicy;
+  readonly #replay: ReplayPolicy;
   /** Null unless the group is a shard. */
   readonly #sleep: ShardSleep | null;
 
@@ -131,6 +133,7 @@ export class Replica {
       abandonReads: () => this.#reads.expire(Number.POSITIVE_INFINITY),
       abandonWrites: () => this.#proposals.expire(Number.POSITIVE_INFINITY),
     });
+    this.#replay = new ReplayPolicy(raft);
     this.maintenance = new Maintenance({
       replica: options,
       raft,
@@ -431,6 +434,7 @@ export class Replica {
     const nowMs = this.#options.clock.monotonicMs();
     this.#turnAtMs = nowMs;
     this.#disks.review(nowMs);
+    this.#replay.review(this.lag);
     if (nowMs >= this.#raft.deadlineMs) this.#raft.tick(nowMs);
     this.#administrator.expire(nowMs);
     this.#proposals.expire(nowMs);

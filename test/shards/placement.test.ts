@@ -58,3 +58,16 @@ it.each(
     .map(({ id }) => shards.filter((shard) => shard.voters.includes(id)).length);
   expect(Math.max(...loads) - Math.min(...loads)).toBeLessThanOrEqual(2);
 });
+
+it('gives a node that is catching up no leaders for balance', () => {
+  const idle = { leader: 1, voters: [1, 2], learners: [], isChanging: false, isSweeping: false };
+  const leadersWith = (isCatchingUp: boolean): number[] => {
+    const nodes = [1, 2].map(
+      (id): NodeState => ({ id, zone: '', health: 'up', isCatchingUp: isCatchingUp && id === 2 }),
+    );
+    const shards = [0, 1].map((first) => ({ first, ...idle }));
+    return converge(nodes, shards, { ...DEFAULT_SETTINGS, replicas: 2 }).map(({ leader }) => leader);
+  };
+  expect(leadersWith(true)).toEqual([1, 1]);
+  expect(leadersWith(false)).toEqual([2, 1]);
+});

@@ -5,6 +5,7 @@
 import type { ShardState } from '../../kv/shard/shard_state.ts';
 import { isJoint } from '../../raft/configuration.ts';
 import type { NodeId } from '../../raft/message.ts';
+import { BACKLOG_MAX } from '../../replica/replay_policy.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP } from '../node_options.ts';
 import { measureShard, type ShardSize } from './placement/shard_size.ts';
@@ -14,11 +15,15 @@ import { encodePulse, membersIn, type Pulse, type ShardReport } from './shard_re
 
 /** A shard is measured at most once in this many pulses. */
 const MEASURE_PULSES = 10;
+/** After this many pulses, a node that has started has heard from its shards' leaders how far behind it is. */
+const STARTING_PULSES = 8;
 
 export class ShardGossip {
   readonly zones = new Map<NodeId, string>();
   /** Some node has seen stored users. A node that is cut off from the first group's leader learns only this way that it must check. */
   hasUsers = false;
+  /** See `Pulse.isCatchingUp`. */
+  readonly catchingUp = new Set<NodeId>();
   readonly #shards: ShardContext;
   /** The reports that have changed since the last pulse. */
   readonly #changed = new Set<Shard>();
@@ -34,6 +39,7 @@ export class ShardGossip {
   constructor(shards: ShardContext) {
     this.#shards = shards;
     this.zones.set(shards.options.id, shards.options.zone ?? '');
+    this.catchingUp.add(shards.options.id);
   }
 
   onTurn(shard: Shard): void {
@@ -48,11 +54,17 @@ export class ShardGossip {
   /** Messages to the peer may have been lost. */
   onPeerReset(peer: NodeId): void {
     this.#informed.delete(peer);
+    // It may have restarted. Its next pulse tells.
+    this.catchingUp.add(peer);
   }
 
   /** Sends the regular pulse. Besides the changes it repeats one report, in turn, in case a peer has missed it. */
   pulse(): void {
     const { all } = this.#shards.map;
+    const { id } = this.#shards.options;
+    const isBehind = ({ hosted }: Shard): boolean => (hosted?.replica.lag ?? 0) > BACKLOG_MAX.value;
+    if (this.catchingUp.has(id) && this.#pulses >= STARTING_PULSES && !all.some(isBehind))
+      this.catchingUp.delete(id);
     const repeated = all[this.#pulses++ % all.length];
     if (repeated?.isLeader === true) {
       this.#stirred.add(repeated);
@@ -69,7 +81,14 @@ export class ShardGossip {
     this.#processes.set(options.id, process);
     const pulseOf = (shards: Iterable<Shard>): unknown[] => {
       const reports = [...shards].flatMap(({ report }) => (report?.leader === options.id ? [report] : []));
-      return encodePulse({ zone: options.zone ?? '', reports, process, hasUsers: this.hasUsers });
+      const isCatchingUp = this.catchingUp.has(options.id);
+      return encodePulse({
+        zone: options.zone ?? '',
+        reports,
+        process,
+        hasUsers: this.hasUsers,
+        isCatchingUp,
+      });
     };
     const changes = pulseOf(this.#changed);
     // An empty pulse may overtake bulk data, and so keeps sleeping followers from waking.
@@ -84,10 +103,12 @@ export class ShardGossip {
     }
   }
 
-  onPulse(from: NodeId, { zone, reports, process, hasUsers }: Pulse): void {
+  onPulse(from: NodeId, { zone, reports, process, hasUsers, isCatchingUp }: Pulse): void {
     const { map } = this.#shards;
     this.zones.set(from, zone);
     this.hasUsers ||= hasUsers;
+    if (isCatchingUp === true) this.catchingUp.add(from);
+    else this.catchingUp.delete(from);
     if (this.#processes.get(from) !== process) {
       this.#processes.set(from, process);
       for (const { report } of map.all)

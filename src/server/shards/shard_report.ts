@@ -1,5 +1,5 @@
 /**
- * What a shard's leader tells all nodes, and the pulse that carries it: `[33, zone, reports, process]` in a snapshot frame. Each node
+ * What a shard's leader tells all nodes, and the pulse that carries it: `[33, zone, reports, process, …]` in a snapshot frame. Each node
  * of a sharded cluster sends a pulse to every peer several times per election timeout, with the reports that have changed.
  */
 
@@ -35,6 +35,8 @@ export interface Pulse {
   readonly process: number;
   /** The sender knows that the cluster has stored users. */
   readonly hasUsers: boolean;
+  /** The sender has restarted, and still applies its logs. As a leader it would make clients wait. */
+  readonly isCatchingUp?: boolean;
 }
 
 const nodes = field.list(field.number);
@@ -54,13 +56,14 @@ const FIELDS = field.fieldList({
   middle: field.number,
 } satisfies field.FieldCodecs<ShardReport>);
 
-export function encodePulse({ zone, reports, process, hasUsers }: Pulse): unknown[] {
+export function encodePulse({ zone, reports, process, hasUsers, isCatchingUp }: Pulse): unknown[] {
   return [
     NodeMessage.Pulse,
     zone,
     reports.map((report) => field.encodeFields({ ...report, type: '' }, FIELDS)),
     process,
     hasUsers,
+    isCatchingUp === true,
   ];
 }
 
@@ -68,7 +71,8 @@ export function encodePulse({ zone, reports, process, hasUsers }: Pulse): unknow
  * @returns null for any other message.
  * @throws EnvelopeError `FORMAT`
  */
-export function decodePulse([type, zone, encoded, process, hasUsers]: readonly unknown[]): Pulse | null {
+export function decodePulse(message: readonly unknown[]): Pulse | null {
+  const [type, zone, encoded, process, hasUsers, isCatchingUp] = message;
   if (type !== NodeMessage.Pulse) return null;
   const reports = field
     .decodeList(encoded)
@@ -80,6 +84,7 @@ export function decodePulse([type, zone, encoded, process, hasUsers]: readonly u
     reports,
     process: field.decodeNumber(process),
     hasUsers: hasUsers === true,
+    isCatchingUp: isCatchingUp === true,
   };
 }
 

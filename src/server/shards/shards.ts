@@ -145,7 +145,8 @@ export class Shards implements ShardContext {
       const isUp =
         id === self || (zone !== undefined && this.peers.isUp(id) && silentMs < 2 * timing.electionTimeoutMs);
       const isDead = deadMs > 0 && Math.min(silentMs, sinceStartMs) > deadMs;
-      return { id, zone: zone ?? '', health: isUp ? 'up' : isDead ? 'dead' : 'down' };
+      const health = isUp ? 'up' : isDead ? 'dead' : 'down';
+      return { id, zone: zone ?? '', health, isCatchingUp: this.gossip.catchingUp.has(id) };
     });
   }
 

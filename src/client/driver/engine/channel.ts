@@ -30,6 +30,8 @@ const SILENCE_MS_MAX = 3000;
 const LOGIN_MS_MAX = 10_000;
 /** A batch of this size is written at once, so the node works on it while the next is gathered. */
 const BATCH_BYTES = 32 * 1024;
+/** A longer frame is written by itself: copying it costs more than a system call. */
+const JOINED_BYTES_MAX = 8 * 1024;
 /** Ids stay small integers for V8. */
 const ID_MAX = 2 ** 30 - 1;
 /** OpenSSL's codes for a certificate that either side refuses. */
@@ -155,9 +157,11 @@ export class Channel {
 
   #write(frame: Uint8Array): void {
     if (this.#state !== 'open') return;
+    const isLong = frame.length > JOINED_BYTES_MAX;
+    if (isLong) this.#flush();
     this.#batch.push(frame);
     this.#batchBytes += frame.length;
-    if (this.#batchBytes >= BATCH_BYTES) this.#flush();
+    if (isLong || this.#batchBytes >= BATCH_BYTES) this.#flush();
     else if (this.#batch.length === 1) this.#seams.clock.later(this.#flush);
   }
 

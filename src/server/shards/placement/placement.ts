@@ -14,6 +14,8 @@ export interface NodeState {
   readonly zone: string;
   /** A `down` node may be back soon, and keeps its replicas. */
   readonly health: 'up' | 'down' | 'dead';
+  /** It has restarted and still applies its logs, so it gets no leaders for balance. */
+  readonly isCatchingUp?: boolean;
 }
 
 export type Placed = Pick<
@@ -118,7 +120,8 @@ class Placement {
       this.#leads,
     );
     if (best === undefined || best === leader) return null;
-    const isBetter = (this.#leads.get(leader) ?? 0) - (this.#leads.get(best) ?? 0) >= 2;
+    const isReady = this.#nodes.get(best)?.isCatchingUp !== true;
+    const isBetter = isReady && (this.#leads.get(leader) ?? 0) - (this.#leads.get(best) ?? 0) >= 2;
     return isBetter || this.#mustLeave(leader) ? { shard: first, type: 'transfer', node: best } : null;
   }
 
