@@ -11,14 +11,19 @@ export interface SlotRange {
 
 /** CRC-16/XMODEM of the key, or of the part in its first braces (Redis Cluster specification, "Key distribution model"). */
 export function slotOf(key: Uint8Array): number {
+  return slotOfRange(key, 0, key.length);
+}
+
+/** As `slotOf(key.subarray(start, end))`. */
+export function slotOfRange(key: Uint8Array, start: number, end: number): number {
   // A call of `indexOf` costs more than the checksum of a short key, so the loop looks for the brace.
   let crc = 0;
   let isUntagged = false;
-  for (let at = 0; at < key.length; at++) {
+  for (let at = start; at < end; at++) {
     const byte = key[at];
     if (byte === OPEN && !isUntagged) {
       const close = key.indexOf(CLOSE, at);
-      if (close > at + 1) return crcOf(key, at + 1, close) & (SLOTS - 1);
+      if (close > at + 1 && close < end) return crcOf(key, at + 1, close) & (SLOTS - 1);
       isUntagged = true;
     }
     crc = nextCrc(crc, byte);

@@ -42,7 +42,7 @@ import {
 } from './requests/request.ts';
 import type { Result } from './requests/result.ts';
 import { SetInPayload } from './requests/set_in_payload.ts';
-import { expires } from './requests/write_batch.ts';
+import { isTimeless } from './requests/write_batch.ts';
 import { decodeWrite, type TimedWrite } from './requests/write_codec.ts';
 import { shardRefusal } from './shard/footprint.ts';
 import type { LaneWrite } from './shard/lane_writes.ts';
@@ -58,8 +58,6 @@ import { runTransaction } from './transactions/transaction.ts';
 import { finish, type Work } from './work.ts';
 
 const EMPTY = new Uint8Array(0);
-/** The effect of these writes does not depend on the time. */
-const TIMELESS: ReadonlySet<Write['type']> = new Set(['set', 'delete', 'delete-range']);
 
 /** `not-wanted` spares the lookups that only the answer needs. */
 type Wanted = 'wanted' | 'not-wanted';
@@ -483,8 +481,7 @@ export class StateMachine {
 
   #moveTime(timeMs: number, write: Write): void {
     const state = this.#state;
-    const isTimeless = write.type === 'batch' ? !expires(write.edits) : TIMELESS.has(write.type);
-    const isNeeded = state.nowMs > 0 || !isTimeless;
+    const isNeeded = state.nowMs > 0 || !isTimeless(write);
     if (!isNeeded || timeMs <= state.nowMs) return;
     state.nowMs = timeMs;
     // The record keeps the time in its expiry field.

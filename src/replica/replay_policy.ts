@@ -4,31 +4,32 @@
  */
 import { rarely } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import type { Index } from '../log/entry.ts';
 import type { Raft } from '../raft/raft.ts';
 
 /** A new process applies this many entries in about the time of a transfer. */
 export const BACKLOG_MAX = size('replay-backlog-entries', 1000, 3);
 
 export class ReplayPolicy {
+  isDone = false;
   readonly #raft: Raft;
+  readonly #lastIndexAtStart: Index;
   /** A node that has followed nobody since its start keeps leading: the whole group has restarted, and its peers replay too. */
-  #state: 'alone' | 'following' | 'done' = 'alone';
+  #hasFollowed = false;
 
-  constructor(raft: Raft) {
+  constructor(raft: Raft, lastIndexAtStart: Index) {
     this.#raft = raft;
+    this.#lastIndexAtStart = lastIndexAtStart;
   }
 
-  /** Call at the start of a turn. @param backlog The entries that are known to be committed and are not applied. */
-  review(backlog: number): void {
-    if (this.#state === 'done') return;
+  /** Call at the start of each turn, until it is done. @param lag The entries that are known to be committed and are not applied. */
+  review({ appliedIndex, lag }: { readonly appliedIndex: Index; readonly lag: number }): void {
     const raft = this.#raft;
-    if (backlog <= BACKLOG_MAX.value) {
-      if (this.#state === 'following') this.#state = 'done';
-    } else if (raft.role !== 'leader') {
-      if (raft.leader !== null) this.#state = 'following';
-    } else if (this.#state === 'following' && hasAnswers(raft) && raft.transferLeadership(null) !== null) {
+    if (lag <= BACKLOG_MAX.value) this.isDone = appliedIndex > this.#lastIndexAtStart;
+    else if (raft.role !== 'leader') this.#hasFollowed ||= raft.leader !== null;
+    else if (this.#hasFollowed && hasAnswers(raft) && raft.transferLeadership(null) !== null) {
       rarely('a leader that still replays its log hands over');
-      this.#state = 'done';
+      this.isDone = true;
     }
   }
 }

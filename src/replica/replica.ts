@@ -133,7 +133,7 @@ export class Replica {
       abandonReads: () => this.#reads.expire(Number.POSITIVE_INFINITY),
       abandonWrites: () => this.#proposals.expire(Number.POSITIVE_INFINITY),
     });
-    this.#replay = new ReplayPolicy(raft);
+    this.#replay = new ReplayPolicy(raft, log.lastIndex);
     this.maintenance = new Maintenance({
       replica: options,
       raft,
@@ -434,7 +434,7 @@ export class Replica {
     const nowMs = this.#options.clock.monotonicMs();
     this.#turnAtMs = nowMs;
     this.#disks.review(nowMs);
-    this.#replay.review(this.lag);
+    if (!this.#replay.isDone) this.#replay.review(this);
     if (nowMs >= this.#raft.deadlineMs) this.#raft.tick(nowMs);
     this.#administrator.expire(nowMs);
     this.#proposals.expire(nowMs);

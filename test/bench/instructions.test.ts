@@ -13,10 +13,10 @@ import { IS_LONG } from '../long.ts';
 const PLATFORM = 'v20.20.2 x64';
 /** Instructions per operation of the leader and of a follower, as counted. */
 const COUNTS: Record<string, [leader: number, follower: number]> = {
-  SET: [40_700, 19_115],
+  SET: [40_614, 19_052],
   GET: [22_439, 827],
-  'SET at a follower': [39_967, 32_328],
-  'SET, 16 shards': [61_955, 36_851],
+  'SET at a follower': [39_782, 32_357],
+  'SET, 16 shards': [60_737, 35_453],
   'SET pipelined': [32_850, 17_838],
   'SET pipelined, new keys': [35_262, 20_198],
   'SET pipelined, beside a large list': [33_954, 19_010],

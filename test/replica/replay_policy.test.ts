@@ -7,17 +7,17 @@ const LONG = BACKLOG_MAX.value + 1;
 /** Node 2 follows node 1 with the first backlog, wins the election after its death, and leads with the second. */
 function leaderAfterFailover(following: number | null, leading: number): number | null {
   const cluster = new Cluster(3);
-  const policy = new ReplayPolicy(cluster.raft(2));
+  const policy = new ReplayPolicy(cluster.raft(2), LONG);
   const dead = cutOff(1);
   cluster.elect(1);
-  if (following !== null) policy.review(following);
+  if (following !== null) policy.review({ appliedIndex: 0, lag: following });
   cluster.nowMs += TIMING.electionTimeoutMs;
   cluster.elect(2, (mail) => dead(mail) || mail.message.type === 'append');
-  policy.review(leading);
+  policy.review({ appliedIndex: 0, lag: leading });
   expect(cluster.raft(2).isTransferring).toBe(false);
   cluster.raft(2).onPeerReset(3);
   cluster.beat(3, dead);
-  policy.review(leading);
+  policy.review({ appliedIndex: 0, lag: leading });
   cluster.collect(2);
   cluster.beat(1, dead);
   return cluster.raft(3).leader;

@@ -14,7 +14,7 @@
 import { EnvelopeError } from '../../base/errors.ts';
 import { copyRange, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
-import { BUCKET_BYTES_MAX, TIME_MS_MAX } from './request.ts';
+import { BUCKET_BYTES_MAX, TIME_MS_MAX, type Write } from './request.ts';
 
 export const EditKind = { Put: 1, Delete: 2, PutForTime: 3 } as const;
 const KIND_MASK = 3;
@@ -210,4 +210,15 @@ export function checkEdits(edits: Uint8Array): void {
 
 function malformed(what: string): EnvelopeError {
   return new EnvelopeError('FORMAT', `a batch is malformed: ${what}`);
+}
+
+/** Whether the write's effect does not depend on the time. */
+export function isTimeless(write: Write): boolean {
+  const { type } = write;
+  return (
+    type === 'set' ||
+    type === 'delete' ||
+    type === 'delete-range' ||
+    (type === 'batch' && !expires(write.edits))
+  );
 }

@@ -1,9 +1,10 @@
 /** The keys that a request touches, and whether a shard may execute it now. */
 
-import { hasKey } from '../../codec/slots.ts';
+import { hasKey, hasSlot, slotOf, slotOfRange } from '../../codec/slots.ts';
 import { isPoint, keysOf } from '../requests/operation.ts';
 import { isEvaluated, type OfKey, type Request, SYSTEM_BUCKET } from '../requests/request.ts';
 import { failure, type Reason, type Result } from '../requests/result.ts';
+import { SetInPayload } from '../requests/set_in_payload.ts';
 import { type Holdings, isLocked, isShard, lockName } from './shard_state.ts';
 
 /** `all`: any key of the shard, or of the cluster. */
@@ -75,6 +76,8 @@ function unionOf(guards: readonly OfKey[], steps: readonly Request[]): Footprint
 
 /** Returns `WRONG_SHARD` or `LOCKED` if the group must not execute the request in this state, otherwise null. */
 export function shardRefusal(state: Holdings, request: Request): Result | null {
+  // The most common write needs no list of keys.
+  if (request.type === 'set' && state.intents.size === 0 && hasSlot(state, slotOfSet(request))) return null;
   if (request.type === 'shard-split' && !(request.at > state.first && request.at < state.end))
     return WRONG_SHARD;
   const footprint = footprintOf(request);
@@ -89,6 +92,10 @@ export function shardRefusal(state: Holdings, request: Request): Result | null {
   // The holder of the whole shard may be running this very script, and will record that in its lane.
   if (isEvaluated(request) && [...state.intents.values()].some(({ names }) => names === null)) return LOCKED;
   return footprint.some((key) => isLocked(state, lockName(key))) ? LOCKED : null;
+}
+
+function slotOfSet(set: OfKey): number {
+  return set instanceof SetInPayload ? slotOfRange(set.payload, set.keyStart, set.keyEnd) : slotOf(set.key);
 }
 
 /** A footprint in the form that is quick to compare with many others. Null stands for `all`. */

@@ -248,8 +248,10 @@ export class Router {
 
   #executeHere(job: Job): void {
     const isProposal = isWriting(job);
-    if (isProposal) this.#proposed.add(job);
-    this.#beginAttempt(job, isProposal ? [] : null);
+    if (isProposal) {
+      this.#proposed.add(job);
+      this.#beginAttempt(job, []);
+    }
     const done = (outcome: BatchOutcome): void => {
       // If the write is no longer in `#proposed`, it has timed out and was already answered with `unknown`.
       if (!isProposal || this.#proposed.delete(job)) this.#onOutcome(job, outcome);
