@@ -42,8 +42,32 @@ export function nameOf(database: number, key: string): string {
   return `${database} ${key}`;
 }
 
+/** The content of a hash in which some fields have an expiry. */
+export class TimedFields extends Map<string, string> {
+  readonly expiries: ReadonlyMap<string, number>;
+
+  constructor(fields: Iterable<readonly [string, string]>, expiries: ReadonlyMap<string, number>) {
+    super(fields);
+    this.expiries = new Map([...expiries].filter(([field]) => this.has(field)));
+  }
+
+  at(timeMs: number): TimedFields {
+    const live = [...this].filter(
+      ([field]) => (this.expiries.get(field) ?? Number.POSITIVE_INFINITY) > timeMs,
+    );
+    return live.length === this.size ? this : new TimedFields(live, this.expiries);
+  }
+}
+
 export function isLive(stored: Stored | undefined, timeMs: number): stored is Stored {
-  return stored !== undefined && (stored.expiresAtMs === null || stored.expiresAtMs > timeMs);
+  if (stored === undefined || (stored.expiresAtMs !== null && stored.expiresAtMs <= timeMs)) return false;
+  return !(stored.content instanceof TimedFields) || stored.content.at(timeMs).size > 0;
+}
+
+/** The record without the fields that have expired by then. */
+export function visibleAt(stored: Stored, timeMs: number): Stored {
+  const content = stored.content instanceof TimedFields ? stored.content.at(timeMs) : stored.content;
+  return content === stored.content ? stored : ({ ...stored, content } as Stored);
 }
 
 export class Draft {
@@ -72,6 +96,12 @@ export class Draft {
   }
 
   find(name: string): Stored | undefined {
+    const stored = this.written(name);
+    return stored && visibleAt(stored, this.moment.expiredThroughMs(stored.key));
+  }
+
+  /** The live record as it was written. It stays the same object when fields expire. */
+  written(name: string): Stored | undefined {
     const stored = (this.changes.has(name) ? this.changes : this.base).get(name);
     return stored && isLive(stored, this.moment.expiredThroughMs(stored.key)) ? stored : undefined;
   }

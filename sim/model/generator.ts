@@ -63,6 +63,7 @@ const BULK_COMMANDS_MAX = 80;
 
 export class Generator {
   readonly #mix: Mix;
+  readonly #families: readonly Family[];
   /** A replay draws only the requests of drivers anew, so they must not depend on those of other clients. */
   readonly #series: Readonly<Record<'clients' | 'drivers', Series>>;
   readonly #latest: () => Draft;
@@ -84,6 +85,7 @@ export class Generator {
   constructor({ random, latest, without, families = FAMILIES, subjects = [] }: GeneratorOptions) {
     const mix = drawMix(families, subjects, without, random);
     this.#mix = mix;
+    this.#families = families;
     this.#series = {
       clients: new Series(mix, random, 0),
       drivers: new Series(mix, random.fork('drivers'), 1),
@@ -189,7 +191,10 @@ export class Generator {
     const [isolated] = [...this.#mix.keys].find(([one, keys]) => one.isIsolated && keys.includes(key)) ?? [];
     // MGET and EXISTS take keys of every type.
     const fits = ({ family, syntax }: Row): boolean =>
-      isolated ? family === isolated : family.type === type || /^\(?(MGET|EXISTS|TTL)/.test(syntax);
+      isolated
+        ? family === isolated
+        : (family.type === type && !family.isIsolated && this.#families.includes(family)) ||
+          /^\(?(MGET|EXISTS|TTL)/.test(syntax);
     const rows = TABLE.filter(
       (row) => row.access === 'read' && fits(row) && (isolated || !hasAny(row, NO_PLAIN_READ)),
     );

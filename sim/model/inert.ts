@@ -6,6 +6,8 @@ import { parse, tryToParse } from './table.ts';
 
 const NUMBERS =
   /^(count|countOrZero|signedCount|index|seconds|ms|anyMs|anySeconds|atMs|atSeconds|timeout|database)$/;
+/** These take more forms than the model knows. */
+const LENIENT = /^(JSON\.|GEO(POS|HASH)$)/;
 const NO_NUMBERS = ['x', '', '1 ', '0x1g', '1,5'];
 const ANSWERS: Readonly<Record<string, string>> = {
   PING: 'PONG',
@@ -66,5 +68,6 @@ function spoil(words: Words, random: SimRandom): Words {
     words.slice(0, 2),
     [...words, 'MORE', 'WORDS', 'THAN', 'IT', 'TAKES'],
   ]);
-  return tryToParse(changed) === null ? changed : words.with(0, `${words[0]}_`);
+  const isValid = tryToParse(changed) !== null || LENIENT.test(words[0]);
+  return isValid ? words.with(0, `${words[0]}_`) : changed;
 }

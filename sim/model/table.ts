@@ -2,8 +2,11 @@
 import type { Command, Family } from './command.ts';
 import { BITS } from './commands/bits.ts';
 import { DOCUMENTS } from './commands/documents.ts';
+import { FIELD_EXPIRY } from './commands/field_expiry.ts';
+import { GEO } from './commands/geo.ts';
 import { HASHES } from './commands/hashes.ts';
 import { JSON_VALUES } from './commands/json.ts';
+import { JSON_PATHS } from './commands/json_paths.ts';
 import { KEYS } from './commands/keys.ts';
 import { LISTS } from './commands/lists.ts';
 import { MESSAGES } from './commands/messages.ts';
@@ -36,6 +39,9 @@ export const FAMILIES: readonly Family[] = [
   STREAMS,
   VECTORS,
   DOCUMENTS,
+  JSON_PATHS,
+  FIELD_EXPIRY,
+  GEO,
 ];
 
 export interface Row extends Command {

@@ -40,6 +40,7 @@ const DESTINATIONS = new Map<Request['type'], number>([
   ['zset-store-combined', 0],
   ['zset-store-range', 0],
   ['sort-store', 0],
+  ['geo-store', 0],
   ['bit-combine', 0],
 ]);
 

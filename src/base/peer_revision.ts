@@ -39,4 +39,9 @@ export const PeerRevision = {
   Origins: 15,
   /** Scripts in lanes and across shards, and the calls of the proxy. */
   SpanningScripts: 15,
+  /** The `JSON.*` commands. */
+  JsonPaths: 16,
+  /** HEXPIRE and its relatives. */
+  FieldExpiry: 16,
+  Geo: 16,
 } as const;

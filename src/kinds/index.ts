@@ -27,8 +27,9 @@ import { SCRIPT_COMMANDS } from '../protocol/script_commands.ts';
 import { SESSION_COMMAND } from '../protocol/session_commands.ts';
 import { TRANSACTION_COMMANDS } from '../protocol/transaction_commands.ts';
 import { ACROSS_SHARDS } from './collection/across_shards.ts';
-import { HASH } from './hash/index.ts';
-import { JSON_DOCUMENT } from './json/index.ts';
+import { GEO } from './geo/index.ts';
+import { HASH, TIMED_HASH } from './hash/index.ts';
+import { JSON_DOCUMENT, JSON_PATHS } from './json/index.ts';
 import { BUCKETS } from './keyspace/buckets.ts';
 import { EXPIRY } from './keyspace/expiry.ts';
 import { KEYS } from './keyspace/keys.ts';
@@ -55,7 +56,18 @@ const BUILT_IN = [
 export type Verb = VerbOf<(typeof BUILT_IN)[number]>;
 
 /** Redis' data types. The simulator has a separate model of them. */
-export const DATA_TYPES: readonly Kind[] = [HASH, LIST, SET, SORTED_SET, STREAM, SORT, STRING_VIEWS];
+export const DATA_TYPES: readonly Kind[] = [
+  HASH,
+  LIST,
+  SET,
+  SORTED_SET,
+  STREAM,
+  SORT,
+  STRING_VIEWS,
+  JSON_PATHS,
+  GEO,
+  TIMED_HASH,
+];
 
 const ALL: readonly Kind[] = [...BUILT_IN, ...DATA_TYPES, { definitions: ACROSS_SHARDS }];
 

@@ -6,7 +6,7 @@ import type { Result } from '../kv/requests/result.ts';
 import type { AnswerForm } from './command.ts';
 import { bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
 import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_cursor.ts';
-import { replyInForm } from './script_forms.ts';
+import { BY_PROTOCOL, replyInForm } from './script_forms.ts';
 
 export type Dialect = 'text' | 'resp';
 
@@ -62,9 +62,7 @@ function plain(dialect: Dialect, result: Result): Reply {
     case 'list':
       return list(dialect, result.items);
     case 'map':
-      if (result.items[0]?.type === 'names')
-        return replyInForm(result.items[0].names, plain(dialect, result.items[1]));
-      return { type: 'flat-map', items: result.items.map((item) => plain(dialect, item)) };
+      return map(dialect, result.items);
     case 'double':
       return result;
     case 'flag':
@@ -82,6 +80,13 @@ function plain(dialect: Dialect, result: Result): Reply {
     default:
       return unreachable(result);
   }
+}
+
+function map(dialect: Dialect, items: readonly Result[]): Reply {
+  const [first, inResp2, , inResp3] = items;
+  if (first?.type !== 'names') return { type: 'flat-map', items: items.map((item) => plain(dialect, item)) };
+  if (first.names[0] !== BY_PROTOCOL) return replyInForm(first.names, plain(dialect, inResp2));
+  return { type: 'by-protocol', 2: plain(dialect, inResp2), 3: plain(dialect, inResp3) };
 }
 
 function failed({ code, message }: Extract<Result, { type: 'error' }>): Reply {

@@ -110,7 +110,7 @@ export interface Description {
   readonly help?: Help;
   /** `write`: it may change what is stored. `connection`: it touches nothing but its connection. */
   readonly access: 'read' | 'write' | 'admin' | 'connection';
-  /** Which arguments are keys. `pairs`: every other one; `carried`: only parsing tells, as with a count of keys. */
+  /** Which arguments are keys. `pairs`, `triples`: every second or third one; `carried`: only parsing tells, as with a count of keys. */
   readonly keys:
     | 'none'
     | 'first'
@@ -120,6 +120,7 @@ export interface Description {
     | 'all-but-first'
     | 'all-but-last'
     | 'pairs'
+    | 'triples'
     | 'carried';
   /** The minimum and maximum number of arguments. */
   readonly args: readonly [number, number];

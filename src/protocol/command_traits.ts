@@ -17,7 +17,9 @@ const OTHER_FLAGS = byName({
     set setx setnx getset setex psetex append setrange copy incrbyfloat incr decr incrby decrby mset msetnx jset jincr
     hset hmset hsetnx hincrby hincrbyfloat lpush rpush lpushx rpushx lmove blmove rpoplpush brpoplpush lset linsert
     sadd sunionstore sinterstore sdiffstore zadd zincrby zrangestore zunionstore zinterstore zdiffstore
-    xadd xsetid xgroup|create xgroup|createconsumer sort setbit bitop bitfield pfadd pfmerge vadd`,
+    xadd xsetid xgroup|create xgroup|createconsumer sort setbit bitop bitfield pfadd pfmerge vadd
+    json.set json.mset json.merge json.strappend json.arrappend json.arrinsert
+    hsetex geoadd georadius georadiusbymember geosearchstore`,
   blocking: 'wait',
   'loading stale': `
     select info time echo readonly readwrite publish spublish command command| cluster| slowlog| pubsub|
@@ -37,7 +39,7 @@ const OTHER_FLAGS = byName({
 /** Redis also tells clients to split MSET, MGET, DEL and the like by slot. Here they are atomic over all slots. */
 const TIPS = byName({
   nondeterministic_output: `
-    object|encoding ttl pttl time client|info client|list hscan hrandfield spop sscan srandmember zrandmember zscan
+    object|encoding ttl pttl time client|info client|list hscan hrandfield httl hpttl spop sscan srandmember zrandmember zscan
     cluster|slots cluster|shards cluster|nodes cluster|info cluster|myshardid cluster|replicas
     xadd xtrim xpending xclaim xautoclaim xinfo|consumers`,
   nondeterministic_output_order: `
@@ -62,14 +64,14 @@ const UPDATE = ['RW', 'access', 'update'];
 /** What a command does to its first key, if it is not `READ` or `UPDATE`. */
 const FIRST_KEY_FLAGS = byName({
   RO: 'strlen type exists touch object|encoding memory|usage watch hexists hstrlen hlen llen scard sismember zcard xlen',
-  'RO access': 'copy sort xreadgroup',
+  'RO access': 'copy sort xreadgroup georadius georadiusbymember',
   'OW insert': 'setnx msetnx',
   'OW update':
-    'setex psetex mset zunionstore zinterstore zdiffstore sunionstore sinterstore sdiffstore zrangestore bitop',
+    'setex psetex mset zunionstore zinterstore zdiffstore sunionstore sinterstore sdiffstore zrangestore geosearchstore bitop',
   'RM delete': 'del unlink',
   'RW access': 'pfcount',
   'RW access delete': `
-    getdel lpop rpop blpop brpop lmpop blmpop spop zpopmin zpopmax bzpopmin bzpopmax zmpop bzmpop
+    hgetdel getdel lpop rpop blpop brpop lmpop blmpop spop zpopmin zpopmax bzpopmin bzpopmax zmpop bzmpop
     rename renamenx lmove blmove rpoplpush brpoplpush smove`,
   'RW access insert': 'pfmerge',
   'RW access update variable_flags': 'set bitfield',
@@ -79,14 +81,15 @@ const FIRST_KEY_FLAGS = byName({
   'RW insert':
     'append hsetnx lpush rpush lpushx rpushx linsert sadd xgroup|create xgroup|createconsumer pfadd',
   'RW update': `
-    setrange expire pexpire expireat pexpireat persist hset hmset lset zadd xadd xsetid xgroup|setid xack xclaim`,
+    setrange expire pexpire expireat pexpireat persist hset hmset lset zadd xadd xsetid xgroup|setid xack xclaim
+    hexpire hpexpire hexpireat hpexpireat hpersist hsetex geoadd`,
   not_key: 'spublish ssubscribe sunsubscribe',
 });
 
 /** What a command does to its other keys, if that differs. */
 const OTHER_KEY_FLAGS = byName({
   'RO access':
-    'zunionstore zinterstore zdiffstore sunionstore sinterstore sdiffstore zrangestore bitop pfmerge',
+    'zunionstore zinterstore zdiffstore sunionstore sinterstore sdiffstore zrangestore geosearchstore bitop pfmerge',
   'OW insert': 'renamenx',
   'OW update': 'copy rename sort',
   'RW insert': 'lmove blmove rpoplpush brpoplpush smove',
@@ -115,6 +118,7 @@ const RANGES = {
   'all-but-first': [2, -1, 1],
   'all-but-last': [1, -2, 1],
   pairs: [1, -1, 2],
+  triples: [1, -1, 3],
 } as const;
 
 /** The position of the number of keys. */

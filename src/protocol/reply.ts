@@ -27,6 +27,8 @@ export type Reply =
   | { readonly type: 'pushes'; readonly pushes: readonly (readonly Reply[])[] }
   /** Only the header of a list, whose items are sent after it. */
   | ({ readonly type: 'list-head' } & ListShape)
+  /** Another reply in RESP2 than in RESP3. */
+  | { readonly type: 'by-protocol'; readonly 2: Reply; readonly 3: Reply }
   /** A null array. */
   | { readonly type: 'no-array' };
 

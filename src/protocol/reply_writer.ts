@@ -42,6 +42,8 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     case 'bulk':
       if (reply.value !== null) return writeBulk(reply.value);
       return protocol === 2 ? NONE_BYTES : NULL_BYTES;
+    case 'by-protocol':
+      return writeReply(reply[protocol], protocol);
     case 'no-array':
       return protocol === 2 ? NO_ARRAY_BYTES : NULL_BYTES;
     case 'double': {

@@ -13,10 +13,17 @@ import type { Reply } from './reply.ts';
  */
 export type ListForm = 'map' | 'set' | 'pairs' | 'pair-map';
 
+export const BY_PROTOCOL = 'by-protocol';
+
 type Form = readonly [ListForm | 'big-number'] | readonly ['verbatim', format: string];
 
 export function inForm(form: Form, inResp2: Result): Result {
   return { type: 'map', items: [{ type: 'names', names: form }, inResp2] };
+}
+
+/** For the few commands whose RESP3 reply is no other form of their RESP2 reply. */
+export function byProtocol(inResp2: Result, inResp3: Result): Result {
+  return { type: 'map', items: [{ type: 'names', names: [BY_PROTOCOL] }, inResp2, { type: 'ok' }, inResp3] };
 }
 
 /** The result as RESP2 shows it. */

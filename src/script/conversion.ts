@@ -42,6 +42,8 @@ export function valueOfReply(reply: Reply, script: RunningScript): Value {
         ? text
         : tagged('verbatim_string', tagged('string', text).set('format', reply.format ?? 'txt'));
     }
+    case 'by-protocol':
+      return valueOfReply(reply[isResp2 ? 2 : 3], script);
     case 'bulk':
     case 'pushes':
     case 'list-head':

@@ -42,7 +42,7 @@ const table: readonly (readonly [readonly string[], unknown])[] = [
   [['DBSIZE'], { type: 'count' }],
   [['JGET', 'k', 'a b'], { type: 'json-get', key: 'k', path: 'a b' }],
   [['LIST', 'BUCKETS'], { type: 'list-buckets' }],
-  [['GEOADD'], invalid("unknown command 'GEOADD'")],
+  [['BF.ADD'], invalid("unknown command 'BF.ADD'")],
 ];
 
 describe('RESP', () => {

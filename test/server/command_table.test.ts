@@ -80,7 +80,7 @@ describe('the command table', () => {
 
   it('agrees with the tables of the manual on commands and their options', () => {
     const tables = manual.match(/^\| command \| answer \|\n(\|.*\n)+/gm)?.join('') ?? '';
-    const verbs = [...tables.matchAll(/^\| `([A-Z_]+)/gm)].map(([, verb]) => verb);
+    const verbs = [...tables.matchAll(/^\| `([A-Z_.]+)/gm)].map(([, verb]) => verb);
     expect(verbs.length).toBeGreaterThan(50);
     expect(verbs.filter((verb) => COMMAND_TABLE.find(utf8(verb)) === null)).toEqual([]);
     const options = COMMAND_TABLE.all.flatMap(({ help: [usage] }) => usage.match(/[A-Z][A-Z\d-]+/g) ?? []);

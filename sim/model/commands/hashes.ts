@@ -1,6 +1,6 @@
 /** Hashes. */
 import { type Family, read, write } from '../command.ts';
-import type { Contents, Database } from '../database.ts';
+import { type Contents, type Database, TimedFields } from '../database.ts';
 import { type Expected, inAnyOrder, Refusal } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 import {
@@ -37,7 +37,13 @@ export const HASHES: Family = {
         : `${random.between(-9, 9)}`,
     decimal: ({ random }) => random.pick(['0', '3', '0.1', '-0.1', '0.5', '-2.50', '0.00000000000000001']),
   },
-  dump: ({ key }) => [['HGETALL', key]],
+  dump: ({ key, content }) => {
+    const timed = content instanceof TimedFields ? [...content.expiries.keys()] : [];
+    return [
+      ['HGETALL', key],
+      ...(timed.length > 0 ? [['HPEXPIRETIME', key, 'FIELDS', `${timed.length}`, ...timed]] : []),
+    ];
+  },
   commands: [
     write(`HSET key ${many('(member:anyMember content)')}`, setFields),
     write('(HSET|HMSET) key (member content)...', setFields),
@@ -45,7 +51,7 @@ export const HASHES: Family = {
     write('HDEL key member...', (args, db) => {
       const content = new Map(hashOf(args, db));
       const { length } = args.all('member').filter((field) => content.delete(field));
-      if (length > 0) save(db, args.one('key'), { type: 'hash', content });
+      if (length > 0) saveHash(args, db, content);
       return length;
     }),
     write('HINCRBY key member integer', (args, db) => {
@@ -53,12 +59,12 @@ export const HASHES: Family = {
       if (!isInteger(before)) throw new Refusal('hash value is not an integer');
       const sum = BigInt(before) + BigInt(args.one('integer'));
       if (!isInteger(`${sum}`)) throw new Refusal('would overflow');
-      setFields(args, db, [`${sum}`]);
+      saveField(args, db, `${sum}`);
       return sum;
     }),
     write('HINCRBYFLOAT key member decimal', (args, db) => {
       const sum = addDecimals(fieldOf(args, db) ?? '0', args.one('decimal'), 'hash value is not a float');
-      setFields(args, db, [sum]);
+      saveField(args, db, sum);
       return sum;
     }),
     read('HGET key member', fieldOf),
@@ -80,7 +86,7 @@ export const HASHES: Family = {
   ],
 };
 
-function hashOf(args: Arguments, db: Database): Contents['hash'] {
+export function hashOf(args: Arguments, db: Database): Contents['hash'] {
   return db.get(args.one('key'), 'hash') ?? new Map();
 }
 
@@ -96,11 +102,35 @@ function listed(groups: readonly (readonly string[])[]): Expected {
   return groups.length <= SMALL_MEMBERS_MAX ? groups.flat() : inAnyOrder(groups);
 }
 
-/** The key gets a new revision even if all values stay the same. */
-function setFields(args: Arguments, db: Database, values = args.all('content')): Expected {
+export function expiriesOf(args: Arguments, db: Database): Map<string, number> {
+  const content = hashOf(args, db);
+  return new Map(content instanceof TimedFields ? content.expiries : []);
+}
+
+/** Fields whose expiry has passed are left out. */
+export function saveHash(
+  args: Arguments,
+  db: Database,
+  fields: Contents['hash'],
+  expiries = expiriesOf(args, db),
+): void {
+  const key = args.one('key');
+  const content = expiries.size === 0 ? fields : new TimedFields(fields, expiries).at(db.nowMs(key));
+  save(db, key, { type: 'hash', content });
+}
+
+function saveField(args: Arguments, db: Database, value: string): void {
+  saveHash(args, db, new Map(hashOf(args, db)).set(args.one('member'), value));
+}
+
+/** The key gets a new revision even if all values stay the same. The fields lose their expiry. */
+function setFields(args: Arguments, db: Database): Expected {
   const before = hashOf(args, db);
-  const content = new Map(before);
-  for (const [at, field] of args.all('member').entries()) content.set(field, values[at]);
-  save(db, args.one('key'), { type: 'hash', content });
+  const [content, expiries, values] = [new Map(before), expiriesOf(args, db), args.all('content')];
+  for (const [at, field] of args.all('member').entries()) {
+    content.set(field, values[at]);
+    expiries.delete(field);
+  }
+  saveHash(args, db, content, expiries);
   return args.has('HMSET') ? 'OK' : content.size - before.size;
 }

@@ -9,7 +9,7 @@ const EMBEDDED_BYTES_MAX = 44;
 /** Which one applies depends on stored bytes that the model does not know. */
 const ENCODINGS: Readonly<Record<string, readonly string[]>> = {
   sketch: ['embstr', 'raw'],
-  hash: ['listpack', 'hashtable'],
+  hash: ['listpack', 'listpackex', 'hashtable'],
   list: ['listpack', 'quicklist'],
   set: ['listpack', 'hashtable'],
   zset: ['listpack', 'skiplist'],

@@ -110,7 +110,7 @@ function sorted(entries: readonly Entry[]): Entry[] {
   return entries.toSorted((one, other) => one[1] - other[1] || byBytes(one[0], other[0]));
 }
 
-function saveEntries(db: Database, key: string, entries: readonly Entry[], expiry?: null): number {
+export function saveEntries(db: Database, key: string, entries: readonly Entry[], expiry?: null): number {
   return save(db, key, { type: 'zset', content: new Map(sorted(entries)) }, expiry);
 }
 

@@ -2,9 +2,9 @@
  * Scans the keys of a database, or the members of a hash, set or sorted set, in short pages at any node. A scan must return
  * each name that existed throughout, and only names that existed at some time. SCAN also returns them once and in order.
  */
-import { nameOf } from '../../model/database.ts';
+import { nameOf, visibleAt } from '../../model/database.ts';
 import { ErrorReply, type Reply } from '../../model/reply.ts';
-import { liveIn, type State, type Timeline } from '../oracle/timeline.ts';
+import { liveIn, type State, type Timeline, timeIn } from '../oracle/timeline.ts';
 import type { WorldState } from '../state.ts';
 import { Asker, DATABASE } from './asker.ts';
 import type { Audit } from './audited_client.ts';
@@ -71,7 +71,8 @@ export class CursorReader {
       const stored = liveIn(state, nameOf(DATABASE, words[1] ?? name));
       if (stored === undefined) return false;
       if (words.length === 1) return this.#asker.rights.mayRead(name);
-      return VERBS[stored.type] === words[0] && (stored.content as unknown as ReadonlySet<string>).has(name);
+      const { content } = visibleAt(stored, timeIn(state, stored.key));
+      return VERBS[stored.type] === words[0] && (content as unknown as ReadonlySet<string>).has(name);
     };
     const { records } = timeline.latest;
     const content = records.get(nameOf(DATABASE, words[1]))?.content;

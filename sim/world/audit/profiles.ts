@@ -75,7 +75,7 @@ const BACKUPS_PERMILLE = 150;
 const REPAIRS_PERMILLE = 300;
 const UPGRADE_PERMILLE = 100;
 /** Drivers need revision 9, and collections 11. */
-const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14];
+const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15];
 
 export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   name: weights.name,

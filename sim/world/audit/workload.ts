@@ -31,8 +31,14 @@ const FOLLOWER_MS_MIN = 100;
 const SLOW_HEARTBEAT_MS = 50;
 const IDLE_SPELL_PERMILLE = 300;
 const BUSY_EVENTS_MAX = 25_000;
-/** Before these peer revisions, some commands of a type mean something else than in the model. */
-const MODELLED_FROM: Readonly<Record<string, number>> = { vectorset: 10, stream: 12 };
+/** Before these peer revisions, some commands of a family are refused, or mean something else than in the model. */
+const MODELLED_FROM: Readonly<Record<string, number>> = {
+  vector: 10,
+  stream: 12,
+  'json-path': 16,
+  'timed-hash': 16,
+  geo: 16,
+};
 const STALE_MS = 1000;
 const ATTEMPTS_MAX = 20;
 const PATIENCE_MS = 20_000;
@@ -68,7 +74,7 @@ export class AuditedWorkload implements Actor {
       without,
       subjects: audited.subjects,
       families: FAMILIES.filter(
-        ({ type }) => (upgrade?.from ?? Number.POSITIVE_INFINITY) >= (MODELLED_FROM[`${type}`] ?? 0),
+        ({ name }) => (upgrade?.from ?? Number.POSITIVE_INFINITY) >= (MODELLED_FROM[name] ?? 0),
       ),
     });
     const isQuiet = quietTimes(world);

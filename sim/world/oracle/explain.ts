@@ -115,13 +115,13 @@ export function changedWatch(call: Call, timeline: Timeline, { position, moment 
   for (const { request, keys, end, isBeforeUpgrade } of call.watches) {
     for (const key of keys ?? []) {
       const name = nameOf(request.database, key);
-      const last = new Draft(timeline.at(position).records, moment).find(name);
+      const last = new Draft(timeline.at(position).records, moment).written(name);
       if (last === undefined && isBeforeUpgrade) continue;
       for (let at = Math.max(timeline.oldest, end ?? position); at < position; at++) {
         const state = timeline.at(at);
         // A transaction across shards has locked the key at an earlier time than that of the state.
         const timeMs = Math.min(timeIn(state, key), moment.expiredThroughMs(key));
-        if (new Draft(state.records, { ...TIMELESS, expiredThroughMs: () => timeMs }).find(name) !== last)
+        if (new Draft(state.records, { ...TIMELESS, expiredThroughMs: () => timeMs }).written(name) !== last)
           return key;
       }
     }

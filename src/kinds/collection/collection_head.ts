@@ -46,6 +46,10 @@ export class CollectionHead extends DecodedValue {
     this.contents = contents;
   }
 
+  get tail(): Uint8Array {
+    return this.contents.extra;
+  }
+
   get heldBytes(): number {
     let bytes = OBJECT_BYTES + this.contents.extra.length;
     for (const { node } of this.contents.roots) bytes += node.heldBytes;

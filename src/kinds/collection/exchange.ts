@@ -142,12 +142,17 @@ export class Pager {
   }
 }
 
-/** Exports all pages of HSCAN, SSCAN or ZSCAN. @param width The number of items that each member has in a page. */
+/**
+ * Exports all pages of HSCAN, SSCAN or ZSCAN.
+ * @param width The number of items that each member has in a page.
+ * @param afterPage Exports what else there is to say about the members of a page.
+ */
 export function* exportScan(
   verb: string,
   key: Uint8Array,
   width: number,
   recordOf: (member: Uint8Array, value: Uint8Array) => ExportRecord,
+  afterPage?: (members: readonly Uint8Array[]) => Exporting,
 ): Exporting {
   const pager = new Pager(FIRST_SCAN_MEMBERS);
   let cursor = '0';
@@ -157,6 +162,8 @@ export function* exportScan(
     const records: ExportRecord[] = [];
     for (let at = 0; at < items.length; at += width) records.push(recordOf(items[at], items[at + width - 1]));
     yield { records };
+    if (afterPage !== undefined && items.length > 0)
+      yield* afterPage(items.filter((_item, at) => at % width === 0));
     cursor = fromUtf8(bytesOfReply(next));
   } while (cursor !== '0');
 }

@@ -109,11 +109,15 @@ export function parseMemberScan(
   return { bucket, key, cursor: Math.min(Number(fromUtf8(word)), HASH_END), count, match };
 }
 
-/** @param addValue Adds what follows a member in the page, if anything. */
+/**
+ * @param addValue Adds what follows a member in the page, if anything.
+ * @param live The members that count, if some may have expired.
+ */
 export function* scanMembers(
   tree: Tree,
   { cursor, count, match }: MemberScan,
   addValue: (page: AnswerList, at: Cursor) => void = () => {},
+  live?: { readonly size: number; isExpired(key: Uint8Array): boolean },
 ): Work<Result> {
   const start = new Uint8Array(HASH_BYTES);
   writeHash(start, cursor);
@@ -121,7 +125,7 @@ export function* scanMembers(
   const glob = match && new Glob(match);
   const wildBytes = match === null ? 0 : splitGlob(match).rest.length;
   const page = new AnswerList();
-  let left = tree.size <= SMALL_MEMBERS_MAX ? tree.size : count;
+  let left = (live ?? tree).size <= SMALL_MEMBERS_MAX ? tree.size : count;
   let next = 0;
   for (let bytes = 0, previous = -1; at.next(); left--) {
     const key = at.key();
@@ -131,9 +135,11 @@ export function* scanMembers(
       break;
     }
     previous = readHash(key);
-    bytes += key.length + at.valueLength;
     if (key.length * wildBytes > MATCHED_PRODUCT_MAX) throw new Refused(PATTERN_TOO_LONG);
-    if (glob === null || glob.matches(memberOf(key))) {
+    const isExpired = live?.isExpired(key) === true;
+    if (isExpired) left++;
+    else bytes += key.length + at.valueLength;
+    if (!isExpired && (glob === null || glob.matches(memberOf(key)))) {
       page.add(memberOf(key));
       addValue(page, at);
     }

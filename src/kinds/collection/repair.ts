@@ -18,6 +18,7 @@ import { userKeyOf, userRange } from '../../kv/records/key_space.ts';
 import type { KeyValueStore } from '../../kv/records/key_value_store.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { decodeStored, isTagged, type StoredValue } from '../../kv/records/stored_value.ts';
+import { FieldExpiries } from '../hash/field_expiries.ts';
 import { isSoundStream } from '../stream/soundness.ts';
 import { Stream } from '../stream/stream.ts';
 import { memberOf } from './hashed_members.ts';
@@ -72,6 +73,7 @@ function isSound(keys: LiveKeys, storeKey: Uint8Array, found: StoredValue): bool
     if (bytes !== records.bytes) return false;
     if (layout !== LAYOUTS.list && !trees.every(isOrdered)) return false;
     if (layout === LAYOUTS.stream) return isSoundStream(Stream.open(keys, userKeyOf(storeKey)));
+    if (layout === LAYOUTS.timedHash) return new FieldExpiries(trees).isSound();
     return layout !== LAYOUTS.zset || scoresAgree(trees);
   } catch (error) {
     if (error instanceof CorruptionError) return false;

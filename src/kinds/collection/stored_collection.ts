@@ -5,6 +5,7 @@
 
 import { VarintReader } from '../../codec/varint.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { TIMED_TAG } from '../../kv/records/member_times.ts';
 import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import { type OfKey, TRANSACTION_VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
@@ -29,20 +30,22 @@ export const LAYOUTS = {
   set: { tag: 4, trees: 1, mayBeEmpty: false },
   zset: { tag: 5, trees: 2, mayBeEmpty: false },
   stream: { tag: 6, trees: 2, mayBeEmpty: true },
+  timedHash: { tag: TIMED_TAG, trees: 3, mayBeEmpty: false },
 } as const satisfies Record<string, Layout>;
 
 export class StoredCollection {
-  readonly trees: readonly Tree[];
+  trees: readonly Tree[];
   /** Replace it, but do not change its bytes. */
   extra: Uint8Array;
   readonly #storedExtra: Uint8Array;
   readonly #keys: LiveKeys;
   readonly #key: OfKey;
-  readonly #layout: Layout;
+  #layout: Layout;
   readonly #records: TreeRecords;
   readonly #expiresAtMs: number;
 
-  private constructor(keys: LiveKeys, key: OfKey, layout: Layout, found: StoredValue | null) {
+  /** @param found The key's value, which has the layout's tag. */
+  constructor(keys: LiveKeys, key: OfKey, layout: Layout, found: StoredValue | null) {
     this.#keys = keys;
     this.#key = key;
     this.#layout = layout;
@@ -77,6 +80,17 @@ export class StoredCollection {
     return this.trees[0];
   }
 
+  /** Adds empty trees, or drops empty ones. Returns the trees. */
+  changeLayout(layout: Layout): readonly Tree[] {
+    const added = emptyHead(layout.trees - this.trees.length).roots;
+    this.#layout = layout;
+    this.trees = [
+      ...this.trees.slice(0, layout.trees),
+      ...added.map(({ node }) => new Tree(this.#records, node, 0)),
+    ];
+    return this.trees;
+  }
+
   /** For commands that build a collection from others. @throws Refused once they have added too much. */
   checkBuiltBytes(): void {
     if (this.#records.addedBytes <= BUILT_BYTES_MAX * this.#layout.trees) return;
@@ -89,7 +103,7 @@ export class StoredCollection {
   }
 
   /** Writes the changes, or deletes the key of an empty collection. Call it once, after all checks, and only if something changed. */
-  *save(): Work<void> {
+  *save(revision = this.#keys.revision): Work<void> {
     const records = this.#records;
     if (this.members.size === 0 && !this.#layout.mayBeEmpty) {
       this.remove();
@@ -97,15 +111,14 @@ export class StoredCollection {
     }
     records.isSaved = true;
     if (records.hasChanges) yield* records.write();
-    this.#writeHead();
+    this.#writeHead(revision);
     yield records.takeCost();
   }
 
-  #writeHead(): void {
+  #writeHead(revision: number): void {
     const records = this.#records;
     const roots = this.trees.map(({ root, size }): Root => ({ node: root, size }));
     const extra = this.extra === this.#storedExtra ? this.extra : new Uint8Array(this.extra);
-    const { revision } = this.#keys;
     const head = new CollectionHead(
       { tag: this.#layout.tag, collection: records.id, revision, expiresAtMs: this.#expiresAtMs },
       { last: records.last, bytes: records.bytes, roots, extra },
@@ -122,5 +135,5 @@ export function storedBytes(found: StoredValue): number {
 }
 
 export function isCollectionTag(tag: number): boolean {
-  return tag >= LAYOUTS.hash.tag && tag <= LAYOUTS.stream.tag;
+  return tag >= LAYOUTS.hash.tag && tag <= LAYOUTS.timedHash.tag;
 }

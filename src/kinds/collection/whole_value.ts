@@ -17,11 +17,13 @@ import {
   newCollectionId,
   pack,
 } from '../../kv/records/collections.ts';
-import type { ValueKind } from '../../kv/records/kind.ts';
-import { type LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
+import { kindOfValue, type ValueKind } from '../../kv/records/kind.ts';
+import { LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
+import { memberTimesOf, TIMED_TAG } from '../../kv/records/member_times.ts';
 import { type Head, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
 import { type OfKey, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
+import { Draft } from '../../kv/transactions/draft.ts';
 import type { Work } from '../../kv/work.ts';
 import { BUILT_BYTES_MAX, isCollectionTag, LAYOUTS, storedBytes } from './stored_collection.ts';
 
@@ -69,8 +71,22 @@ export function* dumpValue(keys: LiveKeys, { bucket, key }: OfKey): Work<Uint8Ar
       `a value of more than ${VALUE_BYTES_MAX} bytes cannot go to another shard (max moved bytes): give the keys the same {tag}`,
     );
   }
+  if (hasExpiredMembers(keys, found))
+    return yield* dumpValue(yield* swept(keys, { bucket, key }), { bucket, key });
   const head = pack([tag, expiresAtMs, found.length, Math.sign(found.collection)], found.value);
   return concatBytes([head, ...(yield* packRecords(keys, found.collection))]);
+}
+
+function hasExpiredMembers({ state }: LiveKeys, found: StoredValue): boolean {
+  return found.tag === TIMED_TAG && memberTimesOf(found).dueAtMs <= state.nowMs;
+}
+
+/** A draft in which the key lacks its expired members. Another shard's time may be behind, and they would come back there. */
+function* swept(keys: LiveKeys, key: OfKey): Work<LiveKeys> {
+  const drafted = new LiveKeys(new Draft(keys.cells), { ...keys.state });
+  for (let found = existing(drafted, key); hasExpiredMembers(drafted, found); found = existing(drafted, key))
+    yield 8 * (kindOfValue(found).sweepMembers?.(drafted, key, found, STEP_RECORDS) ?? 0);
+  return drafted;
 }
 
 /** @param expiry Replaces the dump's own. */

@@ -14,7 +14,7 @@ import { define, fast } from '../../protocol/definition.ts';
 import { valueResult } from '../collection/answer_list.ts';
 import { checkMembers } from '../collection/member_arguments.ts';
 import { formatDecimal, parseDecimal } from '../string/decimal.ts';
-import { openHash, readField, WRITES, writeField } from './stored_hash.ts';
+import { Hash, WRITES } from './stored_hash.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
@@ -65,13 +65,13 @@ function parseAdd([key, name, amount]: readonly Uint8Array[], context: CommandCo
 }
 
 function* add(keys: LiveKeys, write: RequestOf<'hash-add'>): Work<Result> {
-  const hash = openHash(keys, write);
-  const found = readField(hash, write.name);
+  const hash = new Hash(keys, write);
+  const found = hash.read(write.name);
   const before = found === null ? 0n : parseInteger(found);
   if (before === null) throw new Refused('hash value is not an integer');
   const sum = before + write.by;
   if (sum > INTEGER_MAX || sum < INTEGER_MIN) throw new Refused('increment or decrement would overflow');
-  writeField(hash, write.name, utf8(sum.toString()));
+  hash.write(write.name, utf8(sum.toString()), 'kept');
   yield* hash.save();
   return { type: 'integer', value: sum };
 }
@@ -84,15 +84,15 @@ function parseAddDecimal([key, name, by]: readonly Uint8Array[], context: Comman
 }
 
 function* addDecimal(keys: LiveKeys, write: RequestOf<'hash-add-decimal'>): Work<Result> {
-  const hash = openHash(keys, write);
-  const found = readField(hash, write.name);
+  const hash = new Hash(keys, write);
+  const found = hash.read(write.name);
   const before = found === null ? 0n : parseDecimal(found);
   const amount = parseDecimal(write.by);
   if (before === null && found !== null && !isInfinite(found)) throw new Refused('hash value is not a float');
   const sum = before === null || amount === null ? null : utf8(formatDecimal(before + amount));
   if (sum === null || parseDecimal(sum) === null)
     throw new Refused('increment would produce NaN or Infinity');
-  writeField(hash, write.name, sum);
+  hash.write(write.name, sum, 'kept');
   yield* hash.save();
   return valueResult(sum);
 }

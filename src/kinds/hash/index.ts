@@ -1,15 +1,31 @@
 /** Hashes: maps from fields to values. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import { collectionKind } from '../collection/whole_value.ts';
 import { HASH_COUNTERS } from './counters.ts';
 import { HASH_EXCHANGE } from './exchange.ts';
+import { HASH_EXPIRY } from './expiry_commands.ts';
 import { HASH_LISTINGS } from './listings.ts';
 import { HASH_READS } from './reads.ts';
+import { Hash } from './stored_hash.ts';
 import { HASH_WRITES } from './writes.ts';
 
 export const HASH: Kind = {
   value: collectionKind('hash', ['listpack', 'hashtable']),
   definitions: [...HASH_WRITES, ...HASH_COUNTERS, ...HASH_READS, ...HASH_LISTINGS],
   exchange: HASH_EXCHANGE,
+};
+
+/** A hash of which some field has an expiry. To clients it is a hash like any other. */
+export const TIMED_HASH: Kind = {
+  value: {
+    ...collectionKind('timedHash', ['listpackex', 'hashtable']),
+    name: 'hash',
+    isVariant: true,
+    peerRevision: PeerRevision.FieldExpiry,
+    sweepMembers: (keys, key, found, membersMax) =>
+      new Hash(keys, key, found).sweep(membersMax, found.revision),
+  },
+  definitions: HASH_EXPIRY,
 };

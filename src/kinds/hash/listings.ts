@@ -25,8 +25,8 @@ import {
 } from '../collection/hashed_members.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { parseRandomCount } from '../collection/random_count.ts';
-import type { Tree } from '../collection/tree.ts';
-import { openHash, ordinalOf, READS, withoutOrdinal } from './stored_hash.ts';
+import type { Cursor } from '../collection/tree.ts';
+import { Hash, ordinalOf, READS, withoutOrdinal } from './stored_hash.ts';
 
 type Part = 'fields' | 'values' | 'pairs';
 
@@ -58,7 +58,7 @@ export const HASH_LISTINGS = [
     ...LISTS,
     fields: { ...field.ofKey, part: field.oneOf('fields', 'values', 'pairs'), ...IN_PIECES },
     *run(keys, read) {
-      const items = yield* listAll(openHash(keys, read).members, read.part);
+      const items = yield* listAll(new Hash(keys, read), read.part);
       return listResult(items, read.part === 'pairs' ? 'map' : undefined);
     },
     list: listInPieces,
@@ -118,11 +118,14 @@ function listsAll(part: Part, summary: string): Documented {
   return { ...READS, help: ['key', summary], args: [1, 1], parse };
 }
 
-function* listAll(members: Tree, part: Part): Work<readonly Result[]> {
-  const isSmall = members.size <= SMALL_MEMBERS_MAX;
+function* listAll(hash: Hash, part: Part): Work<readonly Result[]> {
+  const { members, size } = hash;
+  const isSmall = size <= SMALL_MEMBERS_MAX;
   const answer = new AnswerList();
   const ordinals: number[] = [];
-  for (const at = members.cursor(); at.next(); ) {
+  const ranks = yield* liveRanks(hash);
+  for (const next = members.cursor(); next.next() && next.rank < size; ) {
+    const at = ranks === null ? next : members.at(ranks[next.rank]);
     if (part !== 'values') answer.add(memberOf(at.key()));
     if (isSmall || part !== 'fields') {
       const stored = at.value();
@@ -136,12 +139,12 @@ function* listAll(members: Tree, part: Part): Work<readonly Result[]> {
 
 /** Like `listAll`, but never holds more than one value. */
 function* listInPieces(keys: LiveKeys, read: RequestOf<'hash-all'>): Work<Result> {
-  const { members } = openHash(keys, read);
+  const hash = new Hash(keys, read);
+  const { members, size } = hash;
   const { part } = read;
-  const answer =
-    part === 'pairs' ? AnswerList.whole(keys, 2 * members.size, 'map') : AnswerList.whole(keys, members.size);
-  const ranks = members.size <= SMALL_MEMBERS_MAX ? yield* ranksByInsertion(keys, members) : null;
-  for (const next = members.cursor(); next.next(); ) {
+  const answer = part === 'pairs' ? AnswerList.whole(keys, 2 * size, 'map') : AnswerList.whole(keys, size);
+  const ranks = yield* size <= SMALL_MEMBERS_MAX ? ranksByInsertion(keys, hash) : liveRanks(hash);
+  for (const next = members.cursor(); next.next() && next.rank < size; ) {
     const at = ranks === null ? next : members.at(ranks[next.rank]);
     if (part !== 'values') answer.add(memberOf(at.key()));
     if (part !== 'fields') answer.add(withoutOrdinal(at.value()));
@@ -150,15 +153,28 @@ function* listInPieces(keys: LiveKeys, read: RequestOf<'hash-all'>): Work<Result
   return answer.result(part === 'pairs' ? 'map' : undefined);
 }
 
-function* ranksByInsertion(keys: LiveKeys, members: Tree): Work<number[]> {
-  const ordinals: number[] = [];
+/** The ranks of the fields that have not expired. Null if that is all of them. */
+function* liveRanks(hash: Hash): Work<number[] | null> {
+  const { members, size } = hash;
+  if (size === members.size) return null;
+  const ranks: number[] = [];
   for (const at = members.cursor(); at.next(); ) {
-    ordinals.push(ordinalOf(at.value()));
+    if (!hash.isExpired(at.key())) ranks.push(at.rank);
+    yield members.takeCost();
+  }
+  return ranks;
+}
+
+function* ranksByInsertion(keys: LiveKeys, hash: Hash): Work<number[]> {
+  const { members } = hash;
+  const [ranks, ordinals]: number[][] = [[], []];
+  for (const at = members.cursor(); at.next(); ) {
+    if (!hash.isExpired(at.key())) ordinals[ranks.push(at.rank) - 1] = ordinalOf(at.value());
     // The few values may together be longer than one command may pass.
     keys.touchedBytes = 0;
     yield members.takeCost();
   }
-  return placesInOrder(ordinals);
+  return placesInOrder(ordinals).map((place) => ranks[place]);
 }
 
 function placesInOrder(ordinals: readonly number[]): number[] {
@@ -175,14 +191,15 @@ function inOrder(items: readonly Result[], ordinals: readonly number[]): Result[
 }
 
 function* scanFields(keys: LiveKeys, read: RequestOf<'hash-scan' | 'hash-scan-names'>): Work<Result> {
-  const { members } = openHash(keys, read);
+  const hash = new Hash(keys, read);
   const ordinals: number[] = [];
-  const result = yield* scanMembers(members, read, (page, at) => {
+  const addValue = (page: AnswerList, at: Cursor): void => {
     const stored = at.value();
     ordinals.push(ordinalOf(stored));
     if (read.type === 'hash-scan') page.add(withoutOrdinal(stored));
-  });
-  if (members.size > SMALL_MEMBERS_MAX) return result;
+  };
+  const result = yield* scanMembers(hash.members, read, addValue, hash);
+  if (hash.size > SMALL_MEMBERS_MAX) return result;
   const [cursor, page] = itemsOf(result);
   return listResult([cursor, listResult(inOrder(itemsOf(page), ordinals))]);
 }
@@ -205,12 +222,14 @@ function parseRandom(args: readonly Uint8Array[], context: CommandContext): Clie
 
 function* drawFields(keys: LiveKeys, read: RequestOf<'hash-random'>): Work<Result> {
   const { count, part, seed } = read;
-  const { members } = openHash(keys, read);
+  const hash = new Hash(keys, read);
+  const { members, size } = hash;
   const form = part === 'pairs' ? 'pairs' : undefined;
-  if (count !== null && count >= members.size) return listResult(yield* listAll(members, part), form);
+  if (count !== null && count >= size) return listResult(yield* listAll(hash, part), form);
   const answer = new AnswerList();
-  for (const rank of drawRanks(seed, members.size, count ?? 1)) {
-    const at = members.at(rank);
+  const ranks = yield* liveRanks(hash);
+  for (const rank of drawRanks(seed, size, count ?? 1)) {
+    const at = members.at(ranks?.[rank] ?? rank);
     answer.add(memberOf(at.key()));
     if (part === 'pairs') answer.add(withoutOrdinal(at.value()));
     yield members.takeCost();

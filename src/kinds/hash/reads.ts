@@ -11,8 +11,7 @@ import { checkKeys } from '../../protocol/arguments.ts';
 import { ask, type Help } from '../../protocol/command.ts';
 import { ANY, type Documented, define, fast, oneKey } from '../../protocol/definition.ts';
 import { AnswerList, countResult, valueResult } from '../collection/answer_list.ts';
-import { hashedKey } from '../collection/hashed_members.ts';
-import { openHash, READS, readField } from './stored_hash.ts';
+import { Hash, READS } from './stored_hash.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -65,7 +64,7 @@ export const HASH_READS = [
     is: 'point-read',
     fields: field.ofKey,
     peerRevision: PeerRevision.Collections,
-    run: (keys, read) => countResult(openHash(keys, read).members.size),
+    run: (keys, read) => countResult(new Hash(keys, read).size),
   }),
 ];
 
@@ -80,17 +79,17 @@ function readsField(answer: RequestOf<'hash-get'>['answer'], help: Help): Docume
 }
 
 function getField(keys: LiveKeys, read: RequestOf<'hash-get'>): Result {
-  const hash = openHash(keys, read);
-  if (read.answer === 'exists') return countResult(Number(hash.members.has(hashedKey(read.name))));
-  const value = readField(hash, read.name);
+  const hash = new Hash(keys, read);
+  if (read.answer === 'exists') return countResult(Number(hash.has(read.name)));
+  const value = hash.read(read.name);
   return read.answer === 'value' ? valueResult(value) : countResult(value?.length ?? 0);
 }
 
 function* getFields(keys: LiveKeys, read: RequestOf<'hash-get-many'>): Work<Result> {
-  const hash = openHash(keys, read);
+  const hash = new Hash(keys, read);
   const answer = AnswerList.whole(keys, read.names.length);
   for (const name of read.names) {
-    answer.add(readField(hash, name));
+    answer.add(hash.read(name));
     yield hash.members.takeCost();
   }
   return answer.result();

@@ -1,40 +1,159 @@
 /**
  * How a hash lies in its collection. A tree key is the hashed field. A tree value is a varint, the field's ordinal, and then the
  * field's value. Ordinals count the fields as they are added, so that a small hash can answer in that order. `extra` holds the next.
+ *
+ * While some field has an expiry, the hash has another tag and two more trees (`field_expiries.ts`). An expired field stays in all
+ * three until a tick sweeps it, and no command sees it meanwhile.
  */
 
-import { copyRange } from '../../codec/bytes.ts';
+import { concatBytes, copyRange } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import { varintSize, writeVarint } from '../../codec/varint.ts';
 import { leadingVarint } from '../../kv/records/collections.ts';
-import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { storeKey } from '../../kv/records/key_space.ts';
+import { type LiveKeys, WrongType } from '../../kv/records/live_keys.ts';
+import { encodeMemberTimes, memberTimesIn } from '../../kv/records/member_times.ts';
+import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
+import { finish, type Work } from '../../kv/work.ts';
 import { readsKey, writesKey } from '../../protocol/definition.ts';
 import { hashedKey } from '../collection/hashed_members.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
+import type { Tree } from '../collection/tree.ts';
+import { FieldExpiries } from './field_expiries.ts';
 
 export const READS = readsKey('hashes', 'hash');
 export const WRITES = writesKey('hashes', 'hash');
 
 const EMPTY = new Uint8Array(0);
+/** A tick ends its sweep of a hash after this many bytes of names. It decides what a tick writes, so it must never change. */
+const SWEPT_BYTES_MAX = 1024 * 1024;
 
-/** A missing key is an empty hash. @throws WrongType */
-export function openHash(keys: LiveKeys, key: OfKey): StoredCollection {
-  return StoredCollection.open(keys, key, LAYOUTS.hash);
-}
+/** A hash, opened for one command. */
+export class Hash {
+  /** It has the expired fields too. */
+  readonly members: Tree;
+  readonly #stored: StoredCollection;
+  readonly #keys: LiveKeys;
+  readonly #key: OfKey;
+  /** Null while no field has an expiry. */
+  #expiries: FieldExpiries | null;
+  /** The first expiry as it was stored. The expiry index has an entry for it. */
+  #dueAtMs: number;
 
-export function readField({ members }: StoredCollection, name: Uint8Array): Uint8Array | null {
-  const stored = members.get(hashedKey(name));
-  return stored && withoutOrdinal(stored);
-}
+  /** A missing key is an empty hash. @throws WrongType */
+  constructor(keys: LiveKeys, key: OfKey, found: StoredValue | null = keys.find(key.bucket, key.key)) {
+    const isTimed = found?.tag === LAYOUTS.timedHash.tag;
+    if (found !== null && !isTimed && found.tag !== LAYOUTS.hash.tag) throw new WrongType();
+    const stored = new StoredCollection(keys, key, isTimed ? LAYOUTS.timedHash : LAYOUTS.hash, found);
+    this.members = stored.members;
+    this.#stored = stored;
+    this.#keys = keys;
+    this.#key = key;
+    this.#expiries = isTimed ? new FieldExpiries(stored.trees) : null;
+    this.#dueAtMs = isTimed ? memberTimesIn(stored.extra).dueAtMs : NEVER;
+  }
 
-/** Returns whether the field is new. A field that exists keeps its ordinal. */
-export function writeField(hash: StoredCollection, name: Uint8Array, value: Uint8Array): boolean {
-  const key = hashedKey(name);
-  const before = hash.members.get(key);
-  const ordinal = ordinalOf(before ?? hash.extra);
-  if (before === null) hash.extra = withOrdinal(ordinal + 1, EMPTY);
-  return hash.members.set(key, withOrdinal(ordinal, value));
+  /** The number of fields that have not expired. */
+  get size(): number {
+    return this.members.size - (this.#expiries?.countUpTo(this.#keys.state.nowMs) ?? 0);
+  }
+
+  /** @param key A key of `members`. */
+  isExpired(key: Uint8Array): boolean {
+    const atMs = this.#expiries?.of(key) ?? NEVER;
+    return atMs !== NEVER && atMs <= this.#keys.state.nowMs;
+  }
+
+  has(name: Uint8Array): boolean {
+    const key = hashedKey(name);
+    return this.members.has(key) && !this.isExpired(key);
+  }
+
+  read(name: Uint8Array): Uint8Array | null {
+    const key = hashedKey(name);
+    const stored = this.members.get(key);
+    return stored === null || this.isExpired(key) ? null : withoutOrdinal(stored);
+  }
+
+  /** Returns whether the field is new. A field that exists keeps its ordinal. */
+  write(name: Uint8Array, value: Uint8Array, expiry: 'removed' | 'kept'): boolean {
+    const key = hashedKey(name);
+    if (this.#expiries !== null) {
+      if (this.isExpired(key)) this.#remove(key);
+      else if (expiry === 'removed') this.#expiries.set(key, NEVER);
+    }
+    const before = this.members.get(key);
+    const ordinal = ordinalOf(before ?? this.#stored.extra);
+    if (before === null) this.#stored.extra = withOrdinal(ordinal + 1, EMPTY);
+    return this.members.set(key, withOrdinal(ordinal, value));
+  }
+
+  /** Returns whether the field was there. */
+  delete(name: Uint8Array): boolean {
+    const key = hashedKey(name);
+    return !this.isExpired(key) && this.#remove(key);
+  }
+
+  /** `NEVER` or a point in time. Null if the field is missing. */
+  expiryOf(name: Uint8Array): number | null {
+    return this.has(name) ? (this.#expiries?.of(hashedKey(name)) ?? NEVER) : null;
+  }
+
+  /** The field must exist. A time in the past deletes it. */
+  setExpiry(name: Uint8Array, atMs: number): void {
+    const key = hashedKey(name);
+    if (atMs === NEVER) this.#expiries?.set(key, NEVER);
+    else if (atMs <= this.#keys.state.nowMs) this.#remove(key);
+    else {
+      this.#expiries ??= new FieldExpiries(this.#stored.changeLayout(LAYOUTS.timedHash));
+      this.#expiries.set(key, atMs);
+    }
+  }
+
+  /** See `StoredCollection.save`. */
+  save(): Work<void> {
+    return this.#expiries === null ? this.#stored.save() : this.#saveTimed(this.#expiries);
+  }
+
+  /** Deletes up to so many expired fields, and returns their number. Nobody could see them, so the key keeps its revision. */
+  sweep(fieldsMax: number, revision: number): number {
+    const expiries = this.#expiries;
+    if (expiries === null) return 0;
+    const due = Math.min(fieldsMax, expiries.countUpTo(this.#keys.state.nowMs));
+    let count = 0;
+    for (let bytes = 0; count < due && bytes < SWEPT_BYTES_MAX; count++) {
+      const key = expiries.firstKey();
+      bytes += key.length;
+      this.#remove(key);
+    }
+    // The sweep has taken the entry from the index.
+    this.#dueAtMs = NEVER;
+    finish(this.#saveTimed(expiries, revision));
+    return count;
+  }
+
+  #remove(key: Uint8Array): boolean {
+    this.#expiries?.set(key, NEVER);
+    return this.members.delete(key);
+  }
+
+  *#saveTimed(expiries: FieldExpiries, revision?: number): Work<void> {
+    const stored = this.#stored;
+    const nextOrdinal = withOrdinal(ordinalOf(stored.extra), EMPTY);
+    if (this.size === 0) stored.remove();
+    else if (expiries.size === 0) {
+      stored.changeLayout(LAYOUTS.hash);
+      stored.extra = nextOrdinal;
+      yield* stored.save(revision);
+    } else {
+      const times = expiries.times();
+      stored.extra = concatBytes([nextOrdinal, encodeMemberTimes(times)]);
+      yield* stored.save(revision);
+      if (times.dueAtMs !== this.#dueAtMs)
+        this.#keys.remember(storeKey(this.#key.bucket, this.#key.key), times.dueAtMs);
+    }
+  }
 }
 
 export function ordinalOf(stored: Uint8Array): number {

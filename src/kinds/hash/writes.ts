@@ -11,9 +11,8 @@ import { checkKeys, checkValue, wrongCount } from '../../protocol/arguments.ts';
 import { ask, type Description } from '../../protocol/command.ts';
 import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
-import { hashedKey } from '../collection/hashed_members.ts';
 import { checkMembers } from '../collection/member_arguments.ts';
-import { openHash, WRITES, writeField } from './stored_hash.ts';
+import { Hash, WRITES } from './stored_hash.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
@@ -81,11 +80,11 @@ function parseSet(mode: RequestOf<'hash-set'>['mode']): Description['parse'] {
 
 function* setFields(keys: LiveKeys, write: RequestOf<'hash-set'>): Work<Result> {
   const { pairs, mode } = write;
-  const hash = openHash(keys, write);
-  if (mode === 'absent' && hash.members.has(hashedKey(pairs[0]))) return countResult(0);
+  const hash = new Hash(keys, write);
+  if (mode === 'absent' && hash.has(pairs[0])) return countResult(0);
   let added = 0;
   for (let at = 0; at < pairs.length; at += 2) {
-    if (writeField(hash, pairs[at], pairs[at + 1])) added++;
+    if (hash.write(pairs[at], pairs[at + 1], 'removed')) added++;
     if (hash.members.isCostDue) yield hash.members.takeCost();
   }
   yield* hash.save();
@@ -93,10 +92,10 @@ function* setFields(keys: LiveKeys, write: RequestOf<'hash-set'>): Work<Result> 
 }
 
 function* deleteFields(keys: LiveKeys, write: RequestOf<'hash-delete'>): Work<Result> {
-  const hash = openHash(keys, write);
+  const hash = new Hash(keys, write);
   let deleted = 0;
   for (const name of write.names) {
-    if (hash.members.delete(hashedKey(name))) deleted++;
+    if (hash.delete(name)) deleted++;
     yield hash.members.takeCost();
   }
   if (deleted > 0) yield* hash.save();

@@ -17,9 +17,13 @@ import type { ClientCommand, CommandContext, Description } from '../../protocol/
 import { ask } from '../../protocol/command.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import { define, readsKey, valueLength, writesKey } from '../../protocol/definition.ts';
+import { JSON_EDITS } from './edits.ts';
+import { JSON_INSPECTIONS } from './inspections.ts';
 import type { Edit } from './json_edit.ts';
 import { jsonAdd, jsonDelete, jsonSet } from './json_edit.ts';
 import { jsonGet } from './json_path.ts';
+import { JSON_PUTS } from './puts.ts';
+import { JSON_READS } from './reads.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -122,6 +126,11 @@ export const JSON_DOCUMENT = {
     }),
   ],
 } satisfies Kind;
+
+/** RedisJSON's commands, on the same values. */
+export const JSON_PATHS: Kind = {
+  definitions: [...JSON_READS, JSON_INSPECTIONS, ...JSON_PUTS, ...JSON_EDITS],
+};
 
 /** The parser of `key path [operand]`. */
 function pathCommandParser(request: (place: KeyAndPath, operand: Uint8Array) => Point): Description['parse'] {

@@ -15,7 +15,7 @@ export type Edit =
   | { readonly type: 'error'; readonly message: string };
 
 /** A fixed limit, so that validity never depends on a replica's stack size. */
-const DEPTH_MAX = 512;
+export const DEPTH_MAX = 512;
 const DIGITS_MAX = 400;
 /** How many offsets of removed text ranges a delete processes before it yields. */
 const CHUNK_CUTS = size('json-chunk-cuts', 2048, 2);

@@ -8,7 +8,7 @@ import * as field from '../../kv/requests/field_codecs.ts';
 import { MET_BYTES_MAX } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import { LAYOUTS } from '../collection/stored_collection.ts';
-import { openHash, readField } from '../hash/stored_hash.ts';
+import { Hash } from '../hash/stored_hash.ts';
 
 export type Pattern =
   | { readonly type: 'element' }
@@ -86,9 +86,9 @@ export class PatternReader {
   #lookUp(key: Uint8Array, hashField: Uint8Array | null): Uint8Array | null {
     const found = this.#keys.find(this.#bucket, key);
     if (hashField === null) return found?.tag === PLAIN.tag ? found.copy() : null;
-    if (found?.tag !== LAYOUTS.hash.tag) return null;
-    const hash = openHash(this.#keys, { bucket: this.#bucket, key });
-    const value = readField(hash, hashField);
+    if (found?.tag !== LAYOUTS.hash.tag && found?.tag !== LAYOUTS.timedHash.tag) return null;
+    const hash = new Hash(this.#keys, { bucket: this.#bucket, key });
+    const value = hash.read(hashField);
     this.#cost += hash.members.takeCost();
     return value;
   }

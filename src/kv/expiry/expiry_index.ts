@@ -12,6 +12,7 @@ import { keyAfter, keysIn } from '../records/collections.ts';
 import { expiryRange, isUserKey, parseExpiryKey, sessionRange, userRange } from '../records/key_space.ts';
 import type { KeyValueStore } from '../records/key_value_store.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
+import { memberTimesOf, TIMED_TAG } from '../records/member_times.ts';
 import { decodeStored } from '../records/stored_value.ts';
 
 /** One log entry examines at most this many index entries, and this many bytes of their values. */
@@ -48,7 +49,7 @@ export function pruneExpiryIndex(store: KeyValueStore, keys: LiveKeys, from: Uin
     const value = store.peek(parseExpiryKey(entries[seen]).key);
     bytes += value?.length ?? 0;
     keys.touchedBytes += value?.length ?? 0;
-    if (isStale(entries[seen], value)) stale.push(entries[seen]);
+    if (isStale(entries[seen], value, keys.state.nowMs)) stale.push(entries[seen]);
   }
   const next = keyAfter(entries[seen - 1]);
   if (stale.length === PRUNED_ENTRIES_MAX) store.deleteRange(gte, next);
@@ -74,7 +75,13 @@ export function isWorthPruning(store: KeyValueStore): boolean {
 }
 
 /** A session moves its expiry without a new entry, so its entry is never stale. */
-function isStale(entry: Uint8Array, value: AnyValue | null): boolean {
+function isStale(entry: Uint8Array, value: AnyValue | null, nowMs = 0): boolean {
   const { key, expiresAtMs } = parseExpiryKey(entry);
-  return isUserKey(key) && (value === null || decodeStored(value).expiresAtMs !== expiresAtMs);
+  if (!isUserKey(key)) return false;
+  const found = value === null ? null : decodeStored(value);
+  if (found?.expiresAtMs === expiresAtMs) return false;
+  if (found?.tag !== TIMED_TAG) return true;
+  // The sweep puts off a locked key, so an entry may stand for members that were due before it.
+  const { dueAtMs } = memberTimesOf(found);
+  return dueAtMs !== expiresAtMs && dueAtMs > nowMs;
 }

@@ -1,5 +1,5 @@
 /**
- * Deletes the records of expired keys, expired sessions and dropped buckets. A tick sweeps a bounded number of them in key
+ * Deletes the records of expired keys and fields, expired sessions and dropped buckets. A tick sweeps a bounded number of them in key
  * order, so every replica deletes the same records at the same entry.
  *
  * Writes only add to the expiry index, so an overwritten or deleted key leaves a stale entry. The sweep therefore checks the
@@ -22,12 +22,20 @@ import {
   parseExpiryKey,
   sessionOfKey,
   timeKey,
+  userKeyOf,
   userRange,
 } from '../records/key_space.ts';
 import type { KeyValueStore } from '../records/key_value_store.ts';
 import { kindOfValue } from '../records/kind.ts';
 import type { LiveKeys, MachineState } from '../records/live_keys.ts';
-import { collectionOf, decodeStored, encodeStored, NEVER } from '../records/stored_value.ts';
+import { hasEnded, memberTimesOf, TIMED_TAG } from '../records/member_times.ts';
+import {
+  collectionOf,
+  decodeStored,
+  encodeStored,
+  NEVER,
+  type StoredValue,
+} from '../records/stored_value.ts';
 import type { Upkeep } from '../records/upkeep.ts';
 import { SYSTEM_BUCKET } from '../requests/request.ts';
 import { isLocked, isShard, loadShardState } from '../shard/shard_state.ts';
@@ -133,14 +141,35 @@ function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number): numbe
     left -= Math.floor((bytes?.length ?? 0) / bytesPerKey);
     keys.touchedBytes += bytes?.length ?? 0;
     store.delete(entry);
-    if (bytes !== null) sweepKey(store, keys, key, bytes);
+    if (bytes === null) continue;
+    const found = decodeStored(bytes);
+    if (found.tag === TIMED_TAG) left -= sweepMembers(store, keys, key, found, Math.max(1, left));
+    else sweepKey(store, keys, key, found.expiresAtMs);
   }
   keys.state.nextDueMs = firstExpiry(store);
   return left;
 }
 
-function sweepKey(store: Upkeep, keys: LiveKeys, key: Uint8Array, bytes: AnyValue): void {
-  const { expiresAtMs } = decodeStored(bytes);
+/** Returns how many members it has deleted. */
+function sweepMembers(
+  store: Upkeep,
+  keys: LiveKeys,
+  key: Uint8Array,
+  found: StoredValue,
+  membersMax: number,
+): number {
+  const { shard, nowMs } = keys.state;
+  const times = memberTimesOf(found);
+  const isExpired = found.expiresAtMs !== NEVER && found.expiresAtMs <= nowMs;
+  if (!isExpired && times.dueAtMs > nowMs) return 0;
+  if (isExpired) sweepKey(store, keys, key, found.expiresAtMs);
+  else if (shard !== null && isLocked(shard, nameOf(key))) keys.remember(key, nowMs + LOCKED_PAUSE_MS);
+  else if (hasEnded(times, nowMs)) keys.cells.delete(key);
+  else return kindOfValue(found).sweepMembers?.(keys, userKeyOf(key), found, membersMax) ?? 0;
+  return 0;
+}
+
+function sweepKey(store: Upkeep, keys: LiveKeys, key: Uint8Array, expiresAtMs: number): void {
   if (expiresAtMs === NEVER) return;
   const session = sessionOfKey(key);
   const { shard, nowMs } = keys.state;

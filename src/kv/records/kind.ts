@@ -18,6 +18,8 @@ export interface ValueKind {
   readonly tag: number;
   /** The answer of TYPE. */
   readonly name: string;
+  /** Another form of the values of an earlier kind, whose name it has. */
+  readonly isVariant?: true;
   /** The first peer revision whose nodes know the kind. */
   readonly peerRevision: number;
   /** The bytes that MEMORY USAGE reports, without those of the key. */
@@ -33,6 +35,8 @@ export interface ValueKind {
   readonly members?: Members;
   /** How many keys the sweep counts for a value with members, if that is not `COLLECTION_KEYS`. It must never change. */
   readonly sweptKeys?: (found: StoredValue) => number;
+  /** For the kind with the `TIMED_TAG`: deletes up to so many expired members, and returns their number. Some member remains. */
+  readonly sweepMembers?: (keys: LiveKeys, key: OfKey, found: StoredValue, membersMax: number) => number;
   /** The initial values of the fields that the kind adds to `Catalogue`. */
   readonly catalogue?: Partial<Catalogue>;
   /** Creates hooks, once per state machine, for a type that needs more than deleting its members with their key. */
@@ -89,7 +93,7 @@ export function installValueKind(kind: ValueKind): void {
   const { tag, name } = kind;
   assert(tag >= 0 && tag <= TAG_MAX, 'the tag of a kind fits into the first byte of a value', { tag });
   assert(
-    !KINDS.some((other) => other.tag === tag || other.name === name),
+    !KINDS.some((other) => other.tag === tag || (other.name === name && kind.isVariant !== true)),
     'each kind has its own tag and name',
     { tag, name },
   );

@@ -15,6 +15,7 @@ import { errorResult, FAILURES, failure } from '../requests/result.ts';
 import type { ShardState } from '../shard/shard_state.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
+import { hasEnded, memberTimesIn, memberTimesOf, TIMED_TAG } from './member_times.ts';
 import {
   type DecodedValue,
   decodeStored,
@@ -111,7 +112,7 @@ export class LiveKeys {
   /** Decodes the record of a key of `bucket`; null if the key has expired or was dropped. */
   live(bucket: string, bytes: AnyValue): StoredValue | null {
     const stored = decodeStored(bytes);
-    if (stored.tag !== 0 && !KNOWN_TAGS.has(stored.tag)) throw unknownKind(stored.tag);
+    if (stored.tag !== 0 && !this.#hasMembers(stored)) return null;
     const { drops, nowMs } = this.state;
     if (drops.size > 0 && stored.revision <= (drops.get(bucket) ?? -1)) return null;
     if (stored.expiresAtMs !== NEVER) {
@@ -121,9 +122,22 @@ export class LiveKeys {
     return stored;
   }
 
+  /** False if all members of the value have expired. */
+  #hasMembers(stored: StoredValue): boolean {
+    if (!KNOWN_TAGS.has(stored.tag)) throw unknownKind(stored.tag);
+    if (stored.tag !== TIMED_TAG) return true;
+    const times = memberTimesOf(stored);
+    if (hasEnded(times, this.state.nowMs)) return false;
+    // The first member may have expired already. Only the kind knows when the next one does.
+    if (times.dueAtMs <= this.asOfMs && this.state.nowMs < Math.floor(this.asOfMs)) this.metDue = true;
+    return true;
+  }
+
   /** @param expiresAtMs `NEVER` or a point in time. A time in the past deletes the key. */
   put(bucket: string, key: Uint8Array, value: Uint8Array, expiresAtMs: number, head = PLAIN): void {
     this.#put(bucket, key, encodeWithHead(head, value, this.revision, expiresAtMs), expiresAtMs);
+    if (head.tag === TIMED_TAG)
+      this.remember(lentStoreKey(bucket, key, 0, key.length), memberTimesIn(value).dueAtMs);
   }
 
   putDecoded(bucket: string, key: Uint8Array, value: DecodedValue): void {

@@ -71,6 +71,9 @@ export abstract class DecodedValue extends DecodedRecord {
       varintSize(collection);
   }
 
+  /** The last bytes of the value, as many as its kind keeps in one piece. */
+  abstract get tail(): Uint8Array;
+
   /** Writes the header at the start of `bytes`, and returns its end. */
   protected writeHeader(bytes: Uint8Array): number {
     const { tag, revision, expiresAtMs, collection } = this.header;

@@ -21,6 +21,7 @@ const BUILDING: ReadonlyMap<string, number> = new Map<PointWrite['type'], number
   ['zset-store-combined', 0],
   ['zset-store-range', 0],
   ['sort-store', 0],
+  ['geo-store', 0],
   ['bit-combine', 0],
 ]);
 

@@ -118,6 +118,8 @@ export function wireValueOf(reply: Reply): ValueInit {
     case 'map':
     case 'flat-map':
       return { kind: { case: 'map', value: { items: reply.items.map(wireValueOf) } } };
+    case 'by-protocol':
+      return wireValueOf(reply[3]);
     case 'pairs':
     case 'pair-map':
       return wireValueOf(inResp3(reply));

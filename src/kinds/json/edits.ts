@@ -1,0 +1,166 @@
+/** The `JSON.*` commands that change each selected value of one type in place, and those that remove parts. */
+
+import { utf8 } from '../../codec/bytes.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { NO_VALUE, ONE, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import type { Work } from '../../kv/work.ts';
+import { NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import type { Help } from '../../protocol/command.ts';
+import { ANY, type Documented, define, valueLength } from '../../protocol/definition.ts';
+import { byProtocol } from '../../protocol/script_forms.ts';
+import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
+import { integersOf, keyAndTexts, LEGACY_ROOT, numberResult, WRITE, WRITES } from './command_parts.ts';
+import { Document, NO_DOCUMENT, noSuchPath, type Operand, operandOf } from './document.ts';
+import { CHANGES, type Change, clearAll, deleteAll } from './part_changes.ts';
+import { parseQuery, type Query } from './query_parser.ts';
+
+declare module '../../kv/requests/request.ts' {
+  interface PointWrites {
+    'json-change': Edit & { readonly action: (typeof GROWING)[number] };
+    /** A type of its own, because a full disk lets it pass. */
+    'json-remove': Edit & { readonly action: (typeof REMOVING)[number] };
+  }
+}
+
+interface Edit extends OfKey {
+  readonly path: string;
+  readonly indexes: readonly number[];
+  readonly values: readonly string[];
+}
+
+const GROWING = ['numincrby', 'nummultby', 'toggle', 'strappend', 'arrappend', 'arrinsert'] as const;
+const REMOVING = ['del', 'clear', 'arrpop', 'arrtrim'] as const;
+type Write = RequestOf<'json-change' | 'json-remove'>;
+
+const FIELDS = {
+  ...field.ofKey,
+  path: field.text,
+  indexes: field.list(field.number),
+  values: field.list(field.text),
+};
+const DELETES = edits('del', ['key [path]', 'Deletes the selected parts of a JSON value'], [1, 2]);
+
+export const JSON_EDITS = [
+  define('json-change', {
+    commands: {
+      'JSON.NUMINCRBY': edits('numincrby', ['key path n', 'Adds to the selected numbers'], [3, 3]),
+      'JSON.NUMMULTBY': edits('nummultby', ['key path n', 'Multiplies the selected numbers'], [3, 3]),
+      'JSON.TOGGLE': edits('toggle', ['key path', 'Negates the selected booleans'], [2, 2]),
+      'JSON.STRAPPEND': edits('strappend', ['key [path] json', 'Appends to the selected strings'], [2, 3]),
+      'JSON.ARRAPPEND': edits('arrappend', ['key path json...', 'Appends to the selected arrays'], [3, ANY]),
+      'JSON.ARRINSERT': edits(
+        'arrinsert',
+        ['key path index json...', 'Inserts into the selected arrays'],
+        [4, ANY],
+        1,
+      ),
+    },
+    ...WRITE,
+    fields: { ...FIELDS, action: field.oneOf(...GROWING) },
+    answersValues: true,
+    wholeValueBytes: valueLength,
+    run: edit,
+  }),
+  define('json-remove', {
+    commands: {
+      'JSON.DEL': DELETES,
+      'JSON.FORGET': DELETES,
+      'JSON.CLEAR': edits(
+        'clear',
+        ['key [path]', 'Empties the selected containers, and zeroes the numbers'],
+        [1, 2],
+      ),
+      'JSON.ARRPOP': edits(
+        'arrpop',
+        ['key [path [index]]', 'Takes an element from the selected arrays'],
+        [1, 3],
+        1,
+      ),
+      'JSON.ARRTRIM': edits(
+        'arrtrim',
+        ['key path start stop', 'Keeps a range of the selected arrays'],
+        [4, 4],
+        2,
+      ),
+    },
+    ...WRITE,
+    fields: { ...FIELDS, action: field.oneOf(...REMOVING) },
+    answersValues: true,
+    wholeValueBytes: valueLength,
+    run: edit,
+  }),
+];
+
+/** @param indexCount How many of the words after the path are integers. The others are JSON. */
+function edits(action: Write['action'], help: Help, args: Documented['args'], indexCount = 0): Documented {
+  const type = REMOVING.some((one) => one === action) ? 'json-remove' : 'json-change';
+  const parse = keyAndTexts((key, words) => {
+    const [path = LEGACY_ROOT, ...rest] =
+      action === 'strappend' && words.length === 1 ? [LEGACY_ROOT, ...words] : words;
+    const indexes = integersOf(rest.slice(0, indexCount));
+    return indexes === null
+      ? NOT_AN_INTEGER
+      : ({ type, ...key, path, indexes, values: rest.slice(indexCount), action } as Write);
+  });
+  return { ...WRITES, help, args, parse };
+}
+
+function* edit(keys: LiveKeys, write: Write): Work<Result> {
+  const { action } = write;
+  const query = parseQuery(write.path);
+  const operands: Operand[] = [];
+  for (const json of write.values) operands.push(yield* operandOf(json));
+  const document = yield* Document.open(
+    keys,
+    write,
+    [query],
+    action === 'clear' || action.startsWith('arr') ? 1 : 0,
+  );
+  if (document === null && action === 'del') return ZERO;
+  if (document === null) throw new Refused(NO_DOCUMENT);
+  if (action === 'del' && query.segments.length === 0) {
+    keys.delete(write.bucket, write.key);
+    return ONE;
+  }
+  const places = yield* document.select(query.segments);
+  if (action === 'del' || action === 'clear') {
+    const count = yield* (action === 'del' ? deleteAll : clearAll)(places, document.effort);
+    if (count > 0) yield* document.save(keys, write);
+    return countResult(count);
+  }
+  const change = CHANGES[action];
+  const outcomes: Outcomes = [];
+  // An array's change moves the places in it, so those come first.
+  for (const [at, place] of [...places.entries()].sort(([, one], [, other]) => other.depth - one.depth)) {
+    outcomes[at] = change.fits(place.value)
+      ? yield* change.apply(place, operands, write.indexes, document)
+      : undefined;
+    yield 1 + document.effort.take();
+  }
+  const result = yield* resultOf(change, query, outcomes);
+  if (outcomes.some((one) => one !== undefined && one !== null)) yield* document.save(keys, write);
+  return result;
+}
+
+/** For each place what `Change.apply` has returned, or undefined if the value has another type. */
+type Outcomes = (string | number | null | undefined)[];
+
+function* resultOf({ answers, otherwise }: Change, query: Query, outcomes: Outcomes): Work<Result> {
+  const last = outcomes.findLast((one) => one !== undefined);
+  if (query.isLegacy && last === undefined) throw noSuchPath(query, otherwise);
+  const list = new AnswerList();
+  for (const one of outcomes) {
+    if (typeof one !== 'string') list.add(typeof one === 'number' ? countResult(one) : NO_VALUE);
+    else list.add(answers === 'number' ? numberResult(one) : utf8(one));
+    yield 0.5;
+  }
+  if (answers === 'number') {
+    const text = query.isLegacy ? `${last}` : `[${outcomes.map((one) => one ?? 'null').join(',')}]`;
+    return byProtocol(valueResult(utf8(text)), listResult(list.items));
+  }
+  if (!query.isLegacy) return list.result();
+  return answers === 'boolean' ? valueResult(utf8(`${last === 1}`)) : list.items[outcomes.lastIndexOf(last)];
+}

@@ -1,0 +1,220 @@
+/** The `JSON.*` commands that describe each value that a path selects: its type, its length, its names, the index of an element. */
+
+import { utf8 } from '../../codec/bytes.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { NO_VALUE, ZERO } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import type { Work } from '../../kv/work.ts';
+import { NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import { type Documented, define, family, valueLength } from '../../protocol/definition.ts';
+import { byProtocol } from '../../protocol/script_forms.ts';
+import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
+import { integersOf, keyAndTexts, LEGACY_ROOT, numberResult, READ, READS } from './command_parts.ts';
+import { Document, NO_DOCUMENT, noSuchPath, operandOf, WHOLE } from './document.ts';
+import {
+  areEqual,
+  decodeString,
+  isJsonNumber,
+  isJsonString,
+  type Json,
+  openJson,
+  typeOfJson,
+} from './json_tree.ts';
+import { parseQuery } from './query_parser.ts';
+
+declare module '../../kv/requests/request.ts' {
+  interface PointReads {
+    /** Only `index` has a value and a range. */
+    'json-inspect': OfKey & {
+      readonly about: About;
+      readonly path: string;
+      readonly json: string;
+      readonly range: readonly number[];
+    };
+  }
+}
+
+const ABOUT = [
+  'type',
+  'string-length',
+  'array-length',
+  'object-length',
+  'names',
+  'index',
+  'resp',
+  'bytes',
+] as const;
+type About = (typeof ABOUT)[number];
+type Read = RequestOf<'json-inspect'>;
+
+interface Inspection {
+  /** How many levels of the selected value it needs open. */
+  readonly levels: number;
+  /** The type that it is about, if not any. */
+  readonly needs?: 'string' | 'array' | 'object';
+  /** The answer to a legacy path that selects nothing, if that is no error. */
+  readonly ifNothing?: Result;
+  describe(value: Json, document: Document, read: Read, operand: Json): Result | Work<Result>;
+}
+
+/** Nodes forward results in MessagePack, which allows 100 levels. Each list takes two. */
+const RESP_DEPTH_MAX = 40;
+
+const INSPECTIONS: Readonly<Record<About, Inspection>> = {
+  type: { levels: 0, ifNothing: NO_VALUE, describe: (value) => textResult(typeOfJson(value)) },
+  'string-length': {
+    levels: 0,
+    needs: 'string',
+    describe: (value) => countResult(utf8(decodeString(value as string)).length),
+  },
+  'array-length': { levels: 1, needs: 'array', describe: (value) => countResult((value as Json[]).length) },
+  'object-length': {
+    levels: 1,
+    needs: 'object',
+    ifNothing: NO_VALUE,
+    describe: (value) => countResult((value as Map<string, Json>).size),
+  },
+  names: { levels: 1, needs: 'object', ifNothing: NO_VALUE, describe: namesOf },
+  index: { levels: WHOLE, needs: 'array', describe: indexOf },
+  resp: { levels: WHOLE, describe: (value, document) => respOf(value, document, 0) },
+  bytes: {
+    levels: 0,
+    *describe(value, document) {
+      const printed = yield* document.answer(value);
+      return countResult(printed.type === 'value' ? (printed.value?.length ?? 0) : 0);
+    },
+  },
+};
+
+export const JSON_INSPECTIONS = define('json-inspect', {
+  commands: {
+    'JSON.TYPE': inspects('type', 'The types of the selected parts of a JSON value'),
+    'JSON.STRLEN': inspects('string-length', 'The bytes of the selected strings'),
+    'JSON.ARRLEN': inspects('array-length', 'The lengths of the selected arrays'),
+    'JSON.OBJLEN': inspects('object-length', 'The sizes of the selected objects'),
+    'JSON.OBJKEYS': inspects('names', 'The names in the selected objects'),
+    'JSON.RESP': inspects('resp', 'The selected parts as nested lists'),
+    'JSON.ARRINDEX': {
+      ...READS,
+      help: ['key path json [start [stop]]', 'Where a value first stands in the selected arrays'],
+      args: [3, 5],
+      parse: keyAndTexts((key, [path, json, ...bounds]) => {
+        const range = integersOf(bounds);
+        return range === null
+          ? NOT_AN_INTEGER
+          : { type: 'json-inspect', ...key, about: 'index', path, json, range };
+      }),
+    },
+    'JSON.DEBUG': {
+      ...family('read', { MEMORY: inspects('bytes', 'The bytes of the selected parts') }),
+      group: 'json',
+      help: ['MEMORY key [path]', 'The bytes of the selected parts of a JSON value'],
+    },
+  },
+  ...READ,
+  fields: {
+    ...field.ofKey,
+    about: field.oneOf(...ABOUT),
+    path: field.text,
+    json: field.text,
+    range: field.list(field.number),
+  },
+  wholeValueBytes: valueLength,
+  *run(keys, read) {
+    const result = yield* inspect(keys, read);
+    return read.about === 'type' ? byProtocol(result, listResult([result])) : result;
+  },
+});
+
+function inspects(about: About, summary: string): Documented {
+  const parse = keyAndTexts((key, [path = LEGACY_ROOT]) => ({
+    type: 'json-inspect',
+    ...key,
+    about,
+    path,
+    json: 'null',
+    range: [],
+  }));
+  return { ...READS, help: ['key [path]', summary], args: [1, 2], parse };
+}
+
+function* inspect(keys: LiveKeys, read: Read): Work<Result> {
+  const { about } = read;
+  const { levels, needs, ifNothing, describe } = INSPECTIONS[about];
+  const query = parseQuery(read.path);
+  const { text } = yield* operandOf(read.json);
+  const document = yield* Document.open(keys, read, [query], levels);
+  if (document === null) {
+    if (about === 'bytes') return query.isLegacy ? ZERO : listResult([]);
+    if (about === 'index' || (needs !== undefined && !query.isLegacy)) throw new Refused(NO_DOCUMENT);
+    return NO_VALUE;
+  }
+  const operand = yield* openJson(text, WHOLE, document.effort);
+  const answer = new AnswerList();
+  for (const { value } of yield* document.select(query.segments)) {
+    const type = typeOfJson(value);
+    if (needs !== undefined && type !== needs) {
+      if (query.isLegacy)
+        throw new Refused(`WRONGTYPE wrong type of path value - expected ${needs} but found ${type}`);
+      answer.add(null);
+    } else {
+      if (typeof value === 'string' && about !== 'type') document.effort.spendOnText(value);
+      const described = describe(value, document, read, operand);
+      answer.add('next' in described ? yield* described : described);
+    }
+    if (query.isLegacy) return answer.items[0];
+    yield 0.5 + document.effort.take();
+  }
+  if (!query.isLegacy) return answer.result();
+  if (ifNothing === undefined) throw noSuchPath(query);
+  return ifNothing;
+}
+
+function* namesOf(object: Json): Work<Result> {
+  const answer = new AnswerList();
+  for (const name of (object as Map<string, Json>).keys()) {
+    answer.add(utf8(name));
+    yield 0.5;
+  }
+  return answer.result();
+}
+
+/** The range excludes its end, and an end of 0 means none. */
+function* indexOf(
+  value: Json,
+  { effort }: Document,
+  { range: [start = 0, stop = 0] }: Read,
+  wanted: Json,
+): Work<Result> {
+  const array = value as Json[];
+  const { length } = array;
+  const end = stop === 0 ? length : stop < 0 ? length + stop : Math.min(stop, length);
+  for (let at = Math.max(0, start < 0 ? length + start : Math.min(start, length - 1)); at < end; at++) {
+    if (yield* areEqual(array[at], wanted, effort)) return countResult(at);
+    effort.spend(2);
+    if (effort.isDue) yield effort.take();
+  }
+  return countResult(-1);
+}
+
+function* respOf(value: Json, document: Document, depth: number): Work<Result> {
+  if (isJsonString(value)) return textResult(decodeString(value));
+  if (isJsonNumber(value)) return numberResult(value);
+  if (typeof value === 'string') return value === 'null' ? NO_VALUE : { type: 'word', word: value };
+  if (depth === RESP_DEPTH_MAX) throw new Refused(`the answer is nested more than ${RESP_DEPTH_MAX} deep`);
+  const answer = new AnswerList();
+  answer.add({ type: 'word', word: value instanceof Map ? '{' : '[' });
+  for (const [name, item] of value.entries()) {
+    if (typeof name === 'string') answer.add(utf8(name));
+    answer.add(yield* respOf(item, document, depth + 1));
+    document.effort.spend(8 + depth);
+    if (document.effort.isDue) yield document.effort.take();
+  }
+  return answer.result();
+}
+
+function textResult(text: string): Result {
+  return valueResult(utf8(text));
+}

@@ -1,0 +1,254 @@
+/**
+ * A JSON document, opened only as deep as a command needs. Everything below that depth, and every scalar, stays the text that it was.
+ * So numbers keep digits that JavaScript would lose, and a large part that no path enters costs no memory.
+ */
+
+import { Refused } from '../../kv/records/live_keys.ts';
+import { UNREPORTED_COST } from '../../kv/slices.ts';
+import type { Work } from '../../kv/work.ts';
+import { endOfString } from './json_scan.ts';
+
+export type Container = Json[] | Map<string, Json>;
+/** A string is the compact JSON text of a value. */
+export type Json = string | Container;
+export type JsonType = 'object' | 'array' | 'string' | 'boolean' | 'null' | 'integer' | 'number';
+
+/** The white space of JSON.GET's options. */
+export interface Layout {
+  readonly indent: string;
+  readonly newline: string;
+  readonly space: string;
+}
+
+export const COMPACT: Layout = { indent: '', newline: '', space: '' };
+// These two decide what a log entry writes, so they must never change.
+const HELD_MAX = 4_000_000;
+const STEPS_MAX = 50_000_000;
+/** An opened container takes about as much memory as this many values. */
+export const CONTAINER_WEIGHT = 6;
+const STEPS_PER_COST = 8;
+const CHARACTERS_PER_STEP = 16;
+const JOINED_PIECES = 4096;
+const SCALAR_END = /[,\]}]|$/g;
+
+/** Bounds the time and the memory of one command, and tells when it should pause. */
+export class Effort {
+  #steps = 0;
+  #reported = 0;
+  #held = 0;
+
+  /** @throws Refused */
+  spend(steps: number): void {
+    this.#steps += steps;
+    if (this.#steps > STEPS_MAX)
+      throw new Refused(
+        `the command takes more than ${STEPS_MAX} steps (max JSON steps): use a simpler path`,
+      );
+  }
+
+  spendOnText(text: string): void {
+    this.spend(1 + Math.floor(text.length / CHARACTERS_PER_STEP));
+  }
+
+  /** Counts values that stay in memory. @throws Refused */
+  hold(values: number): void {
+    this.spend(values);
+    this.#held += values;
+    if (this.#held > HELD_MAX)
+      throw new Refused(
+        `the command opens more than ${HELD_MAX} values (max JSON values): use a narrower path`,
+      );
+  }
+
+  get isDue(): boolean {
+    return this.#steps - this.#reported > STEPS_PER_COST * UNREPORTED_COST.value;
+  }
+
+  /** The cost since the last call, as `Work` yields it. */
+  take(): number {
+    const cost = (this.#steps - this.#reported) / STEPS_PER_COST;
+    this.#reported = this.#steps;
+    return cost;
+  }
+}
+
+/** @param text Valid and compact. @param levels How many levels of containers are opened. */
+export function* openJson(text: string, levels: number, effort: Effort): Work<Json> {
+  if (levels === 0) return text;
+  const root: Json[] = [];
+  const open: Container[] = [root];
+  for (let at = 0; at < text.length; ) {
+    if (text[at] === ',') at++;
+    else if (isClosing(text[at])) {
+      open.pop();
+      at++;
+    } else {
+      const parent = open[open.length - 1];
+      const nameEnd = parent instanceof Map ? endOfString(text, at) : at - 1;
+      const start = nameEnd + 1;
+      const name = parent instanceof Map ? decodeString(text.slice(at, nameEnd)) : '';
+      let value: Json;
+      if (isOpening(text[start]) && open.length <= levels) {
+        value = text[start] === '[' ? [] : new Map();
+        open.push(value);
+        effort.hold(CONTAINER_WEIGHT);
+        at = start + 1;
+      } else {
+        at = isOpening(text[start]) ? yield* endOfContainer(text, start, effort) : endOfScalar(text, start);
+        value = text.slice(start, at);
+        effort.hold(1);
+        effort.spendOnText(value);
+      }
+      if (parent instanceof Map) parent.set(name, value);
+      else parent.push(value);
+    }
+    if (effort.isDue) yield effort.take();
+  }
+  return root[0];
+}
+
+function* endOfContainer(text: string, start: number, effort: Effort): Work<number> {
+  let [at, depth, reported] = [start, 0, start];
+  do {
+    const character = text[at];
+    if (isOpening(character)) depth++;
+    else if (isClosing(character)) depth--;
+    at = character === '"' ? endOfString(text, at) : at + 1;
+    if (at - reported < JOINED_PIECES) continue;
+    effort.spend(Math.floor((at - reported) / CHARACTERS_PER_STEP));
+    reported = at;
+    yield effort.take();
+  } while (depth > 0);
+  return at;
+}
+
+function endOfScalar(text: string, start: number): number {
+  if (text[start] === '"') return endOfString(text, start);
+  SCALAR_END.lastIndex = start;
+  return SCALAR_END.exec(text)?.index ?? text.length;
+}
+
+/** Null if the text would have more than `lengthMax` characters. With a layout, the value must be opened whole. */
+export function* printJson(
+  value: Json,
+  lengthMax: number,
+  effort: Effort,
+  layout = COMPACT,
+): Work<string | null> {
+  const chunks: string[] = [];
+  const open: {
+    readonly entries: Iterator<[string | number, Json]>;
+    readonly closing: string;
+    count: number;
+  }[] = [];
+  let [pieces, length] = [[] as string[], 0];
+  const add = (piece: string): void => {
+    length += piece.length;
+    effort.spend(1);
+    if (pieces.push(piece) < JOINED_PIECES || length > lengthMax) return;
+    chunks.push(pieces.join(''));
+    pieces = [];
+  };
+  const addLine = (depth: number): void => {
+    if (layout.indent.length * depth > lengthMax) length = Number.POSITIVE_INFINITY;
+    else if (layout !== COMPACT) add(layout.newline + layout.indent.repeat(depth));
+  };
+  const begin = (one: Json): void => {
+    add(typeof one === 'string' ? one : one instanceof Map ? '{' : '[');
+    if (typeof one !== 'string')
+      open.push({ entries: one.entries(), closing: one instanceof Map ? '}' : ']', count: 0 });
+  };
+  for (begin(value); open.length > 0 && length <= lengthMax; ) {
+    const top = open[open.length - 1];
+    const next = top.entries.next();
+    if (next.done === true) {
+      open.pop();
+      if (top.count > 0) addLine(open.length);
+      add(top.closing);
+      continue;
+    }
+    const [name, item] = next.value;
+    if (top.count++ > 0) add(',');
+    addLine(open.length);
+    if (typeof name === 'string') add(`${JSON.stringify(name)}:${layout.space}`);
+    begin(item);
+    if (effort.isDue) yield effort.take();
+  }
+  return length > lengthMax ? null : chunks.join('') + pieces.join('');
+}
+
+export function typeOfJson(value: Json): JsonType {
+  if (typeof value !== 'string') return value instanceof Map ? 'object' : 'array';
+  return TYPES[value[0]] ?? (/[.eE]/.test(value) ? 'number' : 'integer');
+}
+
+const TYPES: Readonly<Record<string, JsonType | undefined>> = {
+  '{': 'object',
+  '[': 'array',
+  '"': 'string',
+  t: 'boolean',
+  f: 'boolean',
+  n: 'null',
+};
+
+export function isJsonNumber(value: Json): value is string {
+  return typeof value === 'string' && TYPES[value[0]] === undefined;
+}
+
+export function isJsonString(value: Json): value is string {
+  return typeof value === 'string' && value[0] === '"';
+}
+
+export function decodeString(text: string): string {
+  return text.includes('\\') ? (JSON.parse(text) as string) : text.slice(1, -1);
+}
+
+/** Below, at or above zero. NaN unless both are numbers, or both are strings. */
+export function compareScalars(one: Json, other: Json, effort: Effort): number {
+  if (typeof one !== 'string' || typeof other !== 'string') return Number.NaN;
+  effort.spendOnText(one);
+  effort.spendOnText(other);
+  const order = <T>(a: T, b: T): number => Number(a > b) - Number(a < b);
+  if (isJsonString(one) && isJsonString(other)) return order(decodeString(one), decodeString(other));
+  if (!isJsonNumber(one) || !isJsonNumber(other)) return Number.NaN;
+  const isLong = (text: string): boolean => /^-?\d{16,400}$/.test(text);
+  return isLong(one) && isLong(other) ? order(BigInt(one), BigInt(other)) : order(Number(one), Number(other));
+}
+
+/** Both must be opened whole. */
+export function* areEqual(first: Json, second: Json, effort: Effort): Work<boolean> {
+  const pairs: [Json, Json | undefined][] = [[first, second]];
+  for (let pair = pairs.pop(); pair !== undefined; pair = pairs.pop()) {
+    const [one, other] = pair;
+    if (other === undefined) return false;
+    if (typeof one === 'string' || typeof other === 'string') {
+      if (compareScalars(one, other, effort) !== 0 && one !== other) return false;
+      continue;
+    }
+    if (typeOfJson(one) !== typeOfJson(other) || sizeOf(one) !== sizeOf(other)) return false;
+    for (const [step, item] of one.entries()) {
+      pairs.push([item, itemOf(other, step)]);
+      effort.spend(1);
+      if (effort.isDue) yield effort.take();
+    }
+  }
+  return true;
+}
+
+export function sizeOf(container: Container): number {
+  return container instanceof Map ? container.size : container.length;
+}
+
+/** Undefined if there is no such member or element. */
+export function itemOf(container: Json, step: string | number): Json | undefined {
+  if (container instanceof Map) return typeof step === 'string' ? container.get(step) : undefined;
+  return typeof container !== 'string' && typeof step === 'number' ? container[step] : undefined;
+}
+
+function isOpening(character: string): boolean {
+  return character === '[' || character === '{';
+}
+
+function isClosing(character: string): boolean {
+  return character === ']' || character === '}';
+}

@@ -1,0 +1,197 @@
+/** What the editing `JSON.*` commands do to the values that their path has selected. */
+
+import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { Refused } from '../../kv/records/live_keys.ts';
+import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import { bytesOf } from '../../kv/shard/division.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkDepth, type Document, type Operand, TOO_LONG } from './document.ts';
+import {
+  type Container,
+  decodeString,
+  type Effort,
+  isJsonNumber,
+  isJsonString,
+  type Json,
+  sizeOf,
+  typeOfJson,
+} from './json_tree.ts';
+import type { Place } from './query.ts';
+
+export interface Change {
+  fits(value: Json): boolean;
+  /** Ends the error of a legacy path that selects no such value. */
+  readonly otherwise: string;
+  readonly answers: 'number' | 'boolean' | 'length' | 'json';
+  /** Returns a length, 0 or 1 for a boolean, or JSON text. Null if nothing has changed. @throws Refused */
+  apply(
+    place: Place,
+    operands: readonly Operand[],
+    indexes: readonly number[],
+    document: Document,
+  ): Work<string | number | null>;
+}
+
+const EXACT = /^-?\d{1,400}$/;
+const OF_ARRAY = { fits: Array.isArray, otherwise: 'not an array', answers: 'length' } as const;
+
+export const CHANGES = {
+  numincrby: arithmetic(
+    (a, b) => a + b,
+    (a, b) => a + b,
+  ),
+  nummultby: arithmetic(
+    (a, b) => a * b,
+    (a, b) => a * b,
+  ),
+  toggle: {
+    fits: (value) => typeOfJson(value) === 'boolean',
+    otherwise: 'not a bool',
+    answers: 'boolean',
+    *apply(place) {
+      place.value = `${place.value === 'false'}`;
+      yield 0;
+      return Number(place.value === 'true');
+    },
+  },
+  strappend: {
+    fits: isJsonString,
+    otherwise: 'not a string',
+    answers: 'length',
+    *apply(place, [{ text }], _indexes, { effort }) {
+      if (!isJsonString(text))
+        throw new Refused(
+          `WRONGTYPE wrong type of path value - expected string but found ${typeOfJson(text)}`,
+        );
+      const joined = (place.value as string).slice(0, -1) + text.slice(1);
+      if (joined.length > VALUE_BYTES_MAX) throw new Refused(TOO_LONG);
+      effort.hold(Math.ceil(joined.length / 32));
+      place.value = joined;
+      yield effort.take();
+      return utf8(decodeString(joined)).length;
+    },
+  },
+  arrappend: {
+    ...OF_ARRAY,
+    apply: (place, operands, _indexes, { effort }) => insert(place, operands, null, effort),
+  },
+  arrinsert: {
+    ...OF_ARRAY,
+    apply: (place, operands, [index], { effort }) => insert(place, operands, index, effort),
+  },
+  arrpop: {
+    ...OF_ARRAY,
+    answers: 'json',
+    *apply({ value }, _operands, [index = -1], document) {
+      const array = value as Json[];
+      if (array.length === 0) return null;
+      document.effort.spend(array.length >> 4);
+      const [taken] = array.splice(nearestIndex(index, array), 1);
+      return fromUtf8(bytesOf(yield* document.answer(taken)) ?? new Uint8Array(0));
+    },
+  },
+  arrtrim: {
+    ...OF_ARRAY,
+    *apply(place, _operands, [start, stop], { effort }) {
+      const array = place.value as Json[];
+      effort.spend(array.length >> 4);
+      const kept =
+        start >= array.length ? [] : array.slice(nearestIndex(start, array), nearestIndex(stop, array) + 1);
+      place.value = kept;
+      yield effort.take();
+      return kept.length;
+    },
+  },
+} satisfies Record<string, Change>;
+
+/** Exact if both are written as integers. Otherwise the result is a double, and is written so that it stays one. */
+function arithmetic(
+  exactly: (a: bigint, b: bigint) => bigint,
+  roughly: (a: number, b: number) => number,
+): Change {
+  return {
+    fits: isJsonNumber,
+    otherwise: 'does not contains a number',
+    answers: 'number',
+    *apply(place, [{ text }], _indexes, { effort }) {
+      const before = place.value as string;
+      if (!isJsonNumber(text)) throw new Refused('the operand is not a number');
+      effort.spendOnText(before + text);
+      const isExact = EXACT.test(before) && EXACT.test(text);
+      const after = isExact ? exactly(BigInt(before), BigInt(text)) : roughly(Number(before), Number(text));
+      if (!Number.isFinite(Number(after))) throw new Refused('result is not a number');
+      const written = `${after}${isExact || /[.e]/.test(`${after}`) ? '' : '.0'}`;
+      place.value = written;
+      yield effort.take();
+      return written;
+    },
+  };
+}
+
+function* insert(
+  place: Place,
+  operands: readonly Operand[],
+  index: number | null,
+  effort: Effort,
+): Work<number> {
+  const array = place.value as Json[];
+  const at = index === null ? array.length : index < 0 ? array.length + index : index;
+  if (at < 0 || at > array.length) throw new Refused('index out of bounds');
+  for (const { depth } of operands) checkDepth(place.depth + 1 + depth);
+  effort.hold(operands.length);
+  effort.spend(array.length >> 4);
+  const longer = array.slice(0, at).concat(
+    operands.map(({ text }) => text),
+    array.slice(at),
+  );
+  place.value = longer;
+  yield effort.take();
+  return longer.length;
+}
+
+function nearestIndex(index: number, { length }: readonly Json[]): number {
+  return Math.max(0, index < 0 ? length + index : Math.min(index, length - 1));
+}
+
+/** Returns how many values it has deleted. One inside another does not count. */
+export function* deleteAll(places: readonly Place[], effort: Effort): Work<number> {
+  const doomed = new Map<Container, Set<string | number>>();
+  const isDoomed = ({ parent, step }: Place): boolean => doomed.get(parent)?.has(step) === true;
+  let count = 0;
+  for (const place of places.toSorted((one, other) => one.depth - other.depth)) {
+    let at: Place | null = place;
+    while (at !== null && !isDoomed(at)) at = at.above;
+    if (at === null && place.above !== null) {
+      doomed.set(place.parent, (doomed.get(place.parent) ?? new Set()).add(place.step));
+      count++;
+    }
+    effort.spend(2 + place.depth);
+    if (effort.isDue) yield effort.take();
+  }
+  for (const [parent, steps] of doomed) {
+    let kept = 0;
+    for (const [step, item] of parent.entries()) {
+      if (!(parent instanceof Map)) parent[kept] = item;
+      else if (steps.has(step)) parent.delete(String(step));
+      if (!steps.has(step)) kept++;
+      effort.spend(1);
+      if (effort.isDue) yield effort.take();
+    }
+    if (!(parent instanceof Map)) parent.length = kept;
+  }
+  return count;
+}
+
+/** Returns how many values it has changed. */
+export function* clearAll(places: readonly Place[], effort: Effort): Work<number> {
+  let count = 0;
+  for (const place of places.toSorted((one, other) => other.depth - one.depth)) {
+    const { value } = place;
+    const isFull = typeof value === 'string' ? isJsonNumber(value) && Number(value) !== 0 : sizeOf(value) > 0;
+    if (isFull) place.value = typeof value === 'string' ? '0' : value instanceof Map ? new Map() : [];
+    count += Number(isFull);
+    effort.spend(2);
+    if (effort.isDue) yield effort.take();
+  }
+  return count;
+}

@@ -1,0 +1,137 @@
+/** JSON.GET and JSON.MGET: the text of the parts that paths select. */
+
+import { type LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
+import { NO_VALUE, tooManyBytesRead } from '../../kv/requests/answers.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import { MET_BYTES_MAX, type OfKey, type Point, type RequestOf } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { divideAndList } from '../../kv/shard/division.ts';
+import type { Work } from '../../kv/work.ts';
+import { checkKeys, type Invalid, isInvalid } from '../../protocol/arguments.ts';
+import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
+import { ANY, define, valueLength } from '../../protocol/definition.ts';
+import { AnswerList } from '../collection/answer_list.ts';
+import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { checkPaths, keyAndTexts, LEGACY_ROOT, READ, READS, textsOf } from './command_parts.ts';
+import { Document, noSuchPath, WHOLE } from './document.ts';
+import { COMPACT, type Json, type Layout } from './json_tree.ts';
+import { parseQuery, type Query } from './query_parser.ts';
+
+declare module '../../kv/requests/request.ts' {
+  interface PointReads {
+    'json-select': OfKey & Layout & { readonly paths: readonly string[] };
+    'json-select-many': OfKeys & { readonly path: string };
+  }
+}
+
+export const JSON_READS = [
+  define('json-select', {
+    commands: {
+      'JSON.GET': {
+        ...READS,
+        help: [
+          'key [INDENT text] [NEWLINE text] [SPACE text] [path...]',
+          'The parts of a JSON value that paths select',
+        ],
+        args: [1, ANY],
+        parse: keyAndTexts(requestOfGet),
+      },
+    },
+    ...READ,
+    fields: {
+      ...field.ofKey,
+      paths: field.list(field.text),
+      indent: field.text,
+      newline: field.text,
+      space: field.text,
+    },
+    wholeValueBytes: valueLength,
+    run: get,
+  }),
+  define('json-select-many', {
+    commands: {
+      'JSON.MGET': {
+        ...READS,
+        keys: 'all-but-last',
+        help: ['key... path', 'What a path selects in each of several JSON values'],
+        args: [2, ANY],
+        parse: parseGetMany,
+      },
+    },
+    ...READ,
+    fields: { ...field.ofKeys, path: field.text },
+    divide: divideAndList,
+    run: getMany,
+  }),
+];
+
+function requestOfGet(key: OfKey, words: readonly string[]): Point | Invalid {
+  const layout = { ...COMPACT };
+  const paths: string[] = [];
+  for (let at = 0; at < words.length; at++) {
+    const option = words[at].slice(0, 'noescape.'.length).toLowerCase();
+    if (option === 'indent' || option === 'newline' || option === 'space') {
+      if (++at === words.length) return SYNTAX_ERROR;
+      layout[option] = words[at];
+    } else if (option !== 'noescape') paths.push(words[at]);
+  }
+  return { type: 'json-select', ...key, paths: paths.length > 0 ? paths : [LEGACY_ROOT], ...layout };
+}
+
+function* get(keys: LiveKeys, read: RequestOf<'json-select'>): Work<Result> {
+  const queries = read.paths.map(parseQuery);
+  const layout = read.indent + read.newline + read.space === '' ? COMPACT : read;
+  const document = yield* Document.open(keys, read, queries, layout === COMPACT ? 0 : WHOLE);
+  if (document === null) return NO_VALUE;
+  const isLegacy = queries.every((query) => query.isLegacy);
+  const byPath = new Map<string, Json>();
+  for (const [at, query] of queries.entries()) {
+    const selected = yield* selectedBy(document, query, isLegacy ? 'first' : 'all');
+    if (selected === undefined) throw noSuchPath(query);
+    if (queries.length === 1) return yield* document.answer(selected, layout);
+    byPath.set(read.paths[at], selected);
+  }
+  return yield* document.answer(byPath, layout);
+}
+
+function* selectedBy(
+  document: Document,
+  { segments }: Query,
+  which: 'first' | 'all',
+): Work<Json | undefined> {
+  const values = (yield* document.select(segments)).map(({ value }) => value);
+  return which === 'first' ? values[0] : values;
+}
+
+function parseGetMany(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const keys = args.slice(0, -1);
+  const paths = checkKeys(keys, context) ?? textsOf(args.slice(-1), context);
+  if (isInvalid(paths)) return paths;
+  return checkPaths(paths) ?? ask({ type: 'json-select-many', bucket: context.bucket, keys, path: paths[0] });
+}
+
+function* getMany(
+  keys: LiveKeys,
+  { bucket, keys: names, path }: RequestOf<'json-select-many'>,
+): Work<Result> {
+  const query = parseQuery(path);
+  const answer = new AnswerList();
+  for (const key of names) {
+    const document = yield* openIfJson(keys, { bucket, key }, query);
+    const selected =
+      document === null ? undefined : yield* selectedBy(document, query, query.isLegacy ? 'first' : 'all');
+    answer.add(document === null || selected === undefined ? null : yield* document.answer(selected));
+    if (keys.touchedBytes > MET_BYTES_MAX) throw new Refused(tooManyBytesRead());
+    yield 2;
+  }
+  return answer.result();
+}
+
+function* openIfJson(keys: LiveKeys, key: OfKey, query: Query): Work<Document | null> {
+  try {
+    return yield* Document.open(keys, key, [query], 0);
+  } catch (error) {
+    if (error instanceof WrongType) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,49 @@
+/** Fields that expire while time passes. `expiry_redis.test.ts` has the answers of the commands. */
+import { expect, it } from 'vitest';
+import { problemOfRecords } from '../../../sim/world/audit/records.ts';
+import { keyIn, ShardRig } from '../../shards/rig.ts';
+
+const names = (count: number) => Array.from({ length: count }, (_none, at) => `f${at}`);
+
+it('an expired field is hidden from every read, and the key goes with the last one', () => {
+  const rig = new ShardRig(3);
+  const client = rig.client();
+  client.pipeline('HSET h a 1 b 2', 'HPEXPIRE h 1000 FIELDS 1 a', 'HPEXPIRE h 3000 FIELDS 1 b');
+  rig.run(1100);
+  expect(
+    client.pipeline('HGETALL h', 'HLEN h', 'HGET h a', 'HRANDFIELD h -2', 'HSCAN h 0', 'HTTL h FIELDS 2 a b'),
+  ).toEqual([['b', '2'], 1, null, ['b', 'b'], ['0', ['b', '2']], [-2, 2]]);
+  rig.run(2000);
+  expect(client.pipeline('EXISTS h', 'TYPE h', 'KEYS *', 'LPUSH h x')).toEqual([0, 'none', [], 1]);
+});
+
+it('ticks delete expired fields that nobody reads, also after a restart and a rename', () => {
+  const rig = new ShardRig(1);
+  const fields = names(5000);
+  rig
+    .client()
+    .pipeline(
+      ['HSETEX', 'old', 'PX', '5000', 'FIELDS', '5000', ...fields.flatMap((name) => [name, 'value'])],
+      'HSET old kept 1',
+      'RENAME old h',
+    );
+  rig.crash(1);
+  rig.boot(1);
+  rig.leader();
+  expect(rig.client().ask('MEMORY USAGE h')).toBeGreaterThan(50_000);
+  rig.run(10_000);
+  const [bytes, ...rest] = rig.client().pipeline('MEMORY USAGE h', 'HGETALL h', 'OBJECT ENCODING h');
+  expect([bytes < 100, ...rest]).toEqual([true, ['kept', '1'], 'listpack']);
+  for (const { store } of rig.machine(1).node?.groups.values() ?? [])
+    expect(problemOfRecords(store)).toBe(null);
+});
+
+it('the expiries of fields go to another shard with their key', () => {
+  const rig = new ShardRig(1);
+  rig.operate('SHARD SPLIT INTO 2');
+  const [client, from, to] = [rig.client(), keyIn(0, 2), keyIn(1, 2)];
+  client.pipeline(`HSET ${from} a 1 b 2`, `HEXPIRE ${from} 5 FIELDS 1 a`, `RENAME ${from} ${to}`);
+  expect(client.ask(`HTTL ${to} FIELDS 2 a b`)).toEqual([5, -1]);
+  rig.run(6000);
+  expect(client.ask(`HGETALL ${to}`)).toEqual(['b', '2']);
+});
