@@ -91,6 +91,10 @@ export class Rights {
     return 'request' in command ? this.#checkRequest(command.request) : null;
   }
 
+  mayRead(key: OfKey): boolean {
+    return this.#checkKey(key, this.#readable) === null;
+  }
+
   checkChannels(channels: readonly Uint8Array[]): Denial | null {
     return channelDenial(channels.find((channel) => !this.#channels.shows(channel)));
   }
@@ -149,6 +153,7 @@ export class Rights {
       case 'script':
       case 'session-open':
       case 'session-close':
+      case 'set-notified':
       case 'tick':
         return null;
       case 'drop-bucket':

@@ -44,4 +44,6 @@ export const PeerRevision = {
   /** HEXPIRE and its relatives. */
   FieldExpiry: 16,
   Geo: 16,
+  /** Keyspace events, and the feeds behind them and CLIENT TRACKING. */
+  Notifications: 16,
 } as const;

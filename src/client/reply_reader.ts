@@ -93,7 +93,7 @@ export class ReplyReader {
     if (this.#bulkLength < 0) {
       const line = this.#takeLine();
       if (line === null) return null;
-      if (line[0] === '*' || line[0] === '~') return this.#beginArray(line.slice(1));
+      if (line[0] === '*' || line[0] === '~' || line[0] === '>') return this.#beginArray(line.slice(1));
       if (line[0] === '%') return this.#beginArray(String(2 * Number(line.slice(1))));
       const reply = this.#parseLine(line);
       if (reply !== null) return reply;

@@ -33,6 +33,7 @@ import { JSON_DOCUMENT, JSON_PATHS } from './json/index.ts';
 import { BUCKETS } from './keyspace/buckets.ts';
 import { EXPIRY } from './keyspace/expiry.ts';
 import { KEYS } from './keyspace/keys.ts';
+import { NOTIFICATIONS } from './keyspace/notifications.ts';
 import { SCANS } from './keyspace/scans.ts';
 import { LIST } from './list/index.ts';
 import { SET } from './set/index.ts';
@@ -69,7 +70,11 @@ export const DATA_TYPES: readonly Kind[] = [
   TIMED_HASH,
 ];
 
-const ALL: readonly Kind[] = [...BUILT_IN, ...DATA_TYPES, { definitions: ACROSS_SHARDS }];
+const ALL: readonly Kind[] = [
+  ...BUILT_IN,
+  ...DATA_TYPES,
+  { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS] },
+];
 
 /** COMMAND and ACL CAT list these verbs first, in the order of earlier versions. New commands follow, and need no place here. */
 const LISTED_FIRST = `

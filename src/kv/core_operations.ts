@@ -155,7 +155,9 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       limit: field.number,
       visible: field.patterns,
       withTypes: field.optional(field.flag),
+      of: field.optional(field.oneOf('events', 'keys')),
     },
+    peerRevision: ({ of }) => (of === undefined ? 0 : PeerRevision.Notifications),
   }),
   operation('script', {
     is: 'evaluated',

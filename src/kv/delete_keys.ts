@@ -1,14 +1,26 @@
 /** A DEL that is a log entry of its own. Damaged keys cannot be counted, but they are deleted all the same: every replica must write the same. */
 
+import { sendsEvents } from './events/event_flags.ts';
+import { runWithEvents } from './events/key_events.ts';
 import type { DamageGuard } from './reads/stepped_reads.ts';
 import type { LiveKeys } from './records/live_keys.ts';
+import { keysOf } from './requests/operation.ts';
 import type { RequestOf } from './requests/request.ts';
 import { errorResult, type Result } from './requests/result.ts';
 import { eachKey } from './slices.ts';
 import type { Work } from './work.ts';
 
 /** @param guarded Null if nobody wants the count, which spares the lookups. */
-export function* deleteKeys(
+export function deleteKeys(
+  keys: LiveKeys,
+  write: RequestOf<'delete'>,
+  guarded: DamageGuard | null,
+): Work<Result> {
+  if (!sendsEvents(keys.state)) return deleteEach(keys, write, guarded);
+  return runWithEvents(keys, write, keysOf(write), () => deleteEach(keys, write, guarded));
+}
+
+function* deleteEach(
   keys: LiveKeys,
   { bucket, keys: names }: RequestOf<'delete'>,
   guarded: DamageGuard | null,

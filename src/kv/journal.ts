@@ -33,6 +33,9 @@ export const DEFAULT_JOURNAL_LIMITS: JournalLimits = { changes: 65_536, keyBytes
 export class Journal {
   readonly #limits: JournalLimits;
   #start: Index;
+  /** The start of `events`, before any was dropped. */
+  #origin: Index;
+  #events: Journal | null = null;
   #older: Part | null = null;
   #newer: Part;
 
@@ -40,6 +43,7 @@ export class Journal {
   constructor(start: Index, limits: JournalLimits) {
     this.#limits = limits;
     this.#start = start;
+    this.#origin = start;
     // Each script makes a fork without a journal, so that case allocates nothing.
     this.#newer = limits.changes === 0 ? NO_PART : new Part(limits);
   }
@@ -47,6 +51,12 @@ export class Journal {
   /** The journal holds all changes after this index. */
   get start(): Index {
     return this.#start;
+  }
+
+  /** The keyspace events of the same entries. Each `key` there is an encoded event. */
+  get events(): Journal {
+    this.#events ??= new Journal(this.#origin, this.#limits);
+    return this.#events;
   }
 
   /** Records a change. Revisions must not decrease from one call to the next. */
@@ -67,6 +77,8 @@ export class Journal {
   /** A journal with the same changes so far. It shares their memory, so this takes no time. */
   fork(limits: JournalLimits): Journal {
     const fork = new Journal(this.#start, limits);
+    fork.#origin = this.#origin;
+    fork.#events = this.#events?.fork(limits) ?? null;
     fork.#older = this.#older;
     fork.#newer = this.#newer.fork(limits);
     return fork;

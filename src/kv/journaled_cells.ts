@@ -55,6 +55,10 @@ export class JournaledCells implements Cells {
     this.#store.deleteRange(gte, lt);
   }
 
+  notify(event: Uint8Array): void {
+    this.journal.events.add(this.#store.appliedIndex, ChangeKind.Key, event);
+  }
+
   iterator(range?: IteratorRange): KeyValueIterator {
     return this.#store.iterator(range);
   }

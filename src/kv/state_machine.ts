@@ -12,6 +12,7 @@ import type { CorruptionError } from '../base/errors.ts';
 import { witness } from '../base/witness.ts';
 import type { Index } from '../log/entry.ts';
 import { deleteKeys } from './delete_keys.ts';
+import { sendsEvents } from './events/event_flags.ts';
 import { isWorthPruning } from './expiry/expiry_index.ts';
 import { loadIfReadable, loadState } from './expiry/sweep.ts';
 import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
@@ -220,6 +221,10 @@ export class StateMachine {
     return this.#journal;
   }
 
+  get state(): Readonly<MachineState> {
+    return this.#state;
+  }
+
   /** Null unless the cluster was split. */
   get shard(): ShardState | null {
     return this.#state.shard;
@@ -301,7 +306,9 @@ export class StateMachine {
     this.#isErasing = isErasing === true;
     if (this.digest !== null) this.digest.takesChecksums = takesChecksums === true;
     this.#moveTime(timeMs, write);
-    if (write.type === 'set') {
+    // Only `runPoint` and `deleteKeys` find events.
+    const mayShortcut = !sendsEvents(this.#state);
+    if (write.type === 'set' && mayShortcut) {
       const index = this.#keys.revision;
       let key: Uint8Array;
       if (write instanceof SetInPayload) {
@@ -317,7 +324,7 @@ export class StateMachine {
       return result === 'wanted' ? OK : null;
     }
     const started =
-      executed === undefined ? this.#execute(write, result) : adopt(this.#keys, executed, write);
+      executed && mayShortcut ? adopt(this.#keys, executed, write) : this.#execute(write, result);
     if (isWork(started) || store.needsSettling) return this.#finishEntry(write, started, result);
     return this.#endEntry(write, started, result);
   }

@@ -36,8 +36,8 @@ export type ClientCommand =
       readonly once: { readonly session: number; readonly number: number } | null;
     }
   | { readonly verb: 'watch'; readonly request: Extract<Request, { type: 'revisions' | 'watch' }> }
-  /** After `evalsha` the source of the request is the digest of the script. */
-  | { readonly verb: 'eval' | 'evalsha'; readonly request: Script }
+  /** After `evalsha` the source of the request is the digest of the script, and after `fcall` the name of the function. */
+  | { readonly verb: 'eval' | 'evalsha' | 'fcall'; readonly request: Script }
   /** A command that the node answers immediately from its local state. */
   | { readonly verb: 'node'; readonly name: NodeCommandName; readonly args: readonly Uint8Array[] }
   /** A command that the node answers asynchronously. The connection waits for the reply. */
@@ -76,6 +76,7 @@ export type NodeCommandName =
   | `slowlog|${'get' | 'len' | 'reset'}`
   | `config|${'get' | 'set'}`
   | `client|${'id' | 'getname' | 'setname' | 'setinfo' | 'info' | 'list' | 'kill' | 'no-evict' | 'no-touch' | 'unblock'}`
+  | `client|${'caching' | 'getredir' | 'trackinginfo'}`
   | `cluster|${'slots' | 'shards' | 'nodes' | 'info' | 'keyslot' | 'myid' | 'myshardid' | 'replicas'}`
   | `script|${'load' | 'exists' | 'flush'}`
   | `acl|${'log' | 'whoami' | 'cat' | 'genpass'}`;
@@ -87,6 +88,8 @@ export type PubSubTaskName =
 export type TaskName =
   | PubSubTaskName
   | `script|${'load' | 'kill'}`
+  | `function|${'load' | 'list' | 'stats' | 'delete' | 'flush'}`
+  | 'client|tracking'
   | 'hello'
   | 'auth'
   | 'merge'

@@ -23,17 +23,18 @@ const OTHER_FLAGS = byName({
   blocking: 'wait',
   'loading stale': `
     select info time echo readonly readwrite publish spublish command command| cluster| slowlog| pubsub|
-    acl|help client|help config|help module|help script|help xgroup|help xinfo|help`,
-  noscript: 'script|exists script|flush module|list',
+    acl|help function|help client|help config|help module|help script|help xgroup|help xinfo|help`,
+  noscript: 'script|exists script|flush module|list function|list function|delete function|flush',
   'noscript stale': 'script|load',
-  'noscript allow_busy': 'script|kill',
+  'noscript allow_busy': 'script|kill function|kill function|stats',
   'noscript loading stale': 'role acl| client| config| unsubscribe punsubscribe sunsubscribe',
   'noscript loading stale denyoom': 'subscribe psubscribe ssubscribe',
   'noscript loading stale allow_busy': 'multi discard watch unwatch',
   'noscript loading stale allow_busy no_auth': 'hello auth reset quit',
   'noscript loading stale skip_slowlog': 'exec',
-  'noscript stale skip_monitor no_mandatory_keys': 'eval evalsha',
-  'noscript stale skip_monitor no_mandatory_keys readonly': 'eval_ro evalsha_ro',
+  'noscript stale skip_monitor no_mandatory_keys': 'eval evalsha fcall',
+  'noscript stale skip_monitor no_mandatory_keys readonly': 'eval_ro evalsha_ro fcall_ro',
+  'noscript denyoom': 'function|load',
 });
 
 /** Redis also tells clients to split MSET, MGET, DEL and the like by slot. Here they are atomic over all slots. */
@@ -124,7 +125,7 @@ const RANGES = {
 /** The position of the number of keys. */
 const KEY_COUNT_AT = byName({
   1: 'sintercard zunion zinter zdiff zintercard lmpop zmpop',
-  2: 'eval evalsha eval_ro evalsha_ro blmpop bzmpop zunionstore zinterstore zdiffstore',
+  2: 'eval evalsha eval_ro evalsha_ro fcall fcall_ro blmpop bzmpop zunionstore zinterstore zdiffstore',
 });
 const STREAMS_FROM = byName({ 1: 'xread', 4: 'xreadgroup' });
 

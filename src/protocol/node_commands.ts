@@ -1,7 +1,17 @@
 /** The commands that a node answers from what it knows about itself, its connections and its users. */
 
+import { PeerRevision } from '../base/peer_revision.ts';
+import { EVENTS_SETTING, parseFlags } from '../kv/events/event_flags.ts';
+import { nameOf } from '../kv/records/key_name.ts';
 import { integerIn, invalid, isWord, printable } from './arguments.ts';
-import type { ClientCommand, Description, NodeCommandName, TaskName } from './command.ts';
+import {
+  ask,
+  type ClientCommand,
+  type CommandContext,
+  type Description,
+  type NodeCommandName,
+  type TaskName,
+} from './command.ts';
 import { helpReply, parseCommandInfo } from './command_info.ts';
 import { ANY, commandsOnly, family, fast } from './definition.ts';
 import { bulkReply, OK, PONG, type Reply, replyOf } from './reply.ts';
@@ -17,6 +27,7 @@ const OTHER_CLIENTS: Access = { access: 'admin', categories: ['admin', 'dangerou
 /** For commands that have no ACL category in Redis other than `fast` or `slow`. */
 const PLAIN: Access = { access: 'connection', categories: [] };
 const SCRIPTING: Access = { access: 'connection', categories: ['scripting'] };
+const LIBRARIES: Access = { access: 'write', categories: ['write', 'scripting'] };
 
 const CONNECTION = { group: 'connection', ...fast(OWN), keys: 'none' } as const;
 /** Clients of Redis Cluster send these to ask for behaviour that is the default here. */
@@ -42,7 +53,11 @@ function familyWithHelp(
   subcommands: Readonly<Record<string, Description>>,
 ): Description {
   const reply = helpReply([...Object.keys(subcommands), 'HELP'].map((word) => `${verb} ${word}`));
-  const HELP = constant(`${verb.toLowerCase()}|help`, verb === 'CLIENT' ? OWN : PLAIN, reply);
+  const HELP = constant(
+    `${verb.toLowerCase()}|help`,
+    verb === 'CLIENT' ? OWN : verb === 'FUNCTION' ? SCRIPTING : PLAIN,
+    reply,
+  );
   return family(access, { ...subcommands, HELP });
 }
 
@@ -58,6 +73,18 @@ export const NODE_COMMANDS = commandsOnly({
       LOAD: task('script|load', SCRIPTING, 1),
       EXISTS: immediateCommand('script|exists', SCRIPTING, 1, ANY),
       FLUSH: immediateCommand('script|flush', SCRIPTING, 0, 1),
+      KILL: task('script|kill', SCRIPTING),
+    }),
+  },
+  FUNCTION: {
+    group: 'scripts',
+    help: ['LOAD|LIST|DELETE|FLUSH|STATS|KILL [argument...]', "The cluster's libraries of functions"],
+    ...familyWithHelp('FUNCTION', 'connection', {
+      LOAD: task('function|load', LIBRARIES, 1, 2),
+      LIST: task('function|list', SCRIPTING, 0, 3),
+      DELETE: task('function|delete', LIBRARIES, 1),
+      FLUSH: task('function|flush', LIBRARIES, 0, 1),
+      STATS: task('function|stats', SCRIPTING),
       KILL: task('script|kill', SCRIPTING),
     }),
   },
@@ -105,6 +132,10 @@ export const NODE_COMMANDS = commandsOnly({
       'NO-EVICT': immediateCommand('client|no-evict', OTHER_CLIENTS, 1),
       'NO-TOUCH': immediateCommand('client|no-touch', OWN, 1),
       UNBLOCK: immediateCommand('client|unblock', OTHER_CLIENTS, 1, 2),
+      TRACKING: task('client|tracking', OWN, 1, ANY),
+      CACHING: immediateCommand('client|caching', OWN, 1),
+      GETREDIR: immediateCommand('client|getredir', OWN),
+      TRACKINGINFO: immediateCommand('client|trackinginfo', OWN),
     }),
   },
   RESET: {
@@ -181,8 +212,8 @@ export const NODE_COMMANDS = commandsOnly({
     group: 'server',
     help: ['GET|SET argument...', 'Settings of this node'],
     ...familyWithHelp('CONFIG', 'admin', {
-      GET: immediateCommand('config|get', ADMIN, 1, PATTERNS_MAX),
-      SET: immediateCommand('config|set', ADMIN, 2, ANY),
+      GET: { ...immediateCommand('config|get', ADMIN, 1, PATTERNS_MAX), parse: parseConfigGet },
+      SET: { ...immediateCommand('config|set', ADMIN, 2, ANY), parse: parseConfigSet },
     }),
   },
   ACL: {
@@ -238,6 +269,25 @@ export const NODE_COMMANDS = commandsOnly({
     parse: parseCommandInfo,
   },
 });
+
+/** The cluster stores the setting for keyspace events, so a command about it alone is a request. */
+function parseConfigGet(args: readonly Uint8Array[], { commonRevision }: CommandContext): ClientCommand {
+  const isStored =
+    args.length === 1 && namesEvents(args[0]) && (commonRevision?.() ?? 0) >= PeerRevision.Notifications;
+  return isStored ? ask({ type: 'get-notified' }) : { verb: 'node', name: 'config|get', args };
+}
+
+function parseConfigSet(args: readonly Uint8Array[]): ClientCommand {
+  if (args.length !== 2 || !namesEvents(args[0])) return { verb: 'node', name: 'config|set', args };
+  const flags = parseFlags(nameOf(args[1]));
+  return flags === null
+    ? invalid("CONFIG SET failed: Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+    : ask({ type: 'set-notified', flags });
+}
+
+function namesEvents(word: Uint8Array): boolean {
+  return printable(word).toLowerCase() === EVENTS_SETTING;
+}
 
 function say(name: string, reply: Reply): ClientCommand {
   return { verb: 'say', name, reply };

@@ -1,2 +1,2 @@
 /** The version of Redis whose commands clients may expect. */
-export const REDIS_VERSION = '7.2.0';
+export const REDIS_VERSION = '7.4.0';

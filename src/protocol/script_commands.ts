@@ -1,4 +1,4 @@
-/** `EVAL script numkeys [key...] [argument...]`, and its forms by digest and for reading only. */
+/** `EVAL script numkeys [key...] [argument...]`, and its forms by digest, by the name of a function, and for reading only. */
 
 import { checkKeys, type Invalid, integerIn, invalid, NOT_AN_INTEGER } from './arguments.ts';
 import type { ClientCommand, CommandContext } from './command.ts';
@@ -31,6 +31,15 @@ export const SCRIPT_COMMANDS = commandsOnly({
     access: 'read',
     help: ['digest numkeys [key...] [argument...]', 'Runs a known script that may not write'],
   },
+  FCALL: {
+    ...EVAL,
+    help: ['function numkeys [key...] [argument...]', 'Calls a function of a library, all or nothing'],
+  },
+  FCALL_RO: {
+    ...EVAL,
+    access: 'read',
+    help: ['function numkeys [key...] [argument...]', 'Calls a function that may not write'],
+  },
 });
 
 function parseScript(
@@ -56,7 +65,10 @@ function parseScript(
   } as const;
   return (
     checkScript(source) ??
-    checkKeys(keys, context) ?? { verb: verb.includes('SHA') ? 'evalsha' : 'eval', request }
+    checkKeys(keys, context) ?? {
+      verb: verb.startsWith('FCALL') ? 'fcall' : verb.includes('SHA') ? 'evalsha' : 'eval',
+      request,
+    }
   );
 }
 

@@ -148,6 +148,8 @@ export class OwnCommands {
     const { scripts, options } = parts;
     if (name in CLIENT_HANDLERS)
       return CLIENT_HANDLERS[name as keyof typeof CLIENT_HANDLERS](args, this.#client, parts);
+    if (name.startsWith('client|'))
+      return errorReply(`'${name}' does not work through the proxy: connect to a node`);
     if (name === 'script|exists') return replyOf(args.map((digest) => Number(scripts.find(digest) !== null)));
     if (name === 'script|flush') {
       if (args.some((how) => !isWord(how, 'ASYNC') && !isWord(how, 'SYNC'))) return SYNTAX_ERROR;

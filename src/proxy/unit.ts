@@ -59,7 +59,11 @@ export class Unit {
       if (footprint === 'all') this.keys = null;
       else for (const { key } of footprint) this.keys?.push(key);
     } else if (command.verb === 'eval' || command.verb === 'evalsha') this.#addScript(command.request);
-    else {
+    else if (command.verb === 'fcall') {
+      this.#addScript(command.request);
+      // Only the nodes know the function's code.
+      this.mayPublish ||= command.request.mode === 'write';
+    } else {
       this.mayPublish ||= command.verb === 'publish';
       this.mayWrite ||= command.verb === 'exec' || mayWrite(command);
       this.isPlain &&=

@@ -391,10 +391,7 @@ export class Node {
     for (const router of this.#routers.values()) router.stop();
     for (const { replica } of this.#groups.values()) replica.stop();
     this.#shards.stop();
-    this.#door.cursorExchange.stop();
-    this.#door.feedWaits.stop();
-    this.#door.blocked.stop();
-    this.#door.pubsub.stop();
+    this.#door.stop();
     this.#peers.close(how);
     this.#listeners.closeConnections(how);
     if (how === 'at-once') for (const { store } of this.#groups.values()) store.close();

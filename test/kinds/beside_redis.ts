@@ -23,6 +23,8 @@ export interface Comparison {
   /** Removes what may differ, such as the order of a set. It is applied to both replies. */
   normalize?(words: readonly string[], reply: Parsed): Parsed;
   readonly commands?: number;
+  /** Commands that undo what FLUSHALL leaves of an earlier seed. */
+  readonly before?: readonly string[][];
 }
 
 /** Whether `redis-server` on the PATH is of version 8 or later. */
@@ -60,14 +62,17 @@ export function useRedis(): () => string {
 }
 
 /** Odd seeds use RESP3. The second half of each four makes tree nodes tiny, so that short runs build deep trees. */
-export function compareWithRedis(name: string, { draw, normalize, commands = 3000 }: Comparison): void {
+export function compareWithRedis(
+  name: string,
+  { draw, normalize, commands = 3000, before = [] }: Comparison,
+): void {
   describe.skipIf(!HAS_REDIS_8)(`${name} answer as in Redis 8`, () => {
     const path = useRedis();
     afterEach(() => setTinySizes([]));
     it.each(Array.from({ length: SEEDS }, (_none, seed) => seed))('seed %i', async (seed) => {
       const random = new SimRandom(`${name} ${seed}`);
       const drawn = Array.from({ length: commands }, () => draw(random));
-      const all = [['HELLO', String(2 + (seed % 2))], ['FLUSHALL'], ...drawn, ['QUIT']];
+      const all = [['HELLO', String(2 + (seed % 2))], ['FLUSHALL'], ...before, ...drawn, ['QUIT']];
       const input = all.map((words) => format(words, 'resp')).join('');
       const socket = connect(path()).setEncoding('utf8');
       socket.write(input);
@@ -105,6 +110,7 @@ export function parseReplies(text: string): Parsed[] {
   let at = 0;
   const next = (): Parsed => {
     const end = text.indexOf('\r\n', at);
+    if (end < 0) throw new Error('the replies are cut short');
     const [type, rest] = [text[at], text.slice(at + 1, end)];
     at = end + 2;
     if (type === ',') return `,${/inf/.test(rest) ? rest : Number(rest)}`;

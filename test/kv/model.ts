@@ -155,7 +155,8 @@ export class ReferenceModel {
       for (const bucket of this.buckets()) this.#once({ type: 'drop-bucket', bucket });
       return 'OK';
     }
-    if ('index' in write) throw new Error(`the reference model does not support '${write.type}'`);
+    if ('index' in write || write.type === 'set-notified')
+      throw new Error(`the reference model does not support '${write.type}'`);
     if (write.type !== 'transaction') return this.#write(write);
     const branch = write.guards.every((guard) => this.#guardHolds(guard)) ? 'success' : 'failure';
     const answers = this.run(this.#revision, write[branch]);

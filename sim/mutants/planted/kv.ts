@@ -132,8 +132,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'prune-takes-live-entries',
     what: 'pruning removes the expiry entries of live keys, which are then never swept',
     file: 'src/kv/expiry/expiry_index.ts',
-    find: '.expiresAtMs !== expiresAtMs);',
-    replace: '.expiresAtMs >= expiresAtMs);',
+    find: '  if (found?.expiresAtMs === expiresAtMs) return false;\n',
+    replace: '  if (found !== null && found.expiresAtMs < expiresAtMs) return false;\n',
   },
   {
     name: 'later-than-never',

@@ -65,8 +65,9 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     name: 'split-under-an-intent',
     what: 'a shard splits while a transaction holds some of its keys',
     file: 'src/kv/shard/footprint.ts',
-    find: 'return state.intents.size > 0 ? LOCKED : null;',
-    replace: "return state.intents.size > 0 && request.type !== 'shard-split' ? LOCKED : null;",
+    find: 'return state.intents.size > 0 && !readsJournal ? LOCKED : null;',
+    replace:
+      "return state.intents.size > 0 && !readsJournal && request.type !== 'shard-split' ? LOCKED : null;",
   },
   {
     name: 'read-past-a-lock',
@@ -79,8 +80,8 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     name: 'scan-past-a-lock',
     what: 'a scan ignores the locks of a committed transaction',
     file: 'src/kv/shard/footprint.ts',
-    find: 'return state.intents.size > 0 ? LOCKED : null;',
-    replace: "return state.intents.size > 0 && request.type !== 'range' ? LOCKED : null;",
+    find: 'return state.intents.size > 0 && !readsJournal ? LOCKED : null;',
+    replace: "return state.intents.size > 0 && !readsJournal && request.type !== 'range' ? LOCKED : null;",
   },
   {
     name: 'scan-shows-both-halves',

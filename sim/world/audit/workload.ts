@@ -15,6 +15,7 @@ import { Oracle } from '../oracle/oracle.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
 import { type Audit, AuditedClient } from './audited_client.ts';
+import { ChangeListeners } from './change_listeners.ts';
 import { CursorReader } from './cursor_reader.ts';
 import { FeedReader } from './feed_reader.ts';
 import { LAST_MESSAGE, Messages } from './messages.ts';
@@ -30,6 +31,7 @@ const FOLLOWER_REQUESTS = 10;
 const FOLLOWER_MS_MIN = 100;
 const SLOW_HEARTBEAT_MS = 50;
 const IDLE_SPELL_PERMILLE = 300;
+const LISTENERS_PERMILLE = 250;
 const BUSY_EVENTS_MAX = 25_000;
 /** Before these peer revisions, some commands of a family are refused, or mean something else than in the model. */
 const MODELLED_FROM: Readonly<Record<string, number>> = {
@@ -51,6 +53,8 @@ export class AuditedWorkload implements Actor {
   readonly #followers: readonly (FeedReader | CursorReader)[];
   /** Null on slow machines, where its time bounds do not hold. */
   readonly #waiters: Waiters | null;
+  /** Null in most runs, since writes take another path while they send events. */
+  readonly #listeners: ChangeListeners | null;
   readonly #stopStorm: readonly (() => void)[];
 
   constructor(world: WorldState, audited: AuditOptions) {
@@ -98,6 +102,9 @@ export class AuditedWorkload implements Actor {
     this.#messages = new Messages(this.audit);
     this.#followers = [new FeedReader(this.audit), new CursorReader(this.audit)];
     this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
+    const hasListeners =
+      this.#waiters !== null && world.random.fork('has listeners').chance(LISTENERS_PERMILLE);
+    this.#listeners = hasListeners ? new ChangeListeners(world) : null;
     this.#stopStorm = [
       repeat(world, Math.max(1, requestMs / 2), (nowMs) => {
         this.audit.unknownOutcomes.look();
@@ -110,6 +117,7 @@ export class AuditedWorkload implements Actor {
         if (upgrade !== undefined) return;
         this.#messages.step();
         this.#waiters?.step();
+        this.#listeners?.step();
       }),
     ];
   }
@@ -132,6 +140,7 @@ export class AuditedWorkload implements Actor {
     const { world, proxy } = this.audit;
     this.#readAll();
     if (!world.failed) this.#waiters?.check();
+    if (!world.failed) this.#listeners?.check();
     if (!world.failed) this.#checkDelivery();
     this.#messages.finish();
     if (!world.failed) proxy?.finish();

@@ -2,7 +2,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { OK, ONE, ZERO } from '../../kv/requests/answers.ts';
-import type { Expiry, OfKey, Point, RequestOf } from '../../kv/requests/request.ts';
+import type { Expiry, OfKey, PointWrite, RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { bytesOf, countOf, crossSlot, type Division, itemsOf, settled } from '../../kv/shard/division.ts';
 import { LAYOUTS } from '../collection/stored_collection.ts';
@@ -14,16 +14,29 @@ const [MISSING, LASTING] = [-2, -1];
 
 export function divideRename(write: RequestOf<'rename'>): Division {
   const { bucket, key, to, target } = write;
-  const removal: Point = { type: 'delete', bucket, keys: [key] };
+  const removal: PointWrite = { type: 'delete', bucket, keys: [key] };
   return transfer(write, { bucket, key: to }, target, NO_SUCH_KEY, (set) => ({
-    parts: [removal, set],
+    parts: [named(write, 'rename_from', write, removal), named(write, 'rename_to', { bucket, key: to }, set)],
     join: () => (target === 'absent' ? ONE : OK),
   }));
 }
 
 export function divideCopy(write: RequestOf<'copy' | 'copy-any'>): Division {
   const to = { bucket: write.toBucket, key: write.to };
-  return transfer(write, to, write.target, ZERO, (set) => ({ parts: [set], join: () => ONE }));
+  return transfer(write, to, write.target, ZERO, (set) => ({
+    parts: [named(write, 'copy_to', to, set)],
+    join: () => ONE,
+  }));
+}
+
+/** The part with the keyspace event of the whole command. */
+function named(
+  { namesEvents }: { readonly namesEvents?: boolean },
+  event: string,
+  { bucket, key }: OfKey,
+  write: PointWrite,
+): PointWrite {
+  return namesEvents === true ? { type: 'named-write', bucket, key, event, write } : write;
 }
 
 function transfer(
@@ -31,7 +44,7 @@ function transfer(
   to: OfKey,
   target: 'any' | 'absent',
   ifMissing: Result,
-  write: (set: Point) => Division,
+  write: (set: PointWrite) => Division,
 ): Division {
   return {
     parts: [

@@ -53,6 +53,8 @@ declare module '../../kv/requests/request.ts' {
 }
 
 interface Target {
+  /** All members know `named-write`. Only the node that divides the command among shards reads this. */
+  readonly namesEvents?: boolean;
   readonly to: Uint8Array;
   readonly target: 'any' | 'absent';
 }
@@ -78,7 +80,11 @@ const COUNTS = {
   text: { argsMax: 1 },
 } as const;
 const RENAMES = { ...WRITES, keys: 'two', args: [2, 2], parse: parseRename } as const;
-const targetFields = { to: field.bytes, target: field.oneOf('any', 'absent') };
+const targetFields = {
+  to: field.bytes,
+  target: field.oneOf('any', 'absent'),
+  namesEvents: field.optional(field.flag),
+};
 const COPIES = {
   is: 'point-write',
   fields: { ...field.ofKey, toBucket: field.text, ...targetFields },
@@ -237,7 +243,10 @@ function* revisionsOf(keys: LiveKeys, bucket: string, names: readonly Uint8Array
 
 function parseRename([key, to]: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
   const target = verb === 'RENAME' ? 'any' : 'absent';
-  return checkKeys([key, to], context) ?? ask({ type: 'rename', bucket: context.bucket, key, to, target });
+  return (
+    checkKeys([key, to], context) ??
+    ask({ type: 'rename', bucket: context.bucket, key, to, target, ...eventsOf(context) })
+  );
 }
 
 function rename(keys: LiveKeys, { bucket, key, to, target }: RequestOf<'rename'>): Result {
@@ -313,7 +322,13 @@ function parseCopy([key, to, ...options]: readonly Uint8Array[], context: Comman
   if (toBucket === bucket && equalBytes(key, to))
     return invalid('source and destination objects are the same');
   const type = knowsMembers(context) ? 'copy-any' : 'copy';
-  return checkKeys([key, to], context) ?? ask({ type, bucket, key, toBucket, to, target });
+  return (
+    checkKeys([key, to], context) ?? ask({ type, bucket, key, toBucket, to, target, ...eventsOf(context) })
+  );
+}
+
+function eventsOf({ commonRevision }: CommandContext): Pick<Target, 'namesEvents'> {
+  return (commonRevision?.() ?? 0) >= PeerRevision.Notifications ? { namesEvents: true } : {};
 }
 
 /** SAMPLES is checked and ignored: each kind chooses its own sample. */

@@ -10,6 +10,9 @@ import { CorruptionError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
 import type { Index } from '../../log/entry.ts';
 import type { AnyValue } from '../../lsm/large_value.ts';
+import { sendsEvents } from '../events/event_flags.ts';
+import type { KeyEvent } from '../events/event_names.ts';
+import { notify } from '../events/key_events.ts';
 import { loadCatalogue } from '../records/collections.ts';
 import { nameOf } from '../records/key_name.ts';
 import {
@@ -144,7 +147,7 @@ function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number): numbe
     if (bytes === null) continue;
     const found = decodeStored(bytes);
     if (found.tag === TIMED_TAG) left -= sweepMembers(store, keys, key, found, Math.max(1, left));
-    else sweepKey(store, keys, key, found.expiresAtMs);
+    else sweepKey(store, keys, key, found);
   }
   keys.state.nextDueMs = firstExpiry(store);
   return left;
@@ -162,14 +165,24 @@ function sweepMembers(
   const times = memberTimesOf(found);
   const isExpired = found.expiresAtMs !== NEVER && found.expiresAtMs <= nowMs;
   if (!isExpired && times.dueAtMs > nowMs) return 0;
-  if (isExpired) sweepKey(store, keys, key, found.expiresAtMs);
+  if (isExpired) sweepKey(store, keys, key, found);
   else if (shard !== null && isLocked(shard, nameOf(key))) keys.remember(key, nowMs + LOCKED_PAUSE_MS);
-  else if (hasEnded(times, nowMs)) keys.cells.delete(key);
-  else return kindOfValue(found).sweepMembers?.(keys, userKeyOf(key), found, membersMax) ?? 0;
+  else {
+    notifyOfLive(keys, ['h', 'hexpired'], key, found.revision);
+    if (!hasEnded(times, nowMs))
+      return kindOfValue(found).sweepMembers?.(keys, userKeyOf(key), found, membersMax) ?? 0;
+    keys.cells.delete(key);
+    notifyOfLive(keys, ['g', 'del'], key, found.revision);
+  }
   return 0;
 }
 
-function sweepKey(store: Upkeep, keys: LiveKeys, key: Uint8Array, expiresAtMs: number): void {
+function sweepKey(
+  store: Upkeep,
+  keys: LiveKeys,
+  key: Uint8Array,
+  { expiresAtMs, revision }: StoredValue,
+): void {
   if (expiresAtMs === NEVER) return;
   const session = sessionOfKey(key);
   const { shard, nowMs } = keys.state;
@@ -188,7 +201,14 @@ function sweepKey(store: Upkeep, keys: LiveKeys, key: Uint8Array, expiresAtMs: n
   else {
     keys.cells.delete(key);
     store.expiredKeys++;
+    notifyOfLive(keys, ['x', 'expired'], key, revision);
   }
+}
+
+/** A key of a dropped bucket is gone already. */
+function notifyOfLive(keys: LiveKeys, event: KeyEvent, key: Uint8Array, revision: Index): void {
+  if (sendsEvents(keys.state) && revision > (keys.state.drops.get(userKeyOf(key).bucket) ?? -1))
+    notify(keys, event, key);
 }
 
 /** Deletes some keys of a dropped bucket. The bucket's drop marker stores the key at which to continue. */

@@ -18,6 +18,7 @@ import { PLAIN } from '../records/stored_value.ts';
 import { NO_VALUE } from '../requests/answers.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES, type LongRead } from '../requests/request.ts';
 import { errorResult, type Result } from '../requests/result.ts';
+import { readChangePage } from './change_pages.ts';
 import { Visibility } from './visibility.ts';
 
 const DROP: Result = { type: 'value', value: utf8('drop') };
@@ -43,7 +44,8 @@ interface FeedChange {
  *
  * @param appliedIndex The last entry that the store holds.
  */
-export function readFeed(keys: LiveKeys, journal: Journal, appliedIndex: Index, read: FeedRead): Result {
+export function readFeed(keys: LiveKeys, keyJournal: Journal, appliedIndex: Index, read: FeedRead): Result {
+  const journal = read.of === 'events' ? keyJournal.events : keyJournal;
   const { bucket, prefix, limit } = read;
   const since = read.since ?? appliedIndex;
   // A partly applied entry may have moved the journal's start past `appliedIndex`.
@@ -56,6 +58,7 @@ export function readFeed(keys: LiveKeys, journal: Journal, appliedIndex: Index, 
   if (since > appliedIndex) {
     return errorResult('invalid', `revision ${since} is in the future: the last is ${appliedIndex}`);
   }
+  if (read.of !== undefined) return readChangePage(journal, keys.state.shard, since, appliedIndex, read);
   if (since === appliedIndex) return answer(keys, read, [], since);
   const visibility = new Visibility(read.visible);
   const start = bucketPrefix(bucket);

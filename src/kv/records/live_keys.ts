@@ -13,6 +13,7 @@ import type { Listing } from '../reads/listing.ts';
 import type { Result } from '../requests/result.ts';
 import { errorResult, FAILURES, failure } from '../requests/result.ts';
 import type { ShardState } from '../shard/shard_state.ts';
+import { nameOf } from './key_name.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
 import { hasEnded, memberTimesIn, memberTimesOf, TIMED_TAG } from './member_times.ts';
@@ -88,6 +89,8 @@ export class LiveKeys {
   metDue = false;
   /** Set while a read answers in pieces. */
   listing: Listing | null = null;
+  /** Set while a write sends events. It collects the `nameOf` each written store key. */
+  written: Set<string> | null = null;
 
   constructor(cells: Cells, state: MachineState) {
     this.cells = cells;
@@ -151,6 +154,7 @@ export class LiveKeys {
 
   #put(bucket: string, key: Uint8Array, stored: AnyValue, expiresAtMs: number): void {
     const name = lentStoreKey(bucket, key, 0, key.length);
+    this.written?.add(nameOf(name));
     if (expiresAtMs === NEVER) {
       this.cells.put(name, stored);
     } else if (expiresAtMs <= this.state.nowMs) {
@@ -176,7 +180,9 @@ export class LiveKeys {
   }
 
   delete(bucket: string, key: Uint8Array): void {
-    this.cells.delete(lentStoreKey(bucket, key, 0, key.length));
+    const name = lentStoreKey(bucket, key, 0, key.length);
+    this.written?.add(nameOf(name));
+    this.cells.delete(name);
   }
 
   /** Schedules the sweep to check a store key at that time. The sweep deletes it only if it has expired by then. */

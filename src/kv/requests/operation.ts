@@ -5,6 +5,8 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { sendsEvents } from '../events/event_flags.ts';
+import { runWithEvents } from '../events/key_events.ts';
 import type { Journal } from '../journal.ts';
 import type { SteppedRead } from '../reads/long_reads.ts';
 import type { Reading, Steps } from '../reads/reading.ts';
@@ -281,11 +283,16 @@ export function maxItemsOfScan(scan: CollectionScan): number {
 /** Executes a point request. @throws CorruptionError, DiskError: a replica that cannot read a key must not continue. */
 export function runPoint(keys: LiveKeys, point: Point): ResultOrWork {
   try {
-    const started = operationOf(point).run(keys, point);
+    const started = sendsEvents(keys.state) ? runNotifying(keys, point) : operationOf(point).run(keys, point);
     return isWork(started) ? catchingRefusals(started) : started;
   } catch (error) {
     return wrongTypeResult(error);
   }
+}
+
+function runNotifying(keys: LiveKeys, point: Point): ResultOrWork {
+  const run = (): ResultOrWork => operationOf(point).run(keys, point);
+  return isPointWrite(point) ? runWithEvents(keys, point, keysOf(point), run) : run();
 }
 
 function* catchingRefusals(work: Work<Result>): Work<Result> {

@@ -121,6 +121,8 @@ export interface KeyScans {
     readonly limit: number;
     /** Adds the type of each key's value. A node before peer revision 12 ignores it. */
     readonly withTypes?: boolean;
+    /** Another feed, of all buckets: see `reads/change_pages.ts`. */
+    readonly of?: 'events' | 'keys';
   };
 }
 

@@ -83,7 +83,8 @@ export function shardRefusal(state: Holdings, request: Request): Result | null {
   const footprint = footprintOf(request);
   if (footprint === 'all') {
     if (!isShard(state) || (request.type === 'txn-prepare' && request.end !== state.end)) return WRONG_SHARD;
-    return state.intents.size > 0 ? LOCKED : null;
+    const readsJournal = request.type === 'feed' && request.of !== undefined;
+    return state.intents.size > 0 && !readsJournal ? LOCKED : null;
   }
   // A script without keys may still touch some, so the first group leaves it to a shard.
   if (!isShard(state) && isEvaluated(request)) return WRONG_SHARD;

@@ -1,5 +1,6 @@
 /** Executes a driver's write at most once, in a shard or in a group that was never split. See `kv/transactions/lanes.ts`. */
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { sendsEvents } from '../events/event_flags.ts';
 import { laneKey } from '../records/key_space.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
 import { NEVER } from '../records/stored_value.ts';
@@ -65,7 +66,7 @@ export const LANE_WRITE = operation('lane-write', {
   apply(applying, once) {
     const { keys } = applying;
     const { write } = once;
-    if (!isPlainPut(write)) {
+    if (!isPlainPut(write) || sendsEvents(keys.state)) {
       const execute = () => runWrite(isPoint(write) ? applying : { ...applying, isErasing: true }, write);
       return writeInLane(keys, once, execute, once.answer);
     }

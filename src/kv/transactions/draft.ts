@@ -49,6 +49,7 @@ export class Draft implements KeyValueStore {
   #deleted: DeletedRanges = [];
   /** The keys whose put a delete has replaced. */
   #putAndDeleted: KeyMap<{ readonly key: Uint8Array }> | null = null;
+  #events: Uint8Array[] | null = null;
   #sequence = 0;
 
   constructor(base: Cells) {
@@ -120,6 +121,11 @@ export class Draft implements KeyValueStore {
     this.#deleted = withRange(this.#deleted, range);
   }
 
+  notify(event: Uint8Array): void {
+    this.#events ??= [];
+    this.#events.push(event);
+  }
+
   /** The draft must not change meanwhile. */
   *prepareIterator(): Work<void> {
     let sorted = this.#sorted ?? null;
@@ -157,6 +163,7 @@ export class Draft implements KeyValueStore {
       cost = 0;
     }
     yield cost;
+    if (this.#events !== null) yield* sendEvents(this.#events, target);
   }
 
   #valueOf(change: Change): AnyValue | null {
@@ -184,6 +191,13 @@ export class Draft implements KeyValueStore {
 
   #toSort(): Iterable<Change> {
     return this.#sorted === undefined ? this.#changes.items : this.#unsorted;
+  }
+}
+
+function* sendEvents(events: readonly Uint8Array[], target: Cells): Work<void> {
+  for (const event of events) {
+    target.notify?.(event);
+    yield recordCost(0, event.length) / 4;
   }
 }
 

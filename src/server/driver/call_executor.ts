@@ -62,7 +62,7 @@ export class CallExecutor implements QueueListener {
   readonly #outlet: Outlet;
   readonly #conversation: Conversation;
   readonly #queues: CallQueues;
-  /** Calls that wait until this node has confirmed its copy of the users. */
+  /** Calls that wait until this node has confirmed its copy of the users, or of the functions. */
   #unconfirmed: Call[] = [];
   #isConfirming = false;
   /** Tasks run one at a time, as on other connections. */
@@ -90,7 +90,8 @@ export class CallExecutor implements QueueListener {
 
   /** The call may be answered before this returns. Otherwise it starts at the next `pump`. */
   submit(call: Call): void {
-    if (this.#conversation.hasFreshUsersFor(call.meaning.command)) this.#admit(call);
+    const { command } = call.meaning;
+    if (command.verb !== 'fcall' && this.#conversation.hasFreshUsersFor(command)) this.#admit(call);
     else if (this.#isCutOff) this.#fail(call, CUT_OFF);
     else this.#unconfirmed.push(call);
   }
@@ -175,7 +176,8 @@ export class CallExecutor implements QueueListener {
     const calls = this.#unconfirmed;
     this.#unconfirmed = [];
     this.#isConfirming = true;
-    this.#door.users.confirm((result) => {
+    const what = calls.some(({ meaning }) => meaning.command.verb === 'fcall') ? 'functions' : 'users';
+    this.#door.confirm(what, (result) => {
       // Continue later, so that the calls do not re-enter the router or the replica.
       this.#door.clock.later(() => {
         this.#isConfirming = false;

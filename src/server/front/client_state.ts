@@ -7,6 +7,7 @@ import type { ReadTerms, Request } from '../../kv/requests/request.ts';
 import type { RequestBatch } from '../../kv/requests/request_batch.ts';
 import type { CommandParser } from '../../protocol/client_codec.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
+import type { Tracker } from '../changes/tracker.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP } from '../node_options.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
@@ -57,6 +58,8 @@ export class ClientState<Parser extends Input = Input> {
   isRelaying = false;
   /** Null until the first subscription. */
   subscriber: Subscriber | null = null;
+  /** Null unless CLIENT TRACKING is on. */
+  tracker: Tracker | null = null;
 
   constructor(
     id: number,

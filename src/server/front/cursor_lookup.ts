@@ -1,5 +1,6 @@
 /** Holds a connection's command back while the peers are asked for SCAN cursors that it names and this node does not know. */
 import { fromUtf8 } from '../../codec/bytes.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import { isShortCursor, shortCursorIn } from '../../protocol/scan_cursor.ts';
 import type { ClientState } from './client_state.ts';
@@ -31,17 +32,22 @@ export class CursorLookup {
   }
 
   #unknownIn(command: ClientCommand): readonly bigint[] {
-    const { cursors, scripts } = this.#door;
+    const { cursors, scripts, functions } = this.#door;
     if (command.verb === 'scan-on')
       return isShortCursor(command.cursor) && cursors.get(command.cursor) === undefined
         ? [command.cursor]
         : NONE;
-    if (command.verb !== 'eval' && command.verb !== 'evalsha') return NONE;
+    if (command.verb !== 'eval' && command.verb !== 'evalsha' && command.verb !== 'fcall') return NONE;
     const { keys, args, source } = command.request;
     const unknown = this.#addUnknown(args, this.#addUnknown(keys, NONE));
     if (unknown === NONE) return NONE;
     // Other scripts take numbers of this size too, and must not wait for the peers at each call.
-    const text = command.verb === 'eval' ? source : scripts.find(source);
+    const text =
+      command.verb === 'fcall'
+        ? (functions.find(nameOf(source))?.source ?? null)
+        : command.verb === 'eval'
+          ? source
+          : scripts.find(source);
     return text !== null && /\bscan\b/i.test(fromUtf8(text)) ? unknown : NONE;
   }
 

@@ -8,6 +8,7 @@ import type { LongRead } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { bytesOf, itemsOf } from '../../kv/shard/division.ts';
 import { parsePosition, UNREACHED } from '../../kv/shard/position.ts';
+import type { HostedGroup } from '../hosted_group.ts';
 import type { Requester } from '../routing/router_job.ts';
 import type { ShardMap } from '../shards/shard_map.ts';
 import type { ClientState } from './client_state.ts';
@@ -20,6 +21,8 @@ const REREAD_MS = 1000;
 const REMOTE_REREAD_MS = 100;
 
 type Feed = Extract<LongRead, { type: 'feed' }>;
+
+export type FeedPlace = Pick<Feed, 'since' | 'position'>;
 
 interface FeedWait {
   readonly client: ClientState;
@@ -42,21 +45,17 @@ export class FeedWaits {
     const clock = this.#clock;
     const { client, deadlineMs } = wait;
     const { router } = client.group;
-    const progress = this.#progressOf(client);
+    const progress = progressOf(this.#map, client.group);
     const onResults = (results: readonly Result[]): void => {
       const place = placeOfEmptyFeed(results[0]);
       if (place === null || clock.monotonicMs() >= deadlineMs || wait.isEnding()) {
         wait.done(results);
         return;
       }
-      const rereadAtMs = Math.min(
-        deadlineMs,
-        clock.monotonicMs() +
-          (this.#map.all.every(({ hosted }) => hosted !== null) ? REREAD_MS : REMOTE_REREAD_MS),
-      );
+      const rereadAtMs = Math.min(deadlineMs, clock.monotonicMs() + rereadMsOf(this.#map));
       const poll = (): void => {
         this.cancel(client);
-        const isDue = this.#progressOf(client) !== progress || clock.monotonicMs() >= rereadAtMs;
+        const isDue = progressOf(this.#map, client.group) !== progress || clock.monotonicMs() >= rereadAtMs;
         // The wait for a leader starts anew with each read.
         if (isDue || router.isStopped)
           this.start({ ...request, ...place }, wait, {
@@ -70,14 +69,6 @@ export class FeedWaits {
     client.route([request], onResults, requester);
   }
 
-  /** Changes whenever this node applies an entry that the client's feed may show. */
-  #progressOf({ group }: ClientState): number {
-    return this.#map.all.reduce(
-      (sum, { hosted }) => sum + (hosted?.store.appliedIndex ?? 0),
-      group.store.appliedIndex,
-    );
-  }
-
   cancel(client: ClientState): void {
     this.#sleeping.get(client)?.timer.cancel();
     this.#sleeping.delete(client);
@@ -89,10 +80,25 @@ export class FeedWaits {
   }
 }
 
-/** Returns the revision or position that an empty feed has reached, or null if the result has changes or is an error. */
-function placeOfEmptyFeed(result: Result): Pick<Feed, 'since' | 'position'> | null {
-  const [through, changes] = itemsOf(result);
-  if (changes?.type !== 'list' || changes.items.length > 0) return null;
+/** Changes whenever this node applies an entry that a feed of the group may show. */
+export function progressOf(map: ShardMap, { store }: HostedGroup): number {
+  return map.all.reduce((sum, { hosted }) => sum + (hosted?.store.appliedIndex ?? 0), store.appliedIndex);
+}
+
+export function rereadMsOf(map: ShardMap): number {
+  return map.all.every(({ hosted }) => hosted !== null) ? REREAD_MS : REMOTE_REREAD_MS;
+}
+
+/** Null if the result has changes or is an error. */
+function placeOfEmptyFeed(result: Result): FeedPlace | null {
+  const changes = itemsOf(result)[1];
+  return changes?.type === 'list' && changes.items.length === 0 ? placeAfter(result) : null;
+}
+
+/** The revision or position that a feed has reached, or null for an error. */
+export function placeAfter(result: Result): FeedPlace | null {
+  if (result.type !== 'list') return null;
+  const [through] = result.items;
   if (through.type === 'count') return { since: through.count };
   const position = parsePosition(fromUtf8(bytesOf(through) ?? new Uint8Array(0)));
   return position && { since: UNREACHED, position };

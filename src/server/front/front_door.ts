@@ -15,11 +15,14 @@ import type { NodeId } from '../../raft/message.ts';
 import { ScriptCache } from '../../script/script_cache.ts';
 import { BlockedClients } from '../blocking/blocked_clients.ts';
 import type { KeyWatches } from '../blocking/key_watches.ts';
+import { Notifications } from '../changes/notifications.ts';
+import { Tracking } from '../changes/tracking.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import { ClusterPorts } from '../listening/cluster_ports.ts';
 import type { ConnectionLimit } from '../listening/connection_limit.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
 import { PubSub, type PubSubOptions } from '../pubsub/pubsub.ts';
+import type { Requester } from '../routing/router_job.ts';
 import type { PieceExchange } from '../session/piece_exchange.ts';
 import { replicasWithKeys } from '../shards/shard_status.ts';
 import type { Shards } from '../shards/shards.ts';
@@ -32,6 +35,7 @@ import { CommandStatistics } from './command_statistics.ts';
 import { CursorExchange } from './cursor_exchange.ts';
 import { CursorTable } from './cursor_table.ts';
 import { FeedWaits } from './feed_wait.ts';
+import { Functions } from './functions.ts';
 import { HttpRefusals } from './http_refusals.ts';
 import { KeyCounts } from './key_counts.ts';
 import { RateMeter } from './rate_meter.ts';
@@ -88,11 +92,14 @@ export class FrontDoor {
   readonly feedWaits: FeedWaits;
   readonly blocked: BlockedClients;
   readonly pubsub: PubSub;
+  readonly notifications: Notifications;
+  readonly tracking: Tracking;
+  readonly functions: Functions;
   readonly scripts = new ScriptCache();
   readonly sentinelAskers = new SentinelAskers();
   readonly scriptChecks: ScriptChecks;
-  /** Each client with its session. `end` closes a session after its pending replies. */
-  readonly clients = new Map<ClientState, MemoryHolder & { end(): void }>();
+  /** Each client with its session. `end` closes a session after its pending replies. `push` writes between two replies. */
+  readonly clients = new Map<ClientState, MemoryHolder & { end(): void; push?(bytes: Uint8Array): void }>();
   readonly startedAtMs: number;
   readonly startedAtWallMs: number;
   readonly commandRate: RateMeter;
@@ -136,6 +143,9 @@ export class FrontDoor {
       onFailure: node.onFailure,
       onTraffic: () => this.users.keepFresh(),
     });
+    this.notifications = new Notifications(node.shards, clock, this.pubsub);
+    this.tracking = new Tracking(this);
+    this.functions = new Functions(first.router);
     this.backups = new BackupSource(options, node.shards);
     this.feedWaits = new FeedWaits(clock, node.shards.map);
     this.blocked = new BlockedClients({
@@ -165,6 +175,36 @@ export class FrontDoor {
       if (!isLoggedOut && !isRenamed && (client.rights === rights || client.mayKeepSubscriptions)) continue;
       this.kill(client);
     }
+  }
+
+  /** Confirms this node's copy of the users, or that of the functions and, if it is old, that of the users. */
+  confirm(
+    what: 'users' | 'functions',
+    done: (result: Result) => void,
+    requester: Requester | null = null,
+  ): void {
+    if (what === 'users') this.users.confirm(done, requester);
+    else
+      this.functions.confirm(
+        (result) =>
+          result.type === 'error' || this.users.isTrusted('request')
+            ? done(result)
+            : this.users.confirm(done, requester),
+        requester,
+      );
+  }
+
+  /** Call it after the routers have stopped. */
+  stop(): void {
+    for (const part of [
+      this.cursorExchange,
+      this.feedWaits,
+      this.blocked,
+      this.notifications,
+      this.tracking,
+      this.pubsub,
+    ])
+      part.stop();
   }
 
   /** A new link to the peer is open. Earlier messages to it may have been lost. */

@@ -1,5 +1,5 @@
 /**
- * Compiles the scripts of SCRIPT LOAD in order of arrival: a few short ones per event loop turn, long ones on the Lua
+ * Compiles the scripts of SCRIPT LOAD, and runs the libraries of FUNCTION LOAD, in order of arrival: a few short ones per event loop turn, long ones on the Lua
  * thread.
  */
 import { toError } from '../../base/errors.ts';
@@ -8,6 +8,7 @@ import type { Clock } from '../../io/clock.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { TooLongInPlace } from '../../kv/transactions/evaluation.ts';
 import type { Work } from '../../kv/work.ts';
+import { errorReply, type Reply } from '../../protocol/reply.ts';
 import { IN_PLACE } from '../../script/interpreter.ts';
 import { type LuaEnding, type LuaJob, loadLua, runLua, runLuaInSlices } from '../../script/lua.ts';
 import { type LuaRunner, SAME_THREAD } from '../../script/lua_runner.ts';
@@ -24,6 +25,7 @@ const SHORT_SOURCE_BYTES = 8 * 1024;
 const TURN_BYTES = 2 * SHORT_SOURCE_BYTES;
 const OVERHEAD_BYTES = 128;
 const WAIT_MS = 1;
+const EVALUATING = { stepsMax: 1_000_000, memoryBytesMax: 32 * 1024 * 1024 };
 
 export class ScriptChecks {
   readonly #options: ScriptChecksOptions;
@@ -37,32 +39,41 @@ export class ScriptChecks {
 
   /** Calls `done` later with the compile error, or with null. */
   check(source: Uint8Array, done: (error: Result | null) => void): void {
-    this.#waiting.push(this.#check(source, done));
+    this.#add(jobOf(source), (ending) => done(errorOf(ending)));
+  }
+
+  /** Calls `done` later with what a short script returns, or with its error. It can execute no command. */
+  evaluate(source: Uint8Array, done: (result: Result) => void): void {
+    this.#add({ ...jobOf(source), action: 'run', limits: EVALUATING }, ({ result }) => done(result));
+  }
+
+  #add(job: LuaJob, done: (ending: LuaEnding) => void): void {
+    this.#waiting.push(this.#run(job, done));
     if (this.#waiting.size === 1) this.#options.clock.later(this.#proceed);
   }
 
   /** For transactions, which cannot wait. A script over this turn's budget is not checked, and fails only when it runs. */
   checkAtOnce(source: Uint8Array): Result | null {
     if (source.length > SHORT_SOURCE_BYTES || !this.#takeShare(source)) return null;
-    return errorOf(runLua(jobOf(source), throwOnCommandCall));
+    return errorOf(runLua(jobOf(source), refuse));
   }
 
-  *#check(source: Uint8Array, done: (error: Result | null) => void): Work<void> {
+  *#run(job: LuaJob, done: (ending: LuaEnding) => void): Work<void> {
     const { runner = SAME_THREAD } = this.#options;
-    const ending = source.length > SHORT_SOURCE_BYTES ? null : yield* this.#compileInPlace(source);
-    done(errorOf(ending ?? (yield* runner.run(jobOf(source), throwOnCommandCall))));
+    const ending = job.source.length > SHORT_SOURCE_BYTES ? null : yield* this.#runInPlace(job);
+    done(ending ?? (yield* runner.run(job, refuseInSlices)));
   }
 
   /** Returns null if the source needs the thread. */
-  *#compileInPlace(source: Uint8Array): Work<LuaEnding | null> {
+  *#runInPlace(job: LuaJob): Work<LuaEnding | null> {
     if (!this.#isLoaded) yield* loadLua();
     this.#isLoaded = true;
-    while (!this.#takeShare(source)) yield 'wait';
+    while (!this.#takeShare(job.source)) yield 'wait';
     try {
-      return yield* runLuaInSlices(jobOf(source), {
+      return yield* runLuaInSlices(job, {
         share: IN_PLACE,
-        call: throwOnCommandCall,
-        callAtOnce: throwOnCommandCall,
+        call: refuseInSlices,
+        callAtOnce: refuse,
       });
     } catch (error) {
       if (error instanceof TooLongInPlace) return null;
@@ -107,6 +118,11 @@ function errorOf({ end, result }: LuaEnding): Result | null {
   return end === 'failed' ? result : null;
 }
 
-function throwOnCommandCall(): never {
-  throw new TypeError('compiling calls no command');
+function refuse(): Reply {
+  return errorReply('a library cannot execute commands while it is loaded');
+}
+
+function* refuseInSlices(): Work<Reply> {
+  yield 1;
+  return refuse();
 }

@@ -1,6 +1,7 @@
 /** The CONFIG commands, for the Redis settings that apply here. A change affects only this node, until it restarts. */
 import { utf8 } from '../../codec/bytes.ts';
 import { LOG_LEVELS } from '../../io/logger.ts';
+import { EVENTS_SETTING } from '../../kv/events/event_flags.ts';
 import { Glob } from '../../kv/reads/glob.ts';
 import { integerIn, printable } from '../../protocol/arguments.ts';
 import { DATABASES } from '../../protocol/databases.ts';
@@ -40,7 +41,7 @@ function integer(
   };
 }
 
-function settingsOf({ node, limits, slowLog }: FrontDoor): Map<string, Setting> {
+function settingsOf({ node, limits, slowLog, notifications }: FrontDoor): Map<string, Setting> {
   const { connections, options } = node;
   const { logging } = options;
   const settings = new Map(
@@ -57,6 +58,10 @@ function settingsOf({ node, limits, slowLog }: FrontDoor): Map<string, Setting> 
       appendonly: fixed('yes'),
       appendfsync: fixed('always'),
       save: fixed(''),
+      [EVENTS_SETTING]: {
+        value: notifications.flags,
+        parse: (name: string) => `the cluster stores '${name}', so set it by itself`,
+      },
       'slowlog-log-slower-than': integer(Math.round(1000 * slowLog.slowMs), [-1, 2 ** 40], (microseconds) => {
         slowLog.slowMs = microseconds / 1000;
       }),

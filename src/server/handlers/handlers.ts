@@ -5,12 +5,14 @@ import { integerIn, isWord } from '../../protocol/arguments.ts';
 import type { NodeCommandName, TaskName } from '../../protocol/command.ts';
 import { errorReply, failureReply, OK, replyOf, timeReply } from '../../protocol/reply.ts';
 import { checkScript } from '../../protocol/script_commands.ts';
+import { clientTracking, TRACKING_HANDLERS } from '../changes/tracking_commands.ts';
 import type { Handler, TaskHandler } from '../front/front_door.ts';
 import { PUBSUB_TASKS } from '../pubsub/pubsub_tasks.ts';
 import { SHARD_HANDLERS, SHARD_TASKS } from '../shards/commands/shard_commands.ts';
 import { CLIENT_HANDLERS, SYNTAX_ERROR } from './client_commands.ts';
 import { CLUSTER_HANDLERS } from './cluster_commands.ts';
 import { configGet, configSet } from './config_commands.ts';
+import { FUNCTION_TASKS } from './function_commands.ts';
 import { info } from './info.ts';
 import { auth, hello } from './login_commands.ts';
 import { role, sentinel, wait, waitAof } from './replication.ts';
@@ -19,6 +21,7 @@ import { USER_HANDLERS, USER_TASKS } from './user_commands.ts';
 
 export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
   ...CLIENT_HANDLERS,
+  ...TRACKING_HANDLERS,
   ...CLUSTER_HANDLERS,
   ...SHARD_HANDLERS,
   ...USER_HANDLERS,
@@ -60,6 +63,8 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   ...USER_TASKS,
   ...SHARD_TASKS,
   ...PUBSUB_TASKS,
+  ...FUNCTION_TASKS,
+  'client|tracking': clientTracking,
   hello,
   auth,
   'backup|open': (_none, client, { backups }, done) => backups.open(client, done),

@@ -41,8 +41,8 @@ export interface DeliveryOptions {
 interface Job {
   readonly question: Question;
   readonly done: ((answer: Result) => void) | null;
-  /** The process that has published the message, and its number there. */
-  readonly sender: number;
+  /** The process that has published the message, and its number there. For a keyspace event, its id and its channel. */
+  readonly sender: number | string;
   readonly number: number;
 }
 
@@ -70,17 +70,17 @@ export class Delivery {
   }
 
   /** Calls `done` in a later turn, and in the order of the questions. */
-  add(question: Question, done: Job['done'], sender = 0, number = 0): void {
+  add(question: Question, done: Job['done'], sender: Job['sender'] = 0, number = 0): void {
     this.#jobs.push({ question, done, sender, number });
     this.waitingBytes += bytesOfQuestion(question);
     if (!this.#isPlanned) this.#options.clock.later(this.#onTurn);
     this.#isPlanned = true;
   }
 
-  /** Closes all subscribers, because they may have missed a message. */
-  closeAll(why: string): void {
+  /** Closes the subscribers that may have missed a message. */
+  closeAll(why: string, isAffected = (_subscriber: Subscriber): boolean => true): void {
     const { logger, memory } = this.#options;
-    const subscribers = [...this.#subscriptions.all];
+    const subscribers = [...this.#subscriptions.all].filter(isAffected);
     if (subscribers.length === 0) return;
     this.counts.cutOff += subscribers.length;
     logger.log('warn', 'subscribers-closed', { subscribers: subscribers.length, why });

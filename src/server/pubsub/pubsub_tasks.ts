@@ -19,8 +19,16 @@ const TOO_MANY = errorReply(
 );
 const PREFIXES = { channel: '', pattern: 'p', shard: 's' };
 
-/** Subscribes to all names or to none. The reply is written in the same turn, so no message precedes it. */
 function subscribe(scope: Scope): TaskHandler {
+  const add = addSubscriptions(scope);
+  return (names, client, door, done) =>
+    door.notifications.prepare(scope, names, (failure) =>
+      failure === null ? add(names, client, door, done) : done(plainAnswer(failure)),
+    );
+}
+
+/** Subscribes to all names or to none. The reply is written in the same turn, so no message precedes it. */
+function addSubscriptions(scope: Scope): TaskHandler {
   const word = replyOf(`${PREFIXES[scope]}subscribe`);
   return (names, client, { clients, memory, pubsub }, done) => {
     const session = clients.get(client);

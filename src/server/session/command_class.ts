@@ -22,6 +22,7 @@ export function classOf(command: ClientCommand): CommandClass {
       return isBlocking(command) ? 'alone' : classOfRequest(command.request);
     case 'eval':
     case 'evalsha':
+    case 'fcall':
       return 'write';
     case 'publish':
       return 'publish';

@@ -23,6 +23,8 @@ export class CommandReader {
   /** How many bytes the client has sent without being logged in. */
   #strangerBytes = 0;
   #strangerCommands = 0;
+  /** All bytes received. */
+  receivedBytes = 0;
 
   constructor(client: ClientState<CommandParser>, conversation: Conversation) {
     this.#client = client;
@@ -34,6 +36,7 @@ export class CommandReader {
     this.#strangerBytes = rights === null ? this.#strangerBytes + bytes.length : 0;
     wait.onData(bytes.length, parser.unreadBytes, heardAtMs);
     parser.push(bytes);
+    this.receivedBytes += bytes.length;
   }
 
   next(): ClientCommand | null {

@@ -6,7 +6,7 @@
 import { describeDenial, type Rights } from '../../access/rights.ts';
 import { assert, unreachable } from '../../base/assert.ts';
 import { isRequestType, isStep, isWrite } from '../../kv/requests/operation.ts';
-import { DEFAULT_BUCKET, type Guard, type Request } from '../../kv/requests/request.ts';
+import { DEFAULT_BUCKET, type Guard, type Request, type Script } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import { renumbered } from '../../kv/transactions/transaction.ts';
@@ -24,6 +24,7 @@ import {
 } from '../../protocol/reply.ts';
 import { unknownCursor } from '../../protocol/scan_cursor.ts';
 import { takeCursors, withCursors } from '../../script/script_cursors.ts';
+import { textOf } from '../../script/values.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { HANDLERS } from '../handlers/handlers.ts';
@@ -41,6 +42,7 @@ type Asking = Extract<ClientCommand, { request: unknown }>;
 type Exec = Extract<ClientCommand, { verb: 'exec' }>;
 
 const NO_SCRIPT = codedReply('NOSCRIPT', 'No matching script. Please use EVAL.');
+export const NO_FUNCTION = 'Function not found';
 const DISCARDED = codedReply('EXECABORT', 'Transaction discarded because of previous errors.');
 
 /** Tells a request from a reply by its `type`, since no type value is used by both. */
@@ -68,11 +70,12 @@ export class Conversation {
 
   onClosed(): void {
     this.#renewal.stop();
+    this.#door.tracking.turnOff(this.#client);
   }
 
-  /** Memory of the watched keys and queued commands. */
+  /** Memory of the watched and tracked keys, and of queued commands. */
   get heldBytes(): number {
-    return (this.#transaction?.bytes ?? 0) + this.#executingBytes;
+    return (this.#transaction?.bytes ?? 0) + this.#executingBytes + (this.#client.tracker?.bytes ?? 0);
   }
 
   get executing(): readonly TransactionQueue[] {
@@ -169,7 +172,7 @@ export class Conversation {
       return users.wasConfirmed;
     }
     if (command.verb === 'task')
-      return !/^(acl\||shard\||member\||backup\|(open|shards|hold))/.test(command.name);
+      return !/^(acl\||function\||shard\||member\||backup\|(open|shards|hold))/.test(command.name);
     // While no user exists, other groups and shards do not depend on the first group.
     if (users.revision === 0 && this.#client.group !== node.first) return true;
     if (
@@ -260,12 +263,29 @@ export class Conversation {
         if (source === null) return NO_SCRIPT;
         return withCursors({ ...command.request, source }, this.#client.userName, cursors);
       }
+      case 'fcall':
+        return this.#bindFunction(command.request);
       case 'eval':
         scripts.add(command.request.source);
         return withCursors(command.request, this.#client.userName, cursors);
       default:
         return withSeeds(command.request, node.options.random);
     }
+  }
+
+  /** The caller has confirmed this node's copy of the functions. */
+  #bindFunction(call: Script): Request | Reply {
+    const { functions, cursors } = this.#door;
+    const found = functions.find(textOf(call.source));
+    if (found === undefined) return errorReply(NO_FUNCTION);
+    if (found.mayWrite && call.mode === 'read')
+      return errorReply('Can not execute a script with write flag using *_ro command.');
+    const mode = found.mayWrite ? 'write' : 'read';
+    return withCursors(
+      { ...call, source: found.source, args: [call.source, ...call.args], mode },
+      this.#client.userName,
+      cursors,
+    );
   }
 
   #queue(): TransactionQueue {
@@ -359,6 +379,7 @@ export class Conversation {
     client.name = '';
     client.followsMoved = false;
     this.#door.pubsub.subscriptions.removeAll(client.subscriber);
+    this.#door.tracking.turnOff(client);
     client.logIn(null, this.#door.users);
     return { type: 'simple', text: 'RESET' };
   }

@@ -95,6 +95,12 @@ export class ReplySender {
     return following;
   }
 
+  /** Writes a push, which must not come inside a long answer. */
+  push(bytes: Uint8Array): void {
+    if (this.isBusy) this.#replies[this.#replies.length - 1].following.push(bytes);
+    else if (!this.#isStopped) this.#client.connection.write(bytes);
+  }
+
   /** Fetches the next piece, if the connection can take it. */
   resume(): void {
     if (!this.isBusy || this.#isFetching) return;

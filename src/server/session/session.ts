@@ -26,7 +26,6 @@ import type { Ask, ClientCommand } from '../../protocol/command.ts';
 import { failureReply, type Reply } from '../../protocol/reply.ts';
 import { ALLOWANCE_BYTES, type MemoryHolder } from '../front/client_memory.ts';
 import { ClientState } from '../front/client_state.ts';
-import { CursorLookup } from '../front/cursor_lookup.ts';
 import type { FrontDoor } from '../front/front_door.ts';
 import { isFailure, LeaderWait } from '../front/leader_wait.ts';
 import { TASKS } from '../handlers/handlers.ts';
@@ -37,6 +36,7 @@ import { bytesOfCommand, type CommandClass, isBlocking } from './command_class.t
 import { CommandReader } from './command_reader.ts';
 import { Conversation, isRequest } from './conversation.ts';
 import { PendingBatch } from './pending_batch.ts';
+import { Preparation } from './preparation.ts';
 import { ReplySender } from './reply_sender.ts';
 import { Responder } from './responder.ts';
 
@@ -63,7 +63,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   readonly #reader: CommandReader;
   readonly #responder: Responder;
   readonly #sender: ReplySender;
-  readonly #cursorLookup: CursorLookup;
+  readonly #preparation: Preparation;
   readonly #batch = new PendingBatch();
   /** A parsed command that could not join the current batch. It will start the next one. */
   #blocked: ClientCommand | null = null;
@@ -108,7 +108,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       () => this.#isPaused && !this.#hasUnread,
     );
     this.#responder = new Responder(codec, client, this.#conversation, door, this.#sender);
-    this.#cursorLookup = new CursorLookup(client, door);
+    this.#preparation = new Preparation(client, door, this.#reader);
     door.clients.set(client, this);
   }
 
@@ -138,6 +138,10 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#client.parser.abandon();
     this.#release();
     this.#connection.destroy();
+  }
+
+  push(bytes: Uint8Array): void {
+    this.#sender.push(bytes);
   }
 
   /** Takes no more commands, and closes the connection when the current batch is answered. */
@@ -262,7 +266,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       if (batch.slots.length === 0) this.#client.wait.onBatch(this.#client.parser.unreadBytes);
       const kind = this.#conversation.classOf(command);
       const mayJoin = kind === 'local' || this.#mayJoin(command, kind);
-      this.#blocked = mayJoin && !this.#cursorLookup.isNeeded(command) ? null : command;
+      this.#blocked = mayJoin && !this.#preparation.isNeeded(command) ? null : command;
       if (this.#blocked !== null) {
         sometimes('a command waits for the next batch');
         return;
@@ -297,6 +301,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     const request = !isForGroup ? null : this.#client.isSubscribed ? taken : inPiecesIfLong(taken);
     const reply = isForGroup ? null : taken;
     witness?.onCommand(this.#client, request);
+    this.#client.tracker?.onCommand(command, request, this.#conversation.isQueueing);
     this.#batch.add(
       { command, dialect, protocol, usesCodes, counts, request, reply },
       kind,
@@ -307,16 +312,13 @@ export class Session implements ConnectionHandler, MemoryHolder {
       this.#ending = 'after-answers';
   }
 
-  /** Fetches what the command needs from other nodes before it can begin a batch: its cursors, or the users. */
   #prepare(command: ClientCommand): void {
     this.#inFlight = 'request';
-    const done = (confirmation: Result | null): void => {
+    this.#preparation.start(command, (confirmation) => {
       this.#inFlight = 'nothing';
       this.#confirmation = confirmation;
       if (!this.#isProceeding) this.#door.clock.later(this.#proceed);
-    };
-    if (this.#cursorLookup.isNeeded(command)) this.#cursorLookup.start(command, () => done(null));
-    else this.#door.users.confirm(done, this.#client.wait);
+    });
   }
 
   #execute(): void {
@@ -447,6 +449,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     const answers = this.#responder.answer(this.#batch, results, this.#retryAdvice(results), ms);
     if (this.#ending === 'closed') return;
     this.#connection.write(joinInSlab(answers));
+    if (this.#batch.slots.length === 0) this.#client.tracker?.onAnswered();
     this.#door.memory.update(this);
     if (this.#ending === 'after-answers' && this.#batch.slots.length === 0 && !this.#sender.isBusy)
       this.#close();

@@ -17,6 +17,8 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
     /^(SLOWLOG RESET|CLIENT (NO-EVICT|NO-TOUCH|UNBLOCK)|[PS]?UNSUBSCRIBE)$/,
   'the audited clients send it themselves': /^(ERRORS|HELLO|SESSION|CLIENT SETNAME|USE|CONSISTENCY|AUTH)$/,
   'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
+  'the listeners of changes send it': /^(FCALL|FUNCTION LOAD)$/,
+  'no seed sends it: it shares its path with those, and test/script has it': /^(FCALL_RO|FUNCTION )/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
   'a directed profile sends it':
     /^(ACL|BACKUP|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|GROUP|TIME|COMMAND )/,

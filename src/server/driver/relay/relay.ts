@@ -30,7 +30,7 @@ import { DEFAULT_TIMEOUTS } from '../../node_options.ts';
 import type { MessageSink } from '../../pubsub/publisher.ts';
 import { isUnknown } from '../../routing/router_job.ts';
 import { isBlocking } from '../../session/command_class.ts';
-import { Conversation, isRequest } from '../../session/conversation.ts';
+import { Conversation, isRequest, NO_FUNCTION } from '../../session/conversation.ts';
 import { PendingBatch, type Slot } from '../../session/pending_batch.ts';
 import { Responder } from '../../session/responder.ts';
 import { type Body, errorBody } from '../call.ts';
@@ -68,7 +68,7 @@ const NOT_UPGRADED: Problem = {
 };
 const NOT_RELAYED = /^(hello|auth|backup\|.*)$/;
 /** A retry that is refused in these ways may have been allowed before. */
-const CHANGEABLE_REFUSAL = /^(NOPERM|NOAUTH|NOSCRIPT) /;
+const CHANGEABLE_REFUSAL = new RegExp(`^(NOPERM |NOAUTH |NOSCRIPT |ERR ${NO_FUNCTION})`);
 const NO_PIECES = { add: (): Uint8Array[] => [] };
 
 export class Relay implements MessageSink {
@@ -90,6 +90,7 @@ export class Relay implements MessageSink {
   #refusedMulti: Reply | null = null;
   /** The users and the cursors have been fetched. */
   #isPrepared = false;
+  #hasFunctions = false;
 
   constructor(host: RelayHost, request: wire.Request, relay: wire.Relay, done: (body: Body) => void) {
     const { door, client, parser } = host;
@@ -187,6 +188,7 @@ export class Relay implements MessageSink {
       if ((command.verb === 'invalid' && command.fatal) || (what === 'settings' && !isSetting))
         return 'malformed';
       if (!conversation.isQueueing && ++units > UNITS_MAX) return 'malformed';
+      if (command.verb === 'fcall' && !this.#hasFunctions) return command;
       if (!this.#isPrepared && this.#needsPeers(command)) return command;
       const isMissing = command.verb === 'evalsha' && door.scripts.find(command.request.source) === null;
       if (isMissing && this.#relay.sources.length === 0) return 'needs-sources';
@@ -217,7 +219,7 @@ export class Relay implements MessageSink {
     this.#batch.add({ command, dialect, protocol, usesCodes, counts, request, reply }, kind, terms);
   }
 
-  /** Fetches the users and the command's cursors, and begins again. */
+  /** Fetches the users, the functions and the command's cursors, and begins again. */
   #prepare(command: ClientCommand): void {
     const { door } = this.#host;
     const again = (): void => {
@@ -231,8 +233,9 @@ export class Relay implements MessageSink {
       if (result.type === 'error') this.#fail(problemOfResult(result, null));
       else new CursorLookup(this.#client, door).start(command, () => door.clock.later(again));
     };
-    if (this.#conversation.hasFreshUsersFor(command)) onConfirmed({ type: 'ok' });
-    else door.users.confirm(onConfirmed, this.#client.wait);
+    this.#hasFunctions ||= command.verb === 'fcall';
+    if (command.verb !== 'fcall' && this.#conversation.hasFreshUsersFor(command)) onConfirmed({ type: 'ok' });
+    else door.confirm(command.verb === 'fcall' ? 'functions' : 'users', onConfirmed, this.#client.wait);
   }
 
   #execute(): void {
@@ -433,5 +436,5 @@ export class Relay implements MessageSink {
 
 /** A message's id contains the session. */
 function needsMessageId({ command: { verb }, reply }: Slot): boolean {
-  return reply?.type !== 'error' && (verb === 'publish' || verb === 'eval' || verb === 'evalsha');
+  return reply?.type !== 'error' && ['publish', 'eval', 'evalsha', 'fcall'].includes(verb);
 }

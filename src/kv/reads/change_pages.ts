@@ -1,0 +1,85 @@
+/**
+ * The feeds that a node follows for its clients: the keyspace events of all buckets, or the names of all changed keys. They read
+ * only the journal, so they need no moment without locks.
+ */
+
+import { hasKey, slotOf } from '../../codec/slots.ts';
+import type { Index } from '../../log/entry.ts';
+import { decodeEvent } from '../events/key_events.ts';
+import { type Change, ChangeKind, type Journal } from '../journal.ts';
+import { userKeyOf } from '../records/key_space.ts';
+import { type RequestOf, SYSTEM_BUCKET } from '../requests/request.ts';
+import type { Result } from '../requests/result.ts';
+import { bytesOf, countOf, itemsOf } from '../shard/division.ts';
+import type { ShardState } from '../shard/shard_state.ts';
+
+/** An event, or a key that has changed. */
+export interface FollowedChange {
+  /** The same at every replica, also after a split. */
+  readonly id: string;
+  /** An event's name. In the feed of keys it is `write`, or `flush` for a whole bucket. */
+  readonly name: string;
+  readonly bucket: string;
+  readonly key: Uint8Array;
+  /** The `Channels` of an event. */
+  readonly channels: number;
+}
+
+/** A page may exceed this by the changes of one entry, which the journal bounds. */
+const PAGE_BYTES = 1024 * 1024;
+
+/** Answers the revision up to which the page is complete, and the changes. A page has all changes of an entry or none. */
+export function readChangePage(
+  journal: Journal,
+  shard: ShardState | null,
+  since: Index,
+  appliedIndex: Index,
+  { of, limit }: RequestOf<'feed'>,
+): Result {
+  const items: Result[] = [];
+  /** How many changes of the current entry each slot has had. */
+  const counts = new Map<number, number>();
+  let [last, through, bytes] = [since, appliedIndex, 0];
+  const visit = (change: Change): 'more' | 'end' => {
+    const { revision } = change;
+    if (revision > appliedIndex) return 'end';
+    if (revision > last && (items.length >= limit || bytes >= PAGE_BYTES)) {
+      through = last;
+      return 'end';
+    }
+    if (revision > last) counts.clear();
+    last = revision;
+    const isDrop = change.kind === ChangeKind.Drop;
+    const event =
+      of === 'events'
+        ? decodeEvent(change.key)
+        : { name: isDrop ? 'flush' : 'write', channels: 0, key: change.key };
+    const { bucket, key } = userKeyOf(event.key);
+    if (!isDrop && (bucket === SYSTEM_BUCKET || !hasKey(shard, key))) return 'more';
+    const slot = slotOf(key);
+    counts.set(slot, (counts.get(slot) ?? 0) + 1);
+    bytes += key.length;
+    const words = [`${revision}.${slot}.${counts.get(slot)}`, event.name, bucket].map(
+      (word): Result => ({ type: 'word', word }),
+    );
+    items.push({
+      type: 'list',
+      items: [...words, { type: 'value', value: key.slice() }, { type: 'count', count: event.channels }],
+    });
+    return 'more';
+  };
+  if (since < appliedIndex) journal.since(since, visit);
+  return {
+    type: 'list',
+    items: [
+      { type: 'count', count: through },
+      { type: 'list', items },
+    ],
+  };
+}
+
+export function changeOf(item: Result): FollowedChange {
+  const parts = itemsOf(item);
+  const [id, name, bucket] = parts.map((part) => (part.type === 'word' ? part.word : ''));
+  return { id, name, bucket, key: bytesOf(parts[3]) ?? new Uint8Array(0), channels: countOf(parts[4]) };
+}

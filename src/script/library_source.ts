@@ -1,0 +1,62 @@
+/**
+ * Turns the code of a library of functions into a script, so that FCALL is an EVAL like any other. The script first runs the
+ * library, which registers its functions. It then calls the one that its first argument names. Without arguments it lists them.
+ */
+import { REDIS } from './libraries/redis.ts';
+
+export const FUNCTION_FLAGS = [
+  'no-writes',
+  'allow-oom',
+  'allow-stale',
+  'no-cluster',
+  'allow-cross-slot-keys',
+];
+
+/** What a library may use of `redis` while it is loaded. */
+const WHILE_LOADING = /^(log|LOG_.*|REDIS_VERSION.*)$/;
+const NAMES = ['call', 'pcall', ...Object.keys(REDIS)];
+
+function copies(names: readonly string[]): string {
+  return names.map((name) => `redis.${name} = __redis.${name}`).join(' ');
+}
+
+/** It takes the place of the library's first line, so errors name the right lines. */
+const HEAD = `local __redis, __functions, redis = redis, {}, {}
+${copies(NAMES.filter((name) => WHILE_LOADING.test(name)))}
+function redis.register_function(name, callback)
+  local given = type(name) == 'table' and name or {function_name = name, callback = callback}
+  name = given.function_name
+  if type(name) ~= 'string' or not name:match('^[%w_]+$') then error('Function names can only contain letters, numbers, or underscores(_) and must be at least one character long', 0) end
+  if type(given.callback) ~= 'function' then error('callback argument given to redis.register_function must be a function', 0) end
+  if __functions[name] then error('Function already exists in the library', 0) end
+  __functions[name] = given
+end
+local function __library()`.replaceAll(/\s+/g, ' ');
+
+const TAIL = `
+end
+__library()
+redis.register_function = nil
+${copies(NAMES.filter((name) => !WHILE_LOADING.test(name)))}
+if #ARGV > 0 then return __functions[table.remove(ARGV, 1)].callback(KEYS, ARGV) end
+local listed = {}
+for name, given in pairs(__functions) do listed[#listed + 1] = {name, given.description or false, given.flags or {}} end
+return listed`;
+
+/** The library's name, or what is wrong with its first line. @param code One character for each byte. */
+export function parseLibraryHead(code: string): { readonly name: string } | string {
+  const [engine, ...fields] = /^#!([^\r\n]*)/.exec(code)?.[1].trim().split(/\s+/) ?? [];
+  if (engine === undefined) return 'Missing library metadata';
+  if (engine.toLowerCase() !== 'lua') return `Engine '${engine.slice(0, 64)}' not found`;
+  if (fields.length > 1 || fields.some((word) => !/^name=/i.test(word)))
+    return 'Invalid metadata value given';
+  if (fields.length === 0) return 'Library name was not given';
+  const name = fields[0].slice('name='.length).replace(/^"(.*)"$/, '$1');
+  return /^\w+$/.test(name)
+    ? { name }
+    : 'Library names can only contain letters, numbers, or underscores(_) and must be at least one character long';
+}
+
+export function scriptOfLibrary(code: string): string {
+  return `${HEAD} ${code.replace(/^[^\r\n]*/, '')}${TAIL}`;
+}

@@ -1,0 +1,144 @@
+/**
+ * Follows one feed of all shards while clients of this node need it (`kv/reads/change_pages.ts`). It continues from its position at
+ * whichever node leads, so it passes on each committed change once, also through a failover or a split.
+ */
+import { PeerRevision } from '../../base/peer_revision.ts';
+import type { Clock, Timer } from '../../io/clock.ts';
+import { changeOf, type FollowedChange } from '../../kv/reads/change_pages.ts';
+import { isFeedExpired } from '../../kv/reads/feed.ts';
+import { DEFAULT_BUCKET, type RequestOf } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
+import { itemsOf } from '../../kv/shard/division.ts';
+import { type FeedPlace, placeAfter, progressOf, rereadMsOf } from '../front/feed_wait.ts';
+import { routeAside } from '../routing/pipeline.ts';
+import type { Shards } from '../shards/shards.ts';
+
+export interface FollowerOptions {
+  readonly of: NonNullable<RequestOf<'feed'>['of']>;
+  readonly shards: Shards;
+  readonly clock: Clock;
+  /** Once this is false, the follower stops until the next `join`. */
+  isNeeded(): boolean;
+  onChanges(changes: readonly FollowedChange[]): void;
+  /** Some changes are lost. */
+  onGap(why: string): void;
+  /** A gap is also reported if no read has succeeded for this long. */
+  readonly silenceMs?: number;
+}
+
+const PAGE_CHANGES = 1000;
+/** Each read asks all shards, so the pause between two grows with their number. */
+const PAUSE_MS = { least: 10, perShard: 2, most: 250 };
+const NOT_UPGRADED = errorResult(
+  'invalid',
+  'a node runs an earlier version that lacks this command: upgrade all nodes first',
+);
+
+export class ChangeFollower {
+  readonly #options: FollowerOptions;
+  /** Null until the first read has answered. */
+  #place: FeedPlace | null = null;
+  #joining: ((failure: Result | null) => void)[] = [];
+  #timer: Timer | null = null;
+  #isReading = false;
+  #isStopped = false;
+  /** When the latest successful read began, and this node's progress then. */
+  #readAtMs = 0;
+  #progress = 0;
+
+  constructor(options: FollowerOptions) {
+    this.#options = options;
+  }
+
+  get isPossible(): boolean {
+    return this.#options.shards.peers.commonRevision() >= PeerRevision.Notifications;
+  }
+
+  /** After `done(null)`, which may come at once, every change that is committed later is passed on. */
+  join(done: (failure: Result | null) => void): void {
+    if (this.#place !== null) done(null);
+    else if (!this.isPossible) done(NOT_UPGRADED);
+    else {
+      this.#joining.push(done);
+      if (!this.#isReading) this.#read();
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+  }
+
+  #read(): void {
+    const { of, shards, clock } = this.#options;
+    const [asked, atMs, progress] = [this.#place, clock.monotonicMs(), progressOf(shards.map, shards.first)];
+    const read = {
+      type: 'feed',
+      bucket: DEFAULT_BUCKET,
+      prefix: new Uint8Array(0),
+      limit: PAGE_CHANGES,
+      withTypes: false,
+      of,
+    } as const;
+    this.#isReading = true;
+    this.#plan();
+    routeAside(shards, shards.first, { ...read, ...(asked ?? { since: null }) }, (result) =>
+      // Continue later, so that clients do not re-enter the router or the replica.
+      clock.later(() => {
+        this.#isReading = false;
+        if (asked !== this.#place) {
+          if (this.#joining.length > 0) this.#read();
+          return;
+        }
+        if (result.type !== 'error') [this.#readAtMs, this.#progress] = [atMs, progress];
+        this.#onPage(result);
+      }),
+    );
+  }
+
+  #onPage(result: Result): void {
+    if (isFeedExpired(result)) {
+      this.#fail('this node has fallen behind the changes');
+      return;
+    }
+    if (this.#place === null) this.#readAtMs = this.#options.clock.monotonicMs();
+    this.#place = placeAfter(result) ?? this.#place;
+    for (const done of this.#joining.splice(0)) done(result.type === 'error' ? result : null);
+    const changes = result.type === 'error' ? [] : itemsOf(itemsOf(result)[1]);
+    if (changes.length > 0) this.#options.onChanges(changes.map(changeOf));
+    // A page may have ended early.
+    if (changes.length > 0 || result.type === 'error') this.#progress = -1;
+    if (changes.length >= PAGE_CHANGES && !this.#isStopped) this.#read();
+  }
+
+  #plan(): void {
+    const { clock, shards } = this.#options;
+    const { least, perShard, most } = PAUSE_MS;
+    if (!this.#isStopped)
+      this.#timer ??= clock.after(
+        Math.min(most, Math.max(least, perShard * shards.map.all.length)),
+        this.#look,
+      );
+  }
+
+  readonly #look = (): void => {
+    const { clock, shards, isNeeded, silenceMs = Number.POSITIVE_INFINITY } = this.#options;
+    const ageMs = clock.monotonicMs() - this.#readAtMs;
+    this.#timer = null;
+    if (this.#place === null) {
+      if (this.#isReading) this.#plan();
+    } else if (!isNeeded()) this.#place = null;
+    else if (ageMs > silenceMs) this.#fail('this node has not reached the leaders');
+    else if (
+      !this.#isReading &&
+      (ageMs >= rereadMsOf(shards.map) || progressOf(shards.map, shards.first) !== this.#progress)
+    )
+      this.#read();
+    else this.#plan();
+  };
+
+  #fail(why: string): void {
+    this.#place = null;
+    this.#options.onGap(why);
+  }
+}

@@ -1,0 +1,123 @@
+/** Publishes the keyspace events of all shards to this node's subscribers. No event travels as a message between nodes. */
+import { concatBytes, utf8 } from '../../codec/bytes.ts';
+import type { Clock, Timer } from '../../io/clock.ts';
+import { sendsEvents, shownFlags } from '../../kv/events/event_flags.ts';
+import { Channels } from '../../kv/events/key_events.ts';
+import type { FollowedChange } from '../../kv/reads/change_pages.ts';
+import { splitGlob } from '../../kv/reads/glob.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
+import type { MachineState } from '../../kv/records/live_keys.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import { databaseOfBucket } from '../../protocol/databases.ts';
+import type { PubSub } from '../pubsub/pubsub.ts';
+import type { Scope } from '../pubsub/question.ts';
+import type { Subscriber } from '../pubsub/subscriber.ts';
+import type { Shards } from '../shards/shards.ts';
+import { ChangeFollower } from './change_follower.ts';
+
+/** `named`: the subscription is for events. `matched`: it is a wider pattern, such as `*`, which needs no leader while events are off. */
+type Interest = 'named' | 'matched' | 'none';
+
+const PREFIX = '__key';
+/** How often subscriptions that could not follow the events try again. */
+const RETRY_MS = 250;
+
+export class Notifications {
+  readonly #shards: Shards;
+  readonly #clock: Clock;
+  readonly #pubsub: PubSub;
+  readonly #follower: ChangeFollower;
+  /** The number of channels and patterns of each interest that have subscribers. */
+  readonly #topics: Record<Interest, number> = { named: 0, matched: 0, none: 0 };
+  #retry: Timer | null = null;
+
+  constructor(shards: Shards, clock: Clock, pubsub: PubSub) {
+    this.#shards = shards;
+    this.#clock = clock;
+    this.#pubsub = pubsub;
+    this.#follower = new ChangeFollower({
+      of: 'events',
+      shards,
+      clock,
+      isNeeded: () => this.#isNeeded,
+      onChanges: (events) => {
+        for (const event of events) this.#publish(event);
+      },
+      onGap: (why) => pubsub.delivery.closeAll(why, hearsEvents),
+    });
+    pubsub.subscriptions.onTopic = (scope, name, change) => {
+      this.#topics[interestOf(scope, name)] += change;
+      this.#planRetry();
+    };
+  }
+
+  /** The flags as this node's replicas know them. */
+  get flags(): string {
+    const [state] = this.#states;
+    return state === undefined ? '' : shownFlags(state);
+  }
+
+  /** Calls `done`, possibly at once, when subscriptions of these names would hear all later events. */
+  prepare(scope: Scope, names: readonly Uint8Array[], done: (failure: Result | null) => void): void {
+    const interests = new Set(names.map((name) => interestOf(scope, name)));
+    const waits = interests.has('named') || (interests.has('matched') && this.#states.some(sendsEvents));
+    if (waits && this.#follower.isPossible) this.#follower.join(done);
+    else done(null);
+  }
+
+  stop(): void {
+    this.#follower.stop();
+    this.#retry?.cancel();
+  }
+
+  get #states(): MachineState[] {
+    const { map, first } = this.#shards;
+    const groups = map.isSplit ? map.all.flatMap(({ hosted }) => hosted ?? []) : [first];
+    return groups.map(({ stateMachine }) => stateMachine.state);
+  }
+
+  get #isNeeded(): boolean {
+    const { named, matched } = this.#topics;
+    if (named > 0 || matched === 0) return named > 0;
+    const states = this.#states;
+    return states.length === 0 || states.some(sendsEvents);
+  }
+
+  /** The cluster may be upgraded, or events may be turned on, after a client has subscribed. */
+  #planRetry(): void {
+    if (this.#retry !== null || this.#topics.named + this.#topics.matched === 0) return;
+    this.#retry = this.#clock.after(RETRY_MS, () => {
+      const again = (): void => {
+        this.#retry = null;
+        this.#planRetry();
+      };
+      if (this.#isNeeded) this.#follower.join(again);
+      else again();
+    });
+  }
+
+  /** The ids let a proxy, which subscribes at two nodes, drop the copies. */
+  #publish({ id, name, bucket, key, channels }: FollowedChange): void {
+    const database = databaseOfBucket(bucket) ?? bucket;
+    const send = (one: number, space: string, about: Uint8Array, payload: Uint8Array): void => {
+      if ((channels & one) === 0) return;
+      const channel = concatBytes([utf8(`${PREFIX}${space}@${database}__:`), about]);
+      this.#pubsub.delivery.add({ type: 'publish', scope: 'channel', channel, payload }, null, id, one);
+    };
+    send(Channels.Keyspace, 'space', key, utf8(name));
+    send(Channels.Keyevent, 'event', utf8(name), key);
+  }
+}
+
+function interestOf(scope: Scope, name: Uint8Array): Interest {
+  if (scope === 'shard') return 'none';
+  const literal = nameOf((scope === 'pattern' ? splitGlob(name).prefix : name).subarray(0, PREFIX.length));
+  if (literal === PREFIX) return 'named';
+  return scope === 'pattern' && PREFIX.startsWith(literal) ? 'matched' : 'none';
+}
+
+function hearsEvents({ names }: Subscriber): boolean {
+  return (['channel', 'pattern'] as const).some((scope) =>
+    [...names[scope].values()].some((name) => interestOf(scope, name) !== 'none'),
+  );
+}

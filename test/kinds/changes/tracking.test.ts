@@ -1,0 +1,106 @@
+/** CLIENT TRACKING in simulated clusters. */
+import { expect, it } from 'vitest';
+import { ProxyRig } from '../../proxy/rig.ts';
+import { type ShardClient, ShardRig } from '../../shards/rig.ts';
+
+function tracking(rig: ShardRig, options = '', id?: number): ShardClient {
+  const client = rig.client(id);
+  expect(client.pipeline('HELLO 3', `CLIENT TRACKING ON ${options}`.trim())[1]).toBe('OK');
+  return client;
+}
+
+/** The invalidated keys so far. Null stands for all. */
+function invalidated(rig: ShardRig, client: ShardClient): unknown[] {
+  const keys: unknown[] = [];
+  rig.run(200);
+  for (let push = client.poll(); push !== undefined; push = client.poll()) keys.push(push.at(-1));
+  return keys.flat().sort();
+}
+
+it('a key that was read is invalidated once, by a write at any node, its expiry or a flush', () => {
+  const rig = new ShardRig(3);
+  rig.operate('SHARD SPLIT INTO 4');
+  const [client, writer] = [tracking(rig, '', 1), rig.client(2)];
+  writer.ask('SET short v PX 1000');
+  rig.run(100);
+  client.pipeline('MGET a b short', 'HGETALL h', 'MULTI', 'LLEN l', 'EXEC', [
+    'EVAL_RO',
+    'return 1',
+    '1',
+    's',
+  ]);
+  writer.pipeline('SET a 1', 'HSET h f v', 'RPUSH l x', 'SET s 1', 'SET unread 1');
+  expect(invalidated(rig, client)).toEqual(['a', 'h', 'l', 's']);
+  writer.ask('SET a 2');
+  rig.run(1000);
+  expect(invalidated(rig, client)).toEqual(['short']);
+  writer.ask('FLUSHDB');
+  expect(new Set(invalidated(rig, client))).toEqual(new Set([null]));
+});
+
+it('an invalidation waits for the reply to the read, and comes before that to a later write of the client', () => {
+  const rig = new ShardRig(1);
+  const client = tracking(rig);
+  expect(client.pipeline('MULTI', 'GET k', 'SET k 1', 'EXEC')[3]).toEqual([null, 'OK']);
+  expect(client.poll()).toEqual(['invalidate', ['k']]);
+  invalidated(rig, client);
+  client.ask('GET k');
+  client.send('SET k 2');
+  expect([client.next(), client.next()]).toEqual([['invalidate', ['k']], 'OK']);
+});
+
+it.each([
+  ['OPTIN', 'YES', ['a', 'b']],
+  ['OPTOUT', 'NO', ['c']],
+])('%s counts CLIENT CACHING %s for the next command or transaction', (mode, word, keys) => {
+  const rig = new ShardRig(1);
+  const client = tracking(rig, mode);
+  client.pipeline(`CLIENT CACHING ${word}`, 'MULTI', 'GET a', 'GET b', 'EXEC', 'GET c');
+  rig.client().ask('MSET a 1 b 1 c 1');
+  expect(invalidated(rig, client)).toEqual(keys);
+});
+
+it('a broadcast names the changed keys with its prefixes that the user may read', () => {
+  const rig = new ShardRig(1);
+  const [writer, client] = [rig.client(), tracking(rig, 'BCAST PREFIX user: PREFIX cart:')];
+  writer.ask('ACL SETUSER limited on nopass +@all ~user:*');
+  client.ask('AUTH limited any');
+  writer.ask('MSET user:1 a cart:1 b other c');
+  expect(invalidated(rig, client)).toEqual(['user:1']);
+});
+
+it('a client of RESP2 redirects the invalidations to a subscriber', () => {
+  const rig = new ShardRig(1);
+  const [client, subscriber] = [rig.client(), rig.client()];
+  const [id] = subscriber.pipeline('CLIENT ID', 'SUBSCRIBE __redis__:invalidate');
+  expect(client.pipeline(`CLIENT TRACKING ON REDIRECT ${id}`, 'CLIENT GETREDIR', 'GET k')).toEqual([
+    'OK',
+    id,
+    null,
+  ]);
+  rig.client().ask('SET k 1');
+  expect(subscriber.next()).toEqual(['message', '__redis__:invalidate', ['k']]);
+});
+
+it('a client keeps its connection through a failover, and loses it when its node is cut off', () => {
+  const rig = new ShardRig(3);
+  const leader = rig.leader();
+  const [own, other] = rig.machines.map(({ id }) => id).filter((id) => id !== leader);
+  const client = tracking(rig, '', own);
+  client.ask('GET k');
+  rig.crash(leader);
+  rig.client(other).ask('SET k 1');
+  expect(invalidated(rig, client)).toEqual(['k']);
+  rig.crash(other);
+  rig.run(4100);
+  expect(client.raw.isClosed).toBe(true);
+});
+
+it('RESET ends the tracking, and the proxy refuses it', () => {
+  const rig = new ProxyRig();
+  const client = tracking(rig);
+  client.pipeline('GET k', 'RESET', 'HELLO 3');
+  rig.client().ask('SET k 1');
+  expect(invalidated(rig, client)).toEqual([]);
+  expect(rig.application().ask('CLIENT TRACKING ON')).toContain('does not work through the proxy');
+});

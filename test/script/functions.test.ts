@@ -1,0 +1,131 @@
+/** FUNCTION and FCALL. */
+import { expect, it } from 'vitest';
+import { compareWithRedis, type Parsed, sorted } from '../kinds/beside_redis.ts';
+import { ProxyRig } from '../proxy/rig.ts';
+import { keyIn, ShardRig } from '../shards/rig.ts';
+
+const COUNTERS = `#!lua name=counters
+local function add(keys, args) return redis.call('INCRBY', keys[1], args[1]) end
+redis.register_function('add', add)
+redis.register_function('swap', function(keys) return redis.call('RENAME', keys[1], keys[2]) end)
+redis.register_function{function_name = 'peek', description = 'reads', flags = {'no-writes'}, callback = function(keys, args)
+  return {#args, redis.call(args[1] or 'GET', keys[1])}
+end}`;
+const version = (number: number) => [
+  'FUNCTION',
+  'LOAD',
+  'REPLACE',
+  `#!lua name=v\nredis.register_function('version', function() return ${number} end)`,
+];
+
+it('a library is stored once: each node calls its latest version, also after a restart and FLUSHALL', () => {
+  const rig = new ShardRig(3);
+  rig.operate('SHARD SPLIT INTO 2');
+  const clients = [1, 2, 3].map((id) => rig.client(id));
+  for (let number = 0; number < 6; number++) {
+    expect(clients[number % 3].ask(version(number))).toBe('v');
+    expect(clients[(number + 1) % 3].pipeline('FCALL version 0', 'FCALL version 0')).toEqual([
+      number,
+      number,
+    ]);
+  }
+  clients[0].ask('FLUSHALL');
+  for (const { id } of rig.machines) rig.crash(id);
+  for (const { id } of rig.machines) rig.boot(id);
+  rig.run(3000);
+  expect(rig.client(2).pipeline('MULTI', 'FCALL version 0', 'EXEC')[2]).toEqual([5]);
+});
+
+it('a function works across shards and through the proxy, and takes effect once while nodes restart', () => {
+  const rig = new ProxyRig(2);
+  const [client, from, to] = [rig.application(), keyIn(0, 2), keyIn(1, 2)];
+  expect(client.ask(['FUNCTION', 'LOAD', COUNTERS])).toBe('counters');
+  rig.restartAll((id) => expect(client.ask(`FCALL add 1 ${from} 1`)).toBe(id));
+  expect(client.pipeline(`FCALL swap 2 ${from} ${to}`, `FCALL_RO peek 1 ${to}`)).toEqual(['OK', [0, '3']]);
+  rig.client().ask('FUNCTION DELETE counters');
+  expect(client.ask(`FCALL add 1 ${from} 1`)).toBe('-ERR Function not found');
+});
+
+it('a function has the rights of its caller', () => {
+  const rig = new ShardRig(1);
+  const client = rig.client();
+  client.pipeline(
+    ['FUNCTION', 'LOAD', COUNTERS],
+    'ACL SETUSER u on nopass +@all -function|load ~own*',
+    'AUTH u x',
+  );
+  const denied = expect.stringContaining('NOPERM');
+  expect(client.pipeline('FCALL add 1 own 1', 'FCALL add 1 other 1', version(1))).toEqual([
+    1,
+    denied,
+    denied,
+  ]);
+});
+
+it.each([
+  ['while true do end', 'max script steps'],
+  ["_G.redis.call('SET', 'k', 'v')", 'cannot execute commands'],
+  ['\n\nlocal x = nil + 1', ':4:'],
+  ["redis.register_function{function_name = 'f', callback = type, flags = 1}", 'unknown flag'],
+])('the library %j is refused', (code, error) => {
+  const client = new ShardRig(1).client();
+  expect(client.pipeline(['FUNCTION', 'LOAD', `#!lua name=bad\n${code}`], 'FUNCTION LIST', 'GET k')).toEqual([
+    expect.stringContaining(error),
+    [],
+    null,
+  ]);
+});
+
+const LIBRARIES = [
+  COUNTERS,
+  COUNTERS.replace('counters', 'twin'),
+  version(1)[3].replace('\n', '\r\n'),
+  '#!lua name=empty\n',
+  '#!js name=a\n',
+  '#!lua\n',
+  '#!lua name=a-b\n',
+  'return 1',
+  "#!lua name=calls\nredis.call('PING')",
+  "#!lua name=names\nredis.register_function('a b', function() end)",
+  "#!lua name=flags\nredis.register_function{function_name = 'f', callback = function() end, flags = {'x'}}",
+];
+
+compareWithRedis('functions', {
+  commands: 250,
+  draw: (random) =>
+    random.pick([
+      [
+        'FUNCTION',
+        'LOAD',
+        ...random.pick([[], ['replace']]),
+        random.pick(random.pick([LIBRARIES, LIBRARIES.slice(0, 3)])),
+      ],
+      [
+        'FUNCTION',
+        ...random.pick([
+          ['DELETE', random.pick(['counters', 'twin', 'v'])],
+          ['STATS'],
+          ['LIST', 'LIBRARYNAME', 'c*'],
+          ['LIST', 'LIBRARYNAME', 'v', 'WITHCODE'],
+        ]),
+      ],
+      [
+        random.pick(['FCALL', 'FCALL_RO']),
+        random.pick(['add', 'peek', 'version']),
+        '1',
+        'k',
+        ...random.pick([[], ['2'], ['INCR']]),
+      ],
+    ]),
+  before: [['FUNCTION', 'FLUSH']],
+  // Errors from Lua have other texts, and Redis lists functions in the order of a hash table.
+  normalize: function normalize(words, reply): Parsed {
+    if (typeof reply === 'string')
+      return /^-.*(script|unknown command|not an integer|lua redis|function \w+ already)/i.test(reply) ||
+        (reply[0] === '-' && /name=(calls|names|flags)/.test(`${words}`))
+        ? '-'
+        : reply;
+    const items = reply.map((item) => normalize(words, item));
+    return words[1] === 'LIST' && Array.isArray(items[1]) ? sorted(items) : items;
+  },
+});
