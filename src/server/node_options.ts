@@ -78,6 +78,8 @@ export interface NodeOptions {
   readonly logging?: { level: LogLevel | 'silent' };
   /** The masters that SENTINEL MASTERS lists. */
   readonly sentinelNames?: readonly string[];
+  /** What HELLO calls the server. Default: `SERVER_NAME`. */
+  readonly serverName?: string;
   readonly slowLog?: SlowLogLimits;
   /** The budget for memtables, caches and clients together; see `memory_plan.ts`. By default clients get 1 GiB. */
   readonly memoryBytes?: number;

@@ -32,7 +32,13 @@ describe.skipIf(!canRun('Celery and RQ', missingPython(10)))('in Python', () => 
   const [celery, rq] = [program('celery_program.py'), program('rq_program.py')];
 
   it('the programs are formatted and have no lint', async () => {
-    const options = ['--no-cache', '--config', `${PROJECT}/pyproject.toml`, SOURCE];
+    const options = [
+      '--no-cache',
+      '--config',
+      `${PROJECT}/pyproject.toml`,
+      SOURCE,
+      `${SOURCE}/../../process/clients/examples`,
+    ];
     await linesOf({ words: [python, '-m', 'ruff', 'format', '--diff', ...options] });
     await linesOf({ words: [python, '-m', 'ruff', 'check', ...options] });
   });

@@ -271,4 +271,25 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     find: '    node.content = node.content.copy();\n',
     replace: '',
   },
+  {
+    name: 'expired-field-is-read',
+    what: 'a field that has expired can be read until it is swept',
+    file: 'src/kinds/hash/stored_hash.ts',
+    find: 'return atMs !== NEVER && atMs <= this.#keys.state.nowMs;',
+    replace: 'return atMs !== NEVER && atMs < 0;',
+  },
+  {
+    name: 'script-events-lost',
+    what: "a leader that adopts a script's writes sends none of its keyspace events",
+    file: 'src/kv/state_machine.ts',
+    find: 'executed && mayShortcut ?',
+    replace: 'executed ?',
+  },
+  {
+    name: 'answered-key-untracked',
+    what: 'a key is no longer tracked once its read is answered',
+    file: 'src/server/changes/tracker.ts',
+    find: '    this.#unanswered.clear();\n',
+    replace: '    for (const name of this.#unanswered) this.#forget(name);\n    this.#unanswered.clear();\n',
+  },
 ];

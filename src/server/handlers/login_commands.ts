@@ -6,7 +6,7 @@ import type { Result } from '../../kv/requests/result.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import { integerIn, isWord, printable } from '../../protocol/arguments.ts';
 import { quotedWord } from '../../protocol/quoted_word.ts';
-import { REDIS_VERSION } from '../../protocol/redis_version.ts';
+import { REDIS_VERSION, SERVER_NAME } from '../../protocol/redis_version.ts';
 import { codedReply, errorReply, OK, type Reply, replyOf } from '../../protocol/reply.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { ClientState, Login } from '../front/client_state.ts';
@@ -98,15 +98,19 @@ export const hello: TaskHandler = (args, client, door, done) => {
     }
     client.protocol = asked.protocol ?? client.protocol;
     client.name = asked.name ?? client.name;
-    done(helloReply(client, modeOf(client)));
+    done(helloReply(client, modeOf(client), door.node.options.serverName));
   };
   if (asked.login === undefined) greet(client.rights === null ? NO_AUTH : OK);
   else auth(asked.login, client, door, greet);
 };
 
-export function helloReply({ protocol, id }: Pick<ClientState, 'protocol' | 'id'>, mode: string): Reply {
+export function helloReply(
+  { protocol, id }: Pick<ClientState, 'protocol' | 'id'>,
+  mode: string,
+  server = SERVER_NAME,
+): Reply {
   return replyOf({
-    server: 'envelopedb',
+    server,
     version: REDIS_VERSION,
     proto: protocol,
     id,

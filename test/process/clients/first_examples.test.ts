@@ -1,0 +1,101 @@
+/** Libraries run their first examples of JSON, notifications, caching and functions, with their defaults, against a split cluster. */
+import { execFile, spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { createClient } from 'redis';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { run as runGo } from '../../drivers/go.ts';
+import { ProcessCluster } from '../cluster.ts';
+
+const HERE = fileURLToPath(new URL('.', import.meta.url));
+const BUILT = fileURLToPath(new URL('../../../node_modules/.cache/clients/examples', import.meta.url));
+const BUILD_MS = 600_000;
+const run = promisify(execFile);
+const lacks = (...lines: string[]) => lines.some((line) => spawnSync(line, { shell: true }).status !== 0);
+
+let cluster: ProcessCluster;
+let port: number;
+
+/** Returns the lines that the program prints. */
+async function example(program: string, ...args: string[]): Promise<string[]> {
+  return (await run(program, [...args, `${port}`], { timeout: 50_000 })).stdout.split('\n').slice(0, -1);
+}
+
+beforeAll(async () => {
+  cluster = await ProcessCluster.startWithClusterPorts(['--server-name', 'redis']);
+  await cluster.allAnswer();
+  await cluster.leader();
+  await cluster.split(4);
+  [port] = cluster.ports;
+});
+
+afterAll(() => cluster.stop());
+
+it("node-redis' json", async () => {
+  const client = await createClient({ url: `redis://127.0.0.1:${port}` }).connect();
+  onTestFinished(() => client.destroy());
+  await client.json.set('owner', '$', { name: 'Roberta', pets: [{ name: 'Rex', age: 3 }] });
+  await client.json.numIncrBy('owner', '.pets[0].age', 1);
+  await client.json.arrAppend('owner', '.pets', { name: 'Robin', age: 1 });
+  expect(await client.json.get('owner', { path: '$.pets[*].age' })).toEqual([4, 1]);
+});
+
+describe.skipIf(lacks('python3 -m pip --version'))('Python', () => {
+  const RELEASES = { json_values: 'redis==8.2.1', cache: 'redis==8.2.1', object_mapper: 'redis-om==1.2.0' };
+  it.each(Object.entries(RELEASES))(
+    '%s of %s',
+    async (name, release) => {
+      const target = `${BUILT}/${release}`;
+      if (!existsSync(target)) await run('python3', ['-m', 'pip', 'install', '--target', target, release]);
+      expect(
+        await example('env', `PYTHONPATH=${target}`, 'python3', `${HERE}examples/first_examples.py`, name),
+      ).toEqual([]);
+    },
+    BUILD_MS,
+  );
+});
+
+describe.skipIf(lacks('javac -version', 'mvn --version'))('Java', () => {
+  const target = `${BUILT}/java`;
+  const java = (name: string) =>
+    example('java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', `${target}:${target}/*`, name);
+
+  beforeAll(async () => {
+    const cwd = `${HERE}examples/java`;
+    await run('mvn', ['-q', '-B', 'dependency:copy-dependencies', `-DoutputDirectory=${target}`], { cwd });
+    await run(
+      'javac',
+      [
+        '-Xlint:all,-classfile,-path,-processing',
+        '-Werror',
+        '-cp',
+        `${target}/*`,
+        '-d',
+        target,
+        'WithRedisson.java',
+        'WithSpringSession.java',
+      ],
+      { cwd },
+    );
+  }, BUILD_MS);
+
+  it("Spring Session's indexed mode", async () =>
+    expect(await java('WithSpringSession')).toEqual(['1', 'zoe']));
+
+  it('Redisson', async () => {
+    const operator = await cluster.connect(port);
+    await operator.command('CONFIG', 'SET', 'notify-keyspace-events', 'Ex');
+    expect(await java('WithRedisson')).toEqual(['called', 'kept', 'expiring']);
+  });
+});
+
+it.skipIf(lacks('go version'))(
+  'rueidis',
+  async () => {
+    expect(await runGo('gofmt', ['-l', '.'], `${HERE}go`)).toBe('');
+    await runGo('go', ['build', '-o', `${BUILT}/go-cache`, './cache'], `${HERE}go`);
+    expect(await example(`${BUILT}/go-cache`)).toEqual(['Oslo', 'Lima']);
+  },
+  BUILD_MS,
+);
