@@ -46,4 +46,6 @@ export const PeerRevision = {
   Geo: 16,
   /** Keyspace events, and the feeds behind them and CLIENT TRACKING. */
   Notifications: 16,
+  /** Long bitmaps are stored in chunks. */
+  ChunkedBitmaps: 16,
 } as const;

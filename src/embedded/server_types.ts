@@ -1,4 +1,4 @@
-/** A store that was copied from a server may hold hashes, lists, sets, sorted sets and streams. Their records are no values. */
+/** A store that was copied from a server may hold hashes, lists, sets, sorted sets, streams and long bitmaps. Their records are no values. */
 
 import { EnvelopeError } from '../base/errors.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
@@ -7,6 +7,7 @@ import { kindOfValue } from '../kv/records/kind.ts';
 import type { Head } from '../kv/records/stored_value.ts';
 
 const KEY_BYTES_SHOWN = 100;
+const NOUNS: Readonly<Record<string, string>> = { zset: 'sorted set', string: 'long bitmap' };
 
 export function isServerType({ tag }: Head): boolean {
   return isCollectionTag(tag);
@@ -16,6 +17,6 @@ export function serverTypeError(found: Head, bucket: string, key: Uint8Array): E
   const { name } = kindOfValue(found);
   return new EnvelopeError(
     'REFUSED',
-    `the key ${JSON.stringify(fromUtf8(key.subarray(0, KEY_BYTES_SHOWN)))} in bucket '${bucket}' holds a ${name === 'zset' ? 'sorted set' : name}, which only a server can read`,
+    `the key ${JSON.stringify(fromUtf8(key.subarray(0, KEY_BYTES_SHOWN)))} in bucket '${bucket}' holds a ${NOUNS[name] ?? name}, which only a server can read`,
   );
 }

@@ -40,7 +40,7 @@ import { SET } from './set/index.ts';
 import { SORT } from './sort/index.ts';
 import { SORTED_SET } from './sorted_set/index.ts';
 import { STREAM } from './stream/index.ts';
-import { STRING } from './string/index.ts';
+import { CHUNKED_STRING, STRING } from './string/index.ts';
 import { STRING_VIEWS } from './string_views/index.ts';
 import { VECTOR_SET } from './vector_set/index.ts';
 
@@ -65,6 +65,7 @@ export const DATA_TYPES: readonly Kind[] = [
   STREAM,
   SORT,
   STRING_VIEWS,
+  CHUNKED_STRING,
   JSON_PATHS,
   GEO,
   TIMED_HASH,

@@ -20,7 +20,7 @@ import type { Index } from '../log/entry.ts';
 import { hashKey } from '../lsm/bloom_filter.ts';
 import type { DecodedRecord } from '../lsm/decoded_record.ts';
 import { type AnyValue, LargeValue } from '../lsm/large_value.ts';
-import type { KeyRange, KeyValueIterator, KeyValueStore } from './records/key_value_store.ts';
+import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from './records/key_value_store.ts';
 
 export const DEFAULT_DIGEST_WINDOW_ENTRIES = 1024;
 /** The number of digests kept, enough for a poll about a divergence to finish. */
@@ -147,12 +147,14 @@ function mix(digest: number, value: number): number {
 
 /** Wraps a store, and adds every write to the digest. */
 export class DigestedStore implements KeyValueStore {
+  readonly pin?: () => PinnedView;
   readonly #store: KeyValueStore;
   readonly #digest: StateDigest;
 
   constructor(store: KeyValueStore, digest: StateDigest) {
     this.#store = store;
     this.#digest = digest;
+    if (store.pin !== undefined) this.pin = store.pin.bind(store);
   }
 
   get appliedIndex(): Index {

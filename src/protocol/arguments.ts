@@ -50,7 +50,7 @@ export function keyTooLong(bytes: number, limits: ProtocolLimits): Invalid {
   return invalid(`key is ${bytes} bytes, the limit is ${limits.keyBytes} (max key bytes)`);
 }
 
-export function valueTooLong(bytes: number, limits: ProtocolLimits): Invalid {
+export function valueTooLong(bytes: number, limits: Pick<ProtocolLimits, 'valueBytes'>): Invalid {
   return invalid(`value is ${bytes} bytes, the limit is ${limits.valueBytes} (max value bytes)`);
 }
 

@@ -25,6 +25,8 @@ export interface Comparison {
   readonly commands?: number;
   /** Commands that undo what FLUSHALL leaves of an earlier seed. */
   readonly before?: readonly string[][];
+  /** More sizes to make tiny together with the tree's. */
+  readonly tinySizes?: readonly string[];
 }
 
 /** Whether `redis-server` on the PATH is of version 8 or later. */
@@ -64,7 +66,7 @@ export function useRedis(): () => string {
 /** Odd seeds use RESP3. The second half of each four makes tree nodes tiny, so that short runs build deep trees. */
 export function compareWithRedis(
   name: string,
-  { draw, normalize, commands = 3000, before = [] }: Comparison,
+  { draw, normalize, commands = 3000, before = [], tinySizes = [] }: Comparison,
 ): void {
   describe.skipIf(!HAS_REDIS_8)(`${name} answer as in Redis 8`, () => {
     const path = useRedis();
@@ -77,7 +79,8 @@ export function compareWithRedis(
       const socket = connect(path()).setEncoding('utf8');
       socket.write(input);
       const theirs = parseReplies((await socket.toArray()).join(''));
-      if (seed % 4 >= 2) setTinySizes(['tree-node-bytes', 'tree-inline-value-bytes', 'tree-cached-nodes']);
+      if (seed % 4 >= 2)
+        setTinySizes(['tree-node-bytes', 'tree-inline-value-bytes', 'tree-cached-nodes', ...tinySizes]);
       const ours = parseReplies(askNode(input));
       expect(ours.length).toBe(theirs.length);
       const show = (at: number, reply: Parsed) => JSON.stringify(normalize?.(all[at], reply) ?? reply);

@@ -60,6 +60,26 @@ it('keeps bytes and expiry through both formats, up to the limits', async () => 
   expect((await dump('second', 'redis')).equals(original)).toBe(true);
 });
 
+it('keeps a bitmap that is longer than a value through both formats, and replaces the key', async () => {
+  const bytes = (offset: number, value: string) => `{"key":"b","bitmap":"bytes","offset":${offset},${value}}`;
+  const original = [
+    '{"key":"a","value":"1"}',
+    '{"key":"b","bitmap":"begin"}',
+    '{"key":"b","bitmap":"extend","last_bit":4294967295}',
+    bytes(7, '"value_base64":"gAAB"'),
+    ...Array.from({ length: 70 }, (_none, at) =>
+      bytes(20 * MIB + 4096 * at, `"value":"${'x'.repeat(4096)}"`),
+    ),
+    bytes(512 * MIB - 2, '"value":"z"'),
+    '{"key":"b","bitmap":"expire","expires_at_ms":9000000000000}',
+    '{"key":"z","value":"2"}\n',
+  ].join('\n');
+  await load('bitmaps', original);
+  await load('bitmaps-again', 'SETBIT b 200000000 1');
+  await load('bitmaps-again', await dump('bitmaps', 'redis'));
+  expect(String(await dump('bitmaps-again'))).toBe(original);
+});
+
 it('keeps vector sets through both formats, and replaces the key', async () => {
   const element = (name: string, rest: string) =>
     `{"key":"s","vector_set":"element",${name},${rest},"quantization":"f32","metric":"l2","m":8,"ef":20}`;

@@ -249,14 +249,13 @@ describe.skipIf(SERVER === undefined)("the tools, with Redis' data types", () =>
     const { code, stderr } = await runCli(['import', ...from, '--node', `${HOST}:${nodePort}`]);
     await stop(server);
     for (const said of [
-      "'huge' is left out",
       '(max member bytes)',
       'has 1 pending ids whose entries were deleted',
-      "key 'huge': it is missing",
       "key 'long': its content differs",
-      'differs in 2 keys',
+      'differs in 1 key',
     ])
       expect(stderr).toContain(said);
+    expect(stderr).not.toContain('huge');
     expect(code).toBe(3);
     expect(Number(textOf((await linkTo('old').ask([['TTL', 'expiring']]))[0]))).toBeGreaterThan(4000);
   });

@@ -57,8 +57,9 @@ describe('a write that stores more than its log entry', () => {
   it.each([
     ['copies', Array.from({ length: 30 }, (_none, at) => `COPY k0 k${at + 1}`)],
     ['SETRANGE', Array.from({ length: 30 }, (_none, at) => `SETRANGE k${at + 1} 100000 x`)],
-    ['SETBIT', Array.from({ length: 30 }, (_none, at) => `SETBIT k${at + 1} 800000 1`)],
-    ['BITFIELD', Array.from({ length: 30 }, (_none, at) => `BITFIELD k${at + 1} SET u8 800000 1`)],
+    ['SETBIT', Array.from({ length: 190 }, (_none, at) => `SETBIT k${at + 1} 128000 1`)],
+    ['BITFIELD', Array.from({ length: 190 }, (_none, at) => `BITFIELD k${at + 1} SET u8 128000 1`)],
+    ['BITOP NOT', ['SETBIT sparse 24000000 1', 'GETBIT sparse 0', 'BITOP NOT k1 sparse']],
     ['a long script', [['EVAL', loop, '0']]],
   ])('does not use up the reserve: %s', (_name, commands) => {
     const rig = onSmallDisks([DISK_BYTES]);

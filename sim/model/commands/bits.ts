@@ -58,10 +58,12 @@ export const BITS: Family = {
   ],
 };
 
-/** It suits a range in bytes or one in bits. */
+/** It suits a range in bytes or one in bits. With tiny sizes, a change after bit 383 cuts the string into chunks. */
 function drawOffset(draws: Draws): number {
   const length = Math.min(storedString(draws).length, STRING_BYTES_MAX);
-  return draws.random.below(draws.random.pick([2, 20, 20, length + 2, length + 2, 8 * length + 9, 1200]));
+  return draws.random.below(
+    draws.random.pick([2, 20, 20, length + 2, length + 2, 8 * length + 9, 500, 1200]),
+  );
 }
 
 function getBits(db: Database, key: string): string {

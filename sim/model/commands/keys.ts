@@ -7,6 +7,8 @@ import { parseInteger } from './scalars.ts';
 
 const EMBEDDED_BYTES_MAX = 44;
 /** Which one applies depends on stored bytes that the model does not know. */
+/** With tiny sizes, a longer string may be stored in chunks, which leave out its zeros. */
+const PLAIN_BYTES_MAX = 48;
 const ENCODINGS: Readonly<Record<string, readonly string[]>> = {
   sketch: ['embstr', 'raw'],
   hash: ['listpack', 'listpackex', 'hashtable'],
@@ -135,7 +137,8 @@ function encodingOf(stored: Stored): Expected {
 
 function usageOf(stored: Stored): Expected {
   const { length } = stored.key;
-  if (stored.type === 'string') return length + stored.content.length;
+  if (stored.type === 'string' && stored.content.length <= PLAIN_BYTES_MAX)
+    return length + stored.content.length;
   return new Matcher(
     () => `at least ${length}`,
     (reply) => typeof reply === 'number' && reply >= length,

@@ -71,6 +71,8 @@ const TIMING = { heartbeatMs: 45, electionTimeoutMs: 180 };
 const DRIVER_COUNT = 2;
 const HASTY_PERMILLE = 250;
 const HASTY_ANSWER_MS = 60;
+/** With these sizes tiny, a short run builds deep trees, and cuts bitmaps into chunks. */
+const TINY_COLLECTIONS = ['tree-node-bytes', 'plain-bitmap-bytes', 'bitmap-chunk-bytes'];
 const BACKUPS_PERMILLE = 150;
 const REPAIRS_PERMILLE = 300;
 const UPGRADE_PERMILLE = 100;
@@ -162,7 +164,7 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       'prompt-forget': random.pick([0, 500]),
       'slow-scan': random.pick([0, 0, 500]),
     },
-    tinySizes: [...new Set([...general.tinySizes, ...(random.chance(700) ? ['tree-node-bytes'] : [])])],
+    tinySizes: [...new Set([...general.tinySizes, ...(random.chance(700) ? TINY_COLLECTIONS : [])])],
   };
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { VarintReader } from '../../codec/varint.ts';
+import { CHUNKED_TAG } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { TIMED_TAG } from '../../kv/records/member_times.ts';
 import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
@@ -31,6 +32,7 @@ export const LAYOUTS = {
   zset: { tag: 5, trees: 2, mayBeEmpty: false },
   stream: { tag: 6, trees: 2, mayBeEmpty: true },
   timedHash: { tag: TIMED_TAG, trees: 3, mayBeEmpty: false },
+  bitmap: { tag: CHUNKED_TAG, trees: 1, mayBeEmpty: true },
 } as const satisfies Record<string, Layout>;
 
 export class StoredCollection {
@@ -45,11 +47,17 @@ export class StoredCollection {
   readonly #expiresAtMs: number;
 
   /** @param found The key's value, which has the layout's tag. */
-  constructor(keys: LiveKeys, key: OfKey, layout: Layout, found: StoredValue | null) {
+  constructor(
+    keys: LiveKeys,
+    key: OfKey,
+    layout: Layout,
+    found: StoredValue | null,
+    expiresAtMs = found?.expiresAtMs ?? NEVER,
+  ) {
     this.#keys = keys;
     this.#key = key;
     this.#layout = layout;
-    this.#expiresAtMs = found?.expiresAtMs ?? NEVER;
+    this.#expiresAtMs = expiresAtMs;
     const { last, bytes, roots, extra } =
       found === null ? emptyHead(layout.trees) : readHead(found, layout.trees);
     const records = new TreeRecords(keys, found?.collection ?? 0, last, bytes);
@@ -135,5 +143,5 @@ export function storedBytes(found: StoredValue): number {
 }
 
 export function isCollectionTag(tag: number): boolean {
-  return tag >= LAYOUTS.hash.tag && tag <= LAYOUTS.timedHash.tag;
+  return tag >= LAYOUTS.hash.tag && tag <= LAYOUTS.bitmap.tag;
 }

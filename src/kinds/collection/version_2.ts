@@ -16,14 +16,14 @@ export type Version = 1 | 2;
 type Version2<Type extends string> = `${Type}${typeof SUFFIX}`;
 
 /** The entry, and the second version of its operation. Both run the same function, which asks `isVersion2`. */
-export function inTwoVersions<Verb extends string>(first: Definition<Verb>): Definition<Verb>[] {
+export function inTwoVersions<Verb extends string>(
+  first: Definition<Verb>,
+  peerRevision: number = PeerRevision.SecondVersions,
+): Definition<Verb>[] {
   const { operation } = first;
   assert(operation !== null, 'only an operation has versions');
   const type = (operation.type + SUFFIX) as Request['type'];
-  return [
-    first,
-    { operation: { ...operation, type, peerRevision: PeerRevision.SecondVersions }, commands: [] },
-  ];
+  return [first, { operation: { ...operation, type, peerRevision }, commands: [] }];
 }
 
 export function isVersion2({ type }: { readonly type: string }): boolean {

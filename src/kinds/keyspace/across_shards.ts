@@ -49,14 +49,16 @@ function transfer(
   return {
     parts: [
       { type: 'expiry', bucket, key, from: 'epoch', unit: 'ms' },
-      { type: 'get-many', bucket, keys: [key] },
+      { type: 'get-many', bucket, keys: [key], skipsLong: true },
       { type: 'exists', bucket: to.bucket, keys: [to.key] },
       { type: 'kind', bucket, key },
     ],
     next([expiresAt, values, existing, kind]) {
       const [ms, value] = [countOf(expiresAt), bytesOf(itemsOf(values)[0])];
       if (ms === MISSING) return settled(ifMissing);
-      if (value === null && !(kind.type === 'word' && kind.word in LAYOUTS)) return settled(STAYS);
+      // A string without a value is a long bitmap.
+      const hasDump = kind.type === 'word' && (kind.word === 'string' || kind.word in LAYOUTS);
+      if (value === null && !hasDump) return settled(STAYS);
       if (target === 'absent' && countOf(existing) > 0) return settled(ZERO);
       if (value === null) {
         return {

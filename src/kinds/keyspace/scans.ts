@@ -5,11 +5,13 @@ import { GLOB_REST_BYTES_MAX, Glob, matchesAnything, splitGlob } from '../../kv/
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import type { KeyCollector, SteppedRead } from '../../kv/reads/long_reads.ts';
 import { storeRange, Walk } from '../../kv/reads/long_reads.ts';
+import { Reading } from '../../kv/reads/reading.ts';
 import { Visibility } from '../../kv/reads/visibility.ts';
+import { readableString } from '../../kv/records/chunked_strings.ts';
 import { prefixRange, storeKey } from '../../kv/records/key_space.ts';
 import { kindOfValue, valueKinds } from '../../kv/records/kind.ts';
+import { LiveKeys } from '../../kv/records/live_keys.ts';
 import type { StoredValue } from '../../kv/records/stored_value.ts';
-import { PLAIN } from '../../kv/records/stored_value.ts';
 import { answerTooLong } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { ScanContext } from '../../kv/requests/operation.ts';
@@ -134,7 +136,12 @@ export const SCANS = [
 function startPage(scanning: ScanContext, read: RequestOf<'range'>): SteppedRead {
   const visibility = new Visibility(read.visible);
   const range = storeRange(read.bucket, visibility.narrow(read.prefix), read.from, read.to);
-  return new Walk(scanning, { ...range, reverse: read.order === 'descending' }, visibility, new Page(read));
+  return new Walk(
+    scanning,
+    { ...range, reverse: read.order === 'descending' },
+    visibility,
+    new Page(scanning, read),
+  );
 }
 
 function parseScan(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -277,8 +284,15 @@ class Page implements KeyCollector {
   /** The last key of the page so far. */
   #last: Uint8Array | null = null;
   #next: Uint8Array | null = null;
+  /** Reads the chunks of bitmaps, which must be those that the walk's iterator would see. */
+  readonly #live: LiveKeys;
+  /** Null if the page needs no snapshot: it has no values, or no value lies outside its key's record. */
+  readonly #reading: Reading | null;
 
-  constructor(read: RequestOf<'range'>) {
+  constructor({ store, state }: ScanContext, read: RequestOf<'range'>) {
+    this.#reading =
+      read.answer === 'entries' && state.catalogue.sets > 0 ? new Reading(store, state, null) : null;
+    this.#live = this.#reading?.keys ?? new LiveKeys(store, state);
     this.#read = read;
     this.#match = read.match === undefined ? null : new Glob(read.match);
     this.#prefixBytes = storeKey(read.bucket, new Uint8Array(0)).length;
@@ -301,10 +315,15 @@ class Page implements KeyCollector {
     if (this.#read.kind !== undefined && this.#read.kind !== kindOfValue(found).name) return 'more';
     this.#items.push({ type: 'value', value: name });
     if (this.#read.answer === 'entries') {
-      this.#bytes += found.length;
-      this.#items.push({ type: 'value', value: found.tag === PLAIN.tag ? found.copy() : null });
+      const string = readableString(this.#live, found);
+      this.#bytes += (string ?? found).length;
+      this.#items.push({ type: 'value', value: string?.copy() ?? null });
     }
     return 'more';
+  }
+
+  release(): void {
+    this.#reading?.view.release();
   }
 
   result(): Result {

@@ -2,7 +2,6 @@
 
 import { concatBytes } from '../../codec/bytes.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
-import { PLAIN } from '../../kv/records/stored_value.ts';
 import { tooManyBytesRead } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import { MET_BYTES_MAX } from '../../kv/requests/request.ts';
@@ -85,7 +84,7 @@ export class PatternReader {
 
   #lookUp(key: Uint8Array, hashField: Uint8Array | null): Uint8Array | null {
     const found = this.#keys.find(this.#bucket, key);
-    if (hashField === null) return found?.tag === PLAIN.tag ? found.copy() : null;
+    if (hashField === null) return found && (this.#keys.asString(found)?.copy() ?? null);
     if (found?.tag !== LAYOUTS.hash.tag && found?.tag !== LAYOUTS.timedHash.tag) return null;
     const hash = new Hash(this.#keys, { bucket: this.#bucket, key });
     const value = hash.read(hashField);

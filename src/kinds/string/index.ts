@@ -1,12 +1,16 @@
 /** Strings: values that are only bytes, and live in the record of their key. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import { PLAIN } from '../../kv/records/stored_value.ts';
 import type { Kind } from '../../protocol/definition.ts';
+import { collectionKind } from '../collection/whole_value.ts';
+import { joinChunks } from './chunks.ts';
 import { COUNTERS } from './counters.ts';
+import { BITMAP_EXCHANGE } from './exchange.ts';
 import { GET_AND_SET } from './get_and_set.ts';
 import { MANY_KEYS } from './many_keys.ts';
-import { SUBSTRINGS } from './substrings.ts';
+import { BITMAP_RANGE, SUBSTRINGS } from './substrings.ts';
 
 /** Redis calls the encoding of a string up to this length `embstr`. */
 const EMBEDDED_BYTES_MAX = 44;
@@ -25,3 +29,16 @@ export const STRING = {
   },
   definitions: [...GET_AND_SET, ...SUBSTRINGS, ...COUNTERS, ...MANY_KEYS],
 } satisfies Kind;
+
+/** A long bitmap, which is stored in chunks. To clients it is a string like any other. */
+export const CHUNKED_STRING: Kind = {
+  value: {
+    ...collectionKind('bitmap', ['raw', 'raw']),
+    name: 'string',
+    isVariant: true,
+    peerRevision: PeerRevision.ChunkedBitmaps,
+    asString: joinChunks,
+  },
+  definitions: [BITMAP_RANGE],
+  exchange: BITMAP_EXCHANGE,
+};

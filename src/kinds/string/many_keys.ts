@@ -1,8 +1,9 @@
 /** Commands that read or write the strings of several keys. */
 
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import { readableString } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
-import { NEVER, PLAIN } from '../../kv/records/stored_value.ts';
+import { NEVER } from '../../kv/records/stored_value.ts';
 import { answerTooLong, NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -27,8 +28,8 @@ import { READS, WRITES } from './categories.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
-    /** A key of another kind reads as missing. */
-    'get-many': OfKeys & InPieces;
+    /** A key of another kind reads as missing. With `skipsLong`, so does a bitmap that is longer than a value. */
+    'get-many': OfKeys & InPieces & { readonly skipsLong?: boolean | undefined };
   }
   interface PointWrites {
     /** `keys[i]` gets `values[i]`. */
@@ -53,10 +54,11 @@ export const MANY_KEYS = [
       },
     },
     is: 'point-read',
-    fields: { ...field.ofKeys, ...IN_PIECES },
+    // Earlier versions ignore `skipsLong`, and have no such bitmaps.
+    fields: { ...field.ofKeys, ...IN_PIECES, skipsLong: field.optional(field.flag) },
     answersValues: true,
     divide: divideAndList,
-    run: (keys, read) => getMany(keys, read.bucket, read.keys),
+    run: getMany,
     list: getManyInPieces,
   }),
   define('set-many', {
@@ -76,14 +78,15 @@ export const MANY_KEYS = [
   }),
 ];
 
-function* getMany(keys: LiveKeys, bucket: string, names: readonly Uint8Array[]): Work<Result> {
+function* getMany(keys: LiveKeys, { bucket, keys: names, skipsLong }: RequestOf<'get-many'>): Work<Result> {
   const items: Result[] = [];
   let bytes = 0;
   const refusal = yield* eachKey(keys, names, (key) => {
     const found = keys.find(bucket, key);
-    bytes += ITEM_BYTES + (found?.length ?? 0);
+    const string = found && (skipsLong === true ? readableString(keys, found) : keys.asString(found));
+    bytes += ITEM_BYTES + ((string ?? found)?.length ?? 0);
     if (bytes > ANSWER_BYTES_MAX) return answerTooLong();
-    items.push(found?.tag !== PLAIN.tag ? NO_VALUE : { type: 'value', value: found.copy() });
+    items.push(string === null ? NO_VALUE : { type: 'value', value: string.copy() });
     return null;
   });
   return refusal ?? { type: 'list', items };
@@ -93,7 +96,7 @@ function* getManyInPieces(keys: LiveKeys, { bucket, keys: names }: RequestOf<'ge
   const answer = AnswerList.whole(keys, names.length);
   yield* eachKey(keys, names, (key) => {
     const found = keys.find(bucket, key);
-    answer.add(found?.tag === PLAIN.tag ? found.copy() : null);
+    answer.add(found && (keys.asString(found)?.copy() ?? null));
     return null;
   });
   return answer.result();

@@ -1,19 +1,25 @@
 /** Commands on a part of a string. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
+import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
-import { NEVER } from '../../kv/records/stored_value.ts';
+import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import { valueWouldBeTooLong } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import type { RequestOf } from '../../kv/requests/request.ts';
+import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
 import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
-import type { Result } from '../../kv/requests/result.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
+import type { ResultOrWork } from '../../kv/slices.ts';
+import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue, invalid, NOT_AN_INTEGER, valueTooLong } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
-import { commandsOnly, define, fast, oneKey, valueLength } from '../../protocol/definition.ts';
+import { commandsOnly, define, fast, oneKey } from '../../protocol/definition.ts';
 import { READS, WRITES } from './categories.ts';
+import { ChunkedString, knowsChunks } from './chunked_string.ts';
+import { findString, readRange, rewrittenBytes } from './chunks.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -25,6 +31,8 @@ declare module '../../kv/requests/request.ts' {
     append: OfKey & { readonly value: Uint8Array };
     /** Overwrites the bytes from `offset` on. A gap is filled with zeros. */
     'set-range': OfKey & { readonly offset: number; readonly value: Uint8Array };
+    /** A `set-range` that ends after `valueBytes`, the limit of the node that parsed it. Only a string in chunks takes it. */
+    'bitmap-set-range': PointWrites['set-range'] & { readonly valueBytes: number };
   }
 }
 
@@ -45,9 +53,10 @@ export const SUBSTRINGS = [
     },
     is: 'point-write',
     fields: { ...field.ofKey, value: field.bytes },
-    wholeValueBytes: valueLength,
+    wholeValueBytes: (keys, write) => rewrittenBytes(keys, write, 0),
     run(keys, write) {
-      const found = keys.findValue(write.bucket, write.key);
+      const found = findString(keys, write);
+      if (found?.tag === CHUNKED_TAG) return writeChunks(keys, write, found, stringLength(found));
       const value = concatBytes([found?.value ?? EMPTY, write.value]);
       if (value.length > VALUE_BYTES_MAX) return valueWouldBeTooLong(value.length);
       keys.put(write.bucket, write.key, value, found?.expiresAtMs ?? NEVER);
@@ -65,7 +74,10 @@ export const SUBSTRINGS = [
     },
     is: 'point-read',
     fields: field.ofKey,
-    run: (keys, { bucket, key }) => ({ type: 'count', count: keys.findValue(bucket, key)?.length ?? 0 }),
+    run(keys, read) {
+      const found = findString(keys, read);
+      return { type: 'count', count: found === null ? 0 : stringLength(found) };
+    },
   }),
   define('get-range', {
     commands: {
@@ -80,10 +92,7 @@ export const SUBSTRINGS = [
     fields: { ...field.ofKey, start: field.number, end: field.number },
     peerRevision: 4,
     answersValues: true,
-    run: (keys, { bucket, key, start, end }) => ({
-      type: 'value',
-      value: substringOf(keys.findValue(bucket, key)?.value ?? EMPTY, start, end),
-    }),
+    run: getRange,
   }),
   define('set-range', {
     commands: {
@@ -98,10 +107,21 @@ export const SUBSTRINGS = [
     is: 'point-write',
     fields: { ...field.ofKey, offset: field.number, value: field.bytes },
     peerRevision: 4,
-    wholeValueBytes: (keys, write) => Math.max(write.offset, valueLength(keys, write)),
+    wholeValueBytes: (keys, write) => rewrittenBytes(keys, write, write.offset),
     run: setRange,
   }),
 ];
+
+export const BITMAP_RANGE = define('bitmap-set-range', {
+  is: 'point-write',
+  fields: { ...field.ofKey, offset: field.number, value: field.bytes, valueBytes: field.number },
+  peerRevision: PeerRevision.ChunkedBitmaps,
+  run(keys, write) {
+    const found = keys.find(write.bucket, write.key);
+    if (found?.tag === CHUNKED_TAG) return writeChunks(keys, write, found, write.offset);
+    return errorResult('invalid', valueTooLong(write.offset + write.value.length, write).message);
+  },
+});
 
 export const SUBSTR = commandsOnly({
   SUBSTR: {
@@ -126,22 +146,40 @@ function parseGetRange([key, ...ends]: readonly Uint8Array[], context: CommandCo
   return checkKeys([key], context) ?? ask({ type: 'get-range', bucket: context.bucket, key, start, end });
 }
 
-function substringOf(value: Uint8Array, start: number, end: number): Uint8Array {
-  if (start < 0 && start > end) return EMPTY;
-  const [first, last] = [start, end].map((at) => (at < 0 ? Math.max(0, value.length + at) : at));
-  return new Uint8Array(value.subarray(first, last + 1));
+function getRange(keys: LiveKeys, read: RequestOf<'get-range'>): ResultOrWork {
+  const found = findString(keys, read);
+  if (found === null || (read.start < 0 && read.start > read.end)) return { type: 'value', value: EMPTY };
+  const length = stringLength(found);
+  const [first, last] = [read.start, read.end].map((at) => (at < 0 ? Math.max(0, length + at) : at));
+  if (found.tag === CHUNKED_TAG) return readChunks(keys, found, first, Math.min(length, last + 1));
+  return { type: 'value', value: new Uint8Array(found.value.subarray(first, last + 1)) };
+}
+
+function* readChunks(keys: LiveKeys, found: StoredValue, from: number, to: number): Work<Result> {
+  const value = yield* readRange(keys, found, from, to);
+  // Count the zeros too, which no chunk holds.
+  keys.touchedBytes += value.length;
+  return { type: 'value', value };
 }
 
 function parseSetRange([key, word, value]: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const offset = offsetOf(word);
   if (offset === null) return NOT_AN_INTEGER;
   if (offset < 0) return invalid('offset is out of range');
-  if (offset + value.length > context.valueBytes) return valueTooLong(offset + value.length, context);
-  return checkKeys([key], context) ?? ask({ type: 'set-range', bucket: context.bucket, key, offset, value });
+  const { bucket, valueBytes } = context;
+  const end = offset + value.length;
+  if (end <= valueBytes)
+    return checkKeys([key], context) ?? ask({ type: 'set-range', bucket, key, offset, value });
+  if (!knowsChunks(context) || value.length > valueBytes) return valueTooLong(end, context);
+  return (
+    checkKeys([key], context) ?? ask({ type: 'bitmap-set-range', bucket, key, offset, value, valueBytes })
+  );
 }
 
-function setRange(keys: LiveKeys, { bucket, key, offset, value: part }: RequestOf<'set-range'>): Result {
-  const found = keys.findValue(bucket, key);
+function setRange(keys: LiveKeys, write: RequestOf<'set-range'>): ResultOrWork {
+  const { bucket, key, offset, value: part } = write;
+  const found = findString(keys, write);
+  if (found?.tag === CHUNKED_TAG) return writeChunks(keys, write, found, offset);
   const before = found?.value ?? EMPTY;
   if (part.length === 0) return { type: 'count', count: before.length };
   const count = Math.max(before.length, offset + part.length);
@@ -153,6 +191,21 @@ function setRange(keys: LiveKeys, { bucket, key, offset, value: part }: RequestO
   keys.touchedBytes += count - before.length;
   keys.put(bucket, key, value, found?.expiresAtMs ?? NEVER);
   return { type: 'count', count };
+}
+
+function* writeChunks(
+  keys: LiveKeys,
+  write: OfKey & { readonly type: string; readonly value: Uint8Array },
+  found: StoredValue,
+  offset: number,
+): Work<Result> {
+  const length = stringLength(found);
+  // As in Redis, an empty APPEND is a change, and an empty SETRANGE is none.
+  if (write.value.length === 0 && write.type !== 'append') return { type: 'count', count: length };
+  const string = new ChunkedString(keys, write, found);
+  yield* string.writeInSlices(offset, write.value);
+  yield* string.save();
+  return { type: 'count', count: Math.max(length, offset + write.value.length) };
 }
 
 function offsetOf(word: Uint8Array): number | null {

@@ -2,8 +2,9 @@
 
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
+import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
-import { NEVER } from '../../kv/records/stored_value.ts';
+import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import { NO_VALUE } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -18,9 +19,12 @@ import {
   NOT_AN_INTEGER,
 } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, define, fast, valueLength } from '../../protocol/definition.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { listResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { inTwoVersions } from '../collection/version_2.ts';
+import { ChunkedString, knowsChunks } from '../string/chunked_string.ts';
+import { findString } from '../string/chunks.ts';
 import {
   BAD_OFFSET,
   bytesFor,
@@ -29,8 +33,10 @@ import {
   READS,
   refuseLength,
   WRITES,
+  wholeBitmapBytes,
+  writesChunks,
 } from './bit_offsets.ts';
-import { EMPTY, padded, viewOf } from './in_slices.ts';
+import { EMPTY, padded } from './in_slices.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -38,6 +44,8 @@ declare module '../../kv/requests/request.ts' {
   }
   interface PointWrites {
     'bit-fields-change': OfKey & { readonly accesses: readonly Access[] };
+    /** Cuts a long string into chunks. */
+    'bit-fields-change-v2': PointWrites['bit-fields-change'];
   }
 }
 
@@ -83,23 +91,26 @@ const ACCESSES = {
 } as const;
 
 export const BIT_FIELDS = [
-  define('bit-fields-change', {
-    commands: {
-      BITFIELD: {
-        ...WRITES,
-        help: [
-          'key [GET type offset] [SET type offset n] [INCRBY type offset n] [OVERFLOW WRAP|SAT|FAIL]...',
-          'Reads and changes integers within a value',
-        ],
-        args: [1, ANY],
-        parse,
+  ...inTwoVersions(
+    define('bit-fields-change', {
+      commands: {
+        BITFIELD: {
+          ...WRITES,
+          help: [
+            'key [GET type offset] [SET type offset n] [INCRBY type offset n] [OVERFLOW WRAP|SAT|FAIL]...',
+            'Reads and changes integers within a value',
+          ],
+          args: [1, ANY],
+          parse,
+        },
       },
-    },
-    is: 'point-write',
-    ...ACCESSES,
-    wholeValueBytes: (keys, write) => Math.max(lengthNeeded(write.accesses), valueLength(keys, write)),
-    run: changeIntegers,
-  }),
+      is: 'point-write',
+      ...ACCESSES,
+      wholeValueBytes: (keys, write) => wholeBitmapBytes(keys, write, lengthNeeded(write.accesses)),
+      run: changeIntegers,
+    }),
+    PeerRevision.ChunkedBitmaps,
+  ),
   define('bit-fields-get', {
     commands: {
       BITFIELD_RO: {
@@ -121,7 +132,8 @@ function parse(args: readonly Uint8Array[], context: CommandContext, verb: strin
   const length = lengthNeeded(accesses);
   if (length > 0 && verb === 'BITFIELD_RO') return invalid('BITFIELD_RO only supports the GET subcommand');
   const [key] = args;
-  const type = length > 0 ? 'bit-fields-change' : 'bit-fields-get';
+  const change = knowsChunks(context) ? 'bit-fields-change-v2' : 'bit-fields-change';
+  const type = length > 0 ? change : 'bit-fields-get';
   return (
     checkKeys([key], context) ??
     checkLength(length, context) ??
@@ -173,8 +185,11 @@ function lengthNeeded(accesses: readonly Access[]): number {
 }
 
 function* getIntegers(keys: LiveKeys, read: RequestOf<'bit-fields-get'>): Work<Result> {
+  const found = findString(keys, read);
+  if (found?.tag === CHUNKED_TAG) return yield* accessChunks(keys, read, found);
   const pauses = read.accesses.length > UNPAUSED_READS_MAX;
-  const value = pauses ? new Uint8Array(viewOf(keys, read)) : viewOf(keys, read);
+  const view = found?.value ?? EMPTY;
+  const value = pauses ? new Uint8Array(view) : view;
   const items: Result[] = [];
   for (const access of read.accesses) {
     items.push({ type: 'integer', value: readInteger(value, access) });
@@ -184,26 +199,53 @@ function* getIntegers(keys: LiveKeys, read: RequestOf<'bit-fields-get'>): Work<R
 }
 
 function* changeIntegers(keys: LiveKeys, write: RequestOf<'bit-fields-change'>): Work<Result> {
-  const found = keys.findValue(write.bucket, write.key);
+  const found = findString(keys, write);
   const length = lengthNeeded(write.accesses);
+  if (writesChunks(write, found, length)) return yield* accessChunks(keys, write, found);
   refuseLength(length);
   const value = padded(keys, found?.value ?? EMPTY, length);
   let isChanged = value.length !== found?.length;
   const items: Result[] = [];
   for (const access of write.accesses) {
-    const before = readInteger(value, access);
-    const after = access.type === 'get' ? before : limited(wantedInteger(access, before), access);
-    if (after !== null && after !== before) {
-      flipBits(value, access, before ^ after);
-      isChanged = true;
-    }
-    items.push(
-      after === null ? NO_VALUE : { type: 'integer', value: access.type === 'set' ? before : after },
-    );
+    if (execute(access, value, items)) isChanged = true;
     yield ACCESS_COST;
   }
   if (isChanged) keys.put(write.bucket, write.key, value, found?.expiresAtMs ?? NEVER);
   return listResult(items);
+}
+
+/** Each access works on a copy of the few bytes that its field touches. */
+function* accessChunks(
+  keys: LiveKeys,
+  request: RequestOf<'bit-fields-get' | 'bit-fields-change'>,
+  found: StoredValue | null,
+): Work<Result> {
+  const length = lengthNeeded(request.accesses);
+  let isChanged = found === null || length > stringLength(found);
+  const string = yield* ChunkedString.from(keys, request, found);
+  string.extend(length);
+  const items: Result[] = [];
+  for (const access of request.accesses) {
+    const [first, offset] = [access.offset >>> 3, access.offset & 7];
+    const bytes = string.read(first, bytesFor(offset + access.bits));
+    if (execute({ ...access, offset }, bytes, items)) {
+      string.write(first, bytes);
+      isChanged = true;
+    }
+    yield ACCESS_COST + string.takeCost();
+  }
+  if (isChanged) yield* string.save();
+  return listResult(items);
+}
+
+/** Adds the answer of the access to `items`. Returns whether it has changed `value`. */
+function execute(access: Access, value: Uint8Array, items: Result[]): boolean {
+  const before = readInteger(value, access);
+  const after = access.type === 'get' ? before : limited(wantedInteger(access, before), access);
+  items.push(after === null ? NO_VALUE : { type: 'integer', value: access.type === 'set' ? before : after });
+  if (after === null || after === before) return false;
+  flipBits(value, access, before ^ after);
+  return true;
 }
 
 function wantedInteger({ type, isSigned, operand }: Access & Change, before: bigint): bigint {

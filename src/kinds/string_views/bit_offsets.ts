@@ -1,18 +1,23 @@
 /** What the bit commands share. Bit 0 is the highest bit of a string's first byte, and bits after its end are 0. */
 
 import { parseInteger } from '../../kv/integer.ts';
-import { Refused } from '../../kv/records/live_keys.ts';
+import { BITMAP_BYTES_MAX, CHUNKED_TAG, PLAIN_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import type { StoredValue } from '../../kv/records/stored_value.ts';
 import { valueWouldBeTooLong } from '../../kv/requests/answers.ts';
-import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import { type OfKey, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { type Invalid, invalid, valueTooLong } from '../../protocol/arguments.ts';
 import type { ProtocolLimits } from '../../protocol/command.ts';
 import { readsKey, writesKey } from '../../protocol/definition.ts';
+import { isVersion2 } from '../collection/version_2.ts';
+import { BITMAP_TOO_LONG, knowsChunks } from '../string/chunked_string.ts';
+import { rewrittenBytes } from '../string/chunks.ts';
 
 export const READS = readsKey('bits', 'bitmap');
 export const WRITES = writesKey('bits', 'bitmap');
 export const BAD_OFFSET = invalid('bit offset is not an integer or out of range');
 
-/** Redis' strings have at most this many bits. Reads may name all of them. */
+/** Redis' strings have at most this many bits. */
 const OFFSET_END = 2 ** 32;
 
 /** Parses an offset that counts units of `unitBits`, and returns it in bits. Null if it is invalid. */
@@ -27,7 +32,21 @@ export function bytesFor(bits: number): number {
 }
 
 export function checkLength(length: number, limits: ProtocolLimits): Invalid | null {
+  if (knowsChunks(limits)) return length > BITMAP_BYTES_MAX ? invalid(BITMAP_TOO_LONG) : null;
   return length > limits.valueBytes ? valueTooLong(length, limits) : null;
+}
+
+type BitWrite = OfKey & { readonly type: string };
+
+/** Whether a write that needs `length` bytes leaves the string in chunks. Only second versions cut a plain string. */
+export function writesChunks(write: BitWrite, found: StoredValue | null, length: number): boolean {
+  if (found?.tag === CHUNKED_TAG) return true;
+  return isVersion2(write) && Math.max(length, found?.length ?? 0) > PLAIN_BITMAP_BYTES_MAX.value;
+}
+
+/** The `wholeValueBytes` of a write that needs `length` bytes. */
+export function wholeBitmapBytes(keys: LiveKeys, write: BitWrite, length: number): number {
+  return rewrittenBytes(keys, write, writesChunks(write, null, length) ? 0 : length);
 }
 
 /** A node's own limit may be above the one that all replicas share. @throws Refused */

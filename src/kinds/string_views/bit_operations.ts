@@ -1,6 +1,7 @@
 /** BITOP: combines whole strings bit by bit. A shorter string counts as filled with zeros. */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
 import { tooManyBytesRead } from '../../kv/requests/answers.ts';
@@ -15,8 +16,17 @@ import { ANY, define, valueLength } from '../../protocol/definition.ts';
 import { divideByCopying } from '../collection/across_shards.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { ChunkReader, findString } from '../string/chunks.ts';
 import { WRITES } from './bit_offsets.ts';
-import { EMPTY, inSlices, viewOf } from './in_slices.ts';
+import {
+  type ChunkSource,
+  combineChunks,
+  fold,
+  OPERATORS,
+  type Operator,
+  PlainSource,
+} from './chunk_operations.ts';
+import { EMPTY, inSlices } from './in_slices.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
@@ -25,8 +35,8 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-const OPERATORS = ['and', 'or', 'xor', 'not'] as const;
-type Operator = (typeof OPERATORS)[number];
+/** What a source in chunks counts as met bytes before it is read. All stay open together, and each caches nodes of its tree. */
+const OPEN_SOURCE_BYTES = 128 * 1024;
 
 export const BIT_OPERATIONS = define('bit-combine', {
   commands: {
@@ -60,9 +70,20 @@ function* combine(keys: LiveKeys, { bucket, keys: names, operator }: RequestOf<'
   const bytesMax = keys.touchedBytes + MET_BYTES_MAX;
   let result = EMPTY;
   let shortest = Number.POSITIVE_INFINITY;
+  const chunked: ChunkSource[] = [];
+  let chunkedLength = 0;
   for (let at = 1; at < names.length; at++) {
-    const source = new Uint8Array(viewOf(keys, { bucket, key: names[at] }));
+    const found = findString(keys, { bucket, key: names[at] });
     if (keys.touchedBytes > bytesMax) return tooManyBytesRead();
+    if (found?.tag === CHUNKED_TAG) {
+      keys.touchedBytes += OPEN_SOURCE_BYTES;
+      const reader = new ChunkReader(keys, found);
+      chunked.push(reader);
+      chunkedLength = Math.max(chunkedLength, stringLength(found));
+      yield recordCost(names[at].length, found.length) + reader.takeCost();
+      continue;
+    }
+    const source = new Uint8Array(found?.value ?? EMPTY);
     yield recordCost(names[at].length, 2 * source.length);
     // The operators commute. Folding into the longer string makes a source cost no more than its own length.
     const [longer, shorter] = source.length > result.length ? [source, result] : [result, source];
@@ -72,14 +93,14 @@ function* combine(keys: LiveKeys, { bucket, keys: names, operator }: RequestOf<'
     shortest = Math.min(shortest, source.length);
   }
   if (operator === 'and') result.fill(0, shortest);
+  if (chunked.length > 0) {
+    const length = Math.max(chunkedLength, result.length);
+    // The plain sources are folded already, and count as one.
+    if (chunked.length < names.length - 1) chunked.push(new PlainSource(result));
+    yield* combineChunks(keys, { bucket, key: names[0] }, operator, chunked, length);
+    return countResult(length);
+  }
   if (result.length > 0) keys.put(bucket, names[0], result, NEVER);
   else if (keys.find(bucket, names[0]) !== null) keys.delete(bucket, names[0]);
   return countResult(result.length);
-}
-
-function fold(operator: Operator, target: Uint8Array, source: Uint8Array, from: number, to: number): void {
-  if (operator === 'and') for (let at = from; at < to; at++) target[at] &= source[at];
-  else if (operator === 'or') for (let at = from; at < to; at++) target[at] |= source[at];
-  else if (operator === 'xor') for (let at = from; at < to; at++) target[at] ^= source[at];
-  else for (let at = from; at < to; at++) target[at] = ~source[at];
 }

@@ -2,12 +2,14 @@
 
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { parseInteger } from '../../kv/integer.ts';
+import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
-import { NEVER } from '../../kv/records/stored_value.ts';
+import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import { ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
+import type { ResultOrWork } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import {
   checkKeys,
@@ -18,9 +20,12 @@ import {
   NOT_AN_INTEGER,
 } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, define, fast, valueLength } from '../../protocol/definition.ts';
+import { ANY, define, fast } from '../../protocol/definition.ts';
 import { countResult } from '../collection/answer_list.ts';
 import { parseIndex, SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { inTwoVersions } from '../collection/version_2.ts';
+import { ChunkedString, knowsChunks } from '../string/chunked_string.ts';
+import { findString, type Piece, piecesOf } from '../string/chunks.ts';
 import {
   BAD_OFFSET,
   bitAt,
@@ -30,8 +35,10 @@ import {
   READS,
   refuseLength,
   WRITES,
+  wholeBitmapBytes,
+  writesChunks,
 } from './bit_offsets.ts';
-import { EMPTY, inSlices, padded, viewOf } from './in_slices.ts';
+import { EMPTY, inSlices, padded } from './in_slices.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -42,6 +49,8 @@ declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** Answers the previous bit. */
     'bit-set': OfKey & { readonly offset: number; readonly bit: number };
+    /** Cuts a long string into chunks. */
+    'bit-set-v2': PointWrites['bit-set'];
   }
 }
 
@@ -52,6 +61,12 @@ interface BitRange {
   readonly unit: 'byte' | 'bit';
 }
 
+/** The bits `[from, to)`. */
+interface Span {
+  readonly from: number;
+  readonly to: number;
+}
+
 const peerRevision = PeerRevision.Collections;
 const rangeFields = { start: field.number, end: field.numberOrNull, unit: field.oneOf('byte', 'bit') };
 const NOT_FOUND = countResult(-1);
@@ -59,21 +74,24 @@ const NOT_FOUND = countResult(-1);
 const ONES = Uint8Array.from({ length: 256 }, (_zero, byte) => byte.toString(2).replaceAll('0', '').length);
 
 export const BITS = [
-  define('bit-set', {
-    commands: {
-      SETBIT: {
-        ...WRITES,
-        help: ['key offset 0|1', 'Sets a bit, and answers the previous one'],
-        args: [3, 3],
-        parse: parseSet,
+  ...inTwoVersions(
+    define('bit-set', {
+      commands: {
+        SETBIT: {
+          ...WRITES,
+          help: ['key offset 0|1', 'Sets a bit, and answers the previous one'],
+          args: [3, 3],
+          parse: parseSet,
+        },
       },
-    },
-    is: 'point-write',
-    fields: { ...field.ofKey, offset: field.number, bit: field.number },
-    peerRevision,
-    wholeValueBytes: (keys, write) => Math.max(bytesFor(write.offset + 1), valueLength(keys, write)),
-    run: setBit,
-  }),
+      is: 'point-write',
+      fields: { ...field.ofKey, offset: field.number, bit: field.number },
+      peerRevision,
+      wholeValueBytes: (keys, write) => wholeBitmapBytes(keys, write, bytesFor(write.offset + 1)),
+      run: setBit,
+    }),
+    PeerRevision.ChunkedBitmaps,
+  ),
   define('bit-get', {
     commands: {
       GETBIT: { ...fast(READS), help: ['key offset', 'A bit of a value'], args: [2, 2], parse: parseGet },
@@ -81,7 +99,7 @@ export const BITS = [
     is: 'point-read',
     fields: { ...field.ofKey, offset: field.number },
     peerRevision,
-    run: (keys, read) => countResult(bitAt(viewOf(keys, read), read.offset)),
+    run: (keys, read) => countResult(storedBit(keys, read, findString(keys, read))),
   }),
   define('bit-count', {
     commands: {
@@ -117,18 +135,21 @@ function parseSet([key, place, word]: readonly Uint8Array[], context: CommandCon
   const [offset, bit] = [parseOffset(place), parseInteger(word)];
   if (offset === null) return BAD_OFFSET;
   if (bit !== 0n && bit !== 1n) return invalid('bit is not an integer or out of range');
+  const type = knowsChunks(context) ? 'bit-set-v2' : 'bit-set';
   return (
     checkKeys([key], context) ??
     checkLength(bytesFor(offset + 1), context) ??
-    ask({ type: 'bit-set', bucket: context.bucket, key, offset, bit: Number(bit) })
+    ask({ type, bucket: context.bucket, key, offset, bit: Number(bit) })
   );
 }
 
-function setBit(keys: LiveKeys, { bucket, key, offset, bit }: RequestOf<'bit-set'>): Result {
-  const found = keys.findValue(bucket, key);
+function setBit(keys: LiveKeys, write: RequestOf<'bit-set'>): ResultOrWork {
+  const { bucket, key, offset, bit } = write;
+  const found = findString(keys, write);
+  const length = bytesFor(offset + 1);
+  if (writesChunks(write, found, length)) return setBitInChunk(keys, write, found);
   const before = found?.value ?? EMPTY;
   const previous = bitAt(before, offset);
-  const length = bytesFor(offset + 1);
   refuseLength(length);
   if (previous !== bit || length > before.length) {
     const value = padded(keys, before, length);
@@ -136,6 +157,32 @@ function setBit(keys: LiveKeys, { bucket, key, offset, bit }: RequestOf<'bit-set
     keys.put(bucket, key, value, found?.expiresAtMs ?? NEVER);
   }
   return countResult(previous);
+}
+
+function* setBitInChunk(
+  keys: LiveKeys,
+  write: RequestOf<'bit-set'>,
+  found: StoredValue | null,
+): Work<Result> {
+  const { offset, bit } = write;
+  const isInside = found !== null && offset < 8 * stringLength(found);
+  // Do not cut a plain string only to find that nothing changes.
+  if (isInside && found.tag !== CHUNKED_TAG && bitAt(found.value, offset) === bit) return countResult(bit);
+  const string = yield* ChunkedString.from(keys, write, found);
+  const byte = string.read(offset >>> 3, 1);
+  const previous = bitAt(byte, offset & 7);
+  if (previous !== bit || !isInside) {
+    byte[0] ^= (previous ^ bit) << (7 - (offset & 7));
+    string.write(offset >>> 3, byte);
+    yield* string.save();
+  }
+  yield string.takeCost();
+  return countResult(previous);
+}
+
+function storedBit(keys: LiveKeys, read: RequestOf<'bit-get'>, found: StoredValue | null): number {
+  if (found?.tag !== CHUNKED_TAG) return bitAt(found?.value ?? EMPTY, read.offset);
+  return bitAt(new ChunkedString(keys, read, found).read(read.offset >>> 3, 1), read.offset & 7);
 }
 
 function parseGet([key, place]: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -151,16 +198,31 @@ function parseCount([key, ...words]: readonly Uint8Array[], context: CommandCont
 }
 
 function* countBits(keys: LiveKeys, read: RequestOf<'bit-count'>): Work<Result> {
-  const value = viewOf(keys, read);
-  if (read.start < 0 && read.start > (read.end ?? -1)) return ZERO;
-  const { bytes } = cutRange(value, read, 0);
+  const found = findString(keys, read);
+  if (found === null || (read.start < 0 && read.start > (read.end ?? -1))) return ZERO;
   let count = 0;
-  yield* inSlices(bytes.length, (from, to) => {
-    let ones = 0;
-    for (let at = from; at < to; at++) ones += ONES[bytes[at]];
-    count += ones;
-  });
+  for (const { bytes, cost } of cutPieces(keys, found, spanOf(read, stringLength(found)), 0)) {
+    yield* inSlices(bytes.length, (from, to) => {
+      count += countOnes(bytes, from, to);
+    });
+    yield cost;
+  }
   return countResult(count);
+}
+
+/** Counts four bytes at a time: Hacker's Delight, section 5-1. */
+function countOnes(bytes: Uint8Array, from: number, to: number): number {
+  const view = new DataView(bytes.buffer, bytes.byteOffset);
+  let ones = 0;
+  let at = from;
+  for (; at + 4 <= to; at += 4) {
+    const word = view.getInt32(at, true);
+    const pairs = (word - ((word >>> 1) & 0x55555555)) | 0;
+    const nibbles = (pairs & 0x33333333) + ((pairs >>> 2) & 0x33333333);
+    ones += Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24;
+  }
+  for (; at < to; at++) ones += ONES[bytes[at]];
+  return ones;
 }
 
 function parseFind([key, word, ...words]: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -173,18 +235,25 @@ function parseFind([key, word, ...words]: readonly Uint8Array[], context: Comman
 }
 
 function* findBit(keys: LiveKeys, read: RequestOf<'bit-find'>): Work<Result> {
-  const found = keys.findValue(read.bucket, read.key);
+  const found = findString(keys, read);
   if (found === null) return read.bit === 0 ? ZERO : NOT_FOUND;
+  const span = spanOf(read, stringLength(found));
+  if (span.from >= span.to) return NOT_FOUND;
   const without = read.bit === 0 ? 0xff : 0;
-  const { bytes, firstByte } = cutRange(found.value, read, without);
-  if (bytes.length === 0) return NOT_FOUND;
-  let at = 0;
-  yield* inSlices(bytes.length, (_from, to) => {
-    while (at < to && bytes[at] === without) at++;
-  });
-  if (at < bytes.length) return countResult(8 * (firstByte + at) + Math.clz32(bytes[at] ^ without) - 24);
+  /** The first bit that no piece has covered so far. */
+  let uncovered = span.from;
+  for (const { offset, bytes, cost } of cutPieces(keys, found, span, without)) {
+    if (read.bit === 0 && uncovered < 8 * offset) break;
+    let at = 0;
+    yield* inSlices(bytes.length, (_from, to) => {
+      while (at < to && bytes[at] === without) at++;
+    });
+    if (at < bytes.length) return countResult(8 * (offset + at) + Math.clz32(bytes[at] ^ without) - 24);
+    uncovered = 8 * (offset + at);
+    yield cost;
+  }
   // A range without an end includes the zeros after the value.
-  return read.bit === 0 && read.end === null ? countResult(8 * found.length) : NOT_FOUND;
+  return read.bit === 0 && (uncovered < span.to || read.end === null) ? countResult(uncovered) : NOT_FOUND;
 }
 
 /** Parses `[start [end [BYTE|BIT]]]`. */
@@ -197,23 +266,29 @@ function parseRange([first, last, word, excess]: readonly Uint8Array[]): BitRang
   return isWord(word, 'BIT') ? { start, end, unit: 'bit' } : SYNTAX_ERROR;
 }
 
-/** Copies the bytes that the range touches. Their bits outside the range become those of `filler`. */
-function cutRange(
-  value: Uint8Array,
-  { start, end, unit }: BitRange,
-  filler: number,
-): { bytes: Uint8Array; firstByte: number } {
+function spanOf({ start, end, unit }: BitRange, length: number): Span {
   const unitBits = unit === 'bit' ? 1 : 8;
-  const units = (8 * value.length) / unitBits;
+  const units = (8 * length) / unitBits;
   const resolve = (index: number): number => (index < 0 ? Math.max(0, units + index) : index);
-  const from = resolve(start) * unitBits;
-  const to = Math.min(units, resolve(end ?? -1) + 1) * unitBits;
-  if (from >= to) return { bytes: EMPTY, firstByte: 0 };
-  const bytes = new Uint8Array(value.subarray(from >>> 3, bytesFor(to)));
-  const keep = (at: number, mask: number): void => {
-    bytes[at] = (bytes[at] & mask) | (filler & ~mask);
-  };
-  keep(0, 0xff >> (from & 7));
-  keep(bytes.length - 1, 0xff << (-to & 7));
-  return { bytes, firstByte: from >>> 3 };
+  return { from: resolve(start) * unitBits, to: Math.min(units, resolve(end ?? -1) + 1) * unitBits };
+}
+
+/** The pieces that the span touches. Their bits outside the span become those of `filler`. */
+function* cutPieces(
+  keys: LiveKeys,
+  found: StoredValue,
+  { from, to }: Span,
+  filler: number,
+): Generator<Piece> {
+  if (from >= to) return;
+  const [first, end] = [from >>> 3, bytesFor(to)];
+  for (const piece of piecesOf(keys, found, first, end)) {
+    const { offset, bytes } = piece;
+    const keep = (at: number, mask: number): void => {
+      bytes[at] = (bytes[at] & mask) | (filler & ~mask);
+    };
+    if (offset === first) keep(0, 0xff >> (from & 7));
+    if (offset + bytes.length === end) keep(bytes.length - 1, 0xff << (-to & 7));
+    yield piece;
+  }
 }

@@ -1,7 +1,6 @@
 /** Loops over the bytes of long values. The store's memory is invalid after a pause, so they work on copies. */
 
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
-import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
 
 const SLICE_BYTES = 64 * 1024;
@@ -16,11 +15,6 @@ export function* inSlices(length: number, visit: (from: number, to: number) => v
     visit(from, to);
     yield (to - from) / BYTES_PER_COST;
   }
-}
-
-/** A view of the key's string, valid until the next pause. A missing key is empty. @throws WrongType */
-export function viewOf(keys: LiveKeys, { bucket, key }: OfKey): Uint8Array {
-  return keys.findValue(bucket, key)?.value ?? EMPTY;
 }
 
 /** A copy of `value`, filled with zeros to at least `length` bytes. */

@@ -3,7 +3,6 @@
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
-import { PLAIN } from '../../kv/records/stored_value.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
@@ -81,8 +80,9 @@ function parse(args: readonly Uint8Array[], context: CommandContext): ClientComm
 function* compare(keys: LiveKeys, read: RequestOf<'common-subsequence'>): Work<Result> {
   const values: Uint8Array[] = [];
   for (const key of read.keys) {
-    const found = keys.find(read.bucket, key);
-    if (found !== null && found.tag !== PLAIN.tag)
+    const stored = keys.find(read.bucket, key);
+    const found = stored && keys.asString(stored);
+    if (stored !== null && found === null)
       return errorResult('invalid', 'The specified keys must contain string values');
     values.push(new Uint8Array(found?.value ?? EMPTY));
     yield recordCost(key.length, 2 * (found?.length ?? 0));

@@ -14,6 +14,7 @@ import type { Steps } from '../../vector/structure.ts';
 import type { IndexDefinition } from './catalogue.ts';
 import { Collection } from './collection.ts';
 import { embeddingIn, vectorIn } from './document.ts';
+import { documentAt, documentIn } from './indexed_document.ts';
 import { recallFields } from './recall.ts';
 import type { IndexScan } from './requests.ts';
 import { type Accepts, LOOKUP_WORK, Search, vectorIndexesOf } from './search.ts';
@@ -63,7 +64,7 @@ function* lastSkipped(reading: Reading, index: IndexDefinition, { spec }: Collec
   let lines = '';
   for (const key of vectorIndexesOf(reading)?.skipped.keysOf(index.id) ?? []) {
     const value = hasKey(reading.keys.state.shard, key)
-      ? reading.keys.find(index.bucket, key)?.copy()
+      ? documentAt(reading.keys, index.bucket, key)
       : undefined;
     const found = value && (yield* reading.run(embeddingIn(value, index.path, spec.dimensions)));
     if (found === undefined || !('why' in found)) continue;
@@ -101,7 +102,7 @@ function* search(
   if (backlog !== null) {
     yield* reading.each(backlog, function* (at) {
       const name = new Uint8Array(at.key().subarray(bucketPrefix(bucket).length));
-      const value = decodeStored(at.value()).copy();
+      const value = documentIn(reading.keys, decodeStored(at.value())).copy();
       reading.spend(LOOKUP_WORK + value.length);
       if (collection.sequenceOf(reading.view, name) !== 0) return;
       const found = yield* reading.run(vectorIn(value, path, dimensions));
@@ -116,7 +117,7 @@ function* search(
       { type: 'value', value: name },
       { type: 'double', value: scoreOf(metric, distance) },
     ];
-    const value = read.answer === 'values' ? reading.keys.find(bucket, name)?.copy() : undefined;
+    const value = read.answer === 'values' ? documentAt(reading.keys, bucket, name) : undefined;
     if (value !== undefined) items.push({ type: 'value', value });
     if (shard !== null) items.push({ type: 'double', value: distance });
     rows.push({ type: 'list', items });
@@ -136,7 +137,8 @@ function candidateFilterOf(reading: Reading, bucket: string, { filter, visible }
     // Attributes that are stored next to the vector may spare the lookup.
     const matched = attributes.length > 0 ? matches(attributes) : null;
     if (matched === false) return false;
-    const found = reading.keys.find(bucket, name);
+    const stored = reading.keys.find(bucket, name);
+    const found = stored && documentIn(reading.keys, stored);
     reading.spend(LOOKUP_WORK + (found?.length ?? 0));
     return found !== null && (matched ?? matches(found.value));
   };

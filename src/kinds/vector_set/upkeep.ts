@@ -8,6 +8,7 @@ import { assert } from '../../base/assert.ts';
 import { keyAfter, keysIn } from '../../kv/records/collections.ts';
 import { bucketPrefix, prefixRange } from '../../kv/records/key_space.ts';
 import type { Follower, FollowerHost } from '../../kv/records/kind.ts';
+import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { decodeStored } from '../../kv/records/stored_value.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import type { ApplyContext } from '../../kv/requests/operation.ts';
@@ -18,6 +19,7 @@ import { specProblem } from '../../vector/spec.ts';
 import { covers, type IndexDefinition } from './catalogue.ts';
 import { Collection, specOf } from './collection.ts';
 import { embeddingIn, stepsOf } from './document.ts';
+import { documentIn } from './indexed_document.ts';
 import { VectorIndexes } from './indexes.ts';
 import { collectionOfLive, isHeaderKey, lastNumberOf } from './records.ts';
 import { INDEXES_MAX, type IndexWrite } from './requests.ts';
@@ -159,13 +161,14 @@ export class VectorUpkeep implements Follower {
     const { id, bucket, path } = index;
     const { indexes } = this.#store;
     const collection = this.#collection(id);
+    const live = new LiveKeys(this.#store, this.#store.state);
     let read = 0;
     for (let bytes = 0; read < keys.length && bytes < bytesMax; read++) {
       const name = keys[read].subarray(bucketPrefix(bucket).length);
       const stored = this.#store.get(keys[read]);
-      const length = stored?.length ?? 0;
-      const found =
-        stored && (yield* embeddingIn(decodeStored(stored).copy(), path, collection.spec.dimensions));
+      const document = stored && documentIn(live, decodeStored(stored));
+      const length = Math.max(stored?.length ?? 0, document?.length ?? 0);
+      const found = document && (yield* embeddingIn(document.copy(), path, collection.spec.dimensions));
       bytes += length;
       if (found !== null && 'why' in found) {
         collection.skipped++;

@@ -59,6 +59,7 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   'set-if': ({ expiry }, { isGone }) =>
     isGone ? [DEL] : [['$', 'set'], ...(isTime(expiry) ? [['g', 'expire'] as const] : [])],
   'set-many': replaces('$', 'set'),
+  'bitmap-set-range': edits('$', 'setrange'),
   append: edits('$', 'append'),
   'set-range': edits('$', 'setrange'),
   add: edits('$', 'incrby'),

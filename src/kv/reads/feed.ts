@@ -10,11 +10,11 @@ import { utf8 } from '../../codec/bytes.ts';
 import { hasKey } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
 import { type Change, ChangeKind, type Journal } from '../journal.ts';
+import { readableString } from '../records/chunked_strings.ts';
 import { nameOf } from '../records/key_name.ts';
 import { bucketPrefix } from '../records/key_space.ts';
 import { kindOfValue } from '../records/kind.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
-import { PLAIN } from '../records/stored_value.ts';
 import { NO_VALUE } from '../requests/answers.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES, type LongRead } from '../requests/request.ts';
 import { errorResult, type Result } from '../requests/result.ts';
@@ -115,7 +115,8 @@ function answer(keys: LiveKeys, read: FeedRead, changes: readonly FeedChange[], 
       break;
     }
     const found = kind === ChangeKind.Drop ? null : keys.find(bucket, key);
-    bytes += (withTypes ? 5 : 4) * ITEM_BYTES + key.length + (found?.length ?? 0);
+    const string = found && readableString(keys, found);
+    bytes += (withTypes ? 5 : 4) * ITEM_BYTES + key.length + ((string ?? found)?.length ?? 0);
     if (bytes > ANSWER_BYTES_MAX) {
       return errorResult(
         'invalid',
@@ -127,7 +128,7 @@ function answer(keys: LiveKeys, read: FeedRead, changes: readonly FeedChange[], 
       { type: 'count', count: found?.revision ?? revision },
       word,
       kind === ChangeKind.Drop ? NO_VALUE : { type: 'value', value: key },
-      found?.tag !== PLAIN.tag ? NO_VALUE : { type: 'value', value: found.copy() },
+      string === null ? NO_VALUE : { type: 'value', value: string.copy() },
     ];
     if (withTypes)
       parts.push(found === null ? NO_VALUE : { type: 'value', value: utf8(kindOfValue(found).name) });

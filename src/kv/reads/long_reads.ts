@@ -35,6 +35,8 @@ export interface KeyCollector {
   /** Receives a live key. Returns `end` when the answer is complete. */
   take(key: Uint8Array, found: StoredValue, iterator: KeyValueIterator): 'more' | 'end';
   result(): Result;
+  /** Called when the scan ends or is cancelled. Idempotent. */
+  release?(): void;
 }
 
 /** Limits the bytes that one step of a scan reads: this many times the number of records that the step may read. */
@@ -84,10 +86,11 @@ export class Walk implements SteppedRead {
 
   cancel(): void {
     this.#iterator.close();
+    this.#gatherer.release?.();
   }
 
   #finish(): Result {
-    this.#iterator.close();
+    this.cancel();
     return this.#gatherer.result();
   }
 }

@@ -9,7 +9,7 @@ import type { OfKey } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 import type { Work } from '../work.ts';
 import type { KeyValueStore } from './key_value_store.ts';
-import type { Catalogue, LiveKeys, MachineState } from './live_keys.ts';
+import { type Catalogue, type LiveKeys, type MachineState, STRING_FORMS } from './live_keys.ts';
 import type { Head, StoredValue } from './stored_value.ts';
 import { KNOWN_TAGS, TAG_MAX, unknownKind } from './stored_value.ts';
 
@@ -20,6 +20,8 @@ export interface ValueKind {
   readonly name: string;
   /** Another form of the values of an earlier kind, whose name it has. */
   readonly isVariant?: true;
+  /** For a variant of strings: see `LiveKeys.asString`. */
+  readonly asString?: (keys: LiveKeys, found: StoredValue) => StoredValue;
   /** The first peer revision whose nodes know the kind. */
   readonly peerRevision: number;
   /** The bytes that MEMORY USAGE reports, without those of the key. */
@@ -99,6 +101,7 @@ export function installValueKind(kind: ValueKind): void {
   );
   KINDS.push(kind);
   KNOWN_TAGS.add(tag);
+  if (kind.asString !== undefined) STRING_FORMS.set(tag, kind.asString);
 }
 
 export function valueKinds(): readonly ValueKind[] {

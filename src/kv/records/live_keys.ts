@@ -76,6 +76,9 @@ export function wrongTypeResult(error: unknown): Result {
 
 const EMPTY = new Uint8Array(0);
 
+/** By tag: reads a string that is stored in another form as a plain one. `kind.ts` adds to it. */
+export const STRING_FORMS = new Map<number, (keys: LiveKeys, found: StoredValue) => StoredValue>();
+
 export class LiveKeys {
   readonly cells: Cells;
   readonly state: MachineState;
@@ -105,11 +108,22 @@ export class LiveKeys {
     return this.live(bucket, bytes);
   }
 
-  /** As `find`, for a command that works on one kind only. @throws WrongType */
+  /** As `find`, for a command that works on one kind only. @throws WrongType, and as `asString` */
   findValue(bucket: string, key: Uint8Array, tag = PLAIN.tag): StoredValue | null {
     const found = this.find(bucket, key);
-    if (found !== null && found.tag !== tag) throw new WrongType();
+    if (found !== null && found.tag !== tag) return this.#converted(found, tag);
     return found;
+  }
+
+  #converted(found: StoredValue, tag: number): StoredValue {
+    const string = tag === PLAIN.tag ? this.asString(found) : null;
+    if (string === null) throw new WrongType();
+    return string;
+  }
+
+  /** A string of any form as a plain one. Null for other kinds. @throws Refused if the string is longer than a value may be. */
+  asString(found: StoredValue): StoredValue | null {
+    return found.tag === PLAIN.tag ? found : (STRING_FORMS.get(found.tag)?.(this, found) ?? null);
   }
 
   /** Decodes the record of a key of `bucket`; null if the key has expired or was dropped. */

@@ -25,7 +25,7 @@ import {
   saveCatalogue,
 } from './collections.ts';
 import { isUserKey } from './key_space.ts';
-import type { KeyRange, KeyValueIterator, KeyValueStore } from './key_value_store.ts';
+import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from './key_value_store.ts';
 import type { Follower, FollowerHost } from './kind.ts';
 import { valueKinds } from './kind.ts';
 import type { Catalogue, MachineState } from './live_keys.ts';
@@ -44,6 +44,7 @@ export class Upkeep implements FollowerHost {
   readonly followers: readonly Follower[];
   /** The wrapped store. A caller that writes user keys to it must free their collections itself. */
   readonly unwatched: KeyValueStore;
+  readonly pin?: () => PinnedView;
   readonly #followerByTag = new Map<number, Follower>();
   /** The user keys that this entry has written and that `settle` must check. */
   #keys: Uint8Array[] = [];
@@ -52,6 +53,7 @@ export class Upkeep implements FollowerHost {
 
   constructor(store: KeyValueStore, state: MachineState) {
     this.unwatched = store;
+    if (store.pin !== undefined) this.pin = store.pin.bind(store);
     this.state = state;
     for (const { tag, follow } of valueKinds())
       if (follow !== undefined) this.#followerByTag.set(tag, follow(this));

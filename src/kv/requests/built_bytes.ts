@@ -1,5 +1,7 @@
 /** Estimates what a write stores beyond the bytes of its log entry, so that it cannot jump over a disk's reserve. */
+
 import { CorruptionError, DiskError } from '../../base/errors.ts';
+import { CHUNKED_TAG, PLAIN_BITMAP_BYTES_MAX, stringLength } from '../records/chunked_strings.ts';
 import { kindOfValue } from '../records/kind.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
 import type { StateMachine } from '../state_machine.ts';
@@ -9,6 +11,7 @@ import {
   type OfKey,
   type Point,
   type PointWrite,
+  type RequestOf,
   TRANSACTION_VALUE_BYTES_MAX,
   type Write,
 } from './request.ts';
@@ -47,22 +50,43 @@ export function builtBytes(write: Write | Point, machine: StateMachine): number 
       return paddingBytes(write, write.offset, machine);
     case 'bit-set':
       return paddingBytes(write, write.offset / 8, machine);
-    case 'bit-fields-change': {
-      const bits = write.accesses.reduce(
-        (end, { type, offset }) => (type === 'get' ? end : Math.max(end, offset)),
-        0,
-      );
-      return paddingBytes(write, bits / 8, machine);
-    }
+    case 'bit-set-v2':
+      return bitmapPaddingBytes(write, write.offset / 8, machine);
+    case 'bit-fields-change':
+      return paddingBytes(write, lastChangedByte(write), machine);
+    case 'bit-fields-change-v2':
+      return bitmapPaddingBytes(write, lastChangedByte(write), machine);
+    case 'bit-combine':
+      return write.operator === 'not' ? invertedBytes(write, machine) : bytesOfSources(write, machine);
     default:
       return BUILDING.has(write.type) ? bytesOfSources(write as Point, machine) : 0;
   }
 }
 
+function lastChangedByte({ accesses }: Pick<RequestOf<'bit-fields-change'>, 'accesses'>): number {
+  return accesses.reduce((end, { type, offset }) => (type === 'get' ? end : Math.max(end, offset)), 0) / 8;
+}
+
+/** A longer bitmap is stored in chunks, without its zeros. */
+function bitmapPaddingBytes(key: OfKey, offset: number, machine: StateMachine): number {
+  return offset < PLAIN_BITMAP_BYTES_MAX.value ? paddingBytes(key, offset, machine) : 0;
+}
+
 /** The zeros that fill the gap between the end of a value and an offset. */
 function paddingBytes({ bucket, key }: OfKey, offset: number, machine: StateMachine): number {
   if (offset <= UNCHECKED_PADDING_BYTES) return Math.ceil(offset);
-  return readBytes(machine, (keys) => Math.max(0, Math.ceil(offset) - bytesOfKey(keys, bucket, key)));
+  return readBytes(machine, (keys) => {
+    const found = keys.find(bucket, key);
+    return found?.tag === CHUNKED_TAG ? 0 : Math.max(0, Math.ceil(offset) - (found?.length ?? 0));
+  });
+}
+
+/** The zeros that chunks leave out become ones. */
+function invertedBytes({ bucket, keys: names }: RequestOf<'bit-combine'>, machine: StateMachine): number {
+  return readBytes(machine, (keys) => {
+    const found = keys.find(bucket, names[1]);
+    return found === null ? 0 : stringLength(found);
+  });
 }
 
 function bytesOfSources(point: Point, machine: StateMachine): number {

@@ -5,8 +5,8 @@
 
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../codec/bytes.ts';
+import { readableString } from '../records/chunked_strings.ts';
 import { LiveKeys } from '../records/live_keys.ts';
-import { PLAIN } from '../records/stored_value.ts';
 import { answerTooLong, tooManyBytesRead } from '../requests/answers.ts';
 import { operationOf, runPoint } from '../requests/operation.ts';
 import {
@@ -91,7 +91,8 @@ function holds(keys: LiveKeys, guard: Guard): boolean {
   const found = keys.find(guard.bucket, guard.key);
   assert(guard.type !== 'missing', 'the leader has decided the guards of missing keys');
   if (guard.type === 'value') {
-    const isEqual = found?.tag === PLAIN.tag && equalBytes(found.value, guard.value);
+    const string = found && readableString(keys, found);
+    const isEqual = string !== null && equalBytes(string.value, guard.value);
     return guard.is === '=' ? isEqual : !isEqual;
   }
   const difference = (found?.revision ?? 0) - guard.revision;

@@ -10,7 +10,7 @@ import type { ClientReply } from '../../client/reply_reader.ts';
 import { integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
 import { requireSuccess } from './bucket_link.ts';
 import type { Link, Warn } from './export_run.ts';
-import { isWrongType, readKinds } from './read_kinds.ts';
+import { needsKindExport, readKinds } from './read_kinds.ts';
 import type { Entry, KindRecord } from './record.ts';
 import { bulkOf } from './record.ts';
 
@@ -45,11 +45,11 @@ async function* readEntries(link: Link, keys: readonly Buffer[], warn: Warn): Pa
   const entries: Entry[] = [];
   const others = readKinds(
     link,
-    keys.filter((_key, at) => isWrongType(replies[3 * at + 2])),
+    keys.filter((_key, at) => needsKindExport(replies[3 * at + 2])),
     warn,
   );
   for (const [at, key] of keys.entries()) {
-    if (isWrongType(replies[3 * at + 2])) {
+    if (needsKindExport(replies[3 * at + 2])) {
       yield entries.splice(0);
       yield* (await others.next()).value ?? [];
       continue;

@@ -3,6 +3,7 @@
 import { assert } from '../../base/assert.ts';
 import { toError } from '../../base/errors.ts';
 import { KINDS } from '../../kinds/index.ts';
+import { READ_IN_PARTS } from '../../kinds/string/chunks.ts';
 import type {
   DefinitionExchange,
   Exporting,
@@ -28,11 +29,16 @@ export function isWrongType(reply: ReadReply): boolean {
   return reply.type === 'error' && reply.text.startsWith('WRONGTYPE ');
 }
 
+/** Whether the reply to GET says that the key holds no string, or a bitmap that is too long for one record. */
+export function needsKindExport(reply: ReadReply): boolean {
+  return isWrongType(reply) || (reply.type === 'error' && reply.text.endsWith(READ_IN_PARTS));
+}
+
 export function isWrongTypeError(error: unknown): boolean {
   return isWrongType({ type: 'error', text: toError(error).message });
 }
 
-/** Exports keys that hold no strings. Yields the pages of each key in turn. */
+/** Exports keys that GET cannot read. Yields the pages of each key in turn. */
 export async function* readKinds(
   link: Link,
   keys: readonly Buffer[],

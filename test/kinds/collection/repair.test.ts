@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { repairCollections } from '../../../src/kinds/collection/repair.ts';
@@ -12,9 +13,19 @@ import { runs } from '../../long.ts';
 import { Rig, TINY } from '../../lsm/rig.ts';
 import { CONTEXT } from '../../protocol/readable.ts';
 
-const READS = ['HGETALL h', 'LRANGE l 0 -1', 'SMEMBERS s', 'ZRANGE z 0 -1', 'XINFO STREAM x FULL', 'VCARD v'];
+const READS = [
+  'HGETALL h',
+  'LRANGE l 0 -1',
+  'SMEMBERS s',
+  'ZRANGE z 0 -1',
+  'XINFO STREAM x FULL',
+  'VCARD v',
+  'GET b',
+];
 
-beforeEach(() => setTinySizes(['tree-node-bytes', 'tree-inline-value-bytes']));
+beforeEach(() =>
+  setTinySizes(['tree-node-bytes', 'tree-inline-value-bytes', 'plain-bitmap-bytes', 'bitmap-chunk-bytes']),
+);
 afterEach(() => setTinySizes([]));
 
 function opened() {
@@ -22,7 +33,10 @@ function opened() {
   const machine = new StateMachine(store);
   const run = (line: string) => {
     const [verb, ...args] = line.split(' ').map(utf8);
-    const command = makeCommand(verb, args, CONTEXT);
+    const command = makeCommand(verb, args, {
+      ...CONTEXT,
+      commonRevision: () => PeerRevision.ChunkedBitmaps,
+    });
     if (command.verb !== 'ask') throw new Error(`not a request: ${line}`);
     const write = {
       type: 'transaction',
@@ -40,6 +54,7 @@ function opened() {
       run(`SADD s member${n + round}`);
       run(`ZADD z ${(n * (round + 2)) % 7} member${n}`);
       run(`XADD x ${n + 1}-0 field value`);
+      run(`BITFIELD b SET i64 ${400 + 90 * n} ${-1 - round}`);
       run(`VADD v VALUES 2 ${n} 1 e${n}`);
     }
     run('XGROUP CREATE x g 0');
@@ -79,7 +94,7 @@ it('a repair leaves no key that fails and no stray record, whichever records are
       write(2);
       for (const line of [...READS, 'ZPOPMIN z 9', 'XACK x g 1-0 4-0 8-0', 'XGROUP DELCONSUMER x g c1'])
         expect(run(line), line).toMatchObject({ type: 'transaction' });
-      run('DEL h l s z x v');
+      run('DEL h l s z x v b');
       expect(keysIn(store, { gte: memberRange(0).gte, lt: memberRange(99).lt })).toEqual([]);
       expect(loadCatalogue(store).sets).toBe(0);
     }),

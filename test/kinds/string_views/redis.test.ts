@@ -73,6 +73,81 @@ compareWithRedis('bit commands', {
   ),
 });
 
+const longKey = (random: SimRandom): string => random.pick(['a', 'b', 'c']);
+/** A bit near the length at which a string is cut into chunks, or near the end of a chunk, at tiny or normal sizes. */
+const nearBorder = (random: SimRandom): number =>
+  8 * random.pick([9, 21, 48, 48, 70, 2048, 16_384, 16_384, 18_432, 40_960]) + random.between(-70, 70);
+const byteNearBorder = (random: SimRandom): string => String(nearBorder(random) >> 3);
+const longRange = (random: SimRandom): string[] => {
+  const unit = random.pick(['BIT', 'BYTE']);
+  const end = (): number =>
+    random.chance(250) ? -random.below(200) : nearBorder(random) >> (unit === 'BIT' ? 0 : 3);
+  const start = end();
+  return [String(start), String(random.chance(400) ? start + random.below(90) : end()), unit];
+};
+const longAccess = (random: SimRandom, verb: string): string[] => [
+  verb,
+  random.pick(['u1', 'i5', 'u8', 'i32', 'u63', 'i64']),
+  String(nearBorder(random)),
+  ...(verb === 'GET' ? [] : [random.pick(['0', '0', '1', '-1', '-1', '1234567890123'])]),
+];
+/** Compares a binary reply through its hash. */
+const hashed = (verb: string, key: string, ...args: string[]): string[] => [
+  'EVAL',
+  `local r = redis.call('${verb}', KEYS[1], unpack(ARGV)) r = type(r) == 'table' and r[1] or r return type(r) == 'string' and redis.sha1hex(r)`,
+  '1',
+  key,
+  ...args,
+];
+
+compareWithRedis('bitmaps in chunks', {
+  commands: 700,
+  tinySizes: ['plain-bitmap-bytes', 'bitmap-chunk-bytes'],
+  draw: oneOf(
+    (random) => ['SETBIT', longKey(random), String(nearBorder(random)), bit(random)],
+    (random) => [
+      'BITFIELD',
+      longKey(random),
+      ...random.pick([[], ['OVERFLOW', 'FAIL']]),
+      ...times(random.between(1, 4), () => longAccess(random, random.pick(['GET', 'SET', 'INCRBY']))).flat(),
+    ],
+    (random) => ['BITCOUNT', longKey(random), ...longRange(random).slice(0, random.pick([0, 3, 3]))],
+    (random) => [
+      'BITPOS',
+      longKey(random),
+      bit(random),
+      ...longRange(random).slice(0, random.pick([0, 1, 3, 3])),
+    ],
+    oneOf(
+      (random) => ['GETBIT', longKey(random), String(nearBorder(random))],
+      (random) => ['BITFIELD_RO', longKey(random), ...longAccess(random, 'GET')],
+      (random) => [random.pick(['STRLEN', 'TYPE', 'PEXPIRETIME']), longKey(random)],
+      (random) => hashed('GETRANGE', longKey(random), ...longRange(random).slice(0, 2)),
+      (random) => hashed(random.pick(['GET', 'MGET']), longKey(random)),
+    ),
+    oneOf(
+      (random) => [
+        'BITOP',
+        random.pick(['AND', 'OR', 'XOR']),
+        ...times(random.between(2, 4), () => longKey(random)),
+      ],
+      (random) => ['BITOP', 'NOT', longKey(random), longKey(random)],
+      (random) => ['SETRANGE', longKey(random), byteNearBorder(random), text(random, 'az\0', 20)],
+      (random) => ['APPEND', longKey(random), text(random, 'az\0', 20)],
+      (random) => ['DEL', longKey(random)],
+      oneOf(
+        (random) => ['SET', longKey(random), text(random, 'az\0', 100), 'PXAT', '9000000000000'],
+        (random) => ['COPY', longKey(random), 'd', 'REPLACE'],
+        (random) => ['RENAME', 'd', longKey(random)],
+        (random) => hashed('GETEX', longKey(random), 'PXAT', '9000000000001'),
+        (random) => hashed('GETDEL', longKey(random)),
+        (random) => hashed('GETSET', longKey(random), 'short'),
+        (random) => [random.pick(['INCR', 'PFCOUNT', 'LLEN']), longKey(random)],
+      ),
+    ),
+  ),
+});
+
 const textKey = (random: SimRandom): string => rarely(random, ['list', 'none'], random.pick(['a', 'b', 'c']));
 
 compareWithRedis('LCS, SUBSTR and MOVE', {

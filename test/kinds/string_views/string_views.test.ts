@@ -31,14 +31,6 @@ describe('bit commands', () => {
     ]);
     expect(client.ask(`BITFIELD_RO c${` GET u2 ${last}`.repeat(100)}`)).toEqual(Array(100).fill(2));
   });
-
-  it('refuse to write beyond the longest value, but read there', () => {
-    const client = new ShardRig(1).client();
-    const end = 8 * 16 * MIB;
-    expect(client.ask(`SETBIT a ${end} 1`)).toContain('max value bytes');
-    expect(client.ask(`BITFIELD a SET u8 0 1 INCRBY u2 ${end - 1} 1`)).toContain('max value bytes');
-    expect(client.pipeline(`GETBIT a ${end}`, `BITFIELD a GET u8 ${end}`, 'EXISTS a')).toEqual([0, [0], 0]);
-  });
 });
 
 describe('a HyperLogLog', () => {

@@ -4,6 +4,7 @@ import { fromUtf8 } from '../../../codec/bytes.ts';
 import { MISSING } from '../../../kinds/collection/exchange.ts';
 import { LAYOUTS } from '../../../kinds/collection/stored_collection.ts';
 import { KINDS } from '../../../kinds/index.ts';
+import { BITMAP_EXCHANGE } from '../../../kinds/string/exchange.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import {
@@ -98,10 +99,7 @@ function* exportKey(key: Buffer, type: string, wrap: typeof withOmissions): Expo
 
 function* exportString(key: Buffer): Exporting {
   const length = integerOf((yield { ask: [['STRLEN', key]] })[0]);
-  if (length > DEFAULT_LIMITS.valueBytes) {
-    yield { warning: `the key '${printable(key)}' is left out: it has ${length} bytes (max value bytes)` };
-    return;
-  }
+  if (length > DEFAULT_LIMITS.valueBytes) return yield* BITMAP_EXCHANGE.exportKey(key);
   const [read, expiry] = yield { ask: ['GET', 'PEXPIRETIME'].map((verb) => [verb, key]) };
   const [value, ms] = [bulkOf(read), integerOf(expiry)];
   if (value === null || ms === MISSING) return;

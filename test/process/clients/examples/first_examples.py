@@ -1,4 +1,4 @@
-"""The first examples of redis-py's JSON and cache, and of Redis OM. The arguments are an example's name and a node's port."""
+"""The first examples of redis-py and Redis OM. The arguments are an example's name and a node's port."""
 
 import sys
 import time

@@ -1,0 +1,45 @@
+/**
+ * The export of a string that is too long for one value. Its records leave out the runs of zeros.
+ *
+ *     {"key":"b","bitmap":"begin"}
+ *     {"key":"b","bitmap":"extend","last_bit":4294967295}
+ *     {"key":"b","bitmap":"bytes","offset":25000000,"value_base64":"gA=="}
+ */
+
+import { integerOf } from '../../protocol/kind_exchange.ts';
+import { bytesOfReply, collectionExchange } from '../collection/exchange.ts';
+
+/** No record crosses a multiple of this, so equal strings have equal records. */
+const RECORD_BYTES = 4096;
+const PAGE_BYTES = 64 * RECORD_BYTES;
+
+export const BITMAP_EXCHANGE = collectionExchange({
+  marker: 'bitmap',
+  sizeVerb: 'STRLEN',
+  parts: {
+    // SETRANGE goes beyond the longest value only in a string that a bit command has made long.
+    extend: (key, fields) => ['SETBIT', key, fields.word('last_bit'), '0'],
+    bytes: (key, fields) => ['SETRANGE', key, fields.word('offset'), fields.word('value')],
+  },
+  *exportMembers(key, record, length) {
+    if (length > 0) yield { records: [record('extend', { last_bit: 8 * length - 1 })] };
+    for (let start = 0; start < length; start += PAGE_BYTES) {
+      const bit = integerOf((yield { ask: [['BITPOS', key, '1', String(start)]] })[0]);
+      if (bit < 0) return;
+      start = RECORD_BYTES * Math.floor(bit / 8 / RECORD_BYTES);
+      const [page] = yield { ask: [['GETRANGE', key, String(start), String(start + PAGE_BYTES - 1)]] };
+      const parts = [...partsOf(bytesOfReply(page))];
+      yield { records: parts.map(([at, value]) => record('bytes', { offset: start + at, value })) };
+    }
+  },
+});
+
+/** Cuts a page into the parts of its records, each without the zeros at its ends. */
+function* partsOf(page: Uint8Array): Generator<[at: number, bytes: Uint8Array]> {
+  for (let start = 0; start < page.length; start += RECORD_BYTES) {
+    let [from, to] = [start, Math.min(page.length, start + RECORD_BYTES)];
+    while (from < to && page[from] === 0) from++;
+    while (from < to && page[to - 1] === 0) to--;
+    if (from < to) yield [from, page.subarray(from, to)];
+  }
+}

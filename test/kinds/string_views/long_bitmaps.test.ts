@@ -1,0 +1,200 @@
+/** Bitmaps that are stored in chunks: their limits and costs, and the commands that know only strings. */
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { problemOfRecords } from '../../../sim/world/audit/records.ts';
+import { PeerRevision } from '../../../src/base/peer_revision.ts';
+import { setTinySizes } from '../../../src/base/sizes.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { isPoint } from '../../../src/kv/requests/operation.ts';
+import { StateMachine } from '../../../src/kv/state_machine.ts';
+import { makeCommand } from '../../../src/protocol/command_table.ts';
+import { Rig, TINY } from '../../lsm/rig.ts';
+import { CONTEXT } from '../../protocol/readable.ts';
+import { keyIn, ShardRig } from '../../shards/rig.ts';
+
+const MIB = 1024 * 1024;
+const LAST_BIT = 2 ** 32 - 1;
+const TOO_LONG = expect.stringMatching(/read it in parts with GETRANGE \(max value bytes\)$/);
+
+afterEach(() => void setTinySizes([]));
+
+/** A state machine without a node around it. `revision` is the peer revision that a command's parser may count on. */
+function opened() {
+  const store = new Rig('bitmaps').open({ ...TINY, memtableBytes: 16 * MIB });
+  const machine = new StateMachine(store);
+  const requestOf = (line: string, revision: number = PeerRevision.ChunkedBitmaps) => {
+    const [verb, ...args] = line.split(' ').map(utf8);
+    const command = makeCommand(verb, args, {
+      ...CONTEXT,
+      valueBytes: 16 * MIB,
+      commonRevision: () => revision,
+    });
+    return command.verb === 'ask' ? command.request : expect.fail(JSON.stringify(command));
+  };
+  const run = (line: string, revision?: number) => {
+    const point = requestOf(line, revision);
+    if (!isPoint(point)) return expect.fail(`not a point request: ${line}`);
+    const write = { type: 'transaction', guards: [], success: [point], failure: [] } as const;
+    const result = machine.applyWrite(store.appliedIndex + 1, { timeMs: 1, write }, 'wanted');
+    return result?.type === 'transaction' ? result.results[0] : expect.fail(JSON.stringify(result));
+  };
+  const writtenBy = (line: string, revision?: number): number => {
+    const put = vi.spyOn(store, 'put');
+    run(line, revision);
+    const bytes = put.mock.calls.reduce((sum, [key, value]) => sum + key.length + value.length, 0);
+    put.mockRestore();
+    return bytes;
+  };
+  return { store, machine, requestOf, run, writtenBy };
+}
+
+describe('a bitmap', () => {
+  it('has up to 2^32 bits, whose zeros take no space', () => {
+    const client = new ShardRig(1).client();
+    expect(
+      client.pipeline(
+        `SETBIT a ${LAST_BIT} 1`,
+        'SETBIT a 200000000 1',
+        `BITFIELD a INCRBY u8 ${LAST_BIT - 7} 2`,
+        `GETBIT a ${LAST_BIT}`,
+        'STRLEN a',
+        'TYPE a',
+        'BITCOUNT a',
+        'BITPOS a 1',
+        'BITPOS a 1 25000001',
+        'GETRANGE a -2 -1',
+        `SETBIT b ${LAST_BIT} 1`,
+        'BITOP XOR c a b',
+        'BITCOUNT c -2 -1 BIT',
+      ),
+    ).toEqual([0, 0, [3], 1, 512 * MIB, 'string', 3, 200_000_000, LAST_BIT - 1, '\0\x03', 0, 512 * MIB, 1]);
+    expect(client.ask('MEMORY USAGE a')).toBeLessThan(100);
+    expect(client.ask(`SETBIT a ${LAST_BIT + 1} 1`)).toContain('out of range');
+    for (const beyond of [`BITFIELD a SET u2 ${LAST_BIT} 1`, 'APPEND a x', `SETRANGE a ${512 * MIB} x`])
+      expect(client.ask(beyond)).toContain('max bitmap bytes');
+    expect(client.pipeline('BITOP NOT c a', 'BITCOUNT c')).toEqual([
+      expect.stringContaining('max built collection bytes'),
+      2,
+    ]);
+  });
+
+  it('writes as little for a change at any size, and frees its chunks with its key', () => {
+    const { store, run, writtenBy } = opened();
+    for (const [key, bytes] of [
+      ['small', 32 * 1024],
+      ['large', 8 * MIB],
+    ] as const) {
+      run(`SETBIT ${key} ${8 * bytes - 1} 1`);
+      run(`BITOP NOT ${key} ${key}`);
+      run(`SETBIT ${key} ${key === 'large' ? LAST_BIT : 0} 1`);
+      for (const change of [
+        `SETBIT ${key} ${4 * bytes} 0`,
+        `BITFIELD ${key} SET u8 99 0`,
+        `SETRANGE ${key} 999 x`,
+      ])
+        expect(writtenBy(change), change).toSatisfy((written: number) => written > 2048 && written < 4500);
+    }
+    expect(run('BITCOUNT large')).toEqual({ type: 'count', count: 64 * MIB - 13 });
+    run('DEL large');
+    run('SET small x');
+    expect(problemOfRecords(store)).toBeNull();
+  });
+
+  it('stays a plain string while a member lacks chunks, and earlier requests work on chunks', () => {
+    const { run, writtenBy } = opened();
+    const earlier = PeerRevision.ChunkedBitmaps - 1;
+    for (const beyond of [
+      `SETBIT a ${128 * MIB} 1`,
+      `BITFIELD a SET u1 ${128 * MIB} 1`,
+      `SETRANGE a ${16 * MIB} x`,
+    ])
+      expect(() => run(beyond, earlier)).toThrow('max value bytes');
+    expect(writtenBy('SETBIT a 800000 1', earlier)).toBeGreaterThan(100_000);
+    expect(writtenBy('BITFIELD a SET u1 1 1', earlier)).toBeGreaterThan(100_000);
+    run('PEXPIREAT a 9000');
+    for (const [change, revision] of [
+      ['SETBIT a 2 1'],
+      ['SETBIT a 3 1', earlier],
+      ['BITFIELD a SET u1 4 1', earlier],
+    ] as const)
+      expect(writtenBy(change, revision), change).toBeLessThan(100);
+    expect([run('BITCOUNT a'), run('PEXPIRETIME a')]).toMatchObject([{ count: 5 }, { count: 9000 }]);
+  });
+
+  it('does not disturb WATCH unless it changes', () => {
+    const client = new ShardRig(1).client();
+    const watched = (...commands: string[]) =>
+      client.pipeline('WATCH a', ...commands, 'MULTI', 'PING', 'EXEC').at(-1);
+    client.ask('SETRANGE a 100000 x');
+    const idle = ['SETBIT a 7 0', 'BITFIELD a SET u8 0 0', 'SETBIT a 800001 1'];
+    expect([watched(...idle), watched('SETBIT a 9 1'), watched(...idle)]).toEqual([['PONG'], null, ['PONG']]);
+  });
+});
+
+describe('a string in chunks', () => {
+  it('is a string to the commands that read whole values', () => {
+    setTinySizes(['plain-bitmap-bytes', 'bitmap-chunk-bytes']);
+    const client = new ShardRig(1).client();
+    const text = `{"v":[1,0],"pad":"${'x'.repeat(50)}"}`;
+    const [position] = client.ask('FEED $');
+    // The bit turns the 0 into a 1.
+    client.pipeline(['SET', 'k1', text], 'SETBIT k1 71 1', 'RPUSH list 1');
+    const changed = text.replace('0', '1');
+    expect(client.ask('MEMORY USAGE k1')).toBeGreaterThan(changed.length + 10);
+    expect(client.pipeline('GET k1', 'MGET k1', 'LCS k1 k1', 'SORT list GET k*', 'RANGE k l')).toEqual([
+      changed,
+      [changed],
+      changed,
+      [changed],
+      [null, ['k1', changed]],
+    ]);
+    expect(client.ask(`FEED ${position}`)[1][0].slice(2)).toEqual(['k1', changed]);
+    expect(client.ask('JGET k1 v')).toBe('[1,1]');
+    client.pipeline('VINDEX CREATE i ON default PREFIX k PATH v DIM 2 METRIC l2', 'SET k2 {"v":[1,0]}');
+    expect(client.ask('VSEARCH i K 1 VECTOR 1 1').flat()).toContain(changed);
+    const guarded = (value: string) => client.ask(`TXN IF VALUE k1 = ${value} THEN 2 STRLEN k1`)[0];
+    expect([guarded(changed), guarded(text)]).toEqual([1, 0]);
+    expect(client.pipeline(`SET k1 y IFEQ ${text}`, `SET k1 y IFEQ ${changed}`)).toEqual([null, 'OK']);
+  });
+
+  it('is refused by them if it is longer than a value, but stops no scan or feed', () => {
+    const client = new ShardRig(1).client();
+    const [position] = client.ask('FEED $');
+    client.pipeline(`SETBIT k1 ${128 * MIB} 1`, 'RPUSH list 1');
+    const reads = ['GET k1', 'MGET k1', 'GETDEL k1', 'SET k1 y GET', 'GETRANGE k1 0 -1', 'SORT list GET k*'];
+    expect(client.pipeline(...reads)).toEqual(reads.map(() => TOO_LONG));
+    expect(client.ask('RANGE k l')).toEqual([null, ['k1', null]]);
+    expect(client.ask(`FEED ${position}`)[1][0].slice(2)).toEqual(['k1', null]);
+    expect(client.ask('TXN IF VALUE k1 = x THEN 2 DEL k1')[0]).toBe(0);
+    expect(client.pipeline(`SETRANGE k1 ${20 * MIB} x`, `SETRANGE plain ${20 * MIB} x`)).toEqual([
+      20 * MIB + 1,
+      expect.stringContaining('max value bytes'),
+    ]);
+  });
+
+  it('appears in a page of RANGE as it was when the page began', () => {
+    setTinySizes(['plain-bitmap-bytes', 'bitmap-chunk-bytes', 'tree-inline-value-bytes']);
+    const { machine, requestOf, run } = opened();
+    const text = 'x'.repeat(60);
+    for (const line of ['SET a 1', `SET b ${text}`, 'SETBIT b 7 1']) run(line);
+    const range = requestOf('RANGE - +');
+    const page = machine.walk(range.type === 'range' ? range : expect.fail('RANGE is a scan'));
+    run('SETBIT b 15 1');
+    const items = ['a', '1', 'b', `y${text.slice(1)}`].map((word) => ({ value: utf8(word) }));
+    expect(page.step(1000)).toMatchObject({ items: [{ value: null }, { items }] });
+  });
+
+  it('goes to another shard or bucket, and survives a split', () => {
+    const rig = new ShardRig(3);
+    const [a, b, c] = [keyIn(0, 2), keyIn(1, 2), keyIn(0, 2, 'c')];
+    const client = rig.client();
+    client.pipeline(`SETBIT ${b} 800000 1`, `BITOP NOT ${b} ${b}`, `SETBIT ${b} ${LAST_BIT} 1`);
+    client.ask(`PEXPIREAT ${b} 9000000000000`);
+    rig.operate('SHARD SPLIT INTO 2');
+    expect(
+      client.pipeline(`RENAME ${b} ${a}`, `COPY ${a} ${b}`, `SETBIT ${b} 0 0`, `BITOP XOR ${c} ${a} ${b}`),
+    ).toEqual(['OK', 1, 1, 512 * MIB]);
+    expect(
+      client.pipeline(`BITCOUNT ${c}`, `MOVE ${b} 1`, 'SELECT 1', `BITCOUNT ${b}`, `PEXPIRETIME ${b}`),
+    ).toEqual([1, 1, 'OK', 800_007, 9_000_000_000_000]);
+  });
+});
