@@ -9,8 +9,11 @@ import { assert } from '../base/assert.ts';
 import type { Index } from '../log/entry.ts';
 import { KeyMap } from './records/key_map.ts';
 
-/** `Key`: the entry has put the key, and may have deleted it again. `Delete`: it has only deleted it, even if it was missing. */
-export const ChangeKind = { Key: 0, Drop: 1, Delete: 2 } as const;
+/**
+ * `Key`: the entry has put the key, and may have deleted it again. `Delete`: it has only deleted it, even if it was missing.
+ * `Sweep`: it has deleted expired members, and the key has kept its revision.
+ */
+export const ChangeKind = { Key: 0, Drop: 1, Delete: 2, Sweep: 3 } as const;
 export type ChangeKind = (typeof ChangeKind)[keyof typeof ChangeKind];
 
 export interface Change {

@@ -70,6 +70,20 @@ describe.skipIf(EARLIER === undefined)('a cluster with one node of the last rele
     expect(stored).toBeLessThanOrEqual(counts.length + errors.length);
   });
 
+  it('refuses the commands whose log entries that node could not apply', async () => {
+    const client = connect(cluster.ports[1]);
+    const lines = [
+      'JSON.SET j $ 1',
+      'HEXPIRE h 9 FIELDS 1 f',
+      'GEOSEARCHSTORE a b FROMLONLAT 0 0 BYRADIUS 1 m',
+      'CONFIG SET notify-keyspace-events KEA',
+      'CLIENT TRACKING ON',
+    ];
+    for (const [verb, ...args] of lines.map((line) => line.split(' ')))
+      await expect(client.call(verb, ...args), verb).rejects.toThrow('upgrade all nodes first');
+    await expect(client.setbit('bits', 2 ** 31, 1)).rejects.toThrow('max value bytes');
+  });
+
   it('refuses scripts across shards and the proxy, until that node is upgraded', async () => {
     await cluster.split(4);
     const refusals = await Promise.all(
@@ -80,7 +94,11 @@ describe.skipIf(EARLIER === undefined)('a cluster with one node of the last rele
     onTestFinished(async () => void (await proxy.end()));
     const application = new Redis(proxy.url);
     onTestFinished(() => application.disconnect());
-    await eventually('the refusal', 60_000, async () => proxy.log.includes('upgrade all nodes first') || null);
+    await eventually(
+      'the refusal',
+      60_000,
+      async () => proxy.log.includes('upgrade all nodes first') || null,
+    );
 
     await cluster.end(cluster.ports[0], 'SIGTERM');
     cluster.start(cluster.ports[0]);

@@ -13,6 +13,7 @@ import type { AnyValue } from '../../lsm/large_value.ts';
 import { sendsEvents } from '../events/event_flags.ts';
 import type { KeyEvent } from '../events/event_names.ts';
 import { notify } from '../events/key_events.ts';
+import { ChangeKind, type Journal } from '../journal.ts';
 import { loadCatalogue } from '../records/collections.ts';
 import { nameOf } from '../records/key_name.ts';
 import {
@@ -30,7 +31,7 @@ import {
 } from '../records/key_space.ts';
 import type { KeyValueStore } from '../records/key_value_store.ts';
 import { kindOfValue } from '../records/kind.ts';
-import type { LiveKeys, MachineState } from '../records/live_keys.ts';
+import { LiveKeys, type MachineState } from '../records/live_keys.ts';
 import { hasEnded, memberTimesOf, TIMED_TAG } from '../records/member_times.ts';
 import {
   collectionOf,
@@ -117,13 +118,18 @@ export function storedBuckets(store: KeyValueStore): string[] {
 }
 
 /** Deletes a bounded number of expired and dropped keys. Each `bytesPerKey` bytes of a value count as one more key. */
-export function sweep(store: Upkeep, keys: LiveKeys, bytesPerKey = Number.POSITIVE_INFINITY): void {
-  const left = sweepExpired(store, keys, bytesPerKey);
+export function sweep(
+  store: Upkeep,
+  keys: LiveKeys,
+  bytesPerKey = Number.POSITIVE_INFINITY,
+  journal?: Journal,
+): void {
+  const left = sweepExpired(store, keys, bytesPerKey, journal);
   if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
 }
 
 /** @returns how many more keys this tick may sweep. */
-function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number): number {
+function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number, journal?: Journal): number {
   const { nowMs } = keys.state;
   const due: Uint8Array[] = [];
   const iterator = store.iterator(expiryRange);
@@ -146,7 +152,7 @@ function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number): numbe
     store.delete(entry);
     if (bytes === null) continue;
     const found = decodeStored(bytes);
-    if (found.tag === TIMED_TAG) left -= sweepMembers(store, keys, key, found, Math.max(1, left));
+    if (found.tag === TIMED_TAG) left -= sweepMembers(store, keys, key, found, Math.max(1, left), journal);
     else sweepKey(store, keys, key, found);
   }
   keys.state.nextDueMs = firstExpiry(store);
@@ -160,6 +166,7 @@ function sweepMembers(
   key: Uint8Array,
   found: StoredValue,
   membersMax: number,
+  journal?: Journal,
 ): number {
   const { shard, nowMs } = keys.state;
   const times = memberTimesOf(found);
@@ -169,8 +176,13 @@ function sweepMembers(
   else if (shard !== null && isLocked(shard, nameOf(key))) keys.remember(key, nowMs + LOCKED_PAUSE_MS);
   else {
     notifyOfLive(keys, ['h', 'hexpired'], key, found.revision);
-    if (!hasEnded(times, nowMs))
-      return kindOfValue(found).sweepMembers?.(keys, userKeyOf(key), found, membersMax) ?? 0;
+    if (!hasEnded(times, nowMs)) {
+      // A feed would report the write under the key's revision, which it has passed.
+      const unjournaled = new LiveKeys(store, keys.state);
+      unjournaled.revision = keys.revision;
+      journal?.add(keys.revision, ChangeKind.Sweep, key);
+      return kindOfValue(found).sweepMembers?.(unjournaled, userKeyOf(key), found, membersMax) ?? 0;
+    }
     keys.cells.delete(key);
     notifyOfLive(keys, ['g', 'del'], key, found.revision);
   }

@@ -77,7 +77,7 @@ export function readFeed(keys: LiveKeys, keyJournal: Journal, appliedIndex: Inde
     }
     last = change.revision;
     const key = keyOf(change, start, prefix);
-    if (key === null) return 'more';
+    if (key === null || change.kind === ChangeKind.Sweep) return 'more';
     if (change.kind !== ChangeKind.Drop && !(visibility.shows(key) && hasKey(keys.state.shard, key)))
       return 'more';
     const name = change.kind === ChangeKind.Drop ? '' : `k${nameOf(key)}`;

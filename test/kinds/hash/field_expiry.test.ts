@@ -47,3 +47,13 @@ it('the expiries of fields go to another shard with their key', () => {
   rig.run(6000);
   expect(client.ask(`HGETALL ${to}`)).toEqual(['b', '2']);
 });
+
+it('a field that expires invalidates caches, but is no change for a feed', () => {
+  const rig = new ShardRig(1);
+  const [client, caching] = [rig.client(), rig.client()];
+  client.pipeline('HSET h a 1 b 2', 'HPEXPIRE h 500 FIELDS 1 a');
+  const [revision] = client.ask('FEED $');
+  caching.pipeline('HELLO 3', 'CLIENT TRACKING ON', 'HGETALL h');
+  rig.run(1000);
+  expect([client.ask(`FEED ${revision}`)[1], caching.poll()]).toEqual([[], ['invalidate', ['h']]]);
+});
