@@ -139,7 +139,7 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       const { store, keys, isErasing } = applying;
       const prunes = isErasing && pruneFrom !== undefined;
       const result: Result = prunes ? { type: 'value', value: pruneExpiryIndex(store, keys, pruneFrom) } : OK;
-      sweep(store, keys, isErasing ? SWEPT_BYTES_PER_KEY : undefined, applying.journal);
+      sweep(store, keys, applying.journal, isErasing ? SWEPT_BYTES_PER_KEY : undefined);
       sweepForeignKeys(applying);
       for (const follower of store.followers) yield* follower.catchUp();
       return result;

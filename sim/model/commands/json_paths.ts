@@ -136,8 +136,7 @@ class Document {
 
   select(path: string): Place[] {
     return stepsOf(path).reduce<Place[]>(
-      (places, step) =>
-        places.flatMap(({ value }) => stepsIn(value, step).map((one) => placeOf(value as Container, one))),
+      (places, step) => places.flatMap((place) => placesAfter(place, step)),
       [placeOf(this.#holder, 'root')],
     );
   }
@@ -150,6 +149,13 @@ function open(db: Database, key: string): Document | undefined {
 
 function placeOf(parent: Container, step: string | number): Place {
   return { parent, step, value: parent[step] };
+}
+
+/** As in RedisJSON, a filter tests a value that has no parts itself. */
+function placesAfter(place: Place, step: string): Place[] {
+  const { value } = place;
+  if (step === FILTER && typeof value === 'number') return value > 0 ? [place] : [];
+  return stepsIn(value, step).map((one) => placeOf(value as Container, one));
 }
 
 function stepsOf(path: string): string[] {

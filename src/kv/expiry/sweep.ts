@@ -121,15 +121,15 @@ export function storedBuckets(store: KeyValueStore): string[] {
 export function sweep(
   store: Upkeep,
   keys: LiveKeys,
+  journal: Journal,
   bytesPerKey = Number.POSITIVE_INFINITY,
-  journal?: Journal,
 ): void {
   const left = sweepExpired(store, keys, bytesPerKey, journal);
   if (left > 0) sweepDropped(store, keys, left, bytesPerKey);
 }
 
 /** @returns how many more keys this tick may sweep. */
-function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number, journal?: Journal): number {
+function sweepExpired(store: Upkeep, keys: LiveKeys, bytesPerKey: number, journal: Journal): number {
   const { nowMs } = keys.state;
   const due: Uint8Array[] = [];
   const iterator = store.iterator(expiryRange);
@@ -166,7 +166,7 @@ function sweepMembers(
   key: Uint8Array,
   found: StoredValue,
   membersMax: number,
-  journal?: Journal,
+  journal: Journal,
 ): number {
   const { shard, nowMs } = keys.state;
   const times = memberTimesOf(found);
@@ -180,7 +180,7 @@ function sweepMembers(
       // A feed would report the write under the key's revision, which it has passed.
       const unjournaled = new LiveKeys(store, keys.state);
       unjournaled.revision = keys.revision;
-      journal?.add(keys.revision, ChangeKind.Sweep, key);
+      journal.add(keys.revision, ChangeKind.Sweep, key);
       return kindOfValue(found).sweepMembers?.(unjournaled, userKeyOf(key), found, membersMax) ?? 0;
     }
     keys.cells.delete(key);
