@@ -20,6 +20,7 @@ import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
+import { HELD as LATER_TYPES } from '../fixtures/with_later_types.ts';
 import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
 import { HELD as SECOND_VERSIONS } from '../fixtures/with_second_versions.ts';
 import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
@@ -112,6 +113,7 @@ it.each([
   ['with-bundles', 'e316261', BUNDLES],
   ['with-origins', 'b5c2dc8', ORIGINS],
   ['with-spanning-scripts', 'b5c2dc8', SPANNING_SCRIPTS],
+  ['with-later-types', '799ecc1', LATER_TYPES],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
