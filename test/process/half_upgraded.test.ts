@@ -92,7 +92,7 @@ describe.skipIf(EARLIER === undefined)('a cluster with one node of the last rele
     expect(refusals).toEqual(cluster.ports.map(() => expect.stringContaining('CROSSSLOT')));
     const proxy = await ProxyProcess.start(cluster.ports.slice(1), '--timeout-ms', '500ms');
     onTestFinished(async () => void (await proxy.end()));
-    const application = new Redis(proxy.url);
+    const application = new Redis(proxy.url).on('error', () => {});
     onTestFinished(() => application.disconnect());
     await eventually(
       'the refusal',

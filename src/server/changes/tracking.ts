@@ -3,6 +3,7 @@
  * connection that may have missed an invalidation is closed, upon which clients empty their cache.
  */
 import { utf8 } from '../../codec/bytes.ts';
+import type { Clock } from '../../io/clock.ts';
 import type { FollowedChange } from '../../kv/reads/change_pages.ts';
 import { nameOf } from '../../kv/records/key_name.ts';
 import type { Result } from '../../kv/requests/result.ts';
@@ -10,6 +11,7 @@ import { NO_LIST, type Reply, replyOf } from '../../protocol/reply.ts';
 import { writeReply } from '../../protocol/reply_writer.ts';
 import type { ClientMemory, MemoryHolder } from '../front/client_memory.ts';
 import type { ClientState } from '../front/client_state.ts';
+import type { NodeOptions } from '../node_options.ts';
 import { UNREAD_MESSAGE_BYTES_MAX } from '../pubsub/delivery.ts';
 import type { Shards } from '../shards/shards.ts';
 import { ChangeFollower } from './change_follower.ts';
@@ -21,7 +23,8 @@ const CHANNEL = '__redis__:invalidate';
 
 /** What tracking uses of the node's front door. */
 interface Door {
-  readonly node: { readonly shards: Shards };
+  readonly node: { readonly shards: Shards; readonly options: Pick<NodeOptions, 'logger'> };
+  readonly clock: Clock;
   readonly memory: ClientMemory;
   readonly clients: ReadonlyMap<ClientState, MemoryHolder & { push?(bytes: Uint8Array): void }>;
 }
@@ -39,7 +42,7 @@ export class Tracking implements TrackerHost {
     this.#follower = new ChangeFollower({
       of: 'keys',
       shards: door.node.shards,
-      clock: door.node.shards.options.clock,
+      clock: door.clock,
       silenceMs: SILENCE_MS,
       isNeeded: () => this.#trackers.size > 0,
       onChanges: (changes) => this.#onChanges(changes),
@@ -115,7 +118,7 @@ export class Tracking implements TrackerHost {
 
   #closeAll(why: string): void {
     if (this.#trackers.size > 0)
-      this.#door.node.shards.options.logger.log('warn', 'tracking-closed', {
+      this.#door.node.options.logger.log('warn', 'tracking-closed', {
         clients: this.#trackers.size,
         why,
       });

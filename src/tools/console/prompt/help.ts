@@ -17,6 +17,8 @@ export const FOLDED_GROUPS = [
   'bits',
   'hyperloglog',
   'channels',
+  'json',
+  'geo',
 ];
 
 /** Lists the commands by group. */
