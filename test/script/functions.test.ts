@@ -46,6 +46,18 @@ it('a function works across shards and through the proxy, and takes effect once 
   expect(client.ask(`FCALL add 1 ${from} 1`)).toBe('-ERR Function not found');
 });
 
+it('a node without a leader does not queue a call of the version that it knows', () => {
+  const rig = new ShardRig(3);
+  const client = rig.client(1);
+  client.ask(version(1));
+  rig.client(2).ask(version(2));
+  for (const id of [2, 3]) rig.crash(id);
+  expect(client.pipeline('MULTI', 'FCALL version 0')).toEqual(['OK', expect.stringContaining('no leader')]);
+  for (const id of [2, 3]) rig.boot(id);
+  rig.run(3000);
+  expect(client.pipeline('EXEC', 'FCALL version 0')).toEqual([expect.stringContaining('EXECABORT'), 2]);
+});
+
 it('a function has the rights of its caller', () => {
   const rig = new ShardRig(1);
   const client = rig.client();

@@ -52,9 +52,13 @@ export function* runWithEvents(
   }
   const written = new Set<string>();
   keys.written = written;
-  const started = run();
-  const result = isWork(started) ? yield* started : started;
-  keys.written = null;
+  let result: Result;
+  try {
+    const started = run();
+    result = isWork(started) ? yield* started : started;
+  } finally {
+    keys.written = null;
+  }
   for (const [at, { bucket, key, before }] of watched.entries()) {
     if (!(hasTwoRoles(write) ? written.has(nameOf(key)) : written.delete(nameOf(key)))) continue;
     // The sweep will not find the record any more.

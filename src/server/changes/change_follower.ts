@@ -19,6 +19,8 @@ export interface FollowerOptions {
   readonly clock: Clock;
   /** Once this is false, the follower stops until the next `join`. */
   isNeeded(): boolean;
+  /** While earlier changes wait, no more are read. The journals bound what can pile up. */
+  isBusy(): boolean;
   onChanges(changes: readonly FollowedChange[]): void;
   /** Some changes are lost. */
   onGap(why: string): void;
@@ -108,7 +110,7 @@ export class ChangeFollower {
     if (changes.length > 0) this.#options.onChanges(changes.map(changeOf));
     // A page may have ended early.
     if (changes.length > 0 || result.type === 'error') this.#progress = -1;
-    if (changes.length >= PAGE_CHANGES && !this.#isStopped) this.#read();
+    if (changes.length >= PAGE_CHANGES && !this.#isStopped && !this.#options.isBusy()) this.#read();
   }
 
   #plan(): void {
@@ -129,10 +131,8 @@ export class ChangeFollower {
       if (this.#isReading) this.#plan();
     } else if (!isNeeded()) this.#place = null;
     else if (ageMs > silenceMs) this.#fail('this node has not reached the leaders');
-    else if (
-      !this.#isReading &&
-      (ageMs >= rereadMsOf(shards.map) || progressOf(shards.map, shards.first) !== this.#progress)
-    )
+    else if (this.#isReading || this.#options.isBusy()) this.#plan();
+    else if (ageMs >= rereadMsOf(shards.map) || progressOf(shards.map, shards.first) !== this.#progress)
       this.#read();
     else this.#plan();
   };

@@ -9,7 +9,7 @@ import { nameOf } from '../../kv/records/key_name.ts';
 import type { MachineState } from '../../kv/records/live_keys.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { databaseOfBucket } from '../../protocol/databases.ts';
-import type { PubSub } from '../pubsub/pubsub.ts';
+import { BACKLOG_BYTES, type PubSub } from '../pubsub/pubsub.ts';
 import type { Scope } from '../pubsub/question.ts';
 import type { Subscriber } from '../pubsub/subscriber.ts';
 import type { Shards } from '../shards/shards.ts';
@@ -40,6 +40,7 @@ export class Notifications {
       shards,
       clock,
       isNeeded: () => this.#isNeeded,
+      isBusy: () => pubsub.delivery.waitingBytes > BACKLOG_BYTES,
       onChanges: (events) => {
         for (const event of events) this.#publish(event);
       },

@@ -29,6 +29,7 @@ export interface TrackerHost {
 
 /** Beyond this, the oldest keys are invalidated. */
 const TRACKED_BYTES_MAX = 32 * 1024 * 1024;
+const FREED_BYTES = TRACKED_BYTES_MAX / 16;
 const KEY_OVERHEAD_BYTES = 320;
 
 export class Tracker {
@@ -68,7 +69,7 @@ export class Tracker {
   }
 
   /** `flush` must follow. */
-  invalidate(name: string, key: Uint8Array): void {
+  invalidate(key: Uint8Array, name = nameOf(key)): void {
     this.#forget(name);
     if (!this.#unanswered.has(name)) this.#due.push(key);
     else if (this.#held !== 'all') this.#held.push(key);
@@ -89,7 +90,7 @@ export class Tracker {
   }
 
   /** Whether it is a broadcast, and has the key. */
-  covers(key: Uint8Array): boolean {
+  #covers(key: Uint8Array): boolean {
     return this.options.prefixes.some(
       (prefix) => prefix.length <= key.length && prefix.every((byte, at) => byte === key[at]),
     );
@@ -103,6 +104,7 @@ export class Tracker {
     if (request.type === 'transaction')
       for (const point of [...request.success, ...request.failure]) this.#visit(point);
     else if (request.type === 'program') for (const step of request.steps) this.#visit(step);
+    else if (request.type === 'drop-bucket' || request.type === 'drop-all') this.invalidateAll();
     else if (request.type === 'session-write') this.#visit(request.write);
     else if (request.type === 'script' || isPoint(request)) {
       const writes = request.type === 'script' ? request.mode === 'write' : isWrite(request);
@@ -115,18 +117,19 @@ export class Tracker {
   /** The feed would report the client's own write only after its reply. */
   #onWrite(key: Uint8Array): void {
     const name = nameOf(key);
-    if (this.options.isNoLoop || !(this.#keys.has(name) || this.covers(key))) return;
-    this.invalidate(name, key);
+    if (this.options.isNoLoop || !(this.#keys.has(name) || this.#covers(key))) return;
+    this.invalidate(key, name);
     this.flush();
   }
 
   #onRead(key: Uint8Array, read: Request): void {
     const { mode } = this.options;
-    if (mode === 'broadcast' ? !this.covers(key) : mode !== 'all' && this.isOpted !== (mode === 'in')) return;
+    if (mode === 'broadcast' ? !this.#covers(key) : mode !== 'all' && this.isOpted !== (mode === 'in'))
+      return;
     const name = nameOf(key);
     this.#unanswered.add(name);
     // A stale read may show a value whose change the feed has passed already.
-    if ('terms' in read && read.terms?.consistency === 'stale') this.invalidate(name, key);
+    if ('terms' in read && read.terms?.consistency === 'stale') this.invalidate(key, name);
     else if (mode !== 'broadcast' && !this.#keys.has(name)) this.#track(name, key.slice());
   }
 
@@ -135,9 +138,11 @@ export class Tracker {
     table.set(name, (table.get(name) ?? new Set()).add(this));
     this.#keys.set(name, key);
     this.bytes += bytesOf(name);
-    for (const oldest of this.#keys) {
-      if (this.bytes <= TRACKED_BYTES_MAX) break;
-      this.invalidate(...oldest);
+    if (this.bytes <= TRACKED_BYTES_MAX) return;
+    // A new iterator passes all deleted entries, so it must not be made for each key.
+    for (const [oldest, bytes] of this.#keys) {
+      if (this.bytes <= TRACKED_BYTES_MAX - FREED_BYTES) break;
+      this.invalidate(bytes, oldest);
     }
   }
 

@@ -23,6 +23,8 @@ export const clientTracking: TaskHandler = ([state, ...words], client, door, don
   if (target === undefined) return done(errorReply('The client ID you want redirect to does not exist'));
   if ([client, target].some((one) => door.clients.get(one)?.push === undefined))
     return done(errorReply('CLIENT TRACKING needs a connection of a Redis client to a node'));
+  if (client.group !== door.node.first)
+    return done(errorReply('CLIENT TRACKING works only in the first group'));
   const before = client.tracker?.options ?? { ...options, prefixes: [] };
   const modes = new Set([before.mode, options.mode]);
   if (modes.size > 1 && (modes.has('broadcast') || !modes.has('all')))

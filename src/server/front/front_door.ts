@@ -99,7 +99,7 @@ export class FrontDoor {
   readonly sentinelAskers = new SentinelAskers();
   readonly scriptChecks: ScriptChecks;
   /** Each client with its session. `end` closes a session after its pending replies. `push` writes between two replies. */
-  readonly clients = new Map<ClientState, MemoryHolder & { end(): void; push?(bytes: Uint8Array): void }>();
+  readonly clients = new Map<ClientState, MemoryHolder & { end(): void; push?(bytes: Uint8Array): number }>();
   readonly startedAtMs: number;
   readonly startedAtWallMs: number;
   readonly commandRate: RateMeter;

@@ -1,5 +1,5 @@
 /** The FUNCTION commands. The error messages are Redis'. */
-import { Glob } from '../../kv/reads/glob.ts';
+import { GLOB_REST_BYTES_MAX, Glob } from '../../kv/reads/glob.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { bytesOf, itemsOf } from '../../kv/shard/division.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
@@ -81,7 +81,9 @@ function list(libraries: readonly Library[], args: readonly Uint8Array[]): Reply
   for (let at = 0; at < args.length; at++) {
     if (isWord(args[at], 'WITHCODE')) withCode = true;
     else if (isWord(args[at], 'LIBRARYNAME') && at + 1 < args.length) {
-      const glob = new Glob(args[++at]);
+      if (args[++at].length > GLOB_REST_BYTES_MAX)
+        return errorReply(`the pattern has over ${GLOB_REST_BYTES_MAX} bytes (max pattern bytes)`);
+      const glob = new Glob(args[at]);
       shown = shown.filter(({ name }) => glob.matches(bytesOfText(name)));
     } else return errorReply(`Unknown argument ${printable(args[at])}`);
   }

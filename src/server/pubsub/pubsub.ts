@@ -26,7 +26,7 @@ import { Subscriptions } from './subscriptions.ts';
 /** The longest wait for a peer's answer. A peer that has been silent for this long is not waited for. */
 const WAIT_MS = 500;
 /** Above this backlog, scripts wait for their messages too, which slows them down. */
-const BACKLOG_BYTES = 1024 * 1024;
+export const BACKLOG_BYTES = 1024 * 1024;
 const LOG_PAUSE_MS = 10_000;
 
 export interface PubSubOptions extends DeliveryOptions {

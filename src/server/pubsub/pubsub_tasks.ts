@@ -1,13 +1,15 @@
 /** The handlers of SUBSCRIBE, UNSUBSCRIBE and their variants, and of PUBSUB. */
+import { describeDenial } from '../../access/rights.ts';
 import { nameOf } from '../../kv/records/key_name.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { bytesOf, countOf, itemsOf } from '../../kv/shard/division.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import type { PubSubTaskName } from '../../protocol/command.ts';
-import { errorReply, failureReply, type Reply, replyOf } from '../../protocol/reply.ts';
+import { codedReply, errorReply, failureReply, type Reply, replyOf } from '../../protocol/reply.ts';
 import { ALLOWANCE_BYTES, MEMORY_FULL } from '../front/client_memory.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { TaskHandler } from '../front/front_door.ts';
+import { NO_AUTH } from '../handlers/login_commands.ts';
 import type { PubSub } from './pubsub.ts';
 import type { Question, Scope } from './question.ts';
 import { Subscriber } from './subscriber.ts';
@@ -22,9 +24,14 @@ const PREFIXES = { channel: '', pattern: 'p', shard: 's' };
 function subscribe(scope: Scope): TaskHandler {
   const add = addSubscriptions(scope);
   return (names, client, door, done) =>
-    door.notifications.prepare(scope, names, (failure) =>
-      failure === null ? add(names, client, door, done) : done(plainAnswer(failure)),
-    );
+    door.notifications.prepare(scope, names, (failure) => {
+      // The user may have been changed meanwhile.
+      const denial =
+        scope === 'pattern' ? client.rights?.checkPatterns(names) : client.rights?.checkChannels(names);
+      if (failure !== null) done(plainAnswer(failure));
+      else if (denial === null) add(names, client, door, done);
+      else done(denial === undefined ? NO_AUTH : codedReply('NOPERM', describeDenial(denial)));
+    });
 }
 
 /** Subscribes to all names or to none. The reply is written in the same turn, so no message precedes it. */

@@ -406,6 +406,8 @@ export class Conversation {
         // A watched revision is valid only in the group that it was read from.
         if (this.#transaction?.isWatching === true)
           return errorReply('GROUP between WATCH and EXEC: UNWATCH first');
+        if (client.tracker !== null)
+          return errorReply('GROUP while CLIENT TRACKING is on: turn it off first');
         client.group = found;
         return OK;
       }

@@ -26,17 +26,20 @@ export class Preparation {
     return command.verb !== 'ask' && (this.#needsFunctions(command) || this.#cursors.isNeeded(command));
   }
 
-  /** @param done Gets the result of confirming the users, or a failure. */
-  start(command: ClientCommand, done: (confirmation: Result | null) => void): void {
+  /** @param done Gets the result of confirming the users, if any, and the command to go on with. */
+  start(command: ClientCommand, done: (confirmation: Result | null, command: ClientCommand) => void): void {
     const { wait } = this.#client;
-    const [parsedBytes, { receivedBytes }] = [this.#parsedBytes, this.#reader];
+    const { receivedBytes } = this.#reader;
     const onFunctions = (result: Result): void => {
-      this.#confirmedBytes = result.type === 'error' ? parsedBytes : receivedBytes;
-      done(result);
+      if (result.type !== 'error') this.#confirmedBytes = receivedBytes;
+      // The call must not be looked up in an old copy, nor be queued.
+      if (result.type === 'error')
+        done(null, { verb: 'invalid', message: result.message, code: 'unavailable', fatal: false });
+      else done(result, command);
     };
     if (this.#needsFunctions(command)) this.#door.confirm('functions', onFunctions, wait);
-    else if (this.#cursors.isNeeded(command)) this.#cursors.start(command, () => done(null));
-    else this.#door.confirm('users', done, wait);
+    else if (this.#cursors.isNeeded(command)) this.#cursors.start(command, () => done(null, command));
+    else this.#door.confirm('users', (result) => done(result, command), wait);
   }
 
   get #parsedBytes(): number {

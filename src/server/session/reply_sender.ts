@@ -95,10 +95,13 @@ export class ReplySender {
     return following;
   }
 
-  /** Writes a push, which must not come inside a long answer. */
-  push(bytes: Uint8Array): void {
-    if (this.isBusy) this.#replies[this.#replies.length - 1].following.push(bytes);
-    else if (!this.#isStopped) this.#client.connection.write(bytes);
+  /** Writes a push, which must not come inside a long answer. Returns how many bytes the client has not read. */
+  push(bytes: Uint8Array): number {
+    const { connection } = this.#client;
+    const following = this.#replies.at(-1)?.following;
+    if (following !== undefined) following.push(bytes);
+    else if (!this.#isStopped) connection.write(bytes);
+    return connection.bufferedBytes + this.heldBytes;
   }
 
   /** Fetches the next piece, if the connection can take it. */

@@ -140,8 +140,8 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#connection.destroy();
   }
 
-  push(bytes: Uint8Array): void {
-    this.#sender.push(bytes);
+  push(bytes: Uint8Array): number {
+    return this.#sender.push(bytes);
   }
 
   /** Takes no more commands, and closes the connection when the current batch is answered. */
@@ -314,7 +314,8 @@ export class Session implements ConnectionHandler, MemoryHolder {
 
   #prepare(command: ClientCommand): void {
     this.#inFlight = 'request';
-    this.#preparation.start(command, (confirmation) => {
+    this.#preparation.start(command, (confirmation, prepared) => {
+      this.#blocked = prepared;
       this.#inFlight = 'nothing';
       this.#confirmation = confirmation;
       if (!this.#isProceeding) this.#door.clock.later(this.#proceed);

@@ -116,3 +116,19 @@ it('a subscriber of the proxy hears each event once while nodes restart', () => 
   rig.restartAll((id) => expect(writer.ask(`INCR n${id}`)).toBe(1));
   expect(heardBy(subscriber)).toEqual(['incrby n1', 'incrby n2', 'incrby n3']);
 });
+
+it('a user who loses the channels while subscribing hears nothing', () => {
+  for (let delayMs = 0; delayMs < 5; delayMs++) {
+    const rig = started(3);
+    const [operator, client] = [rig.client(rig.leader()), rig.client((rig.leader() % 3) + 1)];
+    operator.ask('ACL SETUSER u on nopass allchannels +@all');
+    client.ask('AUTH u any');
+    operator.send('ACL SETUSER u resetchannels');
+    rig.run(delayMs);
+    client.send('PSUBSCRIBE __keyevent@*');
+    rig.run(200);
+    rig.client().ask('SET secret 1');
+    rig.run(200);
+    expect(client.raw.take()).not.toContain('secret');
+  }
+});

@@ -104,3 +104,19 @@ it('RESET ends the tracking, and the proxy refuses it', () => {
   expect(invalidated(rig, client)).toEqual([]);
   expect(rig.application().ask('CLIENT TRACKING ON')).toContain('does not work through the proxy');
 });
+
+it("a client's own flush invalidates before its reply", () => {
+  const client = tracking(new ShardRig(1));
+  client.ask('GET k');
+  expect([client.ask('FLUSHALL'), client.next()]).toEqual([['invalidate', null], 'OK']);
+});
+
+it('the oldest keys are invalidated when a client tracks too many', () => {
+  const rig = new ShardRig(1);
+  const client = tracking(rig);
+  const keys = Array.from({ length: 280 }, (_none, at) => `${at}`.padEnd(60_000, '-'));
+  client.ask(['MGET', ...keys]);
+  const oldest = invalidated(rig, client).map((key) => Number.parseInt(`${key}`, 10));
+  expect(oldest).toContain(0);
+  expect(Math.max(...oldest)).toBeLessThan(30);
+});
