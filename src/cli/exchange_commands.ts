@@ -3,6 +3,7 @@
 import { parseAddresses } from '../base/address.ts';
 import type { TransferOptions } from '../tools/exchange/transfer.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
+import { NOT_ALL_COPIED } from './exit_status.ts';
 import { given, givenPath } from './given.ts';
 import { choiceOption, seconds, textOption } from './options.ts';
 import { describeBytes, Progress } from './progress.ts';
@@ -27,7 +28,7 @@ const LINK_FLAGS = {
 export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
   {
     name: 'export',
-    summary: 'Write a bucket as JSON lines or as Redis commands',
+    summary: 'Write a bucket as JSON lines, Redis commands or an RDB file',
     usage: 'envelopedb export [FILE|-] [options]',
     positionals: [
       {
@@ -39,18 +40,19 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
     options: {
       format: choiceOption(
         'FORMAT',
-        ['jsonl', 'redis'],
-        'JSON lines, or commands for redis-cli --pipe',
+        ['jsonl', 'redis', 'rdb'],
+        'JSON lines, commands for redis-cli --pipe, or a file that Redis loads',
         'jsonl',
       ),
       prefix: textOption('PREFIX', 'Only keys that start with this'),
       ...LINK_FLAGS,
+      bucket: textOption('NAME', 'The bucket (default; in an RDB file, those of all databases)'),
     },
     run: runExport,
   },
   {
     name: 'import',
-    summary: 'Read JSON or Redis commands into a bucket, or copy a running Redis',
+    summary: 'Read JSON, Redis commands or an RDB file, or copy a running Redis',
     usage: 'envelopedb import FILE|-|--from URL [options]',
     positionals: [
       {
@@ -62,9 +64,15 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
     options: {
       key: textOption('FIELD', 'Store each JSON object whole, with this field as its key'),
       from: textOption('URL', 'Copy this Redis: redis[s]://[user:password@]host[:port][/database]'),
+      follow: { type: 'flag', description: 'After the copy, keep applying the writes of that Redis' },
+      finish: {
+        type: 'flag',
+        description: 'Follow until its writers pause, compare both sides, and end the move',
+      },
+      'from-master': textOption('NAME', 'Which master to copy, if --from names a Sentinel with several'),
       ...FROM_FLAGS,
       ...LINK_FLAGS,
-      bucket: textOption('NAME', "The bucket (default; with --from, the database's own)"),
+      bucket: textOption('NAME', "The bucket (default; from Redis, the database's own)"),
     },
     run: runImport,
   },
@@ -73,12 +81,14 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
 async function runExport(values: Values, [file = '-']: readonly string[]): Promise<void> {
   const { exportBucket } = await import('../tools/exchange/transfer.ts');
   const options = optionsOf(values, file);
-  const format = values.format === 'redis' ? 'redis' : 'jsonl';
+  const format = values.format === 'redis' || values.format === 'rdb' ? values.format : 'jsonl';
   const prefix = String(values.prefix);
   const keys = await withProgress('exporting', (onProgress) =>
     exportBucket({ ...options, format, prefix, onProgress }),
   );
-  if (keys !== null) process.stderr.write(`exported ${counted(keys, 'key')} from bucket ${options.bucket}\n`);
+  const from =
+    format === 'rdb' && options.isBucketNamed !== true ? 'all databases' : `bucket ${options.bucket}`;
+  if (keys !== null) process.stderr.write(`exported ${counted(keys, 'key')} from ${from}\n`);
 }
 
 async function runImport(values: Values, [file]: readonly string[]): Promise<void> {
@@ -88,14 +98,23 @@ async function runImport(values: Values, [file]: readonly string[]): Promise<voi
     const { importRedis } = await import('./import_redis.ts');
     return await importRedis(values, optionsOf(values, '-'));
   }
+  if (values.follow === true || values.finish === true)
+    throw new UsageError('--follow and --finish need --from');
   if (file === undefined) throw new UsageError('FILE is missing');
   const { importBucket } = await import('../tools/exchange/transfer.ts');
   const options = optionsOf(values, file);
   const keyField = String(values.key) || null;
-  const records = await withProgress('importing', (onProgress) =>
+  const imported = await withProgress('importing', (onProgress) =>
     importBucket({ ...options, keyField, onProgress }),
   );
-  process.stderr.write(`imported ${counted(records, 'record')} into bucket ${options.bucket}\n`);
+  const lines =
+    typeof imported === 'number'
+      ? [`imported ${counted(imported, 'record')} into bucket ${options.bucket}`]
+      : imported.map(
+          ({ number, bucket, keys }) =>
+            `read ${counted(keys, 'key')} of database ${number} into bucket ${bucket}`,
+        );
+  process.stderr.write(`${lines.join('\n') || 'the file has no keys'}\n`);
 }
 
 function optionsOf(values: Values, file: string): Omit<TransferOptions, 'onProgress'> {
@@ -103,6 +122,10 @@ function optionsOf(values: Values, file: string): Omit<TransferOptions, 'onProgr
     path: STANDARD_STREAMS.includes(file) ? null : givenPath(file),
     addresses: given('--node', parseAddresses(String(values.node))),
     bucket: String(values.bucket).trim() || 'default',
+    isBucketNamed: String(values.bucket).trim() !== '',
+    onOmission: () => {
+      process.exitCode = NOT_ALL_COPIED;
+    },
     access: accessOf(values),
     timeoutMs: 1000 * Number(values.timeout),
   };

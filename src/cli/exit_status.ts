@@ -2,6 +2,8 @@
 import { DiskError } from '../base/errors.ts';
 
 const FAILURE = 1;
+/** A copy has ended, but lacks something or differs. */
+export const NOT_ALL_COPIED = 3;
 /** `EX_IOERR` of sysexits.h. */
 const DISK_FAILED = 74;
 /** The errors of a failed disk. EROFS is one, because a file system remounts read-only after a failed metadata write. */

@@ -1,7 +1,9 @@
 /** `envelopedb import --from URL`: reads its options, and reports on standard error. */
 
+import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { escapeBytes } from '../tools/console/escape.ts';
+import { type FollowStatus, followRedis, RESUMABLE } from '../tools/exchange/follow/follow_redis.ts';
 import {
   INCOMPLETE,
   importFromRedis,
@@ -11,13 +13,12 @@ import { counted } from '../tools/exchange/from_redis/omissions.ts';
 import { parseRedisUrl, type RedisPlace } from '../tools/exchange/from_redis/redis_url.ts';
 import { exitOnSignal } from '../tools/exchange/transfer.ts';
 import { UsageError, type Values } from './args.ts';
-import { Progress } from './progress.ts';
+import { NOT_ALL_COPIED } from './exit_status.ts';
+import { describeBytes, Progress } from './progress.ts';
 import { readOptionFile } from './security_flags.ts';
 
 type Target = Pick<RedisImportOptions, 'addresses' | 'access' | 'timeoutMs'>;
 
-/** The exit status when the copy has ended, but is not the same as Redis. */
-const DIFFERS = 3;
 const DIFFERENCES_SHOWN = 100;
 const KEY_BYTES_SHOWN = 200;
 
@@ -31,9 +32,10 @@ export async function importRedis(values: Values, target: Target): Promise<void>
     progress.end();
     process.stderr.write(`${line}\n`);
   };
-  let [differences, changed, omissions] = [0, 0, 0];
-  const restoreSignals = exitOnSignal(() => `interrupted\n${INCOMPLETE}`);
-  const databases = await importFromRedis({
+  const goal = values.finish === true ? 'finish' : values.follow === true ? 'follow' : null;
+  let [differences, changed, omissions, repairs] = [0, 0, 0, 0];
+  const restoreSignals = exitOnSignal(() => `interrupted\n${goal === null ? INCOMPLETE : RESUMABLE}`);
+  const options: RedisImportOptions = {
     ...target,
     from,
     bucket,
@@ -47,12 +49,34 @@ export async function importRedis(values: Values, target: Target): Promise<void>
       differences++;
       // What cannot be copied is always named. Keys that change meanwhile may be all keys.
       if (isUnsupported === true || ++changed <= DIFFERENCES_SHOWN)
-        say(`database ${number}, key '${escapeBytes(key.subarray(0, KEY_BYTES_SHOWN))}': ${why}`);
+        say(`${describeKey(number, key)}: ${why}`);
     },
-  }).finally(() => {
+  };
+  const running =
+    goal === null
+      ? importFromRedis(options)
+      : followRedis({
+          ...options,
+          goal,
+          note: say,
+          onStatus: (status) => progress.note(describeStatus(status)),
+          onComparison: () => {
+            [differences, changed, omissions] = [0, 0, 0];
+            say('the writers have paused: comparing');
+          },
+          onRepair: ({ number }, { key, why }) => {
+            if (++repairs <= DIFFERENCES_SHOWN) say(`${describeKey(number, key)}: ${why}; copying it again`);
+          },
+        });
+  const databases = await running.finally(() => {
     restoreSignals();
     progress.end();
   });
+  if (databases === null) {
+    if (goal === 'finish') throw new EnvelopeError('IMPORT', 'another run has taken the move over');
+    return say('another run has taken the move over');
+  }
+  if (repairs > 0) say(`copied ${counted(repairs, 'key')} again`);
   for (const database of databases)
     say(
       `copied ${counted(database.keys, 'key')} from database ${database.number} into bucket ${database.bucket}`,
@@ -64,10 +88,23 @@ export async function importRedis(values: Values, target: Target): Promise<void>
     const shown =
       changed > DIFFERENCES_SHOWN ? `, of which ${differences - changed + DIFFERENCES_SHOWN} are listed` : '';
     say(`compared: the copy differs in ${counted(differences, 'key')}${shown}`);
-    if (changed > 0) say('If programs still write to Redis, stop them, empty the buckets and copy again.');
+    if (changed > 0 && goal === null)
+      say('If programs still write to Redis, stop them, empty the buckets and copy again.');
   }
   if (omissions > 0) say(`not everything was copied: see the ${counted(omissions, 'warning')} above`);
-  if (differences + omissions > 0) process.exitCode = DIFFERS;
+  if (differences + omissions > 0) process.exitCode = NOT_ALL_COPIED;
+  if (goal !== null) say('the move is finished: Redis is no longer followed');
+}
+
+function describeKey(database: number, key: Buffer): string {
+  return `database ${database}, key '${escapeBytes(key.subarray(0, KEY_BYTES_SHOWN))}'`;
+}
+
+function describeStatus(status: FollowStatus): string {
+  if (status.phase === 'connecting') return 'waiting for Redis';
+  if (status.phase === 'loading') return `loading the snapshot: ${counted(status.keys, 'key')}`;
+  const lag = `${(status.lag.ms / 1000).toFixed(1)} s and ${describeBytes(status.lag.bytes)} behind`;
+  return status.phase === 'following' ? `following: ${lag}` : `waiting for the writers to pause: ${lag}`;
 }
 
 function placeOf(values: Values): RedisPlace {
@@ -91,5 +128,6 @@ function placeOf(values: Values): RedisPlace {
     ...(password !== undefined && { password }),
     ...(inUrl.tls && { tls: { ca, cert, key } }),
   };
-  return { ...parsed.value, access };
+  const masterName = String(values['from-master']);
+  return { ...parsed.value, access, ...(masterName !== '' && { masterName }) };
 }

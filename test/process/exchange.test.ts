@@ -33,7 +33,7 @@ function flagsFor(bucket: string): string[] {
   return ['--node', `127.0.0.1:${cluster.ports[0]}`, '--bucket', bucket];
 }
 
-function load(bucket: string, content: string | Buffer): Promise<number> {
+function load(bucket: string, content: string | Buffer): Promise<unknown> {
   writeFileSync(path, content);
   return importBucket({ ...optionsFor(bucket), keyField: null });
 }

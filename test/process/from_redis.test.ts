@@ -13,6 +13,7 @@ import { importFromRedis } from '../../src/tools/exchange/from_redis/import_from
 import { RedisSource } from '../../src/tools/exchange/from_redis/redis_source.ts';
 import { exportBucket, importBucket } from '../../src/tools/exchange/transfer.ts';
 import { runCli } from '../cli/run_cli.ts';
+import { contentOf, LIBRARY, RealRedis, sampleData } from '../exchange/real_redis.ts';
 import { HAS_REDIS_8, REDIS_7 } from '../kinds/beside_redis.ts';
 import { IS_LONG } from '../long.ts';
 import { type Authority, makeAuthority } from './certificates.ts';
@@ -211,11 +212,11 @@ describe.skipIf(SERVER === undefined)("the tools, with Redis' data types", () =>
       ['SET', 'set', ''],
       ['RENAME', 'zset', 'extra'],
     ]);
-    // Redis has no JSON module here, so one key's type is made up.
+    // Redis has no modules here, so one key's type is made up.
     const send = async (commands: readonly Words[]) =>
       (await redis.send(commands)).map(
         (reply, at): ClientReply =>
-          commands[at].join() === 'TYPE,small' ? { type: 'simple', text: 'ReJSON-RL' } : reply,
+          commands[at].join() === 'TYPE,small' ? { type: 'simple', text: 'TSDB-TYPE' } : reply,
       );
     const sides = { source: { send, ask: redis.ask.bind(redis) }, target: changed, toleranceMs: 0 };
     const found: string[] = [];
@@ -225,7 +226,7 @@ describe.skipIf(SERVER === undefined)("the tools, with Redis' data types", () =>
       'hash: its content differs',
       'list: its content differs',
       'set: it is a set in Redis, and a string in the copy',
-      'small: its type ReJSON-RL is not supported',
+      'small: its type TSDB-TYPE is not supported',
       'stream: its content differs',
       'string: its expiry differs',
       'zset: it is missing in the copy',
@@ -286,36 +287,25 @@ describe.skipIf(SERVER === undefined)("the tools, with Redis' data types", () =>
       await expectNamed(
         'unseen',
         [
-          ['HSET', 'small', 'a', '1', 'b', '2'],
-          ['HEXPIRE', 'small', '9000', 'FIELDS', '1', 'a'],
-          ['HSET', 'large', ...range(1500).flatMap((at) => [`f${at}`, 'v'])],
-          ['HEXPIRE', 'large', '9000', 'FIELDS', '2', 'f7', 'f1499'],
+          ['VADD', 'reduced', 'REDUCE', '2', 'VALUES', '3', '1', '2', '3', 'e'],
           ['SET', 'far', '1', 'PXAT', '9100000000000000'],
           ['SADD', 'late', '1'],
           ['PEXPIREAT', 'late', '200000000000000'],
           ...pending('trimmed'),
           ['XTRIM', 'trimmed', 'MAXLEN', '0'],
-          ['FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() return 1 end)"],
           ['SELECT', '4'],
           ['MSET', 'a', '1', 'b', '2'],
         ],
         [
-          "the hash 'small' has 1 field with an expiry",
-          "the hash 'large' has 2 fields with an expiry",
+          "'reduced' is not copied whole: it was made with REDUCE",
           "'far' expires after the year 5138",
           "'late' expires after the year 5138",
           "'trimmed' has 1 pending ids whose entries were deleted",
-          'not copied: 1 function',
           'not copied: database 4, with 2 keys',
-          'no other difference was found\nnot everything was copied: see the 7 warnings above',
+          'no other difference was found\nnot everything was copied: see the 5 warnings above',
         ],
       );
       await source.select(0);
-      await expectNamed(
-        'types',
-        range(101).map((at) => ['VADD', `v${at}`, 'VALUES', '2', '1', '1', 'e']),
-        range(101).map((at) => `key 'v${at}': its type vectorset is not supported`),
-      );
       // Redis 8.8 has all of these.
       if (textOf((await source.ask([['COMMAND', 'DOCS', 'XNACK']]))[0]) !== '') {
         await expectNamed(
@@ -324,22 +314,36 @@ describe.skipIf(SERVER === undefined)("the tools, with Redis' data types", () =>
             ['XADD', 'once', 'IDMP', 'p', 'i', '*', 'f', 'v'],
             ...pending('released'),
             ['XNACK', 'released', 'g', 'FATAL', 'IDS', '1', '1-1'],
-            ['ARSET', 'a', '0', 'x'],
+            ...range(101).map((at) => ['ARSET', `a${at}`, '0', 'x']),
           ],
-          ["'once' has idempotency ids", "'released' has 1 released entry", "key 'a': its type array"],
+          [
+            "'once' has idempotency ids",
+            "'released' has 1 released entry",
+            ...range(101).map((at) => `key 'a${at}': its type array`),
+          ],
         );
       }
-      await source.ask([
-        ['FLUSHALL'],
-        ['HSET', 'h', 'f', 'v'],
-        ['ACL', 'SETUSER', 'default', '-info', '-hpexpiretime'],
-      ]);
+      await source.ask([['FLUSHALL'], ['HSET', 'h', 'f', 'v'], ['ACL', 'SETUSER', 'default', '-info']]);
       expect(await copy({ ...placeOf(otherPort), database: 0 }, 'unchecked')).toEqual([
         expect.stringMatching(/^not copied: other databases.*refuses INFO/),
-        expect.stringMatching(/the hash 'h' may have fields with an expiry: NOPERM/),
       ]);
     },
   );
+
+  it.runIf(HAS_REDIS_8)('import --from copies the expiry of fields, vector sets and functions', async () => {
+    const source = await RealRedis.start();
+    await source.link.ask([
+      ...sampleData(),
+      ['VADD', 'v', 'VALUES', '2', '3', '4', 'e', 'SETATTR', '{}'],
+      ['FUNCTION', 'LOAD', LIBRARY],
+    ]);
+    const said = await copy({ ...placeOf(source.port), database: 0 }, 'whole');
+    const [called] = await linkTo('whole').send([['FCALL', 'one', '0']]);
+    expect(said).toEqual(
+      textOf(called) === '1' ? [] : [expect.stringContaining("the function library 'lib'")],
+    );
+    expect(await contentOf(linkTo('whole'))).toEqual(await contentOf(source.link));
+  });
 
   it('import --from says why it cannot copy a server, and never shows the password', async () => {
     await expect(copy(placeOf(redisPort))).rejects.toThrow(/NOAUTH.*give its password/);

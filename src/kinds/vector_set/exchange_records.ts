@@ -66,7 +66,13 @@ export function recordOf(record: VectorRecord): ExportRecord {
     if (record.attributes !== null) fields.attributes = record.attributes;
     Object.assign(fields, settingFields(record.settings));
   }
-  return { words: wordsOf(record), fields };
+  // Redis keeps only a quantized vector, so a comparison with it cannot check the components.
+  const compared = record.part === 'element' && [
+    record.name,
+    record.attributes ?? '',
+    String(record.vector.length),
+  ];
+  return { words: wordsOf(record), fields, ...(compared && { compared }) };
 }
 
 export function settingFields(settings: VectorSettings): ExportRecord['fields'] {

@@ -13,7 +13,6 @@ const SIGNATURES = [
   ['\xfd7zXZ', 'compressed with xz; pipe it through unxz'],
   ['BZh', 'compressed with bzip2; pipe it through bunzip2'],
   ['PK\x03\x04', 'a zip archive or a spreadsheet; import reads JSON or Redis commands'],
-  ['REDIS0', 'a Redis RDB dump; import reads JSON or Redis commands'],
   ['\xff\xfe\0\0', 'UTF-32; save it as UTF-8'],
   ['\0\0\xfe\xff', 'UTF-32; save it as UTF-8'],
 ] as const;
@@ -32,17 +31,20 @@ export async function* decodeInput(chunks: AsyncIterable<Buffer>): AsyncGenerato
   if (decode !== null) yield decode();
 }
 
-/** Joins the first chunks until they hold `HEAD_BYTES`. */
-async function* withWholeHead(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+/** Joins the first chunks until they hold `bytes`. There is always a first chunk. */
+export async function* withWholeHead(
+  chunks: AsyncIterable<Buffer>,
+  bytes = HEAD_BYTES,
+): AsyncGenerator<Buffer> {
   let head = Buffer.alloc(0);
   for await (const chunk of chunks) {
-    if (head.length >= HEAD_BYTES) yield chunk;
+    if (head.length >= bytes) yield chunk;
     else {
       head = Buffer.concat([head, chunk]);
-      if (head.length >= HEAD_BYTES) yield head;
+      if (head.length >= bytes) yield head;
     }
   }
-  if (head.length < HEAD_BYTES) yield head;
+  if (head.length < bytes) yield head;
 }
 
 function decoderFor(head: Buffer): Decode {

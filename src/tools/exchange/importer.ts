@@ -8,7 +8,9 @@
 import { toError } from '../../base/errors.ts';
 import { ClientError } from '../../client/client_error.ts';
 import type { CommandParts } from '../../client/command_connection.ts';
-import { integerOf } from '../../protocol/kind_exchange.ts';
+import { firstError } from '../../client/link.ts';
+import type { ClientReply } from '../../client/reply_reader.ts';
+import { integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
 import { TRANSACTION_COMMANDS_MAX } from '../../protocol/transaction_commands.ts';
 import type { BucketLink } from './bucket_link.ts';
 import type { Warn } from './export_run.ts';
@@ -20,29 +22,43 @@ const BATCH_BYTES = 1024 * 1024;
 const WORD_BYTES = 16;
 const EXPIRED = /^ERR session \d+ is not open/;
 const DENIED = /^(NOAUTH|NOPERM) /;
+const REFUSAL_PREFIX = /^(ERR |EXECABORT command \d+ of the transaction failed: (ERR )?)/;
 const FAILED = /^(INTERNAL|CORRUPTION) /;
 
-export class Importer {
+/** Among the writes, it ends the batch: nothing more is ready now. */
+export const PAUSE = Symbol('pause');
+
+export interface ImporterHooks<Item extends Write> {
+  /** Unless it throws, the import goes on without the write. By default the import stops. */
+  readonly onRefused?: (write: Item, refusal: string) => void | Promise<void>;
+  /** Gets each write with a bucket that was answered an empty array. */
+  readonly onEmptyReply?: (write: Item) => void;
+  /** For writes with buckets: a command in the link's bucket that takes effect together with the batch that ends with `last`. */
+  readonly checkpoint?: (last: Item) => CommandParts;
+  /** Gets the last write of each batch that was applied, and each write that was left out. */
+  readonly onPassed?: (last: Item) => void;
+}
+
+export class Importer<Item extends Write = Write> {
   /** Records known to be applied: always the first ones of the input. */
   imported = 0;
   readonly #link: BucketLink;
   readonly #warn: Warn;
-  readonly #onRefused: (write: Write, refusal: string) => void;
+  readonly #hooks: ImporterHooks<Item>;
   #lastLine = 0;
   /** The writes that were sent but neither acknowledged nor refused. */
   #inDoubt: readonly Write[] = [];
   #session: string | null = null;
   #number = 0;
 
-  /** @param onRefused Unless it throws, the import goes on without the write. */
-  constructor(link: BucketLink, warn: Warn, onRefused = stopAt) {
-    this.#onRefused = onRefused;
+  constructor(link: BucketLink, warn: Warn, hooks: ImporterHooks<Item> = {}) {
+    this.#hooks = hooks;
     this.#link = link;
     this.#warn = warn;
   }
 
   /** @throws RecordError, ClientError */
-  async run(writes: AsyncIterable<Write>): Promise<void> {
+  async run(writes: AsyncIterable<Item | typeof PAUSE>): Promise<void> {
     const batches = inBatches(writes);
     try {
       for (let next = await batches.next(); !next.done; ) {
@@ -55,6 +71,7 @@ export class Importer {
       }
     } finally {
       if (this.#session !== null) await this.#link.notify(['SESSION', 'CLOSE', this.#session]);
+      this.#session = null;
     }
   }
 
@@ -72,7 +89,7 @@ export class Importer {
     return lines.join('\n');
   }
 
-  async #apply(batch: readonly Write[]): Promise<void> {
+  async #apply(batch: readonly Item[]): Promise<void> {
     let refusal = await this.#send(batch);
     if (refusal !== null && EXPIRED.test(refusal)) {
       this.#session = null;
@@ -81,9 +98,12 @@ export class Importer {
     if (refusal === null || (await this.#isHarmless(batch[0], refusal))) {
       this.imported += batch.length;
       this.#lastLine = batch[batch.length - 1].line;
-      return;
+      return this.#hooks.onPassed?.(batch[batch.length - 1]);
     }
-    if (batch.length === 1) return this.#onRefused(batch[0], refusal.replace(/^ERR /, ''));
+    if (batch.length === 1) {
+      await (this.#hooks.onRefused ?? stopAt)(batch[0], refusal.replace(REFUSAL_PREFIX, ''));
+      return this.#hooks.onPassed?.(batch[0]);
+    }
     const half = batch.length >> 1;
     await this.#apply(batch.slice(0, half));
     await this.#apply(batch.slice(half));
@@ -95,24 +115,65 @@ export class Importer {
   }
 
   /** @returns null when the batch is applied, or the reason why it certainly is not. */
-  async #send(batch: readonly Write[]): Promise<string | null> {
+  async #send(batch: readonly Item[]): Promise<string | null> {
+    // If MULTI were refused, the commands after it would run one by one.
+    if (this.#session === null && batch[0].bucket !== undefined)
+      await this.#link.ask([['MULTI'], ['DISCARD']]);
     this.#session ??= String(integerOf((await this.#link.ask([['SESSION', 'OPEN']]))[0]));
-    const command = ['SESSION', 'DO', this.#session, String(++this.#number), ...commandOf(batch)];
+    const once = ['SESSION', 'DO', this.#session, String(++this.#number)];
+    const queued = batch[0].bucket === undefined ? null : this.#queue(batch);
+    const commands: CommandParts[] =
+      queued === null
+        ? [[...once, ...commandOf(batch)]]
+        : [['MULTI'], ...queued.map(({ words }) => words), [...once, 'EXEC']];
+    const last = commands.length - 1;
+    if (queued?.some(({ words }) => words[0] === 'USE')) commands.push(['USE', this.#link.bucket]);
     let isInDoubt = false;
     this.#inDoubt = batch;
     try {
-      const [reply] = await this.#link.send([command], () => {
+      const replies = await this.#link.send(commands, () => {
         isInDoubt = true;
       });
-      const text = reply.type === 'error' ? reply.text : '';
+      const text = firstError(replies.slice(0, last + 1)) ?? '';
       // If an earlier attempt may have been applied, a denial or an expired session leaves the outcome unknown.
       isInDoubt = FAILED.test(text) || (isInDoubt && (DENIED.test(text) || EXPIRED.test(text)));
       if (isInDoubt) throw new ClientError('REPLY', text);
-      return reply.type === 'error' ? text : null;
+      if (text !== '') return text;
+      if (queued !== null) this.#reportEmpty(queued, replies[last]);
+      return null;
     } finally {
       if (!isInDoubt) this.#inDoubt = [];
     }
   }
+
+  /** The commands between MULTI and EXEC. TXN could not change the bucket. A write without words only moves the checkpoint. */
+  #queue(batch: readonly Item[]): Queued<Item>[] {
+    const checkpoint = this.#hooks.checkpoint?.(batch[batch.length - 1]);
+    const queued: Queued<Item>[] = checkpoint === undefined ? [] : [{ words: checkpoint }];
+    let { bucket } = this.#link;
+    for (const write of batch) {
+      if (write.words.length === 0) continue;
+      if (write.bucket !== undefined && write.bucket !== bucket) {
+        bucket = write.bucket;
+        queued.push({ words: ['USE', bucket] });
+      }
+      queued.push({ words: write.words, write });
+    }
+    return queued;
+  }
+
+  #reportEmpty(queued: readonly Queued<Item>[], reply: ClientReply): void {
+    for (const [at, item] of itemsOf(reply).entries()) {
+      const { write } = queued[at];
+      if (write !== undefined && item.type === 'array' && item.items?.length === 0)
+        this.#hooks.onEmptyReply?.(write);
+    }
+  }
+}
+
+interface Queued<Item> {
+  readonly words: CommandParts;
+  readonly write?: Item;
 }
 
 function stopAt({ line }: Write, refusal: string): void {
@@ -124,11 +185,18 @@ function commandOf(batch: readonly Write[]): CommandParts {
   return ['TXN', 'THEN', ...batch.flatMap(({ words }) => [String(words.length), ...words])];
 }
 
-async function* inBatches(writes: AsyncIterable<Write>): AsyncGenerator<Write[]> {
-  let batch: Write[] = [];
+async function* inBatches<Item extends Write>(
+  writes: AsyncIterable<Item | typeof PAUSE>,
+): AsyncGenerator<Item[]> {
+  let batch: Item[] = [];
   let bytes = 0;
   try {
     for await (const write of writes) {
+      if (write === PAUSE) {
+        bytes = 0;
+        if (batch.length > 0) yield batch.splice(0);
+        continue;
+      }
       const isAlone = write.definitions !== undefined;
       if (isAlone && batch.length > 0) yield batch.splice(0);
       batch.push(write);

@@ -2,6 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { EnvelopeError } from '../../base/errors.ts';
+import { printable } from '../../protocol/arguments.ts';
 import type { DefinitionExchange, ExportRecord, ReadReply } from '../../protocol/kind_exchange.ts';
 import { bulkBytesOf } from '../../protocol/kind_exchange.ts';
 
@@ -27,6 +28,8 @@ export interface Write {
   readonly words: readonly Buffer[];
   /** For messages about a record that has no line. */
   readonly key?: Buffer;
+  /** Without it, the write goes to the bucket of the import's link. All writes of an import have it, or none. */
+  readonly bucket?: string;
   /** Set if the record is a definition, which a transaction cannot hold. */
   readonly definitions?: DefinitionExchange;
 }
@@ -39,6 +42,26 @@ export class RecordError extends EnvelopeError {
     super('INPUT', why);
     this.line = line;
   }
+}
+
+/** The members of one key are joined into commands of about this size. */
+export const JOINED_WORDS_MAX = 2048;
+export const JOINED_BYTES_MAX = 256 * 1024;
+/** The end of the message with which a node refuses what exceeds a limit. */
+const LIMIT = /\(max [a-z ]+\)$/;
+
+export function notWhole(key: Uint8Array, why: string): string {
+  return `the key '${printable(key)}' is not copied whole: ${why}`;
+}
+
+/** Warns of a write that exceeds a limit. @throws Error at any other refusal */
+export function leaveOutExcess(
+  { key = Buffer.alloc(0) }: Write,
+  refusal: string,
+  warn: (message: string) => void,
+): void {
+  if (!LIMIT.test(refusal)) throw new Error(`the key '${printable(key)}' was refused: ${refusal}`);
+  warn(notWhole(key, refusal));
 }
 
 const SET = Buffer.from('SET');

@@ -5,8 +5,12 @@ import { constants } from 'node:os';
 import { pipeline } from 'node:stream/promises';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { BucketLink, type LinkOptions } from './bucket_link.ts';
+import { withWholeHead } from './decode_input.ts';
 import { Importer } from './importer.ts';
 import { formatJson } from './json_format.ts';
+import { exportRdb } from './rdb/export_rdb.ts';
+import { type ImportedDatabase, INCOMPLETE_RDB, importRdb } from './rdb/import_rdb.ts';
+import { HEADER_BYTES, isRdb } from './rdb/read_rdb.ts';
 import { readBucket } from './read_bucket.ts';
 import { readDefinitions } from './read_kinds.ts';
 import { readWrites } from './read_writes.ts';
@@ -16,12 +20,16 @@ import { writeWhole } from './write_whole.ts';
 export interface TransferOptions extends LinkOptions {
   /** The file to read or write. Null means standard input or output. */
   readonly path: string | null;
+  /** An RDB file holds all databases, each for the bucket that SELECT chooses. This limits it to one, for `bucket`. */
+  readonly isBucketNamed?: boolean;
+  /** Called for each thing that an RDB file or its import leaves out, after the warning. */
+  readonly onOmission?: () => void;
   /** `total` is null when it is not known. */
   readonly onProgress: (bytes: number, total: number | null) => void;
 }
 
 interface ExportOptions extends TransferOptions {
-  readonly format: 'jsonl' | 'redis';
+  readonly format: 'jsonl' | 'redis' | 'rdb';
   readonly prefix: string;
 }
 
@@ -37,17 +45,23 @@ export async function exportBucket(options: ExportOptions): Promise<number | nul
   const link = new BucketLink(options);
   const formatRecord = format === 'redis' ? formatRedis : formatJson;
   let keys = 0;
-  async function* chunks(): AsyncGenerator<Buffer> {
-    let bytes = 0;
+  async function* lines(): AsyncGenerator<Buffer> {
     for await (const entries of readBucket(link, Buffer.from(prefix), warn)) {
-      const chunk = Buffer.concat(entries.map(formatRecord));
-      yield chunk;
+      yield Buffer.concat(entries.map(formatRecord));
       keys += entries.filter((entry) => !('words' in entry) || entry.isFirst).length;
-      bytes += chunk.length;
-      onProgress(bytes, null);
     }
     for await (const records of readDefinitions(link, options.bucket, Buffer.from(prefix), warn))
       yield Buffer.concat(records.map(formatRecord));
+  }
+  async function* chunks(): AsyncGenerator<Buffer> {
+    const bucket = options.isBucketNamed === true ? options.bucket : null;
+    const reports = { warn: omitting(options), note, onKey: () => keys++ };
+    let bytes = 0;
+    for await (const chunk of format === 'rdb' ? exportRdb({ ...options, bucket, ...reports }) : lines()) {
+      yield chunk;
+      bytes += chunk.length;
+      onProgress(bytes, null);
+    }
   }
   const outcome = path === null ? 'The output is incomplete.' : `${path} was not written.`;
   const restoreSignals = exitOnSignal(() => `interrupted\n${outcome}`);
@@ -63,8 +77,8 @@ export async function exportBucket(options: ExportOptions): Promise<number | nul
   }
 }
 
-/** @returns the number of records. @throws EnvelopeError that says how many are imported */
-export async function importBucket(options: ImportOptions): Promise<number> {
+/** @returns the number of records, or the databases of an RDB file. @throws EnvelopeError that says how many are imported */
+export async function importBucket(options: ImportOptions): Promise<number | ImportedDatabase[]> {
   const { path, keyField, onProgress } = options;
   const file = path === null ? null : await open(path);
   const total = (await file?.stat())?.size || null;
@@ -79,10 +93,27 @@ export async function importBucket(options: ImportOptions): Promise<number> {
   }
   const link = new BucketLink(options);
   const importer = new Importer(link, warn);
-  const describe = (error: unknown): string => `${path ?? 'standard input'}: ${importer.describeStop(error)}`;
+  let describeStop = (error: unknown): string => importer.describeStop(error);
+  const describe = (error: unknown): string => `${path ?? 'standard input'}: ${describeStop(error)}`;
   const restoreSignals = exitOnSignal(() => describe('interrupted'));
   try {
-    await importer.run(readWrites(chunks(), keyField));
+    const rest = withWholeHead(chunks(), HEADER_BYTES);
+    const head: Buffer = (await rest.next()).value;
+    async function* all(): AsyncGenerator<Buffer> {
+      yield head;
+      yield* rest;
+    }
+    if (isRdb(head)) {
+      if (keyField !== null) throw new Error('--key is for JSON, but this is an RDB file');
+      describeStop = (error) => `${toError(error).message}\n${INCOMPLETE_RDB}`;
+      return await importRdb(
+        all(),
+        link,
+        options.isBucketNamed === true ? options.bucket : null,
+        omitting(options),
+      );
+    }
+    await importer.run(readWrites(all(), keyField));
     return importer.imported;
   } catch (error) {
     throw new EnvelopeError('IMPORT', describe(error));
@@ -95,6 +126,17 @@ export async function importBucket(options: ImportOptions): Promise<number> {
 
 function warn(message: string): void {
   process.stderr.write(`envelopedb: warning: ${message}\n`);
+}
+
+function note(message: string): void {
+  process.stderr.write(`envelopedb: note: ${message}\n`);
+}
+
+function omitting({ onOmission }: TransferOptions): (message: string) => void {
+  return (message) => {
+    warn(message);
+    onOmission?.();
+  };
 }
 
 /** @returns a function that removes the handlers. */

@@ -6,7 +6,8 @@
 import { createHash } from 'node:crypto';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import { EXPIRY_FIELD, integerOf, type Words } from '../../../protocol/kind_exchange.ts';
-import type { Link } from '../export_run.ts';
+import type { Link, Warn } from '../export_run.ts';
+import { JSON_TYPE } from '../rdb/read_module.ts';
 import { toBuffer } from '../record.ts';
 import { isSupported, readKeys, scanKeys } from './read_keys.ts';
 
@@ -22,6 +23,8 @@ export interface Sides {
   readonly target: Link;
   /** How far two expiry times may lie apart. */
   readonly toleranceMs: number;
+  /** Gets what Redis has and no copy can show, unless the copy has reported that already. */
+  readonly warn?: Warn;
 }
 
 interface Summary {
@@ -40,6 +43,7 @@ export async function* compareKeys(sides: Sides, onKeys: (keys: number) => void)
     const suspects = await differences(
       sides,
       keys.filter((key) => !isTooLong(key)),
+      sides.warn,
     );
     // A key that expires between the two reads, or a scan that repeats a member, differs only once.
     yield* await differences(
@@ -58,11 +62,12 @@ export async function* compareKeys(sides: Sides, onKeys: (keys: number) => void)
   }
 }
 
-async function differences(
+export async function differences(
   { source, target, toleranceMs }: Sides,
   keys: readonly Buffer[],
+  warn: Warn | null = null,
 ): Promise<Difference[]> {
-  const [theirs, ours] = await Promise.all([summarize(source, keys), summarize(target, keys)]);
+  const [theirs, ours] = await Promise.all([summarize(source, keys, warn), summarize(target, keys, null)]);
   return keys.flatMap((key, at) => {
     const why = describeDifference(theirs[at], ours[at], toleranceMs);
     return why === null ? [] : { key, why, isUnsupported: !isSupported(theirs[at].type) };
@@ -79,19 +84,18 @@ function describeDifference(theirs: Summary, ours: Summary, toleranceMs: number)
   return apartMs > toleranceMs ? 'its expiry differs' : null;
 }
 
-async function summarize(link: Link, keys: readonly Buffer[]): Promise<Summary[]> {
+async function summarize(link: Link, keys: readonly Buffer[], warn: Warn | null): Promise<Summary[]> {
   const summaries: Summary[] = [];
-  // The copy has given the warnings already.
-  for await (const { type, pages } of readKeys(link, keys, null)) {
+  for await (const { type, pages } of readKeys(link, keys, warn)) {
     let sum = 0n;
     let expiresAtMs: number | null = null;
     for await (const records of pages) {
       for (const { words, fields, compared } of records) {
-        if (EXPIRY_FIELD in fields) expiresAtMs = Number(fields[EXPIRY_FIELD]);
+        if (EXPIRY_FIELD in fields && words[0] !== 'HPEXPIREAT') expiresAtMs = Number(fields[EXPIRY_FIELD]);
         if (words[0] !== 'PEXPIREAT') sum += hashOf([words[0], ...(compared ?? words)]);
       }
     }
-    summaries.push({ type, sum, expiresAtMs });
+    summaries.push({ type: type === JSON_TYPE ? 'string' : type, sum, expiresAtMs });
   }
   return summaries;
 }

@@ -1,44 +1,46 @@
 /** Turns the keys of a Redis database into the writes of an import. */
 
-import { printable } from '../../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import type { ExportRecord } from '../../../protocol/kind_exchange.ts';
 import type { BucketLink } from '../bucket_link.ts';
 import type { Link, Warn } from '../export_run.ts';
 import { Importer } from '../importer.ts';
-import { toBuffer, type Write } from '../record.ts';
+import {
+  JOINED_BYTES_MAX,
+  JOINED_WORDS_MAX,
+  leaveOutExcess,
+  notWhole,
+  toBuffer,
+  type Write,
+} from '../record.ts';
 import { isSupported, readKeys, scanKeys } from './read_keys.ts';
 
 /** These commands take any number of members, so consecutive ones of a key can be joined. */
 const JOINED_VERBS: readonly unknown[] = ['HSET', 'RPUSH', 'SADD', 'ZADD'];
-const JOINED_WORDS_MAX = 2048;
-const JOINED_BYTES_MAX = 256 * 1024;
-/** The end of the message with which a node refuses what exceeds a limit. */
-const LIMIT = /\(max [a-z ]+\)$/;
 
 /**
  * Returns the number of keys read.
  * @param warn Gets everything that is left out of a key, such as what exceeds a limit.
  * @param onKeys Gets the number of keys so far.
+ * @param pagesOfKeys The keys to copy; by default all.
  */
 export async function copyKeys(
   source: Link,
   target: BucketLink,
   warn: Warn,
   onKeys: (keys: number) => void,
+  pagesOfKeys: AsyncIterable<Buffer[]> | Iterable<Buffer[]> = scanKeys(source),
 ): Promise<number> {
   let copied = 0;
-  const leaveOut = (key: Uint8Array, why: string): void =>
-    warn(`the key '${printable(key)}' is not copied whole: ${why}`);
   async function* writes(): AsyncGenerator<Write> {
-    for await (const keys of scanKeys(source)) {
+    for await (const keys of pagesOfKeys) {
       for await (const { key, type, pages } of readKeys(source, keys, warn)) {
         for await (const records of pages) {
           for (const words of joined(records)) {
             // A node closes the connection at such a word.
             if (words.every(({ length }) => length <= DEFAULT_LIMITS.valueBytes))
               yield { line: 0, words, key };
-            else leaveOut(key, `a value has over ${DEFAULT_LIMITS.valueBytes} bytes (max value bytes)`);
+            else warn(notWhole(key, `a value has over ${DEFAULT_LIMITS.valueBytes} bytes (max value bytes)`));
           }
           onKeys(copied);
         }
@@ -46,9 +48,8 @@ export async function copyKeys(
       }
     }
   }
-  const importer = new Importer(target, warn, ({ key = Buffer.alloc(0) }, refusal) => {
-    if (!LIMIT.test(refusal)) throw new Error(`the key '${printable(key)}' was refused: ${refusal}`);
-    leaveOut(key, refusal);
+  const importer = new Importer(target, warn, {
+    onRefused: (write, refusal) => leaveOutExcess(write, refusal, warn),
   });
   await importer.run(writes());
   return copied;

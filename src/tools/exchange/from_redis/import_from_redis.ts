@@ -5,6 +5,7 @@ import { printable } from '../../../protocol/arguments.ts';
 import { bucketOfDatabase } from '../../../protocol/databases.ts';
 import { BucketLink, type LinkOptions } from '../bucket_link.ts';
 import type { Warn } from '../export_run.ts';
+import { loadLibrary, readLibraries } from '../libraries.ts';
 import { toBuffer } from '../record.ts';
 import { compareKeys, type Difference } from './compare_keys.ts';
 import { copyKeys } from './copy_keys.ts';
@@ -29,8 +30,6 @@ export interface CopiedDatabase {
   keys: number;
 }
 
-/** An expiry that is computed from the time left is off by the delay of its reply. */
-const INEXACT_EXPIRY_MS = 10_000;
 export const INCOMPLETE = 'The copy may be incomplete. It is safe to run the command again.';
 
 /** @throws EnvelopeError */
@@ -38,7 +37,7 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
   const { warn, onProgress, onDifference } = options;
   const source = new RedisSource(options.from, options.timeoutMs);
   const databases: CopiedDatabase[] = [];
-  const withTarget = async ({ bucket }: CopiedDatabase, use: (target: BucketLink) => Promise<void>) => {
+  const withTarget = async ({ bucket }: { bucket: string }, use: (target: BucketLink) => Promise<void>) => {
     const target = new BucketLink({ ...options, bucket });
     await use(target)
       .catch((error: unknown) => {
@@ -51,10 +50,7 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
     for (const omission of omissionsOfServer(source.info, numbers)) warn(`not copied: ${omission}`);
     for (const number of numbers) {
       const warnOfKey: Warn = (message) => warn(`database ${number}: ${message}`);
-      source.onFarExpiry = (key) =>
-        warnOfKey(
-          `the key '${printable(toBuffer(key))}' expires after the year 5138: in the copy it never does`,
-        );
+      warnOfFarExpiry(source, warnOfKey);
       const bucket = options.bucket ?? bucketOfDatabase(number);
       const database = { number, bucket, keys: await source.select(number) };
       databases.push(database);
@@ -65,7 +61,10 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
       });
     }
     source.onFarExpiry = () => {};
-    const toleranceMs = source.hasExactExpiry ? 0 : INEXACT_EXPIRY_MS;
+    await withTarget({ bucket: options.bucket ?? bucketOfDatabase(0) }, (target) =>
+      copyLibraries(source, target, warn),
+    );
+    const { toleranceMs } = source;
     for (const database of databases) {
       await withTarget(database, async (target) => {
         await source.select(database.number);
@@ -78,4 +77,15 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
   } finally {
     source.close();
   }
+}
+
+export function warnOfFarExpiry(source: RedisSource, warn: Warn): void {
+  source.onFarExpiry = (key) =>
+    warn(`the key '${printable(toBuffer(key))}' expires after the year 5138: in the copy it never does`);
+}
+
+/** Asks only if INFO counts any, so that a user who may only read gets no refusal. */
+export async function copyLibraries(source: RedisSource, target: BucketLink, warn: Warn): Promise<void> {
+  if (!/^number_of_libraries:[1-9]/m.test(source.info ?? '')) return;
+  for (const code of await readLibraries(source, warn)) await loadLibrary(target, code, warn);
 }

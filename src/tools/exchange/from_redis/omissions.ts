@@ -13,9 +13,9 @@ import {
   type ReadReply,
   type Words,
 } from '../../../protocol/kind_exchange.ts';
-
-/** The default of Redis' `stream-idmp-duration` and `stream-idmp-maxsize`. */
-const IDEMPOTENCY_DEFAULT = 100;
+import { OTHER_PROJECTION } from '../rdb/read_module.ts';
+import { IDEMPOTENCY_DEFAULT } from '../rdb/read_stream.ts';
+import { notWhole } from '../record.ts';
 
 /**
  * What lies outside the copied databases.
@@ -27,10 +27,7 @@ export function omissionsOfServer(info: string | null, copied: readonly number[]
   const omissions = [...info.matchAll(/^db(\d+):keys=(\d+)/gm)]
     .filter(([, number]) => !copied.includes(Number(number)))
     .map(([, number, keys]) => `database ${number}, with ${counted(Number(keys), 'key')}`);
-  const numberOf = (field: string): number =>
-    Number(new RegExp(`^${field}:(\\d+)`, 'm').exec(info)?.[1] ?? 0);
-  const [functions, indexes] = [numberOf('number_of_functions'), numberOf('search_number_of_indexes')];
-  if (functions > 0) omissions.push(`${counted(functions, 'function')} (FUNCTION LIST)`);
+  const indexes = Number(/^search_number_of_indexes:(\d+)/m.exec(info)?.[1] ?? 0);
   if (indexes > 0) omissions.push(`${counted(indexes, 'search index', 'search indexes')} (FT._LIST)`);
   return omissions;
 }
@@ -47,7 +44,7 @@ export function* withOmissions(key: Uint8Array, exporting: Exporting): Exporting
       next = exporting.throw(error);
       continue;
     }
-    if ('records' in step) yield* found.checkFields(step.records);
+    if ('records' in step) found.checkRecords(step.records);
     else if ('send' in step)
       for (const [at, words] of step.send.entries()) found.checkReply(words, replies[at]);
     next = exporting.next(replies);
@@ -57,9 +54,7 @@ export function* withOmissions(key: Uint8Array, exporting: Exporting): Exporting
 
 class KeyOmissions {
   readonly #key: Uint8Array;
-  #expiringFields = 0;
-  /** Why Redis does not tell the expiry of fields. */
-  #refusal: string | null = null;
+  #isReduced = false;
   #releasedEntries = 0;
   #hasIdempotency = false;
 
@@ -67,17 +62,8 @@ class KeyOmissions {
     this.#key = key;
   }
 
-  *checkFields(records: readonly ExportRecord[]): Exporting {
-    const fields = records.filter(({ words }) => words[0] === 'HSET').map(({ words }) => words[2]);
-    if (fields.length === 0) return;
-    const [reply] = yield { send: [['HPEXPIRETIME', this.#key, 'FIELDS', String(fields.length), ...fields]] };
-    if (reply.type === 'error') {
-      // Before version 7.4, fields cannot expire. A key that has changed its type is reported by its export.
-      if (!/^(ERR unknown command|WRONGTYPE)/.test(reply.text)) this.#refusal = reply.text;
-      return;
-    }
-    // -1 is a lasting field, and -2 one that has gone since it was read.
-    this.#expiringFields += itemsOf(reply).filter((time) => integerOf(time) >= 0).length;
+  checkRecords(records: readonly ExportRecord[]): void {
+    this.#isReduced ||= records.some(({ words }) => words[0] === 'VPROJECT');
   }
 
   checkReply([verb, part]: Words, reply: ReadReply): void {
@@ -96,9 +82,7 @@ class KeyOmissions {
 
   *describe(): Generator<string> {
     const key = `'${printable(this.#key)}'`;
-    if (this.#expiringFields > 0)
-      yield `the hash ${key} has ${counted(this.#expiringFields, 'field')} with an expiry (HEXPIRE): in the copy no field expires`;
-    if (this.#refusal !== null) yield `the hash ${key} may have fields with an expiry: ${this.#refusal}`;
+    if (this.#isReduced) yield notWhole(this.#key, OTHER_PROJECTION);
     if (this.#hasIdempotency)
       yield `the stream ${key} has idempotency ids or settings (XADD IDMP, XCFGSET): they are left out`;
     if (this.#releasedEntries > 0)

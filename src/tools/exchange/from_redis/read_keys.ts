@@ -1,5 +1,7 @@
 /** Reads keys with commands that Redis and EnvelopeDB both have, so that one reader serves the copy and the comparison. */
 
+import { toError } from '../../../base/errors.ts';
+import { isDenied } from '../../../client/error_reason.ts';
 import { fromUtf8 } from '../../../codec/bytes.ts';
 import { MISSING } from '../../../kinds/collection/exchange.ts';
 import { LAYOUTS } from '../../../kinds/collection/stored_collection.ts';
@@ -16,8 +18,9 @@ import {
 } from '../../../protocol/kind_exchange.ts';
 import { requireSuccess } from '../bucket_link.ts';
 import { ExportRun, type Link, startTogether, type Warn } from '../export_run.ts';
+import { JSON_TYPE } from '../rdb/read_module.ts';
 import { isWrongTypeError } from '../read_kinds.ts';
-import { bulkOf, setCommand } from '../record.ts';
+import { bulkOf, notWhole, setCommand } from '../record.ts';
 import { withOmissions } from './omissions.ts';
 
 export interface ReadKey {
@@ -33,9 +36,12 @@ const SCAN_KEYS = 500;
 const TOGETHER_BYTES = 8 * 1024 * 1024;
 /** The estimate for a key, if MEMORY USAGE is refused. */
 const ASSUMED_BYTES = 256 * 1024;
+const VECTOR_SET = 'vectorset';
+/** A HyperLogLog has these bytes first, and caches its count in bytes 8 to 15. */
+const HYPERLOGLOG = Buffer.from('HYLL');
 
 export function isSupported(type: string): boolean {
-  return type === 'none' || type === 'string' || Object.hasOwn(LAYOUTS, type);
+  return ['none', 'string', JSON_TYPE, VECTOR_SET].includes(type) || Object.hasOwn(LAYOUTS, type);
 }
 
 /** A key may come more than once. */
@@ -89,20 +95,35 @@ function* exportKey(key: Buffer, type: string, wrap: typeof withOmissions): Expo
   if (!isSupported(type)) return;
   try {
     if (type === 'string') yield* exportString(key);
+    if (type === JSON_TYPE) yield* exportValue('JSON.GET', key);
     const exchange = type === 'string' ? null : KINDS.find(({ value }) => value?.name === type)?.exchange;
     if (exchange) yield* wrap(key, exchange.exportKey(key));
   } catch (error) {
-    if (!isWrongTypeError(error)) throw error;
-    yield { warning: `the key '${printable(key)}' changed its type while it was read` };
+    if (type === VECTOR_SET && /unknown command .VRANGE/i.test(toError(error).message))
+      yield {
+        warning: `the vector set '${printable(key)}' cannot be listed without VRANGE: import an RDB file`,
+      };
+    // The commands of a module may be outside the category `@read`.
+    else if ((type === VECTOR_SET || type === JSON_TYPE) && isDenied(toError(error).message))
+      yield { warning: notWhole(key, toError(error).message) };
+    else if (!isWrongTypeError(error)) throw error;
+    else yield { warning: `the key '${printable(key)}' changed its type while it was read` };
   }
 }
 
 function* exportString(key: Buffer): Exporting {
   const length = integerOf((yield { ask: [['STRLEN', key]] })[0]);
   if (length > DEFAULT_LIMITS.valueBytes) return yield* BITMAP_EXCHANGE.exportKey(key);
-  const [read, expiry] = yield { ask: ['GET', 'PEXPIRETIME'].map((verb) => [verb, key]) };
+  yield* exportValue('GET', key);
+}
+
+function* exportValue(readVerb: string, key: Buffer): Exporting {
+  const [read, expiry] = yield { ask: [readVerb, 'PEXPIRETIME'].map((verb) => [verb, key]) };
   const [value, ms] = [bulkOf(read), integerOf(expiry)];
   if (value === null || ms === MISSING) return;
   const words = setCommand({ key, value, expiresAtMs: ms < 0 ? null : ms });
-  yield { records: [{ words, fields: ms < 0 ? {} : { [EXPIRY_FIELD]: ms }, compared: [value] }] };
+  const compared = value.subarray(0, 4).equals(HYPERLOGLOG)
+    ? [value.subarray(0, 8), value.subarray(16)]
+    : [value];
+  yield { records: [{ words, fields: ms < 0 ? {} : { [EXPIRY_FIELD]: ms }, compared }] };
 }

@@ -8,6 +8,8 @@ export interface RedisPlace {
   readonly access: AccessOptions;
   /** Null: all that hold keys. */
   readonly database: number | null;
+  /** Which of a Sentinel's masters to copy, if it has several. */
+  readonly masterName?: string;
 }
 
 const DEFAULT_PORT = 6379;

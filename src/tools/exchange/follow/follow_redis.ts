@@ -1,0 +1,212 @@
+/**
+ * `envelopedb import --from URL --follow` and `--finish`: copies a running Redis and keeps the copy up to date, with one follower for
+ * each master. To finish, it waits until clients have stopped writing, and then settles the copy.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { EnvelopeError, toError } from '../../../base/errors.ts';
+import { bucketOfDatabase, DATABASES } from '../../../protocol/databases.ts';
+import { integerOf } from '../../../protocol/kind_exchange.ts';
+import { BucketLink } from '../bucket_link.ts';
+import type { Warn } from '../export_run.ts';
+import type { CopiedDatabase, RedisImportOptions } from '../from_redis/import_from_redis.ts';
+import { findMasters, type Master, slotsText, type Topology } from '../from_redis/masters.ts';
+import { RedisSource } from '../from_redis/redis_source.ts';
+import { Follower } from './follower.ts';
+import { type Lag, LagMeter } from './lag.ts';
+import { CannotBegin, MoveState, TakenOver } from './move_state.ts';
+import { LinkBroken, PsyncRefused } from './replica_link.ts';
+import { settle } from './settle.ts';
+
+export type FollowStatus =
+  | { readonly phase: 'connecting' }
+  | { readonly phase: 'loading'; readonly keys: number }
+  /** `waiting`: for clients to stop writing. */
+  | { readonly phase: 'following' | 'waiting'; readonly lag: Lag };
+
+export interface FollowOptions extends RedisImportOptions {
+  /** `follow` goes on until another run takes over. */
+  readonly goal: 'follow' | 'finish';
+  /** Gets events that need no action. */
+  readonly note: Warn;
+  readonly onStatus: (status: FollowStatus) => void;
+  readonly onRepair: RedisImportOptions['onDifference'];
+  /** A comparison begins. It replaces the warnings and differences of an earlier one. */
+  readonly onComparison: () => void;
+}
+
+export const RESUMABLE = 'The move is not finished. Run the command again to go on.';
+/** Clients count as paused when Redis has had no write for this long. */
+const QUIET_MS = 1000;
+const STATUS_MS = 1000;
+const FINISHING_STATUS_MS = 100;
+const LOCATE_MS = 8000;
+
+/** Returns the databases that have keys, or null if another run has taken over. @throws EnvelopeError */
+export async function followRedis(options: FollowOptions): Promise<CopiedDatabase[] | null> {
+  const source = new RedisSource(options.from, options.timeoutMs);
+  await source.survey().finally(() => source.close());
+  if (source.info === null) throw new EnvelopeError('IMPORT', 'Redis refuses INFO, which --follow needs');
+  const move = new Move(options, source.topology);
+  try {
+    return await move.run();
+  } catch (error) {
+    if (error instanceof TakenOver) return null;
+    if (error instanceof CannotBegin) throw new EnvelopeError('IMPORT', error.message);
+    if (!(error instanceof PsyncRefused))
+      throw new EnvelopeError('IMPORT', `${toError(error).message}\n${RESUMABLE}`);
+    await move.abandonIfEmpty();
+    throw new EnvelopeError(
+      'IMPORT',
+      `Redis does not allow a replica (PSYNC): ${error.message}\n` +
+        'Give the user +psync +replconf. If the service forbids that, stop the writers and copy without --follow, or import its RDB backup.',
+    );
+  } finally {
+    move.close();
+  }
+}
+
+class Move {
+  readonly #options: FollowOptions;
+  readonly #buckets: ReadonlyMap<number, string>;
+  readonly #stateBucket: string;
+  readonly #state: MoveState;
+  #topology: Topology;
+  #followers: Follower[] = [];
+  #meters: LagMeter[] = [];
+  /** Why a follower has ended. */
+  #failure: unknown = null;
+
+  constructor(options: FollowOptions, topology: Topology) {
+    const { database } = options.from;
+    const numbers = database === null ? Array.from({ length: DATABASES }, (_none, at) => at) : [database];
+    this.#options = options;
+    this.#topology = topology;
+    this.#buckets = new Map(numbers.map((number) => [number, options.bucket ?? bucketOfDatabase(number)]));
+    this.#stateBucket = `moving.${this.#buckets.get(numbers[0])}`;
+    this.#state = new MoveState({ ...options, bucket: this.#stateBucket });
+  }
+
+  async run(): Promise<CopiedDatabase[]> {
+    const options = this.#options;
+    const { from, note } = options;
+    const { masters } = this.#topology;
+    const plan = { database: from.database, masters: masters.map(slotsText) };
+    let positions = await this.#state.takeOver(plan);
+    if (positions === null) {
+      const used = await this.#usedBucket();
+      if (used !== null)
+        throw new CannotBegin(
+          `the bucket ${used} has keys, and following would delete them: empty it, or name a database and --bucket`,
+        );
+      positions = await this.#state.begin(plan);
+    }
+    const shared = {
+      from,
+      note,
+      state: this.#state,
+      buckets: this.#buckets,
+      target: { ...options, bucket: this.#stateBucket },
+    };
+    this.#followers = masters.map(
+      (master, index) =>
+        new Follower({ ...shared, index, locate: () => this.#locate(master) }, master, positions[index]),
+    );
+    this.#meters = this.#followers.map((follower) => new LagMeter(follower, from));
+    const running = this.#followers.map((follower) =>
+      follower.run().catch((error: unknown) => {
+        this.#failure ??= error;
+      }),
+    );
+    let databases: CopiedDatabase[];
+    try {
+      while (options.goal === 'follow') await this.#tick('following', STATUS_MS);
+      databases = await this.#finish();
+    } finally {
+      for (const follower of this.#followers) follower.stop();
+      await Promise.all(running);
+    }
+    await this.#state.checkOwner();
+    await this.#state.end();
+    return databases;
+  }
+
+  /** Leaves nothing behind if nothing was copied. */
+  async abandonIfEmpty(): Promise<void> {
+    if ((await this.#usedBucket()) === null) await this.#state.end();
+  }
+
+  close(): void {
+    this.#state.close();
+  }
+
+  async #finish(): Promise<CopiedDatabase[]> {
+    for (;;) {
+      const writes = this.#writes();
+      const isDisturbed = (): boolean => this.#writes() !== writes;
+      await this.#catchUp(performance.now() + QUIET_MS, isDisturbed);
+      if (isDisturbed()) continue;
+      this.#options.onComparison();
+      const hasFieldExpiry = this.#followers.some(({ position }) => position?.hasFieldExpiry);
+      const databases = await settle({
+        ...this.#options,
+        buckets: this.#buckets,
+        hasFieldExpiry,
+        isDisturbed,
+      });
+      await this.#catchUp(performance.now(), isDisturbed);
+      if (!isDisturbed()) return databases;
+      this.#options.note('clients wrote to Redis during the comparison: it is repeated once they pause');
+    }
+  }
+
+  /** Waits until the target has all writes that the masters had at that time. */
+  async #catchUp(timeMs: number, isDisturbed: () => boolean): Promise<void> {
+    do await this.#tick('waiting', FINISHING_STATUS_MS);
+    while (!isDisturbed() && this.#meters.some(({ reachedMs }) => reachedMs < timeMs));
+  }
+
+  /** @throws whatever has ended a follower */
+  async #tick(phase: 'following' | 'waiting', pauseMs: number): Promise<void> {
+    await sleep(pauseMs);
+    if (this.#failure !== null) throw this.#failure;
+    await this.#state.checkOwner();
+    const lags = await Promise.all(this.#meters.map((meter) => meter.measure()));
+    const known = lags.filter((lag) => lag !== null);
+    const sum = (numbers: number[]): number => numbers.reduce((total, number) => total + number, 0);
+    if (known.length === lags.length) {
+      const lag = { bytes: sum(known.map(({ bytes }) => bytes)), ms: Math.max(...known.map(({ ms }) => ms)) };
+      this.#options.onStatus({ phase, lag });
+    } else if (this.#followers.some(({ position, loadedKeys }) => position === null && loadedKeys > 0))
+      this.#options.onStatus({
+        phase: 'loading',
+        keys: sum(this.#followers.map(({ loadedKeys }) => loadedKeys)),
+      });
+    else this.#options.onStatus({ phase: 'connecting' });
+  }
+
+  #writes(): number {
+    return this.#followers.reduce((sum, { writes }) => sum + writes, 0);
+  }
+
+  async #locate(earlier: Master): Promise<Master> {
+    try {
+      this.#topology = await findMasters(this.#options.from, this.#topology.seeds, LOCATE_MS);
+    } catch (error) {
+      throw new LinkBroken(toError(error).message);
+    }
+    const master = this.#topology.masters.find((one) => slotsText(one) === slotsText(earlier));
+    if (master === undefined)
+      throw new Error('slots of the Redis Cluster have moved, so everything must be copied again');
+    return master;
+  }
+
+  async #usedBucket(): Promise<string | null> {
+    for (const bucket of this.#buckets.values()) {
+      const link = new BucketLink({ ...this.#options, bucket });
+      const [size] = await link.ask([['DBSIZE']]).finally(() => link.close());
+      if (integerOf(size) > 0) return bucket;
+    }
+    return null;
+  }
+}

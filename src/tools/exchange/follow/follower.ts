@@ -1,0 +1,272 @@
+/**
+ * Follows one master of the source as a replica does, and applies its writes through an `Importer`. It reconnects for as long as it
+ * runs. A write that the node refuses is skipped: the final comparison finds its key, and copies that again.
+ */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { formatAddress } from '../../../base/address.ts';
+import { toError } from '../../../base/errors.ts';
+import { isDenied } from '../../../client/error_reason.ts';
+import { COMMAND_TABLE } from '../../../kinds/index.ts';
+import { printable } from '../../../protocol/arguments.ts';
+import { BucketLink, type LinkOptions } from '../bucket_link.ts';
+import type { Warn } from '../export_run.ts';
+import { holdsKey, type Master } from '../from_redis/masters.ts';
+import { scanKeys } from '../from_redis/read_keys.ts';
+import type { RedisPlace } from '../from_redis/redis_url.ts';
+import { Importer, PAUSE } from '../importer.ts';
+import { MORE, RdbError } from '../rdb/rdb_input.ts';
+import { notWhole, type Write } from '../record.ts';
+import type { MoveState, Position } from './move_state.ts';
+import { readCommand, readSnapshot, type StreamCommand } from './read_commands.ts';
+import { LinkBroken, ReplicaLink, type StreamPlace } from './replica_link.ts';
+import { translate, upper } from './translate.ts';
+
+export interface FollowerOptions {
+  readonly from: RedisPlace;
+  /** With the bucket of the state. */
+  readonly target: LinkOptions;
+  readonly state: MoveState;
+  /** The bucket of each database that is moved. */
+  readonly buckets: ReadonlyMap<number, string>;
+  /** The master's place in the plan. */
+  readonly index: number;
+  /** Finds the master again after a broken link. @throws LinkBroken if it may work later */
+  readonly locate: () => Promise<Master>;
+  readonly note: Warn;
+}
+
+interface FollowedWrite extends Write {
+  /** Where to go on once this write is applied. Null: with a new snapshot. */
+  readonly position: Position | null;
+}
+
+type Writes = AsyncGenerator<FollowedWrite | typeof PAUSE, void>;
+
+const RETRY_MS = 500;
+const DEL = Buffer.from('DEL');
+/** These change no key. PFCOUNT only caches its answer, and functions are copied at the end. */
+const IGNORED = new Set('PING MULTI EXEC REPLCONF PUBLISH SPUBLISH SCRIPT FUNCTION PFCOUNT'.split(' '));
+/** Redis sends these by itself when something expires, so they do not show that clients write. */
+const DELETIONS = new Set(['DEL', 'UNLINK', 'HDEL']);
+const SKIPS_NAMED = 20;
+
+export class Follower {
+  master: Master;
+  /** What the target has applied. Null until a snapshot is loaded. */
+  position: Position | null;
+  /** Whether the link is up, and the snapshot loaded. */
+  isStreaming = false;
+  /** The keys of the current snapshot so far. */
+  loadedKeys = 0;
+  /** The number of writes by clients that were read from the stream, and of snapshots. */
+  writes = 0;
+  readonly #options: FollowerOptions;
+  readonly #target: BucketLink;
+  readonly #importer: Importer<FollowedWrite>;
+  #link: ReplicaLink | null = null;
+  #isStopped = false;
+  #skips = 0;
+
+  constructor(options: FollowerOptions, master: Master, position: Position | null) {
+    const { state, index } = options;
+    this.#options = options;
+    this.master = master;
+    this.position = position;
+    this.#target = new BucketLink(options.target);
+    this.#importer = new Importer(this.#target, options.note, {
+      checkpoint: (last) => state.checkpoint(index, last.position),
+      onPassed: (last) => {
+        this.position = last.position;
+      },
+      onRefused: async ({ words }, refusal) => {
+        await state.checkOwner(this.#target);
+        if (words.length === 0 || isDenied(refusal) || refusal.startsWith('OOM '))
+          throw new Error(`the node refuses a write: ${refusal}`);
+        this.#skip(words, refusal);
+      },
+    });
+  }
+
+  /** Returns after `stop`. @throws PsyncRefused, TakenOver, Error */
+  async run(): Promise<void> {
+    let isBroken = false;
+    try {
+      while (!this.#isStopped) {
+        try {
+          if (isBroken) this.master = await this.#options.locate();
+          if (this.#isStopped) return;
+          await this.#follow(() => {
+            isBroken = false;
+          });
+        } catch (error) {
+          if (this.#isStopped) return;
+          if (!(error instanceof LinkBroken)) throw error;
+          if (!isBroken) this.#note(`${error.message}; connecting again`);
+          isBroken = true;
+          await sleep(RETRY_MS);
+        }
+      }
+    } finally {
+      this.#target.close();
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#link?.close();
+  }
+
+  /** Ends only by throwing. */
+  async #follow(onConnected: () => void): Promise<void> {
+    const link = new ReplicaLink(this.master.address, this.#options.from.access);
+    this.#link = link;
+    try {
+      const known = this.position;
+      const { hasSnapshot, ...place } = await link.synchronize(known, () => this.position?.offset ?? 0);
+      onConnected();
+      if (!hasSnapshot) this.#note(`going on at offset ${place.offset}`);
+      else {
+        if (known !== null)
+          this.#note(
+            'it no longer has the writes since the last run (repl-backlog-size): copying everything again',
+          );
+        this.position = null;
+        await this.#importer.run(this.#snapshot(link, place));
+      }
+      // A snapshot has set the position, and otherwise Redis has accepted it.
+      this.position = { ...(this.position as Position), ...place };
+      this.isStreaming = true;
+      for (;;) {
+        const flushes: Writes[] = [];
+        await this.#importer.run(this.#stream(link, this.position, (writes) => flushes.push(writes)));
+        await this.#importer.run(flushes[0]);
+      }
+    } finally {
+      this.isStreaming = false;
+      link.close();
+    }
+  }
+
+  async *#snapshot(link: ReplicaLink, place: StreamPlace): Writes {
+    const { buckets, note } = this.#options;
+    this.writes++;
+    this.loadedKeys = 0;
+    yield this.#only(null);
+    yield* this.#deletions([...buckets.values()], null);
+    let bucket: string | undefined;
+    let [database, hasFieldExpiry] = [0, false];
+    for (const part of readSnapshot(link.input)) {
+      if (part === MORE) await link.receive();
+      else if (part.type === 'key') {
+        bucket = buckets.get(part.database);
+        if (bucket !== undefined) this.loadedKeys++;
+      } else if (part.type === 'auxiliary' && part.name === 'repl-stream-db')
+        database = Number(String(part.value));
+      else if (bucket === undefined) continue;
+      else if (part.type === 'omission') note(notWhole(part.key, part.why));
+      else if (part.type === 'command') {
+        const verb = upper(part.words[0]);
+        hasFieldExpiry ||= verb === 'HPEXPIREAT';
+        for (const words of translate(verb, part.words, Date.now()))
+          yield { line: 0, words, bucket, position: null };
+      }
+    }
+    yield this.#only({ ...place, database, hasFieldExpiry });
+  }
+
+  /** Ends at FLUSHDB or FLUSHALL, which can list the keys to delete only once the writes before are applied. */
+  async *#stream(link: ReplicaLink, start: Position, onFlush: (writes: Writes) => void): Writes {
+    // This stores the new id after a failover of Redis.
+    yield this.#only(start);
+    const { buckets } = this.#options;
+    const base = start.offset - link.input.offset;
+    for (let position = start; ; ) {
+      const reading = readCommand(link.input);
+      let next = reading.next();
+      for (; next.done !== true; next = reading.next()) {
+        if (link.isIdle) yield PAUSE;
+        await link.receive();
+      }
+      const before = position;
+      const { words } = next.value;
+      const verb = upper(words[0]);
+      const database = verb === 'SELECT' ? Number(String(words[1])) : before.database;
+      const bucket = buckets.get(database);
+      position = { ...before, offset: base + link.input.offset, database };
+      if (verb === 'FLUSHALL' || (verb === 'FLUSHDB' && bucket !== undefined)) {
+        this.writes++;
+        const flushed = verb === 'FLUSHDB' && bucket !== undefined ? [bucket] : [...buckets.values()];
+        return onFlush(this.#flush(flushed, before, position));
+      }
+      const isWrite = verb !== 'SELECT' && !IGNORED.has(verb);
+      if (isWrite && !DELETIONS.has(verb) && bucket !== undefined) this.writes++;
+      const commands = isWrite && bucket !== undefined ? this.#commandsOf(verb, next.value) : [];
+      if (!before.hasFieldExpiry && commands.some(([word]) => /^(HPEXPIREAT|HSETEX)$/.test(upper(word))))
+        position = { ...position, hasFieldExpiry: true };
+      if (commands.length === 0) yield this.#only(position);
+      for (const [at, words] of commands.entries())
+        yield {
+          line: 0,
+          words,
+          bucket: bucket ?? '',
+          position: at === commands.length - 1 ? position : before,
+        };
+    }
+  }
+
+  #commandsOf(verb: string, { words, isWhole }: StreamCommand): (readonly Buffer[])[] {
+    if (!isWhole) return this.#skip(words, 'it is too long');
+    // With one database, the other one has no bucket, or another than SELECT would choose.
+    if (this.#options.from.database !== null) {
+      if (verb === 'MOVE') return [[DEL, words[1]]];
+      if (verb === 'COPY' && words.slice(3).some((word) => upper(word) === 'DB'))
+        return this.#skip(words, 'it names a database');
+    }
+    try {
+      const commands = translate(verb, words, Date.now());
+      // Finding a refused command in its batch takes several transactions.
+      return commands.every(([word]) => COMMAND_TABLE.find(word) !== null)
+        ? commands
+        : this.#skip(words, 'there is no such command here');
+    } catch (error) {
+      if (error instanceof RdbError) return this.#skip(words, toError(error).message);
+      throw error;
+    }
+  }
+
+  async *#flush(buckets: readonly string[], before: Position, after: Position): Writes {
+    yield* this.#deletions(buckets, before);
+    yield this.#only(after);
+  }
+
+  /** Deletes key by key: other masters share the buckets, and a run that was taken over must not be able to drop one. */
+  async *#deletions(buckets: readonly string[], position: Position | null): Writes {
+    for (const bucket of buckets) {
+      const link = new BucketLink({ ...this.#options.target, bucket });
+      try {
+        for await (const keys of scanKeys(link))
+          for (const key of keys)
+            if (holdsKey(this.master, key)) yield { line: 0, words: [DEL, key], bucket, position };
+      } finally {
+        link.close();
+      }
+    }
+  }
+
+  #only(position: Position | null): FollowedWrite {
+    return { line: 0, words: [], bucket: this.#target.bucket, position };
+  }
+
+  #skip(words: readonly Buffer[], why: string): [] {
+    if (++this.#skips <= SKIPS_NAMED)
+      this.#note(
+        `skipped '${words.slice(0, 2).map(printable).join(' ')}': ${why}. The finish copies what differs again`,
+      );
+    return [];
+  }
+
+  #note(message: string): void {
+    this.#options.note(`Redis at ${formatAddress(this.master.address)}: ${message}`);
+  }
+}

@@ -1,0 +1,48 @@
+/**
+ * While a move follows Redis, only Redis may expire keys: the copy lags, and a key that expired here could still get a write that
+ * Redis accepted in time. So every expiry is stored about 1,585 years too late, and set back when the move finishes. An expiry
+ * that is merely shifted still goes with its key through RENAME, COPY and KEEPTTL, and needs no list of keys.
+ */
+
+import { EXPIRY_FIELD, integerOf, LATEST_EXPIRY_MS } from '../../../protocol/kind_exchange.ts';
+import type { Link } from '../export_run.ts';
+import { readKeys, scanKeys } from '../from_redis/read_keys.ts';
+import { toBuffer } from '../record.ts';
+
+const SHIFT_MS = LATEST_EXPIRY_MS / 2;
+
+/** An expiry after the year 3554 comes out wrong. The final comparison finds that, and copies the key again. */
+export function held(expiresAtMs: number): Buffer {
+  return Buffer.from(String(Math.min(Math.max(0, expiresAtMs) + SHIFT_MS, LATEST_EXPIRY_MS)));
+}
+
+/**
+ * Yields the commands that set back all held expiries of a bucket.
+ * @param scope `fields` also reads every hash whole.
+ */
+export async function* releases(link: Link, scope: 'keys' | 'fields'): AsyncGenerator<Buffer[]> {
+  for await (const keys of scanKeys(link)) {
+    const expiries = (await link.ask(keys.map((key) => ['PEXPIRETIME', key]))).map(integerOf);
+    for (const [at, key] of keys.entries())
+      if (expiries[at] >= SHIFT_MS) yield ['PEXPIREAT', key, released(expiries[at])].map(toBuffer);
+    if (scope === 'fields') yield* fieldReleases(link, keys);
+  }
+}
+
+async function* fieldReleases(link: Link, keys: readonly Buffer[]): AsyncGenerator<Buffer[]> {
+  const types = await link.ask(keys.map((key) => ['TYPE', key]));
+  const hashes = keys.filter((_key, at) => 'text' in types[at] && types[at].text === 'hash');
+  for await (const { pages } of readKeys(link, hashes, null)) {
+    for await (const records of pages) {
+      for (const { words, fields } of records) {
+        const ms = Number(fields[EXPIRY_FIELD]);
+        if (words[0] === 'HPEXPIREAT' && ms >= SHIFT_MS)
+          yield [words[0], words[1], released(ms), ...words.slice(3)].map(toBuffer);
+      }
+    }
+  }
+}
+
+function released(heldMs: number): string {
+  return String(Math.max(1, heldMs - SHIFT_MS));
+}

@@ -1,0 +1,140 @@
+/**
+ * A connection on which Redis treats us as its replica: the handshake, then perhaps a snapshot, then every write.
+ *
+ * Redis drops a replica that reads slowly, and a snapshot takes us longer than Redis. So the socket is always read at full speed,
+ * into a spool.
+ */
+
+import { connect, isIP, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
+import type { Address } from '../../../base/address.ts';
+import { type CommandParts, encodeCommand } from '../../../client/command_connection.ts';
+import type { AccessOptions } from '../../../client/seams.ts';
+import { MORE, RdbInput, type Reading } from '../rdb/rdb_input.ts';
+import { Spool } from '../spool.ts';
+import { readLine } from './read_commands.ts';
+
+/** A place in Redis' history of writes. */
+export interface StreamPlace {
+  readonly replicationId: string;
+  /** The number of bytes before it. */
+  readonly offset: number;
+}
+
+/** Another attempt may succeed. */
+export class LinkBroken extends Error {}
+/** Redis does not let this user be a replica. */
+export class PsyncRefused extends Error {}
+
+/** Redis pings its replicas every 10 s, and this is its own limit for them. */
+const SILENCE_MS = 60_000;
+const ACKNOWLEDGE_MS = 250;
+const NOT_YET = /^-(LOADING|NOMASTERLINK|MASTERDOWN|BUSY|ERR max number of clients)/;
+
+export class ReplicaLink {
+  readonly input = new RdbInput();
+  readonly #socket: Socket;
+  readonly #access: AccessOptions;
+  readonly #spool = new Spool();
+  readonly #silence: NodeJS.Timeout;
+  #acknowledging: NodeJS.Timeout | undefined;
+  /** Thrown once the spool is empty. */
+  #failure: Error | null = null;
+  #wake: () => void = () => {};
+
+  constructor({ host, port }: Address, access: AccessOptions) {
+    this.#access = access;
+    const tls = access.tls as ConnectionOptions | undefined;
+    this.#socket = tls
+      ? connectTls({ host, port, ...(isIP(host) === 0 && { servername: host }), ...tls })
+      : connect({ host, port });
+    this.#silence = setTimeout(() => this.#fail(new LinkBroken('Redis is silent')), SILENCE_MS);
+    this.#socket.on('data', (chunk: Buffer) => this.#onData(chunk));
+    this.#socket.on('error', ({ message }) => this.#fail(new LinkBroken(message)));
+    this.#socket.on('close', () => this.#fail(new LinkBroken('Redis has closed the connection')));
+  }
+
+  /** Whether `receive` would wait. */
+  get isIdle(): boolean {
+    return this.#spool.isEmpty;
+  }
+
+  /**
+   * Asks for the writes after a place. If Redis no longer has them, a snapshot comes first.
+   * @param applied Gives the offset to acknowledge.
+   * @returns the place of the first write that will come.
+   */
+  async synchronize(
+    from: StreamPlace | null,
+    applied: () => number,
+  ): Promise<StreamPlace & { hasSnapshot: boolean }> {
+    const { user, password } = this.#access;
+    if (password !== undefined) {
+      const answer = await this.#ask(['AUTH', ...(user === undefined ? [] : [user]), password]);
+      // An unknown command's error repeats the password.
+      if (answer !== '+OK') throw new Error(`Redis refuses the login: ${answer.slice(1).split(' ')[0]}`);
+    }
+    const capable = await this.#ask(['REPLCONF', 'capa', 'eof', 'capa', 'psync2']);
+    if (capable !== '+OK') throw new PsyncRefused(capable.slice(1));
+    // Valkey sends its own format, which field expiries need, only to a replica of version 9. Redis refuses the option.
+    await this.#ask(['REPLCONF', 'version', '9.0.0']);
+    const answer = await this.#ask([
+      'PSYNC',
+      from?.replicationId ?? '?',
+      String(from === null ? -1 : from.offset + 1),
+    ]);
+    const [word, replicationId, offset] = answer.split(' ');
+    const acknowledge = () => this.#socket.write(encodeCommand(['REPLCONF', 'ACK', String(applied())]));
+    this.#acknowledging = setInterval(acknowledge, ACKNOWLEDGE_MS);
+    if (word === '+FULLRESYNC') return { replicationId, offset: Number(offset), hasSnapshot: true };
+    if (word !== '+CONTINUE' || from === null) throw new PsyncRefused(answer.slice(1));
+    // After a failover the history goes on under a new id.
+    return { replicationId: replicationId ?? from.replicationId, offset: from.offset, hasSnapshot: false };
+  }
+
+  /** Gives `input` its next chunk. @throws LinkBroken */
+  async receive(): Promise<void> {
+    for (;;) {
+      const chunk = this.#spool.shift();
+      if (chunk !== null) return this.input.push(chunk);
+      if (this.#failure !== null) throw this.#failure;
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
+  }
+
+  close(): void {
+    this.#fail(new LinkBroken('the link was closed'));
+    this.#spool.clear();
+    clearInterval(this.#acknowledging);
+  }
+
+  async #ask(command: CommandParts): Promise<string> {
+    this.#socket.write(encodeCommand(command));
+    const reading: Reading<string> = readLine(this.input);
+    let next = reading.next();
+    for (; next.value === MORE; next = reading.next()) await this.receive();
+    if (NOT_YET.test(next.value)) throw new LinkBroken(next.value.slice(1));
+    return next.value;
+  }
+
+  #onData(chunk: Buffer): void {
+    if (this.#failure !== null) return;
+    this.#silence.refresh();
+    try {
+      this.#spool.push(chunk);
+    } catch (error) {
+      this.#spool.clear();
+      this.#fail(new Error(`cannot keep what Redis sends in the temporary directory (TMPDIR): ${error}`));
+    }
+    this.#wake();
+  }
+
+  #fail(error: Error): void {
+    this.#failure ??= error;
+    clearTimeout(this.#silence);
+    this.#socket.destroy();
+    this.#wake();
+  }
+}

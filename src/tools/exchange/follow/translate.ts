@@ -1,0 +1,106 @@
+/**
+ * Turns a write of Redis' replication stream into the commands that do the same here, with its expiry held.
+ *
+ * Redis has already made its writes deterministic, and sends only those that changed something. So conditions can be dropped,
+ * including those that a node does not know. Before version 7, it sends expiries as durations.
+ */
+
+import { readPayload } from '../rdb/read_rdb.ts';
+import { toBuffer } from '../record.ts';
+import { held } from './held_expiry.ts';
+
+type Command = readonly Buffer[];
+type Translate = (words: Command, nowMs: number) => Command[];
+
+const [SET, PXAT, PEXPIREAT, KEEPTTL] = ['SET', 'PXAT', 'PEXPIREAT', 'KEEPTTL'].map(toBuffer);
+const TIME_OPTIONS = ['EX', 'PX', 'EXAT', 'PXAT'];
+/** The conditions of SET that have an argument. */
+const COMPARISONS = ['IFEQ', 'IFNE', 'IFDEQ', 'IFDNE'];
+
+const TRANSLATIONS: Readonly<Record<string, Translate>> = {
+  SET: (words, nowMs) => [
+    words.length === 3 ? words : [...words.slice(0, 3), ...expiryOf(words.slice(3), nowMs)],
+  ],
+  SETEX: ([, key, time, value], nowMs) => [[SET, key, value, PXAT, heldTime('EX', time, nowMs)]],
+  PSETEX: ([, key, time, value], nowMs) => [[SET, key, value, PXAT, heldTime('PX', time, nowMs)]],
+  MSETEX([, count, ...rest], nowMs) {
+    const pairs = numberOf(count);
+    const expiry = expiryOf(rest.slice(2 * pairs), nowMs);
+    return Array.from({ length: pairs }, (_none, at) => [SET, rest[2 * at], rest[2 * at + 1], ...expiry]);
+  },
+  EXPIRE: expires('EX'),
+  PEXPIRE: expires('PX'),
+  EXPIREAT: expires('EXAT'),
+  PEXPIREAT: expires('PXAT'),
+  HPEXPIREAT: ([verb, key, time, ...rest]) => [[verb, key, held(numberOf(time)), ...rest]],
+  HSETEX(words, nowMs) {
+    const start = words.findIndex((word, at) => at >= 2 && upper(word) === 'FIELDS');
+    const end = start + 2 + 2 * numberOf(words[start + 1]);
+    const options = [...words.slice(2, start), ...words.slice(end)];
+    return [[words[0], words[1], ...expiryOf(options, nowMs), ...words.slice(start, end)]];
+  },
+  XADD: withPlainTrimming,
+  XTRIM: withPlainTrimming,
+  RESTORE: restore,
+  'RESTORE-ASKING': restore,
+};
+
+/**
+ * If there are several commands, repeating them from the first does no harm.
+ * @param verb In upper case.
+ * @throws RdbError if RESTORE has a value that cannot be read
+ */
+export function translate(verb: string, words: Command, nowMs: number): Command[] {
+  return Object.hasOwn(TRANSLATIONS, verb) ? TRANSLATIONS[verb](words, nowMs) : [words];
+}
+
+export function upper(word: Buffer): string {
+  return word.toString('latin1', 0, 32).toUpperCase();
+}
+
+function expires(unit: string): Translate {
+  return ([, key, time], nowMs) => [[PEXPIREAT, key, heldTime(unit, time, nowMs)]];
+}
+
+/** Keeps only what the options say about expiry. */
+function expiryOf(options: Command, nowMs: number): Buffer[] {
+  for (let at = 0; at < options.length; at++) {
+    const option = upper(options[at]);
+    if (option === 'KEEPTTL') return [KEEPTTL];
+    if (TIME_OPTIONS.includes(option)) return [PXAT, heldTime(option, options[at + 1], nowMs)];
+    if (COMPARISONS.includes(option)) at++;
+  }
+  return [];
+}
+
+function heldTime(unit: string, time: Buffer, nowMs: number): Buffer {
+  return held(numberOf(time) * (unit.startsWith('P') ? 1 : 1000) + (unit.endsWith('AT') ? 0 : nowMs));
+}
+
+/** Redis has made the threshold exact, but leaves LIMIT in place. KEEPREF is the default, and IDMP has done its work. */
+function withPlainTrimming(words: Command): Command[] {
+  const kept = words.slice(0, 2);
+  let at = 2;
+  while (at < words.length) {
+    const option = upper(words[at]);
+    const dropped = { KEEPREF: 1, LIMIT: 2, IDMPAUTO: 2, IDMP: 3 }[option];
+    const isThreshold = option === 'MAXLEN' || option === 'MINID';
+    const length = dropped ?? (isThreshold ? (/^[=~]$/.test(upper(words[at + 1])) ? 3 : 2) : 1);
+    if (dropped === undefined && !isThreshold && option !== 'NOMKSTREAM') break;
+    if (dropped === undefined) kept.push(...words.slice(at, at + length));
+    at += length;
+  }
+  return [kept.concat(words.slice(at))];
+}
+
+function restore([, key, time, payload, ...options]: Command, nowMs: number): Command[] {
+  const ms = numberOf(time);
+  const expiresAtMs = ms === 0 ? null : ms + (options.some((word) => upper(word) === 'ABSTTL') ? 0 : nowMs);
+  return [...readPayload(key, payload, expiresAtMs)].flatMap((part) =>
+    part.type === 'command' ? translate(upper(part.words[0]), part.words, nowMs) : [],
+  );
+}
+
+function numberOf(word: Buffer): number {
+  return Number(word.toString('latin1'));
+}

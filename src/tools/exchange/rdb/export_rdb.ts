@@ -1,0 +1,45 @@
+/** Exports buckets as the databases of an RDB file. */
+
+import { printable } from '../../../protocol/arguments.ts';
+import { bucketOfDatabase, DATABASES, databaseOfBucket } from '../../../protocol/databases.ts';
+import { BucketLink, type LinkOptions } from '../bucket_link.ts';
+import { readLibraries } from '../libraries.ts';
+import { readBucket } from '../read_bucket.ts';
+import { readDefinitions } from '../read_kinds.ts';
+import { toBuffer } from '../record.ts';
+import { type RdbContent, writeRdb } from './write_rdb.ts';
+
+export interface RdbExportOptions
+  extends Omit<LinkOptions, 'bucket'>,
+    Pick<RdbContent, 'warn' | 'note' | 'onKey'> {
+  /** Null: the buckets that SELECT chooses. Any other bucket becomes database 0. */
+  readonly bucket: string | null;
+  readonly prefix: string;
+}
+
+export async function* exportRdb(options: RdbExportOptions): AsyncGenerator<Buffer> {
+  const { warn } = options;
+  const prefix = Buffer.from(options.prefix);
+  const buckets =
+    options.bucket === null
+      ? Array.from({ length: DATABASES }, (_none, at) => bucketOfDatabase(at))
+      : [options.bucket];
+  async function* pages(bucket: string) {
+    const link = new BucketLink({ ...options, bucket });
+    try {
+      yield* readBucket(link, prefix, warn);
+      for await (const records of readDefinitions(link, bucket, prefix, warn))
+        for (const { words } of records)
+          warn(`the vector index '${printable(toBuffer(words[2]))}' is left out: Redis has no such thing`);
+    } finally {
+      link.close();
+    }
+  }
+  const link = new BucketLink({ ...options, bucket: buckets[0] });
+  const libraries = await readLibraries(link, warn).finally(() => link.close());
+  const databases = buckets.map((bucket) => ({
+    number: databaseOfBucket(bucket) ?? 0,
+    pages: pages(bucket),
+  }));
+  yield* writeRdb({ ...options, libraries, databases });
+}

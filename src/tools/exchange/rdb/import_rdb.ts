@@ -1,0 +1,110 @@
+/** Imports an RDB file: each database into its bucket, and then the function libraries. */
+
+import { EnvelopeError, toError } from '../../../base/errors.ts';
+import { printable } from '../../../protocol/arguments.ts';
+import { bucketOfDatabase } from '../../../protocol/databases.ts';
+import type { BucketLink } from '../bucket_link.ts';
+import type { Warn } from '../export_run.ts';
+import { Importer } from '../importer.ts';
+import { loadLibrary } from '../libraries.ts';
+import { leaveOutExcess, notWhole, type Write } from '../record.ts';
+import { MORE, RdbError, RdbInput } from './rdb_input.ts';
+import { type RdbPart, readRdb } from './read_rdb.ts';
+
+export interface ImportedDatabase {
+  readonly number: number;
+  readonly bucket: string;
+  keys: number;
+}
+
+export const INCOMPLETE_RDB = 'The import may be incomplete. It is safe to run the command again.';
+
+/**
+ * @param bucket Null: the bucket that SELECT chooses for each database. Otherwise only the file's first database is imported.
+ * @param warn Gets each thing that is not carried over.
+ * @throws EnvelopeError
+ */
+export async function importRdb(
+  chunks: AsyncIterable<Buffer>,
+  link: BucketLink,
+  bucket: string | null,
+  warn: Warn,
+): Promise<ImportedDatabase[]> {
+  const databases = new Map<number, ImportedDatabase>();
+  const skipped = new Set<number>();
+  const libraries: Buffer[] = [];
+  function enter(number: number): ImportedDatabase | null {
+    if (!databases.has(number) && bucket !== null && databases.size > 0) {
+      if (!skipped.has(number)) warn(`not imported: database ${number}, since --bucket takes only one`);
+      skipped.add(number);
+      return null;
+    }
+    const database = databases.get(number) ?? { number, bucket: bucket ?? bucketOfDatabase(number), keys: 0 };
+    databases.set(number, database);
+    database.keys++;
+    return database;
+  }
+  async function* writes(): AsyncGenerator<Write> {
+    let database: ImportedDatabase | null = null;
+    for await (const parts of rdbPages(chunks)) {
+      for (const part of parts) {
+        if (part.type === 'key') database = enter(part.database);
+        else if (part.type === 'library') libraries.push(Buffer.from(part.code));
+        else if (part.type === 'module-data')
+          warn(`not imported: what the module ${part.module} keeps outside of keys, such as indexes`);
+        else if (part.type === 'auxiliary' || database === null) continue;
+        else if (part.type === 'omission') warn(`bucket ${database.bucket}: ${notWhole(part.key, part.why)}`);
+        else yield { line: 0, words: part.words, key: part.key, bucket: database.bucket };
+      }
+    }
+  }
+  const warnOf =
+    (write: Write): Warn =>
+    (message) =>
+      warn(`bucket ${write.bucket}: ${message}`);
+  const importer = new Importer(link, warn, {
+    onRefused: (write, refusal) => leaveOutExcess(write, refusal, warnOf(write)),
+    // XCLAIM answers no id if the stream lacks the entry.
+    onEmptyReply: (write) => {
+      const [verb, key, group, , , id] = write.words;
+      if (String(verb) !== 'XCLAIM') return;
+      warnOf(write)(notWhole(key, `the pending id ${id} of the group '${printable(group)}' has no entry`));
+    },
+  });
+  await importer.run(writes());
+  for (const code of libraries) await loadLibrary(link, code, warn);
+  return [...databases.values()];
+}
+
+/** A page ends with its chunk, or at this length: a compressed chunk may hold far more than its size. */
+const PAGE_PARTS = 64;
+
+/** @throws EnvelopeError that names the offset */
+export async function* rdbPages(chunks: AsyncIterable<Buffer>): AsyncGenerator<RdbPart[]> {
+  const input = new RdbInput();
+  const source = chunks[Symbol.asyncIterator]();
+  const page: RdbPart[] = [];
+  let received = 0;
+  try {
+    for (const part of readRdb(input)) {
+      if (part !== MORE && page.push(part) < PAGE_PARTS) continue;
+      yield page.splice(0);
+      if (part !== MORE) continue;
+      const next = await source.next();
+      if (next.done === true) throw new RdbError('it ends too early');
+      input.push(next.value);
+      received += next.value.length;
+    }
+    yield page;
+    if (received > input.offset || (await source.next()).done !== true)
+      throw new RdbError(
+        'more data follows its end, as in an append-only file; import an RDB file from SAVE',
+      );
+  } catch (error) {
+    if (!(error instanceof RdbError)) throw error;
+    throw new EnvelopeError(
+      'INPUT',
+      `the RDB file is unreadable at byte ${input.offset}: ${toError(error).message}`,
+    );
+  }
+}

@@ -1,0 +1,146 @@
+/**
+ * Reads a stream of an RDB file: its nodes of entries, its counters, and its groups.
+ *
+ * Version 2 (Redis 7.0) added counters, 3 (7.2) a consumer's last activity, 4 (8.6) idempotency ids, and 5 (8.8) released entries.
+ * A node is a listpack whose ids are relative to the node's:
+ *
+ *     live entries | deleted entries | n | n common fields | 0 | entry...
+ *     entry   flags | ms | sequence | n values, or: m | m fields with values | the number of its items
+ */
+
+import { printable } from '../../../protocol/arguments.ts';
+import type { KeyReading, KeyWrites } from './key_writes.ts';
+import { STREAM_ID_BYTES } from './layout.ts';
+import { listpackItems, nextItem } from './packed_lists.ts';
+import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
+
+const DELETED = 1n;
+const HAS_COMMON_FIELDS = 2n;
+/** The default of Redis' `stream-idmp-duration` and `stream-idmp-maxsize`. */
+export const IDEMPOTENCY_DEFAULT = 100;
+/** An entry with more fields would not fit into a command. */
+const FIELDS_MAX = 60_000;
+
+export function* readStream(input: RdbInput, writes: KeyWrites, version: number): KeyReading {
+  const { key } = writes;
+  let entries = 0;
+  for (let left = yield* input.length(); left > 0; left--) entries += yield* readNode(input, writes);
+  if (entries === 0) yield* writes.command('XADD', key, 'MAXLEN', '0', '0-1', '', '');
+  yield* input.length();
+  const lastId = yield* readId(input);
+  let added = Number.POSITIVE_INFINITY;
+  if (version === 1) yield* writes.command('XSETID', key, lastId, 'ENTRIESADDED', String(entries));
+  else {
+    const [_firstId, deletedId] = [yield* readId(input), yield* readId(input)];
+    added = yield* input.length();
+    yield* writes.command('XSETID', key, lastId, 'ENTRIESADDED', String(added), 'MAXDELETEDID', deletedId);
+  }
+  for (let left = yield* input.length(); left > 0; left--) {
+    const [group, deliveredId] = [yield* input.string(), yield* readId(input)];
+    // An unknown count is stored as 2^64 - 1.
+    const read = version === 1 ? null : yield* input.length();
+    const option = read === null || read > added ? [] : ['ENTRIESREAD', String(read)];
+    yield* writes.command('XGROUP', 'CREATE', key, group, deliveredId, ...option);
+    yield* readConsumers(input, writes, group, version);
+  }
+  if (version >= 4 && (yield* hasIdempotency(input)))
+    yield* writes.omit('its idempotency ids or settings (XADD IDMP, XCFGSET) are left out');
+}
+
+/** Returns the number of entries. */
+function* readNode(input: RdbInput, writes: KeyWrites): KeyReading<number> {
+  const [base, bytes] = [yield* input.string(), yield* input.string()];
+  if (base.length !== STREAM_ID_BYTES) throw new RdbError("the id of a stream's node is damaged");
+  if (bytes === TOO_LONG) {
+    yield* writes.omitLongValue();
+    return 0;
+  }
+  const items = listpackItems(bytes);
+  const integer = (): bigint => {
+    const text = nextItem(items).toString('latin1');
+    if (!/^-?\d{1,19}$/.test(text)) throw new RdbError("a stream's node has text in place of a number");
+    return BigInt(text);
+  };
+  /** Keeps no more than a command could hold. */
+  const some = (count: number): Buffer[] => {
+    const taken: Buffer[] = [];
+    for (let left = count; left > 0; left--) {
+      const item = nextItem(items);
+      if (taken.length <= 2 * FIELDS_MAX) taken.push(item);
+    }
+    return taken;
+  };
+  const total = integer() + integer();
+  const commonCount = Number(integer());
+  const common = some(commonCount);
+  integer();
+  let entries = 0;
+  for (let left = total; left > 0n; left--) {
+    const flags = integer();
+    const id = [0, 8].map((at) => BigInt.asUintN(64, base.readBigUInt64BE(at) + integer())).join('-');
+    const fields =
+      flags & HAS_COMMON_FIELDS
+        ? some(commonCount).flatMap((value, at) => [common[at], value])
+        : some(2 * Number(integer()));
+    integer();
+    if (flags & DELETED) continue;
+    entries++;
+    if (fields.length > 2 * FIELDS_MAX) yield* writes.omit(`an entry has over ${FIELDS_MAX} fields`);
+    else yield* writes.commandOf(['XADD', writes.key, id, ...fields]);
+  }
+  if (items.next().done !== true) throw new RdbError("a stream's node has more entries than it states");
+  return entries;
+}
+
+/** The group lists its pending entries before the consumers say whose they are, so that list is held in memory. */
+function* readConsumers(input: RdbInput, writes: KeyWrites, group: Buffer, version: number): KeyReading {
+  const pending = new Map<string, readonly [deliveredAtMs: number, deliveries: bigint]>();
+  for (let left = yield* input.length(); left > 0; left--)
+    pending.set(yield* readRawId(input), [yield* input.time(), yield* input.exactLength()]);
+  function* claim(consumer: Buffer): KeyReading {
+    const id = yield* readRawId(input);
+    const delivery = pending.get(id);
+    if (delivery === undefined) throw new RdbError(`a consumer holds the entry ${id}, which is not pending`);
+    const options = ['TIME', String(delivery[0]), 'RETRYCOUNT', String(delivery[1]), 'FORCE', 'JUSTID'];
+    yield* writes.command('XCLAIM', writes.key, group, consumer, '0', id, ...options);
+  }
+  for (let left = yield* input.length(); left > 0; left--) {
+    const [consumer, seenAtMs] = [yield* input.string(), yield* input.time()];
+    const activeAtMs = version >= 3 ? yield* input.time() : seenAtMs;
+    for (let held = yield* input.length(); held > 0; held--) yield* claim(consumer);
+    const since = (ms: number): string => String(Math.max(0, Date.now() - ms));
+    const times = [since(Math.max(0, seenAtMs)), activeAtMs < 0 ? '-1' : since(activeAtMs)];
+    yield* writes.command('XGROUP', 'SETCONSUMER', writes.key, group, consumer, ...times);
+  }
+  for (let left = version >= 5 ? yield* input.length() : 0; left > 0; left--) {
+    yield* claim(Buffer.alloc(0));
+    yield* writes.omit(
+      `the group '${printable(group)}' has released entries (XNACK): in the copy a consumer with an empty name holds them`,
+    );
+  }
+}
+
+/** Two settings, the ids of each producer, and two counters. */
+function* hasIdempotency(input: RdbInput): Reading<boolean> {
+  const settings = [yield* input.length(), yield* input.length()];
+  const producers = yield* input.length();
+  for (let left = producers; left > 0; left--) {
+    yield* input.string();
+    for (let ids = yield* input.length(); ids > 0; ids--) {
+      yield* input.string();
+      yield* readId(input);
+    }
+  }
+  yield* input.length();
+  yield* input.length();
+  return producers > 0 || settings.some((setting) => setting !== IDEMPOTENCY_DEFAULT);
+}
+
+function* readId(input: RdbInput): Reading<string> {
+  return `${yield* input.exactLength()}-${yield* input.exactLength()}`;
+}
+
+function* readRawId(input: RdbInput): Reading<string> {
+  const bytes = yield* input.bytes(STREAM_ID_BYTES);
+  return `${bytes.readBigUInt64BE(0)}-${bytes.readBigUInt64BE(8)}`;
+}

@@ -1,0 +1,163 @@
+/** Reads one value of an RDB file or of a DUMP payload, in any encoding, and yields the commands that restore it. */
+
+import { LATEST_EXPIRY_MS } from '../../../protocol/kind_exchange.ts';
+import type { KeyReading, KeyWrites } from './key_writes.ts';
+import { FIRST_VALKEY_VERSION, ValueType } from './layout.ts';
+import {
+  intsetItems,
+  listpackItems,
+  nextItem,
+  type Unpack,
+  ziplistItems,
+  zipmapItems,
+} from './packed_lists.ts';
+import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
+import { readModuleValue } from './read_module.ts';
+import { readStream } from './read_stream.ts';
+
+export interface ValueHead {
+  readonly type: number;
+  /** The version of the format. */
+  readonly version: number;
+  readonly expiresAtMs: number | null;
+}
+
+type ReadMembers = (input: RdbInput, writes: KeyWrites) => KeyReading;
+/** Gets the first item of a member, and takes its others from `items`. */
+type AddMember = (
+  writes: KeyWrites,
+  first: Buffer,
+  items: Iterator<Buffer, void>,
+) => ReturnType<KeyWrites['member']>;
+
+/** A node of a quicklist that is one long element. */
+const PLAIN_NODE = 1;
+const PACKED_NODE = 2;
+/** Lengths that stand for a score without text. */
+const SPECIAL_SCORES: Readonly<Record<number, string>> = { 253: 'nan', 254: 'inf', 255: '-inf' };
+
+const element: AddMember = (writes, item) => writes.member('RPUSH', item);
+const member: AddMember = (writes, item) => writes.member('SADD', item);
+const scored: AddMember = (writes, item, items) => writes.member('ZADD', nextItem(items), item);
+const field: AddMember = (writes, name, items) => writes.field(name, nextItem(items), null);
+const expiringField: AddMember = (writes, name, items) =>
+  writes.field(name, nextItem(items), Number(String(nextItem(items))) || null);
+
+const READERS: Readonly<Record<number, ReadMembers>> = {
+  [ValueType.list]: repeated(function* (input, writes) {
+    yield* writes.member('RPUSH', yield* input.string());
+  }),
+  [ValueType.listZiplist]: packed(ziplistItems, element),
+  [ValueType.quicklistOfZiplists]: repeated(packed(ziplistItems, element)),
+  [ValueType.quicklist]: repeated(function* (input, writes) {
+    const form = yield* input.length();
+    if (form === PLAIN_NODE) yield* writes.member('RPUSH', yield* input.string());
+    else if (form === PACKED_NODE) yield* packed(listpackItems, element)(input, writes);
+    else throw new RdbError(`a list has a node of the unknown form ${form}`);
+  }),
+
+  [ValueType.set]: repeated(function* (input, writes) {
+    yield* writes.member('SADD', yield* input.string());
+  }),
+  [ValueType.intset]: packed(intsetItems, member),
+  [ValueType.setListpack]: packed(listpackItems, member),
+
+  [ValueType.sortedSet]: repeated(function* (input, writes) {
+    const name = yield* input.string();
+    const score = String((yield* input.bytes(8)).readDoubleLE()).replace('Infinity', 'inf');
+    yield* writes.member('ZADD', Buffer.from(score), name);
+  }),
+  [ValueType.sortedSetWithText]: repeated(function* (input, writes) {
+    const [name, length] = [yield* input.string(), yield* input.byte()];
+    const score = length in SPECIAL_SCORES ? Buffer.from(SPECIAL_SCORES[length]) : yield* input.bytes(length);
+    yield* writes.member('ZADD', score, name);
+  }),
+  [ValueType.sortedSetZiplist]: packed(ziplistItems, scored),
+  [ValueType.sortedSetListpack]: packed(listpackItems, scored),
+
+  [ValueType.hash]: repeated(function* (input, writes) {
+    yield* writes.field(yield* input.string(), yield* input.string(), null);
+  }),
+  [ValueType.hashZipmap]: packed(zipmapItems, field),
+  [ValueType.hashZiplist]: packed(ziplistItems, field),
+  [ValueType.hashListpack]: packed(listpackItems, field),
+  *[ValueType.expiringHash](input, writes) {
+    const earliestMs = yield* input.time();
+    for (let left = yield* input.length(); left > 0; left--) {
+      // 0 is a lasting field, and 1 the earliest expiry.
+      const later = yield* input.length();
+      const expiresAtMs = later === 0 ? null : earliestMs + later - 1;
+      yield* writes.field(yield* input.string(), yield* input.string(), expiresAtMs);
+    }
+  },
+  *[ValueType.expiringHashListpack](input, writes) {
+    yield* input.time();
+    yield* packed(listpackItems, expiringField)(input, writes);
+  },
+  [ValueType.valkeyExpiringHash]: repeated(function* (input, writes) {
+    const [name, value, expiresAtMs] = [yield* input.string(), yield* input.string(), yield* input.time()];
+    yield* writes.field(name, value, expiresAtMs < 0 ? null : expiresAtMs);
+  }),
+
+  [ValueType.stream1]: (input, writes) => readStream(input, writes, 1),
+  [ValueType.stream2]: (input, writes) => readStream(input, writes, 2),
+  [ValueType.stream3]: (input, writes) => readStream(input, writes, 3),
+  [ValueType.stream4]: (input, writes) => readStream(input, writes, 4),
+  [ValueType.stream5]: (input, writes) => readStream(input, writes, 5),
+  [ValueType.module]: readModuleValue,
+  *[ValueType.array](input, writes) {
+    yield* skipArray(input);
+    yield* writes.omit('its type array is not supported');
+  },
+};
+
+/** @throws RdbError */
+export function* readValue(input: RdbInput, head: ValueHead, writes: KeyWrites): KeyReading {
+  const { key } = writes;
+  const isFar = (head.expiresAtMs ?? 0) > LATEST_EXPIRY_MS;
+  if (isFar) yield* writes.omit('it expires after the year 5138: in the copy it never does');
+  const expiry = head.expiresAtMs === null || isFar ? null : String(Math.max(1, head.expiresAtMs));
+  if (head.type === ValueType.string) {
+    yield* writes.command('SET', key, yield* input.string(), ...(expiry === null ? [] : ['PXAT', expiry]));
+    return;
+  }
+  const read = readerOf(head);
+  yield* writes.command('DEL', key);
+  yield* read(input, writes);
+  yield* expiry === null ? writes.flush() : writes.command('PEXPIREAT', key, expiry);
+}
+
+/** A value does not state its length, so one of an unknown type cannot be skipped. */
+function readerOf({ type, version }: ValueHead): ReadMembers {
+  const isValkey = version >= FIRST_VALKEY_VERSION;
+  const isForeign = isValkey ? type > ValueType.valkeyExpiringHash : type === ValueType.valkeyExpiringHash;
+  if (type in READERS && !isForeign) return READERS[type];
+  throw new RdbError(`a value has the unknown type ${type}: the input is damaged, or from a newer server`);
+}
+
+function repeated(read: ReadMembers): ReadMembers {
+  return function* (input, writes) {
+    for (let left = yield* input.length(); left > 0; left--) yield* read(input, writes);
+  };
+}
+
+function packed(unpack: Unpack, add: AddMember): ReadMembers {
+  return function* (input, writes) {
+    const bytes = yield* input.string();
+    if (bytes === TOO_LONG) return yield* writes.omitLongValue();
+    const items = unpack(bytes);
+    for (const item of items) yield* add(writes, item, items);
+  };
+}
+
+/** A count, an optional cursor, and for each element its index, a tag and its value. Tags 1 and 2 are numbers of 8 bytes. */
+function* skipArray(input: RdbInput): Reading {
+  const count = yield* input.length();
+  if ((yield* input.length()) !== 0) yield* input.length();
+  for (let left = count; left > 0; left--) {
+    yield* input.length();
+    const tag = yield* input.length();
+    if (tag === 1 || tag === 2) yield* input.skip(8);
+    else yield* input.string();
+  }
+}

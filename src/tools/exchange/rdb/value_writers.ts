@@ -1,0 +1,226 @@
+/**
+ * Turns the export records of one collection into a value of an RDB file. A value begins with its number of members, which is known
+ * only after its last record, so the members wait in a spool.
+ */
+
+import { EXPIRY_FIELD, type ExportRecord } from '../../../protocol/kind_exchange.ts';
+import { Spool } from '../spool.ts';
+import * as encode from './encode.ts';
+import { ValueType } from './layout.ts';
+
+type Fields = ExportRecord['fields'];
+
+export interface ValueWriter {
+  /** Takes a record between `begin` and `expire`. */
+  add(part: string, fields: Fields): void;
+  /** Call it before each page of a hash's fields. Their expiries are the page after it. */
+  endPage?(): void;
+  /** Null if the collection has lost all its members while it was read. */
+  finish(): { readonly type: number; readonly chunks: Iterable<Buffer> } | null;
+  discard(): void;
+}
+
+/** By the field that marks a kind's records. */
+export const VALUE_WRITERS: Readonly<Record<string, () => ValueWriter>> = {
+  list: () => plainWriter(ValueType.list, ({ element }) => [stringOf(element)]),
+  set: () => plainWriter(ValueType.set, ({ member }) => [stringOf(member)]),
+  sorted_set: () =>
+    plainWriter(ValueType.sortedSet, ({ member, score }) => [
+      stringOf(member),
+      encode.double(typeof score === 'number' ? score : Number(String(score).replace('inf', 'Infinity'))),
+    ]),
+  hash: () => new HashWriter(),
+  stream: () => new StreamWriter(),
+};
+
+const BLOCK_BYTES = 64 * 1024;
+const NODE_ENTRIES = 100;
+const NODE_BYTES = 4096;
+const UNKNOWN_COUNT = 2n ** 64n - 1n;
+const LASTING = encode.length(0);
+
+/** A count, and then the members. */
+class Members {
+  count = 0;
+  readonly #spool = new Spool();
+  readonly #block: Buffer[] = [];
+  #blockBytes = 0;
+
+  add(pieces: readonly Buffer[]): void {
+    this.count++;
+    for (const piece of pieces) this.#blockBytes += piece.length;
+    this.#block.push(...pieces);
+    if (this.#blockBytes < BLOCK_BYTES) return;
+    this.#spool.push(Buffer.concat(this.#block.splice(0)));
+    this.#blockBytes = 0;
+  }
+
+  *chunks(before: readonly Buffer[] = [], after: readonly Buffer[] = []): Generator<Buffer> {
+    yield* before;
+    yield encode.length(this.count);
+    yield* this.#spool.drain();
+    yield Buffer.concat(this.#block);
+    yield* after;
+  }
+
+  discard(): void {
+    this.#spool.clear();
+  }
+}
+
+function plainWriter(type: number, piecesOf: (fields: Fields) => Buffer[]): ValueWriter {
+  const members = new Members();
+  return {
+    add: (_part, fields) => members.add(piecesOf(fields)),
+    finish: () => (members.count === 0 ? null : { type, chunks: members.chunks() }),
+    discard: () => members.discard(),
+  };
+}
+
+/** Only Redis 7.4 and later know the form with expiries. So both forms are kept until the first expiry shows which is needed. */
+class HashWriter implements ValueWriter {
+  #plain: Members | null = new Members();
+  readonly #expiring = new Members();
+  /** The fields whose expiries may still follow, by name. */
+  readonly #page = new Map<string, { readonly pair: Buffer[]; expiresAtMs: number }>();
+
+  add(part: string, fields: Fields): void {
+    const name = Buffer.from(fields.field as Uint8Array).toString('latin1');
+    if (part === 'field') {
+      this.#page.set(name, { pair: [stringOf(fields.field), stringOf(fields.value)], expiresAtMs: 0 });
+      return;
+    }
+    const field = this.#page.get(name);
+    if (field !== undefined) field.expiresAtMs = Number(fields[EXPIRY_FIELD]);
+    this.#plain?.discard();
+    this.#plain = null;
+  }
+
+  endPage(): void {
+    for (const { pair, expiresAtMs } of this.#page.values()) {
+      this.#plain?.add(pair);
+      this.#expiring.add([expiresAtMs === 0 ? LASTING : encode.length(expiresAtMs), ...pair]);
+    }
+    this.#page.clear();
+  }
+
+  finish(): ReturnType<ValueWriter['finish']> {
+    this.endPage();
+    if (this.#expiring.count === 0) return null;
+    if (this.#plain !== null) return { type: ValueType.hash, chunks: this.#plain.chunks() };
+    // An expiry is stored as its distance from this time, plus 1.
+    return { type: ValueType.expiringHash, chunks: this.#expiring.chunks([encode.time(1)]) };
+  }
+
+  discard(): void {
+    this.#plain?.discard();
+    this.#expiring.discard();
+  }
+}
+
+interface Group {
+  readonly head: Buffer[];
+  readonly pending: Buffer[];
+  /** The pending ids of each consumer, by its name. */
+  readonly held: Map<string, Buffer[]>;
+  /** When each consumer was last seen. */
+  readonly seenAtMs: Map<string, number>;
+}
+
+/** Writes version 2 of the layout in `read_stream.ts`. No entry uses common fields. */
+class StreamWriter implements ValueWriter {
+  readonly #nodes = new Members();
+  #entries = 0;
+  #firstId = '0-0';
+  #node: {
+    readonly id: string;
+    readonly items: encode.ListpackItem[];
+    entries: number;
+    bytes: number;
+  } | null = null;
+  #counters: Fields | null = null;
+  readonly #groups: Group[] = [];
+
+  add(part: string, fields: Fields): void {
+    if (part === 'entry') this.#addEntry(String(fields.id), fields.fields as readonly Uint8Array[]);
+    else if (part === 'counters') this.#counters = fields;
+    else if (part === 'group') {
+      const read = encode.length(BigInt(String(fields.entries_read ?? UNKNOWN_COUNT)));
+      const head = [stringOf(fields.group), encode.id(String(fields.last_id)), read];
+      this.#groups.push({ head, pending: [], held: new Map(), seenAtMs: new Map() });
+    } else if (part !== 'empty') this.#addToGroup(part, fields, this.#groups[this.#groups.length - 1]);
+  }
+
+  finish(): ReturnType<ValueWriter['finish']> {
+    if (this.#counters === null) return null;
+    this.#endNode();
+    const { last_id, max_deleted_id = '0-0', entries_added = this.#entries } = this.#counters;
+    const tail = [
+      encode.length(this.#entries),
+      ...[last_id, this.#firstId, max_deleted_id].map((id) => encode.id(String(id))),
+      encode.length(Number(entries_added)),
+      encode.length(this.#groups.length),
+      ...this.#groups.map(encodeGroup),
+    ];
+    return { type: ValueType.stream2, chunks: this.#nodes.chunks([], tail) };
+  }
+
+  discard(): void {
+    this.#nodes.discard();
+  }
+
+  #addEntry(id: string, fields: readonly Uint8Array[]): void {
+    if (this.#entries++ === 0) this.#firstId = id;
+    this.#node ??= { id, items: [], entries: 0, bytes: 0 };
+    const node = this.#node;
+    const base = encode.idParts(node.id);
+    node.items.push(0, ...encode.idParts(id).map((part, at) => part - base[at]), fields.length / 2);
+    for (const field of fields) {
+      node.items.push(field);
+      node.bytes += field.length;
+    }
+    node.items.push(fields.length + 4);
+    if (++node.entries === NODE_ENTRIES || node.bytes >= NODE_BYTES) this.#endNode();
+  }
+
+  #endNode(): void {
+    if (this.#node === null) return;
+    const { id, entries, items } = this.#node;
+    this.#nodes.add([encode.rawId(id), encode.listpack([entries, 0, 0, 0, ...items])].map(encode.string));
+    this.#node = null;
+  }
+
+  #addToGroup(part: string, fields: Fields, group: Group): void {
+    const consumer = Buffer.from(fields.consumer as Uint8Array).toString('latin1');
+    const atMs = Date.now() - Number(fields.idle_ms);
+    const held = group.held.get(consumer) ?? [];
+    group.held.set(consumer, held);
+    group.seenAtMs.set(consumer, atMs);
+    if (part !== 'pending') return;
+    const id = encode.rawId(String(fields.id));
+    held.push(id);
+    group.pending.push(
+      Buffer.concat([id, encode.time(atMs), encode.length(BigInt(String(fields.deliveries)))]),
+    );
+  }
+}
+
+function encodeGroup({ head, pending, held, seenAtMs }: Group): Buffer {
+  const consumers = [...held].flatMap(([name, ids]) => [
+    encode.string(Buffer.from(name, 'latin1')),
+    encode.time(seenAtMs.get(name) ?? 0),
+    encode.length(ids.length),
+    ...ids,
+  ]);
+  return Buffer.concat([
+    ...head,
+    encode.length(pending.length),
+    ...pending,
+    encode.length(held.size),
+    ...consumers,
+  ]);
+}
+
+function stringOf(field: Fields[string]): Buffer {
+  return encode.string(field as Uint8Array);
+}

@@ -1,0 +1,162 @@
+/**
+ * Writes the records of an export as an RDB file. It has version 10, which Redis 7.0 and Valkey load, and only plain encodings:
+ * Redis packs small values itself while it loads them.
+ */
+
+import { isUtf8 } from 'node:buffer';
+import { printable } from '../../../protocol/arguments.ts';
+import { EXPIRY_FIELD } from '../../../protocol/kind_exchange.ts';
+import type { Warn } from '../export_run.ts';
+import type { Entry, KindRecord } from '../record.ts';
+import * as encode from './encode.ts';
+import { Checksum, Opcode, ValueType } from './layout.ts';
+import { VALUE_WRITERS, type ValueWriter } from './value_writers.ts';
+
+export interface RdbContent {
+  readonly libraries: readonly Buffer[];
+  readonly databases: Iterable<{
+    readonly number: number;
+    readonly pages: AsyncIterable<readonly (Entry | KindRecord)[]>;
+  }>;
+  /** Gets each key that the file lacks. */
+  readonly warn: Warn;
+  /** Gets what the user should know about keys that the file has. */
+  readonly note: Warn;
+  readonly onKey: () => void;
+}
+
+interface Collection {
+  readonly key: Buffer;
+  readonly marker: string;
+  readonly writer: ValueWriter;
+  expiresAtMs: number | null;
+}
+
+const HEADER = Buffer.from('REDIS0010');
+const CHUNK_BYTES = 64 * 1024;
+const JSON_KEYS_NAMED = 100;
+
+export async function* writeRdb(content: RdbContent): AsyncGenerator<Buffer> {
+  const checksum = new Checksum();
+  const keys = new KeyWriter(content);
+  const held = [
+    HEADER,
+    ...content.libraries.flatMap((code) => [Buffer.of(Opcode.library), encode.string(code)]),
+  ];
+  let heldBytes = 0;
+  const release = (): Buffer => {
+    const chunk = Buffer.concat(held.splice(0));
+    heldBytes = 0;
+    checksum.add(chunk);
+    return chunk;
+  };
+  function* joined(pieces: Iterable<Buffer>): Generator<Buffer> {
+    for (const piece of pieces) {
+      held.push(piece);
+      heldBytes += piece.length;
+      if (heldBytes >= CHUNK_BYTES) yield release();
+    }
+  }
+  for (const { number, pages } of content.databases) {
+    // Redis refuses a database that it lacks, even if it is empty: in a cluster, any but 0.
+    let isSelected = false;
+    for await (const page of pages) {
+      if (!isSelected && page.length > 0) held.push(Buffer.of(Opcode.database), encode.length(number));
+      isSelected ||= page.length > 0;
+      yield* joined(keys.write(page));
+    }
+    yield* joined(keys.endCollection());
+  }
+  keys.summarize();
+  held.push(Buffer.of(Opcode.end));
+  yield release();
+  yield checksum.finish();
+}
+
+class KeyWriter {
+  readonly #content: RdbContent;
+  #collection: Collection | null = null;
+  #jsonKeys = 0;
+  #expiringHashes = 0;
+
+  constructor(content: RdbContent) {
+    this.#content = content;
+  }
+
+  *write(page: readonly (Entry | KindRecord)[]): Generator<Buffer> {
+    for (const [at, record] of page.entries()) {
+      if (!('words' in record)) {
+        yield* this.endCollection();
+        yield* this.#writeString(record);
+        continue;
+      }
+      if (record.isFirst) yield* this.endCollection();
+      if (record.words[0] === 'DEL') this.#begin(record);
+      else if (this.#collection !== null) {
+        const { writer, marker } = this.#collection;
+        const part = String(record.fields[marker]);
+        if (at === 0 && part === 'field') writer.endPage?.();
+        if (part === 'expire') this.#collection.expiresAtMs = Number(record.fields[EXPIRY_FIELD]);
+        else writer.add(part, record.fields);
+      }
+    }
+  }
+
+  *endCollection(): Generator<Buffer> {
+    if (this.#collection === null) return;
+    const { key, writer, expiresAtMs } = this.#collection;
+    this.#collection = null;
+    const value = writer.finish();
+    if (value !== null) {
+      if (value.type === ValueType.expiringHash) this.#expiringHashes++;
+      yield* this.#head(value.type, key, expiresAtMs);
+      yield* value.chunks;
+    }
+    writer.discard();
+  }
+
+  summarize(): void {
+    const { note } = this.#content;
+    const unnamed = this.#jsonKeys - JSON_KEYS_NAMED;
+    if (unnamed > 0) note(`so do ${unnamed} more JSON values`);
+    if (this.#expiringHashes > 0)
+      note('some hashes have fields with an expiry, so the file needs Redis 7.4 or later');
+  }
+
+  /** A key that changes its type while it is read begins again. */
+  #begin({ key, fields }: KindRecord): void {
+    this.#collection?.writer.discard();
+    const [marker] = Object.keys(fields);
+    this.#collection =
+      marker in VALUE_WRITERS ? { key, marker, writer: VALUE_WRITERS[marker](), expiresAtMs: null } : null;
+    if (this.#collection === null)
+      this.#content.warn(
+        `the ${marker.replace('_', ' ')} '${printable(key)}' is left out: move it with --format redis --prefix`,
+      );
+  }
+
+  *#writeString({ key, value, expiresAtMs }: Entry): Generator<Buffer> {
+    if (isJsonDocument(value) && ++this.#jsonKeys <= JSON_KEYS_NAMED)
+      this.#content.note(`the JSON value '${printable(key)}' becomes a string`);
+    yield* this.#head(ValueType.string, key, expiresAtMs);
+    yield encode.length(value.length);
+    yield value;
+  }
+
+  #head(type: number, key: Buffer, expiresAtMs: number | null): Buffer[] {
+    this.#content.onKey();
+    const expiry = expiresAtMs === null ? [] : [Buffer.of(Opcode.expiryMs), encode.time(expiresAtMs)];
+    return [...expiry, Buffer.of(type), encode.string(key)];
+  }
+}
+
+/** Nothing marks a JSON value here. Numbers and other scalars are far more often plain strings, so only objects and arrays count. */
+function isJsonDocument(value: Buffer): boolean {
+  if (!/^\s*[[{]/.test(value.toString('latin1', 0, 16)) || !isUtf8(value)) return false;
+  try {
+    JSON.parse(value.toString());
+    return true;
+  } catch {
+    return false;
+  }
+}

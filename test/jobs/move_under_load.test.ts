@@ -1,0 +1,148 @@
+/** Whole moves to three nodes and back, while clients write. A node and the tool are killed on the way. */
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { Cluster } from 'ioredis';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { runCli } from '../cli/run_cli.ts';
+import { contentOf, HOST, linkTo, RealRedis, range } from '../exchange/real_redis.ts';
+import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
+import type { ProcessCluster } from '../process/cluster.ts';
+import {
+  caughtUp,
+  expectEqualThereAndBack,
+  finishWithoutRepair,
+  nodeFlag,
+  startFollower,
+} from '../process/moving.ts';
+import { freePorts } from '../process/ports.ts';
+import { until, urlOf, useCluster } from './failover_run.ts';
+import { nodeLibraries } from './node_libraries.ts';
+
+const BACKLOG = 'repl-backlog-size 256mb';
+
+/** @param write Makes some writes. It is called again and again until the move is ready to finish. */
+async function followUnderLoad(
+  cluster: ProcessCluster,
+  masters: readonly RealRedis[],
+  flags: readonly string[],
+  write: (round: number) => Promise<unknown>,
+): Promise<void> {
+  let isWriting = true;
+  const load = (async () => {
+    for (let round = 0; isWriting; round++) {
+      await write(round);
+      // This only bounds the load, so that a slow machine can catch up.
+      await new Promise((resolve) => setTimeout(resolve, 40));
+    }
+  })();
+  try {
+    const first = startFollower(flags);
+    await until(() => expect(first.errors).toContain('following'));
+    const leader = await cluster.leader();
+    await cluster.end(leader, 'SIGKILL');
+    await caughtUp(...masters);
+    cluster.start(leader);
+    await first.kill();
+    const second = startFollower(flags);
+    await until(() => expect(second.errors.match(/going on at offset/g)).toHaveLength(masters.length));
+    await caughtUp(...masters);
+    expect(first.errors + second.errors).not.toMatch(/again|skipped/);
+  } finally {
+    isWriting = false;
+    await load;
+  }
+}
+
+describe.skipIf(!HAS_REDIS_8)('a BullMQ application', () => {
+  const cluster = useCluster();
+
+  it('moves from a Redis under load, and its data moves back', async () => {
+    const { Queue, Worker } = createRequire(join(await nodeLibraries(), 'any.js'))('bullmq');
+    const redis = await RealRedis.start({ config: [BACKLOG] });
+    const [added, done]: string[][] = [[], []];
+    const open = (url: string) => {
+      const options = { connection: { url } };
+      const both = [
+        new Queue('mail', options),
+        new Worker('mail', async ({ name }: { name: string }) => void done.push(name), options),
+      ];
+      onTestFinished(async () => void (await Promise.all(both.map((one) => one.close()))));
+      return both;
+    };
+    const [queue, worker] = open(redis.url);
+    const add = (name: string, options: object) =>
+      queue.add(name, { to: 'Zoë' }, options).then(() => added.push(name));
+    const flags = ['--from', redis.url, ...nodeFlag(cluster())];
+    const kinds = [{}, { priority: 2 }, { delay: 30 }, { removeOnComplete: true }];
+    await followUnderLoad(cluster(), [redis], flags, (round) =>
+      add(`job ${round}`, kinds[round % kinds.length]),
+    );
+    await worker.close();
+    for (const [at, options] of kinds.entries()) await add(`waiting ${at}`, options);
+    await queue.close();
+    // This key would expire between the comparisons below.
+    await redis.text('DEL', 'bull:mail:stalled-check');
+    await finishWithoutRepair(flags);
+    await expectEqualThereAndBack(cluster(), [redis]);
+
+    open(urlOf(cluster().ports[0]));
+    await until(() => expect(done.toSorted()).toEqual(added.toSorted()));
+  });
+});
+
+describe.skipIf(!HAS_REDIS_8)('a Redis Cluster of three masters', () => {
+  const cluster = useCluster(2);
+
+  it('moves under load into shards, and its data moves back', async () => {
+    const busPorts = await freePorts(3);
+    const masters: RealRedis[] = [];
+    for (const [at, bus] of busPorts.entries()) {
+      const master = await RealRedis.start({
+        config: [BACKLOG, 'cluster-enabled yes', `cluster-port ${bus}`, 'cluster-node-timeout 120000'],
+      });
+      await master.text(
+        'CLUSTER',
+        'ADDSLOTSRANGE',
+        String(5462 * at),
+        String(Math.min(5462 * at + 5461, 16_383)),
+      );
+      for (const [other, { port }] of masters.entries())
+        await master.text('CLUSTER', 'MEET', HOST, String(port), String(busPorts[other]));
+      masters.push(master);
+    }
+    for (const master of masters)
+      await until(async () =>
+        expect(await master.text('CLUSTER', 'INFO')).toMatch(/cluster_state:ok.*cluster_slots_ok:16384/s),
+      );
+    const client = new Cluster([{ host: HOST, port: masters[0].port }]);
+    onTestFinished(() => client.disconnect());
+    await Promise.all(range(100).map((at) => client.set(`before ${at}`, at, 'EX', 9000)));
+
+    const flags = ['--from', masters[1].url, ...nodeFlag(cluster())];
+    await followUnderLoad(cluster(), masters, flags, (round) =>
+      Promise.all([
+        client.incr(`counter ${round % 11}`),
+        client.rpush(`list ${round % 7}`, round),
+        client.hincrby(`hash ${round % 5}`, `f${round % 3}`, 2),
+        client.zincrby(`zset ${round % 5}`, 0.5, `m${round % 9}`),
+        client.xadd(`stream ${round % 3}`, '*', 'round', round),
+        client.del(`before ${round % 50}`),
+      ]),
+    );
+    await finishWithoutRepair(flags);
+    await expectEqualThereAndBack(cluster(), masters);
+
+    const copied = await runCli([
+      'import',
+      '--from',
+      `${masters[0].url}/0`,
+      '--bucket',
+      'copy',
+      ...nodeFlag(cluster()),
+    ]);
+    expect(copied.code, copied.stderr).toBe(0);
+    expect(await contentOf(linkTo(cluster().ports, 'copy'))).toEqual(
+      await contentOf(...masters.map(({ link }) => link)),
+    );
+  });
+});

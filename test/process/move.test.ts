@@ -1,0 +1,208 @@
+/** Moving from real Redis servers to one node and back: RDB files, and `import --follow` with `--finish`. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import type { Words } from '../../src/protocol/kind_exchange.ts';
+import { runCli } from '../cli/run_cli.ts';
+import { contentOf, EXPIRY, HOST, linkTo, RealRedis, sampleData, textOf } from '../exchange/real_redis.ts';
+import { until } from '../jobs/failover_run.ts';
+import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
+import { makeAuthority } from './certificates.ts';
+import { eventually, ProcessCluster } from './cluster.ts';
+import { caughtUp, expectEqualThereAndBack, finishWithoutRepair, nodeFlag, startFollower } from './moving.ts';
+import { freePorts } from './ports.ts';
+
+describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
+  let cluster: ProcessCluster;
+  const ask = async (...words: Words) => textOf((await linkTo(cluster.ports).ask([words]))[0]);
+  const flagsFor = (url: string) => ['--from', url, ...nodeFlag(cluster)];
+
+  beforeAll(async () => {
+    cluster = await ProcessCluster.prepare([], 1);
+    cluster.start(cluster.ports[0]);
+    await eventually('the node', 60_000, () => cluster.info(cluster.ports[0]));
+  });
+  beforeEach(async () => void (await ask('FLUSHALL')));
+  afterAll(() => cluster.stop());
+
+  it('takes an RDB file there and back, with all its databases', async () => {
+    const redis = await RealRedis.start();
+    await redis.link.ask([...sampleData(), ['SELECT', '3'], ['SET', 'doc', '{"a":1}'], ['SELECT', '0']]);
+    const { code, stderr } = await runCli(['import', (await redis.save()).path, ...nodeFlag(cluster)]);
+    expect(stderr).toMatch(
+      /^read \d+ keys of database 0 into bucket default\nread 1 key of database 3 into bucket db3\n$/m,
+    );
+    expect(code).toBe(0);
+    await expectEqualThereAndBack(cluster, [redis]);
+
+    await ask('VADD', 'vectors', 'VALUES', '2', '1', '2', 'e');
+    const path = join(cluster.directory, 'all.rdb');
+    const exported = await runCli(['export', path, '--format', 'rdb', ...nodeFlag(cluster)]);
+    expect(exported.stderr).toMatch(
+      /the vector set 'vectors' is left out.*the JSON value 'doc' becomes a string/s,
+    );
+    expect(exported.code).toBe(3);
+    const back = await RealRedis.start({ rdb: readFileSync(path) });
+    expect(
+      (
+        await back.link.ask([
+          ['SELECT', '3'],
+          ['GET', 'doc'],
+        ])
+      ).map(textOf),
+    ).toEqual(['OK', '{"a":1}']);
+  });
+
+  it('names what it cannot take from an RDB file, and where a file is damaged', async () => {
+    const redis = await RealRedis.start();
+    await redis.link.ask([
+      ['VADD', 'v', 'VALUES', '2', '3', '4', 'e', 'NOQUANT', 'SETATTR', '{"a":1}'],
+      ['SADD', 'long', 'a', 'm'.repeat(1024 * 1024 + 1)],
+      ['SET', 'far', '1', 'PXAT', '9100000000000000'],
+      ['XADD', 's', '1-1', 'f', 'v'],
+      ['XGROUP', 'CREATE', 's', 'g', '0'],
+      ['XREADGROUP', 'GROUP', 'g', 'c', 'STREAMS', 's', '>'],
+      ['XDEL', 's', '1-1'],
+      ['FUNCTION', 'LOAD', "#!lua name=lib\nredis.register_function('one', function() return 1 end)"],
+      ['SELECT', '2'],
+      ['SET', 'other', '1'],
+    ]);
+    const { path, bytes } = await redis.save();
+    const { code, stderr } = await runCli(['import', path, '--bucket', 'one', ...nodeFlag(cluster)]);
+    for (const said of [
+      /'long' .*max member bytes/,
+      /'far' .*year 5138/,
+      /'s' .*pending id 1-1/,
+      /not imported: database 2/,
+    ])
+      expect(stderr).toMatch(said);
+    expect(code).toBe(3);
+    const reads = [
+      ['VEMB', 'v', 'e'],
+      ['VGETATTR', 'v', 'e'],
+      ['SMEMBERS', 'long'],
+      ['EXISTS', 'other'],
+      ['FCALL', 'one', '0'],
+    ];
+    const [called, ...answers] = (await linkTo(cluster.ports, 'one').send(reads)).map(textOf).reverse();
+    expect(answers.reverse()).toEqual(['3 4', '{"a":1}', 'a', '0']);
+    expect(stderr.includes("the function library 'lib'")).toBe(called !== '1');
+
+    writeFileSync(path, bytes.subarray(0, -20));
+    const cut = await runCli(['import', path, ...nodeFlag(cluster)]);
+    expect(cut.stderr).toContain(`unreadable at byte ${bytes.length - 20}: it ends too early`);
+    expect(cut.code).toBe(1);
+  });
+
+  it('follows over TLS as a user, through a broken link, and lets only Redis expire keys', async () => {
+    const authority = await makeAuthority();
+    onTestFinished(() => authority.remove());
+    const { flags: tls } = await authority.issue();
+    const [tlsPort] = await freePorts(1);
+    const redis = await RealRedis.start({
+      config: [
+        `tls-port ${tlsPort}\ntls-cert-file ${tls[1]}\ntls-key-file ${tls[3]}\ntls-ca-cert-file ${tls[5]}`,
+        'user mover on >secret ~* +@read +select +info +psync +replconf +vinfo +vrange +vemb +vgetattr',
+      ],
+    });
+    await redis.link.ask([['SET', 'flushed', '1']]);
+    const flags = [
+      ...flagsFor(`rediss://mover:secret@${HOST}:${tlsPort}`),
+      ...tls.map((flag) => flag.replace(/^--/, '--from-')),
+    ];
+    const follower = startFollower(flags);
+    await until(async () => expect(await ask('EXISTS', 'flushed')).toBe('1'));
+    await redis.link.ask([['FLUSHALL'], ...sampleData(), ['INCR', 'counter']]);
+    await caughtUp(redis);
+
+    await redis.text('PEXPIRE', 'counter', '60000');
+    await caughtUp(redis);
+    expect(Number(await ask('PTTL', 'counter'))).toBeGreaterThan(1e12);
+    const [payload] = await redis.link.ask([['DUMP', 'expiring 600']]);
+    await redis.link.ask([
+      ['CLIENT', 'KILL', 'TYPE', 'replica'],
+      ['INCR', 'counter'],
+      ['PEXPIREAT', 'counter', EXPIRY],
+      ['RESTORE', 'restored', '900000', Buffer.from(textOf(payload), 'latin1')],
+      ['RENAME', 'hash', 'renamed'],
+      ['SET', 'short', '1', 'PX', '1'],
+      ['SETEX', 'lasting', '9000', '1'],
+      ['INCRBYFLOAT', 'lasting', '0.5'],
+      ['HSETEX', 'small hash', 'EX', '9000', 'FIELDS', '1', 'new', '1'],
+      ['XTRIM', 'stream', 'MAXLEN', '~', '245', 'LIMIT', '1000'],
+      ['XADD', 'capped', 'MAXLEN', '~', '1', 'LIMIT', '10', '*', 'f', 'v'],
+      ['XREADGROUP', 'GROUP', 'busy', 'cat', 'COUNT', '2', 'STREAMS', 'stream', '>'],
+      ['SPOP', 'intset 12', '3'],
+      ['EVAL', "redis.call('lpush', 'list', math.random(9)) redis.call('publish', 'c', 'm')", '0'],
+      ['COPY', 'zset', 'elsewhere', 'DB', '5'],
+      ['VADD', 'vectors', 'VALUES', '2', '1', '2', 'e'],
+    ]);
+    await caughtUp(redis);
+    await until(() => expect(follower.errors).toMatch(/following: [\d.]+ s and .* behind/));
+    await finishWithoutRepair(flags);
+    expect(await follower.exitCode).toBe(0);
+    expect(follower.errors).toMatch(/connecting again.*going on at offset.*taken the move over/s);
+    expect(follower.errors).not.toContain('skipped');
+    expect(await contentOf(linkTo(cluster.ports))).toEqual(await contentOf(redis.link));
+    expect(await ask('LIST', 'BUCKETS')).toBe('db5 default');
+  });
+
+  it('copies everything again if Redis has lost its place, and at the finish what it could not follow', async () => {
+    const redis = await RealRedis.start({ config: ['repl-diskless-sync no'] });
+    const flags = flagsFor(redis.url);
+    await redis.text('MSET', 'gone', '1', 'swapped', '2');
+    const first = startFollower(flags);
+    await until(() => expect(first.errors).toContain('following'));
+    await first.kill();
+    await redis.link.ask([
+      ['DEL', 'gone'],
+      ['CONFIG', 'SET', 'repl-backlog-size', '16384'],
+    ]);
+    for (const name of 'abcdefgh') await redis.text('SET', 'filler', name.repeat(100_000));
+    const second = startFollower(flags);
+    await until(() => expect(second.errors).toMatch(/copying everything again.*following/s));
+    expect(await ask('KEYS', '*')).toBe('filler swapped');
+    await redis.link.ask([
+      ['CONFIG', 'SET', 'repl-backlog-size', '1mb'],
+      ['SWAPDB', '0', '1'],
+    ]);
+    await until(() => expect(second.errors).toMatch(/skipped 'swapdb/i));
+    const { code, stderr } = await runCli(['import', '--finish', ...flags]);
+    expect(stderr).toMatch(/copied 4 keys again.*the copy is the same as Redis/s);
+    expect([code, await ask('DBSIZE')]).toEqual([0, '0']);
+    expect(textOf((await linkTo(cluster.ports, 'db1').ask([['GET', 'swapped']]))[0])).toBe('2');
+  });
+
+  it("follows a Sentinel's master through its failover", async () => {
+    const master = await RealRedis.start();
+    const replica = await RealRedis.start({ config: [`replicaof ${HOST} ${master.port}`] });
+    await until(async () => expect(await master.text('INFO', 'replication')).toContain('state=online'));
+    const sentinel = await RealRedis.start({
+      config: [`sentinel monitor main ${HOST} ${master.port} 1`],
+      args: ['--sentinel'],
+    });
+    const follower = startFollower(flagsFor(sentinel.url));
+    await master.text('INCR', 'counter');
+    await until(() => expect(follower.errors).toContain('following'));
+    await until(() => sentinel.text('SENTINEL', 'FAILOVER', 'main'));
+    await until(async () =>
+      expect(await sentinel.text('SENTINEL', 'MASTERS')).toContain(`port ${replica.port} `),
+    );
+    await master.kill();
+    await replica.text('INCR', 'counter');
+    await caughtUp(replica);
+    await finishWithoutRepair([...flagsFor(sentinel.url), '--from-master', 'main']);
+    expect(await ask('GET', 'counter')).toBe('2');
+  });
+
+  it('says what to do if PSYNC is forbidden, and never follows into a bucket that has keys', async () => {
+    const redis = await RealRedis.start({ config: ['rename-command PSYNC ""'] });
+    const refused = await runCli(['import', '--follow', ...flagsFor(redis.url)]);
+    expect(refused.stderr).toMatch(/does not allow a replica.*copy without --follow/s);
+    expect([refused.code, await ask('LIST', 'BUCKETS')]).toEqual([1, 'default']);
+    await ask('SET', 'mine', '1');
+    expect((await runCli(['import', '--follow', ...flagsFor(redis.url)])).stderr).toContain(
+      'the bucket default has keys',
+    );
+  });
+});

@@ -1,0 +1,52 @@
+/** Runs the commands of a move from Redis, as an operator would. */
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
+import { runCli } from '../cli/run_cli.ts';
+import { contentOf, HOST, linkTo, RealRedis } from '../exchange/real_redis.ts';
+import { until } from '../jobs/failover_run.ts';
+import { Program } from '../jobs/program.ts';
+import { PROGRAM } from '../loader.ts';
+import type { ProcessCluster } from './cluster.ts';
+
+export function nodeFlag({ ports }: ProcessCluster): string[] {
+  return ['--node', ports.map((port) => `${HOST}:${port}`).join()];
+}
+
+/** @param flags Those of the source and the target. */
+export function startFollower(flags: readonly string[]): Program {
+  return new Program({ words: [process.execPath, ...PROGRAM, 'import', '--follow', ...flags] });
+}
+
+/** Waits until the followers of these masters have applied all that the masters have now. They acknowledge only that. */
+export async function caughtUp(...masters: readonly RealRedis[]): Promise<void> {
+  for (const master of masters) {
+    const offset = Number(/master_repl_offset:(\d+)/.exec(await master.text('INFO', 'replication'))?.[1]);
+    await until(async () => {
+      const acknowledged = /port=0,state=online,offset=(\d+)/.exec(await master.text('INFO', 'replication'));
+      expect(Number(acknowledged?.[1])).toBeGreaterThanOrEqual(Math.max(1, offset));
+    });
+  }
+}
+
+/** The finish would repair a write that was lost or applied twice, so this expects that it has nothing to repair. */
+export async function finishWithoutRepair(flags: readonly string[]): Promise<void> {
+  const { code, stderr } = await runCli(['import', '--finish', ...flags]);
+  expect(stderr).toContain('compared: the copy is the same as Redis');
+  expect(stderr).not.toMatch(/again|skipped/);
+  expect(code).toBe(0);
+}
+
+/** Expects the cluster to hold the same as the masters, and then a new Redis that has loaded its export. */
+export async function expectEqualThereAndBack(
+  cluster: ProcessCluster,
+  masters: readonly RealRedis[],
+): Promise<void> {
+  const expected = await contentOf(...masters.map(({ link }) => link));
+  expect(await contentOf(linkTo(cluster.ports))).toEqual(expected);
+  const path = join(cluster.directory, 'back.rdb');
+  const { code, stderr } = await runCli(['export', path, '--format', 'rdb', ...nodeFlag(cluster)]);
+  expect(code, stderr).toBe(0);
+  const back = await RealRedis.start({ rdb: readFileSync(path), config: ['sanitize-dump-payload yes'] });
+  expect(await contentOf(back.link)).toEqual(expected);
+}
