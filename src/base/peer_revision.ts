@@ -48,4 +48,6 @@ export const PeerRevision = {
   Notifications: 16,
   /** Long bitmaps are stored in chunks. */
   ChunkedBitmaps: 16,
+  /** DUMP and RESTORE. */
+  Payloads: 16,
 } as const;

@@ -67,7 +67,7 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
       follow: { type: 'flag', description: 'After the copy, keep applying the writes of that Redis' },
       finish: {
         type: 'flag',
-        description: 'Follow until its writers pause, compare both sides, and end the move',
+        description: 'Compare both sides, wait for Enter once the writers are paused, and end the move',
       },
       'from-master': textOption('NAME', 'Which master to copy, if --from names a Sentinel with several'),
       ...FROM_FLAGS,

@@ -52,6 +52,7 @@ export async function importRedis(values: Values, target: Target): Promise<void>
         say(`${describeKey(number, key)}: ${why}`);
     },
   };
+  const enter = goal === 'finish' ? awaitEnter() : null;
   const running =
     goal === null
       ? importFromRedis(options)
@@ -59,16 +60,18 @@ export async function importRedis(values: Values, target: Target): Promise<void>
           ...options,
           goal,
           note: say,
+          isPaused: () => enter?.hasCome === true,
           onStatus: (status) => progress.note(describeStatus(status)),
           onComparison: () => {
             [differences, changed, omissions] = [0, 0, 0];
-            say('the writers have paused: comparing');
+            say('the writers have paused: comparing the keys that were written last');
           },
           onRepair: ({ number }, { key, why }) => {
             if (++repairs <= DIFFERENCES_SHOWN) say(`${describeKey(number, key)}: ${why}; copying it again`);
           },
         });
   const databases = await running.finally(() => {
+    if (enter !== null) process.stdin.destroy();
     restoreSignals();
     progress.end();
   });
@@ -94,6 +97,16 @@ export async function importRedis(values: Values, target: Target): Promise<void>
   if (omissions > 0) say(`not everything was copied: see the ${counted(omissions, 'warning')} above`);
   if (differences + omissions > 0) process.exitCode = NOT_ALL_COPIED;
   if (goal !== null) say('the move is finished: Redis is no longer followed');
+}
+
+/** The end of the input counts too, so a script can pause the writers first and give no input. */
+function awaitEnter(): { hasCome: boolean } {
+  const enter = { hasCome: false };
+  for (const event of ['data', 'end'])
+    process.stdin.on(event, () => {
+      enter.hasCome = true;
+    });
+  return enter;
 }
 
 function describeKey(database: number, key: Buffer): string {

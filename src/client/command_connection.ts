@@ -5,7 +5,7 @@
 import { type Address, formatAddress } from '../base/address.ts';
 import { type Outcome, toError } from '../base/errors.ts';
 import { Queue } from '../base/queue.ts';
-import { concatBytes, utf8 } from '../codec/bytes.ts';
+import { utf8 } from '../codec/bytes.ts';
 import type { Connection } from '../io/network.ts';
 import { ClientError } from './client_error.ts';
 import { type ClientReply, ReplyReader } from './reply_reader.ts';
@@ -77,6 +77,21 @@ export class CommandConnection {
     this.#connection.write(encodeCommand(parts));
   }
 
+  /** Like `ask` for each command, but with one write. */
+  askAll(
+    commands: readonly CommandParts[],
+    done: Done,
+    arrayBytesMax?: (parts: CommandParts) => number,
+  ): void {
+    if (this.#ended !== null) {
+      for (const parts of commands) this.ask(parts, done);
+      return;
+    }
+    for (const parts of commands)
+      this.#waiting.push({ done, arrayBytesMax: arrayBytesMax?.(parts) ?? Number.POSITIVE_INFINITY });
+    this.#connection.write(encodeCommands(commands));
+  }
+
   close(why = 'the client was closed'): void {
     this.#end(why);
   }
@@ -107,10 +122,33 @@ export class CommandConnection {
 }
 
 export function encodeCommand(parts: CommandParts): Uint8Array {
-  const pieces: Uint8Array[] = [utf8(`*${parts.length}\r\n`)];
-  for (const part of parts) {
-    const bytes = typeof part === 'string' ? utf8(part) : part;
-    pieces.push(utf8(`$${bytes.length}\r\n`), bytes, utf8('\r\n'));
+  return encodeCommands([parts]);
+}
+
+/** Fills one array, since an import spends most of its time here otherwise. */
+function encodeCommands(commands: readonly CommandParts[]): Uint8Array {
+  const encoded = commands.map((parts) =>
+    parts.map((part) => (typeof part === 'string' ? utf8(part) : part)),
+  );
+  const headerBytes = (count: number): number => String(count).length + 3;
+  let length = 0;
+  for (const words of encoded) {
+    length += headerBytes(words.length);
+    for (const word of words) length += headerBytes(word.length) + word.length + 2;
   }
-  return concatBytes(pieces);
+  const bytes = new Uint8Array(length);
+  let at = 0;
+  const put = (text: string): void => {
+    for (let unit = 0; unit < text.length; unit++) bytes[at++] = text.charCodeAt(unit);
+  };
+  for (const words of encoded) {
+    put(`*${words.length}\r\n`);
+    for (const word of words) {
+      put(`$${word.length}\r\n`);
+      bytes.set(word, at);
+      at += word.length;
+      put('\r\n');
+    }
+  }
+  return bytes;
 }

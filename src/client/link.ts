@@ -23,6 +23,8 @@ export interface LinkOptions {
   readonly errorCodes: 'required' | 'optional' | 'off';
   /** Bounds the memory that a command's reply takes; see `ReplyReader`. */
   readonly arrayBytesMax?: (command: CommandParts) => number;
+  /** Writes each pipeline with one system call. */
+  readonly writes?: 'joined';
 }
 
 export interface Pipeline {
@@ -190,7 +192,8 @@ export class Link {
       } else if (this.#rejection === null) end({ ok: false, stage, error: outcome.error as ClientError });
       else end({ ok: false, stage: 'setup', error: new ClientError('CONNECTION', this.#rejection) });
     };
-    for (const parts of commands) connection.ask(parts, onReply, arrayBytesMax?.(parts));
+    if (this.#options.writes === 'joined') connection.askAll(commands, onReply, arrayBytesMax);
+    else for (const parts of commands) connection.ask(parts, onReply, arrayBytesMax?.(parts));
   }
 }
 

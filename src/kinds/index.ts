@@ -36,6 +36,8 @@ import { KEYS } from './keyspace/keys.ts';
 import { NOTIFICATIONS } from './keyspace/notifications.ts';
 import { SCANS } from './keyspace/scans.ts';
 import { LIST } from './list/index.ts';
+import { dumpCommand } from './rdb/dump.ts';
+import { RESTORE } from './rdb/restore.ts';
 import { SET } from './set/index.ts';
 import { SORT } from './sort/index.ts';
 import { SORTED_SET } from './sorted_set/index.ts';
@@ -71,11 +73,8 @@ export const DATA_TYPES: readonly Kind[] = [
   TIMED_HASH,
 ];
 
-const ALL: readonly Kind[] = [
-  ...BUILT_IN,
-  ...DATA_TYPES,
-  { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS] },
-];
+const DUMP = dumpCommand(() => ({ kinds: KINDS, commands: COMMAND_TABLE }));
+const ALL: readonly Kind[] = [...BUILT_IN, ...DATA_TYPES, { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS, DUMP, RESTORE] }];
 
 /** COMMAND and ACL CAT list these verbs first, in the order of earlier versions. New commands follow, and need no place here. */
 const LISTED_FIRST = `
@@ -100,7 +99,7 @@ export const COMMANDS = {
   ...byVerb,
 } as Readonly<Record<Verb, Documented>>;
 
-export const COMMAND_TABLE = new CommandTable(COMMANDS);
+export const COMMAND_TABLE: CommandTable = new CommandTable(COMMANDS);
 
 /** The usage and summary of each built-in command: by verb, and by group and verb. */
 export const HELP: Record<string, Help> = {};

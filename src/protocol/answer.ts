@@ -14,7 +14,7 @@ export type Dialect = 'text' | 'resp';
 type Remember = ((key: Uint8Array) => bigint) | null;
 
 /** These messages begin with Redis' error code. */
-const CODED = /^(WRONGTYPE|NOGROUP|BUSYGROUP|INVALIDOBJ|UNBLOCKED) /;
+const CODED = /^(WRONGTYPE|NOGROUP|BUSYGROUP|BUSYKEY|INVALIDOBJ|UNBLOCKED) /;
 
 export function answer(dialect: Dialect, form: AnswerForm, result: Result, remember: Remember): Reply {
   switch (form) {

@@ -16,7 +16,7 @@ const OTHER_FLAGS = byName({
   denyoom: `
     set setx setnx getset setex psetex append setrange copy incrbyfloat incr decr incrby decrby mset msetnx jset jincr
     hset hmset hsetnx hincrby hincrbyfloat lpush rpush lpushx rpushx lmove blmove rpoplpush brpoplpush lset linsert
-    sadd sunionstore sinterstore sdiffstore zadd zincrby zrangestore zunionstore zinterstore zdiffstore
+    restore restore-asking sadd sunionstore sinterstore sdiffstore zadd zincrby zrangestore zunionstore zinterstore zdiffstore
     xadd xsetid xgroup|create xgroup|createconsumer sort setbit bitop bitfield pfadd pfmerge vadd
     json.set json.mset json.merge json.strappend json.arrappend json.arrinsert
     hsetex geoadd georadius georadiusbymember geosearchstore`,
@@ -42,7 +42,7 @@ const TIPS = byName({
   nondeterministic_output: `
     object|encoding ttl pttl time client|info client|list hscan hrandfield httl hpttl spop sscan srandmember zrandmember zscan
     cluster|slots cluster|shards cluster|nodes cluster|info cluster|myshardid cluster|replicas
-    xadd xtrim xpending xclaim xautoclaim xinfo|consumers`,
+    dump xadd xtrim xpending xclaim xautoclaim xinfo|consumers`,
   nondeterministic_output_order: `
     command command|docs command|info command|list module|list hgetall hkeys hvals smembers sunion sinter sdiff`,
   'nondeterministic_output request_policy:all_shards response_policy:special': 'info randomkey',
@@ -68,7 +68,7 @@ const FIRST_KEY_FLAGS = byName({
   'RO access': 'copy sort xreadgroup georadius georadiusbymember',
   'OW insert': 'setnx msetnx',
   'OW update':
-    'setex psetex mset zunionstore zinterstore zdiffstore sunionstore sinterstore sdiffstore zrangestore geosearchstore bitop',
+    'restore restore-asking setex psetex mset zunionstore zinterstore zdiffstore sunionstore sinterstore sdiffstore zrangestore geosearchstore bitop',
   'RM delete': 'del unlink',
   'RW access': 'pfcount',
   'RW access delete': `

@@ -1,11 +1,11 @@
 /** The RDB reader, on what real Redis servers save. Redis also judges the result: it executes the commands that were read. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import * as encode from '../../src/kinds/rdb/encode.ts';
+import { Checksum, ValueType } from '../../src/kinds/rdb/layout.ts';
+import { type RdbPart, readPayload } from '../../src/kinds/rdb/read_rdb.ts';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
-import * as encode from '../../src/tools/exchange/rdb/encode.ts';
 import { rdbPages } from '../../src/tools/exchange/rdb/import_rdb.ts';
-import { Checksum, ValueType } from '../../src/tools/exchange/rdb/layout.ts';
-import { type RdbPart, readPayload } from '../../src/tools/exchange/rdb/read_rdb.ts';
 import { Spool } from '../../src/tools/exchange/spool.ts';
 import { HAS_REDIS_8, REDIS_7 } from '../kinds/beside_redis.ts';
 import { IS_LONG } from '../long.ts';
@@ -189,7 +189,7 @@ describe.skipIf(!HAS_REDIS_8)('the RDB reader, with Redis 8,', () => {
       const body = bytesOf(value, 9, 0);
       const payload = bytesOf(body, new Checksum().add(body).finish());
       await redis.text('RESTORE', `k${at}`, '0', payload);
-      parts.push(...readPayload(Buffer.from(`k${at}`), payload, null));
+      parts.push(...readPayload(Buffer.from(`k${at}`), payload, { expiresAtMs: null, nowMs: null }));
     }
     await expectRestored(redis, parts);
   });

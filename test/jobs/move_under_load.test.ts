@@ -10,23 +10,29 @@ import type { ProcessCluster } from '../process/cluster.ts';
 import {
   caughtUp,
   expectEqualThereAndBack,
-  finishWithoutRepair,
+  expectFinishWithoutRepair,
   nodeFlag,
   startFollower,
 } from '../process/moving.ts';
 import { freePorts } from '../process/ports.ts';
 import { until, urlOf, useCluster } from './failover_run.ts';
 import { nodeLibraries } from './node_libraries.ts';
+import type { Program } from './program.ts';
 
 const BACKLOG = 'repl-backlog-size 256mb';
 
-/** @param write Makes some writes. It is called again and again until the move is ready to finish. */
-async function followUnderLoad(
+/**
+ * @param write Makes some writes. It is called again and again until the tool asks for the pause.
+ * @param pause Stops all other writers.
+ */
+async function moveUnderLoad(
   cluster: ProcessCluster,
   masters: readonly RealRedis[],
   flags: readonly string[],
   write: (round: number) => Promise<unknown>,
+  pause = async (): Promise<void> => {},
 ): Promise<void> {
+  let finisher: Program;
   let isWriting = true;
   const load = (async () => {
     for (let round = 0; isWriting; round++) {
@@ -47,10 +53,14 @@ async function followUnderLoad(
     await until(() => expect(second.errors.match(/going on at offset/g)).toHaveLength(masters.length));
     await caughtUp(...masters);
     expect(first.errors + second.errors).not.toMatch(/again|skipped/);
+    finisher = startFollower(flags, '--finish');
+    await until(() => expect(finisher.errors).toContain('pause the writers now'));
   } finally {
     isWriting = false;
     await load;
   }
+  await pause();
+  await expectFinishWithoutRepair(finisher);
 }
 
 describe.skipIf(!HAS_REDIS_8)('a BullMQ application', () => {
@@ -74,15 +84,14 @@ describe.skipIf(!HAS_REDIS_8)('a BullMQ application', () => {
       queue.add(name, { to: 'Zoë' }, options).then(() => added.push(name));
     const flags = ['--from', redis.url, ...nodeFlag(cluster())];
     const kinds = [{}, { priority: 2 }, { delay: 30 }, { removeOnComplete: true }];
-    await followUnderLoad(cluster(), [redis], flags, (round) =>
-      add(`job ${round}`, kinds[round % kinds.length]),
-    );
-    await worker.close();
-    for (const [at, options] of kinds.entries()) await add(`waiting ${at}`, options);
-    await queue.close();
-    // This key would expire between the comparisons below.
-    await redis.text('DEL', 'bull:mail:stalled-check');
-    await finishWithoutRepair(flags);
+    const write = (round: number) => add(`job ${round}`, kinds[round % kinds.length]);
+    await moveUnderLoad(cluster(), [redis], flags, write, async () => {
+      await worker.close();
+      for (const [at, options] of kinds.entries()) await add(`waiting ${at}`, options);
+      await queue.close();
+      // This key would expire between the comparisons below.
+      await redis.text('DEL', 'bull:mail:stalled-check');
+    });
     await expectEqualThereAndBack(cluster(), [redis]);
 
     open(urlOf(cluster().ports[0]));
@@ -119,7 +128,7 @@ describe.skipIf(!HAS_REDIS_8)('a Redis Cluster of three masters', () => {
     await Promise.all(range(100).map((at) => client.set(`before ${at}`, at, 'EX', 9000)));
 
     const flags = ['--from', masters[1].url, ...nodeFlag(cluster())];
-    await followUnderLoad(cluster(), masters, flags, (round) =>
+    await moveUnderLoad(cluster(), masters, flags, (round) =>
       Promise.all([
         client.incr(`counter ${round % 11}`),
         client.rpush(`list ${round % 7}`, round),
@@ -129,7 +138,6 @@ describe.skipIf(!HAS_REDIS_8)('a Redis Cluster of three masters', () => {
         client.del(`before ${round % 50}`),
       ]),
     );
-    await finishWithoutRepair(flags);
     await expectEqualThereAndBack(cluster(), masters);
 
     const copied = await runCli([

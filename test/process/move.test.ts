@@ -9,7 +9,13 @@ import { until } from '../jobs/failover_run.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
 import { makeAuthority } from './certificates.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
-import { caughtUp, expectEqualThereAndBack, finishWithoutRepair, nodeFlag, startFollower } from './moving.ts';
+import {
+  caughtUp,
+  expectEqualThereAndBack,
+  expectFinishWithoutRepair,
+  nodeFlag,
+  startFollower,
+} from './moving.ts';
 import { freePorts } from './ports.ts';
 
 describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
@@ -139,7 +145,7 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     ]);
     await caughtUp(redis);
     await until(() => expect(follower.errors).toMatch(/following: [\d.]+ s and .* behind/));
-    await finishWithoutRepair(flags);
+    await expectFinishWithoutRepair(startFollower(flags, '--finish'));
     expect(await follower.exitCode).toBe(0);
     expect(follower.errors).toMatch(/connecting again.*going on at offset.*taken the move over/s);
     expect(follower.errors).not.toContain('skipped');
@@ -173,6 +179,27 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     expect(textOf((await linkTo(cluster.ports, 'db1').ask([['GET', 'swapped']]))[0])).toBe('2');
   });
 
+  it('finishes only when told that the writers are paused, and then checks and releases what they wrote last', async () => {
+    const redis = await RealRedis.start();
+    await redis.link.ask([
+      ['SET', 'early', '1', 'PXAT', EXPIRY],
+      ['RPUSH', 'list', 'b', 'a'],
+    ]);
+    const finisher = startFollower(flagsFor(redis.url), '--finish');
+    await until(() => expect(finisher.errors).toContain('pause the writers now'));
+    // Only a comparison of the keys that were written after the first round can find this.
+    await ask('SADD', 'spoiled', 'extra');
+    await redis.link.ask([
+      ['SADD', 'spoiled', 'a'],
+      ['SET', 'late', '1', 'PXAT', EXPIRY],
+      ['RENAME', 'late', 'renamed'],
+    ]);
+    finisher.send('');
+    expect(await finisher.exitCode).toBe(0);
+    expect(finisher.errors).toMatch(/key 'spoiled': its content differs.*copied 1 key again/s);
+    expect(await contentOf(linkTo(cluster.ports))).toEqual(await contentOf(redis.link));
+  });
+
   it("follows a Sentinel's master through its failover", async () => {
     const master = await RealRedis.start();
     const replica = await RealRedis.start({ config: [`replicaof ${HOST} ${master.port}`] });
@@ -191,7 +218,9 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     await master.kill();
     await replica.text('INCR', 'counter');
     await caughtUp(replica);
-    await finishWithoutRepair([...flagsFor(sentinel.url), '--from-master', 'main']);
+    await expectFinishWithoutRepair(
+      startFollower([...flagsFor(sentinel.url), '--from-master', 'main'], '--finish'),
+    );
     expect(await ask('GET', 'counter')).toBe('2');
   });
 

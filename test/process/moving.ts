@@ -14,8 +14,8 @@ export function nodeFlag({ ports }: ProcessCluster): string[] {
 }
 
 /** @param flags Those of the source and the target. */
-export function startFollower(flags: readonly string[]): Program {
-  return new Program({ words: [process.execPath, ...PROGRAM, 'import', '--follow', ...flags] });
+export function startFollower(flags: readonly string[], goal = '--follow'): Program {
+  return new Program({ words: [process.execPath, ...PROGRAM, 'import', goal, ...flags] });
 }
 
 /** Waits until the followers of these masters have applied all that the masters have now. They acknowledge only that. */
@@ -29,12 +29,12 @@ export async function caughtUp(...masters: readonly RealRedis[]): Promise<void> 
   }
 }
 
-/** The finish would repair a write that was lost or applied twice, so this expects that it has nothing to repair. */
-export async function finishWithoutRepair(flags: readonly string[]): Promise<void> {
-  const { code, stderr } = await runCli(['import', '--finish', ...flags]);
-  expect(stderr).toContain('compared: the copy is the same as Redis');
-  expect(stderr).not.toMatch(/again|skipped/);
-  expect(code).toBe(0);
+/** Says that the writers are paused. The finish would repair a write that was lost or applied twice, so this expects that it has nothing to repair. */
+export async function expectFinishWithoutRepair(finisher: Program): Promise<void> {
+  finisher.send('');
+  expect(await finisher.exitCode).toBe(0);
+  expect(finisher.errors).toContain('compared: the copy is the same as Redis');
+  expect(finisher.errors).not.toMatch(/again|skipped/);
 }
 
 /** Expects the cluster to hold the same as the masters, and then a new Redis that has loaded its export. */

@@ -2,9 +2,12 @@
 
 import { isUtf8 } from 'node:buffer';
 import { EnvelopeError } from '../../base/errors.ts';
+import { toBuffer } from '../../kinds/rdb/key_writes.ts';
 import { printable } from '../../protocol/arguments.ts';
 import type { DefinitionExchange, ExportRecord, ReadReply } from '../../protocol/kind_exchange.ts';
 import { bulkBytesOf } from '../../protocol/kind_exchange.ts';
+
+export { toBuffer };
 
 /** A key as it was at one moment. */
 export interface Entry {
@@ -44,9 +47,6 @@ export class RecordError extends EnvelopeError {
   }
 }
 
-/** The members of one key are joined into commands of about this size. */
-export const JOINED_WORDS_MAX = 2048;
-export const JOINED_BYTES_MAX = 256 * 1024;
 /** The end of the message with which a node refuses what exceeds a limit. */
 const LIMIT = /\(max [a-z ]+\)$/;
 
@@ -69,13 +69,6 @@ const PXAT = Buffer.from('PXAT');
 
 export function setCommand({ key, value, expiresAtMs }: Entry): Buffer[] {
   return expiresAtMs === null ? [SET, key, value] : [SET, key, value, PXAT, Buffer.from(String(expiresAtMs))];
-}
-
-/** A view, not a copy, of bytes. */
-export function toBuffer(word: string | Uint8Array): Buffer {
-  return typeof word === 'string'
-    ? Buffer.from(word)
-    : Buffer.from(word.buffer, word.byteOffset, word.length);
 }
 
 export function bulkOf(reply: ReadReply): Buffer | null {

@@ -1,6 +1,6 @@
 /**
  * `envelopedb import --from URL --follow` and `--finish`: copies a running Redis and keeps the copy up to date, with one follower for
- * each master. To finish, it waits until clients have stopped writing, and then settles the copy.
+ * each master. To finish, it compares both sides again and again, until clients have stopped writing.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -16,7 +16,7 @@ import { Follower } from './follower.ts';
 import { type Lag, LagMeter } from './lag.ts';
 import { CannotBegin, MoveState, TakenOver } from './move_state.ts';
 import { LinkBroken, PsyncRefused } from './replica_link.ts';
-import { settle } from './settle.ts';
+import { Verifier } from './verifier.ts';
 
 export type FollowStatus =
   | { readonly phase: 'connecting' }
@@ -27,6 +27,8 @@ export type FollowStatus =
 export interface FollowOptions extends RedisImportOptions {
   /** `follow` goes on until another run takes over. */
   readonly goal: 'follow' | 'finish';
+  /** Whether the operator has said that the writers are paused. Silence alone may be a lull. */
+  readonly isPaused: () => boolean;
   /** Gets events that need no action. */
   readonly note: Warn;
   readonly onStatus: (status: FollowStatus) => void;
@@ -40,6 +42,7 @@ export const RESUMABLE = 'The move is not finished. Run the command again to go 
 const QUIET_MS = 1000;
 const STATUS_MS = 1000;
 const FINISHING_STATUS_MS = 100;
+const BETWEEN_ROUNDS_MS = 250;
 const LOCATE_MS = 8000;
 
 /** Returns the databases that have keys, or null if another run has taken over. @throws EnvelopeError */
@@ -71,6 +74,7 @@ class Move {
   readonly #buckets: ReadonlyMap<number, string>;
   readonly #stateBucket: string;
   readonly #state: MoveState;
+  readonly #verifier: Verifier;
   #topology: Topology;
   #followers: Follower[] = [];
   #meters: LagMeter[] = [];
@@ -85,6 +89,7 @@ class Move {
     this.#buckets = new Map(numbers.map((number) => [number, options.bucket ?? bucketOfDatabase(number)]));
     this.#stateBucket = `moving.${this.#buckets.get(numbers[0])}`;
     this.#state = new MoveState({ ...options, bucket: this.#stateBucket });
+    this.#verifier = new Verifier({ ...options, buckets: this.#buckets });
   }
 
   async run(): Promise<CopiedDatabase[]> {
@@ -105,6 +110,7 @@ class Move {
       from,
       note,
       state: this.#state,
+      written: () => this.#verifier.due,
       buckets: this.#buckets,
       target: { ...options, bucket: this.#stateBucket },
     };
@@ -141,28 +147,31 @@ class Move {
   }
 
   async #finish(): Promise<CopiedDatabase[]> {
-    for (;;) {
-      const writes = this.#writes();
+    await this.#catchUp('following', performance.now(), () => false);
+    for (let isFirst = true; ; isFirst = false) {
+      const [writes, quietAtMs] = [this.#writes(), performance.now() + QUIET_MS];
       const isDisturbed = (): boolean => this.#writes() !== writes;
-      await this.#catchUp(performance.now() + QUIET_MS, isDisturbed);
+      await this.#verifier.check();
+      if (!this.#options.isPaused()) {
+        if (isFirst)
+          this.#options.note('all keys were compared once: pause the writers now, and then press Enter');
+        await this.#tick('waiting', BETWEEN_ROUNDS_MS);
+        continue;
+      }
+      await this.#catchUp('waiting', Math.max(quietAtMs, performance.now()), isDisturbed);
       if (isDisturbed()) continue;
       this.#options.onComparison();
       const hasFieldExpiry = this.#followers.some(({ position }) => position?.hasFieldExpiry);
-      const databases = await settle({
-        ...this.#options,
-        buckets: this.#buckets,
-        hasFieldExpiry,
-        isDisturbed,
-      });
-      await this.#catchUp(performance.now(), isDisturbed);
+      const databases = await this.#verifier.settle({ hasFieldExpiry, isDisturbed });
+      await this.#catchUp('waiting', performance.now(), isDisturbed);
       if (!isDisturbed()) return databases;
       this.#options.note('clients wrote to Redis during the comparison: it is repeated once they pause');
     }
   }
 
   /** Waits until the target has all writes that the masters had at that time. */
-  async #catchUp(timeMs: number, isDisturbed: () => boolean): Promise<void> {
-    do await this.#tick('waiting', FINISHING_STATUS_MS);
+  async #catchUp(phase: 'following' | 'waiting', timeMs: number, isDisturbed: () => boolean): Promise<void> {
+    do await this.#tick(phase, FINISHING_STATUS_MS);
     while (!isDisturbed() && this.#meters.some(({ reachedMs }) => reachedMs < timeMs));
   }
 

@@ -8,6 +8,7 @@ import { formatAddress } from '../../../base/address.ts';
 import { toError } from '../../../base/errors.ts';
 import { isDenied } from '../../../client/error_reason.ts';
 import { COMMAND_TABLE } from '../../../kinds/index.ts';
+import { MORE, RdbError } from '../../../kinds/rdb/rdb_input.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { BucketLink, type LinkOptions } from '../bucket_link.ts';
 import type { Warn } from '../export_run.ts';
@@ -15,12 +16,12 @@ import { holdsKey, type Master } from '../from_redis/masters.ts';
 import { scanKeys } from '../from_redis/read_keys.ts';
 import type { RedisPlace } from '../from_redis/redis_url.ts';
 import { Importer, PAUSE } from '../importer.ts';
-import { MORE, RdbError } from '../rdb/rdb_input.ts';
 import { notWhole, type Write } from '../record.ts';
+import type { KeySets } from './key_sets.ts';
 import type { MoveState, Position } from './move_state.ts';
 import { readCommand, readSnapshot, type StreamCommand } from './read_commands.ts';
 import { LinkBroken, ReplicaLink, type StreamPlace } from './replica_link.ts';
-import { translate, upper } from './translate.ts';
+import { translate, upper, writtenKeys } from './translate.ts';
 
 export interface FollowerOptions {
   readonly from: RedisPlace;
@@ -33,6 +34,8 @@ export interface FollowerOptions {
   readonly index: number;
   /** Finds the master again after a broken link. @throws LinkBroken if it may work later */
   readonly locate: () => Promise<Master>;
+  /** Where to record the keys that Redis has written, for the comparison. */
+  readonly written: () => KeySets;
   readonly note: Warn;
 }
 
@@ -172,6 +175,7 @@ export class Follower {
           yield { line: 0, words, bucket, position: null };
       }
     }
+    this.#options.written().addAll();
     yield this.#only({ ...place, database, hasFieldExpiry });
   }
 
@@ -202,6 +206,7 @@ export class Follower {
       const isWrite = verb !== 'SELECT' && !IGNORED.has(verb);
       if (isWrite && !DELETIONS.has(verb) && bucket !== undefined) this.writes++;
       const commands = isWrite && bucket !== undefined ? this.#commandsOf(verb, next.value) : [];
+      if (isWrite && bucket !== undefined) this.#record(database, commands);
       if (!before.hasFieldExpiry && commands.some(([word]) => /^(HPEXPIREAT|HSETEX)$/.test(upper(word))))
         position = { ...position, hasFieldExpiry: true };
       if (commands.length === 0) yield this.#only(position);
@@ -235,8 +240,21 @@ export class Follower {
     }
   }
 
+  /** @param commands None if the write was skipped, and then nothing is known of its keys. */
+  #record(database: number, commands: readonly (readonly Buffer[])[]): void {
+    const written = this.#options.written();
+    if (commands.length === 0) written.addAll();
+    if (written.isAll) return;
+    for (const words of commands) {
+      const keys = writtenKeys(words);
+      if (keys === null) written.addAll();
+      for (const key of keys ?? []) written.add(database, key);
+    }
+  }
+
   async *#flush(buckets: readonly string[], before: Position, after: Position): Writes {
     yield* this.#deletions(buckets, before);
+    this.#options.written().addAll();
     yield this.#only(after);
   }
 

@@ -1,12 +1,18 @@
 /**
  * While a move follows Redis, only Redis may expire keys: the copy lags, and a key that expired here could still get a write that
  * Redis accepted in time. So every expiry is stored about 1,585 years too late, and set back when the move finishes. An expiry
- * that is merely shifted still goes with its key through RENAME, COPY and KEEPTTL, and needs no list of keys.
+ * that is merely shifted still goes with its key through RENAME, COPY and KEEPTTL.
  */
 
-import { EXPIRY_FIELD, integerOf, LATEST_EXPIRY_MS } from '../../../protocol/kind_exchange.ts';
+import {
+  EXPIRY_FIELD,
+  integerOf,
+  LATEST_EXPIRY_MS,
+  type ReadReply,
+  type Words,
+} from '../../../protocol/kind_exchange.ts';
 import type { Link } from '../export_run.ts';
-import { readKeys, scanKeys } from '../from_redis/read_keys.ts';
+import { readKeys } from '../from_redis/read_keys.ts';
 import { toBuffer } from '../record.ts';
 
 const SHIFT_MS = LATEST_EXPIRY_MS / 2;
@@ -16,12 +22,36 @@ export function held(expiresAtMs: number): Buffer {
   return Buffer.from(String(Math.min(Math.max(0, expiresAtMs) + SHIFT_MS, LATEST_EXPIRY_MS)));
 }
 
+/** A link whose answers show held expiries as they will be. @param onHeld Gets each key that has any. */
+export function asIfReleased(link: Link, onHeld: (key: Buffer) => void): Link {
+  const shown = (key: Words[number], reply: ReadReply): ReadReply => {
+    if (reply.type === 'array')
+      return { type: 'array', items: reply.items?.map((item) => shown(key, item)) ?? null };
+    if (reply.type !== 'integer' || reply.value < SHIFT_MS) return reply;
+    onHeld(toBuffer(key));
+    return { type: 'integer', value: reply.value - SHIFT_MS };
+  };
+  const showAll = (commands: readonly Words[], replies: ReadReply[]): ReadReply[] =>
+    replies.map((reply, at) => {
+      const [verb, key] = commands[at];
+      return verb === 'PEXPIRETIME' || verb === 'HPEXPIRETIME' ? shown(key, reply) : reply;
+    });
+  return {
+    ask: async (commands) => showAll(commands, await link.ask(commands)),
+    send: async (commands) => showAll(commands, await link.send(commands)),
+  };
+}
+
 /**
- * Yields the commands that set back all held expiries of a bucket.
+ * Yields the commands that set back the held expiries of some keys.
  * @param scope `fields` also reads every hash whole.
  */
-export async function* releases(link: Link, scope: 'keys' | 'fields'): AsyncGenerator<Buffer[]> {
-  for await (const keys of scanKeys(link)) {
+export async function* releases(
+  link: Link,
+  pagesOfKeys: AsyncIterable<Buffer[]> | Iterable<Buffer[]>,
+  scope: 'keys' | 'fields',
+): AsyncGenerator<Buffer[]> {
+  for await (const keys of pagesOfKeys) {
     const expiries = (await link.ask(keys.map((key) => ['PEXPIRETIME', key]))).map(integerOf);
     for (const [at, key] of keys.entries())
       if (expiries[at] >= SHIFT_MS) yield ['PEXPIREAT', key, released(expiries[at])].map(toBuffer);

@@ -1,9 +1,9 @@
 /** Reads what Redis sends to a replica. */
 
+import { RdbError, type RdbInput, type Reading } from '../../../kinds/rdb/rdb_input.ts';
+import { type RdbPart, readRdb } from '../../../kinds/rdb/read_rdb.ts';
 import { WORDS_MAX } from '../../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
-import { RdbError, type RdbInput, type Reading } from '../rdb/rdb_input.ts';
-import { type RdbPart, readRdb } from '../rdb/read_rdb.ts';
 
 export interface StreamCommand {
   readonly words: Buffer[];
@@ -32,7 +32,7 @@ export function* readSnapshot(input: RdbInput): Reading<void, RdbPart> {
   const head = yield* readLine(input);
   if (!head.startsWith('$')) throw new RdbError(`Redis has sent no snapshot, but: ${head}`);
   const start = input.offset;
-  yield* readRdb(input);
+  yield* readRdb(input, Date.now);
   const isEnd = head.startsWith('$EOF:')
     ? head === `$EOF:${(yield* input.bytes(MARK_BYTES)).toString('latin1')}`
     : head === `$${input.offset - start}`;

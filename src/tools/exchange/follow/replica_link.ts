@@ -10,7 +10,7 @@ import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import type { Address } from '../../../base/address.ts';
 import { type CommandParts, encodeCommand } from '../../../client/command_connection.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
-import { MORE, RdbInput, type Reading } from '../rdb/rdb_input.ts';
+import { MORE, RdbInput, type Reading } from '../../../kinds/rdb/rdb_input.ts';
 import { Spool } from '../spool.ts';
 import { readLine } from './read_commands.ts';
 

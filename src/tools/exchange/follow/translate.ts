@@ -5,7 +5,9 @@
  * including those that a node does not know. Before version 7, it sends expiries as durations.
  */
 
-import { readPayload } from '../rdb/read_rdb.ts';
+import { COMMAND_TABLE } from '../../../kinds/index.ts';
+import { readPayload } from '../../../kinds/rdb/read_rdb.ts';
+import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import { toBuffer } from '../record.ts';
 import { held } from './held_expiry.ts';
 
@@ -54,6 +56,21 @@ export function translate(verb: string, words: Command, nowMs: number): Command[
   return Object.hasOwn(TRANSLATIONS, verb) ? TRANSLATIONS[verb](words, nowMs) : [words];
 }
 
+/** All keys that a command may have written in its database, and perhaps other words. Null if it may have written any key. */
+export function writtenKeys(words: Command): Command | null {
+  const command = COMMAND_TABLE.find(words[0]);
+  if (command === null || command.verb === 'MOVE') return null;
+  if (command.verb === 'COPY' && words.slice(3).some((word) => upper(word) === 'DB')) return null;
+  const { keys } = (words.length > 1 && command.subcommands?.find(words[1])) || command;
+  // These name their destination in an option.
+  if (keys === 'first' && !/^(SORT|GEORADIUS)/.test(command.verb)) return [words[1]];
+  if (keys === 'pairs' || keys === 'triples')
+    return words.filter((_word, at) => at % (keys === 'pairs' ? 2 : 3) === 1);
+  return keys === 'second'
+    ? [words[2]]
+    : words.slice(1).filter(({ length }) => length <= DEFAULT_LIMITS.keyBytes);
+}
+
 export function upper(word: Buffer): string {
   return word.toString('latin1', 0, 32).toUpperCase();
 }
@@ -96,7 +113,7 @@ function withPlainTrimming(words: Command): Command[] {
 function restore([, key, time, payload, ...options]: Command, nowMs: number): Command[] {
   const ms = numberOf(time);
   const expiresAtMs = ms === 0 ? null : ms + (options.some((word) => upper(word) === 'ABSTTL') ? 0 : nowMs);
-  return [...readPayload(key, payload, expiresAtMs)].flatMap((part) =>
+  return [...readPayload(key, payload, { expiresAtMs, nowMs })].flatMap((part) =>
     part.type === 'command' ? translate(upper(part.words[0]), part.words, nowMs) : [],
   );
 }

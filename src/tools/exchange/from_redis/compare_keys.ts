@@ -4,12 +4,12 @@
  */
 
 import { createHash } from 'node:crypto';
+import { JSON_TYPE } from '../../../kinds/rdb/read_module.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import { EXPIRY_FIELD, integerOf, type Words } from '../../../protocol/kind_exchange.ts';
-import type { Link, Warn } from '../export_run.ts';
-import { JSON_TYPE } from '../rdb/read_module.ts';
+import type { Link } from '../export_run.ts';
 import { toBuffer } from '../record.ts';
-import { isSupported, readKeys, scanKeys } from './read_keys.ts';
+import { isSupported, type KeyWarn, readKeys, scanKeys } from './read_keys.ts';
 
 export interface Difference {
   readonly key: Buffer;
@@ -24,7 +24,7 @@ export interface Sides {
   /** How far two expiry times may lie apart. */
   readonly toleranceMs: number;
   /** Gets what Redis has and no copy can show, unless the copy has reported that already. */
-  readonly warn?: Warn;
+  readonly warn?: KeyWarn;
 }
 
 interface Summary {
@@ -33,10 +33,17 @@ interface Summary {
   readonly expiresAtMs: number | null;
 }
 
-/** @param onKeys Gets the number of keys so far. */
-export async function* compareKeys(sides: Sides, onKeys: (keys: number) => void): AsyncGenerator<Difference> {
+/**
+ * @param onKeys Gets the number of keys so far.
+ * @param pagesOfKeys Null: the keys of both sides.
+ */
+export async function* compareKeys(
+  sides: Sides,
+  onKeys: (keys: number) => void,
+  pagesOfKeys: Iterable<Buffer[]> | null = null,
+): AsyncGenerator<Difference> {
   let compared = 0;
-  for await (const keys of scanKeys(sides.source)) {
+  for await (const keys of pagesOfKeys ?? scanKeys(sides.source)) {
     const isTooLong = (key: Buffer): boolean => key.length > DEFAULT_LIMITS.keyBytes;
     for (const key of keys.filter(isTooLong))
       yield { key, why: 'its name is too long (max key bytes)', isUnsupported: true };
@@ -53,6 +60,7 @@ export async function* compareKeys(sides: Sides, onKeys: (keys: number) => void)
     compared += keys.length;
     onKeys(compared);
   }
+  if (pagesOfKeys !== null) return;
   for await (const keys of scanKeys(sides.target)) {
     const found = await sides.source.ask(keys.map((key) => ['EXISTS', key]));
     yield* await differences(
@@ -65,7 +73,7 @@ export async function* compareKeys(sides: Sides, onKeys: (keys: number) => void)
 export async function differences(
   { source, target, toleranceMs }: Sides,
   keys: readonly Buffer[],
-  warn: Warn | null = null,
+  warn: KeyWarn | null = null,
 ): Promise<Difference[]> {
   const [theirs, ours] = await Promise.all([summarize(source, keys, warn), summarize(target, keys, null)]);
   return keys.flatMap((key, at) => {
@@ -84,7 +92,7 @@ function describeDifference(theirs: Summary, ours: Summary, toleranceMs: number)
   return apartMs > toleranceMs ? 'its expiry differs' : null;
 }
 
-async function summarize(link: Link, keys: readonly Buffer[], warn: Warn | null): Promise<Summary[]> {
+async function summarize(link: Link, keys: readonly Buffer[], warn: KeyWarn | null): Promise<Summary[]> {
   const summaries: Summary[] = [];
   for await (const { type, pages } of readKeys(link, keys, warn)) {
     let sum = 0n;

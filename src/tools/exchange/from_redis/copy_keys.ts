@@ -1,18 +1,12 @@
 /** Turns the keys of a Redis database into the writes of an import. */
 
+import { JOINED_BYTES_MAX, JOINED_WORDS_MAX } from '../../../kinds/rdb/key_writes.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import type { ExportRecord } from '../../../protocol/kind_exchange.ts';
 import type { BucketLink } from '../bucket_link.ts';
 import type { Link, Warn } from '../export_run.ts';
 import { Importer } from '../importer.ts';
-import {
-  JOINED_BYTES_MAX,
-  JOINED_WORDS_MAX,
-  leaveOutExcess,
-  notWhole,
-  toBuffer,
-  type Write,
-} from '../record.ts';
+import { leaveOutExcess, notWhole, toBuffer, type Write } from '../record.ts';
 import { isSupported, readKeys, scanKeys } from './read_keys.ts';
 
 /** These commands take any number of members, so consecutive ones of a key can be joined. */

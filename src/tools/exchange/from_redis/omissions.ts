@@ -3,6 +3,8 @@
  * commands that both have.
  */
 
+import { OTHER_PROJECTION } from '../../../kinds/rdb/read_module.ts';
+import { IDEMPOTENCY_DEFAULT } from '../../../kinds/rdb/read_stream.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import {
   bulkBytesOf,
@@ -13,8 +15,6 @@ import {
   type ReadReply,
   type Words,
 } from '../../../protocol/kind_exchange.ts';
-import { OTHER_PROJECTION } from '../rdb/read_module.ts';
-import { IDEMPOTENCY_DEFAULT } from '../rdb/read_stream.ts';
 import { notWhole } from '../record.ts';
 
 /**

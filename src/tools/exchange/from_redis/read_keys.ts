@@ -7,6 +7,7 @@ import { MISSING } from '../../../kinds/collection/exchange.ts';
 import { LAYOUTS } from '../../../kinds/collection/stored_collection.ts';
 import { KINDS } from '../../../kinds/index.ts';
 import { BITMAP_EXCHANGE } from '../../../kinds/string/exchange.ts';
+import { JSON_TYPE } from '../../../kinds/rdb/read_module.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import {
@@ -17,8 +18,7 @@ import {
   itemsOf,
 } from '../../../protocol/kind_exchange.ts';
 import { requireSuccess } from '../bucket_link.ts';
-import { ExportRun, type Link, startTogether, type Warn } from '../export_run.ts';
-import { JSON_TYPE } from '../rdb/read_module.ts';
+import { ExportRun, type Link, startTogether } from '../export_run.ts';
 import { isWrongTypeError } from '../read_kinds.ts';
 import { bulkOf, notWhole, setCommand } from '../record.ts';
 import { withOmissions } from './omissions.ts';
@@ -30,6 +30,8 @@ export interface ReadKey {
   /** None for a key that is missing, or whose type is not supported. */
   readonly pages: AsyncIterable<readonly ExportRecord[]>;
 }
+
+export type KeyWarn = (message: string, key: Buffer) => void;
 
 const SCAN_KEYS = 500;
 /** Keys are read together until their estimated sizes reach this. */
@@ -62,7 +64,7 @@ export async function* scanKeys(link: Link): AsyncGenerator<Buffer[]> {
 export async function* readKeys(
   link: Link,
   keys: readonly Buffer[],
-  warn: Warn | null,
+  warn: KeyWarn | null,
 ): AsyncGenerator<ReadKey> {
   if (keys.length === 0) return;
   const replies = await link.send(
@@ -84,7 +86,7 @@ export async function* readKeys(
         types[at],
         warn === null ? (_key, plain) => plain : withOmissions,
       );
-      runs.push(new ExportRun(exporting, warn ?? (() => {})));
+      runs.push(new ExportRun(exporting, (message) => warn?.(message, keys[at])));
     }
     await startTogether(runs, link);
     for (const run of runs) yield { key: keys[start], type: types[start++], pages: run.pages(link) };

@@ -1,6 +1,8 @@
 /** Imports an RDB file: each database into its bucket, and then the function libraries. */
 
 import { EnvelopeError, toError } from '../../../base/errors.ts';
+import { MORE, RdbError, RdbInput } from '../../../kinds/rdb/rdb_input.ts';
+import { type RdbPart, readRdb } from '../../../kinds/rdb/read_rdb.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { bucketOfDatabase } from '../../../protocol/databases.ts';
 import type { BucketLink } from '../bucket_link.ts';
@@ -8,8 +10,6 @@ import type { Warn } from '../export_run.ts';
 import { Importer } from '../importer.ts';
 import { loadLibrary } from '../libraries.ts';
 import { leaveOutExcess, notWhole, type Write } from '../record.ts';
-import { MORE, RdbError, RdbInput } from './rdb_input.ts';
-import { type RdbPart, readRdb } from './read_rdb.ts';
 
 export interface ImportedDatabase {
   readonly number: number;
@@ -86,7 +86,7 @@ export async function* rdbPages(chunks: AsyncIterable<Buffer>): AsyncGenerator<R
   const page: RdbPart[] = [];
   let received = 0;
   try {
-    for (const part of readRdb(input)) {
+    for (const part of readRdb(input, Date.now)) {
       if (part !== MORE && page.push(part) < PAGE_PARTS) continue;
       yield page.splice(0);
       if (part !== MORE) continue;

@@ -4,13 +4,14 @@
  */
 
 import { isUtf8 } from 'node:buffer';
+import * as encode from '../../../kinds/rdb/encode.ts';
+import { Checksum, Opcode, ValueType } from '../../../kinds/rdb/layout.ts';
+import { VALUE_WRITERS, type ValueWriter } from '../../../kinds/rdb/value_writers.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { EXPIRY_FIELD } from '../../../protocol/kind_exchange.ts';
 import type { Warn } from '../export_run.ts';
 import type { Entry, KindRecord } from '../record.ts';
-import * as encode from './encode.ts';
-import { Checksum, Opcode, ValueType } from './layout.ts';
-import { VALUE_WRITERS, type ValueWriter } from './value_writers.ts';
+import { Spool } from '../spool.ts';
 
 export interface RdbContent {
   readonly libraries: readonly Buffer[];
@@ -128,7 +129,14 @@ class KeyWriter {
     this.#collection?.writer.discard();
     const [marker] = Object.keys(fields);
     this.#collection =
-      marker in VALUE_WRITERS ? { key, marker, writer: VALUE_WRITERS[marker](), expiresAtMs: null } : null;
+      marker in VALUE_WRITERS
+        ? {
+            key,
+            marker,
+            writer: VALUE_WRITERS[marker]({ nowMs: Date.now(), newQueue: () => new Spool() }),
+            expiresAtMs: null,
+          }
+        : null;
     if (this.#collection === null)
       this.#content.warn(
         `the ${marker.replace('_', ' ')} '${printable(key)}' is left out: move it with --format redis --prefix`,

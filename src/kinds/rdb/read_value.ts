@@ -1,6 +1,6 @@
 /** Reads one value of an RDB file or of a DUMP payload, in any encoding, and yields the commands that restore it. */
 
-import { LATEST_EXPIRY_MS } from '../../../protocol/kind_exchange.ts';
+import { LATEST_EXPIRY_MS } from '../../protocol/kind_exchange.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { FIRST_VALKEY_VERSION, ValueType } from './layout.ts';
 import {
@@ -20,9 +20,11 @@ export interface ValueHead {
   /** The version of the format. */
   readonly version: number;
   readonly expiresAtMs: number | null;
+  /** For the idle times of a stream's consumers. Null resets them. */
+  readonly nowMs: number | null;
 }
 
-type ReadMembers = (input: RdbInput, writes: KeyWrites) => KeyReading;
+type ReadMembers = (input: RdbInput, writes: KeyWrites, head: ValueHead) => KeyReading;
 /** Gets the first item of a member, and takes its others from `items`. */
 type AddMember = (
   writes: KeyWrites,
@@ -99,11 +101,11 @@ const READERS: Readonly<Record<number, ReadMembers>> = {
     yield* writes.field(name, value, expiresAtMs < 0 ? null : expiresAtMs);
   }),
 
-  [ValueType.stream1]: (input, writes) => readStream(input, writes, 1),
-  [ValueType.stream2]: (input, writes) => readStream(input, writes, 2),
-  [ValueType.stream3]: (input, writes) => readStream(input, writes, 3),
-  [ValueType.stream4]: (input, writes) => readStream(input, writes, 4),
-  [ValueType.stream5]: (input, writes) => readStream(input, writes, 5),
+  [ValueType.stream1]: (input, writes, { nowMs }) => readStream(input, writes, { version: 1, nowMs }),
+  [ValueType.stream2]: (input, writes, { nowMs }) => readStream(input, writes, { version: 2, nowMs }),
+  [ValueType.stream3]: (input, writes, { nowMs }) => readStream(input, writes, { version: 3, nowMs }),
+  [ValueType.stream4]: (input, writes, { nowMs }) => readStream(input, writes, { version: 4, nowMs }),
+  [ValueType.stream5]: (input, writes, { nowMs }) => readStream(input, writes, { version: 5, nowMs }),
   [ValueType.module]: readModuleValue,
   *[ValueType.array](input, writes) {
     yield* skipArray(input);
@@ -123,7 +125,7 @@ export function* readValue(input: RdbInput, head: ValueHead, writes: KeyWrites):
   }
   const read = readerOf(head);
   yield* writes.command('DEL', key);
-  yield* read(input, writes);
+  yield* read(input, writes, head);
   yield* expiry === null ? writes.flush() : writes.command('PEXPIREAT', key, expiry);
 }
 
@@ -136,12 +138,12 @@ function readerOf({ type, version }: ValueHead): ReadMembers {
 }
 
 function repeated(read: ReadMembers): ReadMembers {
-  return function* (input, writes) {
-    for (let left = yield* input.length(); left > 0; left--) yield* read(input, writes);
+  return function* (input, writes, head) {
+    for (let left = yield* input.length(); left > 0; left--) yield* read(input, writes, head);
   };
 }
 
-function packed(unpack: Unpack, add: AddMember): ReadMembers {
+function packed(unpack: Unpack, add: AddMember): (input: RdbInput, writes: KeyWrites) => KeyReading {
   return function* (input, writes) {
     const bytes = yield* input.string();
     if (bytes === TOO_LONG) return yield* writes.omitLongValue();

@@ -33,7 +33,7 @@ export function* readModuleValue(input: RdbInput, writes: KeyWrites): KeyReading
 export function moduleName(id: bigint): string {
   const bytes = Buffer.alloc(8);
   bytes.writeBigUInt64BE(id);
-  return bytes.toString('base64url').slice(0, 9);
+  return bytes.toString('base64').slice(0, 9).replaceAll('+', '-').replaceAll('/', '_');
 }
 
 /** Returns the number of items. */

@@ -63,17 +63,24 @@ export const STREAM_ID_BYTES = 16;
 /** Valkey numbers its own versions of the format from here. */
 export const FIRST_VALKEY_VERSION = 80;
 
-const CRC_64 = crc.createModel({
+const CRC_64 = {
   width: 64,
   poly: [0xad93d235, 0x94c935a9],
   init: [0, 0],
   refin: true,
   refout: true,
   xorout: [0, 0],
-});
+};
+/** Its table is built at the first use. */
+let model: ReturnType<typeof crc.createModel> | undefined;
 
 export class Checksum {
-  readonly #crc = CRC_64.create();
+  readonly #crc: ReturnType<typeof crc.crc32.create>;
+
+  constructor() {
+    model ??= crc.createModel(CRC_64);
+    this.#crc = model.create();
+  }
 
   add(bytes: Uint8Array): this {
     this.#crc.update(bytes);

@@ -5,8 +5,8 @@
  * pushes a chunk. Only bytes that have arrived are held, so a claimed length allocates nothing.
  */
 
-import { EnvelopeError } from '../../../base/errors.ts';
-import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
+import { EnvelopeError } from '../../base/errors.ts';
+import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { Checksum, LENGTH_32, LENGTH_64 } from './layout.ts';
 import { expandLzf } from './lzf.ts';
 
@@ -17,6 +17,8 @@ export type Reading<Result = void, Found = never> = Generator<Found | typeof MOR
 export const TOO_LONG = Buffer.alloc(0);
 /** The longest value, with room for the listpack around it. */
 export const STRING_BYTES_MAX = DEFAULT_LIMITS.valueBytes + 1024 * 1024;
+
+export const EXPANDS_TOO_FAR = 'the compressed strings are too long';
 
 const ENCODED = 0xc0;
 const LZF = 0xc3;
@@ -36,6 +38,12 @@ export class RdbInput {
   #checksum: Checksum | null = null;
   /** The checksum covers the chunk up to here. */
   #summed = 0;
+  #expandableBytes: number;
+
+  /** @param expandedBytesMax Bounds all compressed strings together, and so the work that a short input can cause. */
+  constructor(expandedBytesMax = Number.POSITIVE_INFINITY) {
+    this.#expandableBytes = expandedBytesMax;
+  }
 
   /** The number of bytes that were read. */
   get offset(): number {
@@ -109,6 +117,8 @@ export class RdbInput {
     const [packedBytes, plainBytes] = [yield* this.length(), yield* this.length()];
     const packed = yield* this.bounded(packedBytes);
     if (packed === TOO_LONG || plainBytes > STRING_BYTES_MAX) return TOO_LONG;
+    this.#expandableBytes -= plainBytes;
+    if (this.#expandableBytes < 0) throw new RdbError(EXPANDS_TOO_FAR);
     const plain = expandLzf(packed, plainBytes);
     if (plain === null) throw new RdbError('a compressed string is damaged');
     return plain;

@@ -1,14 +1,25 @@
 /**
  * Turns the export records of one collection into a value of an RDB file. A value begins with its number of members, which is known
- * only after its last record, so the members wait in a spool.
+ * only after its last record, so the members wait in a queue.
  */
 
-import { EXPIRY_FIELD, type ExportRecord } from '../../../protocol/kind_exchange.ts';
-import { Spool } from '../spool.ts';
+import { EXPIRY_FIELD, type ExportRecord } from '../../protocol/kind_exchange.ts';
 import * as encode from './encode.ts';
 import { ValueType } from './layout.ts';
 
 type Fields = ExportRecord['fields'];
+
+export interface ByteQueue {
+  push(chunk: Buffer): void;
+  drain(): Iterable<Buffer>;
+  clear(): void;
+}
+
+export interface Writing {
+  /** The time from which the idle times of a stream's records count back. */
+  readonly nowMs: number;
+  readonly newQueue: () => ByteQueue;
+}
 
 export interface ValueWriter {
   /** Takes a record between `begin` and `expire`. */
@@ -21,16 +32,16 @@ export interface ValueWriter {
 }
 
 /** By the field that marks a kind's records. */
-export const VALUE_WRITERS: Readonly<Record<string, () => ValueWriter>> = {
-  list: () => plainWriter(ValueType.list, ({ element }) => [stringOf(element)]),
-  set: () => plainWriter(ValueType.set, ({ member }) => [stringOf(member)]),
-  sorted_set: () =>
-    plainWriter(ValueType.sortedSet, ({ member, score }) => [
+export const VALUE_WRITERS: Readonly<Record<string, (writing: Writing) => ValueWriter>> = {
+  list: (writing) => plainWriter(writing, ValueType.list, ({ element }) => [stringOf(element)]),
+  set: (writing) => plainWriter(writing, ValueType.set, ({ member }) => [stringOf(member)]),
+  sorted_set: (writing) =>
+    plainWriter(writing, ValueType.sortedSet, ({ member, score }) => [
       stringOf(member),
       encode.double(typeof score === 'number' ? score : Number(String(score).replace('inf', 'Infinity'))),
     ]),
-  hash: () => new HashWriter(),
-  stream: () => new StreamWriter(),
+  hash: (writing) => new HashWriter(writing),
+  stream: (writing) => new StreamWriter(writing),
 };
 
 const BLOCK_BYTES = 64 * 1024;
@@ -42,34 +53,38 @@ const LASTING = encode.length(0);
 /** A count, and then the members. */
 class Members {
   count = 0;
-  readonly #spool = new Spool();
+  readonly #queue: ByteQueue;
   readonly #block: Buffer[] = [];
   #blockBytes = 0;
+
+  constructor({ newQueue }: Writing) {
+    this.#queue = newQueue();
+  }
 
   add(pieces: readonly Buffer[]): void {
     this.count++;
     for (const piece of pieces) this.#blockBytes += piece.length;
     this.#block.push(...pieces);
     if (this.#blockBytes < BLOCK_BYTES) return;
-    this.#spool.push(Buffer.concat(this.#block.splice(0)));
+    this.#queue.push(Buffer.concat(this.#block.splice(0)));
     this.#blockBytes = 0;
   }
 
   *chunks(before: readonly Buffer[] = [], after: readonly Buffer[] = []): Generator<Buffer> {
     yield* before;
     yield encode.length(this.count);
-    yield* this.#spool.drain();
+    yield* this.#queue.drain();
     yield Buffer.concat(this.#block);
     yield* after;
   }
 
   discard(): void {
-    this.#spool.clear();
+    this.#queue.clear();
   }
 }
 
-function plainWriter(type: number, piecesOf: (fields: Fields) => Buffer[]): ValueWriter {
-  const members = new Members();
+function plainWriter(writing: Writing, type: number, piecesOf: (fields: Fields) => Buffer[]): ValueWriter {
+  const members = new Members(writing);
   return {
     add: (_part, fields) => members.add(piecesOf(fields)),
     finish: () => (members.count === 0 ? null : { type, chunks: members.chunks() }),
@@ -79,10 +94,15 @@ function plainWriter(type: number, piecesOf: (fields: Fields) => Buffer[]): Valu
 
 /** Only Redis 7.4 and later know the form with expiries. So both forms are kept until the first expiry shows which is needed. */
 class HashWriter implements ValueWriter {
-  #plain: Members | null = new Members();
-  readonly #expiring = new Members();
+  #plain: Members | null;
+  readonly #expiring: Members;
   /** The fields whose expiries may still follow, by name. */
   readonly #page = new Map<string, { readonly pair: Buffer[]; expiresAtMs: number }>();
+
+  constructor(writing: Writing) {
+    this.#plain = new Members(writing);
+    this.#expiring = new Members(writing);
+  }
 
   add(part: string, fields: Fields): void {
     const name = Buffer.from(fields.field as Uint8Array).toString('latin1');
@@ -129,7 +149,8 @@ interface Group {
 
 /** Writes version 2 of the layout in `read_stream.ts`. No entry uses common fields. */
 class StreamWriter implements ValueWriter {
-  readonly #nodes = new Members();
+  readonly #nodes: Members;
+  readonly #nowMs: number;
   #entries = 0;
   #firstId = '0-0';
   #node: {
@@ -140,6 +161,11 @@ class StreamWriter implements ValueWriter {
   } | null = null;
   #counters: Fields | null = null;
   readonly #groups: Group[] = [];
+
+  constructor(writing: Writing) {
+    this.#nodes = new Members(writing);
+    this.#nowMs = writing.nowMs;
+  }
 
   add(part: string, fields: Fields): void {
     if (part === 'entry') this.#addEntry(String(fields.id), fields.fields as readonly Uint8Array[]);
@@ -192,7 +218,7 @@ class StreamWriter implements ValueWriter {
 
   #addToGroup(part: string, fields: Fields, group: Group): void {
     const consumer = Buffer.from(fields.consumer as Uint8Array).toString('latin1');
-    const atMs = Date.now() - Number(fields.idle_ms);
+    const atMs = this.#nowMs - Number(fields.idle_ms);
     const held = group.held.get(consumer) ?? [];
     group.held.set(consumer, held);
     group.seenAtMs.set(consumer, atMs);

@@ -1,11 +1,11 @@
 /** Reads an RDB file of Redis or Valkey, or a DUMP payload, from its first byte to its checksum. */
 
-import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
+import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type KeyPart, KeyWrites } from './key_writes.ts';
 import { CHECKSUM_BYTES, Checksum, FIRST_VALKEY_VERSION, Opcode } from './layout.ts';
 import { MORE, RdbError, RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
 import { moduleName, skipModuleItems } from './read_module.ts';
-import { readValue } from './read_value.ts';
+import { readValue, type ValueHead } from './read_value.ts';
 
 export type RdbPart =
   | KeyPart
@@ -17,6 +17,7 @@ export type RdbPart =
   | { readonly type: 'auxiliary'; readonly name: string; readonly value: Buffer };
 
 export const HEADER_BYTES = 9;
+export const WRONG_PAYLOAD = 'DUMP payload version or checksum are wrong';
 const HEADER = /^(?:REDIS(\d{4})|VALKEY(\d{3}))/;
 const FIRST_VERSION_WITH_CHECKSUM = 5;
 const NO_CHECKSUM = Buffer.alloc(CHECKSUM_BYTES);
@@ -27,7 +28,7 @@ export function isRdb(head: Buffer): boolean {
 }
 
 /** Any version is accepted: what a later one adds is refused where it occurs. @throws RdbError */
-export function* readRdb(input: RdbInput): Reading<void, RdbPart> {
+export function* readRdb(input: RdbInput, wallMs: () => number): Reading<void, RdbPart> {
   input.beginChecksum();
   const header = HEADER.exec((yield* input.bytes(HEADER_BYTES)).toString('latin1'));
   if (header === null) throw new RdbError('it does not begin like an RDB file');
@@ -46,7 +47,7 @@ export function* readRdb(input: RdbInput): Reading<void, RdbPart> {
     else {
       const key = yield* input.string();
       const writes = new KeyWrites(key);
-      const value = readValue(input, { type, version, expiresAtMs }, writes);
+      const value = readValue(input, { type, version, expiresAtMs, nowMs: wallMs() }, writes);
       yield { type: 'key', database };
       if (hasMetadata) yield* writes.omit("a module's metadata on it is left out");
       if (key !== TOO_LONG && key.length <= DEFAULT_LIMITS.keyBytes) yield* value;
@@ -106,16 +107,21 @@ function* skipKeyMetadata(input: RdbInput): Reading {
 }
 
 /** Reads what DUMP has answered. @throws RdbError */
-export function* readPayload(key: Buffer, payload: Buffer, expiresAtMs: number | null): Generator<KeyPart> {
+export function* readPayload(
+  key: Buffer,
+  payload: Buffer,
+  times: Pick<ValueHead, 'expiresAtMs' | 'nowMs'>,
+  expandedBytesMax?: number,
+): Generator<KeyPart> {
   const end = payload.length - CHECKSUM_BYTES;
   if (
     end <= VERSION_BYTES ||
     !new Checksum().add(payload.subarray(0, end)).finish().equals(payload.subarray(end))
   )
-    throw new RdbError('DUMP payload version or checksum are wrong');
-  const input = new RdbInput();
+    throw new RdbError(WRONG_PAYLOAD);
+  const input = new RdbInput(expandedBytesMax);
   input.push(payload.subarray(1, end - VERSION_BYTES));
-  const head = { type: payload[0], version: payload.readUInt16LE(end - VERSION_BYTES), expiresAtMs };
+  const head = { type: payload[0], version: payload.readUInt16LE(end - VERSION_BYTES), ...times };
   for (const part of readValue(input, head, new KeyWrites(key))) {
     if (part === MORE) throw new RdbError('the payload ends too early');
     yield part;

@@ -1,8 +1,7 @@
 /** Collects the commands that restore one key of an RDB file. They are those of an export's records, with members joined. */
 
-import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
-import { LATEST_EXPIRY_MS, type Words } from '../../../protocol/kind_exchange.ts';
-import { JOINED_BYTES_MAX, JOINED_WORDS_MAX, toBuffer } from '../record.ts';
+import { DEFAULT_LIMITS } from '../../protocol/command.ts';
+import { LATEST_EXPIRY_MS, type Words } from '../../protocol/kind_exchange.ts';
 import { type Reading, TOO_LONG } from './rdb_input.ts';
 
 export type KeyPart =
@@ -12,6 +11,9 @@ export type KeyPart =
 
 export type KeyReading<Result = void> = Reading<Result, KeyPart>;
 
+/** The members of one key are joined into commands of about this size. */
+export const JOINED_WORDS_MAX = 2048;
+export const JOINED_BYTES_MAX = 256 * 1024;
 const NOTHING: readonly KeyPart[] = [];
 
 /** Each method returns the parts that are ready, which the reader must yield. */
@@ -34,7 +36,7 @@ export class KeyWrites {
   }
 
   commandOf(words: Words): readonly KeyPart[] {
-    const buffers = words.map((word) => (Buffer.isBuffer(word) ? word : toBuffer(word)));
+    const buffers = words.map(toBuffer);
     if (buffers.some(isTooLong)) return this.omitLongValue();
     return [...this.flush(), { type: 'command', key: this.key, words: buffers }];
   }
@@ -82,6 +84,12 @@ export class KeyWrites {
   omitLongValue(): readonly KeyPart[] {
     return this.omit(`a value has over ${DEFAULT_LIMITS.valueBytes} bytes (max value bytes)`);
   }
+}
+
+/** A view, not a copy, of bytes. */
+export function toBuffer(word: string | Uint8Array): Buffer {
+  if (typeof word === 'string') return Buffer.from(word);
+  return Buffer.isBuffer(word) ? word : Buffer.from(word.buffer, word.byteOffset, word.length);
 }
 
 function isTooLong(word: Buffer): boolean {

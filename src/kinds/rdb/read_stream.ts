@@ -8,7 +8,7 @@
  *     entry   flags | ms | sequence | n values, or: m | m fields with values | the number of its items
  */
 
-import { printable } from '../../../protocol/arguments.ts';
+import { printable } from '../../protocol/arguments.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { STREAM_ID_BYTES } from './layout.ts';
 import { listpackItems, nextItem } from './packed_lists.ts';
@@ -21,7 +21,13 @@ export const IDEMPOTENCY_DEFAULT = 100;
 /** An entry with more fields would not fit into a command. */
 const FIELDS_MAX = 60_000;
 
-export function* readStream(input: RdbInput, writes: KeyWrites, version: number): KeyReading {
+interface StreamForm {
+  readonly version: number;
+  readonly nowMs: number | null;
+}
+
+export function* readStream(input: RdbInput, writes: KeyWrites, form: StreamForm): KeyReading {
+  const { version } = form;
   const { key } = writes;
   let entries = 0;
   for (let left = yield* input.length(); left > 0; left--) entries += yield* readNode(input, writes);
@@ -41,7 +47,7 @@ export function* readStream(input: RdbInput, writes: KeyWrites, version: number)
     const read = version === 1 ? null : yield* input.length();
     const option = read === null || read > added ? [] : ['ENTRIESREAD', String(read)];
     yield* writes.command('XGROUP', 'CREATE', key, group, deliveredId, ...option);
-    yield* readConsumers(input, writes, group, version);
+    yield* readConsumers(input, writes, group, form);
   }
   if (version >= 4 && (yield* hasIdempotency(input)))
     yield* writes.omit('its idempotency ids or settings (XADD IDMP, XCFGSET) are left out');
@@ -93,7 +99,12 @@ function* readNode(input: RdbInput, writes: KeyWrites): KeyReading<number> {
 }
 
 /** The group lists its pending entries before the consumers say whose they are, so that list is held in memory. */
-function* readConsumers(input: RdbInput, writes: KeyWrites, group: Buffer, version: number): KeyReading {
+function* readConsumers(
+  input: RdbInput,
+  writes: KeyWrites,
+  group: Buffer,
+  { version, nowMs }: StreamForm,
+): KeyReading {
   const pending = new Map<string, readonly [deliveredAtMs: number, deliveries: bigint]>();
   for (let left = yield* input.length(); left > 0; left--)
     pending.set(yield* readRawId(input), [yield* input.time(), yield* input.exactLength()]);
@@ -108,9 +119,18 @@ function* readConsumers(input: RdbInput, writes: KeyWrites, group: Buffer, versi
     const [consumer, seenAtMs] = [yield* input.string(), yield* input.time()];
     const activeAtMs = version >= 3 ? yield* input.time() : seenAtMs;
     for (let held = yield* input.length(); held > 0; held--) yield* claim(consumer);
-    const since = (ms: number): string => String(Math.max(0, Date.now() - ms));
-    const times = [since(Math.max(0, seenAtMs)), activeAtMs < 0 ? '-1' : since(activeAtMs)];
-    yield* writes.command('XGROUP', 'SETCONSUMER', writes.key, group, consumer, ...times);
+    const named = [writes.key, group, consumer];
+    if (nowMs === null) yield* writes.command('XGROUP', 'CREATECONSUMER', ...named);
+    else {
+      const since = (ms: number): string => String(Math.max(0, nowMs - Math.max(0, ms)));
+      yield* writes.command(
+        'XGROUP',
+        'SETCONSUMER',
+        ...named,
+        since(seenAtMs),
+        activeAtMs < 0 ? '-1' : since(activeAtMs),
+      );
+    }
   }
   for (let left = version >= 5 ? yield* input.length() : 0; left > 0; left--) {
     yield* claim(Buffer.alloc(0));

@@ -1,0 +1,106 @@
+/** DUMP and RESTORE between a real Redis and a real node. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { Words } from '../../src/protocol/kind_exchange.ts';
+import {
+  contentOf,
+  EXPIRY,
+  HOST,
+  linkTo,
+  RealRedis,
+  range,
+  sampleData,
+  textOf,
+} from '../exchange/real_redis.ts';
+import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
+import { eventually, ProcessCluster } from './cluster.ts';
+
+describe.skipIf(!HAS_REDIS_8)('DUMP and RESTORE', () => {
+  let cluster: ProcessCluster;
+  const bytesOf = (text: string) => Buffer.from(text, 'latin1');
+
+  beforeAll(async () => {
+    cluster = await ProcessCluster.prepare([], 1);
+    cluster.start(cluster.ports[0]);
+    await eventually('the node', 60_000, () => cluster.info(cluster.ports[0]));
+  });
+  afterAll(() => cluster.stop());
+
+  it("take every encoding from Redis' MIGRATE, keep it through a restart, and give it back", async () => {
+    const [port] = cluster.ports;
+    const redis = await RealRedis.start({ config: ['sanitize-dump-payload yes'] });
+    await redis.link.ask(sampleData());
+    const keys = Object.keys(await contentOf(redis.link)).map(bytesOf);
+    // MIGRATE sends the time left, which cannot be compared exactly.
+    await redis.link.ask(keys.map((key) => ['PERSIST', key]));
+    const expected = await contentOf(redis.link);
+    await linkTo([port]).ask([['DBSIZE']]);
+    expect(await redis.text('MIGRATE', HOST, String(port), '', '0', '60000', 'KEYS', ...keys)).toBe('OK');
+    await cluster.end(port, 'SIGKILL');
+    cluster.start(port);
+    await eventually('the node', 60_000, () => cluster.info(port));
+    const node = linkTo([port]);
+    expect(await contentOf(node)).toEqual(expected);
+    const payloads = await node.ask(keys.map((key) => ['DUMP', key]));
+    await redis.link.ask(keys.map((key, at) => ['RESTORE', key, '0', bytesOf(textOf(payloads[at]))]));
+    expect(await contentOf(redis.link)).toEqual(expected);
+  });
+
+  it('answer as Redis does', async () => {
+    const redis = await RealRedis.start();
+    await redis.text('RPUSH', 'source', 'a', 'b');
+    const payload = bytesOf(await redis.text('DUMP', 'source'));
+    const commands: Words[] = [
+      ['DUMP', 'missing'],
+      ['SET', 'k', 'v', 'EX', '900'],
+      ['RESTORE', 'k', '0', payload],
+      ['RESTORE', 'k', '0', payload, 'replace', 'IDLETIME', '5'],
+      ['TTL', 'k'],
+      ['RESTORE', 'k', EXPIRY, payload, 'REPLACE', 'ABSTTL'],
+      ['PEXPIRETIME', 'k'],
+      ['LRANGE', 'k', '0', '-1'],
+      ['RESTORE', 'k', '1', payload, 'REPLACE', 'ABSTTL'],
+      ['EXISTS', 'k'],
+      ['RESTORE', 'k', '-1', payload],
+      ['RESTORE', 'k', 'x', payload],
+      ['RESTORE', 'k', '0', payload, 'FREQ'],
+      ['RESTORE', 'k', '0', payload.subarray(1)],
+      ['RESTORE', 'k', '0', ''],
+      [
+        'EVAL',
+        "redis.call('restore', 'copy', 0, ARGV[1]) redis.call('restore', 'again', 0, redis.call('dump', 'copy'))",
+        '0',
+        payload,
+      ],
+      ['LRANGE', 'again', '0', '-1'],
+    ];
+    expect(await linkTo(cluster.ports, 'answers').send(commands)).toEqual(await redis.link.send(commands));
+  });
+
+  it('restore a vector set, and refuse what they cannot carry whole', async () => {
+    const redis = await RealRedis.start();
+    await redis.link.ask([
+      ...range(3).map((at) => ['VADD', 'vectors', 'VALUES', '2', '1', String(at), `e${at}`]),
+      ['VADD', 'reduced', 'REDUCE', '2', 'VALUES', '3', '1', '2', '3', 'e'],
+      ['SETRANGE', 'long', String(5 * 2 ** 20), 'x'],
+    ]);
+    const node = linkTo(cluster.ports, 'limits');
+    const restore = async (key: string) =>
+      textOf((await node.send([['RESTORE', key, '0', bytesOf(await redis.text('DUMP', key))]]))[0]);
+    expect(await restore('vectors')).toBe('OK');
+    expect(await restore('reduced')).toContain('cannot be restored whole');
+    expect(await restore('long')).toContain('(max restored bytes)');
+    await node.ask(range(17).map(() => ['RPUSH', 'list', Buffer.alloc(2 ** 20)]));
+    const reads = [
+      ['VSIM', 'vectors', 'VALUES', '2', '0', '1'],
+      ['DUMP', 'vectors'],
+      ['DUMP', 'list'],
+      ['DBSIZE'],
+    ];
+    expect((await node.send(reads)).map(textOf)).toEqual([
+      'e2 e1 e0',
+      expect.stringContaining('cannot write a vectorset'),
+      expect.stringContaining('(max value bytes)'),
+      '2',
+    ]);
+  });
+});
