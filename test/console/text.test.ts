@@ -83,7 +83,7 @@ describe('the prompt', () => {
     const listed = lines
       .slice(0, -1)
       .join(' ')
-      .match(/[A-Z_]+/g);
+      .match(/[A-Z_-]+/g);
     const folded = FOLDED_GROUPS.flatMap((group) => Object.keys(HELP_GROUPS[group]));
     expect(lines.slice(-3, -1).join(' ').split(/ +/).slice(2)).toEqual(FOLDED_GROUPS);
     expect([...(listed ?? []), ...folded].sort()).toEqual(COMMAND_TABLE.all.map(({ verb }) => verb).sort());
