@@ -74,7 +74,11 @@ export const DATA_TYPES: readonly Kind[] = [
 ];
 
 const DUMP = dumpCommand(() => ({ kinds: KINDS, commands: COMMAND_TABLE }));
-const ALL: readonly Kind[] = [...BUILT_IN, ...DATA_TYPES, { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS, DUMP, RESTORE] }];
+const ALL: readonly Kind[] = [
+  ...BUILT_IN,
+  ...DATA_TYPES,
+  { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS, DUMP, RESTORE] },
+];
 
 /** COMMAND and ACL CAT list these verbs first, in the order of earlier versions. New commands follow, and need no place here. */
 const LISTED_FIRST = `

@@ -6,8 +6,8 @@ import { fromUtf8 } from '../../../codec/bytes.ts';
 import { MISSING } from '../../../kinds/collection/exchange.ts';
 import { LAYOUTS } from '../../../kinds/collection/stored_collection.ts';
 import { KINDS } from '../../../kinds/index.ts';
-import { BITMAP_EXCHANGE } from '../../../kinds/string/exchange.ts';
 import { JSON_TYPE } from '../../../kinds/rdb/read_module.ts';
+import { BITMAP_EXCHANGE } from '../../../kinds/string/exchange.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import {
