@@ -7,7 +7,7 @@ import type { FoundCommand } from './command.ts';
 
 /** In Redis' order. */
 const FLAGS = words(`
-  write readonly denyoom admin pubsub noscript blocking loading stale skip_monitor skip_slowlog fast no_auth
+  write readonly denyoom admin pubsub noscript blocking loading stale skip_monitor skip_slowlog asking fast no_auth
   no_mandatory_keys movablekeys allow_busy`);
 const CATEGORY_FLAGS = ['admin', 'pubsub', 'blocking', 'fast'];
 
@@ -16,7 +16,7 @@ const OTHER_FLAGS = byName({
   denyoom: `
     set setx setnx getset setex psetex append setrange copy incrbyfloat incr decr incrby decrby mset msetnx jset jincr
     hset hmset hsetnx hincrby hincrbyfloat lpush rpush lpushx rpushx lmove blmove rpoplpush brpoplpush lset linsert
-    restore restore-asking sadd sunionstore sinterstore sdiffstore zadd zincrby zrangestore zunionstore zinterstore zdiffstore
+    restore sadd sunionstore sinterstore sdiffstore zadd zincrby zrangestore zunionstore zinterstore zdiffstore
     xadd xsetid xgroup|create xgroup|createconsumer sort setbit bitop bitfield pfadd pfmerge vadd
     json.set json.mset json.merge json.strappend json.arrappend json.arrinsert
     hsetex geoadd georadius georadiusbymember geosearchstore`,
@@ -24,7 +24,7 @@ const OTHER_FLAGS = byName({
   'loading stale': `
     select info time echo readonly readwrite publish spublish command command| cluster| slowlog| pubsub|
     acl|help function|help client|help config|help module|help script|help xgroup|help xinfo|help`,
-  noscript: 'script|exists script|flush module|list function|list function|delete function|flush',
+  noscript: 'script|exists script|flush module|list function|list',
   'noscript stale': 'script|load',
   'noscript allow_busy': 'script|kill function|kill function|stats',
   'noscript loading stale': 'role acl| client| config| unsubscribe punsubscribe sunsubscribe',
@@ -34,7 +34,9 @@ const OTHER_FLAGS = byName({
   'noscript loading stale skip_slowlog': 'exec',
   'noscript stale skip_monitor no_mandatory_keys': 'eval evalsha fcall',
   'noscript stale skip_monitor no_mandatory_keys readonly': 'eval_ro evalsha_ro fcall_ro',
-  'noscript denyoom': 'function|load',
+  'noscript write': 'function|delete function|flush',
+  'noscript write denyoom': 'function|load',
+  'denyoom asking': 'restore-asking',
 });
 
 /** Redis also tells clients to split MSET, MGET, DEL and the like by slot. Here they are atomic over all slots. */
@@ -44,8 +46,9 @@ const TIPS = byName({
     cluster|slots cluster|shards cluster|nodes cluster|info cluster|myshardid cluster|replicas
     dump xadd xtrim xpending xclaim xautoclaim xinfo|consumers`,
   nondeterministic_output_order: `
-    command command|docs command|info command|list module|list hgetall hkeys hvals smembers sunion sinter sdiff`,
-  'nondeterministic_output request_policy:all_shards response_policy:special': 'info randomkey',
+    command command|docs command|info command|list module|list function|list hgetall hkeys hvals smembers sunion sinter sdiff`,
+  'nondeterministic_output request_policy:all_shards response_policy:special':
+    'info randomkey function|stats',
   'nondeterministic_output request_policy:special response_policy:special': 'scan',
   'nondeterministic_output request_policy:all_nodes': 'slowlog|get',
   'nondeterministic_output request_policy:all_nodes response_policy:agg_sum': 'slowlog|len',
@@ -55,8 +58,9 @@ const TIPS = byName({
   'request_policy:all_shards response_policy:agg_logical_and': 'script|exists',
   'request_policy:all_shards response_policy:agg_min': 'wait waitaof',
   'request_policy:all_shards response_policy:agg_sum': 'dbsize',
-  'request_policy:all_shards response_policy:all_succeeded': 'flushdb flushall ping',
-  'request_policy:all_shards response_policy:one_succeeded': 'script|kill',
+  'request_policy:all_shards response_policy:all_succeeded':
+    'flushdb flushall ping function|load function|delete function|flush',
+  'request_policy:all_shards response_policy:one_succeeded': 'script|kill function|kill',
 });
 
 const READ = ['RO', 'access'];

@@ -12,7 +12,8 @@ import type { TaskHandler } from '../front/front_door.ts';
 import type { Library } from '../front/functions.ts';
 import { SYNTAX_ERROR } from './client_commands.ts';
 
-const load: TaskHandler = (args, _client, { functions, scriptChecks }, done) => {
+/** A cluster client sends its change to every master, so at the cluster port one that is made already succeeds. */
+const load: TaskHandler = (args, { share }, { functions, scriptChecks }, done) => {
   const [word, replaces] = [args[args.length - 1], args.length === 2];
   if (replaces && !isWord(args[0], 'REPLACE'))
     return done(errorReply(`Unknown option given: ${printable(args[0])}`));
@@ -30,7 +31,12 @@ const load: TaskHandler = (args, _client, { functions, scriptChecks }, done) => 
       functions: listed.items.map(functionOf).sort((one, other) => (one.name < other.name ? -1 : 1)),
     };
     functions.change(
-      (libraries) => withLibrary(libraries, library, replaces),
+      (libraries) =>
+        withLibrary(
+          libraries,
+          library,
+          replaces || (share !== null && libraries.some((one) => one.code === code)),
+        ),
       replying(replyOf(head.name), done),
     );
   });
@@ -122,11 +128,11 @@ export const FUNCTION_TASKS = {
       engines: { LUA: { libraries_count: libraries.length, functions_count: count } },
     });
   }),
-  'function|delete': ([word], _client, { functions }, done) =>
+  'function|delete': ([word], { share }, { functions }, done) =>
     functions.change(
       (libraries) => {
         const others = libraries.filter(({ name }) => name !== textOf(word));
-        return others.length < libraries.length ? others : 'Library not found';
+        return others.length < libraries.length || share !== null ? others : 'Library not found';
       },
       replying(OK, done),
     ),

@@ -15,6 +15,8 @@ const DIFFERENT: Readonly<Record<string, string>> = {
   quit: 'it takes no arguments here',
   sort: 'without `movablekeys`, clients let it store into another slot',
   sort_ro: 'like SORT',
+  georadius: 'like SORT',
+  georadiusbymember: 'like SORT',
 };
 
 /** `test/access` compares the categories. XINFO and the like also state their subcommands' keys, for older clients. */

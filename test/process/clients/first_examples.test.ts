@@ -3,6 +3,7 @@ import { execFile, spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { Cluster } from 'ioredis';
 import { createClient } from 'redis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { run as runGo } from '../../drivers/go.ts';
@@ -39,6 +40,19 @@ it("node-redis' json", async () => {
   await client.json.numIncrBy('owner', '.pets[0].age', 1);
   await client.json.arrAppend('owner', '.pets', { name: 'Robin', age: 1 });
   expect(await client.json.get('owner', { path: '$.pets[*].age' })).toEqual([4, 1]);
+});
+
+it('a cluster client loads and deletes a library at every master', async () => {
+  const client = new Cluster([{ host: '127.0.0.1', port }]);
+  onTestFinished(() => client.disconnect());
+  await client.ping();
+  const masters = client.nodes('master');
+  const code = "#!lua name=everywhere\nredis.register_function('one', function() return 1 end)";
+  for (const master of [...masters, ...masters])
+    expect(await master.function('LOAD', code)).toBe('everywhere');
+  expect(await client.fcall('one', 1, 'k')).toBe(1);
+  for (const master of [...masters, ...masters])
+    expect(await master.function('DELETE', 'everywhere')).toBe('OK');
 });
 
 describe.skipIf(lacks('python3 -m pip --version'))('Python', () => {
