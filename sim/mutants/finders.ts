@@ -17,7 +17,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     borrowed-key-stays commit-reported-as-abort parent-serves-reads pop-from-two-shards
     own-drop-by-old-rules sleeps-on-a-restarted-leader`,
   'collections profile': `
-    lost-batch-never-recalled recalled-batch-sent-again
+    recall-forgets-predictions lost-batch-never-recalled recalled-batch-sent-again
     adopted-writes-unjournaled checksum-depends-on-cache
     message-before-its-writes messages-reversed remote-waiter-never-woken`,
   'command trial': `
@@ -80,6 +80,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     configuration-not-in-the-store earlier-ids-of-a-new-life leaving-members-unlisted newcomers-unheard
     no-links-to-new-members removal-told-while-joint`,
   'one-node profile': `
+    expired-field-is-read relay-outside-its-lane
     proxy-drops-watches round-keeps-a-stopped-script round-scans-locked-shards-only
     answered-prefix-resumed intent-kept-only-by-leader own-write-of-another-entry
     aborted-script-publishes aborted-transaction-publishes acknowledgement-unsaved
@@ -110,6 +111,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     table-name-not-synced table-not-synced tombstone-dropped-early value-keeps-old-head
     value-table-removed-by-narrow-repair value-table-unsynced versions-torn-apart`,
   'proxy profile': `
+    answered-key-untracked script-events-lost proxy-publishes-beside-writes
     round-forgets-earlier-scripts`,
   'retries profile': `
     proposed-write-waits-on request-ids-restart uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
