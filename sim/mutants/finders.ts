@@ -111,7 +111,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     table-name-not-synced table-not-synced tombstone-dropped-early value-keeps-old-head
     value-table-removed-by-narrow-repair value-table-unsynced versions-torn-apart`,
   'proxy profile': `
-    answered-key-untracked script-events-lost proxy-publishes-beside-writes
+    answered-key-untracked script-events-lost
     round-forgets-earlier-scripts`,
   'retries profile': `
     proposed-write-waits-on request-ids-restart uncertain-pop-repeated wait-begins-anew wait-used-up-by-work

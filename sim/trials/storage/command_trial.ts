@@ -27,7 +27,7 @@ import { DATABASES } from '../../model/command.ts';
 import { isLive, nameOf } from '../../model/database.ts';
 import { ANY_ERROR } from '../../model/execute.ts';
 import { ErrorReply } from '../../model/reply.ts';
-import type { Request } from '../../model/request.ts';
+import { keysIn as keysNamedIn, type Request } from '../../model/request.ts';
 import { dumpOf } from '../../model/table.ts';
 import { problemOfRecords } from '../../world/audit/records.ts';
 import { type Mark, runWithTinySizes } from '../trial.ts';
@@ -236,6 +236,9 @@ class CommandTrial {
     if (this.#random.chance(FAILING_PERMILLE)) reads.failSoon(this.#random.below(READS_BEFORE_MAX));
     const result = machine.read(askOf(request)?.request as PointRead, wallMs);
     reads.failNoMore();
+    // A hash with an expired field asks for a tick, even if the read does not depend on that field.
+    const isHash = (key: string) => this.#model.latest().find(nameOf(request.database, key))?.type === 'hash';
+    if (result === 'due' && keysNamedIn(request.action).some(isHash)) return;
     const right = this.#model.execute(request, { type: 'ok' });
     compare(request, result, reads.failures > failures ? ANY_ERROR : right);
   }

@@ -19,6 +19,8 @@ export interface MemberTimes {
   readonly endsAtMs: number;
 }
 
+const NO_TIMES: MemberTimes = { dueAtMs: Number.POSITIVE_INFINITY, endsAtMs: NEVER };
+
 export function encodeMemberTimes({ dueAtMs, endsAtMs }: MemberTimes): Uint8Array {
   return concatBytes([encodeTime(dueAtMs), encodeTime(endsAtMs)]);
 }
@@ -32,7 +34,9 @@ export function memberTimesIn(bytes: Uint8Array): MemberTimes {
 
 /** @param found It has the `TIMED_TAG`. */
 export function memberTimesOf(found: StoredValue): MemberTimes {
-  return memberTimesIn(found.decoded?.tail ?? found.value);
+  const bytes = found.decoded?.tail ?? found.value;
+  // A drop leaves an empty value, until the sweep has freed the members.
+  return bytes.length === 0 ? NO_TIMES : memberTimesIn(bytes);
 }
 
 export function hasEnded({ endsAtMs }: MemberTimes, nowMs: number): boolean {

@@ -57,3 +57,17 @@ it('a field that expires invalidates caches, but is no change for a feed', () =>
   rig.run(1000);
   expect([client.ask(`FEED ${revision}`)[1], caching.poll()]).toEqual([[], ['invalidate', ['h']]]);
 });
+
+it('a large hash with expiring fields is gone after a flush', () => {
+  const client = new ShardRig(1).client();
+  client.ask([
+    'HSETEX',
+    'h',
+    'PX',
+    '5000',
+    'FIELDS',
+    '500',
+    ...names(500).flatMap((name) => [name, 'value']),
+  ]);
+  expect(client.pipeline('FLUSHDB', 'HSETNX h a 1', 'HGETALL h')).toEqual(['OK', 1, ['a', '1']]);
+});
