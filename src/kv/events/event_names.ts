@@ -136,14 +136,11 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   'stream-delete-consumer': edits('t', 'xgroup-delconsumer'),
 };
 
-/** These name keys that they may also write in another role, so each of their keys has its own events. */
-const MOVING: ReadonlySet<string> = new Set<PointWrite['type']>(['list-move']);
-
 export function ruleOf({ type }: PointWrite): Rule<PointWrite> | undefined {
   return RULES[type.replace(SECOND_VERSION, '') as PointWrite['type']] as Rule<PointWrite> | undefined;
 }
 
 /** Whether a key that the write names twice has the events of both places, as when a list is rotated. */
 export function hasTwoRoles({ type }: PointWrite): boolean {
-  return MOVING.has(type);
+  return type === 'list-move';
 }

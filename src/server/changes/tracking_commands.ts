@@ -8,7 +8,7 @@ import type { Tracker, TrackingOptions } from './tracker.ts';
 
 const SWITCHES = ['BCAST', 'OPTIN', 'OPTOUT', 'NOLOOP'];
 const FLAG_OF_MODE = { all: [], in: ['optin'], out: ['optout'], broadcast: ['bcast'] };
-/** Each changed key is compared with all of them. */
+/** Each key of the connection's own commands is compared with all of them. */
 const PREFIXES_MAX = 256;
 
 export const clientTracking: TaskHandler = ([state, ...words], client, door, done) => {

@@ -18,6 +18,8 @@ export interface ListedClient
     | 'userName'
     | 'isSubscribed'
   > {
+  /** A proxy's clients have none. */
+  readonly tracker?: ClientState['tracker'];
   readonly subscriber: { readonly names: Readonly<Record<Scope, { readonly size: number }>> } | null;
 }
 
@@ -52,7 +54,7 @@ export function clientLine(
     oll: 0,
     cmd: client.lastCommand,
     user: client.userName,
-    redir: -1,
+    redir: client.tracker?.options.redirect ?? -1,
     resp: client.protocol,
     'lib-name': client.libraryName,
     'lib-ver': client.libraryVersion,

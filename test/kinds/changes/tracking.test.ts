@@ -78,6 +78,7 @@ it('a client of RESP2 redirects the invalidations to a subscriber', () => {
     id,
     null,
   ]);
+  expect(client.ask('CLIENT INFO')).toContain(` redir=${id} `);
   rig.client().ask('SET k 1');
   expect(subscriber.next()).toEqual(['message', '__redis__:invalidate', ['k']]);
 });
