@@ -28,6 +28,8 @@ export interface Moment {
   /** Keys that expire up to this time are gone. At most `nowMs`. */
   expiredThroughMs(key: string): number;
   revision(key: string): number;
+  /** The first slot of the key's shard. Absent if there is only one. */
+  shard?(key: string): number;
   /** The strings that a `random` write has answered. */
   readonly chosen: readonly string[];
 }

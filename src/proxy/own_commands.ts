@@ -175,6 +175,7 @@ export class OwnCommands {
       engine: this.#subscriberEngine,
       clock: options.clock,
       random: options.random,
+      seen: this.#parts.seenMessages,
       timeoutMs,
       onMessage: (push) => this.#host.onMessage(push),
       onGap: (why) => {

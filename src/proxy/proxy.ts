@@ -23,6 +23,7 @@ import type { ProxyClient } from './proxy_client.ts';
 import { PROXY_MEMORY_BYTES, PROXY_TIMEOUT_MS, type ProxyOptions } from './proxy_options.ts';
 import type { ProxyParts } from './proxy_parts.ts';
 import { ProxySession } from './proxy_session.ts';
+import { SeenMessages } from './seen_messages.ts';
 
 /** Kubernetes waits a second for a probe. */
 const PROBE_MS = 800;
@@ -40,6 +41,7 @@ export class RedisProxy implements ProxyParts {
   readonly timeoutMs: number;
   readonly logins: Logins;
   readonly scripts = new ScriptCache();
+  readonly seenMessages = new SeenMessages();
   readonly memory: ClientMemory;
   readonly statistics = new CommandStatistics();
   readonly counts = { clients: 0, rejected: 0, bytesIn: 0, bytesOut: 0, closedSubscribers: 0 };

@@ -9,6 +9,7 @@ import type { ClientRegistry } from '../server/handlers/client_commands.ts';
 import type { Logins } from './logins.ts';
 import type { ProxyClient } from './proxy_client.ts';
 import type { ProxyOptions } from './proxy_options.ts';
+import type { SeenMessages } from './seen_messages.ts';
 
 export interface ProxyParts extends ClientRegistry {
   readonly options: ProxyOptions;
@@ -18,6 +19,7 @@ export interface ProxyParts extends ClientRegistry {
   readonly logins: Logins;
   /** The proxy answers NOSCRIPT by this cache. A retry can then give any node the source. */
   readonly scripts: ScriptCache;
+  readonly seenMessages: SeenMessages;
   readonly memory: ClientMemory;
   readonly statistics: CommandStatistics;
   /** Totals since the start. */

@@ -14,6 +14,7 @@ import { nameOf } from '../kv/records/key_name.ts';
 import type { Scope } from '../server/pubsub/question.ts';
 import type { Published } from '../wire/envelopedb_pb.ts';
 import { isError } from './part.ts';
+import type { SeenMessages } from './seen_messages.ts';
 import { SubscriptionLeg } from './subscription_leg.ts';
 
 const LEGS = 2;
@@ -32,6 +33,7 @@ export interface SubscriptionsOptions {
   readonly engine: Engine;
   readonly clock: Clock;
   readonly random: Random;
+  readonly seen: SeenMessages;
   readonly timeoutMs: number;
   /** Takes a push in RESP3. */
   readonly onMessage: (push: Uint8Array) => void;
@@ -113,13 +115,18 @@ export class Subscriptions {
   }
 
   #addLeg(nodeId: number): void {
-    const { engine, timeoutMs, onGap } = this.#options;
+    const { engine, clock, seen, timeoutMs, onGap } = this.#options;
+    const seenBefore = seen.last;
     const line = new SubscriptionLeg({
       engine,
       nodeId,
       timeoutMs,
       isStandby: [...this.#legs].some((other) => !other.line.isStandby),
-      onMessage: (message) => (leg.held === null ? this.#take(message) : leg.held.push(message)),
+      onMessage: (message) => {
+        if (seen.numberOf(message.id, clock.monotonicMs()) <= seenBefore) return;
+        if (leg.held === null) this.#take(message);
+        else leg.held.push(message);
+      },
       onIdle: () => this.#onIdle(leg),
       onLost: () => this.#onLost(leg),
     });

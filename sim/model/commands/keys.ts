@@ -6,9 +6,9 @@ import type { Arguments } from '../syntax.ts';
 import { parseInteger } from './scalars.ts';
 
 const EMBEDDED_BYTES_MAX = 44;
-/** Which one applies depends on stored bytes that the model does not know. */
 /** With tiny sizes, a longer string may be stored in chunks, which leave out its zeros. */
 const PLAIN_BYTES_MAX = 48;
+/** Which one applies depends on stored bytes that the model does not know. */
 const ENCODINGS: Readonly<Record<string, readonly string[]>> = {
   sketch: ['embstr', 'raw'],
   hash: ['listpack', 'listpackex', 'hashtable'],
@@ -36,6 +36,7 @@ export const TRANSFERS: readonly Command[] = [
     return 'OK';
   }),
   write('RENAMENX source destination', (args, db) => {
+    checkTransfer(args, db);
     if (db.find(args.one('source')) && db.find(args.one('destination'))) return 0;
     rename(args, db);
     return 1;
@@ -145,7 +146,16 @@ function usageOf(stored: Stored): Expected {
   );
 }
 
+/** A script may hide this refusal with `pcall`. */
+function checkTransfer(args: Arguments, db: Database): void {
+  const { shard } = db.draft.moment;
+  const source = args.one('source');
+  if (db.find(source)?.type === 'vectorset' && shard?.(source) !== shard?.(args.one('destination')))
+    throw new Refusal('a vector set cannot move');
+}
+
 function rename(args: Arguments, db: Database): void {
+  checkTransfer(args, db);
   const [stored, destination] = [db.find(args.one('source')), args.one('destination')];
   if (stored === undefined) throw new Refusal('no such key');
   if (stored.key === destination) return;
@@ -157,6 +167,7 @@ function copy(args: Arguments, db: Database): number {
   const [source, destination] = [args.one('source'), args.one('destination')];
   const [stored, target] = [db.find(source), new Database(db.draft, args.number('database', db.number))];
   if (source === destination && target.number === db.number) throw UNPARSABLE;
+  checkTransfer(args, db);
   if (stored === undefined || (target.find(destination) && !args.has('REPLACE'))) return 0;
   target.put(destination, stored, stored.expiresAtMs);
   return 1;

@@ -240,8 +240,15 @@ function isRefusal(result: Result): boolean {
 
 function momentOf(parts: readonly Part[], chosen: readonly string[]): Moment {
   const sorted = parts.toSorted((one, other) => one.first - other.first);
-  const nowMs = (key: string): number => shardAt(sorted, slotOfKey(key)).nowMs;
-  return { nowMs, expiredThroughMs: nowMs, revision: (key) => shardAt(sorted, slotOfKey(key)).index, chosen };
+  const partOf = (key: string): Part => shardAt(sorted, slotOfKey(key));
+  const nowMs = (key: string): number => partOf(key).nowMs;
+  return {
+    nowMs,
+    expiredThroughMs: nowMs,
+    revision: (key) => partOf(key).index,
+    shard: (key) => partOf(key).first,
+    chosen,
+  };
 }
 
 export function stringsIn(result: Result): string[] {

@@ -77,11 +77,12 @@ function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<
   const timesMs = call.timesMs.length > 0 ? [...new Set(call.timesMs)] : [0];
   for (let position = floor; position <= timeline.position; position++) {
     const state = timeline.at(position);
+    const shard = (key: string): number => shardAt(state.shards, slotOfKey(key)).first;
     for (const timeMs of timesMs) {
       const nowMs = (key: string): number => Math.max(timeIn(state, key), timeMs);
       // A key may be shown as expired only once an entry has that time. Otherwise it could come back.
       const expiredThroughMs = (key: string): number => Math.min(nowMs(key), timeIn(latest, key));
-      yield { position, moment: { ...TIMELESS, nowMs, expiredThroughMs } };
+      yield { position, moment: { ...TIMELESS, nowMs, expiredThroughMs, shard } };
     }
   }
 }

@@ -68,6 +68,14 @@ export function isNotOpen(result: Result): boolean {
   return result.type === 'error' && /^session \d+ is not open/.test(result.message);
 }
 
+/** Whether the session no longer knows if it has executed the write. */
+export function hasLostAnswer(result: Result): boolean {
+  return (
+    isNotOpen(result) ||
+    (result.type === 'error' && /^number \d+ of session \d+ is too old/.test(result.message))
+  );
+}
+
 /** Executes a write of an open session, unless its number has a stored answer. */
 export function* writeNumbered(
   keys: LiveKeys,

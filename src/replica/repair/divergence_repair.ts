@@ -85,6 +85,8 @@ export class DivergenceRepair {
   /** At startup, resumes a rebuild that the previous process left unfinished. `isAlone`: no other member remains. */
   resume(isAlone: boolean): void {
     const { disk, logger, id } = this.#options;
+    // A crash has interrupted the marker's write.
+    if (disk.exists(`${this.#path}.new`)) disk.remove(`${this.#path}.new`);
     if (!disk.exists(this.#path)) return;
     if (isAlone) {
       logger.log('error', 'state-rebuild-impossible', { node: id, why: 'no other member is left' });

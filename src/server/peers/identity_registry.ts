@@ -20,6 +20,8 @@ const BODY_BYTES_MAX = 2 * VARINT_BYTES_MAX;
 /** Delay before retrying a write that failed for lack of space or file descriptors. */
 const SHORTAGE_RETRY_MS = 1000;
 const NAME = /^identity-(\d+)$/;
+/** A crash has interrupted its write, and its member may never connect again. */
+const UNFINISHED = /^identity-\d+\.new$/;
 
 export class IdentityRegistry {
   readonly #disk: Disk;
@@ -41,6 +43,7 @@ export class IdentityRegistry {
     for (const name of disk.list(directory)) {
       const id = Number(NAME.exec(name)?.[1] ?? 0);
       if (id > 0) this.#known.set(id, readIdentityOf(disk, `${directory}/${name}`, id));
+      else if (UNFINISHED.test(name)) disk.remove(`${directory}/${name}`);
     }
   }
 

@@ -14,7 +14,7 @@ import { DEFAULT_BUCKET, type Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { InLane } from '../../../kv/shard/lane_writes.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
-import { isNotOpen } from '../../../kv/transactions/sessions.ts';
+import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
 import type { ClientParser } from '../../../protocol/client_parser.ts';
 import { RESP_CODEC } from '../../../protocol/codecs.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
@@ -281,7 +281,13 @@ export class Relay implements MessageSink {
     const hasLane = this.#request.once !== undefined && this.#host.claims.hasLane(write);
     const mayRepeat = hasLane || write.type === 'session-write' || isRepeatable(command);
     if (this.#isRepeated && !mayRepeat) this.#fail(NOT_REPEATABLE);
-    else this.#route(write, mayRepeat, (result) => this.#reply([result]));
+    else
+      this.#route(write, mayRepeat, (result) => {
+        // The client takes a session's refusal as proof that nothing was executed, since it has sent the write only once.
+        if (this.#isRepeated && write.type === 'session-write' && hasLostAnswer(result))
+          this.#fail(NOT_REPEATABLE);
+        else this.#reply([result]);
+      });
   }
 
   #writeTogether(): void {
