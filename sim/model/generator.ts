@@ -57,6 +57,7 @@ const ANY_READ_PERMILLE = 300;
 const WAKER_ATTEMPTS = 10;
 const DELETING_PERMILLE = 150;
 const DELETE = parse(['DEL', 'key']).row;
+const PUBLISH = parse(['PUBLISH', 'news', 'message']).row;
 /** Many of these in a row fill or drain a collection. */
 const BULK = /^\(?(HSET|HDEL|SADD|SREM|ZADD|ZREM|[LR]PUSH|[LR]POP|XADD|XDEL|VADD|VREM)\b/;
 const BULK_COMMANDS_MAX = 80;
@@ -181,6 +182,13 @@ export class Generator {
     return requests.flatMap((one) =>
       Rights.of(rules).mayUse(one.database) ? { ...one, ...(rules && { rules }) } : [],
     );
+  }
+
+  /** A message, such as applications send after their writes. */
+  announcement(rules?: Words): Request {
+    const database = DATABASES[0];
+    const action = this.#begin('clients', { database, rules, rows: [PUBLISH] }).command([]);
+    return { database, action, ...(rules && { rules }) };
   }
 
   /** A read of just this key, by any command for its type, whatever the weights of the run. */

@@ -112,7 +112,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     value-table-removed-by-narrow-repair value-table-unsynced versions-torn-apart`,
   'proxy profile': `
     answered-key-untracked script-events-lost
-    round-forgets-earlier-scripts`,
+    proxy-publishes-beside-writes round-forgets-earlier-scripts`,
   'retries profile': `
     proposed-write-waits-on request-ids-restart uncertain-pop-repeated wait-begins-anew wait-used-up-by-work
     write-outlives-its-client`,

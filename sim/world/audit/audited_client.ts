@@ -36,6 +36,7 @@ const CHASED_KEYS_MAX = 3;
 const RECONNECT_PERMILLE = 50;
 /** Stands for the proxy where a node's id is expected. */
 const PROXY = 0;
+const ANNOUNCING_PERMILLE = 150;
 const PROXY_PERMILLE = 500;
 /** A session keeps the answers of this many writes. */
 const SESSION_WINDOW = 64;
@@ -202,6 +203,9 @@ export class AuditedClient {
       // WATCH ends a pipeline, so that other clients have time to change the keys.
       if ('watch' in request.action) break;
       isWatching = false;
+      // A proxy sends a pipeline to several shards at once, but must hold a message back.
+      if (node === PROXY && this.#draws.chance(ANNOUNCING_PERMILLE))
+        requests.push(generator.announcement(this.#rules));
     }
     return requests;
   }
