@@ -1,5 +1,6 @@
-/** The commands that the proxy executes itself, because they are about the client's connection: logins, subscriptions, CLIENT. */
+/** The commands that the proxy executes itself, because they are about the client's connection: logins, subscriptions, tracking, CLIENT. */
 
+import { assert } from '../base/assert.ts';
 import type { Failure } from '../client/driver/driver_error.ts';
 import type { Engine } from '../client/driver/engine/engine.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
@@ -7,6 +8,8 @@ import { isWord } from '../protocol/arguments.ts';
 import type { ClientCommand } from '../protocol/command.ts';
 import { errorReply, failureReply, OK, type Reply, replyOf } from '../protocol/reply.ts';
 import { DEFAULT_SENTINEL_NAMES, sentinelReply } from '../protocol/sentinel_command.ts';
+import type { TrackingOptions } from '../server/changes/tracker.ts';
+import { askedTracking, TRACKING_HANDLERS } from '../server/changes/tracking_commands.ts';
 import { CLIENT_HANDLERS, SYNTAX_ERROR } from '../server/handlers/client_commands.ts';
 import { helloReply, NO_AUTH, parseHello, WRONG_PASSWORD } from '../server/handlers/login_commands.ts';
 import type { Parsed } from './command_input.ts';
@@ -15,6 +18,7 @@ import { isError } from './part.ts';
 import type { ProxyClient } from './proxy_client.ts';
 import type { ProxyParts } from './proxy_parts.ts';
 import { Subscriptions } from './subscriptions.ts';
+import { TrackingFeed } from './tracking_feed.ts';
 
 type Answer = (reply: Reply | Uint8Array) => void;
 
@@ -39,6 +43,8 @@ export class OwnCommands {
   readonly #host: OwnCommandsHost;
   #subscriberEngine: Engine | null = null;
   #subscriberLogin: Login | null = null;
+  /** Null unless the client tracks. */
+  #tracking: { readonly feed: TrackingFeed; readonly target: ProxyClient } | null = null;
   #isClosed = false;
 
   constructor(client: ProxyClient, parts: ProxyParts, host: OwnCommandsHost) {
@@ -60,14 +66,16 @@ export class OwnCommands {
     else if (name === 'auth')
       this.#logIn(credentialsOf(args), WRONG_PASSWORD, (refusal) => done(refusal ?? OK));
     else if (name.endsWith('subscribe')) this.#subscribe(name, args, bytes, done);
+    else if (name === 'client|tracking') this.#changeTracking(args, done);
     else if (!CHECKED.test(name)) done(this.#answer(name, args));
     else this.#check(bytes, (refusal) => done(refusal ?? this.#answer(name, args)));
   }
 
-  /** Ends the client's subscriptions and its login. */
+  /** Ends the client's subscriptions, its tracking and its login. */
   reset(): void {
     const client = this.#client;
     this.#endSubscriptions();
+    this.#endTracking();
     if (client.login !== null) this.#parts.logins.release(client.login);
     client.login = null;
   }
@@ -96,6 +104,58 @@ export class OwnCommands {
     else this.#check(input, (refusal) => (refusal !== null ? done(refusal) : this.#isClosed || change()));
   }
 
+  #endTracking(): void {
+    this.#tracking?.feed.turnOff(this.#client);
+    this.#tracking = null;
+  }
+
+  #changeTracking(args: readonly Uint8Array[], done: Answer): void {
+    const asked = askedTracking(args, this.#client, this.#parts);
+    if (asked === 'off') {
+      this.#endTracking();
+      done(OK);
+    } else if ('type' in asked) done(asked);
+    else this.#track(asked.options, asked.target, (refusal) => done(refusal ?? OK));
+  }
+
+  #track(
+    options: TrackingOptions,
+    target: ProxyClient,
+    done: (refusal: Reply | Uint8Array | null) => void,
+  ): void {
+    const client = this.#client;
+    const { login } = client;
+    const { feeds } = this.#parts;
+    assert(login !== null, 'a client has a login before it tracks');
+    const feed = feeds.get(login) ?? new TrackingFeed(login, this.#parts, () => feeds.delete(login));
+    const wasTracking = client.tracker !== null;
+    feeds.set(login, feed);
+    this.#tracking = { feed, target };
+    feed.turnOn(client, options, target, (refusal) => {
+      // The feed closes a client that may have cached keys.
+      if (refusal !== null && !wasTracking) this.#endTracking();
+      done(refusal);
+    });
+  }
+
+  /** Another user may read other keys, so the client moves to the feed of its new login, with an empty cache. */
+  #moveTracking(done: () => void): void {
+    const client = this.#client;
+    const [options, target] = [client.tracker?.options, this.#tracking?.target];
+    if (options === undefined || target === undefined) {
+      done();
+      return;
+    }
+    client.tracker?.invalidateAll();
+    this.#endTracking();
+    if (this.#isClosed) return;
+    this.#track(options, target, (refusal) => {
+      if (refusal === null) client.tracker?.invalidateAll();
+      else for (const one of new Set([client, target])) this.#parts.evict(one);
+      done();
+    });
+  }
+
   #logIn(credentials: Credentials, wrong: Reply, done: (refusal: Reply | null) => void): void {
     const client = this.#client;
     const { logins } = this.#parts;
@@ -104,7 +164,8 @@ export class OwnCommands {
       const spare = failure === null && !this.#isClosed ? client.login : login;
       if (failure === null && !this.#isClosed) client.login = login;
       if (spare !== null) logins.release(spare);
-      if (failure === null) done(null);
+      if (failure === null && spare !== login) this.#moveTracking(() => done(null));
+      else if (failure === null) done(null);
       else done(failure.code === 'UNAUTHENTICATED' ? wrong : failureReply('unavailable', failure.message));
     };
     // A password may have been removed since it was last accepted.
@@ -148,6 +209,8 @@ export class OwnCommands {
     const { scripts, options } = parts;
     if (name in CLIENT_HANDLERS)
       return CLIENT_HANDLERS[name as keyof typeof CLIENT_HANDLERS](args, this.#client, parts);
+    if (name in TRACKING_HANDLERS)
+      return TRACKING_HANDLERS[name as keyof typeof TRACKING_HANDLERS](args, this.#client);
     if (name.startsWith('client|'))
       return errorReply(`'${name}' does not work through the proxy: connect to a node`);
     if (name === 'script|exists') return replyOf(args.map((digest) => Number(scripts.find(digest) !== null)));

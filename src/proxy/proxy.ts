@@ -18,12 +18,13 @@ import { ClientMemory } from '../server/front/client_memory.ts';
 import { CommandStatistics } from '../server/front/command_statistics.ts';
 import { CONNECTIONS_MAX } from '../server/node_options.ts';
 import { PEER_REVISION } from '../server/peers/peer_protocol.ts';
-import { ANONYMOUS, Logins } from './logins.ts';
+import { ANONYMOUS, type Login, Logins } from './logins.ts';
 import type { ProxyClient } from './proxy_client.ts';
 import { PROXY_MEMORY_BYTES, PROXY_TIMEOUT_MS, type ProxyOptions } from './proxy_options.ts';
 import type { ProxyParts } from './proxy_parts.ts';
 import { ProxySession } from './proxy_session.ts';
 import { SeenMessages } from './seen_messages.ts';
+import type { TrackingFeed } from './tracking_feed.ts';
 
 /** Kubernetes waits a second for a probe. */
 const PROBE_MS = 800;
@@ -40,6 +41,7 @@ export class RedisProxy implements ProxyParts {
   readonly commands = COMMAND_TABLE;
   readonly timeoutMs: number;
   readonly logins: Logins;
+  readonly feeds = new Map<Login, TrackingFeed>();
   readonly scripts = new ScriptCache();
   readonly seenMessages = new SeenMessages();
   readonly memory: ClientMemory;
@@ -145,6 +147,16 @@ export class RedisProxy implements ProxyParts {
 
   unblock(client: ProxyClient, answer: Result): boolean {
     return this.#sessions.get(client)?.session.unblock(answer) === true;
+  }
+
+  push(client: ProxyClient, bytes: Uint8Array | null): boolean {
+    const session = this.#sessions.get(client)?.session;
+    if (bytes !== null && session?.isOpen) session.onMessage(bytes);
+    return session?.isOpen === true;
+  }
+
+  evict(client: ProxyClient): void {
+    this.#sessions.get(client)?.session.evict();
   }
 
   onClosed(client: ProxyClient): void {

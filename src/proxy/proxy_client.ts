@@ -6,6 +6,7 @@ import { concatBytes } from '../codec/bytes.ts';
 import type { Connection } from '../io/network.ts';
 import { DEFAULT_BUCKET } from '../kv/requests/request.ts';
 import type { Protocol } from '../protocol/reply_writer.ts';
+import type { Tracker } from '../server/changes/tracker.ts';
 import type { ListedClient } from '../server/front/client_line.ts';
 import type { CommandInput } from './command_input.ts';
 import type { Login } from './logins.ts';
@@ -28,6 +29,10 @@ export class ProxyClient implements ListedClient {
   login: Login | null = null;
   /** Null until the first subscription. */
   subscriber: Subscriptions | null = null;
+  /** Null unless CLIENT TRACKING is on. */
+  tracker: Tracker | null = null;
+  /** The last CONSISTENCY command has allowed stale reads. */
+  readsStale = false;
   /** The last ERRORS and CONSISTENCY commands that have changed a setting. */
   readonly #settings = new Map<string, Uint8Array>();
   #joinedSettings: Uint8Array | null = null;
@@ -71,6 +76,7 @@ export class ProxyClient implements ListedClient {
     this.parser.bucket = DEFAULT_BUCKET;
     this.protocol = 2;
     this.name = '';
+    this.readsStale = false;
     this.setSetting('errors', null);
     this.setSetting('consistency', null);
   }

@@ -1,6 +1,8 @@
 /** Decides for each command of a client whether the proxy answers it or a node does, and follows what changes the connection. */
 
+import type { ClientCommand } from '../protocol/command.ts';
 import { codedReply, errorReply, failureReply, OK, type Reply } from '../protocol/reply.ts';
+import { TRACKING_HANDLERS } from '../server/changes/tracking_commands.ts';
 import { replyWhileSubscribed } from '../server/pubsub/subscribed_mode.ts';
 import type { Relayed } from '../wire/envelopedb_pb.ts';
 import type { Parsed } from './command_input.ts';
@@ -34,7 +36,7 @@ export class ProxyConversation {
   mustWait(parsed: Parsed): boolean {
     const { command } = parsed;
     if (command.verb === 'reset' || this.needsLogin(parsed)) return true;
-    return isOwn(command) && !this.#block.isOpen && this.#replyInMode(parsed) === null;
+    return isOwn(command) && !isCaching(command) && !this.#block.isOpen && this.#replyInMode(parsed) === null;
   }
 
   needsLogin({ command, found }: Parsed): boolean {
@@ -75,6 +77,7 @@ export class ProxyConversation {
       return this.refuse(parsed, errorReply(`'${found?.name}' does not work inside MULTI through the proxy`));
     if (block.isOpen) return block.add(parsed, source);
     if (command.verb === 'say') return command.reply;
+    if (isCaching(command)) return TRACKING_HANDLERS['client|caching'](command.args, this.#client);
     if (command.verb !== 'unwatch')
       return this.#withLevel(new Unit([parsed], source === null ? undefined : [source]));
     block.end();
@@ -95,6 +98,22 @@ export class ProxyConversation {
     return { type: 'simple', text: 'RESET' };
   }
 
+  /** Tracks the keys of a unit that has joined the round. */
+  onSending({ commands, last }: Unit): void {
+    const { tracker, readsStale } = this.#client;
+    if (tracker === null) return;
+    for (const parsed of commands) {
+      const { command } = parsed;
+      const request = 'request' in command ? command.request : null;
+      tracker.onCommand(command, request, parsed !== last, readsStale ? 'stale' : 'as-asked');
+    }
+  }
+
+  /** The proxy has answered a command itself, which may end the effect of CLIENT CACHING. */
+  onOwnReply({ command }: Parsed): void {
+    this.#client.tracker?.onCommand(command, null, this.#block.isOpen);
+  }
+
   /** A node has answered a unit that may have changed the connection. */
   onAnswered(unit: Unit, { bucket, watched }: Relayed): void {
     const client = this.#client;
@@ -106,9 +125,10 @@ export class ProxyConversation {
     this.#block.watch(watched);
     for (const { command, bytes } of unit.commands) {
       if (command.verb === 'errors') client.setSetting('errors', command.form === 'codes' ? bytes : null);
-      else if (command.verb === 'consistency' && command.terms !== null)
+      else if (command.verb === 'consistency' && command.terms !== null) {
         client.setSetting('consistency', command.terms.consistency === 'linearizable' ? null : bytes);
-      else if (command.verb === 'task' && command.name === 'script|load')
+        client.readsStale = command.terms.consistency === 'stale';
+      } else if (command.verb === 'task' && command.name === 'script|load')
         this.#proxy.scripts.add(command.args[0]);
     }
   }
@@ -134,4 +154,9 @@ export class ProxyConversation {
     if (unit instanceof Unit && this.#client.hasReadLevel && !unit.mayWrite) unit.isPlain = false;
     return unit;
   }
+}
+
+/** Libraries send it before each read, so it does not wait for earlier replies. */
+function isCaching(command: ClientCommand): command is ClientCommand & { verb: 'node' } {
+  return command.verb === 'node' && command.name === 'client|caching';
 }

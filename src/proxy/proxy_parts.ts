@@ -6,17 +6,18 @@ import type { ScriptCache } from '../script/script_cache.ts';
 import type { ClientMemory } from '../server/front/client_memory.ts';
 import type { CommandStatistics } from '../server/front/command_statistics.ts';
 import type { ClientRegistry } from '../server/handlers/client_commands.ts';
-import type { Logins } from './logins.ts';
+import type { Login } from './logins.ts';
 import type { ProxyClient } from './proxy_client.ts';
 import type { ProxyOptions } from './proxy_options.ts';
 import type { SeenMessages } from './seen_messages.ts';
+import type { FeedHost, TrackingFeed } from './tracking_feed.ts';
 
-export interface ProxyParts extends ClientRegistry {
-  readonly options: ProxyOptions;
+export interface ProxyParts extends ClientRegistry, FeedHost {
   readonly limits: ProtocolLimits;
   readonly commands: Commands;
-  readonly timeoutMs: number;
-  readonly logins: Logins;
+  readonly listedClients: readonly ProxyClient[];
+  /** Of the logins that have tracking clients. */
+  readonly feeds: Map<Login, TrackingFeed>;
   /** The proxy answers NOSCRIPT by this cache. A retry can then give any node the source. */
   readonly scripts: ScriptCache;
   readonly seenMessages: SeenMessages;

@@ -97,6 +97,10 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     return this.client.state;
   }
 
+  get isOpen(): boolean {
+    return this.#ending !== 'closed';
+  }
+
   get isBlocked(): boolean {
     return this.#busy > 0 && this.#parts[0]?.isBlocked === true;
   }
@@ -108,6 +112,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
       this.#round.bytes +
       this.#heldReplyBytes +
       this.#conversation.heldBytes +
+      (this.client.tracker?.bytes ?? 0) +
       this.#connection.bufferedBytes
     );
   }
@@ -259,7 +264,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
       else if (!round.add(taken, this.engine.map)) {
         this.#next = taken;
         return;
-      }
+      } else this.#conversation.onSending(taken);
       this.#next = null;
     }
   }
@@ -275,6 +280,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
 
   #answered(parsed: Parsed, reply: Reply | Uint8Array): Unit {
     const unit = new Unit([parsed]);
+    this.#conversation.onOwnReply(parsed);
     unit.reply = reply instanceof Uint8Array ? reply : this.#encode(reply);
     return unit;
   }
@@ -344,6 +350,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     this.#heldReplyBytes = 0;
     if (this.#ending === 'closed') return;
     this.#sendReplies(units);
+    this.client.tracker?.onAnswered();
     // Continue later, so that the next round does not re-enter the engine.
     const hasWork =
       this.#next !== null || !this.client.parser.isEmpty || this.#hasInputEnded || this.#ending !== 'no';

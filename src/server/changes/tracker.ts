@@ -43,6 +43,7 @@ export class Tracker {
   readonly #keys = new Map<string, Uint8Array>();
   /** The keys that the unanswered commands read. */
   readonly #unanswered = new Set<string>();
+  #readsStale = false;
   /** Invalidations that may be sent, and those that wait for the replies. `all` stands for a flush. */
   #due: Uint8Array[] = [];
   #held: Uint8Array[] | 'all' = [];
@@ -52,8 +53,18 @@ export class Tracker {
     this.#host = host;
   }
 
-  /** Call it for each command before it is executed. @param isQueueing The command was MULTI, or has been queued. */
-  onCommand(command: ClientCommand, request: Request | null, isQueueing: boolean): void {
+  /**
+   * Call it for each command before it is executed.
+   * @param isQueueing The command was MULTI, or has been queued.
+   * @param level `stale`: its reads may be stale, though the request does not say so.
+   */
+  onCommand(
+    command: ClientCommand,
+    request: Request | null,
+    isQueueing: boolean,
+    level: 'stale' | 'as-asked' = 'as-asked',
+  ): void {
+    this.#readsStale = level === 'stale';
     if (request !== null && !isBlocking(command)) this.#visit(request);
     if (!isQueueing && !(command.verb === 'node' && command.name === 'client|caching')) this.isOpted = false;
   }
@@ -129,7 +140,8 @@ export class Tracker {
     const name = nameOf(key);
     this.#unanswered.add(name);
     // A stale read may show a value whose change the feed has passed already.
-    if ('terms' in read && read.terms?.consistency === 'stale') this.invalidate(key, name);
+    if (this.#readsStale || ('terms' in read && read.terms?.consistency === 'stale'))
+      this.invalidate(key, name);
     else if (mode !== 'broadcast' && !this.#keys.has(name)) this.#track(name, key.slice());
   }
 

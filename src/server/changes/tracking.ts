@@ -1,28 +1,23 @@
 /**
  * CLIENT TRACKING at one node. It follows the changed keys of all shards, and tells the connections that may have cached them. A
  * connection that may have missed an invalidation is closed, upon which clients empty their cache.
+ *
+ * A proxy tracks its clients' keys itself. Its connection has a broadcast, and gets each key on its stream of messages.
  */
-import { Queue } from '../../base/queue.ts';
-import { utf8 } from '../../codec/bytes.ts';
-import type { Clock, Timer } from '../../io/clock.ts';
+import type { Clock } from '../../io/clock.ts';
 import type { FollowedChange } from '../../kv/reads/change_pages.ts';
-import { nameOf } from '../../kv/records/key_name.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { SLICE_COST } from '../../kv/slices.ts';
-import { NO_LIST, type Reply, replyOf } from '../../protocol/reply.ts';
-import { writeReply } from '../../protocol/reply_writer.ts';
 import type { ClientMemory, MemoryHolder } from '../front/client_memory.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { NodeOptions } from '../node_options.ts';
 import { UNREAD_MESSAGE_BYTES_MAX } from '../pubsub/delivery.ts';
 import type { Shards } from '../shards/shards.ts';
 import { ChangeFollower } from './change_follower.ts';
-import { PrefixTable } from './prefix_table.ts';
-import { Tracker, type TrackerHost, type TrackingOptions } from './tracker.ts';
+import type { TrackingOptions } from './tracker.ts';
+import { invalidationFor, Trackers } from './trackers.ts';
 
 /** A cache is at most about this stale. It is long enough for a failover. */
 const SILENCE_MS = 4000;
-const CHANNEL = '__redis__:invalidate';
 
 /** What tracking uses of the node's front door. */
 interface Door {
@@ -32,31 +27,39 @@ interface Door {
   readonly clients: ReadonlyMap<ClientState, MemoryHolder & { push?(bytes: Uint8Array): number }>;
 }
 
-export class Tracking implements TrackerHost {
-  readonly table = new Map<string, Set<Tracker>>();
-  readonly #broadcasts = new PrefixTable<Tracker>();
-  /** The changes that the trackers have not been told of yet. */
-  readonly #changes = new Queue<FollowedChange>();
-  #pause: Timer | null = null;
-  /** Each tracker with its connection, and the one that gets its invalidations. */
-  readonly #trackers = new Map<Tracker, { readonly client: ClientState; readonly target: ClientState }>();
+export class Tracking {
   readonly #door: Door;
+  readonly #trackers: Trackers<ClientState, FollowedChange>;
   readonly #follower: ChangeFollower;
 
   constructor(door: Door) {
     this.#door = door;
+    this.#trackers = new Trackers({
+      clock: door.clock,
+      maySee: ({ rights }, change) => rights?.mayRead(change) === true,
+      send: (target, keys) => this.#send(target, keys),
+      evict: (client) => {
+        const session = door.clients.get(client);
+        session?.evict();
+        if (session !== undefined) door.memory.update(session);
+      },
+    });
     this.#follower = new ChangeFollower({
       of: 'keys',
       shards: door.node.shards,
       clock: door.clock,
       silenceMs: SILENCE_MS,
       isNeeded: () => this.#trackers.size > 0,
-      isBusy: () => this.#changes.size > 0,
+      isBusy: () => this.#trackers.waitingChanges > 0,
       onChanges: (changes) => {
-        for (const change of changes) this.#changes.push(change);
-        this.#tell();
+        for (const change of changes) this.#trackers.add(change);
+        this.#trackers.tell();
       },
-      onGap: (why) => this.#closeAll(why),
+      onGap: (why) => {
+        const clients = this.#trackers.size;
+        if (clients > 0) door.node.options.logger.log('warn', 'tracking-closed', { clients, why });
+        this.#trackers.closeAll();
+      },
     });
   }
 
@@ -68,91 +71,38 @@ export class Tracking implements TrackerHost {
     done: (failure: Result | null) => void,
   ): void {
     this.#follower.join((failure) => {
-      if (failure === null && this.#door.clients.has(client)) {
-        client.tracker ??= new Tracker(options, this);
-        client.tracker.options = options;
-        this.#trackers.set(client.tracker, { client, target });
-        for (const prefix of options.prefixes) this.#broadcasts.add(nameOf(prefix), client.tracker);
-      }
+      if (failure === null && this.#door.clients.has(client)) this.#trackers.turnOn(client, options, target);
       done(failure);
     });
   }
 
   turnOff(client: ClientState): void {
-    const { tracker } = client;
-    if (tracker === null) return;
-    client.tracker = null;
-    tracker.close();
-    this.#trackers.delete(tracker);
-    for (const prefix of tracker.options.prefixes) this.#broadcasts.delete(nameOf(prefix), tracker);
+    this.#trackers.turnOff(client);
+  }
+
+  /** Other nodes may have let a proxy's clients read keys that this node has not named to it. So it must begin again. */
+  onRightsChanged({ tracker, isRelaying }: ClientState): void {
+    if (tracker !== null && isRelaying) this.#trackers.close(tracker);
   }
 
   stop(): void {
     this.#follower.stop();
-    this.#pause?.cancel();
+    this.#trackers.stop();
   }
 
-  send(tracker: Tracker, keys: readonly Uint8Array[] | null): void {
-    const target = this.#trackers.get(tracker)?.target;
-    if (target === undefined) return;
+  #send(target: ClientState, keys: readonly Uint8Array[] | null): boolean {
     const session = this.#door.clients.get(target);
-    const named = keys === null ? (target.protocol === 3 ? NO_LIST : replyOf(null)) : replyOf(keys);
-    const isSubscribed = target.subscriber?.names.channel.has(CHANNEL) === true;
-    const head = target.protocol === 3 ? ['invalidate'] : isSubscribed ? ['message', CHANNEL] : null;
-    if (session?.push === undefined) this.#close(tracker);
-    else if (head !== null) {
-      const push: Reply = { type: 'pushes', pushes: [[...head.map((word) => replyOf(utf8(word))), named]] };
-      if (session.push(writeReply(push, target.protocol)) > UNREAD_MESSAGE_BYTES_MAX) this.#close(tracker);
-      else this.#door.memory.update(session);
-    }
-  }
-
-  /** Works off the changes for one slice of time. */
-  #tell(): void {
-    const told = new Set<Tracker>();
-    for (let cost = 0; cost < SLICE_COST; ) {
-      const change = this.#changes.shift();
-      if (change === null) break;
-      const trackers = this.#trackersOf(change);
-      for (const tracker of trackers) {
-        if (change.name === 'flush') tracker.invalidateAll();
-        else tracker.invalidate(change.key);
-        told.add(tracker);
-      }
-      cost += 1 + this.#broadcasts.lengths / 4 + trackers.length;
-    }
-    for (const tracker of told) tracker.flush();
-    this.#pause = this.#changes.size === 0 ? null : this.#door.clock.after(0, () => this.#tell());
-  }
-
-  #trackersOf(change: FollowedChange): Tracker[] {
-    if (change.name === 'flush') return [...this.#trackers.keys()];
-    const name = nameOf(change.key);
-    const seeing = [...this.#broadcasts.find(name)].filter((tracker) =>
-      this.#trackers.get(tracker)?.client.rights?.mayRead(change),
-    );
-    return [...(this.table.get(name) ?? []), ...seeing];
-  }
-
-  #closeAll(why: string): void {
-    if (this.#trackers.size > 0)
-      this.#door.node.options.logger.log('warn', 'tracking-closed', {
-        clients: this.#trackers.size,
-        why,
-      });
-    for (const tracker of this.#trackers.keys()) this.#close(tracker);
-  }
-
-  /** A client may be idle on its own connection, and learn of the end only on the one that it redirects to. */
-  #close(tracker: Tracker): void {
-    const { clients, memory } = this.#door;
-    const connections = this.#trackers.get(tracker);
-    if (connections === undefined) return;
-    this.turnOff(connections.client);
-    for (const client of new Set(Object.values(connections))) {
-      const session = clients.get(client);
-      session?.evict();
-      if (session !== undefined) memory.update(session);
-    }
+    const outlet = target.subscriber?.outlet;
+    let unreadBytes = 0;
+    if (session?.push !== undefined) {
+      const push = invalidationFor(target, keys);
+      if (push !== null) unreadBytes = session.push(push);
+    } else if (session !== undefined && outlet) {
+      if (keys === null) outlet({ scope: 'flush' });
+      else for (const name of keys) outlet({ scope: 'write', name });
+      unreadBytes = session.heldBytes;
+    } else return false;
+    this.#door.memory.update(session);
+    return unreadBytes <= UNREAD_MESSAGE_BYTES_MAX;
   }
 }

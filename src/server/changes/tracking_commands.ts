@@ -2,42 +2,58 @@
 import { plainAnswer } from '../../protocol/answer.ts';
 import { integerIn, isWord, NOT_AN_INTEGER, printable } from '../../protocol/arguments.ts';
 import { errorReply, OK, type Reply, replyOf } from '../../protocol/reply.ts';
-import type { Handler, TaskHandler } from '../front/front_door.ts';
+import type { TaskHandler } from '../front/front_door.ts';
 import { SYNTAX_ERROR } from '../handlers/client_commands.ts';
 import type { Tracker, TrackingOptions } from './tracker.ts';
+import type { TrackingClient } from './trackers.ts';
 
 const SWITCHES = ['BCAST', 'OPTIN', 'OPTOUT', 'NOLOOP'];
 const FLAG_OF_MODE = { all: [], in: ['optin'], out: ['optout'], broadcast: ['bcast'] };
 /** Each key of the connection's own commands is compared with all of them. */
 const PREFIXES_MAX = 256;
 
-export const clientTracking: TaskHandler = ([state, ...words], client, door, done) => {
-  const options = isWord(state, 'ON') || isWord(state, 'OFF') ? parseOptions(words) : SYNTAX_ERROR;
-  if ('type' in options) return done(options);
-  if (isWord(state, 'OFF')) {
+type Client = Pick<TrackingClient, 'tracker'>;
+type Handler = (args: readonly Uint8Array[], client: Client) => Reply;
+
+export const clientTracking: TaskHandler = (args, client, door, done) => {
+  const asked = askedTracking(args, client, door);
+  if (asked === 'off') {
     door.tracking.turnOff(client);
     return done(OK);
   }
-  const target =
-    options.redirect === 0 ? client : door.listedClients.find(({ id }) => id === options.redirect);
-  if (target === undefined) return done(errorReply('The client ID you want redirect to does not exist'));
-  if ([client, target].some((one) => door.clients.get(one)?.push === undefined))
+  if ('type' in asked) return done(asked);
+  const { options, target } = asked;
+  const isProxy = target === client && Boolean(client.subscriber?.outlet);
+  if (!isProxy && [client, target].some((one) => door.clients.get(one)?.push === undefined))
     return done(errorReply('CLIENT TRACKING needs a connection of a Redis client to a node'));
   if (client.group !== door.node.first)
     return done(errorReply('CLIENT TRACKING works only in the first group'));
-  const before = client.tracker?.options ?? { ...options, prefixes: [] };
-  const modes = new Set([before.mode, options.mode]);
-  if (modes.size > 1 && (modes.has('broadcast') || !modes.has('all')))
-    return done(
-      errorReply("You can't switch the mode of tracking before disabling tracking for this client"),
-    );
-  const prefixes = [...before.prefixes, ...options.prefixes];
-  if (prefixes.length > PREFIXES_MAX)
-    return done(errorReply(`a connection tracks at most ${PREFIXES_MAX} prefixes (max tracked prefixes)`));
-  door.tracking.turnOn(client, { ...options, prefixes }, target, (failure) =>
+  door.tracking.turnOn(client, options, target, (failure) =>
     done(failure === null ? OK : plainAnswer(failure)),
   );
 };
+
+/** Returns the client's options after CLIENT TRACKING, with the connection that gets its invalidations, or an error. */
+export function askedTracking<Listed extends Client & { readonly id: number }>(
+  [state, ...words]: readonly Uint8Array[],
+  client: Listed,
+  registry: { readonly listedClients: readonly Listed[] },
+): { options: TrackingOptions; target: Listed } | 'off' | Reply {
+  const options = isWord(state, 'ON') || isWord(state, 'OFF') ? parseOptions(words) : SYNTAX_ERROR;
+  if ('type' in options) return options;
+  if (isWord(state, 'OFF')) return 'off';
+  const target =
+    options.redirect === 0 ? client : registry.listedClients.find(({ id }) => id === options.redirect);
+  if (target === undefined) return errorReply('The client ID you want redirect to does not exist');
+  const before = client.tracker?.options ?? { ...options, prefixes: [] };
+  const modes = new Set([before.mode, options.mode]);
+  if (modes.size > 1 && (modes.has('broadcast') || !modes.has('all')))
+    return errorReply("You can't switch the mode of tracking before disabling tracking for this client");
+  const prefixes = [...before.prefixes, ...options.prefixes];
+  if (prefixes.length > PREFIXES_MAX)
+    return errorReply(`a connection tracks at most ${PREFIXES_MAX} prefixes (max tracked prefixes)`);
+  return { options: { ...options, prefixes }, target };
+}
 
 function parseOptions(words: readonly Uint8Array[]): TrackingOptions | Reply {
   const given = new Set<string>();

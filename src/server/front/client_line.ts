@@ -17,9 +17,8 @@ export interface ListedClient
     | 'lastCommand'
     | 'userName'
     | 'isSubscribed'
+    | 'tracker'
   > {
-  /** A proxy's clients have none. */
-  readonly tracker?: ClientState['tracker'];
   readonly subscriber: { readonly names: Readonly<Record<Scope, { readonly size: number }>> } | null;
 }
 

@@ -170,6 +170,7 @@ export class FrontDoor {
     for (const client of this.clients.keys()) {
       const { userName, rights } = client;
       client.review(this.users);
+      if (client.rights !== rights) this.tracking.onRightsChanged(client);
       const isLoggedOut = client.rights === null && typeof client.login?.hash === 'string';
       const isRenamed = userName !== DEFAULT_USER && userName !== client.userName;
       if (!isLoggedOut && !isRenamed && (client.rights === rights || client.mayKeepSubscriptions)) continue;

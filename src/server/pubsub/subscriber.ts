@@ -22,6 +22,11 @@ export interface RelayedMessage {
   readonly push: Uint8Array;
 }
 
+/** An invalidation for a proxy that tracks: a key has changed, or any may have. */
+export type RelayedChange =
+  | { readonly scope: 'write'; readonly name: Uint8Array }
+  | { readonly scope: 'flush' };
+
 export class Subscriber {
   readonly client: SubscribedClient;
   readonly holder: MemoryHolder;
@@ -32,7 +37,7 @@ export class Subscriber {
     shard: new Map(),
   };
   /** Set if the connection is a proxy's. It takes each message in place of `push`. */
-  outlet: ((message: RelayedMessage) => void) | null = null;
+  outlet: ((message: RelayedMessage | RelayedChange) => void) | null = null;
   /** The proxy has the same subscriptions at another node, where they are counted. */
   isStandby = false;
   /** The memory that the subscriptions are counted as. */

@@ -1,6 +1,5 @@
 /** CLIENT TRACKING in simulated clusters. */
 import { expect, it } from 'vitest';
-import { ProxyRig } from '../../proxy/rig.ts';
 import { type ShardClient, ShardRig } from '../../shards/rig.ts';
 
 function tracking(rig: ShardRig, options = '', id?: number): ShardClient {
@@ -97,13 +96,12 @@ it('a client keeps its connection through a failover, and loses it when its node
   expect(client.raw.isClosed).toBe(true);
 });
 
-it('RESET ends the tracking, and the proxy refuses it', () => {
-  const rig = new ProxyRig();
+it('RESET ends the tracking', () => {
+  const rig = new ShardRig(1);
   const client = tracking(rig);
   client.pipeline('GET k', 'RESET', 'HELLO 3');
   rig.client().ask('SET k 1');
   expect(invalidated(rig, client)).toEqual([]);
-  expect(rig.application().ask('CLIENT TRACKING ON')).toContain('does not work through the proxy');
 });
 
 it("a client's own flush invalidates before its reply", () => {

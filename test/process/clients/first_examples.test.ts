@@ -8,6 +8,7 @@ import { createClient } from 'redis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { run as runGo } from '../../drivers/go.ts';
 import { ProcessCluster } from '../cluster.ts';
+import { ProxyProcess } from '../proxy_process.ts';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 const BUILT = fileURLToPath(new URL('../../../node_modules/.cache/clients/examples', import.meta.url));
@@ -105,11 +106,15 @@ describe.skipIf(lacks('javac -version', 'mvn --version'))('Java', () => {
 });
 
 it.skipIf(lacks('go version'))(
-  'rueidis',
+  'rueidis, at a node and through the proxy',
   async () => {
     expect(await runGo('gofmt', ['-l', '.'], `${HERE}go`)).toBe('');
     await runGo('go', ['build', '-o', `${BUILT}/go-cache`, './cache'], `${HERE}go`);
     expect(await example(`${BUILT}/go-cache`)).toEqual(['Oslo', 'Lima']);
+    const proxy = await ProxyProcess.start(cluster.ports);
+    onTestFinished(async () => void (await proxy.end()));
+    const { stdout } = await run(`${BUILT}/go-cache`, [`${proxy.port}`], { timeout: 50_000 });
+    expect(stdout).toBe('Oslo\nLima\n');
   },
   BUILD_MS,
 );

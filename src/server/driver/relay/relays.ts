@@ -25,7 +25,7 @@ export class Relays implements RelayHost {
     this.parser = new ClientParser(door.limits, door.commands);
   }
 
-  /** Replaces the connection's earlier stream, and ends its subscriptions. */
+  /** Replaces the connection's earlier stream, and ends its subscriptions and its tracking. */
   listen(id: number, { standby }: wire.Listen, holder: MemoryHolder, send: (body: Body) => void): void {
     this.stopListening(this.#listeningId);
     this.#listeningId = id;
@@ -40,6 +40,7 @@ export class Relays implements RelayHost {
   stopListening(id = this.#listeningId): void {
     if (id !== this.#listeningId) return;
     this.#listeningId = 0;
+    this.door.tracking.turnOff(this.client);
     this.door.pubsub.subscriptions.removeAll(this.client.subscriber);
     this.client.subscriber = null;
   }

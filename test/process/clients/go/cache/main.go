@@ -1,4 +1,4 @@
-// The first example of rueidis, whose cache is on by default. The argument is a node's port.
+// The first example of rueidis, whose cache is on by default. The argument is the port of a node or a proxy.
 package main
 
 import (
