@@ -36,21 +36,33 @@ export class Document {
   /**
    * Null if the key is missing.
    * @param below How many levels to open of the values that the queries select.
+   * @param effort That of the command, if it has opened other documents before.
    * @throws WrongType unless the key holds a string that is JSON; Refused
    */
-  static *open(keys: LiveKeys, key: OfKey, queries: readonly Query[], below: number): Work<Document | null> {
+  static *open(
+    keys: LiveKeys,
+    key: OfKey,
+    queries: readonly Query[],
+    below: number,
+    effort = new Effort(),
+  ): Work<Document | null> {
     const found = keys.findValue(key.bucket, key.key);
-    return found && (yield* Document.of(found.copy(), queries, below));
+    return found && (yield* Document.of(found.copy(), queries, below, effort));
   }
 
   /** @throws as `open` */
-  static *of(bytes: Uint8Array, queries: readonly Query[], below: number): Work<Document> {
+  static *of(
+    bytes: Uint8Array,
+    queries: readonly Query[],
+    below: number,
+    effort = new Effort(),
+  ): Work<Document> {
+    effort.release();
     const text = strictUtf8(bytes);
     const scan = text === null ? null : yield* scanJson(text, []);
     if (text === null || scan === null) throw new WrongType();
     checkDepth(scan.depth);
     const levels = queries.reduce((most, { segments }) => Math.max(most, levelsOf(segments)), 0) + below;
-    const effort = new Effort();
     return new Document(yield* openJson(yield* compact(text), levels, effort), effort);
   }
 

@@ -15,6 +15,7 @@ import { AnswerList, countResult, listResult, valueResult } from '../collection/
 import { integersOf, keyAndTexts, LEGACY_ROOT, numberResult, WRITE, WRITES } from './command_parts.ts';
 import { Document, NO_DOCUMENT, noSuchPath, type Operand, operandOf } from './document.ts';
 import { CHANGES, type Change, clearAll, deleteAll } from './part_changes.ts';
+import { positionsByDepth } from './query.ts';
 import { parseQuery, type Query } from './query_parser.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -132,13 +133,15 @@ function* edit(keys: LiveKeys, write: Write): Work<Result> {
     return countResult(count);
   }
   const change = CHANGES[action];
-  const outcomes: Outcomes = [];
+  const outcomes: Outcomes = new Array(places.length);
   // An array's change moves the places in it, so those come first.
-  for (const [at, place] of [...places.entries()].sort(([, one], [, other]) => other.depth - one.depth)) {
-    outcomes[at] = change.fits(place.value)
-      ? yield* change.apply(place, operands, write.indexes, document)
-      : undefined;
-    yield 1 + document.effort.take();
+  for (const level of (yield* positionsByDepth(places)).reverse()) {
+    for (const at of level) {
+      outcomes[at] = change.fits(places[at].value)
+        ? yield* change.apply(places[at], operands, write.indexes, document)
+        : undefined;
+      yield 1 + document.effort.take();
+    }
   }
   const result = yield* resultOf(change, query, outcomes);
   if (outcomes.some((one) => one !== undefined && one !== null)) yield* document.save(keys, write);

@@ -192,7 +192,7 @@ function* indexOf(
   const { length } = array;
   const end = stop === 0 ? length : stop < 0 ? length + stop : Math.min(stop, length);
   for (let at = Math.max(0, start < 0 ? length + start : Math.min(start, length - 1)); at < end; at++) {
-    if (yield* areEqual(array[at], wanted, effort)) return countResult(at);
+    if (yield* areEqual(array[at], wanted, 'by-type', effort)) return countResult(at);
     effort.spend(2);
     if (effort.isDue) yield effort.take();
   }

@@ -37,7 +37,9 @@ const [TAB, LF, CR, SPACE, QUOTE, COMMA, COLON, BACKSLASH] = codesOf('\t\n\r ",:
 const [OPEN_ARRAY, OPEN_OBJECT] = codesOf('[{');
 /** The ASCII distance from an opening bracket to its closing one. */
 const TO_CLOSING = 2;
-const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
+const [LETTER_U] = codesOf('u');
+const ESCAPED = tableOf('"\\/bfnrt');
+const HEX_DIGITS = tableOf('0123456789abcdefABCDEF');
 const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const INVALID = -1;
 
@@ -84,10 +86,18 @@ export function endOfString(text: string, start: number): number {
     const code = text.charCodeAt(at);
     if (code === QUOTE) return at + 1;
     if (code < SPACE) break;
-    at = code === BACKSLASH ? endOfMatch(ESCAPE, text, at) : at + 1;
+    at = code === BACKSLASH ? endOfEscape(text, at) : at + 1;
     if (at === INVALID) break;
   }
   return INVALID;
+}
+
+/** A string is scanned without a pause, and may consist of millions of escapes. A regular expression takes ten times as long. */
+function endOfEscape(text: string, start: number): number {
+  const code = text.charCodeAt(start + 1);
+  if (code !== LETTER_U) return ESCAPED[code] === 1 ? start + 2 : INVALID;
+  for (let at = start + 2; at < start + 6; at++) if (HEX_DIGITS[text.charCodeAt(at)] !== 1) return INVALID;
+  return start + 6;
 }
 
 class Scanner {
@@ -227,6 +237,13 @@ function skipSpace(text: string, from: number): number {
 
 function isSpace(code: number): boolean {
   return code === SPACE || code === LF || code === CR || code === TAB;
+}
+
+/** Has a 1 at the code of each of these ASCII characters. */
+function tableOf(characters: string): Uint8Array {
+  const table = new Uint8Array(128);
+  for (const code of codesOf(characters)) table[code] = 1;
+  return table;
 }
 
 function codesOf(characters: string): number[] {

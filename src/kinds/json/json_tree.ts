@@ -26,7 +26,7 @@ const HELD_MAX = 4_000_000;
 const STEPS_MAX = 50_000_000;
 /** An opened container takes about as much memory as this many values. */
 export const CONTAINER_WEIGHT = 6;
-const STEPS_PER_COST = 8;
+export const STEPS_PER_COST = 8;
 const CHARACTERS_PER_STEP = 16;
 const JOINED_PIECES = 4096;
 const SCALAR_END = /[,\]}]|$/g;
@@ -58,6 +58,11 @@ export class Effort {
       throw new Refused(
         `the command opens more than ${HELD_MAX} values (max JSON values): use a narrower path`,
       );
+  }
+
+  /** The command has dropped its document, and opens the next. */
+  release(): void {
+    this.#held = 0;
   }
 
   get isDue(): boolean {
@@ -215,14 +220,21 @@ export function compareScalars(one: Json, other: Json, effort: Effort): number {
   return isLong(one) && isLong(other) ? order(BigInt(one), BigInt(other)) : order(Number(one), Number(other));
 }
 
-/** Both must be opened whole. */
-export function* areEqual(first: Json, second: Json, effort: Effort): Work<boolean> {
+/** Both must be opened whole. @param numbers `by-type`: 3 and 3.0 differ. */
+export function* areEqual(
+  first: Json,
+  second: Json,
+  numbers: 'by-value' | 'by-type',
+  effort: Effort,
+): Work<boolean> {
   const pairs: [Json, Json | undefined][] = [[first, second]];
   for (let pair = pairs.pop(); pair !== undefined; pair = pairs.pop()) {
     const [one, other] = pair;
     if (other === undefined) return false;
     if (typeof one === 'string' || typeof other === 'string') {
       if (compareScalars(one, other, effort) !== 0 && one !== other) return false;
+      if (numbers === 'by-type' && typeOfJson(one) !== typeOfJson(other)) return false;
+      if (effort.isDue) yield effort.take();
       continue;
     }
     if (typeOfJson(one) !== typeOfJson(other) || sizeOf(one) !== sizeOf(other)) return false;

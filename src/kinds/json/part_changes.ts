@@ -16,7 +16,7 @@ import {
   sizeOf,
   typeOfJson,
 } from './json_tree.ts';
-import type { Place } from './query.ts';
+import { type Place, positionsByDepth } from './query.ts';
 
 export interface Change {
   fits(value: Json): boolean;
@@ -158,7 +158,7 @@ export function* deleteAll(places: readonly Place[], effort: Effort): Work<numbe
   const doomed = new Map<Container, Set<string | number>>();
   const isDoomed = ({ parent, step }: Place): boolean => doomed.get(parent)?.has(step) === true;
   let count = 0;
-  for (const place of places.toSorted((one, other) => one.depth - other.depth)) {
+  for (const place of placesAt(places, yield* positionsByDepth(places))) {
     let at: Place | null = place;
     while (at !== null && !isDoomed(at)) at = at.above;
     if (at === null && place.above !== null) {
@@ -185,7 +185,7 @@ export function* deleteAll(places: readonly Place[], effort: Effort): Work<numbe
 /** Returns how many values it has changed. */
 export function* clearAll(places: readonly Place[], effort: Effort): Work<number> {
   let count = 0;
-  for (const place of places.toSorted((one, other) => other.depth - one.depth)) {
+  for (const place of placesAt(places, (yield* positionsByDepth(places)).reverse())) {
     const { value } = place;
     const isFull = typeof value === 'string' ? isJsonNumber(value) && Number(value) !== 0 : sizeOf(value) > 0;
     if (isFull) place.value = typeof value === 'string' ? '0' : value instanceof Map ? new Map() : [];
@@ -194,4 +194,8 @@ export function* clearAll(places: readonly Place[], effort: Effort): Work<number
     if (effort.isDue) yield effort.take();
   }
   return count;
+}
+
+function* placesAt(places: readonly Place[], levels: readonly number[][]): Generator<Place, void, void> {
+  for (const level of levels) for (const at of level) yield places[at];
 }

@@ -15,7 +15,7 @@ import { ANY, define, valueLength } from '../../protocol/definition.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { checkPaths, keyAndTexts, textsOf, WRITE, WRITES } from './command_parts.ts';
 import { checkDepth, Document, type Operand, operandOf, putDocument, WHOLE } from './document.ts';
-import { CONTAINER_WEIGHT, type Effort, type Json, openJson } from './json_tree.ts';
+import { CONTAINER_WEIGHT, Effort, type Json, openJson } from './json_tree.ts';
 import { Place } from './query.ts';
 import { parseQuery, type Query } from './query_parser.ts';
 
@@ -58,7 +58,13 @@ export const JSON_PUTS = [
     fields: { ...field.ofKey, path: field.text, json: field.text, mode: field.oneOf(...MODES) },
     wholeValueBytes: valueLength,
     *run(keys, write) {
-      const document = yield* put(keys, write, null, write);
+      const document = yield* put(
+        keys,
+        write,
+        null,
+        { ...write, query: parseQuery(write.path) },
+        new Effort(),
+      );
       if (document === null) return NO_VALUE;
       yield* document.save(keys, write);
       return OK;
@@ -104,19 +110,24 @@ function* putMany(
   { bucket, keys: names, paths, values }: RequestOf<'json-put-many'>,
 ): Work<Result> {
   const changed = new Map<string, { readonly key: Uint8Array; readonly bytes: Uint8Array }>();
+  const [queries, effort] = [new Map<string, Query>(), new Effort()];
   let total = 0;
   for (const [at, key] of names.entries()) {
     const earlier = changed.get(nameOf(key))?.bytes ?? null;
-    const document = yield* put(keys, { bucket, key }, earlier, {
-      path: paths[at],
-      json: values[at],
-      mode: 'any',
-    });
+    const query = queries.get(paths[at]) ?? parseQuery(paths[at]);
+    queries.set(paths[at], query);
+    const document = yield* put(
+      keys,
+      { bucket, key },
+      earlier,
+      { query, json: values[at], mode: 'any' },
+      effort,
+    );
     const bytes = document && (yield* document.encode());
     if (bytes !== null) changed.set(nameOf(key), { key, bytes });
     total += bytes?.length ?? valueLength(keys, { bucket, key });
     if (total > TRANSACTION_VALUE_BYTES_MAX) throw new Refused(TOO_MUCH);
-    yield 4;
+    yield 4 + query.cost;
   }
   for (const { key, bytes } of changed.values()) {
     putDocument(keys, { bucket, key }, bytes);
@@ -130,9 +141,9 @@ function* put(
   keys: LiveKeys,
   key: OfKey,
   earlier: Uint8Array | null,
-  { path, json, mode }: Pick<RequestOf<'json-put'>, 'path' | 'json' | 'mode'>,
+  { query, json, mode }: { readonly query: Query; readonly json: string; readonly mode: Mode },
+  effort: Effort,
 ): Work<Document | null> {
-  const query = parseQuery(path);
   const operand = yield* operandOf(json);
   const exists = earlier !== null || keys.findValue(key.bucket, key.key) !== null;
   if (!exists && mode === 'present') return null;
@@ -140,8 +151,8 @@ function* put(
     return exists && mode === 'absent' ? null : new Document(operand.text);
   const below = mode === 'merge' ? operand.depth : 0;
   const document = yield* earlier === null
-    ? Document.open(keys, key, [query], below)
-    : Document.of(earlier, [query], below);
+    ? Document.open(keys, key, [query], below, effort)
+    : Document.of(earlier, [query], below, effort);
   if (document === null) throw new Refused('new objects must be created at the root');
   const places = yield* document.select(query.segments);
   if (places.length > 0 ? mode === 'absent' : mode === 'present') return null;

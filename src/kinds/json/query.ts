@@ -12,12 +12,21 @@ import {
   isJsonString,
   itemOf,
   type Json,
+  STEPS_PER_COST,
 } from './json_tree.ts';
-import type { Segment, Selector, Term, Test } from './query_parser.ts';
+import {
+  COST_PER_PATTERN_SIZE,
+  compilePattern,
+  PATTERN_CHARACTERS_MAX,
+  PATTERN_SIZE_MAX,
+  sizeOfPattern,
+} from './pattern.ts';
+import type { Path, Segment, Selector, Term, Test } from './query_parser.ts';
 
 /** One match cannot pause, and takes time in proportion to both lengths. */
 const MATCHED_PRODUCT_MAX = 2 ** 21;
 const FILTERED_PLACE_STEPS = 12;
+const PLACES_PER_YIELD = 256;
 const ALL: Selector = { is: 'all' };
 
 /** A member or an element. The document itself is the only element of an array. */
@@ -46,6 +55,18 @@ export class Place {
   }
 }
 
+/** The positions of the places, for each depth that has some, from the top. A sort could not pause. */
+export function* positionsByDepth(places: readonly Place[]): Work<number[][]> {
+  const levels: (number[] | undefined)[] = [];
+  for (let at = 0; at < places.length; at++) {
+    const level = levels[places[at].depth] ?? [];
+    levels[places[at].depth] = level;
+    level.push(at);
+    if (at % PLACES_PER_YIELD === 0) yield PLACES_PER_YIELD / 32;
+  }
+  return levels.filter((level) => level !== undefined);
+}
+
 /** How many levels of a document must be open to follow the path. */
 export function levelsOf(segments: readonly Segment[]): number {
   const needsAll = ({ isDeep, selectors }: Segment): boolean =>
@@ -56,6 +77,8 @@ export function levelsOf(segments: readonly Segment[]): number {
 export class Selection {
   readonly #root: Place;
   readonly #effort: Effort;
+  /** The last pattern that the document has given, as JSON text and compiled. */
+  #stored: { readonly json: string; readonly pattern: RE2JS | null } | null = null;
 
   constructor(root: Place, effort: Effort) {
     this.#root = root;
@@ -83,12 +106,14 @@ export class Selection {
         }
       }
       places = found;
+      if (found.length === 0) break;
     }
     return places;
   }
 
   *#holds(test: Test, place: Place): Work<boolean> {
     this.#effort.spend(2);
+    if (this.#effort.isDue) yield this.#effort.take();
     switch (test.is) {
       case '||':
       case '&&':
@@ -101,7 +126,9 @@ export class Selection {
         return (yield* this.#valuesOf(test.term, place)).length > 0;
       case '=~': {
         const values = yield* this.#valuesOf(test.left, place);
-        return values.length === 1 && isJsonString(values[0]) && this.#matches(test.pattern, values[0]);
+        if (values.length !== 1 || !isJsonString(values[0])) return false;
+        const pattern = 'from' in test.pattern ? yield* this.#patternAt(test.pattern, place) : test.pattern;
+        return pattern !== null && this.#matches(pattern, values[0]);
       }
       default: {
         const [left, right] = [
@@ -109,7 +136,7 @@ export class Selection {
           yield* this.#valuesOf(test.right, place),
         ];
         if (left.length !== 1 || right.length !== 1) return test.is === '!=';
-        if (test.is.endsWith('=') && (yield* areEqual(left[0], right[0], this.#effort)))
+        if (test.is.endsWith('=') && (yield* areEqual(left[0], right[0], 'by-value', this.#effort)))
           return test.is !== '!=';
         const order = compareScalars(left[0], right[0], this.#effort);
         return test.is === '!=' || (test.is[0] === '<' && order < 0) || (test.is[0] === '>' && order > 0);
@@ -117,11 +144,28 @@ export class Selection {
     }
   }
 
+  /** At most two, since a test only asks whether there are none, one or more. */
   *#valuesOf(term: Term, place: Place): Work<Json[]> {
     if (typeof term === 'string') return [term];
-    return (yield* this.select(term.segments, term.from === '@' ? place : this.#root)).map(
-      ({ value }) => value,
-    );
+    const places = yield* this.select(term.segments, term.from === '@' ? place : this.#root);
+    return places.slice(0, 2).map(({ value }) => value);
+  }
+
+  /** Null unless the path selects one string that is a valid pattern. @throws Refused if that is too large. */
+  *#patternAt(path: Path, place: Place): Work<RE2JS | null> {
+    const [json, other] = yield* this.#valuesOf(path, place);
+    if (json === undefined || other !== undefined || !isJsonString(json)) return null;
+    this.#effort.spendOnText(json);
+    if (this.#stored?.json === json) return this.#stored.pattern;
+    const source = decodeString(json);
+    const size = source.length > PATTERN_CHARACTERS_MAX ? Number.POSITIVE_INFINITY : sizeOfPattern(source);
+    if (size > PATTERN_SIZE_MAX)
+      throw new Refused(
+        `a regular expression has at most ${PATTERN_CHARACTERS_MAX} characters, and expands to at most ${PATTERN_SIZE_MAX}`,
+      );
+    this.#effort.spend((source.length + size) * COST_PER_PATTERN_SIZE * STEPS_PER_COST);
+    this.#stored = { json, pattern: compilePattern(source) };
+    return this.#stored.pattern;
   }
 
   #matches(pattern: RE2JS, json: string): boolean {

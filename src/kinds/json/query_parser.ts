@@ -3,8 +3,15 @@
  * that does not begin with `$` is a **legacy** path. It selects alike, but its command answers for one value instead of a list.
  */
 
-import { RE2JS } from 're2js';
+import type { RE2JS } from 're2js';
 import { Refused } from '../../kv/records/live_keys.ts';
+import {
+  COST_PER_PATTERN_SIZE,
+  compilePattern,
+  PATTERN_CHARACTERS_MAX,
+  PATTERN_SIZE_MAX,
+  sizeOfPattern,
+} from './pattern.ts';
 
 export type Selector =
   | { readonly is: 'step'; readonly step: string | number }
@@ -18,27 +25,32 @@ export interface Segment {
   readonly selectors: readonly Selector[];
 }
 
+export interface Path {
+  readonly from: '@' | '$';
+  readonly segments: readonly Segment[];
+}
+
 /** A literal is JSON text. */
-export type Term = string | { readonly from: '@' | '$'; readonly segments: readonly Segment[] };
+export type Term = string | Path;
 
 export type Test =
   | { readonly is: '||' | '&&'; readonly tests: readonly Test[] }
   | { readonly is: '!'; readonly test: Test }
   | { readonly is: 'exists'; readonly term: Term }
   | { readonly is: (typeof COMPARISONS)[number]; readonly left: Term; readonly right: Term }
-  | { readonly is: '=~'; readonly left: Term; readonly pattern: RE2JS };
+  | { readonly is: '=~'; readonly left: Term; readonly pattern: RE2JS | Path };
 
 export interface Query {
   readonly isLegacy: boolean;
   /** With its `$`, as error messages show it. */
   readonly text: string;
   readonly segments: readonly Segment[];
+  /** What parsing it has cost, as `Work` yields it. */
+  readonly cost: number;
 }
 
 const COMPARISONS = ['==', '!=', '<=', '>=', '<', '>'] as const;
 const NESTING_MAX = 32;
-/** Compiling cannot pause. This bounds all patterns of a path together. */
-const PATTERN_CHARACTERS_MAX = 1024;
 const NAME = /[^\s.[\]()=!<>&|,'"*?]+/y;
 const INTEGER = /-?\d{1,18}/y;
 const LITERAL = /(true|false|null|-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?)(?!\w)/y;
@@ -49,10 +61,13 @@ const ESCAPES: Readonly<Record<string, string | undefined>> = { b: '\b', f: '\f'
 export function parseQuery(path: string): Query {
   const isLegacy = !/^\$($|[.[])/.test(path);
   const text = !isLegacy ? path : path === '.' ? '$' : path[0] === '.' ? `$${path}` : `$.${path}`;
-  return { isLegacy, text, segments: new QueryParser(text).whole() };
+  const parser = new QueryParser(text);
+  const segments = parser.whole();
+  return { isLegacy, text, segments, cost: text.length / 4 + parser.patternSize * COST_PER_PATTERN_SIZE };
 }
 
 class QueryParser {
+  patternSize = 0;
   readonly #text: string;
   #at = 1;
   #nesting = 0;
@@ -134,26 +149,34 @@ class QueryParser {
     return is === undefined ? { is: 'exists', term: left } : { is, left, right: this.#term() };
   }
 
-  #term(): Term {
+  #path(): Path | null {
     const from = this.#take('@') ? '@' : this.#take('$') ? '$' : null;
-    if (from !== null) return { from, segments: this.#segments() };
+    return from && { from, segments: this.#segments() };
+  }
+
+  #term(): Term {
+    const path = this.#path();
+    if (path !== null) return path;
     const string = this.#string();
     const literal = string === null ? this.#match(LITERAL) : JSON.stringify(string);
     if (literal === null) throw this.#expected("'@', '$' or a value");
     return literal;
   }
 
-  /** RE2 takes linear time. JavaScript's own matcher could stall every replica. */
-  #pattern(): RE2JS {
+  #pattern(): RE2JS | Path {
     const source = this.#string();
-    this.#patternCharacters += source?.length ?? 0;
-    if (source === null || this.#patternCharacters > PATTERN_CHARACTERS_MAX)
-      throw this.#expected(`a regular expression in quotes, of at most ${PATTERN_CHARACTERS_MAX} characters`);
-    try {
-      return RE2JS.compile(source);
-    } catch {
-      throw this.#expected('a valid regular expression');
-    }
+    const term = source ?? this.#path();
+    if (term === null) throw this.#expected('a regular expression in quotes, or the path of one');
+    if (typeof term !== 'string') return term;
+    this.#patternCharacters += term.length;
+    if (this.#patternCharacters > PATTERN_CHARACTERS_MAX)
+      throw this.#expected(`regular expressions of at most ${PATTERN_CHARACTERS_MAX} characters`);
+    this.patternSize += sizeOfPattern(term);
+    if (this.patternSize > PATTERN_SIZE_MAX)
+      throw this.#expected(`regular expressions that expand to at most ${PATTERN_SIZE_MAX} characters`);
+    const pattern = compilePattern(term);
+    if (pattern === null) throw this.#expected('a valid regular expression');
+    return pattern;
   }
 
   /** An unknown escape keeps its backslash, so that `\d` reaches a regular expression. */

@@ -14,7 +14,7 @@ import { AnswerList } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { checkPaths, keyAndTexts, LEGACY_ROOT, READ, READS, textsOf } from './command_parts.ts';
 import { Document, noSuchPath, WHOLE } from './document.ts';
-import { COMPACT, type Json, type Layout } from './json_tree.ts';
+import { COMPACT, Effort, type Json, type Layout } from './json_tree.ts';
 import { parseQuery, type Query } from './query_parser.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -79,7 +79,12 @@ function requestOfGet(key: OfKey, words: readonly string[]): Point | Invalid {
 }
 
 function* get(keys: LiveKeys, read: RequestOf<'json-select'>): Work<Result> {
-  const queries = read.paths.map(parseQuery);
+  const queries: Query[] = [];
+  for (const path of read.paths) {
+    const query = parseQuery(path);
+    queries.push(query);
+    yield query.cost;
+  }
   const layout = read.indent + read.newline + read.space === '' ? COMPACT : read;
   const document = yield* Document.open(keys, read, queries, layout === COMPACT ? 0 : WHOLE);
   if (document === null) return NO_VALUE;
@@ -99,8 +104,8 @@ function* selectedBy(
   { segments }: Query,
   which: 'first' | 'all',
 ): Work<Json | undefined> {
-  const values = (yield* document.select(segments)).map(({ value }) => value);
-  return which === 'first' ? values[0] : values;
+  const places = yield* document.select(segments);
+  return which === 'first' ? places[0]?.value : places.map(({ value }) => value);
 }
 
 function parseGetMany(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -115,21 +120,21 @@ function* getMany(
   { bucket, keys: names, path }: RequestOf<'json-select-many'>,
 ): Work<Result> {
   const query = parseQuery(path);
-  const answer = new AnswerList();
+  const [answer, effort] = [new AnswerList(), new Effort()];
   for (const key of names) {
-    const document = yield* openIfJson(keys, { bucket, key }, query);
+    const document = yield* openIfJson(keys, { bucket, key }, query, effort);
     const selected =
       document === null ? undefined : yield* selectedBy(document, query, query.isLegacy ? 'first' : 'all');
     answer.add(document === null || selected === undefined ? null : yield* document.answer(selected));
     if (keys.touchedBytes > MET_BYTES_MAX) throw new Refused(tooManyBytesRead());
-    yield 2;
+    yield 2 + query.segments.length / 16;
   }
   return answer.result();
 }
 
-function* openIfJson(keys: LiveKeys, key: OfKey, query: Query): Work<Document | null> {
+function* openIfJson(keys: LiveKeys, key: OfKey, query: Query, effort: Effort): Work<Document | null> {
   try {
-    return yield* Document.open(keys, key, [query], 0);
+    return yield* Document.open(keys, key, [query], 0, effort);
   } catch (error) {
     if (error instanceof WrongType) return null;
     throw error;

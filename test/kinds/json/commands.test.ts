@@ -48,6 +48,36 @@ describe('a path', () => {
   it.each(['$.', '$[', '$[1', '$.a b', '$[?(@.a ==)]', "$[?(@ =~ '(')]"])('%s is refused', (path) =>
     expect(client.ask(['JSON.GET', 'shop', path])).toMatch(/^-ERR .*(path|pattern)/i));
 
+  it('takes a pattern from the document', () => {
+    const rules = [
+      ['tea', '(?i)^T'],
+      ['cake', '^t'],
+      ['a(', '('],
+      ['1', 1],
+      ['coffee', 'f+'],
+    ];
+    client.ask(['JSON.SET', 'k', '$', JSON.stringify(rules)]);
+    expect(get('$[?(@[0] =~ @[1])][0]', 'k')).toEqual(['tea', 'coffee']);
+    expect(get('$[?(@[0] =~ $[1][1])][0]', 'k')).toEqual(['tea']);
+  });
+
+  it.each([
+    '(a?b?c?){1000}',
+    'a{1000}'.repeat(5),
+    '([)]abcd){1,999}',
+    '((ab){50}c){20}'.repeat(2),
+    `(?i)${'[A-\uff00]'.repeat(5)}`,
+  ])('with the pattern %s is refused before it is compiled', (pattern) => {
+    client.ask(['JSON.SET', 'k', '$', JSON.stringify([pattern])]);
+    for (const path of [`$[?(@ =~ "${pattern}")]`, '$[?(@ =~ @)]'])
+      expect(client.ask(['JSON.GET', 'k', path])).toMatch(/^-ERR .*expands? to at most 4096/);
+  });
+
+  it('with a pattern of ordinary repetitions is not', () =>
+    expect(get('$.items[?(@.name =~ "^[a-z]{1,255}(@[a-z]{1,63}(-[0-9]{4}){0,8})?e$")].price')).toEqual([
+      12,
+    ]));
+
   it('with a pattern that would backtrack takes linear time', () => {
     client.ask(['JSON.SET', 'long', '$', `["${'a'.repeat(5000)}!"]`]);
     expect(get("$[?(@ =~ '^(a+)+$')]", 'long')).toEqual([]);
@@ -125,6 +155,11 @@ describe('a command', () => {
     const text = '{"2":9007199254740993,"1":1.50,"n":9007199254740993}';
     client.pipeline(['JSON.SET', 'k', '$', text], 'EXPIRE k 1000', 'JSON.NUMINCRBY k $.n 2');
     expect(client.pipeline('JSON.GET k', 'TTL k')).toEqual([text.replace(/3}/, '5}'), 1000]);
+  });
+
+  it('JSON.ARRINDEX tells an integer from a number with a fraction, as RedisJSON does', () => {
+    client.ask('JSON.SET k $ [3.0,3,[3],[3.00]]');
+    expect(['3', '3.0', '[3.0]'].map((json) => client.ask(`JSON.ARRINDEX k . ${json}`))).toEqual([1, 0, 3]);
   });
 
   it('shares its values with SET, GET and JGET, and refuses any other value', () => {
