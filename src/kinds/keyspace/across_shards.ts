@@ -1,6 +1,7 @@
 /** RENAME and COPY from one shard to another: read the source and check the target, then write. */
 
 import { assert } from '../../base/assert.ts';
+import { PLAIN_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
 import { OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import type { Expiry, OfKey, PointWrite, RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
@@ -60,18 +61,30 @@ function transfer(
       const hasDump = kind.type === 'word' && (kind.word === 'string' || kind.word in LAYOUTS);
       if (value === null && !hasDump) return settled(STAYS);
       if (target === 'absent' && countOf(existing) > 0) return settled(ZERO);
-      if (value === null) {
-        return {
-          parts: [{ type: 'dump', bucket, key }],
-          next: ([dumped]) => {
-            const dump = bytesOf(dumped);
-            assert(dump !== null, 'a locked key stays');
-            return write({ type: 'restore', ...to, dump });
-          },
-        };
-      }
+      const dumped: Division = {
+        parts: [{ type: 'dump', bucket, key }],
+        next: ([result]) => {
+          const dump = bytesOf(result);
+          assert(dump !== null, 'a locked key stays');
+          return write({ type: 'restore', ...to, dump });
+        },
+      };
+      if (value === null) return dumped;
       const expiry: Expiry = ms === LASTING ? { type: 'never' } : { type: 'at', ms };
-      return write({ type: 'set-if', ...to, value, condition: { type: 'always' }, expiry, answer: 'status' });
+      const set = write({
+        type: 'set-if',
+        ...to,
+        value,
+        condition: { type: 'always' },
+        expiry,
+        answer: 'status',
+      });
+      if (value.length <= PLAIN_BITMAP_BYTES_MAX.value) return set;
+      // Only a sparse bitmap takes fewer bytes than it has. It keeps its chunks.
+      return {
+        parts: [{ type: 'describe', bucket, key, aspect: 'bytes' }],
+        next: ([stored]) => (countOf(stored) - key.length < value.length ? dumped : set),
+      };
     },
   };
 }

@@ -149,10 +149,16 @@ export function* readRange(keys: LiveKeys, found: StoredValue, from: number, to:
   return range;
 }
 
-/** The value as it would be found if it were a plain string. @throws Refused if it is too long for that. */
-export function joinChunks(keys: LiveKeys, found: StoredValue): StoredValue {
+/** All bytes of a chunked string. @param found See `piecesOf`. @throws Refused if they are more than a value may have. */
+export function* readWhole(keys: LiveKeys, found: StoredValue): Work<Uint8Array> {
   // These keys have met nothing yet. So, as with a plain string, only the caller checks the limit of met bytes.
-  const bytes = finish(readRange(new LiveKeys(keys.cells, keys.state), found, 0, stringLength(found)));
+  const bytes = yield* readRange(new LiveKeys(keys.cells, keys.state), found, 0, stringLength(found));
   keys.touchedBytes += bytes.length;
+  return bytes;
+}
+
+/** The value as it would be found if it were a plain string. @throws as `readWhole` */
+export function joinChunks(keys: LiveKeys, found: StoredValue): StoredValue {
+  const bytes = finish(readWhole(keys, found));
   return new StoredValue(bytes, 0, bytes.length, found.revision, found.expiresAtMs, PLAIN.tag, 0);
 }

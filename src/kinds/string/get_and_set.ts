@@ -1,13 +1,15 @@
 /** GET, SET and their variants: commands that read or replace a whole value. */
 
-import type { LiveKeys } from '../../kv/records/live_keys.ts';
-import { NEVER } from '../../kv/records/stored_value.ts';
+import { CHUNKED_TAG } from '../../kv/records/chunked_strings.ts';
+import { type LiveKeys, WrongType } from '../../kv/records/live_keys.ts';
+import { NEVER, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
 import { NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import { conditionField, expiryField, holds, resolveExpiry } from '../../kv/requests/conditions.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Condition, Expiry, RequestOf } from '../../kv/requests/request.ts';
 import { SYSTEM_BUCKET, TIME_MS_MAX } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
+import type { Work } from '../../kv/work.ts';
 import type { Invalid } from '../../protocol/arguments.ts';
 import {
   badRevision,
@@ -27,6 +29,7 @@ import { ask } from '../../protocol/command.ts';
 import { ANY, define, fast, oneKey, valueLength } from '../../protocol/definition.ts';
 import { takesArgument } from '../../protocol/text_phrases.ts';
 import { READS, WRITES } from './categories.ts';
+import { readWhole } from './chunks.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -61,8 +64,11 @@ export const GET_AND_SET = [
     fields: field.ofKey,
     answersValues: true,
     run(keys, { bucket, key }) {
-      const found = keys.findValue(bucket, key);
-      return found === null ? NO_VALUE : { type: 'value', value: found.copy() };
+      const found = keys.find(bucket, key);
+      if (found === null) return NO_VALUE;
+      if (found.tag === PLAIN.tag) return { type: 'value', value: found.copy() };
+      if (found.tag !== CHUNKED_TAG) throw new WrongType();
+      return getChunked(keys, found);
     },
   }),
   // Outside a transaction, SET takes a fast path in `write_codec.ts` and `state_machine.ts` instead.
@@ -359,4 +365,8 @@ function parseGetEx(args: readonly Uint8Array[], context: CommandContext): Clien
     expiry = next;
   }
   return checkKeys([key], context) ?? ask({ type: 'get-expire', bucket: context.bucket, key, expiry });
+}
+
+function* getChunked(keys: LiveKeys, found: StoredValue): Work<Result> {
+  return { type: 'value', value: yield* readWhole(keys, found) };
 }

@@ -1,13 +1,13 @@
 /** Commands that read or write the strings of several keys. */
 
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
-import { readableString } from '../../kv/records/chunked_strings.ts';
+import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
-import { NEVER } from '../../kv/records/stored_value.ts';
+import { NEVER, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
 import { answerTooLong, NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
-import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point } from '../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import {
   countOf,
@@ -17,7 +17,7 @@ import {
   pick,
   settled,
 } from '../../kv/shard/division.ts';
-import { eachKey } from '../../kv/slices.ts';
+import { eachKey, recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue, wrongCount } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
@@ -25,6 +25,7 @@ import { ask } from '../../protocol/command.ts';
 import { ANY, define, fast, onlyKeys } from '../../protocol/definition.ts';
 import { AnswerList } from '../collection/answer_list.ts';
 import { READS, WRITES } from './categories.ts';
+import { readWhole } from './chunks.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -81,25 +82,32 @@ export const MANY_KEYS = [
 function* getMany(keys: LiveKeys, { bucket, keys: names, skipsLong }: RequestOf<'get-many'>): Work<Result> {
   const items: Result[] = [];
   let bytes = 0;
-  const refusal = yield* eachKey(keys, names, (key) => {
+  for (const key of names) {
+    const before = keys.touchedBytes;
     const found = keys.find(bucket, key);
-    const string = found && (skipsLong === true ? readableString(keys, found) : keys.asString(found));
-    bytes += ITEM_BYTES + ((string ?? found)?.length ?? 0);
+    const isJoined = found?.tag === CHUNKED_TAG && !(skipsLong && stringLength(found) > VALUE_BYTES_MAX);
+    const value = isJoined ? yield* readWhole(keys, found) : plainCopyOf(found);
+    bytes += ITEM_BYTES + ((value ?? found)?.length ?? 0);
     if (bytes > ANSWER_BYTES_MAX) return answerTooLong();
-    items.push(string === null ? NO_VALUE : { type: 'value', value: string.copy() });
-    return null;
-  });
-  return refusal ?? { type: 'list', items };
+    items.push(value === null ? NO_VALUE : { type: 'value', value });
+    yield recordCost(key.length, keys.touchedBytes - before);
+  }
+  return { type: 'list', items };
 }
 
 function* getManyInPieces(keys: LiveKeys, { bucket, keys: names }: RequestOf<'get-many'>): Work<Result> {
   const answer = AnswerList.whole(keys, names.length);
-  yield* eachKey(keys, names, (key) => {
+  for (const key of names) {
+    const before = keys.touchedBytes;
     const found = keys.find(bucket, key);
-    answer.add(found && (keys.asString(found)?.copy() ?? null));
-    return null;
-  });
+    answer.add(found?.tag === CHUNKED_TAG ? yield* readWhole(keys, found) : plainCopyOf(found));
+    yield recordCost(key.length, keys.touchedBytes - before);
+  }
   return answer.result();
+}
+
+function plainCopyOf(found: StoredValue | null): Uint8Array | null {
+  return found?.tag === PLAIN.tag ? found.copy() : null;
 }
 
 function parseSetMany(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {

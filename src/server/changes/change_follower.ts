@@ -19,6 +19,8 @@ export interface FollowerOptions {
   readonly clock: Clock;
   /** Once this is false, the follower stops until the next `join`. */
   isNeeded(): boolean;
+  /** No change is expected, so the follower reads only now and then, to keep its position. */
+  isIdle?(): boolean;
   /** While earlier changes wait, no more are read. The journals bound what can pile up. */
   isBusy(): boolean;
   onChanges(changes: readonly FollowedChange[]): void;
@@ -31,6 +33,7 @@ export interface FollowerOptions {
 const PAGE_CHANGES = 1000;
 /** Each read asks all shards, so the pause between two grows with their number. */
 const PAUSE_MS = { least: 10, perShard: 2, most: 250 };
+const IDLE_REREAD_MS = 1000;
 const NOT_UPGRADED = errorResult(
   'invalid',
   'a node runs an earlier version that lacks this command: upgrade all nodes first',
@@ -132,6 +135,7 @@ export class ChangeFollower {
     } else if (!isNeeded()) this.#place = null;
     else if (ageMs > silenceMs) this.#fail('this node has not reached the leaders');
     else if (this.#isReading || this.#options.isBusy()) this.#plan();
+    else if (ageMs < IDLE_REREAD_MS && this.#options.isIdle?.()) this.#plan();
     else if (ageMs >= rereadMsOf(shards.map) || progressOf(shards.map, shards.first) !== this.#progress)
       this.#read();
     else this.#plan();

@@ -40,11 +40,14 @@ export class Notifications {
       shards,
       clock,
       isNeeded: () => this.#isNeeded,
+      isIdle: () => this.#isIdle,
       isBusy: () => pubsub.delivery.waitingBytes > BACKLOG_BYTES,
       onChanges: (events) => {
         for (const event of events) this.#publish(event);
       },
-      onGap: (why) => pubsub.delivery.closeAll(why, hearsEvents),
+      onGap: (why) => {
+        if (!this.#isIdle) pubsub.delivery.closeAll(why, hearsEvents);
+      },
     });
     pubsub.subscriptions.onTopic = (scope, name, change) => {
       this.#topics[interestOf(scope, name)] += change;
@@ -63,7 +66,10 @@ export class Notifications {
     const interests = new Set(names.map((name) => interestOf(scope, name)));
     const waits = interests.has('named') || (interests.has('matched') && this.#states.some(sendsEvents));
     if (waits && this.#follower.isPossible) this.#follower.join(done);
-    else done(null);
+    else {
+      if (interests.has('matched')) this.#follower.join(() => {});
+      done(null);
+    }
   }
 
   stop(): void {
@@ -78,15 +84,19 @@ export class Notifications {
   }
 
   get #isNeeded(): boolean {
-    const { named, matched } = this.#topics;
-    if (named > 0 || matched === 0) return named > 0;
-    const states = this.#states;
-    return states.length === 0 || states.some(sendsEvents);
+    return this.#topics.named + this.#topics.matched > 0;
   }
 
-  /** The cluster may be upgraded, or events may be turned on, after a client has subscribed. */
+  /** Events are off, and only wider patterns wait for them. The follower keeps a position, so that they hear the first events. */
+  get #isIdle(): boolean {
+    if (this.#topics.named > 0) return false;
+    const states = this.#states;
+    return states.length > 0 && !states.some(sendsEvents);
+  }
+
+  /** The cluster may be upgraded, or find a leader, after a client has subscribed. */
   #planRetry(): void {
-    if (this.#retry !== null || this.#topics.named + this.#topics.matched === 0) return;
+    if (this.#retry !== null || !this.#isNeeded) return;
     this.#retry = this.#clock.after(RETRY_MS, () => {
       const again = (): void => {
         this.#retry = null;

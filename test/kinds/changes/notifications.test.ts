@@ -90,13 +90,28 @@ it('the pattern * hears events that are turned on later, and a bucket without a 
   const rig = new ShardRig(1);
   const [subscriber, writer] = [subscribed(rig.client(), '*'), rig.client()];
   writer.ask('CONFIG SET notify-keyspace-events K$');
-  rig.run(300);
   writer.pipeline('USE orders', 'SET a 1', 'DEL a');
   rig.run(100);
   expect([subscriber.poll(), subscriber.poll()]).toEqual([
     ['pmessage', '*', '__keyspace@orders__:a', 'set'],
     undefined,
   ]);
+});
+
+it('the pattern * outlasts restarts of the other nodes while events are off, and then hears the first', () => {
+  const rig = new ShardRig(3);
+  rig.operate('SHARD SPLIT INTO 2');
+  const [subscriber, writer] = [subscribed(rig.client(1), '*'), rig.client(1)];
+  for (const id of [2, 3, 2]) {
+    writer.ask(`MSET ${keyIn(0, 2)} 0 ${keyIn(1, 2)} 0`);
+    rig.crash(id);
+    rig.run(1500);
+    rig.boot(id);
+    rig.run(1500);
+  }
+  writer.pipeline('CONFIG SET notify-keyspace-events E$', 'SET a 1');
+  rig.run(100);
+  expect(heardBy(subscriber)).toEqual(['set a']);
 });
 
 it('a subscriber that has missed events is closed, and others stay', () => {

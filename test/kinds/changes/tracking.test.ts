@@ -1,6 +1,6 @@
 /** CLIENT TRACKING in simulated clusters. */
 import { expect, it } from 'vitest';
-import { type ShardClient, ShardRig } from '../../shards/rig.ts';
+import { keyIn, type ShardClient, ShardRig } from '../../shards/rig.ts';
 
 function tracking(rig: ShardRig, options = '', id?: number): ShardClient {
   const client = rig.client(id);
@@ -94,6 +94,49 @@ it('a client keeps its connection through a failover, and loses it when its node
   rig.crash(other);
   rig.run(4100);
   expect(client.raw.isClosed).toBe(true);
+});
+
+it('every changed key of another bucket is invalidated, through a split and a failover', () => {
+  const rig = new ShardRig(3);
+  const leader = rig.leader();
+  const [own, other] = rig.machines.map(({ id }) => id).filter((id) => id !== leader);
+  const [client, writer] = [tracking(rig, '', own), rig.client(other)];
+  const keys = Array.from({ length: 300 }, (_none, at) => `k${at}`);
+  client.pipeline('USE orders', ['MGET', ...keys]);
+  writer.ask('USE orders');
+  for (const [at, key] of keys.entries()) {
+    if (at === 50) expect(rig.client().ask('SHARD SPLIT INTO 4')).toBe('OK');
+    if (at === 200) rig.crash(leader);
+    expect(writer.ask(`SET ${key} v`)).toBe('OK');
+  }
+  rig.run(1500);
+  expect(invalidated(rig, client)).toEqual(keys.sort());
+});
+
+it.each([1, 2])('each kind of write invalidates its key or all keys, with %i shards', (shards) => {
+  const rig = new ShardRig(1);
+  if (shards > 1) rig.operate('SHARD SPLIT INTO 2');
+  const [client, writer, k, far] = [tracking(rig), rig.client(), keyIn(0, 2), keyIn(1, 2)];
+  const members = Array.from({ length: 500 }, (_none, at) => `f${at} 1`).join(' ');
+  for (const [before, write] of [
+    [`HSET ${k} ${members}`, `HSET ${k} f7 2`],
+    [`HSET ${k} ${members}`, `HPEXPIRE ${k} 1 FIELDS 1 f7`],
+    [`HSETEX ${k} PX 500 FIELDS 1 a 1`, `PING`],
+    [`SETBIT ${k} 800000 1`, `SETBIT ${k} 400000 1`],
+    [`SET ${k} 1`, `PEXPIRE ${k} 100000`],
+    [`SET ${k} 1`, `RENAME ${k} ${far}`],
+    [`SADD ${far} 1`, `SUNIONSTORE ${k} ${far}`],
+    [`SET ${k} 1`, `MOVE ${k} 1`],
+    [`SET ${k} 1`, `EVAL redis.call('DEL','${k}','${far}') 0`],
+    [`SET ${k} 1`, 'FLUSHALL'],
+  ]) {
+    writer.pipeline('FLUSHALL', before);
+    invalidated(rig, client);
+    client.ask(`EXISTS ${k}`);
+    expect(`${writer.ask(write)}`).not.toMatch(/^-/);
+    rig.run(1400);
+    expect([k, null], write).toContain(invalidated(rig, client)[0]);
+  }
 });
 
 it('RESET ends the tracking', () => {

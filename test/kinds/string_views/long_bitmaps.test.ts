@@ -4,12 +4,14 @@ import { problemOfRecords } from '../../../sim/world/audit/records.ts';
 import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { isPoint } from '../../../src/kv/requests/operation.ts';
+import { isPoint, runPoint } from '../../../src/kv/requests/operation.ts';
+import { finished, isWork } from '../../../src/kv/slices.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';
 import { Rig, TINY } from '../../lsm/rig.ts';
 import { CONTEXT } from '../../protocol/readable.ts';
 import { keyIn, ShardRig } from '../../shards/rig.ts';
+import { memoryKeys } from '../collection/memory_keys.ts';
 
 const MIB = 1024 * 1024;
 const LAST_BIT = 2 ** 32 - 1;
@@ -181,6 +183,32 @@ describe('a string in chunks', () => {
     run('SETBIT b 15 1');
     const items = ['a', '1', 'b', `y${text.slice(1)}`].map((word) => ({ value: utf8(word) }));
     expect(page.step(1000)).toMatchObject({ items: [{ value: null }, { items }] });
+  });
+
+  it.each(['GET k', 'MGET k'])('is read by %s in steps', (line) => {
+    const { keys } = memoryKeys();
+    const { requestOf } = opened();
+    const start = (command: string) => {
+      const request = requestOf(command);
+      return isPoint(request) ? runPoint(keys, request) : expect.fail(command);
+    };
+    for (const command of ['SETBIT k 800000 1', 'BITOP NOT k k']) finished(start(command));
+    const started = start(line);
+    expect(isWork(started) && [...started].length).toBeGreaterThan(100_000 / 2048);
+  });
+
+  it('stays sparse on its way to another shard', () => {
+    const rig = new ShardRig(1);
+    rig.operate('SHARD SPLIT INTO 2');
+    const [client, a, b] = [rig.client(), keyIn(0, 2), keyIn(1, 2)];
+    client.pipeline(`SETBIT ${a} 800000 1`, `PEXPIREAT ${a} 9000000000000`);
+    expect(client.pipeline(`RENAME ${a} ${b}`, `COPY ${b} ${a}`)).toEqual(['OK', 1]);
+    for (const key of [a, b]) {
+      expect(client.pipeline(`BITPOS ${key} 1`, `PEXPIRETIME ${key}`)).toEqual([800_000, 9_000_000_000_000]);
+      expect(client.ask(`MEMORY USAGE ${key}`)).toBeLessThan(100);
+    }
+    const plain = 'x'.repeat(20_000);
+    expect(client.pipeline(`SET ${a} ${plain}`, `RENAME ${a} ${b}`, `GET ${b}`)).toEqual(['OK', 'OK', plain]);
   });
 
   it('goes to another shard or bucket, and survives a split', () => {
