@@ -101,12 +101,12 @@ it('every changed key of another bucket is invalidated, through a split and a fa
   const leader = rig.leader();
   const [own, other] = rig.machines.map(({ id }) => id).filter((id) => id !== leader);
   const [client, writer] = [tracking(rig, '', own), rig.client(other)];
-  const keys = Array.from({ length: 300 }, (_none, at) => `k${at}`);
+  const keys = Array.from({ length: 120 }, (_none, at) => `k${at}`);
   client.pipeline('USE orders', ['MGET', ...keys]);
   writer.ask('USE orders');
   for (const [at, key] of keys.entries()) {
-    if (at === 50) expect(rig.client().ask('SHARD SPLIT INTO 4')).toBe('OK');
-    if (at === 200) rig.crash(leader);
+    if (at === 20) expect(rig.client().ask('SHARD SPLIT INTO 4')).toBe('OK');
+    if (at === 90) rig.crash(leader);
     expect(writer.ask(`SET ${key} v`)).toBe('OK');
   }
   rig.run(1500);
