@@ -8,7 +8,6 @@ import type { CommandStatistics } from '../server/front/command_statistics.ts';
 import type { ClientRegistry } from '../server/handlers/client_commands.ts';
 import type { Login } from './logins.ts';
 import type { ProxyClient } from './proxy_client.ts';
-import type { ProxyOptions } from './proxy_options.ts';
 import type { SeenMessages } from './seen_messages.ts';
 import type { FeedHost, TrackingFeed } from './tracking_feed.ts';
 
