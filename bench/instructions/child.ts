@@ -125,8 +125,8 @@ for (let pass = 1; pass <= PASSES; pass++) {
     const first = (pass - 1) * operations + at * pipeline;
     return encode(Array.from({ length: pipeline }, (_one, n) => commands(first + n)).flat());
   });
-  // A full collection costs compiled code, so it comes a pass before the count, and no other is due during it.
-  if (pass === PASSES - 1) globalThis.gc?.();
+  // A full collection costs compiled code, and V8 needs two passes to compile all of it again.
+  if (pass < PASSES - 1) globalThis.gc?.();
   if (pass === PASSES) {
     await setCounting('on');
     loops.onTurn = (loop) => {

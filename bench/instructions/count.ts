@@ -37,6 +37,13 @@ const LEFT_OUT =
 const NODE = ['--single-threaded', '--predictable', '--no-incremental-marking', '--interrupt-budget=16384'];
 /** `child.ts` chooses the moment of a full collection. */
 const COLLECTING = ['--expose-gc', '--no-flush-bytecode', '--retain-maps-for-n-gc=1000'];
+/** V8 would size the heap by the machine's memory and speed. Full collections would then fall at moments that change what it compiles. */
+const HEAP = [
+  '--initial-old-space-size=1024',
+  '--max-old-space-size=2048',
+  '--min-semi-space-size=16',
+  '--max-semi-space-size=16',
+];
 /** V8 then lists the addresses of compiled functions in a file of `/tmp`, whatever `TMPDIR` says. */
 const NAMING = ['--perf-basic-prof', '--no-logfile-per-isolate'];
 
@@ -49,6 +56,7 @@ export async function countInstructions(index: string, { name, operations }: Wor
     process.execPath,
     ...NODE,
     ...COLLECTING,
+    ...HEAP,
     ...NAMING,
     outfile,
     index,
