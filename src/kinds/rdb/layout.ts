@@ -8,8 +8,6 @@
  * Lengths are big-endian, and nearly everything else is little-endian.
  */
 
-import crc from 'js-crc';
-
 export const Opcode = {
   /** In Valkey's own files: a slot that is being imported. */
   keyMetadata: 243,
@@ -63,32 +61,50 @@ export const STREAM_ID_BYTES = 16;
 /** Valkey numbers its own versions of the format from here. */
 export const FIRST_VALKEY_VERSION = 80;
 
-const CRC_64 = {
-  width: 64,
-  poly: [0xad93d235, 0x94c935a9],
-  init: [0, 0],
-  refin: true,
-  refout: true,
-  xorout: [0, 0],
-};
-/** Its table is built at the first use. */
-let model: ReturnType<typeof crc.createModel> | undefined;
+/** The polynomial of CRC-64/Jones with its bits reversed, in halves. */
+const [POLYNOMIAL_LOW, POLYNOMIAL_HIGH] = [0xac4bc9b5, 0x95ac9329];
+/** The low and the high half of each byte's remainder. It is built at the first use. */
+let remainders: Int32Array | undefined;
 
-export class Checksum {
-  readonly #crc: ReturnType<typeof crc.crc32.create>;
-
-  constructor() {
-    model ??= crc.createModel(CRC_64);
-    this.#crc = model.create();
+function remainderTable(): Int32Array {
+  const table = new Int32Array(512);
+  for (let byte = 0; byte < 256; byte++) {
+    let [low, high] = [byte, 0];
+    for (let bit = 0; bit < 8; bit++) {
+      const mask = -(low & 1);
+      low = ((low >>> 1) | (high << 31)) ^ (POLYNOMIAL_LOW & mask);
+      high = (high >>> 1) ^ (POLYNOMIAL_HIGH & mask);
+    }
+    table.set([low, high], 2 * byte);
   }
+  return table;
+}
+
+/** RESTORE sums a whole payload in one turn of the event loop. The library `js-crc` takes 100 ms for 4 MiB. */
+export class Checksum {
+  #low = 0;
+  #high = 0;
 
   add(bytes: Uint8Array): this {
-    this.#crc.update(bytes);
+    remainders ??= remainderTable();
+    const table = remainders;
+    let low = this.#low;
+    let high = this.#high;
+    for (let at = 0; at < bytes.length; at++) {
+      const row = 2 * ((low ^ bytes[at]) & 0xff);
+      low = ((low >>> 8) | (high << 24)) ^ table[row];
+      high = (high >>> 8) ^ table[row + 1];
+    }
+    this.#low = low;
+    this.#high = high;
     return this;
   }
 
-  /** As a file stores it. Nothing can be added afterwards. */
+  /** As a file stores it. */
   finish(): Buffer {
-    return Buffer.from(this.#crc.array()).reverse();
+    const bytes = Buffer.alloc(CHECKSUM_BYTES);
+    bytes.writeInt32LE(this.#low);
+    bytes.writeInt32LE(this.#high, 4);
+    return bytes;
   }
 }
