@@ -15,6 +15,8 @@ export type ClientCommand =
       readonly form: AnswerForm;
       /** How long a feed waits for a change if it has none, or a blocking command for an answer other than null. */
       readonly waitMs: number;
+      /** Parsing took far longer than the command's length suggests, so others go before the next command is parsed. */
+      readonly wasCostly?: true;
     }
   /** A SCAN that continues at the key that this node remembers under `cursor`. */
   | {
@@ -62,6 +64,7 @@ export type ClientCommand =
       readonly fatal: boolean;
       readonly unwatched?: true;
       readonly isHttp?: true;
+      readonly wasCostly?: true;
       readonly code?: FailureCode;
     };
 

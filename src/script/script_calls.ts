@@ -34,6 +34,8 @@ const OLD_NODE = errorReply(
   "the client's node runs an earlier version that lacks this command: upgrade all nodes first",
 );
 const PUBLISH_STEPS = 10;
+/** A whole turn of the event loop. */
+const COSTLY_STEPS = 30_000;
 
 export class ScriptCalls {
   readonly cursors: ScriptCursors;
@@ -72,6 +74,7 @@ export class ScriptCalls {
     const used: FoundCommand[] = [];
     this.#context.used = used;
     const command = makeCommand(words[0], words.slice(1), this.#context);
+    if ('wasCostly' in command) yield COSTLY_STEPS;
     if (command.verb === 'invalid') return errorReply(inRedisWords(command).message);
     const denial = this.#rights?.check(command, used) ?? null;
     if (purpose === 'check') return { type: 'boolean', value: denial === null };

@@ -9,13 +9,11 @@ import { rdbPages } from '../../src/tools/exchange/rdb/import_rdb.ts';
 import { Spool } from '../../src/tools/exchange/spool.ts';
 import { HAS_REDIS_8, REDIS_7 } from '../kinds/beside_redis.ts';
 import { IS_LONG } from '../long.ts';
+import { bytesOf, moduleId, payloadOf, string } from './payloads.ts';
 import { contentOf, LIBRARY, RealRedis, range, sampleData } from './real_redis.ts';
 
 const RUNS = { seed: 53, numRuns: IS_LONG ? 200_000 : 1000 };
 const UNREADABLE = /^the RDB file is unreadable at byte \d+: /;
-const bytesOf = (...parts: (string | number | Buffer)[]): Buffer =>
-  Buffer.concat(parts.map((part) => (typeof part === 'number' ? Buffer.of(part) : Buffer.from(part))));
-const string = (bytes: string | Buffer): Buffer => encode.string(Buffer.from(bytes));
 /** Without a checksum. */
 const fileOf = (header: string, ...entries: Parameters<typeof bytesOf>): Buffer =>
   bytesOf(header, ...entries, 0xff, Buffer.alloc(8));
@@ -54,6 +52,11 @@ describe('the RDB reader', () => {
     await expectRestored(redis, await read((await redis.save()).bytes));
   });
 
+  it("computes the check value of Redis' CRC-64", () => {
+    const checksum = new Checksum().add(Buffer.from('1234')).add(Buffer.from('56789'));
+    expect(checksum.finish().readBigUInt64LE()).toBe(0xe9c6d914c4b8d9can);
+  });
+
   it("reads Valkey's field expiries, and refuses the types that it shares only by number", async () => {
     const fields = [string('a'), string('1'), encode.time(-1), string('b'), string('2'), encode.time(5000)];
     const entry = [ValueType.valkeyExpiringHash, string('h'), 2, ...fields];
@@ -66,15 +69,13 @@ describe('the RDB reader', () => {
   });
 
   it('carries JSON values over, and names the keys of other modules', async () => {
-    const id = (name: string, version: number) =>
-      encode.length((Buffer.from(`${name}AA`, 'base64url').readBigUInt64BE() & ~1023n) | BigInt(version));
     const parts = await read(
       fileOf(
         'REDIS0012',
         bytesOf(
           ValueType.module,
           string('filter'),
-          id('MBbloom--', 4),
+          moduleId('MBbloom--', 4),
           2,
           7,
           3,
@@ -85,7 +86,7 @@ describe('the RDB reader', () => {
           string('x'),
           0,
         ),
-        bytesOf(ValueType.module, string('doc'), id('ReJSON-RL', 3), 5, string('{"a":1}'), 0),
+        bytesOf(ValueType.module, string('doc'), moduleId('ReJSON-RL', 3), 5, string('{"a":1}'), 0),
       ),
     );
     expect(linesOf(parts)).toEqual(['DEL filter', 'DEL doc', 'SET doc {"a":1}']);
@@ -186,8 +187,7 @@ describe.skipIf(!HAS_REDIS_8)('the RDB reader, with Redis 8,', () => {
     const redis = await RealRedis.start();
     const parts: RdbPart[] = [];
     for (const [at, value] of values.entries()) {
-      const body = bytesOf(value, 9, 0);
-      const payload = bytesOf(body, new Checksum().add(body).finish());
+      const payload = payloadOf(value);
       await redis.text('RESTORE', `k${at}`, '0', payload);
       parts.push(...readPayload(Buffer.from(`k${at}`), payload, { expiresAtMs: null, nowMs: null }));
     }

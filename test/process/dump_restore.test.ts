@@ -1,6 +1,9 @@
 /** DUMP and RESTORE between a real Redis and a real node. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { double } from '../../src/kinds/rdb/encode.ts';
+import { ValueType } from '../../src/kinds/rdb/layout.ts';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
+import { payloadOf, string } from '../exchange/payloads.ts';
 import {
   contentOf,
   EXPIRY,
@@ -62,7 +65,21 @@ describe.skipIf(!HAS_REDIS_8)('DUMP and RESTORE', () => {
       ['EXISTS', 'k'],
       ['RESTORE', 'k', '-1', payload],
       ['RESTORE', 'k', 'x', payload],
-      ['RESTORE', 'k', '0', payload, 'FREQ'],
+      ...['FREQ', 'FREQ 256', 'FREQ x', 'IDLETIME -1', 'FREQ 1 IDLETIME 1'].map((options) => [
+        'RESTORE',
+        'k',
+        '0',
+        payload,
+        ...options.split(' '),
+      ]),
+      ['RESTORE', 'k', '0', payloadOf(ValueType.list, 0)],
+      [
+        'RESTORE',
+        'scores',
+        '0',
+        payloadOf(ValueType.sortedSet, 2, string('a'), double(-0), string('b'), double(5e-324)),
+      ],
+      ['ZRANGEBYSCORE', 'scores', '(0', '1e-300'],
       ['RESTORE', 'k', '0', payload.subarray(1)],
       ['RESTORE', 'k', '0', ''],
       [

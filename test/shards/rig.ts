@@ -1,8 +1,9 @@
 /** A simulated cluster that can be split, and clients that get decoded replies. */
 import { expect } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
-import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { concatBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { slotOf } from '../../src/codec/slots.ts';
+import type { Words } from '../../src/protocol/kind_exchange.ts';
 import type { NodeOptions } from '../../src/server/node_options.ts';
 import { ServerRig, type TestClient } from '../server/rig.ts';
 
@@ -33,11 +34,14 @@ export class ShardClient {
   }
 
   /** A string is split at its spaces. */
-  send(...commands: (string | string[])[]): void {
+  send(...commands: (string | Words)[]): void {
     for (const command of commands) {
       const words = typeof command === 'string' ? command.split(' ') : command;
+      const parts = words.flatMap((word) => [`$${Buffer.byteLength(word)}\r\n`, word, '\r\n']);
       this.raw.send(
-        `*${words.length}\r\n${words.map((word) => `$${utf8(word).length}\r\n${word}\r\n`).join('')}`,
+        concatBytes(
+          [`*${words.length}\r\n`, ...parts].map((part) => (typeof part === 'string' ? utf8(part) : part)),
+        ),
       );
     }
   }
@@ -58,12 +62,12 @@ export class ShardClient {
     throw new Error('no reply');
   }
 
-  ask(command: string | string[]): Plain {
+  ask(command: string | Words): Plain {
     this.send(command);
     return this.next();
   }
 
-  pipeline(...commands: (string | string[])[]): Plain[] {
+  pipeline(...commands: (string | Words)[]): Plain[] {
     this.send(...commands);
     return commands.map(() => this.next());
   }

@@ -18,7 +18,15 @@ export const TOO_LONG = Buffer.alloc(0);
 /** The longest value, with room for the listpack around it. */
 export const STRING_BYTES_MAX = DEFAULT_LIMITS.valueBytes + 1024 * 1024;
 
-export const EXPANDS_TOO_FAR = 'the compressed strings are too long';
+/** Bounds the work that an input can cause, which its length does not. The reader subtracts what it uses. */
+export interface ReadBudget {
+  /** Of all compressed strings together. */
+  expandedBytes: number;
+  /** The lengths, strings and packed items, also those that are skipped. */
+  items: number;
+}
+
+export const OVER_BUDGET = 'it is too large';
 
 const ENCODED = 0xc0;
 const LZF = 0xc3;
@@ -38,11 +46,10 @@ export class RdbInput {
   #checksum: Checksum | null = null;
   /** The checksum covers the chunk up to here. */
   #summed = 0;
-  #expandableBytes: number;
+  readonly #budget: ReadBudget | undefined;
 
-  /** @param expandedBytesMax Bounds all compressed strings together, and so the work that a short input can cause. */
-  constructor(expandedBytesMax = Number.POSITIVE_INFINITY) {
-    this.#expandableBytes = expandedBytesMax;
+  constructor(budget?: ReadBudget) {
+    this.#budget = budget;
   }
 
   /** The number of bytes that were read. */
@@ -93,10 +100,12 @@ export class RdbInput {
 
   /** Above 2^53 it is rounded, which suits counts: the input ends long before. */
   *length(): Reading<number> {
+    this.#spend('items', 1);
     return Number(yield* this.#lengthAfter(yield* this.byte()));
   }
 
   *exactLength(): Reading<bigint> {
+    this.#spend('items', 1);
     return BigInt(yield* this.#lengthAfter(yield* this.byte()));
   }
 
@@ -107,6 +116,7 @@ export class RdbInput {
 
   /** May return `TOO_LONG`. */
   *string(): Reading<Buffer> {
+    this.#spend('items', 1);
     const first = yield* this.byte();
     if (first < ENCODED) return yield* this.bounded(Number(yield* this.#lengthAfter(first)));
     if (first < LZF) {
@@ -116,9 +126,8 @@ export class RdbInput {
     if (first > LZF) throw new RdbError(`a string has the unknown encoding ${first}`);
     const [packedBytes, plainBytes] = [yield* this.length(), yield* this.length()];
     const packed = yield* this.bounded(packedBytes);
+    this.#spend('expandedBytes', plainBytes);
     if (packed === TOO_LONG || plainBytes > STRING_BYTES_MAX) return TOO_LONG;
-    this.#expandableBytes -= plainBytes;
-    if (this.#expandableBytes < 0) throw new RdbError(EXPANDS_TOO_FAR);
     const plain = expandLzf(packed, plainBytes);
     if (plain === null) throw new RdbError('a compressed string is damaged');
     return plain;
@@ -129,6 +138,24 @@ export class RdbInput {
     if (count <= STRING_BYTES_MAX) return yield* this.bytes(count);
     yield* this.skip(count);
     return TOO_LONG;
+  }
+
+  /** Makes the items of a packed string count towards the budget. */
+  counted(items: Generator<Buffer, void>): Generator<Buffer, void> {
+    return this.#budget === undefined ? items : this.#counting(items);
+  }
+
+  *#counting(items: Iterable<Buffer>): Generator<Buffer, void> {
+    for (const item of items) {
+      this.#spend('items', 1);
+      yield item;
+    }
+  }
+
+  #spend(what: keyof ReadBudget, count: number): void {
+    if (this.#budget === undefined) return;
+    this.#budget[what] -= count;
+    if (this.#budget[what] < 0) throw new RdbError(OVER_BUDGET);
   }
 
   *#lengthAfter(first: number): Reading<number | bigint> {

@@ -3,6 +3,7 @@
  * The id holds a name of 9 characters of 6 bits, and 10 bits of version. JSON values and vector sets are carried over.
  */
 
+import { LINKS_MAX } from '../../vector/spec.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
 
@@ -48,7 +49,7 @@ export function* skipModuleItems(input: RdbInput): Reading<number> {
   }
 }
 
-/** The graph is left out, since the node builds its own. */
+/** The graph is left out, since the node builds its own. Redis allows more links for an element than a node does. */
 function* readVectorSet(input: RdbInput, writes: KeyWrites): KeyReading {
   const dimensions = Number(yield* unsigned(input));
   const count = Number(yield* unsigned(input));
@@ -59,7 +60,7 @@ function* readVectorSet(input: RdbInput, writes: KeyWrites): KeyReading {
     return yield* writes.omit('its quantization or its number of dimensions is not supported');
   const inputDimensions = flags & HAS_PROJECTION ? yield* unsigned(input) : null;
   if (inputDimensions !== null) yield* string(input);
-  const options = [quantization, 'M', String(settings >> 8 || DEFAULT_LINKS)];
+  const options = [quantization, 'M', String(Math.min(settings >> 8 || DEFAULT_LINKS, LINKS_MAX))];
   for (let left = count; left > 0; left--) {
     const name = yield* string(input);
     const attributes = flags & HAS_ATTRIBUTES ? yield* string(input) : null;

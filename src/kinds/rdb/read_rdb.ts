@@ -2,8 +2,9 @@
 
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type KeyPart, KeyWrites } from './key_writes.ts';
-import { CHECKSUM_BYTES, Checksum, FIRST_VALKEY_VERSION, Opcode } from './layout.ts';
-import { MORE, RdbError, RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
+import { CHECKSUM_BYTES, FIRST_VALKEY_VERSION, Opcode } from './layout.ts';
+import { ENDS_EARLY, openPayload } from './payload.ts';
+import { MORE, RdbError, RdbInput, type ReadBudget, type Reading, TOO_LONG } from './rdb_input.ts';
 import { moduleName, skipModuleItems } from './read_module.ts';
 import { readValue, type ValueHead } from './read_value.ts';
 
@@ -17,11 +18,9 @@ export type RdbPart =
   | { readonly type: 'auxiliary'; readonly name: string; readonly value: Buffer };
 
 export const HEADER_BYTES = 9;
-export const WRONG_PAYLOAD = 'DUMP payload version or checksum are wrong';
 const HEADER = /^(?:REDIS(\d{4})|VALKEY(\d{3}))/;
 const FIRST_VERSION_WITH_CHECKSUM = 5;
 const NO_CHECKSUM = Buffer.alloc(CHECKSUM_BYTES);
-const VERSION_BYTES = 2;
 
 export function isRdb(head: Buffer): boolean {
   return HEADER.test(head.toString('latin1', 0, HEADER_BYTES));
@@ -111,19 +110,15 @@ export function* readPayload(
   key: Buffer,
   payload: Buffer,
   times: Pick<ValueHead, 'expiresAtMs' | 'nowMs'>,
-  expandedBytesMax?: number,
+  budget?: ReadBudget,
 ): Generator<KeyPart> {
-  const end = payload.length - CHECKSUM_BYTES;
-  if (
-    end <= VERSION_BYTES ||
-    !new Checksum().add(payload.subarray(0, end)).finish().equals(payload.subarray(end))
-  )
-    throw new RdbError(WRONG_PAYLOAD);
-  const input = new RdbInput(expandedBytesMax);
-  input.push(payload.subarray(1, end - VERSION_BYTES));
-  const head = { type: payload[0], version: payload.readUInt16LE(end - VERSION_BYTES), ...times };
+  const { body, version } = openPayload(payload);
+  if (body.length === 0) throw new RdbError(ENDS_EARLY);
+  const input = new RdbInput(budget);
+  input.push(body.subarray(1));
+  const head = { type: body[0], version, ...times };
   for (const part of readValue(input, head, new KeyWrites(key))) {
-    if (part === MORE) throw new RdbError('the payload ends too early');
+    if (part === MORE) throw new RdbError(ENDS_EARLY);
     yield part;
   }
 }

@@ -61,7 +61,7 @@ function* readNode(input: RdbInput, writes: KeyWrites): KeyReading<number> {
     yield* writes.omitLongValue();
     return 0;
   }
-  const items = listpackItems(bytes);
+  const items = input.counted(listpackItems(bytes));
   const integer = (): bigint => {
     const text = nextItem(items).toString('latin1');
     if (!/^-?\d{1,19}$/.test(text)) throw new RdbError("a stream's node has text in place of a number");

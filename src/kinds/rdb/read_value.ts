@@ -147,7 +147,7 @@ function packed(unpack: Unpack, add: AddMember): (input: RdbInput, writes: KeyWr
   return function* (input, writes) {
     const bytes = yield* input.string();
     if (bytes === TOO_LONG) return yield* writes.omitLongValue();
-    const items = unpack(bytes);
+    const items = input.counted(unpack(bytes));
     for (const item of items) yield* add(writes, item, items);
   };
 }

@@ -27,8 +27,9 @@ import { ask, type ClientCommand, type CommandContext } from '../../protocol/com
 import { makeCommand } from '../../protocol/command_table.ts';
 import { ANY, type Documented, define, writesKey } from '../../protocol/definition.ts';
 import { toBuffer } from './key_writes.ts';
-import { EXPANDS_TOO_FAR, RdbError } from './rdb_input.ts';
-import { readPayload, WRONG_PAYLOAD } from './read_rdb.ts';
+import { WRONG_PAYLOAD } from './payload.ts';
+import { OVER_BUDGET, RdbError, type ReadBudget } from './rdb_input.ts';
+import { readPayload } from './read_rdb.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
@@ -39,10 +40,17 @@ declare module '../../kv/requests/request.ts' {
 
 /** Parsing cannot pause, so these bound a turn of the event loop. */
 const BYTES_MAX = 4 * 1024 * 1024;
-const WORDS_MAX = 100_000;
+const ITEMS_MAX = 50_000;
+/** Parsing a command takes as long as this many of its words. */
+const COMMAND_ITEMS = 5;
 const TOO_LARGE = invalid(
-  `a restored value has at most ${BYTES_MAX} bytes and ${WORDS_MAX} items; use envelopedb import (max restored bytes)`,
+  `a restored value has at most ${BYTES_MAX} bytes and ${ITEMS_MAX} items; use envelopedb import (max restored bytes)`,
 );
+/** Expanding and copying this many bytes takes as long as reading an item. */
+const BYTES_PER_ITEM = 128;
+/** A payload is costly if it has this many more items than it could hold without compression. */
+const FREE_ITEMS = 32;
+const FREQUENCY_MAX = 255;
 
 const COMMAND: Documented = {
   ...writesKey('keyspace', 'keyspace'),
@@ -63,25 +71,58 @@ export const RESTORE = define('restore-payload', {
   run: restore,
 });
 
+interface Options {
+  readonly replaces: boolean;
+  readonly expiryVerb: string;
+}
+
 function parse(
-  [key, time, payload, ...options]: readonly Uint8Array[],
+  [key, time, payload, ...words]: readonly Uint8Array[],
   context: CommandContext,
 ): ClientCommand {
-  let [replaces, expiryVerb] = [false, 'PEXPIRE'];
-  for (let at = 0; at < options.length; at++) {
-    if (isWord(options[at], 'REPLACE')) replaces = true;
-    else if (isWord(options[at], 'ABSTTL')) expiryVerb = 'PEXPIREAT';
-    // These two only guide Redis' eviction.
-    else if (at + 1 < options.length && (isWord(options[at], 'IDLETIME') || isWord(options[at], 'FREQ'))) {
-      if (parseInteger(options[++at]) === null) return NOT_AN_INTEGER;
-    } else return invalid('syntax error');
-  }
+  // The commands of a TXN are all parsed in one turn.
+  const verbs = context.used.map(({ verb }) => verb);
+  if (verbs.includes('TXN') && verbs.filter((verb) => verb.startsWith('RESTORE')).length > 1)
+    return invalid('a TXN takes only one RESTORE; use MULTI');
+  const options = parseOptions(words);
+  if (isInvalid(options)) return options;
   const ms = parseInteger(time);
   if (ms === null) return NOT_AN_INTEGER;
   if (ms < 0) return invalid('Invalid TTL value, must be >= 0');
-  const commands = checkKeys([key], context) ?? commandsOf(key, payload);
-  if (isInvalid(commands)) return commands;
-  if (ms > 0) commands.push([utf8(expiryVerb), key, time]);
+  const expiry = ms > 0 ? [[utf8(options.expiryVerb), key, time]] : [];
+  const budget = { expandedBytes: BYTES_MAX, items: ITEMS_MAX };
+  const commands = checkKeys([key], context) ?? commandsOf(key, payload, budget);
+  const writes = isInvalid(commands) ? commands : writesOf([...commands, ...expiry], context);
+  const { replaces } = options;
+  const command = isInvalid(writes)
+    ? writes
+    : ask({ type: 'restore-payload', bucket: context.bucket, key, replaces, writes });
+  const items = ITEMS_MAX - budget.items + (BYTES_MAX - budget.expandedBytes) / BYTES_PER_ITEM;
+  return items > FREE_ITEMS + payload.length / 2 ? { ...command, wasCostly: true } : command;
+}
+
+function parseOptions(words: readonly Uint8Array[]): Options | Invalid {
+  let [replaces, expiryVerb] = [false, 'PEXPIRE'];
+  // IDLETIME and FREQ only guide Redis' eviction, and exclude each other.
+  let hints = ['IDLETIME', 'FREQ'];
+  for (let at = 0; at < words.length; at++) {
+    const hint = at + 1 < words.length ? hints.find((name) => isWord(words[at], name)) : undefined;
+    if (isWord(words[at], 'REPLACE')) replaces = true;
+    else if (isWord(words[at], 'ABSTTL')) expiryVerb = 'PEXPIREAT';
+    else if (hint === undefined) return invalid('syntax error');
+    else {
+      hints = [hint];
+      const value = parseInteger(words[++at]);
+      if (value === null) return NOT_AN_INTEGER;
+      if (hint === 'IDLETIME' && value < 0) return invalid('Invalid IDLETIME value, must be >= 0');
+      if (hint === 'FREQ' && (value < 0 || value > FREQUENCY_MAX))
+        return invalid(`Invalid FREQ value, must be >= 0 and <= ${FREQUENCY_MAX}`);
+    }
+  }
+  return { replaces, expiryVerb };
+}
+
+function writesOf(commands: readonly Uint8Array[][], context: CommandContext): PointWrite[] | Invalid {
   const writes: PointWrite[] = [];
   for (const [verb, ...args] of commands) {
     // The user needs only the right to RESTORE. Requests may not hold a Buffer, whose `slice` does not copy.
@@ -95,30 +136,31 @@ function parse(
     if (request === null || !isPointWrite(request)) return invalid('Bad data format');
     writes.push(request);
   }
-  return ask({ type: 'restore-payload', bucket: context.bucket, key, replaces, writes });
+  return writes;
 }
 
-function commandsOf(key: Uint8Array, payload: Uint8Array): Uint8Array[][] | Invalid {
+function commandsOf(key: Uint8Array, payload: Uint8Array, budget: ReadBudget): Uint8Array[][] | Invalid {
   if (payload.length > BYTES_MAX) return TOO_LARGE;
   const commands: Uint8Array[][] = [];
-  let [bytes, words] = [0, 0];
+  let [bytes, items] = [0, 0];
   try {
     for (const part of readPayload(
       toBuffer(key),
       toBuffer(payload),
       { expiresAtMs: null, nowMs: null },
-      BYTES_MAX,
+      budget,
     )) {
       if (part.type === 'omission') return invalid(`the value cannot be restored whole: ${part.why}`);
       bytes += bytesOfFields(part.words);
-      words += part.words.length;
-      if (bytes > BYTES_MAX || words > WORDS_MAX) return TOO_LARGE;
+      items += COMMAND_ITEMS + part.words.length;
+      if (bytes > BYTES_MAX || items > ITEMS_MAX) return TOO_LARGE;
       commands.push(part.words);
     }
-    return commands;
+    // Only a stream may be empty. Any other empty collection would just delete the key.
+    return commands.length === 1 && isWord(commands[0][0], 'DEL') ? invalid('Bad data format') : commands;
   } catch (error) {
     if (!(error instanceof RdbError)) throw error;
-    if (error.message === EXPANDS_TOO_FAR) return TOO_LARGE;
+    if (error.message === OVER_BUDGET) return TOO_LARGE;
     return invalid(error.message === WRONG_PAYLOAD ? WRONG_PAYLOAD : `Bad data format: ${error.message}`);
   }
 }

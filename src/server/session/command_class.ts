@@ -4,7 +4,7 @@ import { isCollectionScan, isPoint, isWrite, maxItemsOfScan } from '../../kv/req
 import { bytesOfFields, type Request } from '../../kv/requests/request.ts';
 import { repeatedSourceBytes } from '../../kv/requests/shared_sources.ts';
 import { bytesOfMessage } from '../../kv/transactions/messages.ts';
-import type { ClientCommand } from '../../protocol/command.ts';
+import type { Ask, ClientCommand } from '../../protocol/command.ts';
 
 /**
  * A `local` command is answered without the group, and joins any batch. An `alone` command shares its batch with no request. A
@@ -19,7 +19,7 @@ const SCAN_ITEMS_MAX = 1000;
 export function classOf(command: ClientCommand): CommandClass {
   switch (command.verb) {
     case 'ask':
-      return isBlocking(command) ? 'alone' : classOfRequest(command.request);
+      return classOfAsk(command);
     case 'eval':
     case 'evalsha':
     case 'fcall':
@@ -42,9 +42,15 @@ export function isBlocking(command: ClientCommand): boolean {
   return command.verb === 'ask' && command.waitMs > 0 && isPoint(command.request);
 }
 
-function classOfRequest(request: Request): CommandClass {
+function classOfAsk(command: Ask): CommandClass {
+  const { request } = command;
   // Fast path for the two most common requests.
   if (request.type === 'get') return 'read';
+  if (request.type === 'set') return 'write';
+  return isBlocking(command) || command.wasCostly === true ? 'alone' : classOfRequest(request);
+}
+
+function classOfRequest(request: Request): CommandClass {
   if (request.type === 'set') return 'write';
   if (request.type === 'session-write') return classOfRequest(request.write);
   if (isPoint(request)) return isWrite(request) ? 'write' : 'read';

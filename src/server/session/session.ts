@@ -334,7 +334,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       return;
     }
     if (request === undefined || refusal !== null) {
-      if (this.#batch.hasMaxCommands) this.#yieldTurn();
+      if (this.#batch.hasUsedTurn) this.#yieldTurn();
       if (refusal !== null && !this.#door.users.wasConfirmed)
         this.#conversation.publisher.refusal = plainAnswer(refusal);
       this.#answer(refusal === null ? [] : requests.map(() => refusal));

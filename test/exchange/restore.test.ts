@@ -1,0 +1,160 @@
+/** RESTORE of payloads that no Redis would make, at a simulated node. `test/process/dump_restore.test.ts` has those of real servers. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { COMMAND_TABLE } from '../../src/kinds/index.ts';
+import * as encode from '../../src/kinds/rdb/encode.ts';
+import { ValueType } from '../../src/kinds/rdb/layout.ts';
+import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
+import { makeCommand } from '../../src/protocol/command_table.ts';
+import { classOf } from '../../src/server/session/command_class.ts';
+import { PendingBatch, type Slot } from '../../src/server/session/pending_batch.ts';
+import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
+import { IS_LONG } from '../long.ts';
+import { ShardRig } from '../shards/rig.ts';
+import { bytesOf, moduleId, payloadOf, string } from './payloads.ts';
+import { EXPIRY, RealRedis, range } from './real_redis.ts';
+
+const MANY = 60_000;
+const LIST = payloadOf(ValueType.list, 2, string('a'), string('b'));
+const repeated = (count: number, bytes: Buffer): Buffer => Buffer.alloc(count * bytes.length, bytes);
+
+function parse(payload: Buffer) {
+  const context = { ...DEFAULT_LIMITS, commands: COMMAND_TABLE, bucket: 'default', used: [] };
+  return makeCommand(bytesOf('RESTORE'), [bytesOf('k'), bytesOf('0'), payload], context);
+}
+
+/** A list of zeros, in which each LZF match of 3 bytes stands for 132 elements. */
+function compressedList(matches: number): Buffer {
+  const plain = encode.listpack(range(1 + 132 * matches).map(() => 0));
+  const packed = bytesOf(7, plain.subarray(0, 8), repeated(matches, bytesOf(0xe0, 255, 1)), 0, 0xff);
+  return payloadOf(
+    ValueType.quicklist,
+    1,
+    2,
+    0xc3,
+    ...[packed, plain].map(({ length }) => encode.length(length)),
+    packed,
+  );
+}
+
+describe('RESTORE', () => {
+  it.each(
+    Object.entries({
+      'empty nodes': () => [
+        ValueType.quicklist,
+        encode.length(MANY),
+        repeated(MANY, bytesOf(2, string(encode.listpack([])))),
+      ],
+      'deleted entries': () => [
+        ValueType.stream1,
+        1,
+        string(Buffer.alloc(16)),
+        string(encode.listpack([0, MANY / 4, 0, 0, ...range(MANY / 4).flatMap(() => [3, 0, 1, 3])])),
+        Buffer.alloc(4),
+      ],
+      "a module's numbers": () => [
+        ValueType.module,
+        moduleId('ReJSON-RL', 3),
+        5,
+        string('1'),
+        repeated(MANY, bytesOf(2, 0)),
+        0,
+      ],
+    }),
+  )('counts %s towards its limit, though they make no write', (_what, pieces) => {
+    expect(parse(payloadOf(...pieces()))).toMatchObject({
+      message: expect.stringContaining('(max restored bytes)'),
+    });
+  });
+
+  it('ends a batch after a short payload that was much work, whether it is taken or refused', () => {
+    expect([LIST, compressedList(20)].map((payload) => classOf(parse(payload)))).toEqual(['write', 'alone']);
+    const batch = new PendingBatch();
+    batch.add(
+      { command: parse(compressedList(400)), request: null, reply: null } as Slot,
+      'local',
+      undefined,
+    );
+    expect([batch.isFull, batch.hasUsedTurn]).toEqual([true, true]);
+
+    const client = new ShardRig(1).client();
+    const replies = client.pipeline(
+      ...[20, 400].map((matches) => ['RESTORE', 'k', '0', compressedList(matches), 'REPLACE']),
+      'MULTI',
+      ['RESTORE', 'queued', '0', compressedList(1)],
+      'EXEC',
+      ['EVAL', "return redis.call('RESTORE', 'called', 0, ARGV[1])", '0', compressedList(1)],
+      ...['k', 'queued', 'called'].map((key) => ['LLEN', key]),
+    );
+    expect(replies).toEqual([
+      'OK',
+      expect.stringContaining('max restored'),
+      'OK',
+      'QUEUED',
+      ['OK'],
+      'OK',
+      2641,
+      133,
+      133,
+    ]);
+  });
+
+  it('is taken once in a TXN', () => {
+    const client = new ShardRig(1).client();
+    const step = (key: string) => ['4', 'RESTORE', key, '0', LIST];
+    expect(
+      client.pipeline(['TXN', 'THEN', ...step('a'), ...step('b')], ['TXN', 'THEN', ...step('a')]),
+    ).toEqual([expect.stringContaining('only one RESTORE'), [1, ['OK']]]);
+  });
+
+  it('refuses an empty collection, and keeps the key', () => {
+    const client = new ShardRig(1).client();
+    const replies = client.pipeline(
+      'SET k v',
+      ['RESTORE', 'k', '0', payloadOf(ValueType.set, 0), 'REPLACE'],
+      'GET k',
+    );
+    expect(replies).toEqual(['OK', '-ERR Bad data format', 'v']);
+  });
+
+  it.skipIf(!HAS_REDIS_8)(
+    'takes or refuses any damaged payload whose checksum is right, and the node goes on',
+    async () => {
+      const redis = await RealRedis.start({ config: ['rdbcompression no', 'zset-max-listpack-entries 2'] });
+      await redis.link.ask([
+        ['RPUSH', 'list', 'a', '1', '-300', '70000'],
+        ['SADD', 'intset', '1', '2'],
+        ['ZADD', 'small zset', '1.5', 'a', '2', 'b'],
+        ['ZADD', 'zset', '1.5', 'a', '2', 'b', '-inf', 'c'],
+        ['HSETEX', 'hash', 'PXAT', EXPIRY, 'FIELDS', '2', 'a', '1', 'b', '2'],
+        ['HSETEX', 'long hash', 'PXAT', EXPIRY, 'FIELDS', '1', 'a', 'v'.repeat(65)],
+        ...range(3).map((at) => ['XADD', 'stream', `${at}-1`, `f${at >> 1}`, 'v']),
+        ['XGROUP', 'CREATE', 'stream', 'g', '0'],
+        ['XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', '2', 'STREAMS', 'stream', '>'],
+        ...range(2).map((at) => ['VADD', 'vectors', 'VALUES', '2', '1', `${at}`, `e${at}`, 'M', '300']),
+      ]);
+      const client = new ShardRig(1).client();
+      const bodies: Buffer[] = [];
+      for (const key of ['list', 'intset', 'small zset', 'zset', 'hash', 'long hash', 'stream', 'vectors']) {
+        const payload = Buffer.from(await redis.text('DUMP', key), 'latin1');
+        expect(client.ask(['RESTORE', key, '0', payload]), key).toBe('OK');
+        bodies.push(payload.subarray(0, -10));
+      }
+      const byte = fc.oneof(fc.nat(255), fc.nat(3), fc.constantFrom(0x7f, 0x80, 0x81, 0xff));
+      const changes = fc.array(fc.tuple(fc.nat(), byte), { minLength: 1, maxLength: 3 });
+      const property = fc.property(fc.constantFrom(...bodies), changes, (body, changed) => {
+        const damaged = Buffer.from(body);
+        for (const [place, value] of changed) damaged[place % body.length] = value;
+        const [, restored, kept, dumped] = client.pipeline(
+          'SET k old',
+          ['RESTORE', 'k', '0', payloadOf(damaged), 'REPLACE'],
+          'GET k',
+          ['EVAL', "return #(redis.call('DUMP', 'k') or '')", '0'],
+        );
+        expect(kept === 'old', `${damaged.toString('hex')}: ${restored}`).toBe(restored !== 'OK');
+        expect(String(dumped), damaged.toString('hex')).toMatch(/^\d+$|cannot write a vectorset/);
+      });
+      fc.assert(property, { seed: 53, numRuns: IS_LONG ? 20_000 : 200 });
+    },
+  );
+});
