@@ -117,6 +117,25 @@ describe('RESTORE', () => {
     expect(replies).toEqual(['OK', '-ERR Bad data format', 'v']);
   });
 
+  it('sends one keyspace event, and none if it fails', () => {
+    const rig = new ShardRig(1);
+    const [client, subscriber] = [rig.client(), rig.client()];
+    client.ask('CONFIG SET notify-keyspace-events KAn');
+    subscriber.ask('SUBSCRIBE __keyspace@0__:k');
+    client.pipeline(
+      ['RESTORE', 'k', '9000', LIST],
+      ['RESTORE', 'k', '0', LIST],
+      'MULTI',
+      ['RESTORE', 'k', '0', payloadOf(ValueType.string, string('v')), 'REPLACE'],
+      'APPEND k w',
+      'EXEC',
+      ['RESTORE', 'k', '1', LIST, 'REPLACE', 'ABSTTL'],
+      ['RESTORE', 'k', '1', LIST, 'ABSTTL'],
+    );
+    rig.run(100);
+    expect(range(6).map(() => subscriber.poll()?.[2])).toEqual(['new', 'restore', 'restore', 'append', 'del', undefined]);
+  });
+
   it.skipIf(!HAS_REDIS_8)(
     'takes or refuses any damaged payload whose checksum is right, and the node goes on',
     async () => {

@@ -6,14 +6,17 @@
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { nameOf } from '../../kv/records/key_name.ts';
+import { storeKey } from '../../kv/records/key_space.ts';
+import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import { highestPeerRevision, isPointWrite } from '../../kv/requests/operation.ts';
 import { bytesOfFields, type PointWrite, type RequestOf } from '../../kv/requests/request.ts';
 import { nested } from '../../kv/requests/request_codec.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
-import { runTransaction } from '../../kv/transactions/transaction.ts';
+import { Draft } from '../../kv/transactions/draft.ts';
+import { failureOfCommand, runPoints } from '../../kv/transactions/transaction.ts';
 import type { Work } from '../../kv/work.ts';
 import {
   checkKeys,
@@ -171,11 +174,17 @@ function* restore(
 ): Work<Result> {
   if (!replaces && keys.find(bucket, key) !== null)
     return errorResult('invalid', 'BUSYKEY Target key name already exists.');
-  const result = yield* runTransaction(keys, {
-    type: 'transaction',
-    guards: [],
-    success: writes,
-    failure: [],
-  });
-  return result.type === 'error' ? errorResult('invalid', `Bad data format: ${result.message}`) : OK;
+  // Like a transaction, but to subscribers it is one write.
+  const draft = new Draft(keys.cells);
+  const drafted = new LiveKeys(draft, keys.state);
+  drafted.revision = keys.revision;
+  const results = yield* runPoints(drafted, writes);
+  keys.touchedBytes += drafted.touchedBytes;
+  const last = results.at(-1);
+  if (last?.type === 'error')
+    return errorResult('invalid', `Bad data format: ${failureOfCommand(results.length - 1, last.message)}`);
+  draft.dropEvents();
+  yield* draft.commit();
+  keys.written?.add(nameOf(storeKey(bucket, key)));
+  return OK;
 }

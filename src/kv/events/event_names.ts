@@ -79,6 +79,7 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   move: moves('move_from', 'move_to'),
   copy: replaces('g', 'copy_to'),
   'copy-any': replaces('g', 'copy_to'),
+  'restore-payload': replaces('g', 'restore'),
   'named-write': ({ event }) => [['g', event]],
 
   'json-set': edits('d', 'json.set'),

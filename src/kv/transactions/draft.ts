@@ -126,6 +126,10 @@ export class Draft implements KeyValueStore {
     this.#events.push(event);
   }
 
+  dropEvents(): void {
+    this.#events = null;
+  }
+
   /** The draft must not change meanwhile. */
   *prepareIterator(): Work<void> {
     let sorted = this.#sorted ?? null;

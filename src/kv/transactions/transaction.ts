@@ -76,7 +76,11 @@ export function* runPoints(keys: LiveKeys, points: readonly Point[]): Work<Resul
 export const TOO_MUCH = `the values that are changed have more than ${TRANSACTION_VALUE_BYTES_MAX} bytes together (max transaction value bytes)`;
 
 export function aborted(at: number, why: string): Result {
-  return errorResult('aborted', `command ${at + 1} of the transaction failed: ${why}`);
+  return errorResult('aborted', failureOfCommand(at, why));
+}
+
+export function failureOfCommand(at: number, why: string): string {
+  return `command ${at + 1} of the transaction failed: ${why}`;
 }
 
 /** For a transaction that was made of only some of the client's commands. @param places Where the client had each. */
