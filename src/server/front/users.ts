@@ -17,25 +17,20 @@ import {
 } from '../../access/user.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import type { Clock } from '../../io/clock.ts';
-import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
-import { errorResult, type Result } from '../../kv/requests/result.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { HostedGroup } from '../hosted_group.ts';
 import type { Requester } from '../routing/router_job.ts';
+import { revisionIn, SystemValue } from './system_value.ts';
 
 const REFRESH_MS = 1000;
 const TRUSTED_MS = 5000;
-const TABLE_BYTES_MAX = 4 * 1024 * 1024;
-const ATTEMPTS_MAX = 100;
-const PLACE = { bucket: SYSTEM_BUCKET, key: utf8('users') };
-const OK: Result = { type: 'ok' };
 
 export class Users {
   table: UserTable = NO_USERS;
-  /** The revision of the stored value, or 0 if no user was ever created. */
-  revision = 0;
   onChange: () => void = () => {};
   readonly #group: HostedGroup;
   readonly #clock: Clock;
+  readonly #stored: SystemValue;
   /** Cache by name. An unchanged user keeps the same object. */
   readonly #rights = new Map<string, Rights>();
   /** When the last successful confirmation was requested, or null before the first. */
@@ -47,7 +42,19 @@ export class Users {
   constructor(group: HostedGroup, clock: Clock) {
     this.#group = group;
     this.#clock = clock;
+    this.#stored = new SystemValue({
+      router: group.router,
+      key: 'users',
+      plural: 'users',
+      limitName: 'max user bytes',
+      adopt: (value) => this.#adopt(value),
+    });
     this.load();
+  }
+
+  /** The revision of the stored value, or 0 if no user was ever created. */
+  get revision(): number {
+    return this.#stored.revision;
   }
 
   /** Whether connections are served without a login. */
@@ -100,67 +107,34 @@ export class Users {
 
   /** After the result `ok`, the table holds every change that was acknowledged before this call. */
   confirm(done: (result: Result) => void, requester: Requester | null = null): void {
-    const { router } = this.#group;
     const askedAtMs = this.#clock.monotonicMs();
-    const end = ([result]: readonly Result[]): void => {
-      this.#take(result);
+    this.#stored.confirm((result) => {
       if (result.type !== 'error')
         this.#confirmedAtMs = Math.max(askedAtMs, this.#confirmedAtMs ?? askedAtMs);
-      done(result.type === 'error' ? result : OK);
-    };
-    router.route(
-      [{ type: 'revisions', bucket: PLACE.bucket, keys: [PLACE.key] }],
-      ([result]) => {
-        if (revisionIn(result) > this.revision)
-          router.route([{ type: 'get-revision', ...PLACE }], end, 'leader');
-        else end([result]);
-      },
-      'leader',
-      requester,
-    );
+      done(result);
+    }, requester);
   }
 
   /** @param edit Changes a copy of the table, and returns the result. It runs again after a conflict with another change. */
-  change(edit: (users: Map<string, User>) => Result, done: (result: Result) => void, attempt = 1): void {
-    const users = new Map(this.table);
-    const answer = edit(users);
-    const value = utf8(formatUsers(users));
-    if (value.length > TABLE_BYTES_MAX) {
-      done(
-        errorResult(
-          'invalid',
-          `the users would have ${value.length} bytes, the limit is ${TABLE_BYTES_MAX} (max user bytes)`,
-        ),
-      );
-      return;
-    }
-    const condition = { type: 'revision', revision: this.revision } as const;
-    const write = {
-      type: 'set-if',
-      ...PLACE,
-      value,
-      condition,
-      expiry: { type: 'never' },
-      answer: 'revision',
-    } as const;
-    this.#group.router.route([write], ([result]) => {
-      if (result.type === 'count') {
-        this.#adopt(result.count, value);
-        done(answer);
-      } else if (result.type === 'error') done(result);
-      else if (attempt >= ATTEMPTS_MAX)
-        done(errorResult('unavailable', 'others keep changing the users: try again'));
-      else this.confirm((read) => (read.type === 'ok' ? this.change(edit, done, attempt + 1) : done(read)));
-    });
+  change(edit: (users: Map<string, User>) => Result, done: (result: Result) => void): void {
+    let answer: Result;
+    this.#stored.change(
+      () => {
+        const users = new Map(this.table);
+        answer = edit(users);
+        return utf8(formatUsers(users));
+      },
+      (result) => done(result.type === 'error' ? result : answer),
+    );
   }
 
   /** Reads this node's own copy. Call it whenever that may have changed. */
   load(): void {
     const { stateMachine, store, replica } = this.#group;
-    const result = stateMachine.read({ type: 'get-revision', ...PLACE }, 0);
+    const result = stateMachine.read({ type: 'get-revision', ...this.#stored.place }, 0);
     if (result === 'due') return;
     this.#isUnreadable = result.type === 'error';
-    this.#take(result);
+    this.#stored.take(result);
     if (revisionIn(result) <= store.flushedIndex) return;
     // Flush now: a node that restarts without a leader does not replay its log, so the users must be in its tables.
     this.#clock.later(() => {
@@ -168,14 +142,7 @@ export class Users {
     });
   }
 
-  #take(result: Result): void {
-    const stored = result.type === 'list' ? result.items[1] : undefined;
-    if (stored?.type === 'value' && stored.value !== null) this.#adopt(revisionIn(result), stored.value);
-  }
-
-  #adopt(revision: number, value: Uint8Array): void {
-    if (revision <= this.revision) return;
-    this.revision = revision;
+  #adopt(value: Uint8Array): void {
     this.table = parseUsers(fromUtf8(value));
     for (const [name, { user }] of this.#rights) {
       const now = this.table.get(name);
@@ -183,8 +150,4 @@ export class Users {
     }
     this.onChange();
   }
-}
-
-function revisionIn(result: Result): number {
-  return result.type === 'list' && result.items[0].type === 'count' ? result.items[0].count : 0;
 }
