@@ -91,7 +91,7 @@ export type PubSubTaskName =
 export type TaskName =
   | PubSubTaskName
   | `script|${'load' | 'kill'}`
-  | `function|${'load' | 'list' | 'stats' | 'delete' | 'flush'}`
+  | `function|${'load' | 'list' | 'stats' | 'delete' | 'flush' | 'dump' | 'restore'}`
   | 'client|tracking'
   | 'hello'
   | 'auth'

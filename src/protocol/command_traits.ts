@@ -24,7 +24,7 @@ const OTHER_FLAGS = byName({
   'loading stale': `
     select info time echo readonly readwrite publish spublish command command| cluster| slowlog| pubsub|
     acl|help function|help client|help config|help module|help script|help xgroup|help xinfo|help`,
-  noscript: 'script|exists script|flush module|list function|list',
+  noscript: 'script|exists script|flush module|list function|list function|dump',
   'noscript stale': 'script|load',
   'noscript allow_busy': 'script|kill function|kill function|stats',
   'noscript loading stale': 'role acl| client| config| unsubscribe punsubscribe sunsubscribe',
@@ -35,7 +35,7 @@ const OTHER_FLAGS = byName({
   'noscript stale skip_monitor no_mandatory_keys': 'eval evalsha fcall',
   'noscript stale skip_monitor no_mandatory_keys readonly': 'eval_ro evalsha_ro fcall_ro',
   'noscript write': 'function|delete function|flush',
-  'noscript write denyoom': 'function|load',
+  'noscript write denyoom': 'function|load function|restore',
   'denyoom asking': 'restore-asking',
 });
 
@@ -59,7 +59,7 @@ const TIPS = byName({
   'request_policy:all_shards response_policy:agg_min': 'wait waitaof',
   'request_policy:all_shards response_policy:agg_sum': 'dbsize',
   'request_policy:all_shards response_policy:all_succeeded':
-    'flushdb flushall ping function|load function|delete function|flush',
+    'flushdb flushall ping function|load function|restore function|delete function|flush',
   'request_policy:all_shards response_policy:one_succeeded': 'script|kill function|kill',
 });
 

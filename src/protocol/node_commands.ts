@@ -78,12 +78,17 @@ export const NODE_COMMANDS = commandsOnly({
   },
   FUNCTION: {
     group: 'scripts',
-    help: ['LOAD|LIST|DELETE|FLUSH|STATS|KILL [argument...]', "The cluster's libraries of functions"],
+    help: [
+      'LOAD|LIST|DELETE|FLUSH|DUMP|RESTORE|STATS|KILL [argument...]',
+      "The cluster's libraries of functions",
+    ],
     ...familyWithHelp('FUNCTION', 'connection', {
       LOAD: task('function|load', LIBRARIES, 1, 2),
       LIST: task('function|list', SCRIPTING, 0, 3),
       DELETE: task('function|delete', LIBRARIES, 1),
       FLUSH: task('function|flush', LIBRARIES, 0, 1),
+      DUMP: task('function|dump', SCRIPTING),
+      RESTORE: task('function|restore', LIBRARIES, 1, 2),
       STATS: task('function|stats', SCRIPTING),
       KILL: task('script|kill', SCRIPTING),
     }),

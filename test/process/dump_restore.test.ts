@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { double } from '../../src/kinds/rdb/encode.ts';
 import { ValueType } from '../../src/kinds/rdb/layout.ts';
+import { payloadOfLibraries } from '../../src/kinds/rdb/payload.ts';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
 import { payloadOf, string } from '../exchange/payloads.ts';
 import {
@@ -91,6 +92,40 @@ describe.skipIf(!HAS_REDIS_8)('DUMP and RESTORE', () => {
       ['LRANGE', 'again', '0', '-1'],
     ];
     expect(await linkTo(cluster.ports, 'answers').send(commands)).toEqual(await redis.link.send(commands));
+  });
+
+  it('of functions answer as Redis does', async () => {
+    const redis = await RealRedis.start();
+    const library = (name: string, own = name) =>
+      `#!lua name=${name}\nredis.register_function('${own}', function() return '${name}' end)`;
+    const restore = (codes: string[], ...policy: string[]): Words => [
+      'FUNCTION',
+      'RESTORE',
+      payloadOfLibraries(codes.map((code) => Buffer.from(code))),
+      ...policy,
+    ];
+    const changes: Words[] = [
+      restore([], 'FLUSH'),
+      restore([library('a'), library('b')]),
+      restore([library('c'), library('a')], 'append'),
+      restore([library('c'), library('d', 'a')], 'REPLACE'),
+      restore([library('a', 'b'), library('b', 'a')], 'REPLACE'),
+      restore([library('c'), library('c', 'd')], 'FLUSH'),
+      restore([library('c'), library('d', 'c')], 'FLUSH'),
+      restore([library('c'), '#!lua name=empty\n']),
+      restore([library('c'), 'return 1']),
+      restore([library('c')], 'MERGE'),
+      ['FUNCTION', 'RESTORE', 'no payload at all'],
+      ['FUNCTION', 'RESTORE', payloadOf(ValueType.string, string('v'))],
+      restore([library('c')], 'FLUSH'),
+    ];
+    const commands = changes.flatMap((change) => [
+      change,
+      ...['a', 'b', 'c'].map((name) => ['FCALL', name, '0']),
+    ]);
+    expect(await linkTo(cluster.ports, 'default', 'off').send(commands)).toEqual(
+      await redis.link.send(commands),
+    );
   });
 
   it('restore a vector set, and refuse what they cannot carry whole', async () => {

@@ -1,8 +1,9 @@
 /** FUNCTION and FCALL. */
 import { expect, it } from 'vitest';
+import { payloadOfLibraries } from '../../src/kinds/rdb/payload.ts';
 import { compareWithRedis, type Parsed, sorted } from '../kinds/beside_redis.ts';
 import { ProxyRig } from '../proxy/rig.ts';
-import { keyIn, ShardRig } from '../shards/rig.ts';
+import { keyIn, ShardClient, ShardRig } from '../shards/rig.ts';
 
 const COUNTERS = `#!lua name=counters
 local function add(keys, args) return redis.call('INCRBY', keys[1], args[1]) end
@@ -86,6 +87,23 @@ it.each([
     [],
     null,
   ]);
+});
+
+it('FUNCTION RESTORE stores many libraries at once, and at the cluster port takes the same ones again', () => {
+  const rig = new ShardRig(1, { clusterPort: 10_000 });
+  const codes = Array.from(
+    { length: 40 },
+    (_none, at) => `#!lua name=l${at}\nredis.register_function('f${at}', function() return ${at} end)`,
+  );
+  const restore = ['FUNCTION', 'RESTORE', payloadOfLibraries(codes.map((code) => Buffer.from(code)))];
+  expect(rig.client().pipeline(restore, restore, 'FCALL f39 0')).toEqual([
+    'OK',
+    '-ERR Library l0 already exists',
+    39,
+  ]);
+  expect(new ShardClient(rig, 1, 10_000).ask(restore)).toBe('OK');
+  const tooMany = payloadOfLibraries(Array(10_001).fill(Buffer.alloc(0)));
+  expect(rig.client().ask(['FUNCTION', 'RESTORE', tooMany])).toContain('(max library bytes)');
 });
 
 const LIBRARIES = [

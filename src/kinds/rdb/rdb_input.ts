@@ -99,9 +99,9 @@ export class RdbInput {
   }
 
   /** Above 2^53 it is rounded, which suits counts: the input ends long before. */
-  *length(): Reading<number> {
+  length(): Reading<number> {
     this.#spend('items', 1);
-    return Number(yield* this.#lengthAfter(yield* this.byte()));
+    return this.#number();
   }
 
   *exactLength(): Reading<bigint> {
@@ -124,7 +124,7 @@ export class RdbInput {
       return Buffer.from(String((yield* this.bytes(width)).readIntLE(0, width)));
     }
     if (first > LZF) throw new RdbError(`a string has the unknown encoding ${first}`);
-    const [packedBytes, plainBytes] = [yield* this.length(), yield* this.length()];
+    const [packedBytes, plainBytes] = [yield* this.#number(), yield* this.#number()];
     const packed = yield* this.bounded(packedBytes);
     this.#spend('expandedBytes', plainBytes);
     if (packed === TOO_LONG || plainBytes > STRING_BYTES_MAX) return TOO_LONG;
@@ -156,6 +156,10 @@ export class RdbInput {
     if (this.#budget === undefined) return;
     this.#budget[what] -= count;
     if (this.#budget[what] < 0) throw new RdbError(OVER_BUDGET);
+  }
+
+  *#number(): Reading<number> {
+    return Number(yield* this.#lengthAfter(yield* this.byte()));
   }
 
   *#lengthAfter(first: number): Reading<number | bigint> {

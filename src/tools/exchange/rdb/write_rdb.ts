@@ -6,6 +6,7 @@
 import { isUtf8 } from 'node:buffer';
 import * as encode from '../../../kinds/rdb/encode.ts';
 import { Checksum, Opcode, ValueType } from '../../../kinds/rdb/layout.ts';
+import { encodeLibraries } from '../../../kinds/rdb/payload.ts';
 import { VALUE_WRITERS, type ValueWriter } from '../../../kinds/rdb/value_writers.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { EXPIRY_FIELD } from '../../../protocol/kind_exchange.ts';
@@ -40,10 +41,7 @@ const JSON_KEYS_NAMED = 100;
 export async function* writeRdb(content: RdbContent): AsyncGenerator<Buffer> {
   const checksum = new Checksum();
   const keys = new KeyWriter(content);
-  const held = [
-    HEADER,
-    ...content.libraries.flatMap((code) => [Buffer.of(Opcode.library), encode.string(code)]),
-  ];
+  const held = [HEADER, ...encodeLibraries(content.libraries)];
   let heldBytes = 0;
   const release = (): Buffer => {
     const chunk = Buffer.concat(held.splice(0));
