@@ -3,6 +3,9 @@
 import { LENGTH_32, LENGTH_64, STREAM_ID_BYTES } from './layout.ts';
 import { backLengthBytes } from './packed_lists.ts';
 
+/** The head of a listpack's string of 64 bytes or more. */
+const LONG_HEAD_BYTES = 5;
+
 export function length(value: number | bigint): Buffer {
   if (value < 0x40) return Buffer.of(Number(value));
   if (value < 0x4000) return Buffer.of(0x40 | (Number(value) >> 8), Number(value) & 0xff);
@@ -52,6 +55,15 @@ export function listpack(items: readonly ListpackItem[]): Buffer {
   return bytes;
 }
 
+/**
+ * Whether servers disagree on the length of this item in a listpack. If its back length has all bits set, Redis 8.8 and Valkey 9.1
+ * expect it as it is written here, and Redis up to 8.6 with a leading zero. No form suits both.
+ */
+export function isDisputed(item: Uint8Array): boolean {
+  const bytes = LONG_HEAD_BYTES + item.length;
+  return bytes === 2 ** 14 - 1 || bytes === 2 ** 21 - 1;
+}
+
 function listpackItem(item: ListpackItem): Buffer {
   if (typeof item !== 'object') {
     if (item >= 0 && item < 0x80) return Buffer.of(Number(item));
@@ -60,7 +72,7 @@ function listpackItem(item: ListpackItem): Buffer {
     return bytes;
   }
   if (item.length < 0x40) return Buffer.concat([Buffer.of(0x80 | item.length), item]);
-  const head = Buffer.alloc(5, 0xf0);
+  const head = Buffer.alloc(LONG_HEAD_BYTES, 0xf0);
   head.writeUInt32LE(item.length, 1);
   return Buffer.concat([head, item]);
 }

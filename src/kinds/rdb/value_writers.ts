@@ -1,5 +1,5 @@
 /**
- * Turns the export records of one collection into a value of an RDB file. A value begins with its number of members, which is known
+ * Turns the export records of one collection or long string into a value of an RDB file. A value begins with its number of members, which is known
  * only after its last record, so the members wait in a queue.
  */
 
@@ -27,8 +27,15 @@ export interface ValueWriter {
   /** Call it before each page of a hash's fields. Their expiries are the page after it. */
   endPage?(): void;
   /** Null if the collection has lost all its members while it was read. */
-  finish(): { readonly type: number; readonly chunks: Iterable<Buffer> } | null;
+  finish(): WrittenValue | null;
   discard(): void;
+}
+
+export interface WrittenValue {
+  readonly type: number;
+  readonly chunks: Iterable<Buffer>;
+  /** It has a listpack that only some servers read: see `isDisputed`. */
+  readonly isDisputed?: boolean;
 }
 
 /** By the field that marks a kind's records. */
@@ -42,6 +49,7 @@ export const VALUE_WRITERS: Readonly<Record<string, (writing: Writing) => ValueW
     ]),
   hash: (writing) => new HashWriter(writing),
   stream: (writing) => new StreamWriter(writing),
+  bitmap: (writing) => new LongStringWriter(writing),
 };
 
 const BLOCK_BYTES = 64 * 1024;
@@ -124,7 +132,7 @@ class HashWriter implements ValueWriter {
     this.#page.clear();
   }
 
-  finish(): ReturnType<ValueWriter['finish']> {
+  finish(): WrittenValue | null {
     this.endPage();
     if (this.#expiring.count === 0) return null;
     if (this.#plain !== null) return { type: ValueType.hash, chunks: this.#plain.chunks() };
@@ -135,6 +143,57 @@ class HashWriter implements ValueWriter {
   discard(): void {
     this.#plain?.discard();
     this.#expiring.discard();
+  }
+}
+
+/** The records leave out runs of zeros, and so does the queue. The key's expiry comes last, but precedes it in a file. */
+class LongStringWriter implements ValueWriter {
+  readonly #queue: ByteQueue;
+  /** Where the queue's bytes belong, in ascending order. There is at most one range for each 4 KiB. */
+  readonly #ranges: { readonly start: number; end: number }[] = [];
+  #length = 0;
+
+  constructor({ newQueue }: Writing) {
+    this.#queue = newQueue();
+  }
+
+  add(part: string, fields: Fields): void {
+    if (part === 'extend') {
+      this.#length = (Number(fields.last_bit) + 1) / 8;
+      return;
+    }
+    const [start, bytes] = [Number(fields.offset), Buffer.from(fields.value as Uint8Array)];
+    const [last, end] = [this.#ranges.at(-1), start + bytes.length];
+    if (last?.end === start) last.end = end;
+    else this.#ranges.push({ start, end });
+    this.#queue.push(bytes);
+    // The string may have grown while it was read.
+    this.#length = Math.max(this.#length, end);
+  }
+
+  finish(): WrittenValue {
+    return { type: ValueType.string, chunks: this.#chunks() };
+  }
+
+  discard(): void {
+    this.#queue.clear();
+  }
+
+  *#chunks(): Generator<Buffer> {
+    yield encode.length(this.#length);
+    const zeros = Buffer.alloc(BLOCK_BYTES);
+    const queued = this.#queue.drain()[Symbol.iterator]();
+    let chunk: Buffer = Buffer.alloc(0);
+    let at = 0;
+    for (const { start, end } of [...this.#ranges, { start: this.#length, end: this.#length }]) {
+      while (at < end) {
+        if (at >= start && chunk.length === 0) chunk = queued.next().value;
+        const piece = at < start ? zeros.subarray(0, start - at) : chunk.subarray(0, end - at);
+        if (at >= start) chunk = chunk.subarray(piece.length);
+        at += piece.length;
+        yield piece;
+      }
+    }
   }
 }
 
@@ -160,6 +219,7 @@ class StreamWriter implements ValueWriter {
     bytes: number;
   } | null = null;
   #counters: Fields | null = null;
+  #isDisputed = false;
   readonly #groups: Group[] = [];
 
   constructor(writing: Writing) {
@@ -177,7 +237,7 @@ class StreamWriter implements ValueWriter {
     } else if (part !== 'empty') this.#addToGroup(part, fields, this.#groups[this.#groups.length - 1]);
   }
 
-  finish(): ReturnType<ValueWriter['finish']> {
+  finish(): WrittenValue | null {
     if (this.#counters === null) return null;
     this.#endNode();
     const { last_id, max_deleted_id = '0-0', entries_added = this.#entries } = this.#counters;
@@ -188,7 +248,7 @@ class StreamWriter implements ValueWriter {
       encode.length(this.#groups.length),
       ...this.#groups.map(encodeGroup),
     ];
-    return { type: ValueType.stream2, chunks: this.#nodes.chunks([], tail) };
+    return { type: ValueType.stream2, chunks: this.#nodes.chunks([], tail), isDisputed: this.#isDisputed };
   }
 
   discard(): void {
@@ -204,6 +264,7 @@ class StreamWriter implements ValueWriter {
     for (const field of fields) {
       node.items.push(field);
       node.bytes += field.length;
+      this.#isDisputed ||= encode.isDisputed(field);
     }
     node.items.push(fields.length + 4);
     if (++node.entries === NODE_ENTRIES || node.bytes >= NODE_BYTES) this.#endNode();
