@@ -3,6 +3,7 @@ import { type Command, type Draws, type Family, read, type Slots, write } from '
 import { Database, type Stored } from '../database.ts';
 import { type Expected, Matcher, Refusal, UNPARSABLE } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
+import { drawPayload, PAYLOADS } from './payloads.ts';
 import { parseInteger } from './scalars.ts';
 
 const EMBEDDED_BYTES_MAX = 44;
@@ -49,6 +50,7 @@ export const KEYS: Family = {
   type: null,
   slots: {
     ...EXPIRY_SLOTS,
+    payload: drawPayload,
     anySeconds: (draws) => drawDuration(draws, 'seconds'),
     anyMs: (draws) => drawDuration(draws, 'ms'),
   },
@@ -61,6 +63,7 @@ export const KEYS: Family = {
     // `execute.ts` gives the script's later commands that database.
     read('SELECT database', () => 'OK', 'only-in-script'),
     ...TRANSFERS,
+    ...PAYLOADS,
     write('MOVE anyKey database', (args, db) => {
       const key = args.one('anyKey');
       const [stored, target] = [db.find(key), new Database(db.draft, args.number('database'))];

@@ -15,8 +15,6 @@ const EXCUSED: Readonly<Record<string, RegExp>> = {
     /^(CONFIG GET|SLOWLOG LEN|CLIENT INFO|CLUSTER (SHARDS|MYSHARDID|REPLICAS)|ACL (GETUSER|USERS|DRYRUN)|SHARD (LIST|STATUS)|SENTINEL|PUBSUB .*)$/,
   'no seed sends it: it changes nothing that is stored, and the tests of the server have it':
     /^(SLOWLOG RESET|CLIENT (NO-EVICT|NO-TOUCH|UNBLOCK)|[PS]?UNSUBSCRIBE)$/,
-  "no seed sends it: the model cannot make Redis' payloads, so it is tested against a real Redis":
-    /^(DUMP|RESTORE|RESTORE-ASKING)$/,
   'the audited clients send it themselves': /^(ERRORS|HELLO|SESSION|CLIENT SETNAME|USE|CONSISTENCY|AUTH)$/,
   'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
   'the listeners of changes send it': /^(FCALL|FUNCTION LOAD)$/,
