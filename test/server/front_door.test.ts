@@ -109,7 +109,7 @@ describe('users', () => {
     expect(say('AUTH bob abc')).toBe('+OK');
     expect(say(`EVAL \`return redis.call('keys', '*')\` 0`)).toMatch(/^-NOPERM/);
     expect(say('ACL LOG')).toContain('command $7 context $3 lua $6 object $4 keys $8 username $3 bob');
-    expect(say('ACL CAT scripting')).toMatch(/^\*17 .*script\|load/);
+    expect(say('ACL CAT scripting')).toMatch(/^\*19 .*script\|load/);
     expect(`${say('ACL GENPASS')} ${say('ACL GENPASS 9')}`).toMatch(/^\$64 \w{64} \$3 \w{3}$/);
   });
 
