@@ -50,7 +50,6 @@ export class PendingBatch {
   /** A prefix is answered, and the client's pipeline holds the other requests. */
   isBegun = false;
   #isAlone = false;
-  #wasCostly = false;
   #hasWrites = false;
   #hasReads = false;
   /** The consistency of the reads. */
@@ -71,11 +70,6 @@ export class PendingBatch {
 
   get hasMaxCommands(): boolean {
     return this.slots.length >= BATCH_COMMANDS.value;
-  }
-
-  /** For a batch without requests: parsing it took so long that other connections go first. */
-  get hasUsedTurn(): boolean {
-    return this.#wasCostly || this.hasMaxCommands;
   }
 
   get isFull(): boolean {
@@ -103,7 +97,7 @@ export class PendingBatch {
     this.slots.push(slot);
     this.#isAlone ||= kind === 'alone';
     if (request === null) {
-      if ('wasCostly' in slot.command) this.#isAlone = this.#wasCostly = true;
+      this.#isAlone ||= 'wasCostly' in slot.command;
       this.mayPublish ||= kind === 'publish';
       this.#bytes += kind === 'publish' ? bytesOfCommand(slot.command) : bytesOfFields(reply);
       return;
@@ -132,7 +126,6 @@ export class PendingBatch {
     this.#offered = null;
     this.mayPublish = false;
     this.#isAlone = false;
-    this.#wasCostly = false;
     this.#hasWrites = false;
     this.#hasReads = false;
     this.#terms = undefined;

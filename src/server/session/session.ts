@@ -310,6 +310,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     if (isForGroup) this.#rights = rights;
     else if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
       this.#ending = 'after-answers';
+    else if ('wasCostly' in command) this.#yieldTurn();
   }
 
   #prepare(command: ClientCommand): void {
@@ -334,7 +335,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       return;
     }
     if (request === undefined || refusal !== null) {
-      if (this.#batch.hasUsedTurn) this.#yieldTurn();
+      if (this.#batch.hasMaxCommands) this.#yieldTurn();
       if (refusal !== null && !this.#door.users.wasConfirmed)
         this.#conversation.publisher.refusal = plainAnswer(refusal);
       this.#answer(refusal === null ? [] : requests.map(() => refusal));
