@@ -184,11 +184,13 @@ export class Generator {
     );
   }
 
-  /** A message, such as applications send after their writes. */
-  announcement(rules?: Words): Request {
+  /** A few commands, and a message that announces them. */
+  announcedCommands(rules?: Words): Request[] {
     const database = DATABASES[0];
-    const action = this.#begin('clients', { database, rules, rows: [PUBLISH] }).command([]);
-    return { database, action, ...(rules && { rules }) };
+    const draw = (terms: Partial<Terms>) =>
+      this.#begin('clients', { database, rules, ...terms }).command([...NOT_NESTED, 'scans', 'blocks']);
+    const actions = [...this.#some(2, 4, () => draw({})), draw({ rows: [PUBLISH] })];
+    return actions.map((action) => ({ database, action, ...(rules && { rules }) }));
   }
 
   /** A read of just this key, by any command for its type, whatever the weights of the run. */

@@ -36,7 +36,8 @@ const CHASED_KEYS_MAX = 3;
 const RECONNECT_PERMILLE = 50;
 /** Stands for the proxy where a node's id is expected. */
 const PROXY = 0;
-const ANNOUNCING_PERMILLE = 150;
+/** The share of the pipelines at the proxy that end with a message. */
+const ANNOUNCING_PERMILLE = 350;
 const PROXY_PERMILLE = 500;
 /** A session keeps the answers of this many writes. */
 const SESSION_WINDOW = 64;
@@ -194,6 +195,9 @@ export class AuditedClient {
 
   #drawPipeline(node: number): Request[] {
     const { generator } = this.#audit;
+    // A proxy sends a pipeline to several shards at once, but must hold a message back.
+    if (node === PROXY && this.#draws.chance(ANNOUNCING_PERMILLE))
+      return generator.announcedCommands(this.#rules);
     const way = this.#session === null ? 'connection' : 'session';
     const requests: Request[] = [];
     let isWatching = node === this.#line?.node && this.#line.order.watches.length > 0;
@@ -203,9 +207,6 @@ export class AuditedClient {
       // WATCH ends a pipeline, so that other clients have time to change the keys.
       if ('watch' in request.action) break;
       isWatching = false;
-      // A proxy sends a pipeline to several shards at once, but must hold a message back.
-      if (node === PROXY && this.#draws.chance(ANNOUNCING_PERMILLE))
-        requests.push(generator.announcement(this.#rules));
     }
     return requests;
   }
