@@ -11,6 +11,7 @@ import { benchFailover } from './failover.ts';
 import { benchInstructions } from './instructions/main.ts';
 import { benchMemory } from './memory.ts';
 import { benchMetrics } from './metrics.ts';
+import { benchMove } from './move/main.ts';
 import { benchPaired } from './paired.ts';
 import { benchProxy } from './proxy.ts';
 import { benchQueue } from './queue.ts';
@@ -40,6 +41,7 @@ const BENCHES: Readonly<
   reads: { what: 'reads by a round of messages, by lease, and stale', run: benchReads },
   failover: { what: 'how long writes wait when the leader is killed', run: benchFailover },
   rebuild: { what: 'a follower of 1 GB rebuilt by snapshot under load', run: benchRebuild },
+  move: { what: 'moving from Redis: the lag, the pause, and loading an RDB file', run: benchMove },
   memory: { what: 'the memory budget under 10,000 clients that hold long values', run: benchMemory },
   metrics: { what: 'what counting and scraping cost', run: benchMetrics },
   vectors: { what: 'vector search against hnswlib, faiss and usearch', run: benchVectors },
