@@ -102,10 +102,20 @@ describe('the RDB reader', () => {
     ])
       await expect(read(bytesOf('REDIS0009', value))).rejects.toThrow(UNREADABLE);
     const parts = await read(
-      fileOf('REDIS0009', 0, string('long'), string(Buffer.alloc(18 * 2 ** 20)), 0, string('k'), string('v')),
+      fileOf(
+        'REDIS0009',
+        1,
+        string('long'),
+        1,
+        string(Buffer.alloc(18 * 2 ** 20)),
+        0,
+        string('k'),
+        string('v'),
+      ),
     );
     expect([...omissionsOf(parts), ...linesOf(parts)]).toEqual([
       expect.stringMatching(/^long: .*max value bytes/),
+      'DEL long',
       'SET k v',
     ]);
   });

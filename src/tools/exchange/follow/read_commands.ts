@@ -1,12 +1,13 @@
 /** Reads what Redis sends to a replica. */
 
 import { RdbError, type RdbInput, type Reading } from '../../../kinds/rdb/rdb_input.ts';
-import { type RdbPart, readRdb } from '../../../kinds/rdb/read_rdb.ts';
+import type { RdbPart } from '../../../kinds/rdb/read_rdb.ts';
 import { WORDS_MAX } from '../../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
+import type { RdbFileInput } from '../rdb/long_strings.ts';
 
 export interface StreamCommand {
-  readonly words: Buffer[];
+  readonly words: readonly Buffer[];
   /** False if no node would take the command. `words` then has only its first ones. */
   readonly isWhole: boolean;
 }
@@ -28,11 +29,11 @@ export function* readLine(input: RdbInput): Reading<string> {
 }
 
 /** A snapshot follows its length, or lies between two random marks. */
-export function* readSnapshot(input: RdbInput): Reading<void, RdbPart> {
+export function* readSnapshot(input: RdbFileInput): Reading<void, RdbPart> {
   const head = yield* readLine(input);
   if (!head.startsWith('$')) throw new RdbError(`Redis has sent no snapshot, but: ${head}`);
   const start = input.offset;
-  yield* readRdb(input, Date.now);
+  yield* input.parts();
   const isEnd = head.startsWith('$EOF:')
     ? head === `$EOF:${(yield* input.bytes(MARK_BYTES)).toString('latin1')}`
     : head === `$${input.offset - start}`;

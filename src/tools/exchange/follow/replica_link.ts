@@ -10,7 +10,8 @@ import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import type { Address } from '../../../base/address.ts';
 import { type CommandParts, encodeCommand } from '../../../client/command_connection.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
-import { MORE, RdbInput, type Reading } from '../../../kinds/rdb/rdb_input.ts';
+import { MORE, type Reading } from '../../../kinds/rdb/rdb_input.ts';
+import { RdbFileInput } from '../rdb/long_strings.ts';
 import { Spool } from '../spool.ts';
 import { readLine } from './read_commands.ts';
 
@@ -32,7 +33,7 @@ const ACKNOWLEDGE_MS = 250;
 const NOT_YET = /^-(LOADING|NOMASTERLINK|MASTERDOWN|BUSY|ERR max number of clients)/;
 
 export class ReplicaLink {
-  readonly input = new RdbInput();
+  readonly input = new RdbFileInput();
   readonly #socket: Socket;
   readonly #access: AccessOptions;
   readonly #spool = new Spool();
@@ -104,8 +105,8 @@ export class ReplicaLink {
     }
   }
 
-  close(): void {
-    this.#fail(new LinkBroken('the link was closed'));
+  close(why = 'the link was closed'): void {
+    this.#fail(new LinkBroken(why));
     this.#spool.clear();
     clearInterval(this.#acknowledging);
   }

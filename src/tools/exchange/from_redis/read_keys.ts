@@ -46,11 +46,16 @@ export function isSupported(type: string): boolean {
   return ['none', 'string', JSON_TYPE, VECTOR_SET].includes(type) || Object.hasOwn(LAYOUTS, type);
 }
 
+/** Whether a node takes a key of this length. */
+export function fitsHere(key: Buffer): boolean {
+  return key.length <= DEFAULT_LIMITS.keyBytes;
+}
+
 /** A key may come more than once. */
-export async function* scanKeys(link: Link): AsyncGenerator<Buffer[]> {
+export async function* scanKeys(link: Link, pageKeys = SCAN_KEYS): AsyncGenerator<Buffer[]> {
   let cursor = '0';
   do {
-    const [next, page] = itemsOf((await link.ask([['SCAN', cursor, 'COUNT', String(SCAN_KEYS)]]))[0]);
+    const [next, page] = itemsOf((await link.ask([['SCAN', cursor, 'COUNT', String(pageKeys)]]))[0]);
     const keys = itemsOf(page).flatMap((key) => bulkOf(key) ?? []);
     if (keys.length > 0) yield keys;
     cursor = String(bulkOf(next));

@@ -1,8 +1,8 @@
 /** Imports an RDB file: each database into its bucket, and then the function libraries. */
 
 import { EnvelopeError, toError } from '../../../base/errors.ts';
-import { MORE, RdbError, RdbInput } from '../../../kinds/rdb/rdb_input.ts';
-import { type RdbPart, readRdb } from '../../../kinds/rdb/read_rdb.ts';
+import { MORE, RdbError } from '../../../kinds/rdb/rdb_input.ts';
+import type { RdbPart } from '../../../kinds/rdb/read_rdb.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { bucketOfDatabase } from '../../../protocol/databases.ts';
 import type { BucketLink } from '../bucket_link.ts';
@@ -10,6 +10,7 @@ import type { Warn } from '../export_run.ts';
 import { Importer } from '../importer.ts';
 import { loadLibrary } from '../libraries.ts';
 import { leaveOutExcess, notWhole, type Write } from '../record.ts';
+import { RdbFileInput } from './long_strings.ts';
 
 export interface ImportedDatabase {
   readonly number: number;
@@ -81,12 +82,12 @@ const PAGE_PARTS = 64;
 
 /** @throws EnvelopeError that names the offset */
 export async function* rdbPages(chunks: AsyncIterable<Buffer>): AsyncGenerator<RdbPart[]> {
-  const input = new RdbInput();
+  const input = new RdbFileInput();
   const source = chunks[Symbol.asyncIterator]();
   const page: RdbPart[] = [];
   let received = 0;
   try {
-    for (const part of readRdb(input, Date.now)) {
+    for (const part of input.parts()) {
       if (part !== MORE && page.push(part) < PAGE_PARTS) continue;
       yield page.splice(0);
       if (part !== MORE) continue;
