@@ -8,18 +8,17 @@ import { contentOf, HOST, linkTo, RealRedis, range } from '../exchange/real_redi
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
 import type { ProcessCluster } from '../process/cluster.ts';
 import {
+  BACKLOG,
   caughtUp,
   expectEqualThereAndBack,
   expectFinishWithoutRepair,
   nodeFlag,
   startFollower,
+  startRedisCluster,
 } from '../process/moving.ts';
-import { freePorts } from '../process/ports.ts';
 import { until, urlOf, useCluster } from './failover_run.ts';
 import { nodeLibraries } from './node_libraries.ts';
 import type { Program } from './program.ts';
-
-const BACKLOG = 'repl-backlog-size 256mb';
 
 /**
  * @param write Makes some writes. It is called again and again until the tool asks for the pause.
@@ -103,26 +102,7 @@ describe.skipIf(!HAS_REDIS_8)('a Redis Cluster of three masters', () => {
   const cluster = useCluster(2);
 
   it('moves under load into shards, and its data moves back', async () => {
-    const busPorts = await freePorts(3);
-    const masters: RealRedis[] = [];
-    for (const [at, bus] of busPorts.entries()) {
-      const master = await RealRedis.start({
-        config: [BACKLOG, 'cluster-enabled yes', `cluster-port ${bus}`, 'cluster-node-timeout 120000'],
-      });
-      await master.text(
-        'CLUSTER',
-        'ADDSLOTSRANGE',
-        String(5462 * at),
-        String(Math.min(5462 * at + 5461, 16_383)),
-      );
-      for (const [other, { port }] of masters.entries())
-        await master.text('CLUSTER', 'MEET', HOST, String(port), String(busPorts[other]));
-      masters.push(master);
-    }
-    for (const master of masters)
-      await until(async () =>
-        expect(await master.text('CLUSTER', 'INFO')).toMatch(/cluster_state:ok.*cluster_slots_ok:16384/s),
-      );
+    const masters = await startRedisCluster(3);
     const client = new Cluster([{ host: HOST, port: masters[0].port }]);
     onTestFinished(() => client.disconnect());
     await Promise.all(range(100).map((at) => client.set(`before ${at}`, at, 'EX', 9000)));

@@ -4,7 +4,17 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
 import { runCli } from '../cli/run_cli.ts';
-import { contentOf, EXPIRY, HOST, linkTo, RealRedis, sampleData, textOf } from '../exchange/real_redis.ts';
+import {
+  contentOf,
+  EXPIRY,
+  HOST,
+  LIBRARY,
+  linkTo,
+  RealRedis,
+  range,
+  sampleData,
+  textOf,
+} from '../exchange/real_redis.ts';
 import { until } from '../jobs/failover_run.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
 import { makeAuthority } from './certificates.ts';
@@ -15,8 +25,26 @@ import {
   expectFinishWithoutRepair,
   nodeFlag,
   startFollower,
+  startRedisCluster,
 } from './moving.ts';
 import { freePorts } from './ports.ts';
+
+async function startSentinel() {
+  const master = await RealRedis.start();
+  const replica = await RealRedis.start({ config: [`replicaof ${HOST} ${master.port}`] });
+  await until(async () => expect(await master.text('INFO', 'replication')).toContain('state=online'));
+  const sentinel = await RealRedis.start({
+    config: [`sentinel monitor main ${HOST} ${master.port} 1`],
+    args: ['--sentinel'],
+  });
+  const failOver = async (): Promise<void> => {
+    await until(() => sentinel.text('SENTINEL', 'FAILOVER', 'main'));
+    await until(async () =>
+      expect(await sentinel.text('SENTINEL', 'MASTERS')).toContain(`port ${replica.port} `),
+    );
+  };
+  return { master, replica, sentinel, failOver };
+}
 
 describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
   let cluster: ProcessCluster;
@@ -92,7 +120,7 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     ];
     const [called, ...answers] = (await linkTo(cluster.ports, 'one').send(reads)).map(textOf).reverse();
     expect(answers.reverse()).toEqual(['3 4', '{"a":1}', 'a', '0']);
-    expect(stderr.includes("the function library 'lib'")).toBe(called !== '1');
+    expect(called).toBe('1');
 
     writeFileSync(path, bytes.subarray(0, -20));
     const cut = await runCli(['import', path, ...nodeFlag(cluster)]);
@@ -200,21 +228,160 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     expect(await contentOf(linkTo(cluster.ports))).toEqual(await contentOf(redis.link));
   });
 
+  it('releases expiries and repairs keys before the pause, and in it reads only what was written last', async () => {
+    const redis = await RealRedis.start();
+    await redis.link.ask([
+      ...range(300).map((at) => ['SET', `old ${at}`, '1', 'PXAT', EXPIRY]),
+      ['HSETEX', 'hash', 'PXAT', EXPIRY, 'FIELDS', '1', 'f', 'v'],
+      ...['1-1', '2-2', '3-3'].map((id) => ['XADD', 'stream', id, 'f', 'v']),
+    ]);
+    const flags = flagsFor(redis.url);
+    startFollower(flags);
+    await until(async () => expect(await ask('DBSIZE')).toBe('302'));
+    await redis.text('XDELEX', 'stream', 'IDS', '1', '1-1');
+    const finisher = startFollower(flags, '--finish');
+    await until(() => expect(finisher.errors).toContain('pause the writers now'));
+    expect(await contentOf(linkTo(cluster.ports))).toEqual(await contentOf(redis.link));
+
+    await redis.link.ask([
+      ['CONFIG', 'RESETSTAT'],
+      ['XDELEX', 'stream', 'IDS', '1', '2-2'],
+      ['MOVE', 'old 1', '2'],
+      ['CLIENT', 'PAUSE', '600000', 'WRITE'],
+    ]);
+    finisher.send('');
+    expect(await finisher.exitCode).toBe(0);
+    expect(await redis.text('INFO', 'commandstats')).not.toContain('cmdstat_scan');
+    expect(await contentOf(linkTo(cluster.ports))).toEqual(await contentOf(redis.link));
+    expect((await linkTo(cluster.ports, 'db2').ask([['PEXPIRETIME', 'old 1']])).map(textOf)).toEqual([
+      EXPIRY,
+    ]);
+  });
+
+  it.each([
+    [['MOVE', 'k', '0']],
+    [['COPY', 'k', 'k', 'DB', '0']],
+    [['SWAPDB', '1', '0']],
+  ])('notices %j, sent in a database that is not moved', async (command) => {
+    const redis = await RealRedis.start();
+    const finisher = startFollower(flagsFor(`${redis.url}/0`), '--finish');
+    await until(() => expect(finisher.errors).toContain('pause the writers now'));
+    await redis.link.ask([['SELECT', '1'], ['SET', 'k', 'v'], command, ['FLUSHDB']]);
+    finisher.send('');
+    expect([await finisher.exitCode, await ask('GET', 'k')]).toEqual([0, 'v']);
+  });
+
+  it('names what cannot be carried over once, and carries the functions as they are at the end', async () => {
+    const redis = await RealRedis.start();
+    const library = (name: string, answer: number) =>
+      `#!lua name=${name}\nredis.register_function('${name}', function() return ${answer} end)`;
+    await redis.link.ask([
+      ...['kept', 'replaced', 'deleted'].map((name) => ['FUNCTION', 'LOAD', library(name, 1)]),
+      ['SADD', 'long', 'a', 'm'.repeat(1024 * 1024 + 1)],
+      ['SET', 'far', '1', 'PXAT', '9100000000000000'],
+    ]);
+    const finisher = startFollower(flagsFor(redis.url), '--finish');
+    await until(() => expect(finisher.errors).toContain('pause the writers now'));
+    await redis.link.ask([
+      ['FUNCTION', 'LOAD', 'REPLACE', library('replaced', 2)],
+      ['FUNCTION', 'LOAD', library('added', 3)],
+      ['FUNCTION', 'DELETE', 'deleted'],
+      ['SET', 'k'.repeat(70_000), '1', 'PXAT', EXPIRY],
+    ]);
+    finisher.send('');
+    expect(await finisher.exitCode).toBe(3);
+    const [, last] = finisher.errors.split('the writers have paused');
+    for (const said of [/'long' .*max member bytes/g, /'far' .*year 5138/g, /'kkk.*max key bytes/g])
+      expect(last.match(said), String(said)).toHaveLength(1);
+    const calls = ['kept', 'replaced', 'added', 'deleted'].map((name) => ['FCALL', name, '0']);
+    expect((await linkTo(cluster.ports).send(calls)).map(textOf).join()).toMatch(/^1,2,3,.*not found/);
+  });
+
+  it('carries strings over 16 MiB from a file, a snapshot and the stream', async () => {
+    const redis = await RealRedis.start();
+    await redis.link.ask([
+      ['SETBIT', 'bits', '200000000', '1'],
+      ['SETRANGE', 'bits', '262140', 'in two pieces'],
+      ['PEXPIREAT', 'bits', EXPIRY],
+    ]);
+    const expectCopied = async (key: string, bucket: string): Promise<void> => {
+      const reads = [
+        ...['STRLEN', 'BITCOUNT', 'PEXPIRETIME'].map((verb) => [verb, key]),
+        ['GETRANGE', key, '262100', '262200'],
+      ];
+      expect(await linkTo(cluster.ports, bucket).ask(reads)).toEqual(await redis.link.ask(reads));
+    };
+    const { path } = await redis.save();
+    expect((await runCli(['import', path, '--bucket', 'file', ...nodeFlag(cluster)])).code).toBe(0);
+    await expectCopied('bits', 'file');
+
+    const finisher = startFollower(flagsFor(redis.url), '--finish');
+    await until(() => expect(finisher.errors).toContain('pause the writers now'));
+    expect(finisher.errors).not.toContain('bits');
+    await redis.link.ask([
+      ['SETBIT', 'bits', '210000000', '1'],
+      ['SET', 'whole', Buffer.alloc(17 * 2 ** 20).fill('x', 262_150, 262_160)],
+    ]);
+    finisher.send('');
+    expect(await finisher.exitCode).toBe(0);
+    for (const key of ['bits', 'whole']) await expectCopied(key, 'default');
+  });
+
+  it('stops when slots move, and then copies everything again, with the functions of each master', async () => {
+    const [first, second] = await startRedisCluster(2);
+    await first.link.ask([['SET', 'b', '1']]);
+    await second.text('FUNCTION', 'LOAD', LIBRARY.replace('name=lib', 'name=second').replace('one', 'two'));
+    await first.text('FUNCTION', 'LOAD', LIBRARY.replace('name=lib', 'name=first').replace('one', 'three'));
+    const follower = startFollower(flagsFor(first.url));
+    await until(() => expect(follower.errors).toContain('following'));
+    const [slot, from, to] = [
+      await first.text('CLUSTER', 'KEYSLOT', 'b'),
+      await first.text('CLUSTER', 'MYID'),
+      await second.text('CLUSTER', 'MYID'),
+    ];
+    await second.text('CLUSTER', 'SETSLOT', slot, 'IMPORTING', from);
+    await first.text('CLUSTER', 'SETSLOT', slot, 'MIGRATING', to);
+    await first.text('MIGRATE', HOST, String(second.port), 'b', '0', '60000');
+    for (const master of [second, first]) await master.text('CLUSTER', 'SETSLOT', slot, 'NODE', to);
+    await until(() => expect(follower.errors).toContain('slots of the Redis Cluster have moved'));
+    expect(await follower.exitCode).toBe(1);
+    await expectFinishWithoutRepair(startFollower(flagsFor(first.url), '--finish'));
+    const answers = [await ask('GET', 'b'), await ask('FCALL', 'two', '0'), await ask('FCALL', 'three', '0')];
+    expect(answers).toEqual(['1', '1', '1']);
+  });
+
+  it('finishes after the node of the URL has died, at the replica that replaces it', async () => {
+    const [master, replica] = await startRedisCluster(1, 1);
+    await replica.text('CLUSTER', 'REPLICATE', await master.text('CLUSTER', 'MYID'));
+    await until(async () => expect(await replica.text('ROLE')).toContain(' connected '));
+    await master.text('INCR', 'counter');
+    await until(async () => expect(await master.text('CLUSTER', 'SLOTS')).toContain(` ${replica.port} `));
+    const finisher = startFollower([...flagsFor(master.url), '--timeout', '10'], '--finish');
+    await until(() => expect(finisher.errors).toContain('pause the writers now'));
+    await until(async () => expect(await replica.text('DBSIZE')).toBe('1'));
+    await master.kill();
+    await replica.text('CLUSTER', 'FAILOVER', 'TAKEOVER');
+    await until(() => replica.text('INCR', 'counter'));
+    finisher.send('');
+    expect([await finisher.exitCode, await ask('GET', 'counter')]).toEqual([0, '2']);
+  });
+
+  it('does not finish at a former master that has kept its link', async () => {
+    const { replica, sentinel, failOver } = await startSentinel();
+    const finisher = startFollower(flagsFor(sentinel.url), '--finish');
+    await until(() => expect(finisher.errors).toContain('pause the writers now'));
+    await failOver();
+    await replica.text('SET', 'late', '1');
+    finisher.send('');
+    expect([await finisher.exitCode, await ask('GET', 'late')]).toEqual([0, '1']);
+  });
+
   it("follows a Sentinel's master through its failover", async () => {
-    const master = await RealRedis.start();
-    const replica = await RealRedis.start({ config: [`replicaof ${HOST} ${master.port}`] });
-    await until(async () => expect(await master.text('INFO', 'replication')).toContain('state=online'));
-    const sentinel = await RealRedis.start({
-      config: [`sentinel monitor main ${HOST} ${master.port} 1`],
-      args: ['--sentinel'],
-    });
+    const { master, replica, sentinel, failOver } = await startSentinel();
     const follower = startFollower(flagsFor(sentinel.url));
     await master.text('INCR', 'counter');
     await until(() => expect(follower.errors).toContain('following'));
-    await until(() => sentinel.text('SENTINEL', 'FAILOVER', 'main'));
-    await until(async () =>
-      expect(await sentinel.text('SENTINEL', 'MASTERS')).toContain(`port ${replica.port} `),
-    );
+    await failOver();
     await master.kill();
     await replica.text('INCR', 'counter');
     await caughtUp(replica);

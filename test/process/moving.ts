@@ -8,6 +8,31 @@ import { until } from '../jobs/failover_run.ts';
 import { Program } from '../jobs/program.ts';
 import { PROGRAM } from '../loader.ts';
 import type { ProcessCluster } from './cluster.ts';
+import { freePorts } from './ports.ts';
+
+export const BACKLOG = 'repl-backlog-size 256mb';
+const SLOTS = 16_384;
+
+/** Returns the masters, which share the slots evenly, and then the nodes without slots. */
+export async function startRedisCluster(masters: number, spares = 0): Promise<RealRedis[]> {
+  const busPorts = await freePorts(masters + spares);
+  const nodes: RealRedis[] = [];
+  for (const [at, bus] of busPorts.entries()) {
+    const node = await RealRedis.start({
+      config: [BACKLOG, 'cluster-enabled yes', `cluster-port ${bus}`, 'cluster-node-timeout 120000'],
+    });
+    const [first, end] = [at, at + 1].map((share) => Math.ceil((share * SLOTS) / masters));
+    if (at < masters) await node.text('CLUSTER', 'ADDSLOTSRANGE', String(first), String(end - 1));
+    for (const [other, { port }] of nodes.entries())
+      await node.text('CLUSTER', 'MEET', HOST, String(port), String(busPorts[other]));
+    nodes.push(node);
+  }
+  for (const node of nodes)
+    await until(async () =>
+      expect(await node.text('CLUSTER', 'INFO')).toMatch(/cluster_state:ok.*cluster_slots_ok:16384/s),
+    );
+  return nodes;
+}
 
 export function nodeFlag({ ports }: ProcessCluster): string[] {
   return ['--node', ports.map((port) => `${HOST}:${port}`).join()];

@@ -3,7 +3,7 @@ import { type Address, formatAddress } from '../../base/address.ts';
 import { ClientError } from '../../client/client_error.ts';
 import type { CommandParts } from '../../client/command_connection.ts';
 import { isTransient } from '../../client/error_reason.ts';
-import { type Attempt, firstError, isInDoubt, Link } from '../../client/link.ts';
+import { type Attempt, type Failure, firstError, isInDoubt, Link } from '../../client/link.ts';
 import type { ClientReply } from '../../client/reply_reader.ts';
 import { type AccessOptions, type ClientSeams, seamsFor } from '../../client/seams.ts';
 
@@ -53,10 +53,10 @@ export class BucketLink {
   }
 
   /**
-   * @param onDoubt Called when an attempt has failed but may still take effect.
+   * @param onDoubt Called when an attempt has failed but may still take effect. If it returns true, no other attempt follows.
    * @throws ClientError `CONNECTION` at the timeout, `REPLY` if the login or the bucket is refused.
    */
-  send(commands: readonly CommandParts[], onDoubt?: () => void): Promise<ClientReply[]> {
+  send(commands: readonly CommandParts[], onDoubt?: (failure: Failure) => unknown): Promise<ClientReply[]> {
     const { bucket, timeoutMs } = this.#options;
     const link = this.#link;
     const pipeline = { commands, bucket };
@@ -65,8 +65,8 @@ export class BucketLink {
       link.retry(pipeline, {
         deadlineMs: this.#clock.monotonicMs() + timeoutMs,
         isFinal: (attempt) => {
-          if (isInDoubt(attempt)) onDoubt?.();
-          return this.#isFinal(attempt);
+          const isGivenUp = isInDoubt(attempt) && onDoubt?.(attempt) === true;
+          return this.#isFinal(attempt) || isGivenUp;
         },
         done: (attempt) => {
           if (!attempt.ok || this.#isClosed) link.close();

@@ -35,8 +35,10 @@ export interface ImporterHooks<Item extends Write> {
   readonly onEmptyReply?: (write: Item) => void;
   /** For writes with buckets: a command in the link's bucket that takes effect together with the batch that ends with `last`. */
   readonly checkpoint?: (last: Item) => CommandParts;
-  /** Gets the last write of each batch that was applied, and each write that was left out. */
-  readonly onPassed?: (last: Item) => void;
+  /** Gets each batch that was applied, and each write that was left out. */
+  readonly onPassed?: (batch: readonly Item[]) => void;
+  /** Decides when a batch is applied. */
+  readonly inTurn?: (apply: () => Promise<void>) => Promise<void>;
 }
 
 export class Importer<Item extends Write = Write> {
@@ -62,7 +64,8 @@ export class Importer<Item extends Write = Write> {
     const batches = inBatches(writes);
     try {
       for (let next = await batches.next(); !next.done; ) {
-        const applied = this.#apply(next.value);
+        const batch = next.value;
+        const applied = this.#hooks.inTurn?.(() => this.#apply(batch)) ?? this.#apply(batch);
         const parsed = batches.next();
         // A parse error is thrown below, once the records before it are applied.
         parsed.catch(() => {});
@@ -98,11 +101,11 @@ export class Importer<Item extends Write = Write> {
     if (refusal === null || (await this.#isHarmless(batch[0], refusal))) {
       this.imported += batch.length;
       this.#lastLine = batch[batch.length - 1].line;
-      return this.#hooks.onPassed?.(batch[batch.length - 1]);
+      return this.#hooks.onPassed?.(batch);
     }
     if (batch.length === 1) {
       await (this.#hooks.onRefused ?? stopAt)(batch[0], refusal.replace(REFUSAL_PREFIX, ''));
-      return this.#hooks.onPassed?.(batch[0]);
+      return this.#hooks.onPassed?.(batch);
     }
     const half = batch.length >> 1;
     await this.#apply(batch.slice(0, half));

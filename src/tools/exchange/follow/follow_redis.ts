@@ -10,7 +10,7 @@ import { integerOf } from '../../../protocol/kind_exchange.ts';
 import { BucketLink } from '../bucket_link.ts';
 import type { Warn } from '../export_run.ts';
 import type { CopiedDatabase, RedisImportOptions } from '../from_redis/import_from_redis.ts';
-import { findMasters, type Master, slotsText, type Topology } from '../from_redis/masters.ts';
+import { findMasters, isSameServer, type Master, slotsText, type Topology } from '../from_redis/masters.ts';
 import { RedisSource } from '../from_redis/redis_source.ts';
 import { Follower } from './follower.ts';
 import { type Lag, LagMeter } from './lag.ts';
@@ -38,11 +38,15 @@ export interface FollowOptions extends RedisImportOptions {
 }
 
 export const RESUMABLE = 'The move is not finished. Run the command again to go on.';
-/** Clients count as paused when Redis has had no write for this long. */
+/** The move ends only after Redis has had no write for this long. */
 const QUIET_MS = 1000;
+/** The last round begins after this part of that time. */
+const LULL_MS = 200;
+/** The operator is asked for the pause once a round takes no longer, or the rounds no longer shrink. */
+const SHORT_ROUND_MS = 500;
 const STATUS_MS = 1000;
-const FINISHING_STATUS_MS = 100;
-const BETWEEN_ROUNDS_MS = 250;
+const CATCH_UP_MS = 25;
+const BETWEEN_ROUNDS_MS = 100;
 const LOCATE_MS = 8000;
 
 /** Returns the databases that have keys, or null if another run has taken over. @throws EnvelopeError */
@@ -80,6 +84,9 @@ class Move {
   #meters: LagMeter[] = [];
   /** Why a follower has ended. */
   #failure: unknown = null;
+  /** Whether the last question for the masters has failed. */
+  #isUnanswered = false;
+  #phase: 'following' | 'waiting' = 'following';
 
   constructor(options: FollowOptions, topology: Topology) {
     const { database } = options.from;
@@ -89,7 +96,15 @@ class Move {
     this.#buckets = new Map(numbers.map((number) => [number, options.bucket ?? bucketOfDatabase(number)]));
     this.#stateBucket = `moving.${this.#buckets.get(numbers[0])}`;
     this.#state = new MoveState({ ...options, bucket: this.#stateBucket });
-    this.#verifier = new Verifier({ ...options, buckets: this.#buckets });
+    this.#verifier = new Verifier(
+      { ...options, buckets: this.#buckets },
+      {
+        topology: () => this.#topology,
+        hasFieldExpiry: () => this.#followers.some(({ position }) => position?.hasFieldExpiry),
+        catchUp: () => this.#catchUp(),
+        betweenBatches: (work) => this.#betweenBatches(work),
+      },
+    );
   }
 
   async run(): Promise<CopiedDatabase[]> {
@@ -126,7 +141,10 @@ class Move {
     );
     let databases: CopiedDatabase[];
     try {
-      while (options.goal === 'follow') await this.#tick('following', STATUS_MS);
+      while (options.goal === 'follow') {
+        await this.#tick(STATUS_MS);
+        await this.#followsMasters();
+      }
       databases = await this.#finish();
     } finally {
       for (const follower of this.#followers) follower.stop();
@@ -147,36 +165,76 @@ class Move {
   }
 
   async #finish(): Promise<CopiedDatabase[]> {
-    await this.#catchUp('following', performance.now(), () => false);
-    for (let isFirst = true; ; isFirst = false) {
-      const [writes, quietAtMs] = [this.#writes(), performance.now() + QUIET_MS];
-      const isDisturbed = (): boolean => this.#writes() !== writes;
-      await this.#verifier.check();
-      if (!this.#options.isPaused()) {
-        if (isFirst)
-          this.#options.note('all keys were compared once: pause the writers now, and then press Enter');
-        await this.#tick('waiting', BETWEEN_ROUNDS_MS);
+    const { isPaused, note, onComparison } = this.#options;
+    await this.#converge();
+    this.#phase = 'waiting';
+    for (;;) {
+      const writtenAtMs = this.#writtenAtMs();
+      const isDisturbed = (): boolean => this.#writtenAtMs() !== writtenAtMs;
+      await this.#catchUp(isPaused() ? writtenAtMs + LULL_MS : performance.now() + BETWEEN_ROUNDS_MS);
+      if (!isPaused() || isDisturbed()) {
+        if (this.#verifier.due.size > 0) await this.#compare(() => this.#verifier.check());
         continue;
       }
-      await this.#catchUp('waiting', Math.max(quietAtMs, performance.now()), isDisturbed);
-      if (isDisturbed()) continue;
-      this.#options.onComparison();
-      const hasFieldExpiry = this.#followers.some(({ position }) => position?.hasFieldExpiry);
-      const databases = await this.#verifier.settle({ hasFieldExpiry, isDisturbed });
-      await this.#catchUp('waiting', performance.now(), isDisturbed);
+      onComparison();
+      const databases = await this.#compare(() => this.#verifier.settle(isDisturbed));
+      if (databases === null) continue;
+      await this.#catchUp(writtenAtMs + QUIET_MS);
       if (!isDisturbed()) return databases;
-      this.#options.note('clients wrote to Redis during the comparison: it is repeated once they pause');
+      note('clients wrote to Redis during the comparison: it is repeated once they pause');
     }
   }
 
-  /** Waits until the target has all writes that the masters had at that time. */
-  async #catchUp(phase: 'following' | 'waiting', timeMs: number, isDisturbed: () => boolean): Promise<void> {
-    do await this.#tick(phase, FINISHING_STATUS_MS);
-    while (!isDisturbed() && this.#meters.some(({ reachedMs }) => reachedMs < timeMs));
+  /** Compares all keys, and then those written meanwhile, until little is left for the pause. */
+  async #converge(): Promise<void> {
+    const { isPaused, note } = this.#options;
+    for (let leftBefore: number | null = null; ; ) {
+      await this.#catchUp();
+      const startMs = performance.now();
+      if ((await this.#compare(() => this.#verifier.check())) === null) continue;
+      const [roundMs, left] = [performance.now() - startMs, this.#verifier.due.size];
+      if (isPaused()) return;
+      if (left === 0 || roundMs <= SHORT_ROUND_MS) break;
+      if (leftBefore !== null && left >= leftBefore) {
+        note(`clients write as fast as keys are compared: expect a pause of ${Math.ceil(roundMs / 1000)} s`);
+        break;
+      }
+      leftBefore = left;
+    }
+    note('all keys were compared: pause the writers now, and then press Enter');
+  }
+
+  async #betweenBatches(work: () => Promise<void>): Promise<void> {
+    // A round may take long, and the followers of a later run would not wait.
+    await this.#state.checkOwner();
+    await this.#followers.reduce((inner, follower) => () => follower.inTurn(inner), work)();
+  }
+
+  /** Runs a round. Returns null if it has failed together with a master, and then the next round reads all keys. */
+  async #compare<Result>(round: () => Promise<Result>): Promise<Result | null> {
+    const before = this.#followers.map(({ master }) => master);
+    try {
+      return await round();
+    } catch (error) {
+      await this.#catchUp();
+      if (this.#followers.every(({ master }, at) => isSameServer(master, before[at]))) throw error;
+      this.#verifier.due.addAll();
+      return null;
+    }
+  }
+
+  /** Waits until the target has all writes that the current masters have now, or at a later time. */
+  async #catchUp(laterMs = 0): Promise<void> {
+    const timeMs = Math.max(laterMs, performance.now());
+    for (let pauseMs = timeMs - performance.now(); ; pauseMs = CATCH_UP_MS) {
+      await this.#tick(Math.max(0, pauseMs));
+      if (this.#meters.every(({ reachedMs }) => reachedMs >= timeMs) && (await this.#followsMasters()))
+        return;
+    }
   }
 
   /** @throws whatever has ended a follower */
-  async #tick(phase: 'following' | 'waiting', pauseMs: number): Promise<void> {
+  async #tick(pauseMs: number): Promise<void> {
     await sleep(pauseMs);
     if (this.#failure !== null) throw this.#failure;
     await this.#state.checkOwner();
@@ -185,7 +243,7 @@ class Move {
     const sum = (numbers: number[]): number => numbers.reduce((total, number) => total + number, 0);
     if (known.length === lags.length) {
       const lag = { bytes: sum(known.map(({ bytes }) => bytes)), ms: Math.max(...known.map(({ ms }) => ms)) };
-      this.#options.onStatus({ phase, lag });
+      this.#options.onStatus({ phase: this.#phase, lag });
     } else if (this.#followers.some(({ position, loadedKeys }) => position === null && loadedKeys > 0))
       this.#options.onStatus({
         phase: 'loading',
@@ -194,16 +252,44 @@ class Move {
     else this.#options.onStatus({ phase: 'connecting' });
   }
 
-  #writes(): number {
-    return this.#followers.reduce((sum, { writes }) => sum + writes, 0);
+  #writtenAtMs(): number {
+    return Math.max(...this.#followers.map(({ writtenAtMs }) => writtenAtMs));
+  }
+
+  /**
+   * Neither a failover nor a migration of slots needs to break a link, so this asks who the masters are now.
+   * @returns false if a follower must change its server, or nobody answers.
+   * @throws Error if slots have moved
+   */
+  async #followsMasters(): Promise<boolean> {
+    try {
+      await this.#updateTopology();
+    } catch (error) {
+      if (!this.#isUnanswered)
+        this.#options.note(`cannot ask who the masters are, which --finish needs: ${toError(error).message}`);
+      this.#isUnanswered = true;
+      return false;
+    }
+    this.#isUnanswered = false;
+    const misled = this.#followers.filter(({ master }) => !isSameServer(master, this.#successorOf(master)));
+    for (const follower of misled) follower.onMasterReplaced();
+    return misled.length === 0;
   }
 
   async #locate(earlier: Master): Promise<Master> {
+    await this.#updateTopology();
+    return this.#successorOf(earlier);
+  }
+
+  async #updateTopology(): Promise<void> {
     try {
       this.#topology = await findMasters(this.#options.from, this.#topology.seeds, LOCATE_MS);
     } catch (error) {
       throw new LinkBroken(toError(error).message);
     }
+  }
+
+  #successorOf(earlier: Master): Master {
     const master = this.#topology.masters.find((one) => slotsText(one) === slotsText(earlier));
     if (master === undefined)
       throw new Error('slots of the Redis Cluster have moved, so everything must be copied again');

@@ -12,16 +12,17 @@ import { MORE, RdbError } from '../../../kinds/rdb/rdb_input.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { BucketLink, type LinkOptions } from '../bucket_link.ts';
 import type { Warn } from '../export_run.ts';
-import { holdsKey, type Master } from '../from_redis/masters.ts';
+import { holdsKey, isSameServer, type Master } from '../from_redis/masters.ts';
 import { scanKeys } from '../from_redis/read_keys.ts';
 import type { RedisPlace } from '../from_redis/redis_url.ts';
 import { Importer, PAUSE } from '../importer.ts';
-import { notWhole, type Write } from '../record.ts';
+import { notWhole, toBuffer, type Write } from '../record.ts';
 import type { KeySets } from './key_sets.ts';
 import type { MoveState, Position } from './move_state.ts';
 import { readCommand, readSnapshot, type StreamCommand } from './read_commands.ts';
 import { LinkBroken, ReplicaLink, type StreamPlace } from './replica_link.ts';
-import { translate, upper, writtenKeys } from './translate.ts';
+import { translate, upper } from './translate.ts';
+import { writtenDatabases, writtenKeys } from './written_keys.ts';
 
 export interface FollowerOptions {
   readonly from: RedisPlace;
@@ -42,14 +43,25 @@ export interface FollowerOptions {
 interface FollowedWrite extends Write {
   /** Where to go on once this write is applied. Null: with a new snapshot. */
   readonly position: Position | null;
+  /** What must be compared again once this write is applied. */
+  readonly changes?: Changes | undefined;
+}
+
+interface Changes {
+  readonly databases: readonly number[];
+  /** Null: any key of any database. */
+  readonly keys: readonly Buffer[] | null;
 }
 
 type Writes = AsyncGenerator<FollowedWrite | typeof PAUSE, void>;
 
+const ANY_KEY: Changes = { databases: [], keys: null };
 const RETRY_MS = 500;
-const DEL = Buffer.from('DEL');
+const [DEL, REPLACE] = ['DEL', 'REPLACE'].map(toBuffer);
 /** These change no key. PFCOUNT only caches its answer, and functions are copied at the end. */
-const IGNORED = new Set('PING MULTI EXEC REPLCONF PUBLISH SPUBLISH SCRIPT FUNCTION PFCOUNT'.split(' '));
+const IGNORED = new Set(
+  'SELECT PING MULTI EXEC REPLCONF PUBLISH SPUBLISH SCRIPT FUNCTION PFCOUNT'.split(' '),
+);
 /** Redis sends these by itself when something expires, so they do not show that clients write. */
 const DELETIONS = new Set(['DEL', 'UNLINK', 'HDEL']);
 const SKIPS_NAMED = 20;
@@ -62,14 +74,16 @@ export class Follower {
   isStreaming = false;
   /** The keys of the current snapshot so far. */
   loadedKeys = 0;
-  /** The number of writes by clients that were read from the stream, and of snapshots. */
-  writes = 0;
+  /** When a client's write or a snapshot was last read, or the master replaced. */
+  writtenAtMs = performance.now();
   readonly #options: FollowerOptions;
   readonly #target: BucketLink;
   readonly #importer: Importer<FollowedWrite>;
   #link: ReplicaLink | null = null;
   #isStopped = false;
   #skips = 0;
+  /** Settles when the latest work of `inTurn` has ended. */
+  #turn: Promise<unknown> = Promise.resolve();
 
   constructor(options: FollowerOptions, master: Master, position: Position | null) {
     const { state, index } = options;
@@ -79,9 +93,8 @@ export class Follower {
     this.#target = new BucketLink(options.target);
     this.#importer = new Importer(this.#target, options.note, {
       checkpoint: (last) => state.checkpoint(index, last.position),
-      onPassed: (last) => {
-        this.position = last.position;
-      },
+      inTurn: (apply) => this.inTurn(apply),
+      onPassed: (batch) => this.#onPassed(batch),
       onRefused: async ({ words }, refusal) => {
         await state.checkOwner(this.#target);
         if (words.length === 0 || isDenied(refusal) || refusal.startsWith('OOM '))
@@ -97,7 +110,7 @@ export class Follower {
     try {
       while (!this.#isStopped) {
         try {
-          if (isBroken) this.master = await this.#options.locate();
+          if (isBroken) await this.#locate();
           if (this.#isStopped) return;
           await this.#follow(() => {
             isBroken = false;
@@ -118,6 +131,35 @@ export class Follower {
   stop(): void {
     this.#isStopped = true;
     this.#link?.close();
+  }
+
+  /** Drops the link, and finds the master again. A former master may keep its replicas for a long time. */
+  onMasterReplaced(): void {
+    this.#link?.close('it is no longer the master');
+  }
+
+  /** Runs the work between two batches. */
+  inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#turn.then(work);
+    this.#turn = done.catch(() => {});
+    return done;
+  }
+
+  async #locate(): Promise<void> {
+    const master = await this.#options.locate();
+    if (!isSameServer(master, this.master)) this.writtenAtMs = performance.now();
+    this.master = master;
+  }
+
+  #onPassed(batch: readonly FollowedWrite[]): void {
+    this.position = batch[batch.length - 1].position;
+    const written = this.#options.written();
+    for (const { changes } of batch) {
+      if (changes === undefined) continue;
+      if (changes.keys === null) written.addAll();
+      for (const database of changes.databases)
+        for (const key of changes.keys ?? []) written.add(database, key);
+    }
   }
 
   /** Ends only by throwing. */
@@ -153,7 +195,7 @@ export class Follower {
 
   async *#snapshot(link: ReplicaLink, place: StreamPlace): Writes {
     const { buckets, note } = this.#options;
-    this.writes++;
+    this.writtenAtMs = performance.now();
     this.loadedKeys = 0;
     yield this.#only(null);
     yield* this.#deletions([...buckets.values()], null);
@@ -175,8 +217,7 @@ export class Follower {
           yield { line: 0, words, bucket, position: null };
       }
     }
-    this.#options.written().addAll();
-    yield this.#only({ ...place, database, hasFieldExpiry });
+    yield this.#only({ ...place, database, hasFieldExpiry }, ANY_KEY);
   }
 
   /** Ends at FLUSHDB or FLUSHALL, which can list the keys to delete only once the writes before are applied. */
@@ -199,35 +240,56 @@ export class Follower {
       const bucket = buckets.get(database);
       position = { ...before, offset: base + link.input.offset, database };
       if (verb === 'FLUSHALL' || (verb === 'FLUSHDB' && bucket !== undefined)) {
-        this.writes++;
+        this.writtenAtMs = performance.now();
         const flushed = verb === 'FLUSHDB' && bucket !== undefined ? [bucket] : [...buckets.values()];
         return onFlush(this.#flush(flushed, before, position));
       }
-      const isWrite = verb !== 'SELECT' && !IGNORED.has(verb);
-      if (isWrite && !DELETIONS.has(verb) && bucket !== undefined) this.writes++;
-      const commands = isWrite && bucket !== undefined ? this.#commandsOf(verb, next.value) : [];
-      if (isWrite && bucket !== undefined) this.#record(database, commands);
-      if (!before.hasFieldExpiry && commands.some(([word]) => /^(HPEXPIREAT|HSETEX)$/.test(upper(word))))
-        position = { ...position, hasFieldExpiry: true };
-      if (commands.length === 0) yield this.#only(position);
-      for (const [at, words] of commands.entries())
-        yield {
-          line: 0,
-          words,
-          bucket: bucket ?? '',
-          position: at === commands.length - 1 ? position : before,
-        };
+      if (verb === 'FUNCTION') this.writtenAtMs = performance.now();
+      const databases = IGNORED.has(verb) ? [] : writtenDatabases(verb, words, database);
+      if (databases.some((number) => buckets.has(number)))
+        position = yield* this.#writesOf(verb, next.value, databases, before, position);
+      else yield this.#only(position);
     }
   }
 
-  #commandsOf(verb: string, { words, isWhole }: StreamCommand): (readonly Buffer[])[] {
+  /** Returns the position after the command. @param named The databases that it changes, whether they are moved or not. */
+  *#writesOf(
+    verb: string,
+    command: StreamCommand,
+    named: readonly number[],
+    before: Position,
+    after: Position,
+  ): Generator<FollowedWrite, Position> {
+    const { buckets } = this.#options;
+    const commands = this.#commandsOf(verb, command, after.database, named);
+    if (!DELETIONS.has(verb) || commands.length === 0) this.writtenAtMs = performance.now();
+    const databases = named.filter((number) => buckets.has(number));
+    const setsFieldExpiry = commands.some(([word]) => /^(HPEXPIREAT|HSETEX)$/.test(upper(word)));
+    const position = setsFieldExpiry ? { ...after, hasFieldExpiry: true } : after;
+    if (commands.length === 0) yield this.#only(position, { databases, keys: writtenKeys(command) });
+    for (const [at, words] of commands.entries())
+      yield {
+        line: 0,
+        words,
+        bucket: buckets.get(after.database) ?? '',
+        position: at === commands.length - 1 ? position : before,
+        changes: { databases, keys: writtenKeys({ words, isWhole: true }) },
+      };
+    return position;
+  }
+
+  #commandsOf(
+    verb: string,
+    { words, isWhole }: StreamCommand,
+    selected: number,
+    named: readonly number[],
+  ): (readonly Buffer[])[] {
+    const { buckets, from } = this.#options;
     if (!isWhole) return this.#skip(words, 'it is too long');
-    // With one database, the other one has no bucket, or another than SELECT would choose.
-    if (this.#options.from.database !== null) {
-      if (verb === 'MOVE') return [[DEL, words[1]]];
-      if (verb === 'COPY' && words.slice(3).some((word) => upper(word) === 'DB'))
-        return this.#skip(words, 'it names a database');
-    }
+    if (!buckets.has(selected)) return this.#skip(words, 'it comes from a database that is not moved');
+    if (verb === 'MOVE' && !buckets.has(named[1])) return [[DEL, words[1]]];
+    // A single database may have another bucket than its number would choose.
+    if (verb === 'COPY' && from.database !== null) return [[...words.slice(0, 3), REPLACE]];
     try {
       const commands = translate(verb, words, Date.now());
       // Finding a refused command in its batch takes several transactions.
@@ -240,22 +302,9 @@ export class Follower {
     }
   }
 
-  /** @param commands None if the write was skipped, and then nothing is known of its keys. */
-  #record(database: number, commands: readonly (readonly Buffer[])[]): void {
-    const written = this.#options.written();
-    if (commands.length === 0) written.addAll();
-    if (written.isAll) return;
-    for (const words of commands) {
-      const keys = writtenKeys(words);
-      if (keys === null) written.addAll();
-      for (const key of keys ?? []) written.add(database, key);
-    }
-  }
-
   async *#flush(buckets: readonly string[], before: Position, after: Position): Writes {
     yield* this.#deletions(buckets, before);
-    this.#options.written().addAll();
-    yield this.#only(after);
+    yield this.#only(after, ANY_KEY);
   }
 
   /** Deletes key by key: other masters share the buckets, and a run that was taken over must not be able to drop one. */
@@ -272,8 +321,8 @@ export class Follower {
     }
   }
 
-  #only(position: Position | null): FollowedWrite {
-    return { line: 0, words: [], bucket: this.#target.bucket, position };
+  #only(position: Position | null, changes?: Changes): FollowedWrite {
+    return { line: 0, words: [], bucket: this.#target.bucket, position, changes };
   }
 
   #skip(words: readonly Buffer[], why: string): [] {

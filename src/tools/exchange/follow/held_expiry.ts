@@ -1,7 +1,7 @@
 /**
  * While a move follows Redis, only Redis may expire keys: the copy lags, and a key that expired here could still get a write that
- * Redis accepted in time. So every expiry is stored about 1,585 years too late, and set back when the move finishes. An expiry
- * that is merely shifted still goes with its key through RENAME, COPY and KEEPTTL.
+ * Redis accepted in time. So every expiry is stored about 1,585 years too late, and `--finish` sets it back. An expiry that
+ * is merely shifted still goes with its key through RENAME, COPY and KEEPTTL.
  */
 
 import {
@@ -48,15 +48,13 @@ export function asIfReleased(link: Link, onHeld: (key: Buffer) => void): Link {
  */
 export async function* releases(
   link: Link,
-  pagesOfKeys: AsyncIterable<Buffer[]> | Iterable<Buffer[]>,
+  keys: readonly Buffer[],
   scope: 'keys' | 'fields',
 ): AsyncGenerator<Buffer[]> {
-  for await (const keys of pagesOfKeys) {
-    const expiries = (await link.ask(keys.map((key) => ['PEXPIRETIME', key]))).map(integerOf);
-    for (const [at, key] of keys.entries())
-      if (expiries[at] >= SHIFT_MS) yield ['PEXPIREAT', key, released(expiries[at])].map(toBuffer);
-    if (scope === 'fields') yield* fieldReleases(link, keys);
-  }
+  const expiries = (await link.ask(keys.map((key) => ['PEXPIRETIME', key]))).map(integerOf);
+  for (const [at, key] of keys.entries())
+    if (expiries[at] >= SHIFT_MS) yield ['PEXPIREAT', key, released(expiries[at])].map(toBuffer);
+  if (scope === 'fields') yield* fieldReleases(link, keys);
 }
 
 async function* fieldReleases(link: Link, keys: readonly Buffer[]): AsyncGenerator<Buffer[]> {

@@ -1,56 +1,93 @@
-/** The keys of each database that need some work. Memory is bounded: a set that grows too large stands for all keys. */
+/** The keys of each database that need some work. Memory is bounded: the excess waits in temporary files, where a key may repeat. */
 
-const BYTES_MAX = 32 * 1024 * 1024;
+import { COMPARED_TOGETHER } from '../from_redis/compare_keys.ts';
+import { Spool } from '../spool.ts';
+
+const BYTES_MAX = 16 * 1024 * 1024;
 /** About what a short string takes in a Set. */
 const KEY_OVERHEAD_BYTES = 64;
-const PAGE_KEYS = 500;
 
 export class KeySets {
-  /** Null: all keys of all databases. */
-  #names: Map<number, Set<string>> | null = new Map();
-  #freeBytes: number;
+  readonly #bytesMax: number;
+  readonly #names = new Map<number, Set<string>>();
+  /** Each line is a key in base64. */
+  readonly #spilled = new Map<number, Spool>();
+  #bytes = 0;
+  #size = 0;
 
   constructor(bytesMax = BYTES_MAX) {
-    this.#freeBytes = bytesMax;
+    this.#bytesMax = bytesMax;
+  }
+
+  /** How many keys were added. Infinite if the sets stand for all keys. */
+  get size(): number {
+    return this.#size;
   }
 
   get isAll(): boolean {
-    return this.#names === null;
+    return this.#size === Number.POSITIVE_INFINITY;
   }
 
   add(database: number, key: Buffer): void {
-    this.#addName(database, key.toString('latin1'));
+    const names = this.#names.get(database) ?? new Set();
+    const name = key.toString('base64');
+    if (this.isAll || names.has(name)) return;
+    this.#names.set(database, names.add(name));
+    this.#size++;
+    this.#bytes += name.length + KEY_OVERHEAD_BYTES;
+    if (this.#bytes > this.#bytesMax) this.#spill();
   }
 
   addAll(): void {
-    this.#names = null;
+    this.clear();
+    this.#size = Number.POSITIVE_INFINITY;
   }
 
-  addSets(other: KeySets): void {
-    if (other.#names === null) this.addAll();
-    for (const [database, names] of other.#names ?? [])
-      for (const name of names) this.#addName(database, name);
+  /** It does not look into the files. */
+  surelyHas(database: number, key: Buffer): boolean {
+    return this.isAll || this.#names.get(database)?.has(key.toString('base64')) === true;
+  }
+
+  mayHave(database: number, key: Buffer): boolean {
+    return this.#spilled.has(database) || this.surelyHas(database, key);
   }
 
   isEmpty(database: number): boolean {
-    return this.#names !== null && !this.#names.has(database);
+    return !this.isAll && !this.#names.has(database) && !this.#spilled.has(database);
   }
 
-  /** Null: all keys. */
-  pages(database: number): Iterable<Buffer[]> | null {
-    return this.#names === null ? null : inPages([...(this.#names.get(database) ?? [])]);
+  /** Yields the keys that were added one by one. Call it only once for a database. */
+  *drain(database: number): Generator<Buffer[]> {
+    let unfinished = '';
+    for (const chunk of this.#spilled.get(database)?.drain() ?? []) {
+      const lines = (unfinished + chunk.toString('latin1')).split('\n');
+      unfinished = lines.pop() ?? '';
+      yield* inPages(lines);
+    }
+    yield* inPages([...(this.#names.get(database) ?? [])]);
   }
 
-  #addName(database: number, name: string): void {
-    const names = this.#names?.get(database) ?? new Set();
-    if (this.#names === null || names.has(name)) return;
-    this.#names.set(database, names.add(name));
-    this.#freeBytes -= name.length + KEY_OVERHEAD_BYTES;
-    if (this.#freeBytes < 0) this.addAll();
+  /** Also closes the files. */
+  clear(): void {
+    for (const spool of this.#spilled.values()) spool.clear();
+    this.#spilled.clear();
+    this.#names.clear();
+    this.#bytes = 0;
+    this.#size = 0;
+  }
+
+  #spill(): void {
+    for (const [database, names] of this.#names) {
+      const spool = this.#spilled.get(database) ?? new Spool({ memoryBytes: 0 });
+      this.#spilled.set(database, spool);
+      spool.push(Buffer.from(`${[...names].join('\n')}\n`, 'latin1'));
+    }
+    this.#names.clear();
+    this.#bytes = 0;
   }
 }
 
 function* inPages(names: readonly string[]): Generator<Buffer[]> {
-  for (let at = 0; at < names.length; at += PAGE_KEYS)
-    yield names.slice(at, at + PAGE_KEYS).map((name) => Buffer.from(name, 'latin1'));
+  for (let at = 0; at < names.length; at += COMPARED_TOGETHER)
+    yield names.slice(at, at + COMPARED_TOGETHER).map((name) => Buffer.from(name, 'base64'));
 }

@@ -5,9 +5,7 @@
  * including those that a node does not know. Before version 7, it sends expiries as durations.
  */
 
-import { COMMAND_TABLE } from '../../../kinds/index.ts';
 import { readPayload } from '../../../kinds/rdb/read_rdb.ts';
-import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import { toBuffer } from '../record.ts';
 import { held } from './held_expiry.ts';
 
@@ -54,21 +52,6 @@ const TRANSLATIONS: Readonly<Record<string, Translate>> = {
  */
 export function translate(verb: string, words: Command, nowMs: number): Command[] {
   return Object.hasOwn(TRANSLATIONS, verb) ? TRANSLATIONS[verb](words, nowMs) : [words];
-}
-
-/** All keys that a command may have written in its database, and perhaps other words. Null if it may have written any key. */
-export function writtenKeys(words: Command): Command | null {
-  const command = COMMAND_TABLE.find(words[0]);
-  if (command === null || command.verb === 'MOVE') return null;
-  if (command.verb === 'COPY' && words.slice(3).some((word) => upper(word) === 'DB')) return null;
-  const { keys } = (words.length > 1 && command.subcommands?.find(words[1])) || command;
-  // These name their destination in an option.
-  if (keys === 'first' && !/^(SORT|GEORADIUS)/.test(command.verb)) return [words[1]];
-  if (keys === 'pairs' || keys === 'triples')
-    return words.filter((_word, at) => at % (keys === 'pairs' ? 2 : 3) === 1);
-  return keys === 'second'
-    ? [words[2]]
-    : words.slice(1).filter(({ length }) => length <= DEFAULT_LIMITS.keyBytes);
 }
 
 export function upper(word: Buffer): string {

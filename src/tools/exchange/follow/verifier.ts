@@ -1,28 +1,44 @@
 /**
  * Compares the copy with Redis so that the writers need to pause only briefly.
  *
- * The first round reads all keys while clients write. Each later round reads only the keys that were written since the one before,
- * and those that differed in it. So the last round, in the pause, has little to do. It also sets the held expiries back, and copies
- * again what still differs.
+ * The first round reads all keys while clients write. Each later round reads only the keys that were written since the one before
+ * began. A round also sets back the held expiries of its keys, and copies again those that differ although nobody has written them.
+ * So the last round, in the pause, is left with the latest writes.
+ *
+ * Between rounds, every key was equal at its last comparison, or is due, or is kept for the last round. A follower makes a key due
+ * after it has applied a write to it. So a comparison that runs ahead of the follower, a repair that races with a write, and a key
+ * that expires here just before Redis prolongs it, are all followed by another comparison.
  */
 
 import { integerOf } from '../../../protocol/kind_exchange.ts';
 import { BucketLink } from '../bucket_link.ts';
-import { compareKeys, type Difference, differences } from '../from_redis/compare_keys.ts';
+import { type Difference, differences, keysOfBoth, lastingDifferences } from '../from_redis/compare_keys.ts';
 import { copyKeys } from '../from_redis/copy_keys.ts';
 import {
   type CopiedDatabase,
   copyLibraries,
   type RedisImportOptions,
-  warnOfFarExpiry,
 } from '../from_redis/import_from_redis.ts';
-import { omissionsOfServer } from '../from_redis/omissions.ts';
-import { scanKeys } from '../from_redis/read_keys.ts';
+import type { Topology } from '../from_redis/masters.ts';
+import { farExpiry, omissionsOfServer } from '../from_redis/omissions.ts';
+import { fitsHere, type KeyWarn } from '../from_redis/read_keys.ts';
 import { RedisSource } from '../from_redis/redis_source.ts';
+import type { Sides } from '../from_redis/small_keys.ts';
 import { Importer } from '../importer.ts';
 import { toBuffer, type Write } from '../record.ts';
 import { asIfReleased, releases } from './held_expiry.ts';
 import { KeySets } from './key_sets.ts';
+
+/** What the comparison needs of the followers. */
+export interface Following {
+  readonly topology: () => Topology;
+  /** Whether any hash may have a held expiry. */
+  readonly hasFieldExpiry: () => boolean;
+  /** Waits until the copy has all writes that Redis has now. */
+  readonly catchUp: () => Promise<void>;
+  /** Runs the work while no follower writes. */
+  readonly betweenBatches: (work: () => Promise<void>) => Promise<void>;
+}
 
 export interface VerifierOptions extends RedisImportOptions {
   readonly buckets: ReadonlyMap<number, string>;
@@ -30,85 +46,111 @@ export interface VerifierOptions extends RedisImportOptions {
   readonly onRepair: (database: CopiedDatabase, difference: Difference) => void;
 }
 
-export interface LastRound {
-  /** Whether any hash may have a held expiry. */
-  readonly hasFieldExpiry: boolean;
-  /** Whether clients have written to Redis meanwhile, which makes the round worthless. */
-  readonly isDisturbed: () => boolean;
-}
-
-interface Visit {
+interface Visit extends Sides {
   readonly database: CopiedDatabase;
   readonly source: RedisSource;
   readonly target: BucketLink;
-  /** The keys to compare. */
-  readonly keys: KeySets;
 }
 
-const REPAIRED_TOGETHER = 500;
+/** How a round treats the keys that differ. */
+interface Repairing {
+  /** Whether a write may explain the difference. Such a key is left for the next round. */
+  readonly isWritten: (key: Buffer) => boolean;
+  readonly warn: KeyWarn;
+  /** Gets each difference that a repair cannot remove. */
+  readonly onLeft: (difference: Difference) => void;
+}
+
+type Pages = AsyncIterable<Buffer[]> | Iterable<Buffer[]>;
 
 export class Verifier {
-  /** The keys for the next round. The followers add those that they write. */
+  /** The keys for the next round. The followers add those that they have written. */
   due = new KeySets();
   readonly #options: VerifierOptions;
-  /** The keys that a round has seen with a held expiry. */
-  readonly #held = new KeySets();
+  readonly #following: Following;
+  /** The keys that cannot be carried over whole. The last round names them. */
+  #forLastRound = new KeySets();
 
-  constructor(options: VerifierOptions) {
+  constructor(options: VerifierOptions, following: Following) {
     this.#options = options;
+    this.#following = following;
     this.due.addAll();
   }
 
-  /** A round while clients may write. It reports nothing, and leaves whatever it finds for the next. */
+  /** A round while clients may write. It reports only its repairs. */
   async check(): Promise<void> {
-    await this.#round(async ({ database, source, target, keys }) => {
-      const { number } = database;
-      const again = (key: Buffer): void => this.due.add(number, key);
-      source.onFarExpiry = (key) => again(toBuffer(key));
-      const sides = {
-        source,
-        target: asIfReleased(target, (key) => this.#held.add(number, key)),
-        toleranceMs: source.toleranceMs,
-        warn: (_message: string, key: Buffer) => again(key),
+    await this.#round(async (visit, pages) => {
+      const { number } = visit.database;
+      const keep = (key: Buffer): void => this.#forLastRound.add(number, key);
+      const repairing: Repairing = {
+        isWritten: (key) => this.due.mayHave(number, key),
+        warn: (_message, key) => keep(key),
+        onLeft: ({ key }) => keep(key),
       };
-      for await (const { key } of compareKeys(sides, this.#progressOf(database, keys), keys.pages(number)))
-        again(key);
+      const isNeedless = (key: Buffer): boolean =>
+        this.due.surelyHas(number, key) || this.#forLastRound.surelyHas(number, key);
+      const suspects = new KeySets();
+      visit.source.onFarExpiry = (key) => keep(toBuffer(key));
+      for await (const page of pages) {
+        const keys = page.filter((key) => !isNeedless(key));
+        for (const { key } of await this.#compareAndRelease(visit, keys, repairing.warn))
+          suspects.add(number, key);
+      }
+      if (suspects.size > 0) await this.#following.catchUp();
+      for (const page of suspects.drain(number)) {
+        const keys = page.filter((key) => !isNeedless(key));
+        await this.#compareAndRepair(visit, keys, repairing);
+      }
     });
   }
 
-  /** The last round. It may be repeated. Returns the databases that have keys. */
-  async settle({ hasFieldExpiry, isDisturbed }: LastRound): Promise<CopiedDatabase[]> {
-    const { warn, buckets } = this.#options;
-    const compared = new KeySets();
-    compared.addSets(this.due);
-    this.#held.addSets(this.due);
-    const databases = await this.#round(
-      async (visit) => {
-        const { database, target } = visit;
-        const keys = this.#held.pages(database.number) ?? scanKeys(target);
-        await this.#write(database, releases(target, keys, hasFieldExpiry ? 'fields' : 'keys'));
-        await this.#compareAndRepair(visit, isDisturbed);
+  /**
+   * The last round. It may be repeated. Returns the databases that have keys.
+   * @param isDisturbed Whether clients have written to Redis meanwhile, which makes the round worthless.
+   */
+  async settle(isDisturbed: () => boolean): Promise<CopiedDatabase[]> {
+    const options = this.#options;
+    const numbers = [...options.buckets.keys()];
+    for (const number of numbers)
+      for (const keys of this.#forLastRound.drain(number)) for (const key of keys) this.due.add(number, key);
+    this.#forLastRound = new KeySets();
+    return await this.#round(
+      async (visit, pages) => {
+        const { database, source } = visit;
+        // If another last round follows, it must name the same keys again.
+        const keep = (key: Buffer): void => this.#forLastRound.add(database.number, key);
+        // The copy of a key repeats the warnings of its comparison.
+        const said = new Set<string>();
+        const warn: KeyWarn = (message, key) => {
+          if (!said.has(message)) options.warn(`database ${database.number}: ${message}`);
+          said.add(message);
+          keep(key);
+        };
+        const onLeft = (difference: Difference): void => {
+          options.onDifference(database, difference);
+          keep(difference.key);
+        };
+        source.onFarExpiry = (key) => warn(farExpiry(toBuffer(key)), toBuffer(key));
+        for await (const keys of pages)
+          await this.#compareAndRepair(visit, keys, { isWritten: isDisturbed, warn, onLeft });
       },
       async (source, target) => {
-        for (const omission of omissionsOfServer(source.info, [...buckets.keys()]))
-          warn(`not copied: ${omission}`);
-        await copyLibraries(source, target, warn);
+        for (const omission of omissionsOfServer(source.info, numbers))
+          options.warn(`not copied: ${omission}`);
+        await copyLibraries(source, target, options.warn);
       },
     );
-    // If another round follows, it must report the same keys again.
-    this.due.addSets(compared);
-    return databases;
   }
 
   /** @param onServer Called once, for what belongs to no database. */
   async #round(
-    onDatabase: (visit: Visit) => Promise<void>,
+    onDatabase: (visit: Visit, pages: Pages) => Promise<void>,
     onServer?: (source: RedisSource, target: BucketLink) => Promise<void>,
   ): Promise<CopiedDatabase[]> {
     const options = this.#options;
     const keys = this.due;
     this.due = new KeySets();
-    const source = new RedisSource(options.from, options.timeoutMs);
+    const source = new RedisSource(options.from, options.timeoutMs, this.#following.topology().seeds);
     const databases: CopiedDatabase[] = [];
     try {
       const used = await source.survey();
@@ -122,7 +164,8 @@ export class Verifier {
           if (!isUsed && integerOf((await target.ask([['DBSIZE']]))[0]) === 0) continue;
           const database = { number, bucket, keys: await source.select(number) };
           databases.push(database);
-          await onDatabase({ database, source, target, keys });
+          const visit = { database, source, target, toleranceMs: source.toleranceMs };
+          await onDatabase(visit, this.#pagesOf(visit, keys));
         } finally {
           target.close();
         }
@@ -130,54 +173,69 @@ export class Verifier {
       return databases;
     } finally {
       source.close();
+      keys.clear();
     }
+  }
+
+  async *#pagesOf(visit: Visit, keys: KeySets): AsyncGenerator<Buffer[]> {
+    const { database } = visit;
+    let compared = 0;
+    for await (const page of keys.isAll ? keysOfBoth(visit) : keys.drain(database.number)) {
+      yield page;
+      compared += page.length;
+      if (keys.isAll) this.#options.onProgress('comparing', database, compared);
+    }
+  }
+
+  /** Sets back the expiries of the keys that are equal, and returns how the others differ. */
+  async #compareAndRelease(visit: Visit, keys: readonly Buffer[], warn: KeyWarn): Promise<Difference[]> {
+    const held = new Map<string, Buffer>();
+    const target = asIfReleased(visit.target, (key) => held.set(key.toString('latin1'), key));
+    const found = await differences({ ...visit, target }, keys, warn);
+    for (const { key } of found) held.delete(key.toString('latin1'));
+    await this.#release(visit, [...held.values()]);
+    return found;
   }
 
   async #compareAndRepair(
-    { database, source, target, keys }: Visit,
-    isDisturbed: () => boolean,
+    visit: Visit,
+    keys: readonly Buffer[],
+    { isWritten, warn, onLeft }: Repairing,
   ): Promise<void> {
-    const options = this.#options;
-    const said = new Set<string>();
-    // The copy of a key repeats the warnings of its comparison.
-    const warn = (message: string): void => {
-      if (!said.has(message)) options.warn(`database ${database.number}: ${message}`);
-      said.add(message);
-    };
-    const sides = { source, target, toleranceMs: source.toleranceMs };
-    const differing: Buffer[] = [];
-    const repair = async (): Promise<void> => {
-      const some = differing.splice(0);
-      if (some.length === 0) return;
-      await this.#write(
-        database,
-        some.map((key) => ['DEL', key].map(toBuffer)),
-      );
-      await copyKeys(source, target, warn, () => {}, [some]);
-      for (const difference of await differences(sides, some)) options.onDifference(database, difference);
-    };
-    warnOfFarExpiry(source, warn);
-    const onKeys = this.#progressOf(database, keys);
-    for await (const difference of compareKeys({ ...sides, warn }, onKeys, keys.pages(database.number))) {
-      if (isDisturbed()) return;
-      if (difference.isUnsupported === true) options.onDifference(database, difference);
+    const { database, source, target } = visit;
+    // This comes first, because a paused Redis hides an expired key without deleting it.
+    await this.#release(visit, keys.filter(fitsHere));
+    const found = await lastingDifferences(visit, keys, warn);
+    if (found.some(({ isUnsupported }) => isUnsupported !== true)) await this.#following.catchUp();
+    const wrong: Buffer[] = [];
+    for (const difference of found) {
+      if (difference.isUnsupported === true) onLeft(difference);
+      else if (isWritten(difference.key)) this.due.add(database.number, difference.key);
       else {
-        options.onRepair(database, difference);
-        if (differing.push(difference.key) === REPAIRED_TOGETHER) await repair();
+        this.#options.onRepair(database, difference);
+        wrong.push(difference.key);
       }
     }
-    await repair();
+    if (wrong.length === 0) return;
+    await this.#write(
+      database,
+      wrong.map((key) => ['DEL', key].map(toBuffer)),
+    );
+    await copyKeys(source, target, warn, () => {}, [wrong]);
+    for (const difference of await differences(visit, wrong)) onLeft(difference);
   }
 
-  #progressOf(database: CopiedDatabase, { isAll }: KeySets): (keys: number) => void {
-    return (keys) => isAll && this.#options.onProgress('comparing', database, keys);
+  /** A write between the reading of an expiry and its release would get the old expiry, so the followers wait. */
+  async #release({ database, target }: Visit, keys: Buffer[]): Promise<void> {
+    if (keys.length === 0) return;
+    const { betweenBatches, hasFieldExpiry } = this.#following;
+    await betweenBatches(() =>
+      this.#write(database, releases(target, keys, hasFieldExpiry() ? 'fields' : 'keys')),
+    );
   }
 
   /** Uses a link of its own, since the commands may come from reads of the bucket. */
-  async #write(
-    { bucket }: CopiedDatabase,
-    commands: AsyncIterable<Buffer[]> | Iterable<Buffer[]>,
-  ): Promise<void> {
+  async #write({ bucket }: CopiedDatabase, commands: Pages): Promise<void> {
     const link = new BucketLink({ ...this.#options, bucket });
     async function* writes(): AsyncGenerator<Write> {
       for await (const words of commands) yield { line: 0, words };

@@ -5,11 +5,11 @@
 
 import { createHash } from 'node:crypto';
 import { JSON_TYPE } from '../../../kinds/rdb/read_module.ts';
-import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import { EXPIRY_FIELD, integerOf, type Words } from '../../../protocol/kind_exchange.ts';
 import type { Link } from '../export_run.ts';
 import { toBuffer } from '../record.ts';
-import { isSupported, type KeyWarn, readKeys, scanKeys } from './read_keys.ts';
+import { fitsHere, isSupported, type KeyWarn, readKeys, scanKeys } from './read_keys.ts';
+import { type Sides, withoutEqualSmallKeys } from './small_keys.ts';
 
 export interface Difference {
   readonly key: Buffer;
@@ -18,68 +18,64 @@ export interface Difference {
   readonly isUnsupported?: boolean;
 }
 
-export interface Sides {
-  readonly source: Link;
-  readonly target: Link;
-  /** How far two expiry times may lie apart. */
-  readonly toleranceMs: number;
-  /** Gets what Redis has and no copy can show, unless the copy has reported that already. */
-  readonly warn?: KeyWarn;
-}
-
 interface Summary {
   readonly type: string;
   readonly sum: bigint;
   readonly expiresAtMs: number | null;
 }
 
-/**
- * @param onKeys Gets the number of keys so far.
- * @param pagesOfKeys Null: the keys of both sides.
- */
-export async function* compareKeys(
-  sides: Sides,
-  onKeys: (keys: number) => void,
-  pagesOfKeys: Iterable<Buffer[]> | null = null,
-): AsyncGenerator<Difference> {
+/** A page takes several round trips, and on a busy node each waits for a batch of writes. */
+export const COMPARED_TOGETHER = 2000;
+
+/** @param onKeys Gets the number of keys so far. */
+export async function* compareKeys(sides: Sides, onKeys: (keys: number) => void): AsyncGenerator<Difference> {
   let compared = 0;
-  for await (const keys of pagesOfKeys ?? scanKeys(sides.source)) {
-    const isTooLong = (key: Buffer): boolean => key.length > DEFAULT_LIMITS.keyBytes;
-    for (const key of keys.filter(isTooLong))
-      yield { key, why: 'its name is too long (max key bytes)', isUnsupported: true };
-    const suspects = await differences(
-      sides,
-      keys.filter((key) => !isTooLong(key)),
-      sides.warn,
-    );
-    // A key that expires between the two reads, or a scan that repeats a member, differs only once.
-    yield* await differences(
-      sides,
-      suspects.map(({ key }) => key),
-    );
+  for await (const keys of keysOfBoth(sides)) {
+    yield* await lastingDifferences(sides, keys);
     compared += keys.length;
     onKeys(compared);
   }
-  if (pagesOfKeys !== null) return;
-  for await (const keys of scanKeys(sides.target)) {
-    const found = await sides.source.ask(keys.map((key) => ['EXISTS', key]));
-    yield* await differences(
-      sides,
-      keys.filter((_key, at) => integerOf(found[at]) === 0),
-    );
+}
+
+/** The keys of Redis, and then those that only the copy has. */
+export async function* keysOfBoth({ source, target }: Sides): AsyncGenerator<Buffer[]> {
+  yield* scanKeys(source, COMPARED_TOGETHER);
+  for await (const keys of scanKeys(target, COMPARED_TOGETHER)) {
+    const found = await source.ask(keys.map((key) => ['EXISTS', key]));
+    yield keys.filter((_key, at) => integerOf(found[at]) === 0);
   }
 }
 
-export async function differences(
-  { source, target, toleranceMs }: Sides,
+/** Reads what differs a second time. A key that expires between two reads, or a scan that repeats a member, differs only once. */
+export async function lastingDifferences(
+  sides: Sides,
   keys: readonly Buffer[],
   warn: KeyWarn | null = null,
 ): Promise<Difference[]> {
-  const [theirs, ours] = await Promise.all([summarize(source, keys, warn), summarize(target, keys, null)]);
-  return keys.flatMap((key, at) => {
+  const suspects = await differences(sides, keys, warn);
+  return await differences(
+    sides,
+    suspects.map(({ key }) => key),
+  );
+}
+
+/** @param warn Gets what Redis has and no copy can show. */
+export async function differences(
+  sides: Sides,
+  keys: readonly Buffer[],
+  warn: KeyWarn | null = null,
+): Promise<Difference[]> {
+  const { source, target, toleranceMs } = sides;
+  const read = await withoutEqualSmallKeys(sides, keys.filter(fitsHere));
+  const [theirs, ours] = await Promise.all([summarize(source, read, warn), summarize(target, read, null)]);
+  const found = read.flatMap((key, at): Difference | [] => {
     const why = describeDifference(theirs[at], ours[at], toleranceMs);
     return why === null ? [] : { key, why, isUnsupported: !isSupported(theirs[at].type) };
   });
+  for (const key of keys)
+    if (!fitsHere(key) && integerOf((await source.ask([['EXISTS', key]]))[0]) > 0)
+      found.push({ key, why: 'its name is too long (max key bytes)', isUnsupported: true });
+  return found;
 }
 
 function describeDifference(theirs: Summary, ours: Summary, toleranceMs: number): string | null {

@@ -4,10 +4,14 @@ import { JOINED_BYTES_MAX, JOINED_WORDS_MAX } from '../../../kinds/rdb/key_write
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import type { ExportRecord } from '../../../protocol/kind_exchange.ts';
 import type { BucketLink } from '../bucket_link.ts';
-import type { Link, Warn } from '../export_run.ts';
+import type { Link } from '../export_run.ts';
 import { Importer } from '../importer.ts';
 import { leaveOutExcess, notWhole, toBuffer, type Write } from '../record.ts';
-import { isSupported, readKeys, scanKeys } from './read_keys.ts';
+import { isSupported, type KeyWarn, readKeys, scanKeys } from './read_keys.ts';
+
+interface KeyWrite extends Write {
+  readonly key: Buffer;
+}
 
 /** These commands take any number of members, so consecutive ones of a key can be joined. */
 const JOINED_VERBS: readonly unknown[] = ['HSET', 'RPUSH', 'SADD', 'ZADD'];
@@ -21,12 +25,12 @@ const JOINED_VERBS: readonly unknown[] = ['HSET', 'RPUSH', 'SADD', 'ZADD'];
 export async function copyKeys(
   source: Link,
   target: BucketLink,
-  warn: Warn,
+  warn: KeyWarn,
   onKeys: (keys: number) => void,
   pagesOfKeys: AsyncIterable<Buffer[]> | Iterable<Buffer[]> = scanKeys(source),
 ): Promise<number> {
   let copied = 0;
-  async function* writes(): AsyncGenerator<Write> {
+  async function* writes(): AsyncGenerator<KeyWrite> {
     for await (const keys of pagesOfKeys) {
       for await (const { key, type, pages } of readKeys(source, keys, warn)) {
         for await (const records of pages) {
@@ -34,7 +38,11 @@ export async function copyKeys(
             // A node closes the connection at such a word.
             if (words.every(({ length }) => length <= DEFAULT_LIMITS.valueBytes))
               yield { line: 0, words, key };
-            else warn(notWhole(key, `a value has over ${DEFAULT_LIMITS.valueBytes} bytes (max value bytes)`));
+            else
+              warn(
+                notWhole(key, `a value has over ${DEFAULT_LIMITS.valueBytes} bytes (max value bytes)`),
+                key,
+              );
           }
           onKeys(copied);
         }
@@ -42,8 +50,8 @@ export async function copyKeys(
       }
     }
   }
-  const importer = new Importer(target, warn, {
-    onRefused: (write, refusal) => leaveOutExcess(write, refusal, warn),
+  const importer = new Importer<KeyWrite>(target, () => {}, {
+    onRefused: (write, refusal) => leaveOutExcess(write, refusal, (message) => warn(message, write.key)),
   });
   await importer.run(writes());
   return copied;

@@ -1,7 +1,6 @@
 /** `envelopedb import --from`: copies the databases of a running Redis into buckets, and then compares the two. */
 
 import { EnvelopeError, toError } from '../../../base/errors.ts';
-import { printable } from '../../../protocol/arguments.ts';
 import { bucketOfDatabase } from '../../../protocol/databases.ts';
 import { BucketLink, type LinkOptions } from '../bucket_link.ts';
 import type { Warn } from '../export_run.ts';
@@ -9,7 +8,7 @@ import { loadLibrary, readLibraries } from '../libraries.ts';
 import { toBuffer } from '../record.ts';
 import { compareKeys, type Difference } from './compare_keys.ts';
 import { copyKeys } from './copy_keys.ts';
-import { omissionsOfServer } from './omissions.ts';
+import { farExpiry, omissionsOfServer } from './omissions.ts';
 import { RedisSource } from './redis_source.ts';
 import type { RedisPlace } from './redis_url.ts';
 
@@ -50,7 +49,7 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
     for (const omission of omissionsOfServer(source.info, numbers)) warn(`not copied: ${omission}`);
     for (const number of numbers) {
       const warnOfKey: Warn = (message) => warn(`database ${number}: ${message}`);
-      warnOfFarExpiry(source, warnOfKey);
+      source.onFarExpiry = (key) => warnOfKey(farExpiry(toBuffer(key)));
       const bucket = options.bucket ?? bucketOfDatabase(number);
       const database = { number, bucket, keys: await source.select(number) };
       databases.push(database);
@@ -79,13 +78,12 @@ export async function importFromRedis(options: RedisImportOptions): Promise<Copi
   }
 }
 
-export function warnOfFarExpiry(source: RedisSource, warn: Warn): void {
-  source.onFarExpiry = (key) =>
-    warn(`the key '${printable(toBuffer(key))}' expires after the year 5138: in the copy it never does`);
-}
-
 /** Asks only if INFO counts any, so that a user who may only read gets no refusal. */
 export async function copyLibraries(source: RedisSource, target: BucketLink, warn: Warn): Promise<void> {
   if (!/^number_of_libraries:[1-9]/m.test(source.info ?? '')) return;
-  for (const code of await readLibraries(source, warn)) await loadLibrary(target, code, warn);
+  // Each master of a Redis Cluster has libraries of its own.
+  const codes = new Set<string>();
+  for (const master of source.masterLinks)
+    for (const code of await readLibraries(master, warn)) codes.add(code.toString('latin1'));
+  for (const code of codes) await loadLibrary(target, Buffer.from(code, 'latin1'), warn);
 }

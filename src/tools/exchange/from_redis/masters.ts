@@ -1,6 +1,6 @@
 /** Finds the servers that hold a Redis' data: the server itself, a Sentinel's master, or the masters of a Redis Cluster. */
 
-import type { Address } from '../../../base/address.ts';
+import { type Address, formatAddress } from '../../../base/address.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import { hasSlot, type SlotRange, slotOf } from '../../../codec/slots.ts';
 import { bucketOfDatabase } from '../../../protocol/databases.ts';
@@ -36,6 +36,10 @@ export function linkToRedis(
 export function holdsKey({ slots }: Master, key: Uint8Array): boolean {
   const slot = slotOf(key);
   return slots.some((range) => hasSlot(range, slot));
+}
+
+export function isSameServer(one: Master, other: Master): boolean {
+  return formatAddress(one.address) === formatAddress(other.address);
 }
 
 export function slotsText({ slots }: Master): string {

@@ -90,6 +90,10 @@ class KeyOmissions {
   }
 }
 
+export function farExpiry(key: Uint8Array): string {
+  return `the key '${printable(key)}' expires after the year 5138: in the copy it never does`;
+}
+
 export function counted(count: number, one: string, many = `${one}s`): string {
   return `${count} ${count === 1 ? one : many}`;
 }

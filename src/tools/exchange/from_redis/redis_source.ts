@@ -3,7 +3,7 @@
  * one server: each command goes to the master of its key, and SCAN visits the masters in turn.
  */
 
-import { formatAddress } from '../../../base/address.ts';
+import { type Address, formatAddress } from '../../../base/address.ts';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
 import type { CommandParts } from '../../../client/command_connection.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
@@ -33,11 +33,17 @@ export class RedisSource {
   #links: BucketLink[] = [];
   #database = 0;
 
-  constructor(place: RedisPlace, timeoutMs: number) {
+  /** @param seeds The servers to ask for the masters. The one of the URL may have failed since an earlier survey. */
+  constructor(place: RedisPlace, timeoutMs: number, seeds: readonly Address[] = [place.address]) {
     this.#place = place;
     this.#timeoutMs = timeoutMs;
-    this.topology = { masters: [{ address: place.address, slots: [] }], seeds: [place.address] };
-    this.#connect();
+    this.topology = { masters: [{ address: place.address, slots: [] }], seeds };
+    this.#links = [linkToRedis(seeds, place, timeoutMs)];
+  }
+
+  /** For commands that have no key. */
+  get masterLinks(): readonly BucketLink[] {
+    return this.#links;
   }
 
   /** How far an expiry time of the copy may be from the one that was read. */
@@ -132,17 +138,34 @@ export class RedisSource {
   }
 
   async #sendTo(master: number, commands: readonly CommandParts[]): Promise<ClientReply[]> {
-    // Each pipeline selects the database, because it may be repeated on a new connection.
-    const select = this.#database === 0 ? [] : [['SELECT', String(this.#database)]];
     const sent = this.hasExactExpiry ? commands : commands.map(withoutExactExpiry);
     try {
-      const replies = await this.#links[master].send([...select, ...sent]);
-      requireSuccess(replies.splice(0, select.length));
+      const replies = await this.#sendOrSplit(this.#links[master], sent);
       return replies.map((reply, at) =>
         commands[at][0] === 'PEXPIRETIME' ? this.#expiryOf(commands[at][1], reply) : reply,
       );
     } catch (error) {
       throw this.#error(toError(error).message);
+    }
+  }
+
+  /** Redis 8.8 with TLS fails to write some sequences of long replies, and hangs up at each attempt. Shorter pipelines get through. */
+  async #sendOrSplit(link: BucketLink, commands: readonly CommandParts[]): Promise<ClientReply[]> {
+    // Each pipeline selects the database, because it may be repeated on a new connection.
+    const select = this.#database === 0 ? [] : [['SELECT', String(this.#database)]];
+    let isSplit = false;
+    try {
+      const replies = await link.send([...select, ...commands], ({ isTimeout }) => {
+        isSplit = commands.length > 1 && isTimeout !== true;
+        return isSplit;
+      });
+      requireSuccess(replies.splice(0, select.length));
+      return replies;
+    } catch (error) {
+      if (!isSplit) throw error;
+      const half = commands.length >> 1;
+      const first = await this.#sendOrSplit(link, commands.slice(0, half));
+      return first.concat(await this.#sendOrSplit(link, commands.slice(half)));
     }
   }
 
