@@ -42,8 +42,10 @@ export const RESUMABLE = 'The move is not finished. Run the command again to go 
 const QUIET_MS = 1000;
 /** The last round begins after this part of that time. */
 const LULL_MS = 200;
-/** The operator is asked for the pause once a round takes no longer, or the rounds no longer shrink. */
+/** The operator is asked for the pause once a round takes no longer than this. */
 const SHORT_ROUND_MS = 500;
+/** Or once this many rounds in a row have left no fewer keys than an earlier one. A single one may be a burst of writes. */
+const FUTILE_ROUNDS = 3;
 const STATUS_MS = 1000;
 const CATCH_UP_MS = 25;
 const BETWEEN_ROUNDS_MS = 100;
@@ -188,18 +190,19 @@ class Move {
   /** Compares all keys, and then those written meanwhile, until little is left for the pause. */
   async #converge(): Promise<void> {
     const { isPaused, note } = this.#options;
-    for (let leftBefore: number | null = null; ; ) {
+    for (let [fewest, futile] = [Number.POSITIVE_INFINITY, 0]; ; ) {
       await this.#catchUp();
       const startMs = performance.now();
       if ((await this.#compare(() => this.#verifier.check())) === null) continue;
       const [roundMs, left] = [performance.now() - startMs, this.#verifier.due.size];
       if (isPaused()) return;
       if (left === 0 || roundMs <= SHORT_ROUND_MS) break;
-      if (leftBefore !== null && left >= leftBefore) {
+      futile = left < fewest ? 0 : futile + 1;
+      fewest = Math.min(fewest, left);
+      if (futile === FUTILE_ROUNDS) {
         note(`clients write as fast as keys are compared: expect a pause of ${Math.ceil(roundMs / 1000)} s`);
         break;
       }
-      leftBefore = left;
     }
     note('all keys were compared: pause the writers now, and then press Enter');
   }
