@@ -14,7 +14,12 @@ const STRINGS = 60;
 const MEMBERS = 10;
 const GROUP_BYTES = (STRINGS + 4 * MEMBERS) * VALUE_BYTES;
 
-export async function measureLoading(directory: string, gigabytes: number): Promise<string[][]> {
+/** @param against `nothing` leaves the pipelined load out, for a run that is about memory. */
+export async function measureLoading(
+  directory: string,
+  gigabytes: number,
+  against: 'pipeline' | 'nothing',
+): Promise<string[][]> {
   const groups = Math.ceil((gigabytes * 1e9) / GROUP_BYTES);
   const redis = await startSource(directory);
   try {
@@ -34,19 +39,19 @@ export async function measureLoading(directory: string, gigabytes: number): Prom
     await run.succeeded();
     toolBytes = run.peakBytes;
   });
-  const piped = await withNode((node) => load('pipelined load', node, groups));
-  const row = (name: string, { seconds, nodeBytes }: typeof piped, tool: string): string[] => [
+  const piped = against === 'nothing' ? null : await withNode((node) => load('pipelined load', node, groups));
+  const row = (name: string, { seconds, nodeBytes }: typeof imported, tool: string): string[] => [
     name,
     seconds.toFixed(1),
     (fileBytes / 1e6 / seconds).toFixed(1),
-    (piped.seconds / seconds).toFixed(2),
+    piped === null ? '' : (piped.seconds / seconds).toFixed(2),
     tool,
     megabytes(nodeBytes),
   ];
   return [
     [`${megabytes(fileBytes)} MB`, 's', 'MB/s', 'share of the pipelined rate', 'tool MB', 'node MB'],
     row('import dump.rdb', imported, megabytes(toolBytes)),
-    row('pipelined load', piped, ''),
+    ...(piped === null ? [] : [row('pipelined load', piped, '')]),
   ];
 }
 

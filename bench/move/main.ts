@@ -8,7 +8,7 @@ import { formatTable } from '../table.ts';
 import { FOLLOW_HEADER, measureFollowing } from './follow.ts';
 import { measureLoading } from './load_file.ts';
 
-const USAGE = `Usage: npm run bench -- move [--parts follow,file] [--keys N,N] [--rate N] [--seconds S] [--gigabytes N]
+const USAGE = `Usage: npm run bench -- move [--parts follow,file,memory] [--keys N,N] [--rate N] [--seconds S] [--gigabytes N]
 
   follow   the lag of import --follow under mixed writes, and the pause that --finish needs
     --keys N,N      the keys in Redis, one run for each number; 100000,1000000 by default
@@ -16,6 +16,7 @@ const USAGE = `Usage: npm run bench -- move [--parts follow,file] [--keys N,N] [
     --seconds S     for which the lag is measured; 30 by default
   file     import of an RDB file against a pipelined load of the same data, and the memory of both processes
     --gigabytes N   the size of the file; 1 by default. It needs 1.5 times that in memory, and 4 times in TMPDIR
+  memory   like file, without the pipelined load; not run by default
 `;
 
 export async function benchMove(args: readonly string[]): Promise<void> {
@@ -34,7 +35,7 @@ export async function benchMove(args: readonly string[]): Promise<void> {
   const sizes = values.keys.split(',').map(Number);
   const [rate, seconds, gigabytes] = [values.rate, values.seconds, values.gigabytes].map(Number);
   const isValid =
-    parts.every((part) => part === 'follow' || part === 'file') &&
+    parts.every((part) => ['follow', 'file', 'memory'].includes(part)) &&
     [...sizes, rate, seconds, gigabytes].every((number) => number > 0);
   if (values.help === true || !isValid) {
     process.stdout.write(USAGE);
@@ -49,7 +50,10 @@ export async function benchMove(args: readonly string[]): Promise<void> {
       for (const keys of sizes) rows.push(await measureFollowing(directory, { keys, rate, seconds }));
       process.stdout.write(`${formatTable(rows)}\n`);
     }
-    if (parts.includes('file')) process.stdout.write(formatTable(await measureLoading(directory, gigabytes)));
+    if (parts.includes('file') || parts.includes('memory')) {
+      const against = parts.includes('file') ? 'pipeline' : 'nothing';
+      process.stdout.write(formatTable(await measureLoading(directory, gigabytes, against)));
+    }
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
