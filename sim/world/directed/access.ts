@@ -52,6 +52,7 @@ class AccessTest {
     this.#admin = run.call(run.random.pick(run.machines));
     this.#machine = run.random.pick(run.machines);
     this.#user = run.call(this.#machine);
+    this.#user.encoding = 'latin1';
     this.#changeRights();
   }
 

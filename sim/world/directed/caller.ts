@@ -1,6 +1,8 @@
 /** A blocking client: each request advances simulated time until its reply arrives. */
+
+import { bytesOf } from '../../model/reply.ts';
 import { type Answer, answerOfReply, describeAnswer, sameAnswer } from '../../spec/answer.ts';
-import { format } from '../clients/dialect.ts';
+import { encode } from '../audit/wire.ts';
 import type { LineClient } from '../clients/line_client.ts';
 
 type WaitFor = (what: string, isThere: () => boolean) => void;
@@ -10,6 +12,8 @@ export const CLOSED = '!closed';
 export class Caller {
   /** The text of every error reply so far. */
   readonly errors: string[] = [];
+  /** The model's words are Latin-1, one character for each byte. */
+  encoding: 'utf8' | 'latin1' = 'utf8';
   readonly #client: LineClient;
   readonly #waitFor: WaitFor;
 
@@ -23,7 +27,10 @@ export class Caller {
   }
 
   send(...commands: readonly (readonly string[])[]): void {
-    this.#client.send(commands.map((words) => format(words, 'resp')).join(''));
+    const bytes = commands.map((words) =>
+      words.map((word) => Buffer.from(word, this.encoding).toString('latin1')),
+    );
+    this.#client.send(bytesOf(encode(bytes)));
   }
 
   /** The next answer, or `CLOSED`. */
