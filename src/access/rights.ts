@@ -84,6 +84,8 @@ export class Rights {
     for (const found of used)
       if (!this.#mayRun(found, namedArgument(command))) return { reason: 'command', object: found.name };
     if (command.verb === 'use') return this.#checkBucket(command.bucket);
+    if (command.verb === 'node' && command.about !== undefined)
+      return this.#checkKey(command.about, this.#readable);
     if (command.verb === 'publish') return this.checkChannels([command.message.channel]);
     if (command.verb === 'task' && command.name === 'psubscribe') return this.checkPatterns(command.args);
     if (command.verb === 'task' && /^s?subscribe$/.test(command.name))

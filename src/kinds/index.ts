@@ -32,6 +32,7 @@ import { HASH, TIMED_HASH } from './hash/index.ts';
 import { JSON_DOCUMENT, JSON_PATHS } from './json/index.ts';
 import { BUCKETS } from './keyspace/buckets.ts';
 import { EXPIRY } from './keyspace/expiry.ts';
+import { KEY_SIZES } from './keyspace/key_sizes.ts';
 import { KEYS } from './keyspace/keys.ts';
 import { NOTIFICATIONS } from './keyspace/notifications.ts';
 import { SCANS } from './keyspace/scans.ts';
@@ -77,7 +78,7 @@ const DUMP = dumpCommand(() => ({ kinds: KINDS, commands: COMMAND_TABLE }));
 const ALL: readonly Kind[] = [
   ...BUILT_IN,
   ...DATA_TYPES,
-  { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS, DUMP, RESTORE] },
+  { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS, DUMP, RESTORE, KEY_SIZES] },
 ];
 
 /** COMMAND and ACL CAT list these verbs first, in the order of earlier versions. New commands follow, and need no place here. */

@@ -1,5 +1,5 @@
 import { operationOf } from '../kv/requests/operation.ts';
-import type { ReadTerms, Request, Script } from '../kv/requests/request.ts';
+import type { OfKey, ReadTerms, Request, Script } from '../kv/requests/request.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { FailureCode, Reply } from './reply.ts';
 
@@ -40,8 +40,13 @@ export type ClientCommand =
   | { readonly verb: 'watch'; readonly request: Extract<Request, { type: 'revisions' | 'watch' }> }
   /** After `evalsha` the source of the request is the digest of the script, and after `fcall` the name of the function. */
   | { readonly verb: 'eval' | 'evalsha' | 'fcall'; readonly request: Script }
-  /** A command that the node answers immediately from its local state. */
-  | { readonly verb: 'node'; readonly name: NodeCommandName; readonly args: readonly Uint8Array[] }
+  /** A command that the node answers immediately from its local state. The user must be allowed to read `about`. */
+  | {
+      readonly verb: 'node';
+      readonly name: NodeCommandName;
+      readonly args: readonly Uint8Array[];
+      readonly about?: OfKey;
+    }
   /** A command that the node answers asynchronously. The connection waits for the reply. */
   | { readonly verb: 'task'; readonly name: TaskName; readonly args: readonly Uint8Array[] }
   | { readonly verb: 'publish'; readonly message: Message }
@@ -76,6 +81,8 @@ export type NodeCommandName =
   | 'wait'
   | 'waitaof'
   | 'shard|list'
+  | 'object|freq'
+  | `traffic|${'keys' | 'slots' | 'walk'}`
   | `slowlog|${'get' | 'len' | 'reset'}`
   | `config|${'get' | 'set'}`
   | `client|${'id' | 'getname' | 'setname' | 'setinfo' | 'info' | 'list' | 'kill' | 'no-evict' | 'no-touch' | 'unblock'}`
@@ -93,6 +100,7 @@ export type TaskName =
   | `script|${'load' | 'kill'}`
   | `function|${'load' | 'list' | 'stats' | 'delete' | 'flush' | 'dump' | 'restore'}`
   | 'client|tracking'
+  | 'traffic|bigkeys'
   | 'hello'
   | 'auth'
   | 'merge'

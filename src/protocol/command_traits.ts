@@ -22,7 +22,7 @@ const OTHER_FLAGS = byName({
     hsetex geoadd georadius georadiusbymember geosearchstore`,
   blocking: 'wait',
   'loading stale': `
-    select info time echo readonly readwrite publish spublish command command| cluster| slowlog| pubsub|
+    select info time echo readonly readwrite publish spublish command command| cluster| slowlog| pubsub| traffic|
     acl|help function|help client|help config|help module|help script|help xgroup|help xinfo|help`,
   noscript: 'script|exists script|flush module|list function|list function|dump',
   'noscript stale': 'script|load',
@@ -42,7 +42,7 @@ const OTHER_FLAGS = byName({
 /** Redis also tells clients to split MSET, MGET, DEL and the like by slot. Here they are atomic over all slots. */
 const TIPS = byName({
   nondeterministic_output: `
-    object|encoding ttl pttl time client|info client|list hscan hrandfield httl hpttl spop sscan srandmember zrandmember zscan
+    object|encoding object|freq ttl pttl time client|info client|list hscan hrandfield httl hpttl spop sscan srandmember zrandmember zscan
     cluster|slots cluster|shards cluster|nodes cluster|info cluster|myshardid cluster|replicas
     dump xadd xtrim xpending xclaim xautoclaim xinfo|consumers`,
   nondeterministic_output_order: `
@@ -50,7 +50,8 @@ const TIPS = byName({
   'nondeterministic_output request_policy:all_shards response_policy:special':
     'info randomkey function|stats',
   'nondeterministic_output request_policy:special response_policy:special': 'scan',
-  'nondeterministic_output request_policy:all_nodes': 'slowlog|get',
+  'nondeterministic_output request_policy:all_nodes':
+    'slowlog|get traffic|keys traffic|bigkeys traffic|slots traffic|walk',
   'nondeterministic_output request_policy:all_nodes response_policy:agg_sum': 'slowlog|len',
   'nondeterministic_output_order request_policy:all_shards': 'keys',
   'request_policy:all_nodes response_policy:all_succeeded': `
@@ -68,7 +69,7 @@ const UPDATE = ['RW', 'access', 'update'];
 
 /** What a command does to its first key, if it is not `READ` or `UPDATE`. */
 const FIRST_KEY_FLAGS = byName({
-  RO: 'strlen type exists touch object|encoding memory|usage watch hexists hstrlen hlen llen scard sismember zcard xlen',
+  RO: 'strlen type exists touch object|encoding object|freq memory|usage watch hexists hstrlen hlen llen scard sismember zcard xlen',
   'RO access': 'copy sort xreadgroup georadius georadiusbymember',
   'OW insert': 'setnx msetnx',
   'OW update':

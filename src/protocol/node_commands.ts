@@ -213,6 +213,16 @@ export const NODE_COMMANDS = commandsOnly({
       RESET: immediateCommand('slowlog|reset', ADMIN),
     }),
   },
+  TRAFFIC: {
+    group: 'server',
+    help: ['KEYS|BIGKEYS|SLOTS|WALK [count]', 'The hot keys, big keys and load by slot of this node'],
+    ...familyWithHelp('TRAFFIC', 'admin', {
+      KEYS: immediateCommand('traffic|keys', ADMIN, 0, 1),
+      BIGKEYS: task('traffic|bigkeys', ADMIN, 0, 1),
+      SLOTS: immediateCommand('traffic|slots', ADMIN),
+      WALK: immediateCommand('traffic|walk', ADMIN),
+    }),
+  },
   CONFIG: {
     group: 'server',
     help: ['GET|SET argument...', 'Settings of this node'],

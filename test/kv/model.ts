@@ -244,7 +244,8 @@ export class ReferenceModel {
           (bucket) => bucket === 'default' || matching(this.keysOf(bucket, atMs), read.visible).length > 0,
         );
       case 'census':
-        throw new Error('no client asks for a census');
+      case 'key-sizes':
+        throw new Error(`no client asks for '${read.type}'`);
       case 'range': {
         const { bucket, limit } = read;
         const to = read.to === null ? null : fromUtf8(read.to);

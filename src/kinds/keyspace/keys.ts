@@ -178,13 +178,14 @@ export const KEYS = [
     commands: {
       OBJECT: {
         group: 'keyspace',
-        help: ['ENCODING key', 'The encoding that Redis would choose'],
+        help: ['ENCODING|FREQ key', 'The encoding that Redis would choose, or how often the key is used'],
         ...family('read', {
           ENCODING: {
             ...READS,
             args: [1, 1],
             parse: oneKey((key, bucket) => ({ type: 'describe', bucket, key, aspect: 'encoding' })),
           },
+          FREQ: { ...READS, args: [1, 1], parse: parseFrequency },
         }),
         keys: 'second',
       },
@@ -329,6 +330,11 @@ function parseCopy([key, to, ...options]: readonly Uint8Array[], context: Comman
 
 function eventsOf({ commonRevision }: CommandContext): Pick<Target, 'namesEvents'> {
   return (commonRevision?.() ?? 0) >= PeerRevision.Notifications ? { namesEvents: true } : {};
+}
+
+function parseFrequency(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const about = { bucket: context.bucket, key: args[0] };
+  return checkKeys(args, context) ?? { verb: 'node', name: 'object|freq', args, about };
 }
 
 /** SAMPLES is checked and ignored: each kind chooses its own sample. */

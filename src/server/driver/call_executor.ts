@@ -111,7 +111,7 @@ export class CallExecutor implements QueueListener {
   }
 
   onResults(calls: readonly Routed[], given: readonly Result[]): void {
-    const { memory, clock, slowLog, statistics, node } = this.#door;
+    const { memory, clock, slowLog, statistics, traffic, node } = this.#door;
     const client = this.#client;
     const nowMs = clock.monotonicMs();
     const results = memory.isFull
@@ -125,6 +125,7 @@ export class CallExecutor implements QueueListener {
       const call = calls[at];
       const { request, rights } = call;
       const result = takeMessages(request, results[at], this.#publisherFor(request));
+      traffic.onAnswered(request, result);
       if (rights !== client.rights && !isWrite(request)) this.#fail(call, RIGHTS_CHANGED);
       else if (result.type !== 'error' && result.type !== 'script-error')
         this.#finish(call, this.#bodyOf(call, result), nowMs);

@@ -32,7 +32,7 @@ const PREFIX_CODES = new Map<string, ErrorCode>([
 
 /** Tasks that change nothing that a second run could disturb. */
 const REPEATABLE_TASK =
-  /^(acl\|(getuser|list|users)|shard\|status|script\|load|function\|(list|stats)|merge|flush|pubsub\|\w+)$/;
+  /^(acl\|(getuser|list|users)|shard\|status|script\|load|function\|(list|stats)|merge|flush|traffic\|bigkeys|pubsub\|\w+)$/;
 
 export interface Problem {
   readonly code: ErrorCode;

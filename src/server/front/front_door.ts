@@ -26,6 +26,8 @@ import type { Requester } from '../routing/router_job.ts';
 import type { PieceExchange } from '../session/piece_exchange.ts';
 import { replicasWithKeys } from '../shards/shard_status.ts';
 import type { Shards } from '../shards/shards.ts';
+import { BigKeys } from '../traffic/big_keys.ts';
+import { Traffic } from '../traffic/traffic.ts';
 import type { VectorMemory } from '../vector_memory.ts';
 import { BackupSource } from './backup_source.ts';
 import { clientLine } from './client_line.ts';
@@ -87,6 +89,8 @@ export class FrontDoor {
   readonly keyCounts: KeyCounts;
   readonly statistics = new CommandStatistics();
   readonly slowLog: SlowLog;
+  readonly traffic: Traffic;
+  readonly bigKeys: BigKeys;
   readonly memory: ClientMemory;
   readonly backups: BackupSource;
   readonly feedWaits: FeedWaits;
@@ -133,6 +137,8 @@ export class FrontDoor {
     this.clusterPorts = new ClusterPorts(options, node.peers);
     this.keyCounts = new KeyCounts(() => replicasWithKeys(node.shards), clock);
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
+    this.traffic = new Traffic(clock);
+    this.bigKeys = new BigKeys(() => replicasWithKeys(node.shards), clock);
     this.memory = new ClientMemory(node.vectorMemory, () => this.clients.values(), options);
     this.pubsub = new PubSub({
       ...options,
@@ -199,6 +205,7 @@ export class FrontDoor {
   stop(): void {
     for (const part of [
       this.cursorExchange,
+      this.bigKeys,
       this.feedWaits,
       this.blocked,
       this.notifications,

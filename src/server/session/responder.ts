@@ -38,7 +38,7 @@ export class Responder {
    * @param ms How long the batch took.
    */
   answer(batch: PendingBatch, results: readonly Result[], retry: RetryAdvice, ms: number): Uint8Array[] {
-    const { counts: totals, slowLog } = this.#door;
+    const { counts: totals, slowLog, traffic } = this.#door;
     const answers: Uint8Array[] = [];
     let output = answers;
     let next = 0;
@@ -49,6 +49,7 @@ export class Responder {
       if (request !== null && next === results.length) break;
       answered++;
       const result = request === null ? null : results[next++];
+      if (request !== null && result !== null) traffic.onAnswered(request, result);
       let pieces = result && piecesIn(result);
       const isRefused = pieces !== null && this.#door.memory.isFull;
       if (isRefused) {

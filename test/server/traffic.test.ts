@@ -1,0 +1,108 @@
+/** Hot keys, load by slot and big keys. */
+import { describe, expect, it } from 'vitest';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { slotOf } from '../../src/codec/slots.ts';
+import { HotKeys } from '../../src/server/traffic/hot_keys.ts';
+import { ShardRig } from '../shards/rig.ts';
+
+const times = (count: number, ...lines: string[]): string[] => Array(count).fill(lines).flat();
+
+describe('hot keys', () => {
+  it('are counted at the node that was asked, whatever the period of the traffic, and for a minute', () => {
+    const rig = new ShardRig(3);
+    const [client, atLeader] = [rig.client((rig.leader() % 3) + 1), rig.client(rig.leader())];
+    rig.run(19_000 - rig.scheduler.nowUs / 1000);
+    client.pipeline(...times(2000, 'GET a', 'GET a', 'GET a', 'SET b 1'));
+    const seconds = rig.scheduler.nowUs / 1e6;
+    const [a, b, ...others] = client.ask('TRAFFIC KEYS');
+    expect([a, b, others]).toEqual([['default', 'a', a[2], 0], ['default', 'b', 0, b[3]], []]);
+    expect(Math.abs((a[2] * seconds) / 6000 - 1)).toBeLessThan(0.2);
+    expect(Math.abs((b[3] * seconds) / 2000 - 1)).toBeLessThan(0.3);
+    expect(atLeader.ask('TRAFFIC KEYS')).toEqual([]);
+    const [hot, cold] = client.pipeline('OBJECT FREQ a', 'OBJECT FREQ c');
+    expect([Math.round(hot / 3000), cold]).toEqual([2, 0]);
+    rig.run(60_000);
+    expect(client.pipeline('TRAFFIC KEYS', 'OBJECT FREQ a')).toEqual([[], 0]);
+    const slots: number[] = client.ask('TRAFFIC SLOTS');
+    expect([slots.length, slots.filter((total) => total > 0).length]).toEqual([128, 2]);
+    expect(slots[slotOf(utf8('a')) >> 7]).toBe(hot);
+  });
+
+  it.each([
+    [['MULTI', 'GET r', 'INCR w', 'EXEC']],
+    [['COPY r w']],
+    [['EVAL_RO return 1 r', 'EVAL return 1 w']],
+    [['HSCAN r 0', 'MSET w 1']],
+  ])('tell the reads from the writes of %s', (lines) => {
+    const client = new ShardRig(1).client();
+    client.pipeline(...times(200, ...lines));
+    const rows: [string, string, number, number][] = client.ask('TRAFFIC KEYS');
+    expect(rows.map(([, key, reads, writes]) => `${key} ${reads > 0} ${writes > 0}`).sort()).toEqual([
+      'r true false',
+      'w false true',
+    ]);
+  });
+
+  it.each([
+    [8, 20_000, 1024],
+    [60_000, 100, 10],
+  ])('stand out among cold keys of %i bytes, of which few are kept', (length, count, keptMax) => {
+    const keys = new HotKeys(0);
+    for (let at = 0; at < count; at++) {
+      const cold = { bucket: 'b', key: utf8(String(at).padEnd(length)) };
+      for (const use of ['reads', 'writes'] as const) keys.add(cold, use, 0);
+      if (at >= count / 2) keys.add({ bucket: 'é', key: Uint8Array.of(0, 255) }, 'reads', 0);
+    }
+    const [first, ...others] = keys.hottest(0);
+    expect(first).toMatchObject({ bucket: 'é', key: Uint8Array.of(0, 255), writes: 0 });
+    expect(first.reads).toBeGreaterThan(0.4 * count);
+    expect(others.length).toBeLessThanOrEqual(keptMax);
+  });
+});
+
+describe('big keys', () => {
+  it('are found among many, in all buckets and types, and forgotten once deleted', () => {
+    const rig = new ShardRig(1);
+    const client = rig.client();
+    const fields = Array.from({ length: 500 }, (_none, at) => `field${at} ${'v'.repeat(50)}`).join(' ');
+    client.ask(`MSET ${Array.from({ length: 5000 }, (_none, at) => `k${at} v`).join(' ')}`);
+    client.pipeline(`SET k4999 ${'v'.repeat(9000)}`, 'FLUSH', 'USE other', `HSET h ${fields}`);
+    client.pipeline(
+      `VADD v VALUES 300 ${'1 '.repeat(300)}e`,
+      `ACL SETUSER ${'u'.repeat(60)} ~${'p'.repeat(200)}`,
+    );
+    expect(client.ask('TRAFFIC WALK')).toEqual(['running', 0, 'age-ms', null]);
+    expect(client.ask('TRAFFIC BIGKEYS 4')).toEqual([
+      ['other', 'h', 'hash', client.ask('MEMORY USAGE h')],
+      ['default', 'k4999', 'string', 9005],
+      ['other', 'v', 'vectorset', 1201],
+      ['default', 'k1000', 'string', 6],
+    ]);
+    expect(client.ask('TRAFFIC WALK')).toEqual(['running', 0, 'age-ms', expect.any(Number)]);
+    client.ask('DEL h');
+    rig.run(3000);
+    expect(client.ask('TRAFFIC BIGKEYS 1')).toEqual([['default', 'k4999', 'string', 9005]]);
+    expect(client.ask('TRAFFIC BIGKEYS 1000')).toHaveLength(256);
+    expect(client.ask('TRAFFIC BIGKEYS 0')).toMatch(/^-ERR count/);
+  });
+
+  it('are found in all shards, once each', () => {
+    const rig = new ShardRig(3);
+    const client = rig.client();
+    client.pipeline('SET a 123', 'SET b 12', 'SHARD SPLIT 8192');
+    rig.run(3000);
+    expect(client.ask('TRAFFIC BIGKEYS')).toEqual([
+      ['default', 'a', 'string', 4],
+      ['default', 'b', 'string', 3],
+    ]);
+  });
+});
+
+it('shows a user only the keys that it may read', () => {
+  const client = new ShardRig(1).client();
+  client.pipeline(...times(200, 'MSET mine 1 secret 22222', 'USE other', 'SET mine 1', 'USE default'));
+  client.pipeline('ACL SETUSER ann on >pw +@all ~mine %W~secret resetbuckets bucket:default', 'AUTH ann pw');
+  for (const command of ['TRAFFIC KEYS', 'TRAFFIC BIGKEYS'])
+    expect(client.ask(command).map((row: string[]) => row.slice(0, 2))).toEqual([['default', 'mine']]);
+  expect(client.ask('OBJECT FREQ secret')).toMatch(/^-NOPERM/);
+});
