@@ -35,6 +35,10 @@ describe.skipIf(!isThere)("Redis' tools", () => {
     );
     expect(await shell(`${cli} --scan --pattern '*:?00' | wc -l`)).toBe('5');
     expect(await shell(`${cli} --bigkeys`)).toContain('500 strings with 1392 bytes');
+    await shell(`yes 'GET a-long-key:7' | head -n 1000 | ${cli} --pipe`);
+    expect(await shell(`${cli} --hotkeys`)).toMatch(
+      /summary.*?hot key found with counter: \d{3,4}\s+keyname: "?a-long-key:7\b/s,
+    );
     expect(await shell(`${cli} --stat -i 0.01 | grep -m 1 '^500 '`)).toMatch(/^500 +[\d.]+M +\d/);
     expect(await shell(`echo help getrev | FAKETTY=1 ${cli}`)).toContain('Revision and value of a key');
     expect(await shell(`${cli} -3 --json CONFIG GET databases`)).toBe('{"databases":"16"}');

@@ -3,7 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { slotOf } from '../../src/codec/slots.ts';
 import { HotKeys } from '../../src/server/traffic/hot_keys.ts';
+import { ProxyRig } from '../proxy/rig.ts';
 import { ShardRig } from '../shards/rig.ts';
+import { get, put, RawDriver } from './driver/raw_driver.ts';
 
 const times = (count: number, ...lines: string[]): string[] => Array(count).fill(lines).flat();
 
@@ -40,6 +42,22 @@ describe('hot keys', () => {
     expect(rows.map(([, key, reads, writes]) => `${key} ${reads > 0} ${writes > 0}`).sort()).toEqual([
       'r true false',
       'w false true',
+    ]);
+  });
+
+  it("include a driver's and a proxy's, once", () => {
+    const rig = new ProxyRig();
+    const driver = new RawDriver(rig, 1);
+    const once = driver.open();
+    for (let number = 1; number <= 150; number++) driver.call(put('put', 'v', once(0, number)));
+    for (let count = 0; count < 150; count++) driver.send(get('got'));
+    rig.application().pipeline(...times(1000, 'INCR relayed'));
+    const sumOf = (key: string): number =>
+      [1, 2, 3].reduce((sum, id) => sum + rig.client(id).ask(`OBJECT FREQ ${key}`), 0);
+    expect([sumOf('put') > 0, sumOf('got') > 0, Math.round(sumOf('relayed') / 1000)]).toEqual([
+      true,
+      true,
+      1,
     ]);
   });
 

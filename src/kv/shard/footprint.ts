@@ -16,13 +16,14 @@ const NONE: Footprint = [];
 
 /**
  * The requests that touch no client's key, or only keys that they have locked before. The leader has checked the keys of
- * packed writes, on the very state that they are applied to.
+ * packed writes, on the very state that they are applied to. The search for big keys only estimates, so it ignores locks.
  */
 const KEYLESS: ReadonlySet<Request['type']> = new Set([
   'tick',
   'packed-writes',
   'script-kill',
   'recall',
+  'key-sizes',
   'session-open',
   'session-close',
   'session-touch',
