@@ -82,6 +82,7 @@ export type NodeCommandName =
   | 'waitaof'
   | 'shard|list'
   | 'object|freq'
+  | `latency|${'latest' | 'history' | 'reset' | 'graph' | 'doctor' | 'histogram'}`
   | `traffic|${'keys' | 'slots' | 'walk'}`
   | `slowlog|${'get' | 'len' | 'reset'}`
   | `config|${'get' | 'set'}`
@@ -101,6 +102,7 @@ export type TaskName =
   | `function|${'load' | 'list' | 'stats' | 'delete' | 'flush' | 'dump' | 'restore'}`
   | 'client|tracking'
   | 'traffic|bigkeys'
+  | 'monitor'
   | 'hello'
   | 'auth'
   | 'merge'
@@ -194,6 +196,14 @@ export interface ProtocolLimits {
    * earlier one below that request's revision, so it works throughout a rolling upgrade.
    */
   readonly commonRevision?: () => number;
+  readonly tap?: WordTap;
+}
+
+/** Gets the words of each command while it is on, for MONITOR. */
+export interface WordTap {
+  readonly isOn: boolean;
+  /** @param used The command's `CommandContext.used`, before `found` is added. */
+  onWords(used: readonly FoundCommand[], found: FoundCommand, args: readonly Uint8Array[]): void;
 }
 
 const KIB = 1024;

@@ -94,6 +94,7 @@ export function understand(
   const { verb, args: bounds, parse, subcommands } = found;
   const subcommand = subcommands === null || args.length === 0 ? null : subcommands.find(args[0]);
   if (subcommand !== null) return understand(subcommand, args.slice(1), context);
+  if (context.tap?.isOn === true) context.tap.onWords(context.used, found, args);
   context.used.push(found);
   const isCounted = args.length >= bounds[0] && args.length <= bounds[1];
   const made = isCounted ? parse(args, context, verb) : wrongCount(verb);

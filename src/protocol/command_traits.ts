@@ -23,11 +23,12 @@ const OTHER_FLAGS = byName({
   blocking: 'wait',
   'loading stale': `
     select info time echo readonly readwrite publish spublish command command| cluster| slowlog| pubsub| traffic|
-    acl|help function|help client|help config|help module|help script|help xgroup|help xinfo|help`,
+    acl|help function|help client|help config|help latency|help module|help script|help xgroup|help xinfo|help`,
   noscript: 'script|exists script|flush module|list function|list function|dump',
   'noscript stale': 'script|load',
   'noscript allow_busy': 'script|kill function|kill function|stats',
-  'noscript loading stale': 'role acl| client| config| unsubscribe punsubscribe sunsubscribe',
+  'noscript loading stale':
+    'role monitor acl| client| config| latency| unsubscribe punsubscribe sunsubscribe',
   'noscript loading stale denyoom': 'subscribe psubscribe ssubscribe',
   'noscript loading stale allow_busy': 'multi discard watch unwatch',
   'noscript loading stale allow_busy no_auth': 'hello auth reset quit',
@@ -53,6 +54,9 @@ const TIPS = byName({
   'nondeterministic_output request_policy:all_nodes':
     'slowlog|get traffic|keys traffic|bigkeys traffic|slots traffic|walk',
   'nondeterministic_output request_policy:all_nodes response_policy:agg_sum': 'slowlog|len',
+  'nondeterministic_output request_policy:all_nodes response_policy:special':
+    'latency|latest latency|history latency|graph latency|doctor latency|histogram',
+  'request_policy:all_nodes response_policy:agg_sum': 'latency|reset',
   'nondeterministic_output_order request_policy:all_shards': 'keys',
   'request_policy:all_nodes response_policy:all_succeeded': `
     config|set slowlog|reset client|setname client|setinfo script|load script|flush acl|setuser acl|deluser`,

@@ -213,6 +213,23 @@ export const NODE_COMMANDS = commandsOnly({
       RESET: immediateCommand('slowlog|reset', ADMIN),
     }),
   },
+  MONITOR: {
+    group: 'server',
+    help: ['', 'Shows the commands that this node receives'],
+    ...task('monitor', ADMIN),
+  },
+  LATENCY: {
+    group: 'server',
+    help: ['LATEST|HISTORY|GRAPH|DOCTOR|RESET|HISTOGRAM [name...]', 'The latency spikes of this node'],
+    ...familyWithHelp('LATENCY', 'admin', {
+      LATEST: immediateCommand('latency|latest', ADMIN),
+      HISTORY: immediateCommand('latency|history', ADMIN, 1),
+      GRAPH: immediateCommand('latency|graph', ADMIN, 1),
+      DOCTOR: immediateCommand('latency|doctor', ADMIN),
+      RESET: immediateCommand('latency|reset', ADMIN, 0, ANY),
+      HISTOGRAM: immediateCommand('latency|histogram', ADMIN, 0, ANY),
+    }),
+  },
   TRAFFIC: {
     group: 'server',
     help: ['KEYS|BIGKEYS|SLOTS|WALK [count]', 'The hot keys, big keys and load by slot of this node'],

@@ -183,6 +183,7 @@ export class Node {
       watches,
       pieces,
       peers,
+      syncs: diskMonitor,
       port: () => this.port,
       commonRevision: () => peers.commonRevision(),
       status: () => this.status(),

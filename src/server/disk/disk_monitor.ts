@@ -114,6 +114,10 @@ export class DiskMonitor {
     this.#probe.close();
   }
 
+  listenToSyncs(listener: ((ms: number) => void) | null): void {
+    this.#meter.onTimedSync = listener;
+  }
+
   onReport(from: NodeId, report: DiskReport): void {
     this.#reports.set(from, { ...report, untilMs: this.#nowMs + REPORT_LIFE_MS });
     this.reserve.hasShortPeer ||= report.space === 'short';

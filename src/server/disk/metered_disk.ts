@@ -121,10 +121,12 @@ class MeteredFile implements AppendFile {
   }
 
   sync(done: Done): void {
+    const startMs = this.#meter.onTimedSync === null ? null : this.#clock.monotonicMs();
     // Begin the wait after the call, since the call may throw. The callback never runs synchronously, so it finds `wait`
     // set.
     this.#file.sync((error) => {
       this.#meter.endSync(wait);
+      if (startMs !== null) this.#meter.onTimedSync?.(this.#clock.monotonicMs() - startMs);
       done(error);
     });
     const wait = this.#meter.beginSync(this.#bytes, this.#blockedMs);

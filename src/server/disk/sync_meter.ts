@@ -26,6 +26,8 @@ const BACKGROUND_PEAK_MS = 3000;
 export class SyncMeter {
   /** Called when a wait begins. The owner must then tick until `isBusy` is false. */
   onBegin: () => void = () => {};
+  /** While set, the disk also times each sync of a file by the clock, and reports it here. */
+  onTimedSync: ((ms: number) => void) | null = null;
   readonly #tickMs: number;
   #nowMs = 0;
   /** Oldest first. */

@@ -111,7 +111,7 @@ export class CallExecutor implements QueueListener {
   }
 
   onResults(calls: readonly Routed[], given: readonly Result[]): void {
-    const { memory, clock, slowLog, statistics, traffic, node } = this.#door;
+    const { memory, clock, slowLog, latency, statistics, traffic, node } = this.#door;
     const client = this.#client;
     const nowMs = clock.monotonicMs();
     const results = memory.isFull
@@ -137,6 +137,7 @@ export class CallExecutor implements QueueListener {
       }
     }
     const [{ arrivedAtMs, meaning, request }] = calls;
+    latency.add('command', nowMs - arrivedAtMs);
     if (!slowLog.isSlow(nowMs - arrivedAtMs)) return;
     slowLog.add(client, {
       name: statistics.of(meaning.used[0]).name,

@@ -49,7 +49,7 @@ const COMPARISONS = new Map<number, Extract<Guard, { type: 'revision' }>['is']>(
 ]);
 /** These depend on the order of a connection's commands, or change what its other callers would see. */
 const CONNECTION_COMMAND =
-  /^(multi|exec|discard|watch|unwatch|use|select|group|consistency|errors|reset|quit|auth|hello|session)$/;
+  /^(multi|exec|discard|watch|unwatch|use|select|group|consistency|errors|reset|quit|auth|hello|session|monitor)$/;
 
 type Word = Uint8Array | string | number | bigint;
 

@@ -27,6 +27,8 @@ import type { PieceExchange } from '../session/piece_exchange.ts';
 import { replicasWithKeys } from '../shards/shard_status.ts';
 import type { Shards } from '../shards/shards.ts';
 import { BigKeys } from '../traffic/big_keys.ts';
+import { LatencyMonitor, type SyncSource } from '../traffic/latency_monitor.ts';
+import { Monitors } from '../traffic/monitors.ts';
 import { Traffic } from '../traffic/traffic.ts';
 import type { VectorMemory } from '../vector_memory.ts';
 import { BackupSource } from './backup_source.ts';
@@ -56,6 +58,7 @@ export interface NodeView {
   readonly watches: KeyWatches;
   readonly pieces: PieceExchange;
   readonly peers: PubSubOptions['peers'];
+  readonly syncs: SyncSource;
   readonly port: () => number;
   /** The peer revision that every member is known to understand. */
   readonly commonRevision: () => number;
@@ -91,6 +94,8 @@ export class FrontDoor {
   readonly slowLog: SlowLog;
   readonly traffic: Traffic;
   readonly bigKeys: BigKeys;
+  readonly latency: LatencyMonitor;
+  readonly monitors: Monitors;
   readonly memory: ClientMemory;
   readonly backups: BackupSource;
   readonly feedWaits: FeedWaits;
@@ -125,7 +130,12 @@ export class FrontDoor {
     const { clock } = options;
     this.node = node;
     this.clock = clock;
-    this.limits = { ...(options.limits ?? DEFAULT_LIMITS), commonRevision: node.commonRevision };
+    this.monitors = new Monitors(options, (outlet) => this.memory.update(outlet));
+    this.limits = {
+      ...(options.limits ?? DEFAULT_LIMITS),
+      commonRevision: node.commonRevision,
+      tap: this.monitors,
+    };
     this.commands = options.commands ?? COMMAND_TABLE;
     this.users = new Users(first, clock);
     this.passwords = new Passwords(secretsOf(options));
@@ -139,6 +149,7 @@ export class FrontDoor {
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
     this.traffic = new Traffic(clock);
     this.bigKeys = new BigKeys(() => replicasWithKeys(node.shards), clock);
+    this.latency = new LatencyMonitor(clock, node.syncs);
     this.memory = new ClientMemory(node.vectorMemory, () => this.clients.values(), options);
     this.pubsub = new PubSub({
       ...options,
@@ -206,6 +217,7 @@ export class FrontDoor {
     for (const part of [
       this.cursorExchange,
       this.bigKeys,
+      this.latency,
       this.feedWaits,
       this.blocked,
       this.notifications,

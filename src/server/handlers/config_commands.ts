@@ -41,7 +41,7 @@ function integer(
   };
 }
 
-function settingsOf({ node, limits, slowLog, notifications }: FrontDoor): Map<string, Setting> {
+function settingsOf({ node, limits, slowLog, latency, notifications }: FrontDoor): Map<string, Setting> {
   const { connections, options } = node;
   const { logging } = options;
   const settings = new Map(
@@ -64,6 +64,9 @@ function settingsOf({ node, limits, slowLog, notifications }: FrontDoor): Map<st
       },
       'slowlog-log-slower-than': integer(Math.round(1000 * slowLog.slowMs), [-1, 2 ** 40], (microseconds) => {
         slowLog.slowMs = microseconds / 1000;
+      }),
+      'latency-monitor-threshold': integer(latency.thresholdMs, [0, 2 ** 40], (ms) => {
+        latency.thresholdMs = ms;
       }),
       'slowlog-max-len': integer(slowLog.entriesMax, [0, SLOW_ENTRIES_MAX], (entries) => {
         slowLog.entriesMax = entries;

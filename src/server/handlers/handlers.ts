@@ -9,6 +9,7 @@ import { clientTracking, TRACKING_HANDLERS } from '../changes/tracking_commands.
 import type { Handler, TaskHandler } from '../front/front_door.ts';
 import { PUBSUB_TASKS } from '../pubsub/pubsub_tasks.ts';
 import { SHARD_HANDLERS, SHARD_TASKS } from '../shards/commands/shard_commands.ts';
+import { LATENCY_HANDLERS } from '../traffic/latency_commands.ts';
 import { TRAFFIC_HANDLERS, trafficBigKeys } from '../traffic/traffic_commands.ts';
 import { CLIENT_HANDLERS, SYNTAX_ERROR } from './client_commands.ts';
 import { CLUSTER_HANDLERS } from './cluster_commands.ts';
@@ -26,6 +27,7 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
   ...CLUSTER_HANDLERS,
   ...SHARD_HANDLERS,
   ...USER_HANDLERS,
+  ...LATENCY_HANDLERS,
   ...TRAFFIC_HANDLERS,
   info,
   role,
@@ -68,6 +70,7 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   ...FUNCTION_TASKS,
   'client|tracking': clientTracking,
   'traffic|bigkeys': trafficBigKeys,
+  monitor: (_none, client, { monitors, clients }, done) => done(monitors.add(client, clients.get(client))),
   hello,
   auth,
   'backup|open': (_none, client, { backups }, done) => backups.open(client, done),

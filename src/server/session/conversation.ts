@@ -71,6 +71,7 @@ export class Conversation {
   onClosed(): void {
     this.#renewal.stop();
     this.#door.tracking.turnOff(this.#client);
+    this.#door.monitors.remove(this.#client);
   }
 
   /** Memory of the watched and tracked keys, and of queued commands. */
@@ -124,6 +125,7 @@ export class Conversation {
     const inMode =
       client.isSubscribed && client.protocol === 2 ? replyWhileSubscribed(command, used[0].name) : null;
     if (inMode !== null) return inMode;
+    if (this.#door.monitors.isOn) this.#door.monitors.onCommand(client, command);
     switch (command.verb) {
       case 'multi':
         return this.#queue().open(client.parser.bucket);
@@ -380,6 +382,7 @@ export class Conversation {
     client.followsMoved = false;
     this.#door.pubsub.subscriptions.removeAll(client.subscriber);
     this.#door.tracking.turnOff(client);
+    this.#door.monitors.remove(client);
     client.logIn(null, this.#door.users);
     return { type: 'simple', text: 'RESET' };
   }

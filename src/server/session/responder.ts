@@ -38,7 +38,7 @@ export class Responder {
    * @param ms How long the batch took.
    */
   answer(batch: PendingBatch, results: readonly Result[], retry: RetryAdvice, ms: number): Uint8Array[] {
-    const { counts: totals, slowLog, traffic } = this.#door;
+    const { counts: totals, slowLog, latency, traffic } = this.#door;
     const answers: Uint8Array[] = [];
     let output = answers;
     let next = 0;
@@ -72,16 +72,18 @@ export class Responder {
       if (pieces !== null) output = this.#sender.add(pieces, slot.protocol);
     }
     totals.commands += answered;
-    if (slowLog.isSlow(ms)) this.#logSlow(batch, answered, ms);
+    if (slowLog.isSlow(ms) || latency.isSpike(ms)) this.#logSlow(batch, answered, ms);
     batch.removeAnswered(answered, next, longest);
     return answers;
   }
 
   #logSlow({ slots }: PendingBatch, commands: number, ms: number): void {
     const { command, counts, request } = slots.find((slot) => slot.request !== null) ?? slots[commands - 1];
-    const { slowLog, node } = this.#door;
+    const { slowLog, latency, node } = this.#door;
     const spansShards = request !== null && node.shards.scripts.seen.has(request);
-    if (command.verb !== 'ask' || command.waitMs === 0)
+    if (command.verb === 'ask' && command.waitMs > 0) return;
+    latency.add('command', ms);
+    if (slowLog.isSlow(ms))
       slowLog.add(this.#client, { name: counts.name, request, commands, ms, spansShards });
   }
 }

@@ -12,7 +12,7 @@ import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
 const EXCUSED: Readonly<Record<string, RegExp>> = {
   'no seed sends it: it is a fixed text': / HELP$|^(COMMAND|MODULE LIST|ACL (CAT|GENPASS))$/,
   'no seed sends it: it only reports, and the tests of the server have it':
-    /^(CONFIG GET|SLOWLOG LEN|TRAFFIC .*|OBJECT FREQ|CLIENT INFO|CLUSTER (SHARDS|MYSHARDID|REPLICAS)|ACL (GETUSER|USERS|DRYRUN)|SHARD (LIST|STATUS)|SENTINEL|PUBSUB .*)$/,
+    /^(CONFIG GET|SLOWLOG LEN|MONITOR|(TRAFFIC|LATENCY) .*|OBJECT FREQ|CLIENT INFO|CLUSTER (SHARDS|MYSHARDID|REPLICAS)|ACL (GETUSER|USERS|DRYRUN)|SHARD (LIST|STATUS)|SENTINEL|PUBSUB .*)$/,
   'no seed sends it: it changes nothing that is stored, and the tests of the server have it':
     /^(SLOWLOG RESET|CLIENT (NO-EVICT|NO-TOUCH|UNBLOCK)|[PS]?UNSUBSCRIBE)$/,
   'the audited clients send it themselves': /^(ERRORS|HELLO|SESSION|CLIENT SETNAME|USE|CONSISTENCY|AUTH)$/,

@@ -66,7 +66,7 @@ const NOT_UPGRADED: Problem = {
   code: ErrorCode.UNAVAILABLE,
   message: 'the proxy needs a later version: upgrade all nodes first',
 };
-const NOT_RELAYED = /^(hello|auth|backup\|.*)$/;
+const NOT_RELAYED = /^(hello|auth|monitor|backup\|.*)$/;
 /** A retry that is refused in these ways may have been allowed before. */
 const CHANGEABLE_REFUSAL = new RegExp(`^(NOPERM |NOAUTH |NOSCRIPT |ERR ${NO_FUNCTION})`);
 const NO_PIECES = { add: (): Uint8Array[] => [] };
