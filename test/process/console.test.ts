@@ -1,5 +1,7 @@
 /** Drives `top` and `cli` as a user would. The tests share one node, and the last test grows it into a cluster. */
-import { spawnSync } from 'node:child_process';
+
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -97,6 +99,19 @@ describe('without a terminal', PATIENT, () => {
     expect(cli(...once, 'SET', 'k', '\ufffd')).toEqual([2, expect.stringContaining('not UTF-8')]);
   });
 
+  it('cli prints messages until its connection ends, and then fails', async () => {
+    const child = spawn(process.execPath, [...PROGRAM, 'cli', address, 'PSUBSCRIBE', 'news.*']);
+    onTestFinished(() => void child.kill());
+    let output = '';
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', (bytes) => (output += bytes));
+    await expect.poll(() => output, { timeout: 60_000 }).toBe('psubscribe\nnews.*\n1\n');
+    await client.command('PUBLISH', 'news.a', 'hello');
+    await expect.poll(() => output, { timeout: 60_000 }).toContain('pmessage\nnews.*\nnews.a\nhello\n');
+    await client.command('CLIENT', 'KILL', 'TYPE', 'pubsub');
+    expect(await once(child, 'close')).toEqual([1, null]);
+    expect(output).toContain('messages may have been missed');
+  });
+
   it('top says that it needs a terminal', async () => {
     expect(await cluster.run('top', address)).toContain('top needs a terminal');
   });
@@ -159,6 +174,32 @@ describe.skipIf(!HAS_PTY)('in a terminal', PATIENT, () => {
     await cli.type('\x04');
     expect(await cli.exited).toBe(0);
     expect(readFileSync(history, 'utf8')).toContain('890}\ngetrev k\n');
+  });
+
+  it('cli subscribes and monitors as its user, until Ctrl-C', async () => {
+    await client.command('ACL', 'SETUSER', 'listener', 'on', '>pw', '+@all', '~*', '&news');
+    const cli = open(['cli'], { ENVELOPEDB_HISTORY: '' });
+    await cli.shows('[default]>');
+    await cli.type('MONITOR\r', /^OK/m);
+    await client.command('ECHO', 'watched');
+    await cli.shows('"ECHO" "watched"');
+    await cli.type('\x03', /watched.*\[default\]> /s);
+    await cli.type('AUTH listener pw\rSSUBSCRIBE other\rSUBSCRIBE news\r', 'NOPERM', '3) (integer) 1');
+    await client.command('PUBLISH', 'news', 'hello');
+    await cli.shows('3) "hello"');
+    await cli.type('\x04');
+    expect(await cli.exited).toBe(0);
+    await client.command('ACL', 'DELUSER', 'listener');
+  });
+
+  it('top shows hot keys and big keys', async () => {
+    await client.set('the-big-one', 'v'.repeat(50_000));
+    await Promise.all(Array.from({ length: 2000 }, () => client.get('the-hot-one')));
+    const top = open(['top', '--interval-ms', '100']);
+    await top.shows('7 Hot');
+    await top.type('7', /KEY *\n\S+ +0 +default +the-hot-one/);
+    await top.type('b', /KEY *\n49KiB +string +default +the-big-one/);
+    await client.delete('the-big-one');
   });
 
   it('cli groups its help, and prints a search and its settings compactly', async () => {

@@ -117,8 +117,8 @@ it('metrics and INFO cover the replicas of shards', async () => {
 it.skipIf(!HAS_PTY)('top shows the shards, and keys and changes of all of them', async () => {
   const top = new ConsoleTerminal(['top', `${HOST}:${port}`, '--interval-ms', '100']);
   onTestFinished(() => top.stop());
-  await top.shows('4/4 up', '7 Shards');
-  await top.type('7', /4 shards, settled/, /12288 +12288-16383 +\d +\d,\d,\d/, /4\/4 up, leader \d/);
+  await top.shows('4/4 leader', '8 Shards');
+  await top.type('8', /4 shards, settled/, /12288 +12288-16383 +\d +\d,\d,\d/, /4\/4 leader \d/);
   await top.type('2', 'default');
   await top.type('\x1b[C', 'io:', '{t}a');
   await top.type('3', 'default: live');

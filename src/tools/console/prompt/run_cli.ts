@@ -1,9 +1,11 @@
 /** `envelopedb cli`: sends the command in its arguments, or typed or piped lines, to a node and prints the replies. */
+
 import { once } from 'node:events';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import type { Address } from '../../../base/address.ts';
 import { toError } from '../../../base/errors.ts';
+import type { ClientReply } from '../../../client/reply_reader.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import { escapeText } from '../escape.ts';
@@ -102,20 +104,23 @@ async function runWords(
   const { isTTY, columns } = process.stdout;
   const width = columns || COLUMNS;
   const verb = keywordOf(words[0]);
+  const show = async (reply: ClientReply): Promise<void> => {
+    if (reply.type === 'error') fail(reply.text);
+    else
+      await print(
+        isTTY ? `${formatterOf(words, session.queued)(reply, width).join('\n')}\n` : rawReply(reply),
+      );
+  };
   if (verb === 'QUIT' || verb === 'EXIT') return 'quit';
   if (verb === 'HELP') {
     const topic = keywordOf(words[1]);
     const lines = topic === '' && isTTY ? overview(width) : help(topic);
     if (lines === null) fail(`unknown command '${topic}'; HELP lists them all`);
     else await print(`${lines.join('\n')}\n`);
-  } else if (words.length > 0) {
-    const reply = await session.send(words);
-    if (reply.type === 'error') fail(reply.text);
-    else
-      await print(
-        isTTY ? `${formatterOf(words, session.queued)(reply, width).join('\n')}\n` : rawReply(reply),
-      );
-  }
+  } else if (session.listensTo(words)) {
+    if (isTTY) warn('Listening; Ctrl-C stops.');
+    for await (const reply of session.listen(words)) await show(reply);
+  } else if (words.length > 0) await show(await session.send(words));
   return 'continue';
 }
 

@@ -12,6 +12,7 @@ import type { AccessOptions } from '../../../client/seams.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { parseDatabase } from '../../../protocol/databases.ts';
 import { escapeText } from '../escape.ts';
+import { listen } from './listen.ts';
 
 export type Words = readonly Uint8Array[];
 const DEFAULT = 'default';
@@ -38,6 +39,7 @@ export class Session {
   #transaction: 'none' | 'watch' | 'multi' | 'aborted' = 'none';
   /** Commands queued by MULTI. They change the session's state only if EXEC succeeds. */
   #queued: Words[] = [];
+  #listening: AbortController | null = null;
 
   constructor(
     address: Address,
@@ -103,11 +105,40 @@ export class Session {
     if (this.#transaction !== 'none') this.disconnect();
   }
 
+  /** Whether the command is for `listen`. Inside MULTI the node refuses these itself. */
+  listensTo(words: Words): boolean {
+    const isOutside = this.#transaction === 'none' || this.#transaction === 'watch';
+    return isOutside && /^([PS]?SUBSCRIBE|MONITOR)$/.test(keywordOf(words[0]));
+  }
+
+  /** Yields replies and messages until `stopListening`. @throws ClientError if the connection ends. */
+  async *listen(command: Words): AsyncGenerator<ClientReply> {
+    this.#listening = new AbortController();
+    const { signal } = this.#listening;
+    try {
+      yield* listen({
+        address: this.#address,
+        transport: this.#transport,
+        login: this.#login,
+        command,
+        signal,
+      });
+    } finally {
+      this.#listening = null;
+    }
+  }
+
+  /** Returns false if the session was not listening. */
+  stopListening(): boolean {
+    this.#listening?.abort();
+    return this.#listening !== null;
+  }
+
   /** @throws ClientError if the node gave no answer. */
   async send(words: Words): Promise<ClientReply> {
     // The prompt reads one reply for each command. Inside MULTI the node refuses these itself.
-    if (this.#transaction !== 'multi' && /^[PS]?(UN)?SUBSCRIBE$/.test(keywordOf(words[0])))
-      return { type: 'error', text: 'not sent: the prompt cannot receive messages; use redis-cli' };
+    if (this.#transaction !== 'multi' && /^[PS]?UNSUBSCRIBE$/.test(keywordOf(words[0])))
+      return { type: 'error', text: 'not sent: there is no subscription; Ctrl-C ends one' };
     if (this.#client !== null) {
       const reply = await this.#exchange(this.#client, words);
       if (reply !== null) return reply;

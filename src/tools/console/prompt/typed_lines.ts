@@ -48,12 +48,13 @@ export async function* typedLines(session: Session, history: History): AsyncGene
   editor.on('line', () => pending++);
   editor.on('close', () => {
     isClosed = true;
+    session.stopListening();
   });
   editor.on('SIGCONT', showPrompt);
   editor.on('SIGINT', () => {
     if (pending > 0) {
       cancelled = pending;
-      session.disconnect();
+      if (!session.stopListening()) session.disconnect();
     } else if (editor.line === '') editor.close();
     else for (const name of ['e', 'u']) editor.write(null, { ctrl: true, name });
   });

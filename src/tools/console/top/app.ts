@@ -1,4 +1,5 @@
 /** The frame around the screens: tabs, questions, the status line and the help line. Drawing never waits for a node. */
+
 import { toError } from '../../../base/errors.ts';
 import { ClientError } from '../../../client/client_error.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
@@ -6,6 +7,7 @@ import type { Display, DisplayEvents } from './display.ts';
 import { FeedScreen } from './feed_screen.ts';
 import { HealthScreen } from './health_screen.ts';
 import { HelpPage } from './help_page.ts';
+import { HotScreen } from './hot_screen.ts';
 import { InputField } from './input_field.ts';
 import { KeysScreen } from './keys_screen.ts';
 import { fitCells, type Line, paragraph, type Size, type Span, span } from './layout.ts';
@@ -27,7 +29,7 @@ const FRAME_MS = 20;
 const MESSAGE_ROWS_MAX = 4;
 /** In a narrower terminal only the open tab shows its title. */
 const TITLES_WIDTH_MIN = 80;
-/** Seven titles need this width to keep their margins. */
+/** The titles need this width to keep their margins. */
 const MARGINS_WIDTH_MIN = 92;
 const COMMON_KEYS = '  ? help  q quit';
 
@@ -53,6 +55,7 @@ export class App implements Ui, DisplayEvents {
       new MembersScreen(cluster, this),
       new SlowScreen(cluster, this),
       new VectorsScreen(cluster),
+      new HotScreen(cluster),
       new ShardsScreen(cluster),
     ];
   }
@@ -151,7 +154,7 @@ export class App implements Ui, DisplayEvents {
   #tabs(): Span[] {
     const { width } = this.#display.size;
     const isWide = width >= TITLES_WIDTH_MIN;
-    const margin = this.#cluster.hasShards && width < MARGINS_WIDTH_MIN ? '' : ' ';
+    const margin = width < MARGINS_WIDTH_MIN ? '' : ' ';
     return this.#screens.map((screen, at) => {
       if (screen === this.#screen) return span(` ${at + 1} ${screen.title} `, 'selected');
       return span(isWide ? ` ${at + 1} ${screen.title}${margin}` : ` ${at + 1} `);
@@ -166,7 +169,8 @@ export class App implements Ui, DisplayEvents {
     const tabs = this.#tabs();
     const room = tabs.reduce((rest, { text }) => rest - text.length, width);
     const noLeader = this.#cluster.hasShards ? 'no leader' : 'no leader seen';
-    const summary = `${up}/${total} up, ${leader === undefined ? noLeader : `leader ${leader.id}`}`;
+    const whole = `${up}/${total} up, ${leader === undefined ? noLeader : `leader ${leader.id}`}`;
+    const summary = whole.length < room ? whole : whole.replace(' up,', '');
     return [...tabs, span(summary.padStart(room), up === total && leader !== undefined ? 'good' : 'bad')];
   }
 

@@ -43,7 +43,7 @@ export class ClusterMonitor {
 
   /** The digits that choose a screen. */
   get screenKeys(): string {
-    return this.hasShards ? '1-7' : '1-6';
+    return this.hasShards ? '1-8' : '1-7';
   }
 
   lagOf(node: NodeMonitor): number {
