@@ -81,6 +81,11 @@ export class Rights {
   check(command: ClientCommand, used: readonly FoundCommand[]): Denial | null {
     if (command.verb === 'invalid') return null;
     if (this.#mayAll && command.verb !== 'publish' && command.verb !== 'task') return null;
+    return this.#checkRules(command, used);
+  }
+
+  /** Apart from `check`, which every command passes and V8 inlines only while it is short. */
+  #checkRules(command: ClientCommand, used: readonly FoundCommand[]): Denial | null {
     for (const found of used)
       if (!this.#mayRun(found, namedArgument(command))) return { reason: 'command', object: found.name };
     if (command.verb === 'use') return this.#checkBucket(command.bucket);

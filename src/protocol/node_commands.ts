@@ -226,8 +226,8 @@ export const NODE_COMMANDS = commandsOnly({
       HISTORY: immediateCommand('latency|history', ADMIN, 1),
       GRAPH: immediateCommand('latency|graph', ADMIN, 1),
       DOCTOR: immediateCommand('latency|doctor', ADMIN),
-      RESET: immediateCommand('latency|reset', ADMIN, 0, ANY),
-      HISTOGRAM: immediateCommand('latency|histogram', ADMIN, 0, ANY),
+      RESET: immediateCommand('latency|reset', ADMIN, 0, PATTERNS_MAX),
+      HISTOGRAM: immediateCommand('latency|histogram', ADMIN, 0, PATTERNS_MAX),
     }),
   },
   TRAFFIC: {

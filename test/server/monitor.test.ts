@@ -104,7 +104,7 @@ describe('MONITOR', () => {
     const isListed = (): boolean => client.ask('CLIENT LIST').includes('cmd=monitor');
     expect(isListed()).toBe(true);
     for (let round = 0; round < 30 && isListed(); round++)
-      client.pipeline(...Array(100).fill(['ECHO', new Uint8Array(1024)]));
+      client.raw.ask(`EXISTS ${'\0'.repeat(1024)}\n`.repeat(100), 20);
     expect(isListed()).toBe(false);
   });
 });

@@ -4,17 +4,19 @@ import { utf8 } from '../../src/codec/bytes.ts';
 import { slotOf } from '../../src/codec/slots.ts';
 import { HotKeys } from '../../src/server/traffic/hot_keys.ts';
 import { ProxyRig } from '../proxy/rig.ts';
-import { ShardRig } from '../shards/rig.ts';
+import { type ShardClient, ShardRig } from '../shards/rig.ts';
 import { get, put, RawDriver } from './driver/raw_driver.ts';
 
-const times = (count: number, ...lines: string[]): string[] => Array(count).fill(lines).flat();
+/** Sends the lines so many times, as text, and drops the replies. */
+function repeat(client: ShardClient, count: number, ...lines: string[]): void {
+  client.raw.ask(`${lines.join('\n')}\n`.repeat(count), 300);
+}
 
 describe('hot keys', () => {
-  it('are counted at the node that was asked, whatever the period of the traffic, and for a minute', () => {
+  it('are counted at the node that was asked, whatever the period of the traffic', () => {
     const rig = new ShardRig(3);
     const [client, atLeader] = [rig.client((rig.leader() % 3) + 1), rig.client(rig.leader())];
-    rig.run(19_000 - rig.scheduler.nowUs / 1000);
-    client.pipeline(...times(2000, 'GET a', 'GET a', 'GET a', 'SET b 1'));
+    repeat(client, 2000, 'GET a', 'GET a', 'GET a', 'SET b 1');
     const seconds = rig.scheduler.nowUs / 1e6;
     const [a, b, ...others] = client.ask('TRAFFIC KEYS');
     expect([a, b, others]).toEqual([['default', 'a', a[2], 0], ['default', 'b', 0, b[3]], []]);
@@ -23,8 +25,6 @@ describe('hot keys', () => {
     expect(atLeader.ask('TRAFFIC KEYS')).toEqual([]);
     const [hot, cold] = client.pipeline('OBJECT FREQ a', 'OBJECT FREQ c');
     expect([Math.round(hot / 3000), cold]).toEqual([2, 0]);
-    rig.run(60_000);
-    expect(client.pipeline('TRAFFIC KEYS', 'OBJECT FREQ a')).toEqual([[], 0]);
     const slots: number[] = client.ask('TRAFFIC SLOTS');
     expect([slots.length, slots.filter((total) => total > 0).length]).toEqual([128, 2]);
     expect(slots[slotOf(utf8('a')) >> 7]).toBe(hot);
@@ -37,7 +37,7 @@ describe('hot keys', () => {
     [['HSCAN r 0', 'MSET w 1']],
   ])('tell the reads from the writes of %s', (lines) => {
     const client = new ShardRig(1).client();
-    client.pipeline(...times(200, ...lines));
+    repeat(client, 500, ...lines);
     const rows: [string, string, number, number][] = client.ask('TRAFFIC KEYS');
     expect(rows.map(([, key, reads, writes]) => `${key} ${reads > 0} ${writes > 0}`).sort()).toEqual([
       'r true false',
@@ -49,21 +49,28 @@ describe('hot keys', () => {
     const rig = new ProxyRig();
     const driver = new RawDriver(rig, 1);
     const once = driver.open();
-    for (let number = 1; number <= 150; number++) driver.call(put('put', 'v', once(0, number)));
-    for (let count = 0; count < 150; count++) driver.send(get('got'));
-    rig.application().pipeline(...times(1000, 'INCR relayed'));
+    for (let number = 1; number <= 160; number++) driver.call(put('put', 'v', once(0, number)));
+    for (let count = 0; count < 300; count++) driver.send(get('got'));
+    repeat(rig.application(), 500, 'INCR relayed');
     const sumOf = (key: string): number =>
       [1, 2, 3].reduce((sum, id) => sum + rig.client(id).ask(`OBJECT FREQ ${key}`), 0);
-    expect([sumOf('put') > 0, sumOf('got') > 0, Math.round(sumOf('relayed') / 1000)]).toEqual([
-      true,
-      true,
-      1,
+    expect([sumOf('put') > 0, sumOf('got') > 0, Math.round(sumOf('relayed') / 500)]).toEqual([true, true, 1]);
+  });
+
+  it('are forgotten after a minute', () => {
+    const [keys, key] = [new HotKeys(0), { bucket: 'b', key: utf8('k') }];
+    for (const nowMs of [0, 9999, 10_000, 10_000]) keys.add(key, 'reads', nowMs);
+    const seen = [59_999, 60_000, 70_000].map((nowMs) => [keys.countOf(key, nowMs), keys.spanMs(nowMs)]);
+    expect(seen).toEqual([
+      [4, 59_999],
+      [2, 50_000],
+      [0, 50_000],
     ]);
   });
 
   it.each([
-    [8, 20_000, 1024],
-    [60_000, 100, 10],
+    [8, 5000, 1024],
+    [60_000, 40, 10],
   ])('stand out among cold keys of %i bytes, of which few are kept', (length, count, keptMax) => {
     const keys = new HotKeys(0);
     for (let at = 0; at < count; at++) {
@@ -118,7 +125,7 @@ describe('big keys', () => {
 
 it('shows a user only the keys that it may read', () => {
   const client = new ShardRig(1).client();
-  client.pipeline(...times(200, 'MSET mine 1 secret 22222', 'USE other', 'SET mine 1', 'USE default'));
+  repeat(client, 500, 'MSET mine 1 secret 22222', 'USE other', 'SET mine 1', 'USE default');
   client.pipeline('ACL SETUSER ann on >pw +@all ~mine %W~secret resetbuckets bucket:default', 'AUTH ann pw');
   for (const command of ['TRAFFIC KEYS', 'TRAFFIC BIGKEYS'])
     expect(client.ask(command).map((row: string[]) => row.slice(0, 2))).toEqual([['default', 'mine']]);

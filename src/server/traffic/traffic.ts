@@ -12,7 +12,7 @@ import type { Result } from '../../kv/requests/result.ts';
 import { HotKeys, type Use } from './hot_keys.ts';
 
 /** On average one request in this many is sampled. */
-const GAP_MEAN = 32;
+const GAP_MEAN = 64;
 const SLOT_RANGES = 128;
 /** These bound the work for one sampled request. */
 const KEYS_MAX = 1024;
