@@ -3,10 +3,11 @@ import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { Draft } from '../../sim/model/database.ts';
 import { Generator } from '../../sim/model/generator.ts';
+import { bytesOf, textOf } from '../../sim/model/reply.ts';
 import { commandsIn } from '../../sim/model/request.ts';
 import { FAMILIES } from '../../sim/model/table.ts';
 import { leafCommands } from '../../src/access/command_rules.ts';
-import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { utf8 } from '../../src/codec/bytes.ts';
 import { COMMAND_TABLE, COMMANDS, type Verb } from '../../src/kinds/index.ts';
 import { isPoint, isWrite, keysOf } from '../../src/kv/requests/operation.ts';
 import { ask } from '../../src/protocol/command.ts';
@@ -55,7 +56,7 @@ describe('the command table', () => {
       const drawn = Array.from({ length: 200 }, () => commandsIn(generator.request('store').action));
       for (const [verb, ...args] of drawn.flat()) {
         const { access, keys } = COMMANDS[verb as Verb];
-        const command = makeCommand(utf8(verb), args.map(utf8), CONTEXT);
+        const command = makeCommand(utf8(verb), args.map(bytesOf), CONTEXT);
         if (command.verb !== 'ask') throw new Error(`${verb} ${args} is no request`);
         const { request } = command;
         const told = {
@@ -66,7 +67,7 @@ describe('the command table', () => {
           all: args,
           pairs: args.filter((_word, at) => at % 2 === 0),
         }[keys as string];
-        const named = !isPoint(request) ? [] : keysOf(request).map(({ key }) => fromUtf8(key));
+        const named = !isPoint(request) ? [] : keysOf(request).map(({ key }) => textOf(key));
         expect([verb, access, new Set(told)]).toEqual([
           verb,
           isWrite(request) ? 'write' : 'read',
