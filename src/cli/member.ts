@@ -14,6 +14,8 @@ export interface MemberCommand {
   /** host:port of any node of the group. */
   readonly node: string;
   readonly access?: AccessOptions;
+  /** For `list`. */
+  readonly showsVersions?: boolean;
 }
 
 const ACTIONS: Readonly<
@@ -27,7 +29,8 @@ const ACTIONS: Readonly<
 };
 
 /** Returns the text to print. */
-export async function runMember({ action, which, node, access }: MemberCommand): Promise<string> {
+export async function runMember(command: MemberCommand): Promise<string> {
+  const { action, which, node, access, showsVersions } = command;
   const spec = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
   if (spec === undefined) {
     const known = [...Object.keys(ACTIONS), 'drain', 'can-stop'].join(', ');
@@ -46,9 +49,16 @@ export async function runMember({ action, which, node, access }: MemberCommand):
     switch (reply.type) {
       case 'error':
         throw new EnvelopeError('REPLY', reply.text.replace(/^ERR /, ''));
-      case 'bulk':
-        await warnOfUnreachable(client);
-        return table(textOf(reply));
+      case 'bulk': {
+        const rows = textOf(reply)
+          .split('\r\n')
+          .filter((line) => line !== '');
+        const info = await client.command('INFO');
+        warnOfUnreachable(textOf(info));
+        if (showsVersions !== true) return joinLines(['NODE ADDRESS ROLE', ...rows]);
+        if (info.type === 'error') throw new EnvelopeError('REPLY', info.text.replace(/^ERR /, ''));
+        return tableWithVersions(rows, textOf(info));
+      }
       case 'integer':
         if (action === 'add' && (await isVoter(client, reply.value))) {
           return `node ${reply.value} is a voter already\n`;
@@ -68,14 +78,29 @@ async function isVoter(client: Client, id: number): Promise<boolean> {
   return new RegExp(`^${id} \\S+ voter`, 'm').test(text);
 }
 
-function table(text: string): string {
-  const rows = text.split('\r\n').filter((line) => line !== '');
-  return ['NODE ADDRESS ROLE', ...rows].map((row) => `${row}\n`).join('');
+function joinLines(lines: readonly string[]): string {
+  return lines.map((line) => `${line}\n`).join('');
+}
+
+/** The role stays last, because it may have two words. */
+function tableWithVersions(rows: readonly string[], info: string): string {
+  const field = (name: string): string | undefined => new RegExp(`^${name}:(.*)`, 'm').exec(info)?.[1];
+  const upgrade = field('upgrade');
+  if (upgrade === undefined)
+    throw new EnvelopeError('REPLY', 'this node runs version 0.1.0: ask an upgraded one with --node');
+  const columns = ['versions', 'peer_revisions'].map(
+    (name) => new Map((field(name) ?? '').split(' ').map((pair) => pair.split('=') as [string, string])),
+  );
+  const lines = rows.map((row) => {
+    const [id, address, ...role] = row.split(' ');
+    return [id, address, ...columns.map((column) => column.get(id) ?? 'unknown'), ...role].join(' ');
+  });
+  return joinLines(['NODE ADDRESS VERSION REVISION ROLE', ...lines, `upgrade: ${upgrade}`]);
 }
 
 /** Warns on standard error, because programs parse the table on standard output. */
-async function warnOfUnreachable(client: Client): Promise<void> {
-  for (const line of textOf(await client.command('INFO')).split('\r\n')) {
+function warnOfUnreachable(info: string): void {
+  for (const line of info.split('\r\n')) {
     const problem = /^problem_\d+:(peer-unreachable .*)$/.exec(line)?.[1];
     if (problem !== undefined) process.stderr.write(`${problem}\n`);
   }

@@ -41,6 +41,10 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
     ],
     options: {
       ...CLUSTER_FLAGS,
+      versions: {
+        type: 'flag',
+        description: "With list: show each node's version, and whether an upgrade is complete",
+      },
       cancel: { type: 'flag', description: 'With drain: let the node have replicas again' },
       'no-wait': { type: 'flag', description: 'With drain: return once the cluster has recorded the change' },
       'wait-ms': ms(0, 0, DAY_MS, 'With can-stop: how long to wait until the node may be stopped'),
@@ -49,13 +53,15 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       const options = { ...shardOptionsOf(values), cancels: values.cancel === true };
       const waitMs = Number(values['wait-ms']);
       if (waitMs > 0 && action !== 'can-stop') throw new UsageError('only can-stop takes --wait-ms');
+      const showsVersions = values.versions === true;
+      if (showsVersions && action !== 'list') throw new UsageError('only list takes --versions');
       if (action === 'drain') {
         if (which === null) throw new UsageError('member drain: ID is missing');
         process.stdout.write(await runDrain(which, options));
       } else if (options.cancels || !options.waits)
         throw new UsageError('only drain takes --cancel and --no-wait');
       else if (action === 'can-stop') await runCanStop(which, { ...options, waitMs });
-      else process.stdout.write(await runMember({ action, which, ...options }));
+      else process.stdout.write(await runMember({ action, which, showsVersions, ...options }));
     },
   },
   {

@@ -62,7 +62,7 @@ export interface NodeOptions {
   /** Default: the cryptography of Node.js. */
   readonly secrets?: Secrets;
   readonly security?: SecurityOptions;
-  /** The product's version, for INFO. */
+  /** The product's version, for INFO here and at the peers. */
   readonly version?: string;
   /** Returns the resource usage of the process, which INFO reports. */
   readonly processUsage?: () => Readonly<

@@ -8,6 +8,7 @@ import { SERVING_LAG_MAX } from '../replica/replica.ts';
 import type { DiskMonitor } from './disk/disk_monitor.ts';
 import type { FrontDoor } from './front/front_door.ts';
 import type { HostedGroup } from './hosted_group.ts';
+import { versionFields } from './peers/member_versions.ts';
 import { describeProblem, type LoggedProblem } from './peers/ongoing_problems.ts';
 import type { Peers } from './peers/peers.ts';
 import { hostedGroups, shardInfo } from './shards/shard_status.ts';
@@ -123,6 +124,9 @@ export function nodeStatus(
     }),
     client_memory_bytes: memory.bytes,
     client_memory_bytes_max: memory.bytesMax,
+    peer_revision: peers.revision,
+    common_peer_revision: peers.commonRevision(),
+    ...versionFields(peers.memberVersions()),
     ...shardInfo(node.shards),
   };
 }

@@ -119,12 +119,12 @@ describe.skipIf(!isUsable(toolchain))('the Go driver', () => {
       const proxy = join(directory, 'proxy');
       const versions = join(proxy, MODULE, '@v');
       mkdirSync(versions, { recursive: true });
-      writeFileSync(join(versions, 'v0.1.0.info'), '{"Version":"v0.1.0"}');
-      cpSync(join(MODULE_DIRECTORY, 'go.mod'), join(versions, 'v0.1.0.mod'));
-      const zip = [`--prefix=${MODULE}@v0.1.0/`, `--output=${join(versions, 'v0.1.0.zip')}`];
+      writeFileSync(join(versions, 'v1.0.0.info'), '{"Version":"v1.0.0"}');
+      cpSync(join(MODULE_DIRECTORY, 'go.mod'), join(versions, 'v1.0.0.mod'));
+      const zip = [`--prefix=${MODULE}@v1.0.0/`, `--output=${join(versions, 'v1.0.0.zip')}`];
       const repository = await commitDriver(join(directory, 'repository'));
       await run('git', ['archive', ...zip, 'HEAD:clients/go', '.', ':!bench'], repository);
-      await expectToRun(blocks('go')[0], `go get ${MODULE}@v0.1.0`, {
+      await expectToRun(blocks('go')[0], `go get ${MODULE}@v1.0.0`, {
         GOPROXY: `${pathToFileURL(proxy).href},${dependencies}`,
       });
     });

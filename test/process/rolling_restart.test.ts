@@ -2,9 +2,11 @@
 
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
+import { version } from '../../src/cli/version.ts';
 import { type Client, ClientError } from '../../src/client/client.ts';
 import { reasonOf } from '../../src/client/error_reason.ts';
 import { connect } from '../../src/client/index.ts';
+import { PEER_REVISION } from '../../src/server/peers/peer_protocol.ts';
 import { itemsOf } from '../../src/tools/console/replies.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
@@ -222,6 +224,10 @@ describe('a rolling restart', () => {
         expect(await split(running.ports[0])).toContain('4 shards, settled');
         for (const [at, writer] of writers.entries()) expect(writer.acknowledged).toBeGreaterThan(before[at]);
       }
+      const rows = `(\\d \\S+ ${version()} ${PEER_REVISION} voter( leader)?\n){3}`;
+      await expect
+        .poll(() => running.member(running.ports[0], 'list', '--versions'), { timeout: 20_000 })
+        .toMatch(new RegExp(`^NODE ADDRESS VERSION REVISION ROLE\n${rows}upgrade: complete\n$`));
       for (const writer of writers) writer.stop();
       await Promise.all(done);
       expect(writers.flatMap((writer) => writer.failures)).toEqual([]);

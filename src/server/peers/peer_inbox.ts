@@ -47,7 +47,7 @@ export function deliverFrame(
       const pulse = decodePulse(frame.message);
       if (pulse !== null) shards.gossip.onPulse(from, pulse);
       shards.stopCheck.onMessage(from, frame.message);
-      shards.peers.onMessage(frame.message);
+      shards.peers.onMessage(from, frame.message);
       watches.onMessage(from, frame.message);
       pieces.onMessage(from, frame.message);
       const message = decodeSnapshotMessage(frame.message);

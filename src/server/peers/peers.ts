@@ -23,6 +23,7 @@ import { CommonRevision } from './common_revision.ts';
 import { clusterChecksum, describeClusterMismatch } from './founders.ts';
 import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
+import { decodeVersion, type MemberVersion, memberVersion } from './member_versions.ts';
 import { NodeMessage } from './node_messages.ts';
 import type { Refusal } from './peer_acceptor.ts';
 import { PeerLinks } from './peer_links.ts';
@@ -59,6 +60,8 @@ export class Peers {
   readonly #address: string;
   /** The address that each peer announced in its hello. */
   readonly #announcedAddresses = new Map<NodeId, string>();
+  /** The version that each peer announced last. */
+  readonly #versions = new Map<NodeId, string>();
   #hasStarted = false;
 
   /**
@@ -154,9 +157,20 @@ export class Peers {
     this.#common.review();
   }
 
-  /** Takes the revisions that a peer knows, and ignores messages of other types. @throws EnvelopeError `FORMAT` */
-  onMessage([type, rows, common = 0]: readonly unknown[]): void {
+  /** What this node has last heard of each member, itself included. */
+  memberVersions(): MemberVersion[] {
+    const { id: self, version = null } = this.#options;
+    return this.#firstGroup.replica.raft.configuration.members.map(({ id }) =>
+      id === self
+        ? { id, version, revision: this.revision }
+        : memberVersion(id, this.#versions.get(id) ?? null, this.lastPeerRevisionOf(id)),
+    );
+  }
+
+  /** Takes a peer's version and the revisions that it knows, and ignores messages of other types. @throws EnvelopeError `FORMAT` */
+  onMessage(from: NodeId, [type, rows, common = 0, version]: readonly unknown[]): void {
     if (type !== NodeMessage.Revisions) return;
+    this.#versions.set(from, decodeVersion(version));
     for (const [id, revision] of decodeList(rows).map(decodeList)) {
       const link = this.#links.get(decodeNumber(id));
       // A lower revision was heard before that member's upgrade.
@@ -170,7 +184,8 @@ export class Peers {
     const rows = [...this.#links].flatMap(([id, { main }]) =>
       id === to || main.lastRevision === null ? [] : [[id, main.lastRevision]],
     );
-    const message = [NodeMessage.Revisions, rows, this.#common.presumed];
+    const { version } = this.#options;
+    const message = [NodeMessage.Revisions, rows, this.#common.presumed, ...(version ? [version] : [])];
     this.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
   }
 
@@ -220,6 +235,7 @@ export class Peers {
     for (const [peer, link] of this.#links) {
       if (known.has(peer) || peer > lastId) continue;
       this.#links.delete(peer);
+      this.#versions.delete(peer);
       this.watch.remove(peer);
       link.close('at-once');
     }

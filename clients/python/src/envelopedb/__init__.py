@@ -1,7 +1,6 @@
 """The Python driver for EnvelopeDB. Start with `connect`, or for asyncio with `connect_async`."""
 
 from ._bucket import AsyncBucket
-from ._client import VERSION as __version__
 from ._client import AsyncClient, AsyncJsonBucket, connect_async
 from ._errors import Error, InvalidError, LockLostError, TimedOutError
 from ._lock import AsyncLock, AsyncObserver
@@ -9,6 +8,7 @@ from ._streams import AsyncFeed, AsyncScan
 from ._sync import Bucket, Client, Feed, JsonBucket, Lock, Observer, Scan, Transaction, connect
 from ._transaction import AsyncTransaction
 from ._values import Change, Check, Consistency, Data, Delete, Duration, Entry, Hit, Put, Stale
+from ._version import __version__
 
 __all__ = [
     "AsyncBucket",

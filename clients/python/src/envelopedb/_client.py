@@ -13,9 +13,8 @@ from ._runtime import Host, Runtime
 from ._streams import AsyncScan
 from ._url import parse_url, tls_context
 from ._values import UINT32_MAX, Consistency, Data, Duration, Entry, to_json, to_ms
+from ._version import __version__
 from .v1 import envelopedb_pb2 as pb
-
-VERSION = "0.1.0"
 
 T = TypeVar("T")
 
@@ -111,7 +110,7 @@ async def open_client(
     hello = pb.Hello(
         version=1, features=["shard-map"], user=url.user, password=url.password, client_name=name
     )
-    hello.library_name, hello.library_version = "envelopedb-python", VERSION
+    hello.library_name, hello.library_version = "envelopedb-python", __version__
     tls = None if url.tls is None else tls_context(url.tls)
     runtime = Runtime(Settings(url, tls, hello, timeout, idle_ms), start)
     try:

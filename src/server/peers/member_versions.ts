@@ -1,0 +1,44 @@
+/** Reports which version each member runs, and whether an upgrade is complete. Nothing but the status depends on it. */
+import { PeerRevision } from '../../base/peer_revision.ts';
+import type { NodeId } from '../../raft/message.ts';
+
+export interface MemberVersion {
+  readonly id: NodeId;
+  /** Null if the member has not been heard since this node started. */
+  readonly version: string | null;
+  readonly revision: number | null;
+}
+
+/** Every build that announces no version has this one. */
+const UNANNOUNCED = '0.1.0';
+const UNKNOWN = 'unknown';
+/** A version appears in INFO, where spaces and line ends separate fields. */
+const VERSION = /^[\w.+-]{1,64}$/;
+
+/** Reads the last field of `NodeMessage.Revisions`. */
+export function decodeVersion(field: unknown): string {
+  if (field === undefined) return UNANNOUNCED;
+  return typeof field === 'string' && VERSION.test(field) ? field : UNKNOWN;
+}
+
+/** A member from before revision 12 sends no `NodeMessage.Revisions`, so its revision shows its version. */
+export function memberVersion(id: NodeId, announced: string | null, revision: number | null): MemberVersion {
+  const isSilent = revision !== null && revision < PeerRevision.SecondVersions;
+  return { id, version: isSilent ? UNANNOUNCED : announced, revision };
+}
+
+export function versionFields(members: readonly MemberVersion[]): Record<string, string> {
+  const columns = (['version', 'revision'] as const).map((name) =>
+    members.map((one) => one[name] ?? UNKNOWN),
+  );
+  const [versions, revisions] = columns.map((column) =>
+    column.map((value, at) => `${members[at].id}=${value}`).join(' '),
+  );
+  const differ = columns.some((column) => new Set(column.filter((value) => value !== UNKNOWN)).size > 1);
+  const areKnown = members.length > 0 && !columns.flat().includes(UNKNOWN);
+  return {
+    versions,
+    peer_revisions: revisions,
+    upgrade: differ ? 'incomplete' : areKnown ? 'complete' : UNKNOWN,
+  };
+}
