@@ -136,6 +136,11 @@ describe('top', () => {
     fc.assert(property, SEEDED);
   });
 
+  it('gives wide characters two cells, and escapes those that join others', () => {
+    expect(['a│é', '日本한', 'Ａｱ', '😀☺', '𠀀'].map(widthOf)).toEqual([3, 6, 3, 3, 2]);
+    expect(fitCells('e\u0301', 9)).toBe('e\\xcc\\x81');
+  });
+
   it('measures traffic between two polls, but not across a restart', () => {
     const [before, after] = ['1=10,5=10,inf=10', '1=70,5=110,inf=110'];
     expect(trafficBetween(before, after, 500)).toEqual({ perSecond: 200, p50Ms: 1, p99Ms: 5 });

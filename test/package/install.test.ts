@@ -58,6 +58,12 @@ function install(name: string, from: string): string {
   return project;
 }
 
+/** The count includes the package itself. */
+function expectFewPackages(project: string): void {
+  const installed = run(project, 'npm', 'ls', '--all', '--parseable').trim().split('\n').slice(1);
+  expect(installed.length, installed.join('\n')).toBeLessThanOrEqual(28);
+}
+
 function expectDriverToRun(project: string): Promise<void> {
   return withNode((aimed) => {
     writeFileSync(join(project, 'driver.js'), aimed(DRIVER_EXAMPLES[0]));
@@ -99,6 +105,7 @@ describe('the package with install scripts blocked', () => {
       const simulate = "import('envelopedb/sim').then(({ runSeed }) => console.log(typeof runSeed))";
       expect(run(project, 'node', '--eval', simulate)).toBe('function\n');
       expect(run(project, 'node_modules/.bin/envelopedb', 'sim', '--help')).toContain('npx envelopedb sim');
+      expectFewPackages(project);
       await expectDriverToRun(project);
     },
     120_000,
@@ -172,6 +179,7 @@ describe('the package with install scripts blocked', () => {
     ]);
     expect(readdirSync(join(project, 'node_modules'))).toContain('@msgpack');
     expect(readdirSync(join(project, 'node_modules'))).not.toContain('@swc');
+    expectFewPackages(project);
     await expectDriverToRun(project);
   });
 });

@@ -1,4 +1,4 @@
-/** A one-line editor drawn into the screen buffer. terminal-kit's own would print a value's control characters raw. */
+/** A one-line editor that is drawn as spans, so that a value's control characters are escaped. */
 import { type Line, span, widthOf } from './layout.ts';
 
 export class InputField {
