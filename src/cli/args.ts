@@ -106,6 +106,8 @@ function tokenize(argv: readonly string[], spec: CommandSpec) {
   for (const [name, option] of Object.entries(spec.options)) {
     const short = shortAliasOf(option);
     options[name] = { type: option.type === 'flag' ? 'boolean' : 'string', ...(short && { short }) };
+    const alias = longAliasOf(option);
+    if (alias !== undefined) options[alias] = { type: 'string' };
   }
   const { tokens } = parseArgs({ args: [...argv], options, strict: false, tokens: true });
   const { rest, positionals } = spec;
@@ -118,6 +120,16 @@ function tokenize(argv: readonly string[], spec: CommandSpec) {
 
 function shortAliasOf(option: OptionSpec): string | undefined {
   return option.type === 'string' ? option.short : undefined;
+}
+
+function longAliasOf(option: OptionSpec): string | undefined {
+  return option.type === 'string' ? option.alias : undefined;
+}
+
+/** All the ways to write an option. */
+function spellingsOf(name: string, option: OptionSpec): string[] {
+  const [short, alias] = [shortAliasOf(option), longAliasOf(option)];
+  return [...(short ? [`-${short}`] : []), `--${name}`, ...(alias ? [`--${alias}`] : [])];
 }
 
 /** A word that starts with a dash is a value only if `=` joins it to its option. */
@@ -142,10 +154,10 @@ function parseCommand(argv: readonly string[], spec: CommandSpec): Parsed {
   for (const token of tokens) {
     if (token.kind === 'positional') positionals.push(token.value);
     if (token.kind !== 'option') continue;
-    const option = Object.hasOwn(spec.options, token.name) ? spec.options[token.name] : undefined;
-    if (option === undefined || ![`--${token.name}`, `-${shortAliasOf(option)}`].includes(token.rawName))
-      throw unknownOption(token.rawName, spec);
-    values[token.name] = optionValue(token.rawName, option, optionValueText(token));
+    const found = Object.entries(spec.options).find((entry) => spellingsOf(...entry).includes(token.rawName));
+    if (found === undefined) throw unknownOption(token.rawName, spec);
+    const [name, option] = found;
+    values[name] = optionValue(token.rawName, option, optionValueText(token));
   }
   const missing = spec.positionals[positionals.length];
   if (missing !== undefined && missing.optional !== true) throw new UsageError(`${missing.name} is missing`);
@@ -236,8 +248,7 @@ function commandHelp(spec: CommandSpec): string {
     ({ name, description }): [string, string] => [name, description],
   );
   const options = Object.entries(spec.options).map(([name, option]): [string, string] => {
-    const short = shortAliasOf(option);
-    const names = short === undefined ? `--${name}` : `-${short}, --${name}`;
+    const names = spellingsOf(name, option).join(', ');
     return [option.type === 'flag' ? names : `${names} ${option.valueName}`, describe(option)];
   });
   const isShortTaken = Object.values(spec.options).some((option) => shortAliasOf(option) === 'h');

@@ -16,7 +16,7 @@ const NODE_NOTE =
 
 /** Returns the text to print. */
 export async function runBackup(directory: string, to: string): Promise<string> {
-  const note = ARCHIVE.test(to) ? `${to} is a directory: only --from makes archives\n` : '';
+  const note = ARCHIVE.test(to) ? `${to} is a directory: only --node makes archives\n` : '';
   const copy = await withInput(directory, { target: to }, (input) => copyTo('backup', input.directory, to));
   return note + describe(to, copy);
 }

@@ -2,18 +2,13 @@
 
 import { type Address, type Parsed, parseAddress, parseHost, parsePort } from '../base/address.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
-import { ms, textOption } from './options.ts';
+import { DEFAULT_NODE, ms, NODE_OPTION, textOption } from './options.ts';
 import { accessOf, LOGIN_FLAGS, TLS_FLAGS } from './security_flags.ts';
 
-const DEFAULT_HOST = '127.0.0.1';
-const DEFAULT_PORT = '9001';
-const NODE = {
-  name: 'HOST:PORT',
-  description: `Any node of the cluster (default ${DEFAULT_HOST}:${DEFAULT_PORT})`,
-  optional: true,
-} as const;
-/** The `-h` and `-p` options, named as in redis-cli. */
+const NODE = { name: 'HOST:PORT', description: 'The same as --node', optional: true } as const;
+/** `-h` and `-p` are named as in redis-cli. No option has a default value, so that `addressOf` sees which were given. */
 const NODE_FLAGS = {
+  node: textOption('HOST:PORT', `${NODE_OPTION.description} (default ${NODE_OPTION.default})`),
   host: { ...textOption('HOST', 'The host, in place of HOST:PORT'), short: 'h' },
   port: { ...textOption('PORT', 'The port, in place of HOST:PORT'), short: 'p' },
 } as const;
@@ -72,10 +67,13 @@ function isVerb(word: string): boolean {
   return /^[a-z_]+(\s|$)/i.test(word) && word.toLowerCase() !== 'localhost';
 }
 
-function addressOf(node: string | undefined, values: Values): Address {
+function addressOf(bare: string | undefined, values: Values): Address {
+  if (bare !== undefined && values.node !== '')
+    throw new UsageError('name the node by --node or by HOST:PORT, not both');
+  const node = bare ?? (String(values.node) || undefined);
   const [host, port] = [String(values.host), String(values.port)];
   if (node !== undefined) {
-    const address = accepted(NODE.name, parseAddress(node));
+    const address = accepted(bare === undefined ? '--node' : NODE.name, parseAddress(node));
     if (host !== '' || port !== '')
       throw new UsageError('name the node by HOST:PORT or by -h and -p, not both');
     return address;
@@ -83,8 +81,8 @@ function addressOf(node: string | undefined, values: Values): Address {
   if (!parseHost(host).ok && parseAddress(host).ok)
     throw new UsageError('-h takes a host alone; give the port with -p');
   return {
-    host: accepted('-h', parseHost(host || DEFAULT_HOST)),
-    port: accepted('-p', parsePort(port || DEFAULT_PORT)),
+    host: accepted('-h', parseHost(host || DEFAULT_NODE.host)),
+    port: accepted('-p', parsePort(port || String(DEFAULT_NODE.port))),
   };
 }
 

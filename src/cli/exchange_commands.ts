@@ -5,7 +5,7 @@ import type { TransferOptions } from '../tools/exchange/transfer.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { NOT_ALL_COPIED } from './exit_status.ts';
 import { given, givenPath } from './given.ts';
-import { choiceOption, seconds, textOption } from './options.ts';
+import { choiceOption, NODE_OPTION, seconds, textOption } from './options.ts';
 import { describeBytes, Progress } from './progress.ts';
 import { accessOf, FROM_FLAGS, LOGIN_FLAGS, TLS_FLAGS } from './security_flags.ts';
 
@@ -14,11 +14,10 @@ const LINE_MS = 5000;
 const STANDARD_STREAMS = ['-', '/dev/stdin', '/dev/stdout'];
 
 const LINK_FLAGS = {
-  node: textOption(
-    'HOST:PORT',
-    'Any node of the cluster; or several, separated by commas, to fail over',
-    '127.0.0.1:9001',
-  ),
+  node: {
+    ...NODE_OPTION,
+    description: 'Any node of the cluster; or several, separated by commas, to fail over',
+  },
   bucket: textOption('NAME', 'The bucket', 'default'),
   timeout: seconds(60, 1, 1800, 'How long a request is retried'),
   ...TLS_FLAGS,

@@ -1,4 +1,4 @@
-/** `envelopedb backup --from`, and `envelopedb restore` with archives, `--peers` and `--as`. */
+/** `envelopedb backup --node`, and `envelopedb restore` with archives, `--peers` and `--as`. */
 
 import { existsSync, mkdirSync, readdirSync, rmdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -72,7 +72,7 @@ async function fetchBeside(base: string | null, path: string, values: Values): P
   const progress = new Progress(process.stderr);
   const options = {
     ...seamsFor(accessOf(values)),
-    from: given('--from', parseAddress(String(values.from))),
+    from: given('--node', parseAddress(String(values.node))),
     disk,
     clock: new NodeClock(),
     secrets: nodeSecrets,

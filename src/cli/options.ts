@@ -10,6 +10,8 @@ export interface StringOption {
   readonly choices?: readonly string[];
   /** A one-letter alias. `-h` without a value still asks for help. */
   readonly short?: string;
+  /** Another name, on the command line only. */
+  readonly alias?: string;
   readonly description: string;
 }
 
@@ -31,6 +33,15 @@ interface FlagOption {
 export function textOption(valueName: string, description: string, usual = ''): StringOption {
   return { type: 'string', valueName, default: usual, description };
 }
+
+export const DEFAULT_NODE = { host: '127.0.0.1', port: 9001 };
+
+/** `--node`, which every tool that talks to a cluster takes. */
+export const NODE_OPTION = textOption(
+  'HOST:PORT',
+  'Any node of the cluster',
+  `${DEFAULT_NODE.host}:${DEFAULT_NODE.port}`,
+);
 
 export function choiceOption(
   valueName: string,

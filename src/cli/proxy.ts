@@ -44,11 +44,14 @@ export const PROXY_COMMAND: Subcommand = {
       'FILE',
       'A TOML file with these options; variables such as ENVELOPEDB_NODES win over it, and flags over both',
     ),
-    nodes: textOption(
-      'LIST',
-      'host:port of some nodes; it finds the others',
-      '127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003',
-    ),
+    nodes: {
+      ...textOption(
+        'LIST',
+        'host:port of some nodes; it finds the others',
+        '127.0.0.1:9001,127.0.0.1:9002,127.0.0.1:9003',
+      ),
+      alias: 'node',
+    },
     port: port(6379, 0, 65_535, 'Port to listen on; 0: none'),
     host: textOption('HOST', 'Loopback address to listen on', '127.0.0.1'),
     socket: textOption('PATH', 'A Unix socket to listen on, for its user and group'),

@@ -6,7 +6,7 @@ import { runCanStop } from './can_stop.ts';
 import { givenPath } from './given.ts';
 import { runInspect } from './inspect.ts';
 import { runMember } from './member.ts';
-import { bytes, choiceOption, count, ms, textOption } from './options.ts';
+import { bytes, choiceOption, count, ms, NODE_OPTION, textOption } from './options.ts';
 import { runReaddress } from './readdress.ts';
 import { runRepair } from './repair.ts';
 import { accessOf, LOGIN_FLAGS, readOptionFile, TLS_FLAGS } from './security_flags.ts';
@@ -16,7 +16,7 @@ import { runVerify } from './verify.ts';
 
 const DAY_MS = 86_400_000;
 const CLUSTER_FLAGS = {
-  node: textOption('HOST:PORT', 'Any node of the cluster', '127.0.0.1:9001'),
+  node: NODE_OPTION,
   ...TLS_FLAGS,
   ...LOGIN_FLAGS,
 };
@@ -141,18 +141,18 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
   {
     name: 'backup',
     summary: 'Copy a running cluster or a stopped store, and check every byte of the copy',
-    usage: 'envelopedb backup DIR TO, or envelopedb backup --from HOST:PORT TO [options]',
+    usage: 'envelopedb backup DIR TO, or envelopedb backup --node HOST:PORT TO [options]',
     positionals: [
       { name: 'DIR', description: 'The data directory of a store that is not running', optional: true },
       {
         name: 'TO',
         description:
-          'A new or empty directory; with --from also NAME.tar, NAME.tar.gz, or - for standard output',
+          'A new or empty directory; with --node also NAME.tar, NAME.tar.gz, or - for standard output',
         optional: true,
       },
     ],
     options: {
-      from: textOption('HOST:PORT', 'Any node of a running cluster'),
+      node: { ...NODE_OPTION, default: '', alias: 'from' },
       base: textOption(
         'DIR',
         'An earlier backup of that node, or its archive: tables that it has are not fetched again',
@@ -162,15 +162,15 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
       ...LOGIN_FLAGS,
     },
     run: async (values, positionals) => {
-      const names = values.from === '' ? ['DIR', 'TO'] : ['TO'];
+      const names = values.node === '' ? ['DIR', 'TO'] : ['TO'];
       if (positionals.length < names.length) throw new UsageError(`${names[positionals.length]} is missing`);
-      if (positionals.length > names.length) throw new UsageError('--from stands in the place of DIR');
+      if (positionals.length > names.length) throw new UsageError('--node stands in the place of DIR');
       const [first, second] = positionals.map(givenPath);
-      if (values.from !== '') {
+      if (values.node !== '') {
         const { backUpCluster } = await import('./live_backup.ts');
         (first === '-' ? process.stderr : process.stdout).write(await backUpCluster(first, values));
-      } else if (values.base !== '') throw new UsageError('--base needs --from');
-      else if (second === '-') throw new UsageError('standard output needs --from');
+      } else if (values.base !== '') throw new UsageError('--base needs --node');
+      else if (second === '-') throw new UsageError('standard output needs --node');
       else process.stdout.write(await runBackup(first, second));
     },
   },

@@ -90,11 +90,13 @@ describe('without a terminal', PATIENT, () => {
     expect(cli(...once, 'MSET', 'a "b"', '--help', 'n', '-1', 'empty', '')).toEqual([0, 'OK\n']);
     expect(cli(address, '--bucket', 'once', 'mget', 'a "b"', 'none', 'n')).toEqual([0, '--help\n\n-1\n']);
     expect(cli(address, 'GET', 'n')).toEqual([0, '\n']);
+    expect(cli('--node', address, 'ECHO', '--node')).toEqual([0, '--node\n']);
     expect(cli('-p', port)).toEqual([0, 'PONG\n']);
     expect(cli(...once, 'INCR', 'empty')).toEqual([1, expect.stringMatching(/^ERR .*not an integer/)]);
     expect(cli('-p', unused, 'PING')).toEqual([1, expect.stringContaining(unused)]);
     expect(cli('-p', unused, 'HELP')).toEqual([0, expect.stringMatching(/^ACL {10}Users.*\nAPPEND /)]);
     expect(cli(address, '-p', port, 'PING')).toEqual([2, expect.stringContaining('not both')]);
+    expect(cli(address, '--node', address, 'PING')).toEqual([2, expect.stringContaining('not both')]);
     expect(cli('localhost', 'PING')).toEqual([2, expect.stringContaining('is not host:port')]);
     expect(cli(...once, 'SET', 'k', '\ufffd')).toEqual([2, expect.stringContaining('not UTF-8')]);
   });

@@ -39,7 +39,7 @@ it('restores a backup taken under load at other addresses, with exactly the stat
   // Avoid an unhandled rejection: a failure is reported where `load` is awaited, unless the test has already ended.
   void Promise.allSettled(load);
   const [first, second] = [`${old.directory}/first`, `${old.directory}/second.tar.gz`];
-  expect(await old.run('backup', '--from', from, first)).toContain('every checksum holds');
+  expect(await old.run('backup', '--node', from, first)).toContain('every checksum holds');
   const acknowledged = Math.max(...writes.map(({ revision }) => revision));
   const index = Number(
     /revision (\d+)/.exec(await old.run('backup', '--from', from, '--base', first, second))?.[1],
