@@ -1,10 +1,12 @@
 /** The Python driver's own checks and tests, and its README's examples in projects that installed it. */
 import { execFile } from 'node:child_process';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, delimiter, dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { version } from '../../src/cli/version.ts';
+import { buildRelease } from '../package/release.ts';
 import { eventually, ProcessCluster } from '../process/cluster.ts';
 import { PROJECT, python, toolchain } from './python.ts';
 import { cacheOf, isUsable } from './toolchain.ts';
@@ -91,9 +93,9 @@ describe.skipIf(!isUsable(toolchain))('the Python driver', () => {
   });
 
   it("installs from a wheel, and runs all the README's examples", async () => {
-    const wheels = join(scratch, 'wheels');
-    await run(tools, [...PIP, 'wheel', '--no-deps', '--wheel-dir', wheels, PROJECT]);
-    const wheel = join(wheels, readdirSync(wheels)[0]);
+    const env = { ...ENVIRONMENT, PATH: dirname(tools) + delimiter + process.env.PATH };
+    const [wheel] = await buildRelease(join(scratch, 'release'), ['--only', 'wheel'], { env });
+    expect(basename(wheel)).toBe(`envelopedb-${version()}-py3-none-any.whl`);
     expect(await run(tools, ['-m', 'zipfile', '--list', wheel])).toContain('envelopedb/py.typed');
     expect(EXAMPLES.length).toBeGreaterThan(1);
     await runExamples(await install('from-wheel', wheel), EXAMPLES);

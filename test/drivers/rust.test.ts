@@ -14,8 +14,9 @@ import { homedir, tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { buildRelease } from '../package/release.ts';
 import { ProcessCluster } from '../process/cluster.ts';
-import { build, CRATE, run, TARGET, toolchain } from './rust.ts';
+import { build, CRATE, run, toolchain } from './rust.ts';
 import { isUsable } from './toolchain.ts';
 
 const README = readFileSync(join(CRATE, 'README.md'), 'utf8');
@@ -79,10 +80,9 @@ describe.skipIf(!isUsable(toolchain))('the Rust driver', { timeout: 900_000 }, (
     }
 
     it("installs from a package, and runs all of the README's examples", async () => {
-      await run('cargo', ['package', '--locked', '--allow-dirty', '--no-verify']);
-      const version = /^version = "(.*)"/m.exec(readFileSync(join(CRATE, 'Cargo.toml'), 'utf8'))?.[1];
-      await run('tar', ['xzf', join(TARGET, 'package', `envelopedb-${version}.crate`)], directory);
-      const add = ['add', 'envelopedb', '--path', join(directory, `envelopedb-${version}`)];
+      const [crate] = await buildRelease(join(directory, 'release'), ['--only', 'crate']);
+      await run('tar', ['xzf', crate], directory);
+      const add = ['add', 'envelopedb', '--path', join(directory, basename(crate, '.crate'))];
       expect(EXAMPLES).toHaveLength(3);
       await tryOut('from-package', [add, ...ADDS.slice(1)], EXAMPLES, 'package');
     });

@@ -7,7 +7,11 @@ import { ROOT } from './consumer.ts';
 const README = readFileSync(join(ROOT, 'clients/typescript/README.md'), 'utf8');
 
 /** The first is plain JavaScript. The others continue with its `db`. */
-export const DRIVER_EXAMPLES = [...README.matchAll(/```[jt]s\n(.*?)```/gs)].map(([, text]) => text);
+export const CLIENT_EXAMPLES = [...README.matchAll(/```[jt]s\n(.*?)```/gs)].map(([, text]) => text);
+/** The same, for the driver inside the main package. */
+export const DRIVER_EXAMPLES = CLIENT_EXAMPLES.map((text) =>
+  text.replace('envelopedb-client', 'envelopedb/client'),
+);
 export const FIRST_EXAMPLE_PRINTS = '{ score: 100 }\n1\nalice { score: 100 }\n';
 
 /** Runs `work` beside a new node. `aimed` points an example at it. */

@@ -1,8 +1,9 @@
 /**
- * The package as npm installs it from a git URL, a folder and a release, with install scripts blocked. npm takes the
- * dependencies from its cache, or from the registry.
+ * The package as npm installs it from a git URL, a folder and a release, with install scripts blocked, and the release's
+ * other files that are made from it. npm takes the dependencies from its cache, or from the registry.
  */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import {
   cpSync,
   mkdirSync,
@@ -10,19 +11,26 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { version } from '../../src/cli/version.ts';
 import { buildImage } from '../deploy/image.ts';
+import { toolchain as python } from '../drivers/python.ts';
+import { toolchain as rust } from '../drivers/rust.ts';
 import { IS_LONG } from '../long.ts';
+import { freePorts } from '../process/ports.ts';
 import { ROOT } from './consumer.ts';
-import { DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
+import { CLIENT_EXAMPLES, DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
+import { buildRelease } from './release.ts';
 
 const TRACKED = [
   '.dockerignore',
+  'clients/typescript',
   'deploy',
   'docs',
   'entry',
@@ -44,6 +52,11 @@ const PROGRAM = `import { open } from 'envelopedb';
 let root = '';
 let repository = '';
 
+const IS_LINUX = process.platform === 'linux';
+/** The drivers' tests build the wheel and the crate, so only the long run builds all files at once. */
+const BUILDS_ALL = IS_LONG && IS_LINUX && [python, rust].every(({ missing }) => missing() === null);
+const released = (name: string): string => join(root, 'files', name);
+
 function run(directory: string, command: string, ...args: string[]): string {
   return execFileSync(command, args, { cwd: directory, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
 }
@@ -64,9 +77,15 @@ function expectFewPackages(project: string): void {
   expect(installed.length, installed.join('\n')).toBeLessThanOrEqual(28);
 }
 
-function expectDriverToRun(project: string): Promise<void> {
+function expectReadmeToRun(project: string): void {
+  const readme = readFileSync(join(project, 'node_modules/envelopedb/README.md'), 'utf8');
+  writeFileSync(join(project, 'readme.js'), /```ts\n(.*?)```/s.exec(readme)?.[1] ?? '');
+  expect(run(project, 'node', 'readme.js')).toBe('{ score: 100 }\n');
+}
+
+function expectDriverToRun(project: string, [example] = DRIVER_EXAMPLES): Promise<void> {
   return withNode((aimed) => {
-    writeFileSync(join(project, 'driver.js'), aimed(DRIVER_EXAMPLES[0]));
+    writeFileSync(join(project, 'driver.js'), aimed(example));
     expect(run(project, 'node', 'driver.js')).toBe(FIRST_EXAMPLE_PRINTS);
   });
 }
@@ -88,7 +107,7 @@ beforeAll(() => {
   );
 });
 
-afterAll(() => rmSync(root, { recursive: true }), 60_000);
+afterAll(() => rmSync(root, { recursive: true }));
 
 describe('the package with install scripts blocked', () => {
   it.skipIf(spawnSync('git', ['--version']).status !== 0)(
@@ -106,6 +125,7 @@ describe('the package with install scripts blocked', () => {
       expect(run(project, 'node', '--eval', simulate)).toBe('function\n');
       expect(run(project, 'node_modules/.bin/envelopedb', 'sim', '--help')).toContain('npx envelopedb sim');
       expectFewPackages(project);
+      expectReadmeToRun(project);
       await expectDriverToRun(project);
     },
     120_000,
@@ -149,13 +169,14 @@ describe('the package with install scripts blocked', () => {
 
   it('runs from a release, which contains no sources and needs no build tools', async () => {
     const manifest = readFileSync(join(repository, 'package.json'), 'utf8');
-    rmSync(join(repository, 'dist'), { recursive: true, force: true });
     mkdirSync(join(repository, 'deploy/tls'), { recursive: true });
     writeFileSync(join(repository, 'deploy/tls/ca.key'), 'of a trial with Docker Compose');
-    run(repository, 'npm', 'pack', '--pack-destination', root);
+    const parts = IS_LINUX ? 'server,client,linux' : 'server,client';
+    const filter = (path: string): boolean => !/\/(target|\.venv)$/.test(path);
+    if (BUILDS_ALL) cpSync(join(ROOT, 'clients'), join(repository, 'clients'), { recursive: true, filter });
+    await buildRelease(released(''), BUILDS_ALL ? [] : ['--only', parts], { cwd: repository });
     expect(readFileSync(join(repository, 'package.json'), 'utf8')).toBe(manifest);
-    const { version } = JSON.parse(manifest) as { version: string };
-    const project = install('release', join(root, `envelopedb-${version}.tgz`));
+    const project = install('release', released(`envelopedb-${version()}.tgz`));
     expect(run(project, 'node', 'program.js')).toBe('100 1\n');
     const installed = readdirSync(join(project, 'node_modules/envelopedb')).sort();
     expect(installed).toEqual([
@@ -180,7 +201,113 @@ describe('the package with install scripts blocked', () => {
     expect(readdirSync(join(project, 'node_modules'))).toContain('@msgpack');
     expect(readdirSync(join(project, 'node_modules'))).not.toContain('@swc');
     expectFewPackages(project);
+    expectReadmeToRun(project);
     await expectDriverToRun(project);
+  });
+});
+
+describe("the driver's own package", () => {
+  let project = '';
+
+  beforeAll(() => {
+    project = install('client', released(`envelopedb-client-${version()}.tgz`));
+  });
+
+  it('takes under 1 MB with all that it needs, and has the licenses of that', () => {
+    const installed = join(project, 'node_modules');
+    const files = readdirSync(installed, { recursive: true, encoding: 'utf8' }).map((name) =>
+      statSync(join(installed, name)),
+    );
+    expect(files.reduce((sum, file) => sum + (file.isFile() ? file.size : 0), 0)).toBeLessThan(1_000_000);
+    const notice = readFileSync(join(installed, 'envelopedb-client/NOTICE'), 'utf8');
+    for (const text of ['Buf Technologies', 'Google Inc', 'SUCH DAMAGE', 'END OF TERMS'])
+      expect(notice).toContain(text);
+  });
+
+  it("runs its README's first example", () => expectDriverToRun(project, CLIENT_EXAMPLES));
+
+  it('exports what envelopedb/client does, and its classes keep their names', async () => {
+    const program = `const all = Object.entries(await import('envelopedb-client'));
+      console.log(JSON.stringify(all.map(([name, value]) => [name, value.name])));`;
+    const exported = Object.keys(await import('../../src/client/index.ts'));
+    expect(JSON.parse(run(project, 'node', '--input-type=module', '--eval', program)).sort()).toEqual(
+      exported.map((name) => [name, name]).sort(),
+    );
+  });
+
+  it("has types that need no others, not even Node's", () => {
+    const wrong = "// @ts-expect-error\nawait db.bucket<number>('n', { values: 'json' }).put('a', 'text');";
+    const globals = 'declare const console: { log(...values: unknown[]): void };';
+    writeFileSync(join(project, 'typed.ts'), [CLIENT_EXAMPLES[0], wrong, globals].join('\n'));
+    const target = ['--module', 'nodenext', '--target', 'es2023', '--lib', 'es2023'];
+    const args = [
+      join(ROOT, 'node_modules/typescript/bin/tsc'),
+      '--noEmit',
+      '--strict',
+      ...target,
+      'typed.ts',
+    ];
+    expect(spawnSync('node', args, { cwd: project, encoding: 'utf8' })).toMatchObject({
+      status: 0,
+      stdout: '',
+    });
+  });
+});
+
+it.skipIf(!IS_LINUX)("the archive for Linux runs its README's example with no Node on the PATH", async () => {
+  const name = `envelopedb-${version()}-linux-${process.arch}`;
+  const [place, bin] = [join(root, 'with a space'), join(root, 'bin')];
+  for (const path of [place, bin]) mkdirSync(path);
+  run(place, 'tar', 'xzf', released(`${name}.tar.gz`));
+  const cwd = join(place, name);
+  symlinkSync(run(root, 'sh', '-c', 'command -v readlink').trim(), join(bin, 'readlink'));
+  symlinkSync(join(cwd, 'bin/envelopedb'), join(bin, 'envelopedb'));
+  const options = { cwd, env: { PATH: bin }, encoding: 'utf8' } as const;
+  const shell = (line: string): string => spawnSync('/bin/sh', ['-c', line], options).stdout;
+  expect(shell('envelopedb --version')).toBe(`${version()}\n`);
+  expect(shell(`runtime/node --print "require('koffi').version"`)).toMatch(/^\d/);
+  expect(readFileSync(join(cwd, 'runtime/LICENSE'), 'utf8')).toMatch(/^Node\.js is licensed/);
+
+  const [port] = await freePorts(1);
+  const example = /```sh\n(.*?)\n```/s.exec(readFileSync(join(cwd, 'README.md'), 'utf8'))?.[1] ?? '';
+  const [start, set, get] = example.replaceAll('9001', String(port)).split('\n');
+  const server = spawn('/bin/sh', ['-c', `exec ${start}`], { ...options, stdio: 'ignore' });
+  onTestFinished(() => void server.kill('SIGKILL'));
+  await expect.poll(() => shell(set), { timeout: 60_000 }).toBe('OK\n');
+  expect(shell(get)).toBe('hello\n');
+  server.kill('SIGTERM');
+  expect(await once(server, 'exit')).toEqual([0, null]);
+});
+
+describe('the release command', () => {
+  it('refuses before it builds anything, and says why', async () => {
+    const out = join(root, 'refused');
+    const refusal = (args: string[], env = process.env) =>
+      expect(buildRelease(out, args, { cwd: repository, env })).rejects;
+    await refusal(['--only', 'wheel,crate'], { PATH: out }).toThrow(
+      /cannot build wheel: `python3.*\ncannot build crate: `cargo/,
+    );
+    await refusal(['--only', 'client,linux', '--runtime', out]).toThrow(
+      /cannot build linux: .*\n.*add --only client\n/,
+    );
+    await refusal(['--only', 'jar']).toThrow("not 'jar'");
+    await refusal(['--out', repository]).toThrow('is not empty');
+    expect(readdirSync(root)).not.toContain('refused');
+  });
+
+  it.skipIf(!BUILDS_ALL)('builds all files by default', () => {
+    expect(
+      readdirSync(released(''))
+        .sort()
+        .map((name) => name.replace(version(), 'V')),
+    ).toEqual([
+      'SHA256SUMS',
+      `envelopedb-V-linux-${process.arch}.tar.gz`,
+      'envelopedb-V-py3-none-any.whl',
+      'envelopedb-V.crate',
+      'envelopedb-V.tgz',
+      'envelopedb-client-V.tgz',
+    ]);
   });
 });
 
