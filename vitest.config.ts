@@ -12,6 +12,7 @@ const SLOW = [
   'test/sim/{commands,memory,comparison,compile}.test.ts',
   'test/{embedded/vectors,embedded/database,embedded/idle_space,level/suite,io/tls}.test.ts',
   'test/playground/{browser,build}.test.ts',
+  'test/web/{browser,calls}.test.ts',
 ];
 
 /** Slow tests that only compute. They share their processes, because V8 takes many seconds to optimise a simulated cluster. */

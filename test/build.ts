@@ -5,6 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { writeSite } from '../web/build.ts';
 import { bundle } from './bundle.ts';
 
 const [directory] = process.argv.slice(2);
@@ -14,6 +15,7 @@ cpSync('package.json', join(directory, 'package.json'));
 // The step 'types' checks the same files, and `test/package` checks the declarations.
 const options = ['--project', 'tsconfig.build.json', '--outDir', dist, '--noCheck', '--declaration', 'false'];
 execFileSync(process.execPath, ['node_modules/typescript/bin/tsc', ...options], { stdio: 'inherit' });
+await writeSite(dist);
 // With splitting, the program still sets up its signals first, and loads only the command that it runs.
 await bundle({
   entryPoints: { bundled: join(dist, 'src/cli/main.js') },

@@ -7,11 +7,12 @@
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { formatAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import type { LogLevel } from '../io/logger.ts';
 import type { Values } from './args.ts';
 import type { ClusterNodeCommand } from './cluster_node.ts';
-import { defaultClusterPort, portsInUse } from './cluster_ports.ts';
+import { ADMIN_PORT_DISTANCE, defaultClusterPort, freePortsAbove, portsInUse } from './cluster_ports.ts';
 import { claimClusterSize } from './cluster_size.ts';
 import { loggerOf } from './host.ts';
 import { receiveSignals, requestStop, setStopper } from './stop_request.ts';
@@ -22,6 +23,8 @@ export interface ClusterCommand {
   readonly port: number;
   /** The first node's cluster port, or 0 for none. `auto`: see `defaultClusterPort`. */
   readonly clusterPort: number | 'auto';
+  /** The first node's admin port, or 0 for none. */
+  readonly adminPort: number | 'auto';
   readonly nodes: number;
   /** 1: the cluster is left as it is. */
   readonly shards: number;
@@ -48,10 +51,11 @@ export async function runCluster(given: ClusterCommand): Promise<void> {
   if (clusterPort !== 'auto') await assertPortsFree(portsFrom(clusterPort), 'cluster-port');
   claimClusterSize(given);
   if (clusterPort === 'auto') {
-    const reserved = portsFrom(Number(given.flags['admin-port']));
+    const reserved = given.adminPort === 'auto' ? [] : portsFrom(given.adminPort);
     clusterPort = await defaultClusterPort({ ...given, host: HOST, ports, reserved });
   }
-  const command = { ...given, flags: { ...given.flags, 'cluster-port': clusterPort } };
+  const admin = await adminFlags(given, ports, portsFrom(clusterPort));
+  const command = { ...given, flags: { ...given.flags, ...admin, 'cluster-port': clusterPort } };
   const children = ports.map((port) => startNode(port, ports, command));
   let isStopping = false;
   const stop = (): void => {
@@ -89,6 +93,22 @@ export async function runCluster(given: ClusterCommand): Promise<void> {
     process.stdout.write(greeting(leader, ports, command));
   }
   await Promise.all(children.map(ended));
+}
+
+/**
+ * A port that the user has opened may be reachable by others, so it shows no data unasked. The default ones listen on loopback
+ * like the client ports, and so show nobody more than those do.
+ */
+async function adminFlags(
+  { adminPort, flags }: ClusterCommand,
+  ports: readonly number[],
+  reserved: readonly number[],
+): Promise<Values> {
+  const mode = (usual: string): Values =>
+    flags['admin-console'] === 'auto' ? { 'admin-console': usual } : {};
+  if (adminPort !== 'auto') return { 'admin-port': adminPort, ...mode('status') };
+  const first = await freePortsAbove(ADMIN_PORT_DISTANCE, { host: HOST, ports, reserved });
+  return { 'admin-port': first, 'admin-host': HOST, ...mode('data') };
 }
 
 /**
@@ -166,6 +186,7 @@ function greeting(leader: string, ports: readonly number[], { data, flags, shard
     flags['cluster-port']
       ? `Redis' cluster clients may start there, and go on at the ports from ${flags['cluster-port']} up.`
       : "Redis' cluster clients need --cluster-port to count keys and subscribers once.",
+    ...consoleLines(flags),
     `Data is kept under ${data}. Talk to any node:`,
     '',
     ...tools,
@@ -173,6 +194,15 @@ function greeting(leader: string, ports: readonly number[], { data, flags, shard
     '',
     '',
   ].join('\n');
+}
+
+function consoleLines(flags: Values): string[] {
+  if (!flags['admin-port'] || flags['admin-console'] === 'off') return [];
+  const host = String(flags['admin-host'])
+    .replace(/^(0\.0\.0\.0|\[?::\]?)$/, HOST)
+    .replace(/^\[|\]$/g, '');
+  const address = formatAddress({ host, port: Number(flags['admin-port']) });
+  return [`The console is at ${flags['tls-cert'] ? 'https' : 'http'}://${address}/`];
 }
 
 /** A node's first message means that it is listening. The second is the leader's address. */

@@ -8,6 +8,7 @@ import type { ClusterLink } from './cluster_link.ts';
 export const PORT_MAX = 65_535;
 /** By default the cluster ports lie this far above the first ports. */
 export const CLUSTER_PORT_DISTANCE = 1000;
+export const ADMIN_PORT_DISTANCE = 2000;
 
 export interface WantedPorts {
   readonly data: string;
@@ -35,11 +36,15 @@ export async function defaultClusterPort({
   mkdirSync(data, { recursive: true });
   writeFileSync(marker, '');
   // Clients learn these ports from the nodes, so any free ones will do.
-  for (
-    let first = ports[0] + CLUSTER_PORT_DISTANCE;
-    first + ports.length - 1 <= PORT_MAX;
-    first += ports.length
-  ) {
+  return await freePortsAbove(CLUSTER_PORT_DISTANCE, { host, ports, reserved });
+}
+
+/** The first of as many free ports as there are nodes, at least `distance` above their first ports; 0 if there are none. */
+export async function freePortsAbove(
+  distance: number,
+  { host, ports, reserved }: Pick<WantedPorts, 'host' | 'ports' | 'reserved'>,
+): Promise<number> {
+  for (let first = ports[0] + distance; first + ports.length - 1 <= PORT_MAX; first += ports.length) {
     const wanted = ports.map((_port, at) => first + at);
     if (wanted.some((port) => reserved.includes(port))) continue;
     if ((await portsInUse(host, wanted)).length === 0) return first;

@@ -22,6 +22,7 @@ import { NodeRandom } from '../io/node/random.ts';
 import { notifySystemd } from '../io/node/systemd.ts';
 import type { NodeTls } from '../io/node/tls.ts';
 import type { AdminServer } from '../server/admin/admin_server.ts';
+import { NodeQuestions } from '../server/admin/console/node_questions.ts';
 import { SPARE_FILE } from '../server/disk/spare_file.ts';
 import { Node, type NodeOptions } from '../server/node.ts';
 import { CONNECTIONS_MAX } from '../server/node_options.ts';
@@ -145,7 +146,9 @@ export async function startNode(options: HostOptions): Promise<Node> {
   const why = describeExposure(host, node, security ?? {});
   if (why !== null) logger.log('warn', 'unprotected', { host, port: node.port, why });
   void serveUserChanges(node, directory, logger);
-  if (admin !== null) admin.node = node;
+  // A node without an admin port answers the consoles of the others.
+  const questions = new NodeQuestions(node);
+  admin?.serve(node, questions);
   if (!node.isStopped) notifySystemd('READY=1', logger);
   return node;
 }
@@ -170,6 +173,12 @@ async function openAdminPort(
   const admin = new AdminServer(
     { version: version(), events: logger.counts, pageCache: disk.pageCache },
     tls,
+    flags['admin-console'] === 'off'
+      ? null
+      : {
+          showsData: flags['admin-console'] === 'data',
+          names: `${flags['admin-names'] ?? ''},${flags.host ?? ''},${address.host}`.match(/[^\s,]+/g) ?? [],
+        },
   );
   await admin.listen(address);
   logger.log('info', 'admin-listening', address);

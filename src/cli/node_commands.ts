@@ -6,15 +6,15 @@ import { MEMBERS_MAX } from '../raft/configuration.ts';
 import { SHARDS_MAX } from '../server/shards/placement/shard_settings.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { type ClusterCommand, runCluster } from './cluster.ts';
-import { CLUSTER_PORT_DISTANCE, PORT_MAX } from './cluster_ports.ts';
+import { ADMIN_PORT_DISTANCE, CLUSTER_PORT_DISTANCE, PORT_MAX } from './cluster_ports.ts';
 import { DEFAULT_NODES } from './cluster_size.ts';
 import { given, givenPath } from './given.ts';
 import { startNode } from './host.ts';
 import { hostOptionsOf, type NodeCommand, runNode } from './node.ts';
-import { count, type OptionSpec, port, textOption } from './options.ts';
+import { choiceOption, count, type OptionSpec, port, textOption } from './options.ts';
 import { checkProxy, PROXY_COMMAND } from './proxy.ts';
 import { LOGIN_FLAGS, PEER_FLAGS, PORT_FLAGS, SERVING_FLAGS, securityOf } from './security_flags.ts';
-import { SETTINGS, tuningOf } from './settings.ts';
+import { CONSOLE_MODES, SETTINGS, tuningOf } from './settings.ts';
 
 const CONFIG: OptionSpec = textOption(
   'FILE',
@@ -41,8 +41,9 @@ function clusterCommandOf(values: Values): ClusterCommand {
   const [port, nodes, shards, replicas] = ['port', 'nodes', 'shards', 'replicas'].map((name) =>
     Number(values[name]),
   );
-  const clusterPort = clusterPortOf(String(values['cluster-port']));
-  for (const first of [port, clusterPort])
+  const clusterPort = portOrAuto(values, 'cluster-port');
+  const adminPort = portOrAuto(values, 'admin-port');
+  for (const first of [port, clusterPort, adminPort])
     if (first !== 'auto' && first + nodes - 1 > PORT_MAX)
       throw new UsageError(`${nodes} nodes from port ${first} on would pass port ${PORT_MAX}`);
   if (clusterPort !== 'auto' && clusterPort > 0 && Math.abs(clusterPort - port) < nodes)
@@ -51,12 +52,13 @@ function clusterCommandOf(values: Values): ClusterCommand {
     );
   if (replicas > 0 && shards === 1) throw new UsageError('--replicas needs --shards');
   if (replicas > nodes) throw new UsageError(`--replicas ${replicas} is more than the ${nodes} nodes`);
-  return { ...commonOptionsOf(values), port, clusterPort, nodes, shards, replicas };
+  return { ...commonOptionsOf(values), port, clusterPort, adminPort, nodes, shards, replicas };
 }
 
-function clusterPortOf(text: string): number | 'auto' {
+function portOrAuto(values: Values, option: string): number | 'auto' {
+  const text = String(values[option]);
   if (text === 'auto') return text;
-  if (!/^\d{1,5}$/.test(text)) throw new UsageError(`--cluster-port takes a port, 0 or auto, not '${text}'`);
+  if (!/^\d{1,5}$/.test(text)) throw new UsageError(`--${option} takes a port, 0 or auto, not '${text}'`);
   return Number(text);
 }
 
@@ -106,6 +108,17 @@ export const NODE_COMMANDS: readonly Subcommand[] = [
       ...SERVING_FLAGS,
       ...PEER_FLAGS,
       ...SETTINGS,
+      'admin-port': textOption(
+        'PORT',
+        `The first node's HTTP port for the console and metrics; 0: none; auto: free ones on loopback, from ${ADMIN_PORT_DISTANCE} above --port`,
+        'auto',
+      ),
+      'admin-console': choiceOption(
+        'NAME',
+        ['auto', ...CONSOLE_MODES],
+        'What the console shows; data adds keys and a prompt; auto: data, but status if --admin-port is given',
+        'auto',
+      ),
     },
     run: async (values) => {
       await runCluster(clusterCommandOf(values));

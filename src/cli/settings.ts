@@ -72,9 +72,18 @@ function storeOption(field: keyof typeof STORE): [string, OptionSpec] {
   return [flagOf(field), kind(DEFAULTS[field], kind === bytes ? KIB : min, Math.min(max, TIB), STORE[field])];
 }
 
+export const CONSOLE_MODES = ['status', 'data', 'off'];
+
 export const SETTINGS = {
-  'admin-port': port(0, 0, 65_535, 'HTTP port for /livez, /readyz, /status and /metrics; 0: none'),
+  'admin-port': port(
+    0,
+    0,
+    65_535,
+    'HTTP port for the console, /livez, /readyz, /status and /metrics; 0: none',
+  ),
   'admin-host': textOption('HOST', 'Where that port listens', '127.0.0.1'),
+  'admin-console': choice(CONSOLE_MODES, 'What the console on that port shows; data adds keys and a prompt'),
+  'admin-names': textOption('NAMES', 'Further host names of the console, separated by commas', ''),
   'log-level': choice(LOG_LEVELS, 'Least severe events that are written to standard error', 'info'),
   'log-format': choice(['text', 'json'], 'Format of log events'),
   'slowlog-ms': ms(DEFAULT_SLOW_LOG.slowMs, 0, HOUR_MS, 'Commands that take this long are kept for SLOWLOG'),

@@ -18,6 +18,7 @@ beforeAll(() => {
   run('node_modules/typescript/bin/tsc', '--project', 'tsconfig.build.json', '--noCheck');
   run('scripts/copy_pages.mjs');
   run('--import', 'tsx', 'sim/playground/main.ts', '--out', 'dist/sim/playground/site');
+  run('--import', 'tsx', 'web/write_site.ts');
   run('scripts/strip_marks.mjs');
 });
 

@@ -37,6 +37,7 @@ const TRACKED = [
   'scripts',
   'sim',
   'src',
+  'web',
   'LICENSE',
   'README.md',
   'tsconfig.json',

@@ -1,23 +1,14 @@
 /** Chromium plays the page that `npm run playground` serves, and the command line replays its links. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { type Browser, chromium, type Page } from 'playwright-core';
+import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { CHROMIUM, launchChromium } from '../chromium.ts';
 
-const CHROMIUM = (process.env.PATH ?? '')
-  .split(delimiter)
-  .flatMap((folder) => ['chromium', 'chromium-browser'].map((name) => join(folder, name)))
-  .find(existsSync);
-const FLAGS = [
-  '--disable-gpu',
-  '--disable-quic',
-  '--disable-background-networking',
-  '--disable-component-update',
-];
 /** Only catches hangs. */
 const PATIENCE_MS = 120_000;
 
@@ -97,7 +88,7 @@ describe.skipIf(CHROMIUM === undefined)('the playground in Chromium', () => {
     });
     server = child;
     const greeting = Promise.race([once(child.stdout, 'data'), once(child, 'exit')]);
-    browser = await chromium.launch({ executablePath: CHROMIUM ?? '', args: FLAGS });
+    browser = await launchChromium();
     address = /http:\/\/127\.0\.0\.1:\d+\//.exec(String(await greeting))?.[0] ?? '';
     expect(address).not.toBe('');
     page = await browser.newPage({ viewport: { width: 1280, height: 720 } });

@@ -20,9 +20,9 @@ it('writes a static folder of under 1 MB compressed', async () => {
   expect(bytes).toBeLessThan(1_000_000);
 });
 
-// The page has a project of its own, so that the DOM's types stay out of the rest.
-it('has a page without type errors', async () => {
-  const tsc = ['node_modules/typescript/bin/tsc', '--project', 'sim/playground/page'];
+// Each page has a project of its own, so that the DOM's types stay out of the rest.
+it.each(['sim/playground/page', 'web'])('the page in %s has no type errors', async (project) => {
+  const tsc = ['node_modules/typescript/bin/tsc', '--project', project];
   expect(await run(process.execPath, tsc).catch((error: unknown) => error)).toEqual({
     stdout: '',
     stderr: '',

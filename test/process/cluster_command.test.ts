@@ -62,6 +62,7 @@ describe('a cluster that cannot start all its nodes', () => {
 
 describe('the nodes of a cluster exit', () => {
   const ports = (): number[] => [port, port + 1, port + 2];
+  let text = '';
 
   async function serve(program: string, args: readonly string[]): Promise<ChildProcess> {
     const options = ['--port', String(port), '--data', data, '--log-level', 'warn'];
@@ -71,7 +72,7 @@ describe('the nodes of a cluster exit', () => {
       detached: true,
     });
     started = child;
-    let text = '';
+    text = '';
     child.stderr.on('data', (bytes: Buffer) => {
       text += bytes.toString();
     });
@@ -96,6 +97,20 @@ describe('the nodes of a cluster exit', () => {
     const child = await serve(process.execPath, ['scripts/run.mjs', 'src/cli/main.ts', 'cluster']);
     child.kill('SIGKILL');
     await expectEnd();
+  });
+
+  it.each([
+    ['shows data on the default admin ports', false],
+    ['shows no data on an admin port that was given', true],
+  ])('with their console, which %s', async (_title, isGiven) => {
+    const flags = isGiven ? ['--admin-port', `${await freeRange(3)}`] : [];
+    const child = await serve(process.execPath, [...UNBUNDLED_PROGRAM, 'cluster', ...flags]);
+    const address = /The console is at (http:\/\/127\.0\.0\.1:\d+\/)/.exec(text)?.[1];
+    expect(await (await fetch(`${address}`)).text()).toContain('<title>EnvelopeDB console');
+    const call = { method: 'POST', headers: { 'content-type': 'application/json' }, body: '{}' };
+    expect((await fetch(`${address}console/api/clients`, call)).status).toBe(isGiven ? 403 : 200);
+    child.kill('SIGTERM');
+    await once(child, 'exit');
   });
 
   it('with the cluster ports that new data gets', async () => {

@@ -172,10 +172,11 @@ it('the admin port requires TLS and a user, except for health probes', async () 
   expect(
     [
       await get(port, '/readyz?verbose'),
+      await get(port, '/other'),
       await get(port, '/'),
       await get(port, '/livez', { method: 'POST' }),
     ].map(([code]) => code),
-  ).toEqual([200, 404, 405]);
+  ).toEqual([200, 404, 403, 405]);
 });
 
 it.skipIf(!hasPromtool)(

@@ -1,32 +1,44 @@
 /**
- * The read-only HTTP port: /livez, /readyz, /status and /metrics.
+ * A node's HTTP port: /livez, /readyz, /status, /metrics, and the console at /.
  *
  * The two health probes need neither TLS nor a login. The other paths follow the rules of the client port, and need a user
  * who may run INFO. The port opens before the node recovers, so that a long start does not look like a dead process.
  */
 import type { IncomingMessage } from 'node:http';
-import type { Rights } from '../../access/rights.ts';
-import { DEFAULT_USER } from '../../access/user.ts';
-import { type Address, formatAddress } from '../../base/address.ts';
+import type { Address } from '../../base/address.ts';
 import type { TlsIdentity } from '../../io/network.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
-import { printable } from '../../protocol/arguments.ts';
 import type { FrontDoor } from '../front/front_door.ts';
-import { checkPassword } from '../handlers/login_commands.ts';
 import type { Node } from '../node.ts';
 import { clientRefusal } from '../security.ts';
+import { callerOf, mayRun } from './caller.ts';
+import type { NodeQuestions } from './console/node_questions.ts';
+import { type ConsoleOptions, WebConsole } from './console/web_console.ts';
 import { type Answer, HttpPort } from './http_port.ts';
 import { type MetricSources, Metrics } from './metrics.ts';
 
 export class AdminServer {
   /** Null while the node starts. */
-  node: Node | null = null;
+  #node: Node | null = null;
+  readonly #console: WebConsole | null;
   readonly #metrics: Metrics;
   readonly #port: HttpPort;
 
-  constructor(sources: MetricSources, tls: NodeTls | undefined) {
+  /** @param consoleOptions Null: the port has no console. */
+  constructor(sources: MetricSources, tls: NodeTls | undefined, consoleOptions: ConsoleOptions | null) {
+    this.#console = consoleOptions && new WebConsole(consoleOptions);
     this.#metrics = new Metrics(sources, tls);
-    this.#port = new HttpPort((path, request, identity) => this.#answer(path, request, identity), tls);
+    this.#port = new HttpPort(
+      (path, request, identity) => this.#answer(path, request, identity),
+      tls,
+      this.#console,
+    );
+  }
+
+  /** Call it once the node has started. */
+  serve(node: Node, questions: NodeQuestions): void {
+    this.#node = node;
+    this.#console?.serve(node, questions);
   }
 
   /** See `HttpPort.listen`. */
@@ -35,7 +47,7 @@ export class AdminServer {
   }
 
   async #answer(path: string, request: IncomingMessage, identity: TlsIdentity | undefined): Promise<Answer> {
-    const { node } = this;
+    const node = this.#node;
     if (node === null) return [503, 'starting'];
     if (path === '/readyz') {
       const { isReady, text } = node.readiness();
@@ -57,37 +69,12 @@ async function refusalOf(
 ): Promise<Answer | null> {
   const why = clientRefusal({ tls }, door.node.options.security ?? {});
   if (why !== null) return [403, why];
-  const rights = await rightsOf(request, tls?.name ?? null, door);
-  if (rights === null)
+  const caller = await callerOf(request, tls, door);
+  if (caller === null)
     return [
       401,
       'a user and its password are required',
       { 'www-authenticate': 'Basic realm="envelopedb", charset="UTF-8"' },
     ];
-  const info = door.commands.all.filter(({ name }) => name === 'info');
-  return rights.check({ verb: 'node', name: 'info', args: [] }, info) === null
-    ? null
-    : [403, 'this user may not ask INFO'];
-}
-
-/** Finds the rights as for a client: from the login, else the certificate, else `default` if that user needs no password. */
-async function rightsOf(
-  { headers, socket }: IncomingMessage,
-  certified: string | null,
-  door: FrontDoor,
-): Promise<Rights | null> {
-  const { users } = door;
-  const basic = Buffer.from(/^basic +(\S+)$/i.exec(headers.authorization ?? '')?.[1] ?? '', 'base64');
-  const colon = basic.indexOf(':');
-  if (colon < 0) {
-    if (certified !== null && users.table.has(certified)) return users.rightsOf(certified);
-    return users.isOpen ? users.rightsOf(DEFAULT_USER) : null;
-  }
-  const name = basic.toString('utf8', 0, colon) || DEFAULT_USER;
-  const remote = formatAddress({ host: socket.remoteAddress ?? 'unknown', port: socket.remotePort ?? 0 });
-  const claim = { name, password: basic.subarray(colon + 1), remote, isAbandoned: () => socket.destroyed };
-  if ((await new Promise((resolve) => checkPassword(door, claim, resolve))) !== null)
-    return users.rightsOf(name);
-  door.logDenied(remote, 'HTTP', printable(basic.subarray(0, colon)));
-  return null;
+  return mayRun(caller, 'info', door) ? null : [403, 'this user may not ask INFO'];
 }

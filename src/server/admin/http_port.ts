@@ -1,4 +1,4 @@
-/** A read-only HTTP port with the paths /livez, /readyz, /status and /metrics. Its owner answers all but the first. */
+/** An HTTP port with the read-only paths /livez, /readyz, /status and /metrics. Its owner answers all but the first. */
 import { createServer as createHttpServer, type IncomingMessage } from 'node:http';
 import { createServer, type Socket } from 'node:net';
 import { type Address, formatAddress } from '../../base/address.ts';
@@ -20,7 +20,14 @@ export type Answerer = (
   tls: TlsIdentity | undefined,
 ) => Promise<Answer>;
 
+/** Further paths of a port. */
+export interface Site {
+  has(path: string): boolean;
+  answer: Answerer;
+}
+
 export class HttpPort {
+  readonly #site: Site | null;
   readonly #answerer: Answerer;
   readonly #tls: NodeTls | undefined;
   readonly #sockets = new Set<Socket>();
@@ -38,7 +45,8 @@ export class HttpPort {
     response.end(`${body.trimEnd()}\n`);
   });
 
-  constructor(answerer: Answerer, tls: NodeTls | undefined) {
+  constructor(answerer: Answerer, tls: NodeTls | undefined, site: Site | null = null) {
+    this.#site = site;
     this.#answerer = answerer;
     this.#tls = tls;
   }
@@ -74,6 +82,8 @@ export class HttpPort {
 
   async #answer(request: IncomingMessage): Promise<Answer> {
     const path = (request.url ?? '').split('?')[0].replace(/\/$/, '');
+    if (this.#site?.has(path))
+      return await this.#site.answer(path, request, this.#identities.get(request.socket));
     if (!PATHS.includes(path)) return [404, `there are: ${PATHS.join(' ')}`];
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return [405, 'use GET', { allow: 'GET, HEAD' }];

@@ -8,6 +8,7 @@ import type { FrontDoor } from '../front/front_door.ts';
 import { memoryPlan } from '../memory_plan.ts';
 import type { Node } from '../node.ts';
 import { NOT_READY } from '../node_status.ts';
+import { versionFields } from '../peers/member_versions.ts';
 import { hostedGroups, SHARD_STATES, shardRows } from '../shards/shard_status.ts';
 import { by, Families } from './families.ts';
 import { GroupTotals } from './group_totals.ts';
@@ -42,6 +43,7 @@ export class Metrics {
     out.gauge('build_info', 'Always 1', [
       [{ version: this.#sources.version, node: node.replica.raft.id }, 1],
     ]);
+    versions(out, node);
     clients(out, node.internals.door);
     consensus(out, node, totals, this.#sources);
     shards(out, node);
@@ -76,6 +78,16 @@ export function requests(out: Families, { all }: CommandStatistics): void {
     'request_duration_seconds',
     'From the start of a command to its reply',
     all.map(({ name, durations }) => [{ command: name }, durations]),
+  );
+}
+
+function versions(out: Families, { internals: { peers } }: Node): void {
+  out.gauge('peer_revision', 'The peer revision of this node', peers.revision);
+  out.gauge('common_peer_revision', 'The peer revision that all members understand', peers.commonRevision());
+  out.gauge(
+    'upgrade_complete',
+    'Whether all members are known to run the same version',
+    Number(versionFields(peers.memberVersions()).upgrade === 'complete'),
   );
 }
 

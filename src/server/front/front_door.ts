@@ -109,6 +109,8 @@ export class FrontDoor {
   readonly scriptChecks: ScriptChecks;
   /** Each client with its session. `end` closes a session after its pending replies. `push` writes between two replies. */
   readonly clients = new Map<ClientState, MemoryHolder & { end(): void; push?(bytes: Uint8Array): number }>();
+  /** Set by `admin/console/node_questions.ts`. */
+  onConsoleMessage: ((from: NodeId, message: readonly unknown[]) => void) | null = null;
   readonly startedAtMs: number;
   readonly startedAtWallMs: number;
   readonly commandRate: RateMeter;
@@ -237,6 +239,7 @@ export class FrontDoor {
   onPeerMessage(from: NodeId, message: readonly unknown[]): void {
     this.clusterPorts.onMessage(from, message);
     this.cursorExchange.onMessage(from, message);
+    this.onConsoleMessage?.(from, message);
   }
 
   /** The clients that CLIENT LIST shows. */

@@ -22,6 +22,8 @@ export const NodeMessage = {
   LineCall: 71,
   LineComing: 72,
   LineLeave: 73,
+  ConsoleQuestion: 80,
+  ConsoleAnswer: 81,
 } as const;
 
 /** The name of a type, or undefined for one that a later version may send. */

@@ -1,0 +1,53 @@
+/** Finds out who sends an HTTP request, by the rules of the client port. */
+import type { IncomingMessage } from 'node:http';
+import type { Rights } from '../../access/rights.ts';
+import { DEFAULT_USER } from '../../access/user.ts';
+import { formatAddress } from '../../base/address.ts';
+import type { TlsIdentity } from '../../io/network.ts';
+import { printable } from '../../protocol/arguments.ts';
+import type { Login } from '../front/client_state.ts';
+import type { FrontDoor } from '../front/front_door.ts';
+import { checkPassword } from '../handlers/login_commands.ts';
+
+export interface Caller {
+  readonly rights: Rights;
+  /** Null unless the request has a password. */
+  readonly login: Login | null;
+  /** The name in the caller's certificate. */
+  readonly certified: string | null;
+  readonly remote: string;
+}
+
+/** The user of the login, else of the certificate, else `default` if that user needs no password. Otherwise null. */
+export async function callerOf(
+  { headers, socket }: IncomingMessage,
+  tls: TlsIdentity | undefined,
+  door: FrontDoor,
+): Promise<Caller | null> {
+  const { users } = door;
+  const certified = tls?.name ?? null;
+  const remote = formatAddress({ host: socket.remoteAddress ?? 'unknown', port: socket.remotePort ?? 0 });
+  const named = (name: string, login: Login | null): Caller | null => {
+    const rights = users.rightsOf(name);
+    return rights && { rights, login, certified, remote };
+  };
+  const basic = Buffer.from(/^basic +(\S+)$/i.exec(headers.authorization ?? '')?.[1] ?? '', 'base64');
+  const colon = basic.indexOf(':');
+  if (colon < 0) {
+    if (certified !== null && users.table.has(certified)) return named(certified, null);
+    return users.isOpen ? named(DEFAULT_USER, null) : null;
+  }
+  const name = basic.toString('utf8', 0, colon) || DEFAULT_USER;
+  const claim = { name, password: basic.subarray(colon + 1), remote, isAbandoned: () => socket.destroyed };
+  const login = await new Promise<Login | null>((resolve) => checkPassword(door, claim, resolve));
+  if (login !== null) return named(name, login);
+  door.logDenied(remote, 'HTTP', printable(basic.subarray(0, colon)));
+  return null;
+}
+
+/** Only for commands without keys. @param name As in access rules: `info`, `shard|list`. */
+export function mayRun({ rights }: Pick<Caller, 'rights'>, name: string, { commands }: FrontDoor): boolean {
+  const verb = commands.all.find((one) => one.name === name.split('|')[0]);
+  const row = verb?.subcommands?.all.find((one) => one.name === name) ?? verb;
+  return row !== undefined && rights.check({ verb: 'node', name: 'info', args: [] }, [row]) === null;
+}

@@ -1,0 +1,172 @@
+/** Reads keys and their values for the console, a page at a time whatever their size. */
+import type { ClientReply } from '../../../client/reply_reader.ts';
+import { escapeBytes, escapeText, fromLatin1, toLatin1 } from '../../../tools/console/escape.ts';
+import { prettyJson } from '../../../tools/console/json.ts';
+import { bytesOf, fieldsOf, itemsOf, numberOf, textOf } from '../../../tools/console/replies.ts';
+import { formatBytes } from '../../../tools/console/top/figures.ts';
+import { type KeyQuery, readKeyPage } from '../../../tools/console/top/key_page.ts';
+import type { Ask } from '../../../tools/console/top/link.ts';
+import { keyName, shown } from './names.ts';
+import type { KeyList, Table, ValuePage } from './views.ts';
+
+const STRING_PAGE_BYTES = 32 * 1024;
+const MEMBERS_MAX = 100;
+/** A page has fewer members if those of average size would exceed this. */
+const PAGE_BYTES = 256 * 1024;
+const ENTRY_FIELDS_SHOWN = 20;
+const GROUPS_SHOWN = 1000;
+const TRAIL_MAX = 32;
+
+interface Place {
+  readonly ask: Ask;
+  readonly key: Uint8Array;
+  /** A `next` of an earlier page, or empty for the first. */
+  readonly from: string;
+}
+
+interface Collection {
+  readonly members: readonly [one: string, several: string];
+  readonly sizeVerb: string;
+  readonly titles: readonly string[];
+  read(place: Place, count: number, size: number): Promise<Pick<Table, 'rows'> & Pick<ValuePage, 'next'>>;
+}
+
+const MEMBERS = ['member', 'members'] as const;
+const ELEMENTS = ['element', 'elements'] as const;
+
+const COLLECTIONS = new Map<string, Collection>([
+  [
+    'hash',
+    { members: ['field', 'fields'], sizeVerb: 'HLEN', titles: ['Field', 'Value'], read: scanned('HSCAN', 2) },
+  ],
+  ['set', { members: MEMBERS, sizeVerb: 'SCARD', titles: ['Member'], read: scanned('SSCAN', 1) }],
+  ['list', { members: ELEMENTS, sizeVerb: 'LLEN', titles: ['Index', 'Element'], read: ranked('LRANGE') }],
+  [
+    'zset',
+    {
+      members: MEMBERS,
+      sizeVerb: 'ZCARD',
+      titles: ['Rank', 'Member', 'Score'],
+      read: ranked('ZRANGE', 'WITHSCORES'),
+    },
+  ],
+  [
+    'stream',
+    { members: ['entry', 'entries'], sizeVerb: 'XLEN', titles: ['Id', 'Fields'], read: readEntries },
+  ],
+  ['vectorset', { members: ELEMENTS, sizeVerb: 'VCARD', titles: ['Element'], read: readElements }],
+]);
+
+export async function listKeys(ask: Ask, query: KeyQuery): Promise<KeyList> {
+  const { entries, next } = await readKeyPage(ask, query);
+  const parts = [...query.prefix.matchAll(/[^:/]*[:/]|[^:/]+/g)].slice(-TRAIL_MAX);
+  const folderBytes = Math.max(query.prefix.lastIndexOf(':'), query.prefix.lastIndexOf('/')) + 1;
+  return {
+    trail: parts.map(({ 0: part, index }) =>
+      keyName(fromLatin1(query.prefix.slice(0, index + part.length)), index),
+    ),
+    entries: entries.map(({ kind, path }) => ({
+      // A key that is named like its folder keeps its whole name.
+      ...keyName(fromLatin1(path), path.length > folderBytes ? folderBytes : 0),
+      isFolder: kind === 'folder',
+    })),
+    next,
+  };
+}
+
+export async function readValuePage(place: Place): Promise<ValuePage> {
+  const { ask, key } = place;
+  const type = textOf(await ask('TYPE', key));
+  const head = { name: shown(key), type, ttlMs: numberOf(await ask('PTTL', key)) };
+  if (type === 'string') return { ...head, ...(await readString(place)) };
+  const collection = COLLECTIONS.get(type);
+  if (collection === undefined) return { ...head, summary: '', content: 'There is no such key.', next: null };
+  const { members, sizeVerb, titles, read } = collection;
+  const size = numberOf(await ask(sizeVerb, key));
+  const bytes = numberOf(await ask('MEMORY', 'USAGE', key));
+  const count = Math.max(1, Math.min(Math.floor((PAGE_BYTES * size) / (1 + bytes)), MEMBERS_MAX));
+  const { rows, next } = await read(place, count, size);
+  return {
+    ...head,
+    summary: `${size.toLocaleString('en')} ${members[size === 1 ? 0 : 1]}, ${formatBytes(bytes)}`,
+    content: { titles, rows },
+    ...(type === 'stream' && { groups: await readGroups(place) }),
+    next,
+  };
+}
+
+async function readString({
+  ask,
+  key,
+  from,
+}: Place): Promise<Pick<ValuePage, 'summary' | 'content' | 'next'>> {
+  const [start, size] = [Number(from), numberOf(await ask('STRLEN', key))];
+  const read = bytesOf(await ask('GETRANGE', key, `${start}`, `${start + STRING_PAGE_BYTES + 3}`));
+  // A page ends between two characters of UTF-8, which have up to three bytes after their first.
+  let length = Math.min(read.length, STRING_PAGE_BYTES);
+  while (length < Math.min(read.length, STRING_PAGE_BYTES + 3) && read[length] >> 6 === 2) length++;
+  const bytes = read.subarray(0, length);
+  const isWhole = length === size;
+  const lines =
+    (isWhole ? prettyJson(bytes, 100)?.map(escapeText) : null) ??
+    toLatin1(bytes).split('\n').map(fromLatin1).map(escapeBytes);
+  return {
+    summary: formatBytes(size) + (isWhole ? '' : `, from byte ${start.toLocaleString('en')}`),
+    content: lines.join('\n'),
+    next: start + length < size ? `${start + length}` : null,
+  };
+}
+
+function scanned(verb: string, width: number): Collection['read'] {
+  return async ({ ask, key, from }, count) => {
+    const [cursor, items] = itemsOf(await ask(verb, key, from || '0', 'COUNT', `${count}`));
+    return { rows: inRows(itemsOf(items), width), next: textOf(cursor) === '0' ? null : textOf(cursor) };
+  };
+}
+
+/** @param options Each adds a column. */
+function ranked(verb: string, ...options: string[]): Collection['read'] {
+  return async ({ ask, key, from }, count, size) => {
+    const start = Number(from);
+    const items = itemsOf(await ask(verb, key, `${start}`, `${start + count - 1}`, ...options));
+    return {
+      rows: inRows(items, 1 + options.length).map((row, at) => [`${start + at}`, ...row]),
+      next: start + count < size ? `${start + count}` : null,
+    };
+  };
+}
+
+async function readEntries({ ask, key, from }: Place, count: number): ReturnType<Collection['read']> {
+  const entries = itemsOf(await ask('XRANGE', key, from || '-', '+', 'COUNT', `${count + 1}`)).map(itemsOf);
+  const rows = entries.slice(0, count).map(([id, fields]) => {
+    const pairs = inRows(itemsOf(fields).slice(0, 2 * ENTRY_FIELDS_SHOWN), 2).map((pair) => pair.join(': '));
+    return [textOf(id), [...pairs, ...(itemsOf(fields).length > 2 * pairs.length ? ['…'] : [])].join('\n')];
+  });
+  return { rows, next: entries.length > count ? textOf(entries[count][0]) : null };
+}
+
+async function readElements({ ask, key, from }: Place, count: number): ReturnType<Collection['read']> {
+  const names = itemsOf(await ask('VRANGE', key, fromLatin1(from || '-'), '+', `${count + 1}`));
+  const next = names.length > count ? `[${toLatin1(bytesOf(names[count]))}` : null;
+  return { rows: inRows(names.slice(0, count), 1), next };
+}
+
+async function readGroups({ ask, key }: Place): Promise<Table> {
+  const groups = itemsOf(await ask('XINFO', 'GROUPS', key)).slice(0, GROUPS_SHOWN);
+  const names = ['name', 'consumers', 'pending', 'lag', 'last-delivered-id'];
+  return {
+    titles: ['Group', 'Consumers', 'Pending', 'Lag', 'Last delivered'],
+    // The lag is nil after entries in the middle were deleted.
+    rows: groups
+      .map(fieldsOf)
+      .map((fields) =>
+        names.map((name) => shown(Buffer.from(fields.get(name) || (name === 'lag' ? 'unknown' : '')))),
+      ),
+  };
+}
+
+function inRows(items: readonly ClientReply[], width: number): string[][] {
+  return Array.from({ length: items.length / width }, (_none, at) =>
+    items.slice(width * at, width * (at + 1)).map((item) => shown(bytesOf(item))),
+  );
+}

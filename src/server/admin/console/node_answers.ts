@@ -1,0 +1,134 @@
+/** What a node says about itself when a console asks. Lists come from ordinary commands, run as the console's user. */
+import { BOUNDS_MS } from '../../../base/histogram.ts';
+import type { ClientReply } from '../../../client/reply_reader.ts';
+import { slotOf } from '../../../codec/slots.ts';
+import { bytesOf, itemsOf, numberOf, textOf } from '../../../tools/console/replies.ts';
+import type { Ask } from '../../../tools/console/top/link.ts';
+import type { Node } from '../../node.ts';
+import { withLocalClient } from './local_client.ts';
+import { keyName, shown } from './names.ts';
+import type { NodeLists, NodeView } from './views.ts';
+
+/** Counters since the node's start, and gauges. Reading them costs nothing that grows with the shards or the keys. */
+export interface Sample {
+  readonly startedAtMs: number;
+  /** On the node's monotonic clock. */
+  readonly atMs: number;
+  /** Reads and writes at or below each of `BOUNDS_MS`, and then all of them. */
+  readonly latencies: readonly number[];
+  readonly errors: number;
+  readonly syncs: number;
+  readonly syncSumMs: number;
+  readonly diskWaitMs: number;
+  readonly cpuSeconds: number;
+  readonly memoryBytes: number;
+  readonly freeBytes: number | null;
+  readonly clients: number;
+  /** Operations in equal ranges of slots. */
+  readonly slots: readonly number[];
+}
+
+type Lists = { [Name in keyof NodeLists]: NodeLists[Name][] };
+export type Answers = Lists & { status: NodeView['fields']; sample: Sample };
+export type Topic = keyof Answers;
+
+const ROWS_MAX = 100;
+/** What the sessions for these questions have in place of an address. */
+const REMOTE = 'console:0';
+
+const LISTS: { [Name in keyof Lists]: (ask: Ask, node: number) => Promise<Lists[Name]> } = {
+  hot: async (ask) =>
+    rowsOf(await ask('TRAFFIC', 'KEYS', `${ROWS_MAX}`)).map(([bucket, key, reads, writes]) => ({
+      bucket: textOf(bucket),
+      key: keyName(bytesOf(key)),
+      slot: slotOf(bytesOf(key)),
+      reads: numberOf(reads),
+      writes: numberOf(writes),
+    })),
+  big: async (ask) =>
+    rowsOf(await ask('TRAFFIC', 'BIGKEYS', `${ROWS_MAX}`)).map(([bucket, key, type, bytes]) => ({
+      bucket: textOf(bucket),
+      key: keyName(bytesOf(key)),
+      type: textOf(type),
+      bytes: numberOf(bytes),
+    })),
+  slow: async (ask, node) =>
+    rowsOf(await ask('SLOWLOG', 'GET', `${ROWS_MAX}`)).map(([, seconds, micros, words, address, name]) => ({
+      node,
+      atMs: 1000 * numberOf(seconds),
+      tookMs: numberOf(micros) / 1000,
+      command: itemsOf(words).map(bytesOf).map(shown).join(' '),
+      client: shown(bytesOf(name)) || textOf(address),
+    })),
+  clients: async (ask, node) => {
+    const lines = textOf(await ask('CLIENT', 'LIST')).match(/^.+$/gm) ?? [];
+    const figure = (line: string, pattern: RegExp): number => Number(pattern.exec(line)?.[1]);
+    return lines
+      .filter((line) => !line.includes(` addr=${REMOTE} `))
+      .map((line) => ({ line, bytes: figure(line, / tot-mem=(\d+)/), idle: figure(line, / idle=(\d+)/) }))
+      .sort((a, b) => b.bytes - a.bytes || a.idle - b.idle)
+      .slice(0, ROWS_MAX)
+      .map(({ line }) => ({
+        node,
+        fields: Object.fromEntries(
+          Array.from(line.matchAll(/([\w-]+)=(\S*)/g), ([, name, value]) => [
+            name,
+            shown(Buffer.from(value)),
+          ]),
+        ),
+      }));
+  },
+};
+
+/** @throws Error for an unknown topic or user, and if the command is refused. */
+export async function answer(node: Node, topic: string, user: string): Promise<Answers[Topic]> {
+  const { door } = node.internals;
+  if (node.isStopped) throw new Error('it is stopping');
+  if (topic === 'status') return statusOf(node);
+  if (topic === 'sample') return sampleOf(node);
+  if (!Object.hasOwn(LISTS, topic)) throw new Error('its version does not know this question');
+  if (door.users.rightsOf(user) === null) throw new Error('it does not know this user');
+  // The asking node has checked the login, and vouches for the name as a certificate would.
+  const caller = { login: null, certified: user, remote: REMOTE };
+  const read = LISTS[topic as keyof Lists];
+  return await withLocalClient<Answers[Topic]>({ door, caller }, ({ ask }) =>
+    read(ask, door.node.options.id),
+  );
+}
+
+function statusOf(node: Node): Answers['status'] {
+  const { door } = node.internals;
+  const { zone, processUsage } = door.node.options;
+  return {
+    ...node.status(),
+    zone,
+    backups: door.backups.size,
+    clients: door.clients.size,
+    memory_bytes: processUsage?.().memoryBytes,
+    uptime_seconds: Math.floor((door.clock.monotonicMs() - door.startedAtMs) / 1000),
+  };
+}
+
+function sampleOf({ internals: { door, log }, diskMonitor }: Node): Sample {
+  const { processUsage, diskSpace } = door.node.options;
+  const usage = processUsage?.();
+  const counts = door.statistics.all.filter((one) => one.isRequest).map((one) => one.durations.cumulative());
+  return {
+    startedAtMs: door.startedAtWallMs,
+    atMs: door.clock.monotonicMs(),
+    latencies: [...BOUNDS_MS, 0].map((_bound, at) => counts.reduce((sum, one) => sum + one[at], 0)),
+    errors: door.counts.errors,
+    syncs: log.syncDurations.count,
+    syncSumMs: log.syncDurations.sumMs,
+    diskWaitMs: diskMonitor.waitMs,
+    cpuSeconds: usage === undefined ? 0 : usage.userSeconds + usage.systemSeconds,
+    memoryBytes: usage?.memoryBytes ?? 0,
+    freeBytes: diskSpace?.()?.freeBytes ?? null,
+    clients: door.clients.size,
+    slots: [...door.traffic.slotTotals],
+  };
+}
+
+function rowsOf(reply: ClientReply): (readonly ClientReply[])[] {
+  return itemsOf(reply).map(itemsOf);
+}

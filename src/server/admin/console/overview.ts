@@ -1,0 +1,56 @@
+/** The console's first page: the nodes, the shards, the work in progress and the problems. */
+import { describeStored } from '../../../base/address.ts';
+import { describeWork, parseShardStatus } from '../../../tools/console/shard_replies.ts';
+import { formatFields } from '../../handlers/info.ts';
+import type { Node } from '../../node.ts';
+import { versionFields } from '../../peers/member_versions.ts';
+import { shardRows, shardStatus } from '../../shards/shard_status.ts';
+import { type Caller, mayRun } from '../caller.ts';
+import type { NodeQuestions } from './node_questions.ts';
+import { problemsOf } from './problems.ts';
+import type { NodeView, Overview, ShardView } from './views.ts';
+
+export async function overviewOf(node: Node, questions: NodeQuestions, caller: Caller): Promise<Overview> {
+  const answers = await questions.askAll('status');
+  if (node.isStopped) throw new Error('the node is stopping');
+  const { door, peers, shards } = node.internals;
+  const { id: self, leader, configuration } = node.replica.raft;
+  const versions = peers.memberVersions();
+  const { upgrade } = versionFields(versions);
+  const nodes = answers.map((answer): NodeView => {
+    const { id } = answer;
+    const known = versions.find((one) => one.id === id);
+    const fields = answer.state === 'up' ? answer.value : {};
+    return {
+      id,
+      address: describeStored(configuration.members.find((member) => member.id === id)?.address ?? ''),
+      membership: configuration.learners.includes(id) ? 'learner' : 'voter',
+      state: answer.state === 'refused' ? 'silent' : answer.state,
+      version: known?.version ?? null,
+      peerRevision: known?.revision ?? null,
+      fields,
+    };
+  });
+  const work = nodes.flatMap(({ id, fields }) =>
+    fields.backups ? [`A backup is being read from node ${id}`] : [],
+  );
+  if (shards.map.isSplit && mayRun(caller, 'shard|status', door)) {
+    const status = parseShardStatus(formatFields(shardStatus(shards)));
+    if (!status.isSettled) work.push(`Shards: ${describeWork(status)}`);
+  }
+  return {
+    self,
+    leader,
+    commonPeerRevision: peers.commonRevision(),
+    upgrade,
+    nodes,
+    shards: mayRun(caller, 'shard|list', door) ? shardViews(node) : null,
+    work,
+    problems: problemsOf({ self, leader, upgrade, nodes }),
+  };
+}
+
+function shardViews({ internals: { shards } }: Node): ShardView[] {
+  if (!shards.map.isSplit) return [];
+  return shardRows(shards).map(({ shard: { first, end }, ...rest }) => ({ first, end, ...rest }));
+}

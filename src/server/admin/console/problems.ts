@@ -1,0 +1,111 @@
+/** Says what is wrong with a cluster: one sentence for each problem, with what to do and its place in the manual. */
+import { formatBytes, formatMs } from '../../../tools/console/top/figures.ts';
+import type { NodeView, Overview, Problem } from './views.ts';
+
+/** A node calls its disk slow only if the others are faster. The console also warns if all are slow, or there is only one. */
+const SYNC_MS_MAX = 200;
+const FREE_SHARE_MIN = 0.1;
+const CLOCK_OFF_MS = 10_000;
+const NAMED_SHARDS_MAX = 5;
+
+const SICK_DISK = 'troubleshooting.md#a-disk-that-hangs-or-crawls';
+const FULL_DISK = 'troubleshooting.md#a-full-disk';
+const SHARDS = 'troubleshooting.md#shards';
+const EVENTS = 'troubleshooting.md#events';
+const UPGRADE = 'operations.md#upgrade';
+
+type Cluster = Pick<Overview, 'self' | 'leader' | 'upgrade' | 'nodes'>;
+
+const bad = (text: string, link: string): Problem => ({ severity: 'bad', text, link });
+const warn = (text: string, link: string): Problem => ({ severity: 'warn', text, link });
+
+/** The worst come first. */
+export function problemsOf(cluster: Cluster): Problem[] {
+  const all = [
+    ...clusterProblems(cluster),
+    ...cluster.nodes.flatMap((node) => [...nodeProblems(node, cluster)]),
+  ];
+  return all.sort((a, b) => Number(b.severity === 'bad') - Number(a.severity === 'bad'));
+}
+
+function* clusterProblems({ self, leader, upgrade, nodes }: Cluster): Generator<Problem> {
+  if (leader === null)
+    yield bad(
+      `Node ${self} knows no leader. Start the missing voters, or check the network between them.`,
+      'operations.md#when-a-majority-is-lost',
+    );
+  const own = nodes.find(({ id }) => id === self)?.fields ?? {};
+  const [leaderless, degraded] = [own.shards_without_leader, own.shards_degraded].map(describeShards);
+  if (leaderless !== null) yield bad(`${leaderless} no leader. Start the voters that are down.`, SHARDS);
+  if (degraded !== null)
+    yield warn(`${degraded} too few live replicas. Start or replace their nodes.`, SHARDS);
+  if (upgrade === 'incomplete')
+    yield warn('An upgrade is not complete: the nodes run different versions. Upgrade the rest.', UPGRADE);
+}
+
+function describeShards(field: string | number | undefined): string | null {
+  if (field === undefined || field === 'none') return null;
+  const names = String(field).split(' ');
+  if (names.length === 1) return `Shard ${names[0]} has`;
+  return names.length > NAMED_SHARDS_MAX ? `${names.length} shards have` : `Shards ${names.join(', ')} have`;
+}
+
+function* nodeProblems({ id, address, state, fields }: NodeView, cluster: Cluster): Generator<Problem> {
+  const node = `Node ${id}`;
+  if (state === 'down')
+    yield bad(
+      `${node} at ${address} is unreachable. Start it, or replace it if its disk is lost.`,
+      'operations.md#replace-a-node-whose-disk-is-lost',
+    );
+  if (state === 'silent')
+    yield warn(
+      `${node} is connected but does not answer. It is stalled, or runs an earlier version.`,
+      UPGRADE,
+    );
+  if (state !== 'up') return;
+  const number = (name: string): number => Number(fields[name]);
+  const wait = formatMs(number('disk_wait_ms'));
+  if (fields.disk === 'hung')
+    yield bad(`${node} has a disk that hangs: a sync has waited for ${wait}. Look at the device.`, SICK_DISK);
+  else if (fields.disk === 'slow' || number('disk_wait_ms') >= SYNC_MS_MAX)
+    yield warn(`${node} has a slow disk: a sync takes ${wait}. Look at the device.`, SICK_DISK);
+  if (fields.out_of_space !== 'no')
+    yield bad(`${node} has a full disk. Delete data, or enlarge the disk.`, FULL_DISK);
+  else if (number('disk_free_bytes') < FREE_SHARE_MIN * number('disk_total_bytes'))
+    yield warn(
+      `${node} has only ${formatBytes(number('disk_free_bytes'))} of disk left. Make space.`,
+      FULL_DISK,
+    );
+  if (number('damaged_tables') > 0)
+    yield bad(`${node} has damaged tables. Look at its disk.`, 'troubleshooting.md#damaged-tables');
+  if (number('damaged_entries') > 0)
+    yield bad(`${node} has a damaged log. Keep the other nodes running.`, 'troubleshooting.md#a-damaged-log');
+  if (number('diverged_index') > 0)
+    yield bad(
+      `${node} has differed from node ${fields.diverged_with} at entry ${fields.diverged_index}. Keep all logs.`,
+      'troubleshooting.md#replicas-that-differ',
+    );
+  if (Math.abs(number('clock_ahead_ms')) >= CLOCK_OFF_MS)
+    yield warn(
+      `${node} has a clock that is ${formatMs(Math.abs(number('clock_ahead_ms')))} off. Set it, if it is wrong.`,
+      'consistency.md#expiry-and-clocks',
+    );
+  const reasons = String(fields.ready)
+    .split(', ')
+    .filter(
+      (why) => why !== 'yes' && !why.startsWith('disk') && (why !== 'no leader' || cluster.leader !== null),
+    );
+  if (reasons.length > 0)
+    yield warn(
+      `${node} is not ready: ${reasons.join(', ')}. Send clients elsewhere.`,
+      'monitoring.md#health',
+    );
+  const cutOff = cluster.nodes.filter(
+    (other) => other.state === 'up' && String(fields.unreachable).split(' ').includes(String(other.id)),
+  );
+  if (cutOff.length > 0)
+    yield warn(
+      `${node} cannot reach node ${cutOff.map((one) => one.id).join(', ')}. Check the network.`,
+      EVENTS,
+    );
+}

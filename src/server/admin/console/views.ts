@@ -1,0 +1,129 @@
+/** What the console's page asks and is answered, as JSON. The page is in `web/`. */
+
+export interface Problem {
+  readonly severity: 'bad' | 'warn';
+  readonly text: string;
+  /** The place in the manual: `troubleshooting.md#shards`. */
+  readonly link: string;
+}
+
+export interface NodeView {
+  readonly id: number;
+  readonly address: string;
+  readonly membership: 'voter' | 'learner';
+  /** `silent`: it is connected but does not answer the console, as an earlier version does not. */
+  readonly state: 'up' | 'silent' | 'down';
+  /** As last heard, or null. */
+  readonly version: string | null;
+  readonly peerRevision: number | null;
+  /** Those of /status, and a few more. Empty unless the node is `up`. */
+  readonly fields: Readonly<Record<string, string | number | undefined>>;
+}
+
+export interface ShardView {
+  readonly first: number;
+  readonly end: number;
+  readonly leader: number | null;
+  readonly voters: readonly number[];
+  readonly learners: readonly number[];
+  readonly bytes: number;
+  readonly state: string;
+}
+
+export interface Overview {
+  /** The node that serves the page. */
+  readonly self: number;
+  readonly leader: number | null;
+  readonly commonPeerRevision: number;
+  /** The field of INFO: `complete`, `incomplete` or `unknown`. */
+  readonly upgrade: string;
+  readonly nodes: readonly NodeView[];
+  /** Empty before the first split, and null if the user may not list them. */
+  readonly shards: readonly ShardView[] | null;
+  /** Splits, moves and backups in progress, as sentences. */
+  readonly work: readonly string[];
+  readonly problems: readonly Problem[];
+}
+
+export interface Identity {
+  readonly user: string;
+  readonly node: number;
+  readonly showsData: boolean;
+}
+
+export const FIGURES = [
+  'requests',
+  'p99Ms',
+  'syncMs',
+  'errors',
+  'cores',
+  'memoryBytes',
+  'freeBytes',
+  'clients',
+] as const;
+export type Figure = (typeof FIGURES)[number];
+
+export interface Election {
+  readonly atMs: number;
+  readonly text: string;
+}
+
+export interface Plots {
+  readonly timesMs: readonly number[];
+  /** A value for each time, or null where the node gave none. */
+  readonly nodes: readonly { readonly id: number; readonly figures: Record<Figure, (number | null)[]> }[];
+  readonly elections: readonly Election[];
+  /** For each time, the operations a second in equal ranges of slots. Null if the user may not see them. */
+  readonly heat: readonly (readonly number[])[] | null;
+}
+
+/** `id` has one character for each byte of the key. `name` is escaped, and may be cut. */
+export interface KeyName {
+  readonly id: string;
+  readonly name: string;
+}
+
+export interface NodeLists {
+  hot: { bucket: string; key: KeyName; slot: number; reads: number; writes: number };
+  big: { bucket: string; key: KeyName; type: string; bytes: number };
+  slow: { node: number; atMs: number; tookMs: number; command: string; client: string };
+  clients: { node: number; fields: Readonly<Record<string, string>> };
+}
+
+export interface Gathered<Row> {
+  readonly rows: readonly Row[];
+  /** The nodes that contributed nothing, each with the reason. */
+  readonly gaps: readonly string[];
+}
+
+export interface KeyList {
+  /** The folders that lead to the prefix. */
+  readonly trail: readonly KeyName[];
+  readonly entries: readonly (KeyName & { readonly isFolder: boolean })[];
+  readonly next: string | null;
+}
+
+export interface Table {
+  readonly titles: readonly string[];
+  readonly rows: readonly (readonly string[])[];
+}
+
+export interface ValuePage {
+  readonly name: string;
+  /** The answer of TYPE. */
+  readonly type: string;
+  readonly summary: string;
+  /** Negative if the key does not expire. */
+  readonly ttlMs: number;
+  readonly content: Table | string;
+  /** A stream's consumer groups. */
+  readonly groups?: Table;
+  /** The position of the next page, or null after the last. */
+  readonly next: string | null;
+}
+
+export interface PromptAnswer {
+  readonly replies: readonly { readonly text: string; readonly isError: boolean }[];
+  /** The bucket after the commands. */
+  readonly bucket: string;
+}

@@ -1,0 +1,205 @@
+/**
+ * The console's paths on the admin port. `/` and the files under `/console/` are the same for everybody. The page then
+ * posts JSON to `/console/api/NAME`, with the user's login in each request: there is no cookie and no session to steal.
+ */
+import type { IncomingMessage } from 'node:http';
+import { extname } from 'node:path';
+import { EnvelopeError, toError } from '../../../base/errors.ts';
+import type { TlsIdentity } from '../../../io/network.ts';
+import { fromLatin1 } from '../../../tools/console/escape.ts';
+import { itemsOf, textOf } from '../../../tools/console/replies.ts';
+import type { Node } from '../../node.ts';
+import { clientRefusal } from '../../security.ts';
+import { type Caller, callerOf, mayRun } from '../caller.ts';
+import type { Answer, Site } from '../http_port.ts';
+import { listKeys, readValuePage } from './browse.ts';
+import { History, TICK_MS } from './history.ts';
+import { mergeLists } from './lists.ts';
+import { type LocalClient, withLocalClient } from './local_client.ts';
+import type { NodeAnswer, NodeQuestions } from './node_questions.ts';
+import { isFromOwnPage, isKnownHost, PROTECTIVE_HEADERS } from './other_sites.ts';
+import { overviewOf } from './overview.ts';
+import { PROMPT_REPLY_BYTES_MAX, runLines } from './prompt.ts';
+import { CONTENT_TYPES, loadSite, type SiteFiles } from './site.ts';
+import type { Identity, NodeLists } from './views.ts';
+
+export interface ConsoleOptions {
+  /** Whether keys, values, clients and the prompt are served. */
+  readonly showsData: boolean;
+  /** The host names by which browsers may reach the console, besides `localhost`. */
+  readonly names: readonly string[];
+}
+
+interface Call {
+  readonly node: Node;
+  readonly questions: NodeQuestions;
+  readonly history: History;
+  readonly caller: Caller;
+  /** A field of the request, or the empty string. */
+  readonly field: (name: string) => string;
+}
+
+type Route = (call: Call) => unknown;
+
+const FILES = '/console/';
+const API = '/console/api/';
+const BODY_BYTES_MAX = 1024 * 1024;
+/** A page of a collection is far smaller, unless a few members are huge. One member always fits. */
+const PAGE_REPLY_BYTES_MAX = 40 * 1024 * 1024;
+
+/** These need a user who may run INFO, as /status does. */
+const STATUS_ROUTES = new Map<string, Route>([
+  ['overview', ({ node, questions, caller }) => overviewOf(node, questions, caller)],
+  [
+    'plots',
+    ({ node, history, caller, field }) => ({
+      ...history.plots(Number(field('spanMs')) || Number.POSITIVE_INFINITY),
+      ...(!mayRun(caller, 'traffic|slots', node.internals.door) && { heat: null }),
+    }),
+  ],
+]);
+
+/** These run commands as the user, so the user's rights decide. */
+const DATA_ROUTES = new Map<string, Route>([
+  ...(['hot', 'big', 'slow', 'clients'] as const).map(
+    (name) => [name, (call: Call) => gather(call, name)] as const,
+  ),
+  ['buckets', (call) => asUser(call, async ({ ask }) => itemsOf(await ask('LIST', 'BUCKETS')).map(textOf))],
+  [
+    'keys',
+    (call) => {
+      const [prefix, pattern, from] = ['prefix', 'pattern', 'from'].map(call.field);
+      return asUser(call, ({ ask }) => listKeys(ask, { prefix, pattern, from: from || prefix }));
+    },
+  ],
+  [
+    'value',
+    (call) =>
+      asUser(call, ({ ask }) =>
+        readValuePage({ ask, key: fromLatin1(call.field('key')), from: call.field('from') }),
+      ),
+  ],
+  [
+    'prompt',
+    (call) => asUser(call, (client) => runLines(client, call.field('text')), PROMPT_REPLY_BYTES_MAX),
+  ],
+]);
+
+export class WebConsole implements Site {
+  readonly #options: ConsoleOptions;
+  readonly #history = new History();
+  /** Null while the node starts. */
+  #served: Pick<Call, 'node' | 'questions'> | null = null;
+  #files: Promise<SiteFiles | null> | null = null;
+
+  constructor(options: ConsoleOptions) {
+    this.#options = options;
+  }
+
+  /** Starts to answer calls, and to record the history. */
+  serve(node: Node, questions: NodeQuestions): void {
+    this.#served = { node, questions };
+    const record = async (): Promise<void> => {
+      const atMs = Date.now();
+      const answers = await questions.askAll('sample');
+      const { leader, term } = node.replica.raft;
+      const { map } = node.internals.shards;
+      const shards = new Map(map.isSplit ? map.all.map((shard) => [shard.first, shard.leader]) : []);
+      const samples = new Map(answers.flatMap((one) => (one.state === 'up' ? [[one.id, one.value]] : [])));
+      this.#history.add(atMs, samples, { leader, term, shards });
+    };
+    // A sample of another version that cannot be read costs one tick, and must not end the node.
+    const tick = (): void => void record().catch(() => {});
+    tick();
+    setInterval(tick, TICK_MS).unref();
+  }
+
+  has(path: string): boolean {
+    return path === '' || path.startsWith(FILES);
+  }
+
+  async answer(path: string, request: IncomingMessage, tls: TlsIdentity | undefined): Promise<Answer> {
+    const [status, body, headers] = await this.#answer(path, request, tls);
+    return [status, body, { ...PROTECTIVE_HEADERS, ...headers }];
+  }
+
+  async #answer(path: string, request: IncomingMessage, tls: TlsIdentity | undefined): Promise<Answer> {
+    if (!isKnownHost(request.headers, this.#options.names))
+      return [
+        403,
+        'the console does not answer to this host name: use an address, or add the name to --admin-names',
+      ];
+    if (this.#served === null) return [503, 'the node is starting'];
+    const { node } = this.#served;
+    const { door } = node.internals;
+    const refusal = clientRefusal({ tls }, door.node.options.security ?? {});
+    if (refusal !== null) return [403, refusal];
+    if (!path.startsWith(API)) return await this.#file(path.slice(FILES.length) || 'index.html', request);
+    if (request.method !== 'POST') return [405, 'use POST', { allow: 'POST' }];
+    if (!isFromOwnPage(request.headers)) return [403, "only the console's own page may call this"];
+    const caller = await callerOf(request, tls, door);
+    // Without `www-authenticate` the browser neither asks for the password nor keeps it.
+    if (caller === null) return [401, 'a user and its password are required'];
+    const name = path.slice(API.length);
+    const { showsData } = this.#options;
+    const identity: Identity = { user: caller.rights.user.name, node: door.node.options.id, showsData };
+    const route = name === 'identity' ? () => identity : (STATUS_ROUTES.get(name) ?? DATA_ROUTES.get(name));
+    if (route === undefined) return [404, 'the console has no such call'];
+    if (STATUS_ROUTES.has(name) && !mayRun(caller, 'info', door)) return [403, 'this user may not ask INFO'];
+    if (DATA_ROUTES.has(name) && !showsData) return [403, 'this node runs without --admin-console data'];
+    try {
+      const field = await readFields(request);
+      if (node.isStopped) return [503, 'the node is stopping'];
+      const value = await route({ ...this.#served, history: this.#history, caller, field });
+      return [200, JSON.stringify(value), { 'content-type': 'application/json' }];
+    } catch (error) {
+      return [400, toError(error).message];
+    }
+  }
+
+  async #file(name: string, { method }: IncomingMessage): Promise<Answer> {
+    if (method !== 'GET' && method !== 'HEAD') return [405, 'use GET', { allow: 'GET, HEAD' }];
+    this.#files ??= loadSite().catch((error: unknown) => {
+      this.#files = null;
+      throw error;
+    });
+    const files = await this.#files;
+    if (files === null)
+      return [
+        404,
+        'this package was installed without being built, so it has no console: install a release, or use a clone',
+      ];
+    const text = files.get(name);
+    return text === undefined
+      ? [404, 'the console has no such file']
+      : [200, text, { 'content-type': CONTENT_TYPES[extname(name)] }];
+  }
+}
+
+async function gather<Name extends keyof NodeLists>(
+  { questions, caller }: Call,
+  name: Name,
+): Promise<unknown> {
+  const answers = await questions.askAll(name, caller.rights.user.name);
+  return mergeLists(name, answers as NodeAnswer<NodeLists[Name][]>[]);
+}
+
+function asUser(
+  { node, caller, field }: Call,
+  work: (client: LocalClient) => Promise<unknown>,
+  replyBytesMax = PAGE_REPLY_BYTES_MAX,
+): Promise<unknown> {
+  const bucket = field('bucket') || 'default';
+  return withLocalClient({ door: node.internals.door, caller, bucket, replyBytesMax }, work);
+}
+
+/** @throws Error unless the body is a short JSON object. */
+async function readFields(request: IncomingMessage): Promise<Call['field']> {
+  if (!(Number(request.headers['content-length']) <= BODY_BYTES_MAX))
+    throw new EnvelopeError('USAGE', `a call needs a length, of at most ${BODY_BYTES_MAX} bytes`);
+  const fields = JSON.parse(Buffer.concat(await request.toArray()).toString()) as Record<
+    string,
+    unknown
+  > | null;
+  return (name) => (typeof fields?.[name] === 'string' ? fields[name] : '');
+}

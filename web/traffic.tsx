@@ -1,0 +1,131 @@
+/** Who causes the load? Hot keys, big keys, slow commands and clients, of all nodes together. */
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Gathered, NodeLists } from '../src/server/admin/console/views.ts';
+import {
+  formatBytes,
+  formatCount,
+  formatMs,
+  formatTime,
+  formatUptime,
+} from '../src/tools/console/top/figures.ts';
+import { useCall } from './api.ts';
+import { Await, Bar, Grid, linkTo, Panel } from './parts.tsx';
+
+const REFRESH_MS = 5000;
+const FIRST_ROWS = 8;
+
+export function Traffic() {
+  return (
+    <div class="lists">
+      <List
+        name="hot"
+        title="Hot keys"
+        note="rates a second, over about a minute"
+        empty="No key has been busy in the last minute."
+        titles={['Key', 'Bucket', 'Slot#', 'Reads#', 'Writes#', '']}
+        cells={(row, first) => [
+          keyLink(row),
+          row.bucket,
+          row.slot,
+          formatCount(row.reads),
+          formatCount(row.writes),
+          <Bar share={(row.reads + row.writes) / (first.reads + first.writes)} />,
+        ]}
+      />
+      <List
+        name="big"
+        title="Big keys"
+        note="found in the background"
+        empty="None found yet."
+        titles={['Key', 'Bucket', 'Type', 'Size#', '']}
+        cells={(row, first) => [
+          keyLink(row),
+          row.bucket,
+          row.type,
+          formatBytes(row.bytes),
+          <Bar share={row.bytes / first.bytes} />,
+        ]}
+      />
+      <List
+        name="slow"
+        title="Slow commands"
+        note="the latest first"
+        empty="No command has been slow."
+        titles={['Command', 'Took#', 'Time', 'Node#', 'Client']}
+        cells={(row) => [
+          <code class="data">{row.command}</code>,
+          formatMs(row.tookMs),
+          formatTime(row.atMs),
+          row.node,
+          row.client,
+        ]}
+      />
+      <List
+        name="clients"
+        title="Clients"
+        note="by their buffers, then the latest active"
+        empty="No client is connected."
+        titles={['Client', 'Node#', 'User', 'Last command', 'Idle#', 'Buffers#']}
+        cells={({ node, fields }) => [
+          <code class="data">{`${fields.addr} ${fields.name}`}</code>,
+          node,
+          fields.user,
+          fields.cmd,
+          formatUptime(Number(fields.idle)),
+          formatBytes(Number(fields['tot-mem'])),
+        ]}
+      />
+    </div>
+  );
+}
+
+function keyLink({ bucket, key }: NodeLists['hot' | 'big']) {
+  return (
+    <a
+      class="data"
+      href={linkTo('keys', { bucket, prefix: /^.*[:/]/s.exec(key.id)?.[0] ?? '', key: `=${key.id}` })}
+    >
+      {key.name}
+    </a>
+  );
+}
+
+interface ListProps<Name extends keyof NodeLists> {
+  readonly name: Name;
+  readonly title: string;
+  readonly note: string;
+  readonly empty: string;
+  readonly titles: readonly string[];
+  readonly cells: (row: NodeLists[Name], first: NodeLists[Name]) => ComponentChildren[];
+}
+
+function List<Name extends keyof NodeLists>({ name, title, note, empty, titles, cells }: ListProps<Name>) {
+  const loaded = useCall<Gathered<NodeLists[Name]>>(name, {}, REFRESH_MS);
+  const [showsAll, setShowsAll] = useState(false);
+  return (
+    <Panel title={title} aside={note}>
+      <Await loaded={loaded}>
+        {({ rows, gaps }) => (
+          <>
+            <Grid
+              titles={titles}
+              rows={rows.slice(0, showsAll ? undefined : FIRST_ROWS).map((row) => cells(row, rows[0]))}
+              empty={empty}
+            />
+            {rows.length > FIRST_ROWS && (
+              <div class="pager">
+                <button type="button" onClick={() => setShowsAll(!showsAll)}>
+                  Show the first {showsAll ? FIRST_ROWS : rows.length}
+                </button>
+              </div>
+            )}
+            {gaps.map((gap) => (
+              <p class="notice warn">{gap}</p>
+            ))}
+          </>
+        )}
+      </Await>
+    </Panel>
+  );
+}
