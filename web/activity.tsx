@@ -88,7 +88,7 @@ function Charts({ plots, palette }: { plots: Plots; palette: Palette }) {
           titles={['Time', 'Result']}
           rows={plots.elections
             .slice(-ELECTIONS_SHOWN)
-            .map(({ atMs, text }) => [formatTime(atMs), text])
+            .map(({ atMs, text }) => [formatTime(atMs), <p class="wraps">{text}</p>])
             .reverse()}
           empty="None in this time."
         />
@@ -128,7 +128,7 @@ function frameOf({ paper, line, ink, faint }: Palette) {
 /** Seconds are shown only while the plot is short. */
 function timeFormat({ timesMs }: Plots): (atMs: number) => string {
   const isShort = timesMs[timesMs.length - 1] - timesMs[0] < 240_000;
-  return (atMs) => formatTime(Number(atMs)).slice(0, isShort ? 8 : 5);
+  return (atMs) => formatTime(atMs).slice(0, isShort ? 8 : 5);
 }
 
 function lineOption(plots: Plots, figure: Figure, palette: Palette): EChartsCoreOption {
@@ -202,8 +202,8 @@ function heatOption(plots: Plots, palette: Palette): EChartsCoreOption {
     xAxis: {
       ...axis,
       type: 'category',
-      data: plots.timesMs,
-      axisLabel: { ...label, formatter: timeFormat(plots) },
+      data: plots.timesMs.map(formatTime),
+      axisLabel: { ...label, interval: Math.floor(heat.length / 8) },
     },
     yAxis: {
       ...axis,

@@ -2,6 +2,8 @@
 import { useEffect, useState } from 'preact/hooks';
 
 const PATIENCE_MS = 15_000;
+const RETRY_MS = 2000;
+const RETRIES_MAX = 3;
 let authorization: string | null = null;
 
 export class CallError extends Error {
@@ -62,6 +64,7 @@ export function useCall<Value>(name: string, fields: Fields = {}, everyMs?: numb
     let isOver = false;
     let timer: number | undefined;
     let last: Value | undefined;
+    let retries = 0;
     const load = async (): Promise<void> => {
       if (!document.hidden || last === undefined) {
         const loaded = await call<Value>(name, fields).then(
@@ -73,6 +76,9 @@ export function useCall<Value>(name: string, fields: Fields = {}, everyMs?: numb
         setState({ key, ...loaded });
         // Repeating a wrong password would delay the user's other logins.
         if ('error' in loaded && loaded.error.status === 401) return;
+        // A read may have met an election.
+        if ('error' in loaded && everyMs === undefined && retries++ < RETRIES_MAX)
+          timer = window.setTimeout(load, RETRY_MS);
       }
       if (everyMs !== undefined) timer = window.setTimeout(load, everyMs);
     };

@@ -59,8 +59,13 @@ async function look(name: string): Promise<void> {
 
 async function plant(): Promise<void> {
   for (let first = 0; first < KEYS; first += 1000) {
-    const pairs = Array.from({ length: 1000 }, (_none, at) => [`user:${first + at}`, `{"score":${at}}`]);
-    await cluster.run([['MSET', ...pairs.flat()]]);
+    const sets = Array.from({ length: 1000 }, (_none, at) => [
+      'SET',
+      `user:${first + at}`,
+      `{"score":${at}}`,
+    ]);
+    // Leaders are still being spread.
+    await vi.waitFor(() => cluster.run(sets), { timeout: PATIENCE_MS });
   }
   await cluster.run([
     ['SET', 'report:yearly', 'x'.repeat(500_000)],
@@ -106,8 +111,8 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
     });
     vi.unstubAllEnvs();
     await cluster.nodes.leader();
-    await plant();
     await cluster.nodes.split(SHARDS);
+    await plant();
     void load();
     address = `http://127.0.0.1:${cluster.adminPorts[0]}/`;
     browser = await launchChromium();

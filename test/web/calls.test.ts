@@ -190,7 +190,8 @@ describe('access', () => {
     expect((await cluster.request('/console/api/keys', post, 'null')).status).toBe(200);
     expect((await cluster.post('value', { key: 'shop:1', from: 'x' }, root)).status).toBe(400);
     expect((await cluster.post('constructor', {}, root)).status).toBe(404);
-    expect((await cluster.request('/console/../site.js', root)).status).toBe(404);
+    for (const name of ['../site.js', '%2e%2e/site.js', '/site.js', 'missing.md'])
+      expect((await cluster.request(`/console/${name}`, root)).status).toBe(404);
   });
 });
 

@@ -28,7 +28,7 @@ export interface LocalClientOptions {
   readonly door: FrontDoor;
   readonly caller: Omit<Caller, 'rights'>;
   readonly bucket?: string;
-  /** The connection ends when one reply is longer. */
+  /** The connection ends when its replies together are longer. */
   readonly replyBytesMax?: number;
 }
 
@@ -62,7 +62,6 @@ export async function withLocalClient<Value>(
   const timer = clock.after(PATIENCE_MS, () => connection.close(`${PATIENCE_MS / 1000} s have passed`));
   const send: Ask = (...parts) =>
     new Promise<ClientReply>((resolve, reject) => {
-      replyBytes = 0;
       connection.ask(parts, (outcome) => (outcome.ok ? resolve(outcome.value) : reject(outcome.error)));
     });
   const ask: Ask = async (...parts) => {

@@ -53,10 +53,7 @@ function describeShards(field: string | number | undefined): string | null {
 function* nodeProblems({ id, address, state, fields }: NodeView, cluster: Cluster): Generator<Problem> {
   const node = `Node ${id}`;
   if (state === 'down')
-    yield bad(
-      `${node} at ${address} is unreachable. Start it, or replace it if its disk is lost.`,
-      'operations.md#replace-a-node-whose-disk-is-lost',
-    );
+    yield bad(`${node} at ${address} is unreachable. Start it, or check the network.`, EVENTS);
   if (state === 'silent')
     yield warn(
       `${node} is connected but does not answer. It is stalled, or runs an earlier version.`,

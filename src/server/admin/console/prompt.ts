@@ -8,7 +8,7 @@ import { splitLine } from '../../../tools/console/prompt/split_line.ts';
 import type { LocalClient } from './local_client.ts';
 import type { PromptAnswer } from './views.ts';
 
-/** Formatting a longer reply would hold up the node. */
+/** For all lines together. Formatting more would hold up the node. */
 export const PROMPT_REPLY_BYTES_MAX = 256 * 1024;
 const LINES_MAX = 100;
 const WIDTH = 100;

@@ -1,32 +1,41 @@
 /** The console's static files: the page and the manual. A build writes them beside this file, and a clone builds them on demand. */
-import { readdir, readFile } from 'node:fs/promises';
-import { extname, join, sep } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { readFile } from 'node:fs/promises';
 
 /** The contents of each file, by its path. */
-export type SiteFiles = ReadonlyMap<string, string>;
+type Files = ReadonlyMap<string, string>;
 
-export const CONTENT_TYPES: Readonly<Record<string, string>> = {
-  '.html': 'text/html; charset=utf-8',
-  '.css': 'text/css; charset=utf-8',
-  '.js': 'text/javascript; charset=utf-8',
-  '.md': 'text/plain; charset=utf-8',
+const CONTENT_TYPES: Readonly<Record<string, string>> = {
+  html: 'text/html',
+  css: 'text/css',
+  js: 'text/javascript',
+  md: 'text/plain',
 };
+/** No such name leaves the folder. */
+const NAME = /^(?:\w+\/)*\w+\.(html|css|js|md)$/;
+const IS_CLONE = import.meta.url.endsWith('.ts');
 
-/** Null if the package was installed without being built. */
-export async function loadSite(): Promise<SiteFiles | null> {
-  if (import.meta.url.endsWith('.ts')) {
-    const builder = new URL('../../../../web/build.ts', import.meta.url).href;
-    return await ((await import(builder)) as { buildSite(): Promise<SiteFiles> }).buildSite();
-  }
-  const folder = fileURLToPath(new URL('site', import.meta.url));
-  const names = await readdir(folder, { recursive: true }).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return null;
-    throw error;
-  });
-  if (names === null) return null;
-  const files = new Map<string, string>();
-  for (const name of names.filter((one) => extname(one) in CONTENT_TYPES))
-    files.set(name.replaceAll(sep, '/'), await readFile(join(folder, name), 'utf8'));
-  return files;
+let builtOnDemand: Promise<Files> | null = null;
+
+/** Null if there is no such file. */
+export async function readSiteFile(name: string): Promise<{ text: string; type: string } | null> {
+  const [, extension] = NAME.exec(name) ?? [];
+  if (extension === undefined) return null;
+  const text = await (IS_CLONE ? readFromClone(name) : readFromBuild(name));
+  return text === undefined ? null : { text, type: `${CONTENT_TYPES[extension]}; charset=utf-8` };
+}
+
+async function readFromClone(name: string): Promise<string | undefined> {
+  const builder = new URL('../../../../web/build.ts', import.meta.url).href;
+  builtOnDemand ??= import(builder).then((module: { buildSite(): Promise<Files> }) => module.buildSite());
+  return (await builtOnDemand).get(name);
+}
+
+/** Reads this file alone: on an overloaded node, reading all of them outlasts the connection. */
+function readFromBuild(name: string): Promise<string | undefined> {
+  return readFile(new URL(`site/${name}`, import.meta.url), 'utf8').catch(
+    ({ code }: NodeJS.ErrnoException) => {
+      if (code === 'ENOENT') return undefined;
+      throw new Error(`${name} cannot be read: ${code}`);
+    },
+  );
 }

@@ -3,7 +3,6 @@
  * posts JSON to `/console/api/NAME`, with the user's login in each request: there is no cookie and no session to steal.
  */
 import type { IncomingMessage } from 'node:http';
-import { extname } from 'node:path';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
 import type { TlsIdentity } from '../../../io/network.ts';
 import { fromLatin1 } from '../../../tools/console/escape.ts';
@@ -20,7 +19,7 @@ import type { NodeAnswer, NodeQuestions } from './node_questions.ts';
 import { isFromOwnPage, isKnownHost, PROTECTIVE_HEADERS } from './other_sites.ts';
 import { overviewOf } from './overview.ts';
 import { PROMPT_REPLY_BYTES_MAX, runLines } from './prompt.ts';
-import { CONTENT_TYPES, loadSite, type SiteFiles } from './site.ts';
+import { readSiteFile } from './site.ts';
 import type { Identity, NodeLists } from './views.ts';
 
 export interface ConsoleOptions {
@@ -43,6 +42,8 @@ type Route = (call: Call) => unknown;
 
 const FILES = '/console/';
 const API = '/console/api/';
+const NOT_BUILT =
+  'this package was installed without being built, so it has no console: install a release, or use a clone';
 const BODY_BYTES_MAX = 1024 * 1024;
 /** A page of a collection is far smaller, unless a few members are huge. One member always fits. */
 const PAGE_REPLY_BYTES_MAX = 40 * 1024 * 1024;
@@ -90,7 +91,6 @@ export class WebConsole implements Site {
   readonly #history = new History();
   /** Null while the node starts. */
   #served: Pick<Call, 'node' | 'questions'> | null = null;
-  #files: Promise<SiteFiles | null> | null = null;
 
   constructor(options: ConsoleOptions) {
     this.#options = options;
@@ -134,7 +134,7 @@ export class WebConsole implements Site {
     const { door } = node.internals;
     const refusal = clientRefusal({ tls }, door.node.options.security ?? {});
     if (refusal !== null) return [403, refusal];
-    if (!path.startsWith(API)) return await this.#file(path.slice(FILES.length) || 'index.html', request);
+    if (!path.startsWith(API)) return await serveFile(path.slice(FILES.length) || 'index.html', request);
     if (request.method !== 'POST') return [405, 'use POST', { allow: 'POST' }];
     if (!isFromOwnPage(request.headers)) return [403, "only the console's own page may call this"];
     const caller = await callerOf(request, tls, door);
@@ -156,24 +156,13 @@ export class WebConsole implements Site {
       return [400, toError(error).message];
     }
   }
+}
 
-  async #file(name: string, { method }: IncomingMessage): Promise<Answer> {
-    if (method !== 'GET' && method !== 'HEAD') return [405, 'use GET', { allow: 'GET, HEAD' }];
-    this.#files ??= loadSite().catch((error: unknown) => {
-      this.#files = null;
-      throw error;
-    });
-    const files = await this.#files;
-    if (files === null)
-      return [
-        404,
-        'this package was installed without being built, so it has no console: install a release, or use a clone',
-      ];
-    const text = files.get(name);
-    return text === undefined
-      ? [404, 'the console has no such file']
-      : [200, text, { 'content-type': CONTENT_TYPES[extname(name)] }];
-  }
+async function serveFile(name: string, { method }: IncomingMessage): Promise<Answer> {
+  if (method !== 'GET' && method !== 'HEAD') return [405, 'use GET', { allow: 'GET, HEAD' }];
+  const file = await readSiteFile(name);
+  if (file !== null) return [200, file.text, { 'content-type': file.type }];
+  return [404, name === 'index.html' ? NOT_BUILT : 'the console has no such file'];
 }
 
 async function gather<Name extends keyof NodeLists>(
