@@ -46,7 +46,9 @@ export function Chart({
     observer.observe(element.current);
     return () => {
       observer.disconnect();
-      made.dispose();
+      // A slow machine paints in several frames. The rest of such a paint throws if the chart is disposed of before it.
+      made.clear();
+      requestAnimationFrame(() => made.dispose());
     };
   }, []);
   useEffect(() => chart.current?.setOption(option, { replaceMerge: 'series' }), [option]);

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Browser, Locator, Page } from 'playwright-core';
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Plots } from '../../src/server/admin/console/views.ts';
 import { CHROMIUM, launchChromium } from '../chromium.ts';
 import { IS_LONG } from '../long.ts';
@@ -85,6 +85,8 @@ async function load(): Promise<void> {
         1,
       )
       .catch(() => {});
+    // So that every disk has something to sync.
+    await cluster.run([['INCR', 'visits']], 1).catch(() => {});
     await pause(100);
   }
 }
@@ -187,6 +189,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
   it.runIf(canPreload)('names a slow disk at once, and its link opens the manual there', async () => {
     await open();
     writeFileSync(`${scratch}/sick`, `sync ${cluster.nodes.directory} 1500`);
+    onTestFinished(() => rmSync(`${scratch}/sick`));
     await region('Problems')
       .getByRole('listitem')
       .filter({ hasText: /Node 3 has a (slow disk|disk that hangs)/ })
@@ -196,7 +199,6 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
       "Math.abs(document.getElementById('at-a-disk-that-hangs-or-crawls')?.getBoundingClientRect().top - 68) < 9",
     );
     await look('manual');
-    rmSync(`${scratch}/sick`);
   });
 
   it('shows a dead node, its past and the elections', async () => {
