@@ -52,22 +52,25 @@ beforeAll(async () => {
   cluster = await ConsoleCluster.start(3, (at, port) => [...flags, '--slowlog-ms', '0', ...own(port)[at]]);
   cluster.nodes.access = { tls: { ca } };
   await cluster.nodes.leader();
-  await cluster.run([
-    [
-      'ACL',
-      'SETUSER',
-      'shop',
-      'on',
-      '>shop',
-      '%R~shop:*',
-      'bucket:default',
-      '+@read',
-      '+traffic|keys',
-      '+traffic|bigkeys',
-    ],
-    ['ACL', 'SETUSER', 'scraper', 'on', '+info'],
-    ['MSET', 'shop:1', 'open', 'bank:1', 'secret'],
-  ]);
+  // On a busy machine the first leader may not last.
+  await soon(() =>
+    cluster.run([
+      [
+        'ACL',
+        'SETUSER',
+        'shop',
+        'on',
+        '>shop',
+        '%R~shop:*',
+        'bucket:default',
+        '+@read',
+        '+traffic|keys',
+        '+traffic|bigkeys',
+      ],
+      ['ACL', 'SETUSER', 'scraper', 'on', '+info'],
+      ['MSET', 'shop:1', 'open', 'bank:1', 'secret'],
+    ]),
+  );
   await cluster.nodes.lock('root', 'pä:ss');
   [root, shop, scraper] = [
     { ca, auth: 'root:pä:ss' },
