@@ -5,7 +5,7 @@ import { slotOf } from '../../src/codec/slots.ts';
 import { HotKeys } from '../../src/server/traffic/hot_keys.ts';
 import { ProxyRig } from '../proxy/rig.ts';
 import { type ShardClient, ShardRig } from '../shards/rig.ts';
-import { get, put, RawDriver } from './driver/raw_driver.ts';
+import { ask, command, get, put, RawDriver } from './driver/raw_driver.ts';
 
 /** Sends the lines so many times, as text, and drops the replies. */
 function repeat(client: ShardClient, count: number, ...lines: string[]): void {
@@ -130,4 +130,28 @@ it('shows a user only the keys that it may read', () => {
   for (const command of ['TRAFFIC KEYS', 'TRAFFIC BIGKEYS'])
     expect(client.ask(command).map((row: string[]) => row.slice(0, 2))).toEqual([['default', 'mine']]);
   expect(client.ask('OBJECT FREQ secret')).toMatch(/^-NOPERM/);
+});
+
+it("counts a driver's OBJECT FREQ in the bucket of its call", () => {
+  const rig = new ShardRig(1);
+  repeat(rig.client(), 500, 'GET k');
+  const driver = new RawDriver(rig, 1);
+  const words = ['OBJECT', 'FREQ', 'k'].map(utf8);
+  const [here, there] = ['default', 'other'].map((bucket) => driver.call(ask('command', { words, bucket })));
+  expect(there.reply).toEqual(driver.call(command('OBJECT FREQ cold')).reply);
+  expect(here.reply).not.toEqual(there.reply);
+});
+
+it.each([
+  'TRAFFIC KEYS',
+  'TRAFFIC BIGKEYS',
+  'OBJECT FREQ k',
+])('refuses %s at a split node whose users may be outdated', (line) => {
+  const rig = new ShardRig(3);
+  rig.operate('SHARD SPLIT INTO 2');
+  const client = rig.client(1);
+  client.ask('SET k v');
+  for (const id of [2, 3]) rig.kill(id);
+  rig.run(10_000);
+  expect(client.ask(line)).toMatch(/^-ERR /);
 });

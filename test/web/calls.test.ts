@@ -66,6 +66,7 @@ beforeAll(async () => {
         '+@read',
         '+traffic|keys',
         '+traffic|bigkeys',
+        '+slowlog|get',
       ],
       ['ACL', 'SETUSER', 'scraper', 'on', '+info'],
       ['MSET', 'shop:1', 'open', 'bank:1', 'secret'],
@@ -120,6 +121,10 @@ describe('access', () => {
       await soon(async () => expect(await names(list, root)).toContain('bank:1'));
       await soon(async () => expect(await names(list, shop)).toEqual(['shop:1']));
     }
+    await prompt('GET bank:1');
+    expect((await cluster.post('slow', {}, root)).text).toContain('GET bank:1');
+    expect((await cluster.post('slow', {}, shop)).text).toContain('"GET"');
+    expect((await cluster.post('slow', {}, shop)).text).not.toContain('bank');
     expect((await cluster.call<KeyList>('keys', {}, shop)).entries.map(({ name }) => name)).toEqual([
       'shop:',
     ]);
@@ -165,7 +170,8 @@ describe('access', () => {
       expect((await Promise.all(hosts.map(send))).map(({ status }) => status)).toEqual([
         403, 403, 200, 200, 200,
       ]);
-    expect((await cluster.request('/status', as(hosts[0]))).status).toBe(200);
+    const statuses = [0, 1].map((at) => cluster.request('/status', as(hosts[0]), '', at));
+    expect((await Promise.all(statuses)).map(({ status }) => status)).toEqual([403, 200]);
   });
 
   it('refuses what another site can make a browser send', async () => {
@@ -259,6 +265,10 @@ describe('the prompt', () => {
   ])('sends no line beside %s', async (line) => {
     expect(await prompt(`SET sent 1\n${line}`)).toMatch(/^Nothing was sent/);
     expect(await prompt('EXISTS sent')).toBe('(integer) 0');
+  });
+
+  it('stops after a bucket was refused', async () => {
+    expect(await prompt('USE other\nGET shop:1', shop)).toMatch(/NOPERM.*\nNo later line was sent.$/);
   });
 
   it('reports the bucket, and leaves no client behind', async () => {

@@ -334,7 +334,14 @@ function eventsOf({ commonRevision }: CommandContext): Pick<Target, 'namesEvents
 
 function parseFrequency(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
   const about = { bucket: context.bucket, key: args[0] };
-  return checkKeys(args, context) ?? { verb: 'node', name: 'object|freq', args, about };
+  return (
+    checkKeys(args, context) ?? {
+      verb: 'node',
+      name: 'object|freq',
+      args: [args[0], utf8(context.bucket)],
+      about,
+    }
+  );
 }
 
 /** SAMPLES is checked and ignored: each kind chooses its own sample. */

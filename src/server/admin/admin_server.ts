@@ -5,7 +5,7 @@
  * who may run INFO. The port opens before the node recovers, so that a long start does not look like a dead process.
  */
 import type { IncomingMessage } from 'node:http';
-import type { Address } from '../../base/address.ts';
+import { type Address, isLoopback } from '../../base/address.ts';
 import type { TlsIdentity } from '../../io/network.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
 import type { FrontDoor } from '../front/front_door.ts';
@@ -13,6 +13,7 @@ import type { Node } from '../node.ts';
 import { clientRefusal } from '../security.ts';
 import { callerOf, mayRun } from './caller.ts';
 import type { NodeQuestions } from './console/node_questions.ts';
+import { isKnownHost, UNKNOWN_HOST } from './console/other_sites.ts';
 import { type ConsoleOptions, WebConsole } from './console/web_console.ts';
 import { type Answer, HttpPort } from './http_port.ts';
 import { type MetricSources, Metrics } from './metrics.ts';
@@ -21,12 +22,16 @@ export class AdminServer {
   /** Null while the node starts. */
   #node: Node | null = null;
   readonly #console: WebConsole | null;
+  readonly #consoleOptions: ConsoleOptions | null;
+  /** Null if /status and /metrics answer to any host name. */
+  #names: readonly string[] | null = null;
   readonly #metrics: Metrics;
   readonly #port: HttpPort;
 
   /** @param consoleOptions Null: the port has no console. */
   constructor(sources: MetricSources, tls: NodeTls | undefined, consoleOptions: ConsoleOptions | null) {
     this.#console = consoleOptions && new WebConsole(consoleOptions);
+    this.#consoleOptions = consoleOptions;
     this.#metrics = new Metrics(sources, tls);
     this.#port = new HttpPort(
       (path, request, identity) => this.#answer(path, request, identity),
@@ -43,6 +48,8 @@ export class AdminServer {
 
   /** See `HttpPort.listen`. */
   listen(address: Address): Promise<void> {
+    // `envelopedb cluster` opens such a port unasked, so a site that rebinds its name must not read it.
+    if (this.#consoleOptions?.showsData && isLoopback(address.host)) this.#names = this.#consoleOptions.names;
     return this.#port.listen(address);
   }
 
@@ -53,6 +60,7 @@ export class AdminServer {
       const { isReady, text } = node.readiness();
       return [isReady ? 200 : 503, text];
     }
+    if (this.#names !== null && !isKnownHost(request.headers, this.#names)) return UNKNOWN_HOST;
     const refusal = await refusalOf(request, identity, node.internals.door);
     if (refusal !== null) return refusal;
     if (node.isStopped) return [503, 'stopping'];

@@ -18,6 +18,8 @@ export interface Caller {
   readonly remote: string;
 }
 
+export type Credentials = Pick<Caller, 'login' | 'certified'>;
+
 /** The user of the login, else of the certificate, else `default` if that user needs no password. Otherwise null. */
 export async function callerOf(
   { headers, socket }: IncomingMessage,

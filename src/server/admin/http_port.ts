@@ -32,7 +32,11 @@ export class HttpPort {
   readonly #tls: NodeTls | undefined;
   readonly #sockets = new Set<Socket>();
   readonly #identities = new WeakMap<Socket, TlsIdentity | undefined>();
+  readonly #served = new WeakSet<Socket>();
   readonly #http = createHttpServer(async (request, response) => {
+    // Pipelined requests would all be executed at once, though only the first is answered.
+    if (this.#served.has(request.socket)) return;
+    this.#served.add(request.socket);
     const [status, body, headers] = await this.#answer(request).catch(
       (error): Answer => [500, toError(error).message],
     );

@@ -32,6 +32,7 @@ import { NO_AUTH } from '../handlers/login_commands.ts';
 import { type MessageSink, Publisher, withStamp } from '../pubsub/publisher.ts';
 import { replyWhileSubscribed } from '../pubsub/subscribed_mode.ts';
 import { movedReply } from '../shards/commands/cluster_commands.ts';
+import { mayNameKeys } from '../traffic/traffic_commands.ts';
 import { type CommandClass, classOf } from './command_class.ts';
 import { reportsRevision } from './pending_batch.ts';
 import { withSeeds } from './seeds.ts';
@@ -41,6 +42,7 @@ import { WatchRenewal } from './watch_renewal.ts';
 type Asking = Extract<ClientCommand, { request: unknown }>;
 type Exec = Extract<ClientCommand, { verb: 'exec' }>;
 
+const NAMES_KEYS = /^(traffic\|(big)?keys|object\|freq)$/;
 const NO_SCRIPT = codedReply('NOSCRIPT', 'No matching script. Please use EVAL.');
 export const NO_FUNCTION = 'Function not found';
 const DISCARDED = codedReply('EXECABORT', 'Transaction discarded because of previous errors.');
@@ -168,11 +170,13 @@ export class Conversation {
     const { users, node } = this.#door;
     if (
       command.verb === 'publish' ||
-      (command.verb === 'task' && /^([ps]?subscribe|pubsub)/.test(command.name))
+      (command.verb === 'task' && /^([ps]?subscribe|pubsub|monitor)/.test(command.name))
     ) {
       if (users.wasConfirmed) users.keepFresh();
       return users.wasConfirmed;
     }
+    if ((command.verb === 'task' || command.verb === 'node') && NAMES_KEYS.test(command.name))
+      return mayNameKeys(this.#door);
     if (command.verb === 'task')
       return !/^(acl\||function\||shard\||member\||backup\|(open|shards|hold))/.test(command.name);
     // While no user exists, other groups and shards do not depend on the first group.

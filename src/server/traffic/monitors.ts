@@ -8,6 +8,8 @@ import type { Rights } from '../../access/rights.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
+import type { Request } from '../../kv/requests/request.ts';
+import { footprintOf } from '../../kv/shard/footprint.ts';
 import type { ClientCommand, FoundCommand, WordTap } from '../../protocol/command.ts';
 import { codedReply, errorReply, OK, type Reply } from '../../protocol/reply.ts';
 import type { MemoryHolder } from '../front/client_memory.ts';
@@ -67,7 +69,7 @@ export class Monitors implements WordTap {
     // A proxy repeats its client's settings with each call.
     if (client.isRelaying && (command.verb === 'errors' || command.verb === 'consistency')) return;
     const { clock } = this.#seams;
-    const bucket = 'request' in command && 'bucket' in command.request ? command.request.bucket : current;
+    const bucket = ('request' in command ? bucketOf(command.request) : undefined) ?? current;
     const words = this.#words.get(used) ?? quoteOutline(command, used);
     if (this.#pending === '') clock.later(this.#flush);
     this.#pending += monitorLine(clock.wallMs(), bucket, client.connection.remote, words);
@@ -92,6 +94,13 @@ export class Monitors implements WordTap {
     this.remove(client);
     outlet.evict();
   }
+}
+
+/** A driver names the bucket in each call, and not for its connection. */
+function bucketOf(request: Request): string | undefined {
+  if ('bucket' in request) return request.bucket;
+  const footprint = footprintOf(request);
+  return footprint === 'all' ? undefined : footprint[0]?.bucket;
 }
 
 /** A monitor sees the keys, values and messages of all users. */

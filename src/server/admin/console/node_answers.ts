@@ -5,6 +5,7 @@ import { slotOf } from '../../../codec/slots.ts';
 import { bytesOf, itemsOf, numberOf, textOf } from '../../../tools/console/replies.ts';
 import type { Ask } from '../../../tools/console/top/link.ts';
 import type { Node } from '../../node.ts';
+import type { Credentials } from '../caller.ts';
 import { withLocalClient } from './local_client.ts';
 import { keyName, shown } from './names.ts';
 import type { NodeLists, NodeView } from './views.ts';
@@ -80,16 +81,18 @@ const LISTS: { [Name in keyof Lists]: (ask: Ask, node: number) => Promise<Lists[
   },
 };
 
-/** @throws Error for an unknown topic or user, and if the command is refused. */
-export async function answer(node: Node, topic: string, user: string): Promise<Answers[Topic]> {
+/** @throws Error for an unknown topic, and if the command is refused. */
+export async function answer(
+  node: Node,
+  topic: string,
+  { login, certified }: Credentials,
+): Promise<Answers[Topic]> {
   const { door } = node.internals;
   if (node.isStopped) throw new Error('it is stopping');
   if (topic === 'status') return statusOf(node);
   if (topic === 'sample') return sampleOf(node);
   if (!Object.hasOwn(LISTS, topic)) throw new Error('its version does not know this question');
-  if (door.users.rightsOf(user) === null) throw new Error('it does not know this user');
-  // The asking node has checked the login, and vouches for the name as a certificate would.
-  const caller = { login: null, certified: user, remote: REMOTE };
+  const caller = { login, certified, remote: REMOTE };
   const read = LISTS[topic as keyof Lists];
   return await withLocalClient<Answers[Topic]>({ door, caller }, ({ ask }) =>
     read(ask, door.node.options.id),

@@ -13,6 +13,11 @@ export const PROTECTIVE_HEADERS = {
   'cache-control': 'no-store',
 } as const;
 
+export const UNKNOWN_HOST = [
+  403,
+  'the admin port does not answer to this host name: use an address, or add the name to --admin-names',
+] as const;
+
 /**
  * Against DNS rebinding: a site can point its own name at this port, and is then of the console's origin. The browser still
  * sends that name. Nobody can rebind an address or `localhost`.

@@ -12,6 +12,8 @@ import type { PromptAnswer } from './views.ts';
 export const PROMPT_REPLY_BYTES_MAX = 256 * 1024;
 const LINES_MAX = 100;
 const WIDTH = 100;
+/** The lines after these depend on them. */
+const SETS_STATE = /^(USE|SELECT|GROUP|MULTI|WATCH)$/;
 
 export async function runLines(client: LocalClient, text: string): Promise<PromptAnswer> {
   const commands = parseLines(text);
@@ -32,6 +34,10 @@ export async function runLines(client: LocalClient, text: string): Promise<Promp
       text: formatterOf(words, queued)(reply, WIDTH).join('\n'),
       isError: reply.type === 'error',
     });
+    if (reply.type === 'error' && words !== commands.at(-1) && SETS_STATE.test(keywordOf(words[0]))) {
+      replies.push({ text: 'No later line was sent.', isError: true });
+      break;
+    }
     queued = reply.type === 'simple' && reply.text === 'QUEUED' ? [...queued, words] : [];
   }
   return { replies, bucket: client.bucket() };

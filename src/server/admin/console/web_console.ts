@@ -16,7 +16,7 @@ import { History, TICK_MS } from './history.ts';
 import { mergeLists } from './lists.ts';
 import { type LocalClient, withLocalClient } from './local_client.ts';
 import type { NodeAnswer, NodeQuestions } from './node_questions.ts';
-import { isFromOwnPage, isKnownHost, PROTECTIVE_HEADERS } from './other_sites.ts';
+import { isFromOwnPage, isKnownHost, PROTECTIVE_HEADERS, UNKNOWN_HOST } from './other_sites.ts';
 import { overviewOf } from './overview.ts';
 import { PROMPT_REPLY_BYTES_MAX, runLines } from './prompt.ts';
 import { readSiteFile } from './site.ts';
@@ -44,6 +44,7 @@ const FILES = '/console/';
 const API = '/console/api/';
 const NOT_BUILT =
   'this package was installed without being built, so it has no console: install a release, or use a clone';
+const CALLS_MAX = 32;
 const BODY_BYTES_MAX = 1024 * 1024;
 /** A page of a collection is far smaller, unless a few members are huge. One member always fits. */
 const PAGE_REPLY_BYTES_MAX = 40 * 1024 * 1024;
@@ -89,6 +90,8 @@ const DATA_ROUTES = new Map<string, Route>([
 export class WebConsole implements Site {
   readonly #options: ConsoleOptions;
   readonly #history = new History();
+  /** In flight. A call outlives its connection. */
+  #calls = 0;
   /** Null while the node starts. */
   #served: Pick<Call, 'node' | 'questions'> | null = null;
 
@@ -124,11 +127,7 @@ export class WebConsole implements Site {
   }
 
   async #answer(path: string, request: IncomingMessage, tls: TlsIdentity | undefined): Promise<Answer> {
-    if (!isKnownHost(request.headers, this.#options.names))
-      return [
-        403,
-        'the console does not answer to this host name: use an address, or add the name to --admin-names',
-      ];
+    if (!isKnownHost(request.headers, this.#options.names)) return UNKNOWN_HOST;
     if (this.#served === null) return [503, 'the node is starting'];
     const { node } = this.#served;
     const { door } = node.internals;
@@ -147,6 +146,8 @@ export class WebConsole implements Site {
     if (route === undefined) return [404, 'the console has no such call'];
     if (STATUS_ROUTES.has(name) && !mayRun(caller, 'info', door)) return [403, 'this user may not ask INFO'];
     if (DATA_ROUTES.has(name) && !showsData) return [403, 'this node runs without --admin-console data'];
+    if (this.#calls >= CALLS_MAX) return [503, 'the console is busy: try again'];
+    this.#calls++;
     try {
       const field = await readFields(request);
       if (node.isStopped) return [503, 'the node is stopping'];
@@ -154,6 +155,8 @@ export class WebConsole implements Site {
       return [200, JSON.stringify(value), { 'content-type': 'application/json' }];
     } catch (error) {
       return [400, toError(error).message];
+    } finally {
+      this.#calls--;
     }
   }
 }
@@ -169,8 +172,16 @@ async function gather<Name extends keyof NodeLists>(
   { questions, caller }: Call,
   name: Name,
 ): Promise<unknown> {
-  const answers = await questions.askAll(name, caller.rights.user.name);
+  const answers = await questions.askAll(name, caller);
+  // An entry of the slow log does not say in which bucket its key is.
+  if (name === 'slow' && !caller.rights.seesAll)
+    return mergeLists('slow', (answers as NodeAnswer<NodeLists['slow'][]>[]).map(withoutKeys));
   return mergeLists(name, answers as NodeAnswer<NodeLists[Name][]>[]);
+}
+
+function withoutKeys(answer: NodeAnswer<NodeLists['slow'][]>): NodeAnswer<NodeLists['slow'][]> {
+  if (answer.state !== 'up') return answer;
+  return { ...answer, value: answer.value.map((row) => ({ ...row, command: row.command.split(' ')[0] })) };
 }
 
 function asUser(
