@@ -16,6 +16,7 @@ type Tx struct {
 	batch  *Batch
 	budget budget
 	seen   map[bucketKey][]byte // what was read or written; nil for a missing key
+	edited map[bucketKey]bool   // has each written key; true if its last write was to a collection
 }
 
 type bucketKey struct{ bucket, key string }
@@ -44,7 +45,7 @@ func (c *Client) Transaction(ctx context.Context, callback func(*Tx) error, opti
 		if config.fence != nil && !config.fence.Held() {
 			return config.fence.lostError()
 		}
-		tx := &Tx{c.Reading().Batch(), b, map[bucketKey][]byte{}}
+		tx := &Tx{c.Reading().Batch(), b, map[bucketKey][]byte{}, map[bucketKey]bool{}}
 		if done, err := tx.finish(callback(tx), config.fence); done {
 			return err
 		}
@@ -86,10 +87,15 @@ func (tx *Tx) finish(failure error, fence *Lock) (done bool, err error) {
 }
 
 // Bucket returns a view of the same transaction that uses another bucket.
-func (tx *Tx) Bucket(name string) *Tx { return &Tx{tx.batch.Bucket(name), tx.budget, tx.seen} }
+func (tx *Tx) Bucket(name string) *Tx {
+	return &Tx{tx.batch.Bucket(name), tx.budget, tx.seen, tx.edited}
+}
 
 // Get returns the key's value, or [ErrNotFound]. It sees the transaction's own writes and earlier reads.
 func (tx *Tx) Get(key string) ([]byte, error) {
+	if tx.edited[tx.locate(key)] {
+		return nil, readAfterWriteError()
+	}
 	value, known := tx.seen[tx.locate(key)]
 	if !known {
 		entry, err := tx.batch.client.entry(tx.budget, key)
@@ -109,12 +115,14 @@ func (tx *Tx) Get(key string) ([]byte, error) {
 // Put stores a value at the commit. If an option is invalid, the transaction fails.
 func (tx *Tx) Put(key string, value []byte, options ...WriteOption) {
 	tx.batch.Put(key, value, options...)
+	tx.edited[tx.locate(key)] = false
 	tx.seen[tx.locate(key)] = present(bytes.Clone(value))
 }
 
 // Delete removes a key at the commit.
 func (tx *Tx) Delete(key string) {
 	tx.batch.Delete(key)
+	tx.edited[tx.locate(key)] = false
 	tx.seen[tx.locate(key)] = nil
 }
 

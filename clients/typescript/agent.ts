@@ -32,9 +32,13 @@ interface Input extends Record<Text, string>, Record<Count, number> {
   readonly checks?: Input[];
   readonly writes?: Input[];
   readonly steps: Input[];
+  readonly isRead?: boolean;
+  readonly args?: unknown[];
+  readonly collection: 'Hash' | 'List' | 'Set' | 'SortedSet' | 'Stream';
 }
 type Text =
   | 'op'
+  | 'call'
   | 'client'
   | 'url'
   | 'key'
@@ -206,6 +210,8 @@ const OPERATIONS: Record<string, (task: Task, input: Input) => unknown> = {
   },
   command: async ({ db, read, place }, { words }) =>
     shapeOf(await db.command(words.map(LATIN1.encode), { ...read, ...place, values: 'view' })),
+  collection: ({ bucket, call, read }, input) =>
+    callOn(bucket[OPENERS[input.collection]](input.key), input, input.level === undefined ? call : read),
   scan: async ({ bucket, read }, { start, end, prefix, limit, reverse = false, keysOnly, take }) => {
     const range = { ...read, gte: start, lt: end, prefix, limit, reverse };
     const items: unknown[] = [];
@@ -268,6 +274,33 @@ const OPERATIONS: Record<string, (task: Task, input: Input) => unknown> = {
     named(observers, observer).stop.abort(new DriverError('CLOSED', 'the observer is closed')),
 };
 
+const OPENERS = { Hash: 'hash', List: 'list', Set: 'set', SortedSet: 'sortedSet', Stream: 'stream' } as const;
+
+/** Returns undefined for a write that a transaction has buffered. */
+function callOn(
+  collection: object,
+  { call, args = [] }: Input,
+  options?: object,
+): Promise<unknown> | undefined {
+  const result = Reflect.get(collection, call).call(collection, ...args.map(argumentOf), options);
+  return result === collection ? undefined : result.then(plain);
+}
+
+function argumentOf(given: unknown): unknown {
+  if (Array.isArray(given)) return given.map(argumentOf);
+  return given === 'Infinity' || given === '-Infinity'
+    ? Number(given)
+    : ((given as { ms?: number }).ms ?? given);
+}
+
+function plain(result: unknown): unknown {
+  const replace = (_name: string, part: unknown): unknown => {
+    if (part instanceof Map) return Object.fromEntries(part);
+    return typeof part === 'number' && !Number.isFinite(part) ? String(part) : part;
+  };
+  return JSON.parse(JSON.stringify(result ?? null, replace));
+}
+
 function conditionOf({ ifRevision, ifValue, ifExists }: Input): If<string> {
   if (ifRevision !== undefined) return { type: 'revision', revision: ifRevision };
   if (ifValue !== undefined) return { type: 'value', value: ifValue };
@@ -284,7 +317,10 @@ async function runSteps(task: Task, txn: Transaction): Promise<unknown[]> {
     else if (op === 'delete') txn.delete(bucket, key);
     else if (op === 'add')
       txn.put(bucket, key, String(BigInt((await txn.get(bucket, key)) ?? 0) + BigInt(by)));
-    else throw new CallbackError('the callback failed');
+    else if (op === 'collection') {
+      const result = await callOn(txn[OPENERS[step.collection]](bucket, key), step);
+      if (step.isRead) reads.push(result);
+    } else throw new CallbackError('the callback failed');
   }
   return reads;
 }

@@ -2,6 +2,7 @@
 /** The public door `envelopedb/client`. It loads no server or storage code. */
 export type { If } from '../base/condition.ts';
 export { EnvelopeError } from '../base/errors.ts';
+export type { Page, Pairs, Scored, StreamEntry } from '../codec/collection_values.ts';
 export {
   type BucketOptions,
   type Encoding,
@@ -22,6 +23,13 @@ export type {
   VectorSearchOptions,
 } from './driver/bucket.ts';
 export type { CampaignOptions, Cluster, LockOptions, ReplyOptions } from './driver/cluster.ts';
+export type {
+  HashHandle,
+  ListHandle,
+  SetHandle,
+  SortedSetHandle,
+  StreamHandle,
+} from './driver/collections_generated.ts';
 export { type ClusterOptions, connect } from './driver/connect.ts';
 export { DriverError, type DriverErrorCode } from './driver/driver_error.ts';
 export type { DriverSeams } from './driver/engine/seams.ts';
@@ -31,5 +39,12 @@ export type { CallOptions, PutOptions, ReadOptions } from './driver/options.ts';
 export type { Reply } from './driver/reply.ts';
 export type { Change, Feed, Scan } from './driver/streams.ts';
 export type { Transaction, TransactionOptions } from './driver/transaction.ts';
+export type {
+  HashInTransaction,
+  ListInTransaction,
+  SetInTransaction,
+  SortedSetInTransaction,
+  StreamInTransaction,
+} from './driver/transaction_generated.ts';
 export { OnceClient, type OnceOptions } from './once_client.ts';
 export type { ClientReply } from './reply_reader.ts';

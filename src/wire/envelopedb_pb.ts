@@ -12,7 +12,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file envelopedb/v1/envelopedb.proto.
  */
 export const file_envelopedb_v1_envelopedb: GenFile = /*@__PURE__*/
-  fileDesc("Ch5lbnZlbG9wZWRiL3YxL2VudmVsb3BlZGIucHJvdG8SDWVudmVsb3BlZGIudjEiygYKB1JlcXVlc3QSCgoCaWQYASABKA0SEgoKdGltZW91dF9tcxgCIAEoDRIhCgRvbmNlGAMgASgLMhMuZW52ZWxvcGVkYi52MS5PbmNlEi8KC2NvbnNpc3RlbmN5GAQgASgLMhouZW52ZWxvcGVkYi52MS5Db25zaXN0ZW5jeRItCglvcGVyYXRpb24YBSABKAsyGC5lbnZlbG9wZWRiLnYxLk9wZXJhdGlvbkgAEjEKC3RyYW5zYWN0aW9uGAYgASgLMhouZW52ZWxvcGVkYi52MS5UcmFuc2FjdGlvbkgAEioKCGdldF9tYW55GAcgASgLMhYuZW52ZWxvcGVkYi52MS5HZXRNYW55SAASMgoMYXdhaXRfY2hhbmdlGAggASgLMhouZW52ZWxvcGVkYi52MS5Bd2FpdENoYW5nZUgAEiMKBHNjYW4YCSABKAsyEy5lbnZlbG9wZWRiLnYxLlNjYW5IABIjCgRmZWVkGAogASgLMhMuZW52ZWxvcGVkYi52MS5GZWVkSAASNAoNdmVjdG9yX3NlYXJjaBgLIAEoCzIbLmVudmVsb3BlZGIudjEuVmVjdG9yU2VhcmNoSAASKQoHY29tbWFuZBgMIAEoCzIWLmVudmVsb3BlZGIudjEuQ29tbWFuZEgAEicKBmNyZWRpdBgNIAEoCzIVLmVudmVsb3BlZGIudjEuQ3JlZGl0SAASJwoGY2FuY2VsGA4gASgLMhUuZW52ZWxvcGVkYi52MS5DYW5jZWxIABIjCgRwaW5nGA8gASgLMhMuZW52ZWxvcGVkYi52MS5QaW5nSAASJQoFaGVsbG8YECABKAsyFC5lbnZlbG9wZWRiLnYxLkhlbGxvSAASMgoMb3Blbl9zZXNzaW9uGBEgASgLMhouZW52ZWxvcGVkYi52MS5PcGVuU2Vzc2lvbkgAEjQKDWNsb3NlX3Nlc3Npb24YEiABKAsyGy5lbnZlbG9wZWRiLnYxLkNsb3NlU2Vzc2lvbkgAEiUKBXJlbGF5GBMgASgLMhQuZW52ZWxvcGVkYi52MS5SZWxheUgAEicKBmxpc3RlbhgUIAEoCzIVLmVudmVsb3BlZGIudjEuTGlzdGVuSABCBgoEYm9keSKbBAoIUmVzcG9uc2USCgoCaWQYASABKA0SJwoGcmVzdWx0GAIgASgLMhUuZW52ZWxvcGVkYi52MS5SZXN1bHRIABIlCgVlcnJvchgDIAEoCzIULmVudmVsb3BlZGIudjEuRXJyb3JIABI3Cgt0cmFuc2FjdGlvbhgEIAEoCzIgLmVudmVsb3BlZGIudjEuVHJhbnNhY3Rpb25SZXN1bHRIABIjCgRwYWdlGAUgASgLMhMuZW52ZWxvcGVkYi52MS5QYWdlSAASKQoHY2hhbmdlcxgGIAEoCzIWLmVudmVsb3BlZGIudjEuQ2hhbmdlc0gAEiMKBGhpdHMYByABKAsyEy5lbnZlbG9wZWRiLnYxLkhpdHNIABIlCgVyZXBseRgIIAEoCzIULmVudmVsb3BlZGIudjEuVmFsdWVIABIjCgRwb25nGAkgASgLMhMuZW52ZWxvcGVkYi52MS5Qb25nSAASKQoHd2VsY29tZRgKIAEoCzIWLmVudmVsb3BlZGIudjEuV2VsY29tZUgAEiwKCXNoYXJkX21hcBgLIAEoCzIXLmVudmVsb3BlZGIudjEuU2hhcmRNYXBIABIpCgdyZWxheWVkGAwgASgLMhYuZW52ZWxvcGVkYi52MS5SZWxheWVkSAASLQoJcHVibGlzaGVkGA0gASgLMhguZW52ZWxvcGVkYi52MS5QdWJsaXNoZWRIAEIGCgRib2R5IqABCgVIZWxsbxIPCgd2ZXJzaW9uGAEgASgNEhAKCGZlYXR1cmVzGAIgAygJEgwKBHVzZXIYAyABKAkSFQoIcGFzc3dvcmQYBCABKAxIAIgBARITCgtjbGllbnRfbmFtZRgFIAEoCRIUCgxsaWJyYXJ5X25hbWUYBiABKAkSFwoPbGlicmFyeV92ZXJzaW9uGAcgASgJQgsKCV9wYXNzd29yZCKkAQoHV2VsY29tZRIPCgd2ZXJzaW9uGAEgASgNEhAKCGZlYXR1cmVzGAIgAygJEgwKBHVzZXIYAyABKAkSDwoHbm9kZV9pZBgEIAEoDRIqCglzaGFyZF9tYXAYBSABKAsyFy5lbnZlbG9wZWRiLnYxLlNoYXJkTWFwEhkKEXJlcXVlc3RfYnl0ZXNfbWF4GAYgASgNEhAKCGlkZW50aXR5GAcgASgEIlQKCFNoYXJkTWFwEiIKBW5vZGVzGAEgAygLMhMuZW52ZWxvcGVkYi52MS5Ob2RlEiQKBnNoYXJkcxgCIAMoCzIULmVudmVsb3BlZGIudjEuU2hhcmQiQAoETm9kZRIKCgJpZBgBIAEoDRIMCgRob3N0GAIgASgJEgwKBHBvcnQYAyABKA0SEAoIaWRlbnRpdHkYBCABKAQiKwoFU2hhcmQSEgoKZmlyc3Rfc2xvdBgBIAEoDRIOCgZsZWFkZXIYAiABKA0iBgoEUGluZyIGCgRQb25nIggKBkNhbmNlbCIbCgZDcmVkaXQSEQoJcmVzcG9uc2VzGAEgASgNIm0KBUVycm9yEiYKBGNvZGUYASABKA4yGC5lbnZlbG9wZWRiLnYxLkVycm9yQ29kZRIPCgdtZXNzYWdlGAIgASgJEhgKEG1heV9oYXZlX2FwcGxpZWQYAyABKAgSEQoJcmV0cnlhYmxlGAQgASgIIh4KC09wZW5TZXNzaW9uEg8KB2lkbGVfbXMYASABKA0iHwoMQ2xvc2VTZXNzaW9uEg8KB3Nlc3Npb24YASABKAQiRwoET25jZRIPCgdzZXNzaW9uGAEgASgEEgwKBGxhbmUYAiABKA0SDgoGbnVtYmVyGAMgASgEEhAKCHJlcGVhdGVkGAQgASgIImAKC0NvbnNpc3RlbmN5EicKBWxldmVsGAEgASgOMhguZW52ZWxvcGVkYi52MS5SZWFkTGV2ZWwSEgoKbWF4X2FnZV9tcxgCIAEoDRIUCgxtaW5fcmV2aXNpb24YAyABKAQiwwQKCU9wZXJhdGlvbhIOCgZidWNrZXQYASABKAkSCwoDa2V5GAIgASgMEiEKA2dldBgDIAEoCzISLmVudmVsb3BlZGIudjEuR2V0SAASIQoDcHV0GAQgASgLMhIuZW52ZWxvcGVkYi52MS5QdXRIABInCgZkZWxldGUYBSABKAsyFS5lbnZlbG9wZWRiLnYxLkRlbGV0ZUgAEi0KCWluY3JlbWVudBgGIAEoCzIYLmVudmVsb3BlZGIudjEuSW5jcmVtZW50SAASJwoGZXhwaXJlGAcgASgLMhUuZW52ZWxvcGVkYi52MS5FeHBpcmVIABIxCgx0aW1lX3RvX2xpdmUYCCABKAsyGS5lbnZlbG9wZWRiLnYxLlRpbWVUb0xpdmVIABIqCghqc29uX2dldBgJIAEoCzIWLmVudmVsb3BlZGIudjEuSnNvbkdldEgAEioKCGpzb25fc2V0GAogASgLMhYuZW52ZWxvcGVkYi52MS5Kc29uU2V0SAASMAoLanNvbl9kZWxldGUYCyABKAsyGS5lbnZlbG9wZWRiLnYxLkpzb25EZWxldGVIABIuCgp2ZWN0b3JfYWRkGAwgASgLMhguZW52ZWxvcGVkYi52MS5WZWN0b3JBZGRIABI0Cg12ZWN0b3JfcmVtb3ZlGA0gASgLMhsuZW52ZWxvcGVkYi52MS5WZWN0b3JSZW1vdmVIABInCgZleGlzdHMYDiABKAsyFS5lbnZlbG9wZWRiLnYxLkV4aXN0c0gAQgYKBGtpbmQiRQoGUmVzdWx0EgoKAm9rGAEgASgIEg0KBXZhbHVlGAIgASgMEhAKCHJldmlzaW9uGAMgASgEEg4KBm51bWJlchgEIAEoEiIFCgNHZXQiCAoGRXhpc3RzIpEBCgNQdXQSDQoFdmFsdWUYASABKAwSDgoGdHRsX21zGAIgASgEEhUKC2lmX3JldmlzaW9uGAMgASgESAASEgoIaWZfdmFsdWUYBCABKAxIABITCglpZl9leGlzdHMYBSABKAhIABITCgZ0aWNrZXQYBiABKAxIAYgBAUILCgljb25kaXRpb25CCQoHX3RpY2tldCIICgZEZWxldGUiFwoJSW5jcmVtZW50EgoKAmJ5GAEgASgSIhgKBkV4cGlyZRIOCgZ0dGxfbXMYASABKAQiDAoKVGltZVRvTGl2ZSIXCgdKc29uR2V0EgwKBHBhdGgYASABKAkiJQoHSnNvblNldBIMCgRwYXRoGAEgASgJEgwKBGpzb24YAiABKAwiGgoKSnNvbkRlbGV0ZRIMCgRwYXRoGAEgASgJIkAKCVZlY3RvckFkZBIPCgdlbGVtZW50GAEgASgMEg4KBnZlY3RvchgCIAMoAhISCgphdHRyaWJ1dGVzGAMgASgMIh8KDFZlY3RvclJlbW92ZRIPCgdlbGVtZW50GAEgASgMIicKB0dldE1hbnkSDgoGYnVja2V0GAEgASgJEgwKBGtleXMYAiADKAwiTAoLQXdhaXRDaGFuZ2USDgoGYnVja2V0GAEgASgJEgsKA2tleRgCIAEoDBIQCghyZXZpc2lvbhgDIAEoBBIOCgZ0aWNrZXQYBCABKAwiiQEKC1RyYW5zYWN0aW9uEiQKBmd1YXJkcxgBIAMoCzIULmVudmVsb3BlZGIudjEuR3VhcmQSKQoHc3VjY2VzcxgCIAMoCzIYLmVudmVsb3BlZGIudjEuT3BlcmF0aW9uEikKB2ZhaWx1cmUYAyADKAsyGC5lbnZlbG9wZWRiLnYxLk9wZXJhdGlvbiKDAQoFR3VhcmQSDgoGYnVja2V0GAEgASgJEgsKA2tleRgCIAEoDBItCgpjb21wYXJpc29uGAMgASgOMhkuZW52ZWxvcGVkYi52MS5Db21wYXJpc29uEhIKCHJldmlzaW9uGAQgASgESAASDwoFdmFsdWUYBSABKAxIAEIJCgdvcGVyYW5kIk4KEVRyYW5zYWN0aW9uUmVzdWx0EhEKCXN1Y2NlZWRlZBgBIAEoCBImCgdyZXN1bHRzGAIgAygLMhUuZW52ZWxvcGVkYi52MS5SZXN1bHQiggEKBFNjYW4SDgoGYnVja2V0GAEgASgJEg0KBXN0YXJ0GAIgASgMEhAKA2VuZBgDIAEoDEgAiAEBEg4KBnByZWZpeBgEIAEoDBIPCgdyZXZlcnNlGAUgASgIEhEKCWtleXNfb25seRgGIAEoCBINCgVsaW1pdBgHIAEoDUIGCgRfZW5kIkkKBFBhZ2USJQoHZW50cmllcxgBIAMoCzIULmVudmVsb3BlZGIudjEuRW50cnkSEQoEbmV4dBgCIAEoDEgAiAEBQgcKBV9uZXh0IjIKBUVudHJ5EgsKA2tleRgBIAEoDBISCgV2YWx1ZRgCIAEoDEgAiAEBQggKBl92YWx1ZSI4CgRGZWVkEg4KBmJ1Y2tldBgBIAEoCRIOCgZwcmVmaXgYAiABKAwSEAoIcG9zaXRpb24YAyABKAkiQwoHQ2hhbmdlcxImCgdjaGFuZ2VzGAEgAygLMhUuZW52ZWxvcGVkYi52MS5DaGFuZ2USEAoIcG9zaXRpb24YAiABKAkicwoGQ2hhbmdlEicKBHR5cGUYASABKA4yGS5lbnZlbG9wZWRiLnYxLkNoYW5nZVR5cGUSCwoDa2V5GAIgASgMEg0KBXZhbHVlGAMgASgMEhAKCHJldmlzaW9uGAQgASgEEhIKCmNvbGxlY3Rpb24YBSABKAkilgEKDFZlY3RvclNlYXJjaBIOCgZidWNrZXQYASABKAkSDQoDa2V5GAIgASgMSAASDwoFaW5kZXgYAyABKAlIABIOCgZ2ZWN0b3IYBCADKAISDQoFY291bnQYBSABKA0SDgoGZmlsdGVyGAYgASgJEg4KBmVmZm9ydBgHIAEoDRINCgVleGFjdBgIIAEoCEIICgZzb3VyY2UiKAoESGl0cxIgCgRoaXRzGAEgAygLMhIuZW52ZWxvcGVkYi52MS5IaXQiMQoDSGl0EgwKBG5hbWUYASABKAwSDQoFc2NvcmUYAiABKAESDQoFdmFsdWUYAyABKAwiKAoHQ29tbWFuZBIOCgZidWNrZXQYASABKAkSDQoFd29yZHMYAiADKAwi1gEKBVZhbHVlEg4KBGRhdGEYASABKAxIABIOCgR0ZXh0GAIgASgJSAASEQoHaW50ZWdlchgDIAEoEkgAEg4KBHJlYWwYBCABKAFIABIOCgRmbGFnGAUgASgISAASJQoEbGlzdBgGIAEoCzIVLmVudmVsb3BlZGIudjEuVmFsdWVzSAASJAoDbWFwGAcgASgLMhUuZW52ZWxvcGVkYi52MS5WYWx1ZXNIABIlCgVlcnJvchgIIAEoCzIULmVudmVsb3BlZGIudjEuRXJyb3JIAEIGCgRraW5kIi0KBlZhbHVlcxIjCgVpdGVtcxgBIAMoCzIULmVudmVsb3BlZGIudjEuVmFsdWUiuAEKBVJlbGF5Eg4KBmJ1Y2tldBgBIAEoCRINCgVpbnB1dBgCIAEoDBINCgVyZXNwMxgDIAEoCBIQCghzcGFyZV9tcxgEIAEoDRIQCghzZXR0aW5ncxgFIAEoDBInCgd3YXRjaGVkGAYgAygLMhYuZW52ZWxvcGVkYi52MS5XYXRjaGVkEg8KB3NvdXJjZXMYByADKAwSDgoGYW5jaG9yGAggAygMEhMKC2NoZWNrc19vbmx5GAkgASgIIo8BCgdSZWxheWVkEg8KB3JlcGxpZXMYASADKAwSKgoGc3RhdHVzGAIgASgOMhouZW52ZWxvcGVkYi52MS5SZWxheVN0YXR1cxIOCgZidWNrZXQYAyABKAkSJwoHd2F0Y2hlZBgEIAMoCzIWLmVudmVsb3BlZGIudjEuV2F0Y2hlZBIOCgZhbmNob3IYBSADKAwiSQoHV2F0Y2hlZBIOCgZidWNrZXQYASABKAkSCwoDa2V5GAIgASgMEhAKCHJldmlzaW9uGAMgASgEEg8KB21pc3NpbmcYBCABKAgiGQoGTGlzdGVuEg8KB3N0YW5kYnkYASABKAgiQgoJUHVibGlzaGVkEgoKAmlkGAEgASgJEg0KBXNjb3BlGAIgASgJEgwKBG5hbWUYAyABKAwSDAoEcHVzaBgEIAEoDCq0AwoJRXJyb3JDb2RlEhoKFkVSUk9SX0NPREVfVU5TUEVDSUZJRUQQABIWChJFUlJPUl9DT0RFX0lOVkFMSUQQARIZChVFUlJPUl9DT0RFX1dST05HX1RZUEUQAhIWChJFUlJPUl9DT0RFX0FCT1JURUQQAxIaChZFUlJPUl9DT0RFX1VOQVZBSUxBQkxFEAQSGQoVRVJST1JfQ09ERV9PVkVSTE9BREVEEAUSHgoaRVJST1JfQ09ERV9VTktOT1dOX09VVENPTUUQBhIWChJFUlJPUl9DT0RFX1RJTUVPVVQQBxIeChpFUlJPUl9DT0RFX1VOQVVUSEVOVElDQVRFRBAIEhUKEUVSUk9SX0NPREVfREVOSUVEEAkSGQoVRVJST1JfQ09ERV9OT19TRVNTSU9OEAoSGwoXRVJST1JfQ09ERV9GRUVEX0VYUElSRUQQCxIVChFFUlJPUl9DT0RFX1NDUklQVBAMEhkKFUVSUk9SX0NPREVfQ09SUlVQVElPThANEhcKE0VSUk9SX0NPREVfSU5URVJOQUwQDhIXChNFUlJPUl9DT0RFX1BST1RPQ09MEA8qUwoJUmVhZExldmVsEhoKFlJFQURfTEVWRUxfVU5TUEVDSUZJRUQQABIUChBSRUFEX0xFVkVMX0xFQVNFEAESFAoQUkVBRF9MRVZFTF9TVEFMRRACKm8KCkNvbXBhcmlzb24SGgoWQ09NUEFSSVNPTl9VTlNQRUNJRklFRBAAEhgKFENPTVBBUklTT05fTk9UX0VRVUFMEAESEwoPQ09NUEFSSVNPTl9MRVNTEAISFgoSQ09NUEFSSVNPTl9HUkVBVEVSEAMqbAoKQ2hhbmdlVHlwZRIbChdDSEFOR0VfVFlQRV9VTlNQRUNJRklFRBAAEhMKD0NIQU5HRV9UWVBFX1BVVBABEhYKEkNIQU5HRV9UWVBFX0RFTEVURRACEhQKEENIQU5HRV9UWVBFX0RST1AQAyqbAQoLUmVsYXlTdGF0dXMSHAoYUkVMQVlfU1RBVFVTX1VOU1BFQ0lGSUVEEAASGgoWUkVMQVlfU1RBVFVTX1RJTUVEX09VVBABEhcKE1JFTEFZX1NUQVRVU19TSU5HTFkQAhIeChpSRUxBWV9TVEFUVVNfTkVFRFNfU09VUkNFUxADEhkKFVJFTEFZX1NUQVRVU19BTkNIT1JFRBAEYgZwcm90bzM");
+  fileDesc("Ch5lbnZlbG9wZWRiL3YxL2VudmVsb3BlZGIucHJvdG8SDWVudmVsb3BlZGIudjEiygYKB1JlcXVlc3QSCgoCaWQYASABKA0SEgoKdGltZW91dF9tcxgCIAEoDRIhCgRvbmNlGAMgASgLMhMuZW52ZWxvcGVkYi52MS5PbmNlEi8KC2NvbnNpc3RlbmN5GAQgASgLMhouZW52ZWxvcGVkYi52MS5Db25zaXN0ZW5jeRItCglvcGVyYXRpb24YBSABKAsyGC5lbnZlbG9wZWRiLnYxLk9wZXJhdGlvbkgAEjEKC3RyYW5zYWN0aW9uGAYgASgLMhouZW52ZWxvcGVkYi52MS5UcmFuc2FjdGlvbkgAEioKCGdldF9tYW55GAcgASgLMhYuZW52ZWxvcGVkYi52MS5HZXRNYW55SAASMgoMYXdhaXRfY2hhbmdlGAggASgLMhouZW52ZWxvcGVkYi52MS5Bd2FpdENoYW5nZUgAEiMKBHNjYW4YCSABKAsyEy5lbnZlbG9wZWRiLnYxLlNjYW5IABIjCgRmZWVkGAogASgLMhMuZW52ZWxvcGVkYi52MS5GZWVkSAASNAoNdmVjdG9yX3NlYXJjaBgLIAEoCzIbLmVudmVsb3BlZGIudjEuVmVjdG9yU2VhcmNoSAASKQoHY29tbWFuZBgMIAEoCzIWLmVudmVsb3BlZGIudjEuQ29tbWFuZEgAEicKBmNyZWRpdBgNIAEoCzIVLmVudmVsb3BlZGIudjEuQ3JlZGl0SAASJwoGY2FuY2VsGA4gASgLMhUuZW52ZWxvcGVkYi52MS5DYW5jZWxIABIjCgRwaW5nGA8gASgLMhMuZW52ZWxvcGVkYi52MS5QaW5nSAASJQoFaGVsbG8YECABKAsyFC5lbnZlbG9wZWRiLnYxLkhlbGxvSAASMgoMb3Blbl9zZXNzaW9uGBEgASgLMhouZW52ZWxvcGVkYi52MS5PcGVuU2Vzc2lvbkgAEjQKDWNsb3NlX3Nlc3Npb24YEiABKAsyGy5lbnZlbG9wZWRiLnYxLkNsb3NlU2Vzc2lvbkgAEiUKBXJlbGF5GBMgASgLMhQuZW52ZWxvcGVkYi52MS5SZWxheUgAEicKBmxpc3RlbhgUIAEoCzIVLmVudmVsb3BlZGIudjEuTGlzdGVuSABCBgoEYm9keSKbBAoIUmVzcG9uc2USCgoCaWQYASABKA0SJwoGcmVzdWx0GAIgASgLMhUuZW52ZWxvcGVkYi52MS5SZXN1bHRIABIlCgVlcnJvchgDIAEoCzIULmVudmVsb3BlZGIudjEuRXJyb3JIABI3Cgt0cmFuc2FjdGlvbhgEIAEoCzIgLmVudmVsb3BlZGIudjEuVHJhbnNhY3Rpb25SZXN1bHRIABIjCgRwYWdlGAUgASgLMhMuZW52ZWxvcGVkYi52MS5QYWdlSAASKQoHY2hhbmdlcxgGIAEoCzIWLmVudmVsb3BlZGIudjEuQ2hhbmdlc0gAEiMKBGhpdHMYByABKAsyEy5lbnZlbG9wZWRiLnYxLkhpdHNIABIlCgVyZXBseRgIIAEoCzIULmVudmVsb3BlZGIudjEuVmFsdWVIABIjCgRwb25nGAkgASgLMhMuZW52ZWxvcGVkYi52MS5Qb25nSAASKQoHd2VsY29tZRgKIAEoCzIWLmVudmVsb3BlZGIudjEuV2VsY29tZUgAEiwKCXNoYXJkX21hcBgLIAEoCzIXLmVudmVsb3BlZGIudjEuU2hhcmRNYXBIABIpCgdyZWxheWVkGAwgASgLMhYuZW52ZWxvcGVkYi52MS5SZWxheWVkSAASLQoJcHVibGlzaGVkGA0gASgLMhguZW52ZWxvcGVkYi52MS5QdWJsaXNoZWRIAEIGCgRib2R5IqABCgVIZWxsbxIPCgd2ZXJzaW9uGAEgASgNEhAKCGZlYXR1cmVzGAIgAygJEgwKBHVzZXIYAyABKAkSFQoIcGFzc3dvcmQYBCABKAxIAIgBARITCgtjbGllbnRfbmFtZRgFIAEoCRIUCgxsaWJyYXJ5X25hbWUYBiABKAkSFwoPbGlicmFyeV92ZXJzaW9uGAcgASgJQgsKCV9wYXNzd29yZCKkAQoHV2VsY29tZRIPCgd2ZXJzaW9uGAEgASgNEhAKCGZlYXR1cmVzGAIgAygJEgwKBHVzZXIYAyABKAkSDwoHbm9kZV9pZBgEIAEoDRIqCglzaGFyZF9tYXAYBSABKAsyFy5lbnZlbG9wZWRiLnYxLlNoYXJkTWFwEhkKEXJlcXVlc3RfYnl0ZXNfbWF4GAYgASgNEhAKCGlkZW50aXR5GAcgASgEIlQKCFNoYXJkTWFwEiIKBW5vZGVzGAEgAygLMhMuZW52ZWxvcGVkYi52MS5Ob2RlEiQKBnNoYXJkcxgCIAMoCzIULmVudmVsb3BlZGIudjEuU2hhcmQiQAoETm9kZRIKCgJpZBgBIAEoDRIMCgRob3N0GAIgASgJEgwKBHBvcnQYAyABKA0SEAoIaWRlbnRpdHkYBCABKAQiKwoFU2hhcmQSEgoKZmlyc3Rfc2xvdBgBIAEoDRIOCgZsZWFkZXIYAiABKA0iBgoEUGluZyIGCgRQb25nIggKBkNhbmNlbCIbCgZDcmVkaXQSEQoJcmVzcG9uc2VzGAEgASgNIm0KBUVycm9yEiYKBGNvZGUYASABKA4yGC5lbnZlbG9wZWRiLnYxLkVycm9yQ29kZRIPCgdtZXNzYWdlGAIgASgJEhgKEG1heV9oYXZlX2FwcGxpZWQYAyABKAgSEQoJcmV0cnlhYmxlGAQgASgIIh4KC09wZW5TZXNzaW9uEg8KB2lkbGVfbXMYASABKA0iHwoMQ2xvc2VTZXNzaW9uEg8KB3Nlc3Npb24YASABKAQiRwoET25jZRIPCgdzZXNzaW9uGAEgASgEEgwKBGxhbmUYAiABKA0SDgoGbnVtYmVyGAMgASgEEhAKCHJlcGVhdGVkGAQgASgIImAKC0NvbnNpc3RlbmN5EicKBWxldmVsGAEgASgOMhguZW52ZWxvcGVkYi52MS5SZWFkTGV2ZWwSEgoKbWF4X2FnZV9tcxgCIAEoDRIUCgxtaW5fcmV2aXNpb24YAyABKAQilQUKCU9wZXJhdGlvbhIOCgZidWNrZXQYASABKAkSCwoDa2V5GAIgASgMEiEKA2dldBgDIAEoCzISLmVudmVsb3BlZGIudjEuR2V0SAASIQoDcHV0GAQgASgLMhIuZW52ZWxvcGVkYi52MS5QdXRIABInCgZkZWxldGUYBSABKAsyFS5lbnZlbG9wZWRiLnYxLkRlbGV0ZUgAEi0KCWluY3JlbWVudBgGIAEoCzIYLmVudmVsb3BlZGIudjEuSW5jcmVtZW50SAASJwoGZXhwaXJlGAcgASgLMhUuZW52ZWxvcGVkYi52MS5FeHBpcmVIABIxCgx0aW1lX3RvX2xpdmUYCCABKAsyGS5lbnZlbG9wZWRiLnYxLlRpbWVUb0xpdmVIABIqCghqc29uX2dldBgJIAEoCzIWLmVudmVsb3BlZGIudjEuSnNvbkdldEgAEioKCGpzb25fc2V0GAogASgLMhYuZW52ZWxvcGVkYi52MS5Kc29uU2V0SAASMAoLanNvbl9kZWxldGUYCyABKAsyGS5lbnZlbG9wZWRiLnYxLkpzb25EZWxldGVIABIuCgp2ZWN0b3JfYWRkGAwgASgLMhguZW52ZWxvcGVkYi52MS5WZWN0b3JBZGRIABI0Cg12ZWN0b3JfcmVtb3ZlGA0gASgLMhsuZW52ZWxvcGVkYi52MS5WZWN0b3JSZW1vdmVIABInCgZleGlzdHMYDiABKAsyFS5lbnZlbG9wZWRiLnYxLkV4aXN0c0gAEisKCHJldmlzaW9uGA8gASgLMhcuZW52ZWxvcGVkYi52MS5SZXZpc2lvbkgAEiMKBGVkaXQYECABKAsyEy5lbnZlbG9wZWRiLnYxLkVkaXRIAEIGCgRraW5kIkUKBlJlc3VsdBIKCgJvaxgBIAEoCBINCgV2YWx1ZRgCIAEoDBIQCghyZXZpc2lvbhgDIAEoBBIOCgZudW1iZXIYBCABKBIiBQoDR2V0IggKBkV4aXN0cyIKCghSZXZpc2lvbiIVCgRFZGl0Eg0KBXdvcmRzGAEgAygMIpEBCgNQdXQSDQoFdmFsdWUYASABKAwSDgoGdHRsX21zGAIgASgEEhUKC2lmX3JldmlzaW9uGAMgASgESAASEgoIaWZfdmFsdWUYBCABKAxIABITCglpZl9leGlzdHMYBSABKAhIABITCgZ0aWNrZXQYBiABKAxIAYgBAUILCgljb25kaXRpb25CCQoHX3RpY2tldCIICgZEZWxldGUiFwoJSW5jcmVtZW50EgoKAmJ5GAEgASgSIhgKBkV4cGlyZRIOCgZ0dGxfbXMYASABKAQiDAoKVGltZVRvTGl2ZSIXCgdKc29uR2V0EgwKBHBhdGgYASABKAkiJQoHSnNvblNldBIMCgRwYXRoGAEgASgJEgwKBGpzb24YAiABKAwiGgoKSnNvbkRlbGV0ZRIMCgRwYXRoGAEgASgJIkAKCVZlY3RvckFkZBIPCgdlbGVtZW50GAEgASgMEg4KBnZlY3RvchgCIAMoAhISCgphdHRyaWJ1dGVzGAMgASgMIh8KDFZlY3RvclJlbW92ZRIPCgdlbGVtZW50GAEgASgMIicKB0dldE1hbnkSDgoGYnVja2V0GAEgASgJEgwKBGtleXMYAiADKAwiTAoLQXdhaXRDaGFuZ2USDgoGYnVja2V0GAEgASgJEgsKA2tleRgCIAEoDBIQCghyZXZpc2lvbhgDIAEoBBIOCgZ0aWNrZXQYBCABKAwiiQEKC1RyYW5zYWN0aW9uEiQKBmd1YXJkcxgBIAMoCzIULmVudmVsb3BlZGIudjEuR3VhcmQSKQoHc3VjY2VzcxgCIAMoCzIYLmVudmVsb3BlZGIudjEuT3BlcmF0aW9uEikKB2ZhaWx1cmUYAyADKAsyGC5lbnZlbG9wZWRiLnYxLk9wZXJhdGlvbiKDAQoFR3VhcmQSDgoGYnVja2V0GAEgASgJEgsKA2tleRgCIAEoDBItCgpjb21wYXJpc29uGAMgASgOMhkuZW52ZWxvcGVkYi52MS5Db21wYXJpc29uEhIKCHJldmlzaW9uGAQgASgESAASDwoFdmFsdWUYBSABKAxIAEIJCgdvcGVyYW5kIk4KEVRyYW5zYWN0aW9uUmVzdWx0EhEKCXN1Y2NlZWRlZBgBIAEoCBImCgdyZXN1bHRzGAIgAygLMhUuZW52ZWxvcGVkYi52MS5SZXN1bHQiggEKBFNjYW4SDgoGYnVja2V0GAEgASgJEg0KBXN0YXJ0GAIgASgMEhAKA2VuZBgDIAEoDEgAiAEBEg4KBnByZWZpeBgEIAEoDBIPCgdyZXZlcnNlGAUgASgIEhEKCWtleXNfb25seRgGIAEoCBINCgVsaW1pdBgHIAEoDUIGCgRfZW5kIkkKBFBhZ2USJQoHZW50cmllcxgBIAMoCzIULmVudmVsb3BlZGIudjEuRW50cnkSEQoEbmV4dBgCIAEoDEgAiAEBQgcKBV9uZXh0IjIKBUVudHJ5EgsKA2tleRgBIAEoDBISCgV2YWx1ZRgCIAEoDEgAiAEBQggKBl92YWx1ZSI4CgRGZWVkEg4KBmJ1Y2tldBgBIAEoCRIOCgZwcmVmaXgYAiABKAwSEAoIcG9zaXRpb24YAyABKAkiQwoHQ2hhbmdlcxImCgdjaGFuZ2VzGAEgAygLMhUuZW52ZWxvcGVkYi52MS5DaGFuZ2USEAoIcG9zaXRpb24YAiABKAkicwoGQ2hhbmdlEicKBHR5cGUYASABKA4yGS5lbnZlbG9wZWRiLnYxLkNoYW5nZVR5cGUSCwoDa2V5GAIgASgMEg0KBXZhbHVlGAMgASgMEhAKCHJldmlzaW9uGAQgASgEEhIKCmNvbGxlY3Rpb24YBSABKAkilgEKDFZlY3RvclNlYXJjaBIOCgZidWNrZXQYASABKAkSDQoDa2V5GAIgASgMSAASDwoFaW5kZXgYAyABKAlIABIOCgZ2ZWN0b3IYBCADKAISDQoFY291bnQYBSABKA0SDgoGZmlsdGVyGAYgASgJEg4KBmVmZm9ydBgHIAEoDRINCgVleGFjdBgIIAEoCEIICgZzb3VyY2UiKAoESGl0cxIgCgRoaXRzGAEgAygLMhIuZW52ZWxvcGVkYi52MS5IaXQiMQoDSGl0EgwKBG5hbWUYASABKAwSDQoFc2NvcmUYAiABKAESDQoFdmFsdWUYAyABKAwiOQoHQ29tbWFuZBIOCgZidWNrZXQYASABKAkSDQoFd29yZHMYAiADKAwSDwoHd2FpdF9tcxgDIAEoDSLWAQoFVmFsdWUSDgoEZGF0YRgBIAEoDEgAEg4KBHRleHQYAiABKAlIABIRCgdpbnRlZ2VyGAMgASgSSAASDgoEcmVhbBgEIAEoAUgAEg4KBGZsYWcYBSABKAhIABIlCgRsaXN0GAYgASgLMhUuZW52ZWxvcGVkYi52MS5WYWx1ZXNIABIkCgNtYXAYByABKAsyFS5lbnZlbG9wZWRiLnYxLlZhbHVlc0gAEiUKBWVycm9yGAggASgLMhQuZW52ZWxvcGVkYi52MS5FcnJvckgAQgYKBGtpbmQiLQoGVmFsdWVzEiMKBWl0ZW1zGAEgAygLMhQuZW52ZWxvcGVkYi52MS5WYWx1ZSK4AQoFUmVsYXkSDgoGYnVja2V0GAEgASgJEg0KBWlucHV0GAIgASgMEg0KBXJlc3AzGAMgASgIEhAKCHNwYXJlX21zGAQgASgNEhAKCHNldHRpbmdzGAUgASgMEicKB3dhdGNoZWQYBiADKAsyFi5lbnZlbG9wZWRiLnYxLldhdGNoZWQSDwoHc291cmNlcxgHIAMoDBIOCgZhbmNob3IYCCADKAwSEwoLY2hlY2tzX29ubHkYCSABKAgijwEKB1JlbGF5ZWQSDwoHcmVwbGllcxgBIAMoDBIqCgZzdGF0dXMYAiABKA4yGi5lbnZlbG9wZWRiLnYxLlJlbGF5U3RhdHVzEg4KBmJ1Y2tldBgDIAEoCRInCgd3YXRjaGVkGAQgAygLMhYuZW52ZWxvcGVkYi52MS5XYXRjaGVkEg4KBmFuY2hvchgFIAMoDCJJCgdXYXRjaGVkEg4KBmJ1Y2tldBgBIAEoCRILCgNrZXkYAiABKAwSEAoIcmV2aXNpb24YAyABKAQSDwoHbWlzc2luZxgEIAEoCCIZCgZMaXN0ZW4SDwoHc3RhbmRieRgBIAEoCCJCCglQdWJsaXNoZWQSCgoCaWQYASABKAkSDQoFc2NvcGUYAiABKAkSDAoEbmFtZRgDIAEoDBIMCgRwdXNoGAQgASgMKrQDCglFcnJvckNvZGUSGgoWRVJST1JfQ09ERV9VTlNQRUNJRklFRBAAEhYKEkVSUk9SX0NPREVfSU5WQUxJRBABEhkKFUVSUk9SX0NPREVfV1JPTkdfVFlQRRACEhYKEkVSUk9SX0NPREVfQUJPUlRFRBADEhoKFkVSUk9SX0NPREVfVU5BVkFJTEFCTEUQBBIZChVFUlJPUl9DT0RFX09WRVJMT0FERUQQBRIeChpFUlJPUl9DT0RFX1VOS05PV05fT1VUQ09NRRAGEhYKEkVSUk9SX0NPREVfVElNRU9VVBAHEh4KGkVSUk9SX0NPREVfVU5BVVRIRU5USUNBVEVEEAgSFQoRRVJST1JfQ09ERV9ERU5JRUQQCRIZChVFUlJPUl9DT0RFX05PX1NFU1NJT04QChIbChdFUlJPUl9DT0RFX0ZFRURfRVhQSVJFRBALEhUKEUVSUk9SX0NPREVfU0NSSVBUEAwSGQoVRVJST1JfQ09ERV9DT1JSVVBUSU9OEA0SFwoTRVJST1JfQ09ERV9JTlRFUk5BTBAOEhcKE0VSUk9SX0NPREVfUFJPVE9DT0wQDypTCglSZWFkTGV2ZWwSGgoWUkVBRF9MRVZFTF9VTlNQRUNJRklFRBAAEhQKEFJFQURfTEVWRUxfTEVBU0UQARIUChBSRUFEX0xFVkVMX1NUQUxFEAIqbwoKQ29tcGFyaXNvbhIaChZDT01QQVJJU09OX1VOU1BFQ0lGSUVEEAASGAoUQ09NUEFSSVNPTl9OT1RfRVFVQUwQARITCg9DT01QQVJJU09OX0xFU1MQAhIWChJDT01QQVJJU09OX0dSRUFURVIQAypsCgpDaGFuZ2VUeXBlEhsKF0NIQU5HRV9UWVBFX1VOU1BFQ0lGSUVEEAASEwoPQ0hBTkdFX1RZUEVfUFVUEAESFgoSQ0hBTkdFX1RZUEVfREVMRVRFEAISFAoQQ0hBTkdFX1RZUEVfRFJPUBADKpsBCgtSZWxheVN0YXR1cxIcChhSRUxBWV9TVEFUVVNfVU5TUEVDSUZJRUQQABIaChZSRUxBWV9TVEFUVVNfVElNRURfT1VUEAESFwoTUkVMQVlfU1RBVFVTX1NJTkdMWRACEh4KGlJFTEFZX1NUQVRVU19ORUVEU19TT1VSQ0VTEAMSGQoVUkVMQVlfU1RBVFVTX0FOQ0hPUkVEEARiBnByb3RvMw");
 
 /**
  * Every frame from a client holds one Request.
@@ -278,7 +278,8 @@ export type Hello = Message<"envelopedb.v1.Hello"> & {
 
   /**
    * The optional features that the client wants: "shard-map", for maps pushed when they change, and "relay", for Relay
-   * and Listen. With "relay" the client's certificate names no user.
+   * and Listen. With "relay" the client's certificate names no user. "collections" only asks whether the node knows
+   * Revision, Edit and `Command.wait_ms`: one that does not refuses them with INVALID.
    *
    * @generated from field: repeated string features = 2;
    */
@@ -762,6 +763,18 @@ export type Operation = Message<"envelopedb.v1.Operation"> & {
      */
     value: Exists;
     case: "exists";
+  } | {
+    /**
+     * @generated from field: envelopedb.v1.Revision revision = 15;
+     */
+    value: Revision;
+    case: "revision";
+  } | {
+    /**
+     * @generated from field: envelopedb.v1.Edit edit = 16;
+     */
+    value: Edit;
+    case: "edit";
   } | { case: undefined; value?: undefined };
 };
 
@@ -837,6 +850,40 @@ export const ExistsSchema: GenMessage<Exists> = /*@__PURE__*/
   messageDesc(file_envelopedb_v1_envelopedb, 19);
 
 /**
+ * `ok`: the key exists, with this `revision`. Unlike Get, it also reads a collection's.
+ *
+ * @generated from message envelopedb.v1.Revision
+ */
+export type Revision = Message<"envelopedb.v1.Revision"> & {
+};
+
+/**
+ * Describes the message envelopedb.v1.Revision.
+ * Use `create(RevisionSchema)` to create a new message.
+ */
+export const RevisionSchema: GenMessage<Revision> = /*@__PURE__*/
+  messageDesc(file_envelopedb_v1_envelopedb, 20);
+
+/**
+ * A command that writes named keys, for a transaction. The operation's key only routes it. The result is empty.
+ *
+ * @generated from message envelopedb.v1.Edit
+ */
+export type Edit = Message<"envelopedb.v1.Edit"> & {
+  /**
+   * @generated from field: repeated bytes words = 1;
+   */
+  words: Uint8Array[];
+};
+
+/**
+ * Describes the message envelopedb.v1.Edit.
+ * Use `create(EditSchema)` to create a new message.
+ */
+export const EditSchema: GenMessage<Edit> = /*@__PURE__*/
+  messageDesc(file_envelopedb_v1_envelopedb, 21);
+
+/**
  * `ok`: the condition held, and the key has the new `revision`.
  *
  * @generated from message envelopedb.v1.Put
@@ -895,7 +942,7 @@ export type Put = Message<"envelopedb.v1.Put"> & {
  * Use `create(PutSchema)` to create a new message.
  */
 export const PutSchema: GenMessage<Put> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 20);
+  messageDesc(file_envelopedb_v1_envelopedb, 22);
 
 /**
  * `ok`: the key existed.
@@ -910,7 +957,7 @@ export type Delete = Message<"envelopedb.v1.Delete"> & {
  * Use `create(DeleteSchema)` to create a new message.
  */
 export const DeleteSchema: GenMessage<Delete> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 21);
+  messageDesc(file_envelopedb_v1_envelopedb, 23);
 
 /**
  * `number`: the sum. A missing key counts as 0.
@@ -929,7 +976,7 @@ export type Increment = Message<"envelopedb.v1.Increment"> & {
  * Use `create(IncrementSchema)` to create a new message.
  */
 export const IncrementSchema: GenMessage<Increment> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 22);
+  messageDesc(file_envelopedb_v1_envelopedb, 24);
 
 /**
  * `ok`: the key exists; when an expiry is removed, that it had one.
@@ -950,7 +997,7 @@ export type Expire = Message<"envelopedb.v1.Expire"> & {
  * Use `create(ExpireSchema)` to create a new message.
  */
 export const ExpireSchema: GenMessage<Expire> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 23);
+  messageDesc(file_envelopedb_v1_envelopedb, 25);
 
 /**
  * `ok`: the key exists and expires in `number` milliseconds, or never if that is -1.
@@ -965,7 +1012,7 @@ export type TimeToLive = Message<"envelopedb.v1.TimeToLive"> & {
  * Use `create(TimeToLiveSchema)` to create a new message.
  */
 export const TimeToLiveSchema: GenMessage<TimeToLive> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 24);
+  messageDesc(file_envelopedb_v1_envelopedb, 26);
 
 /**
  * `ok`: the key exists, and `value` is the JSON text of that part.
@@ -984,7 +1031,7 @@ export type JsonGet = Message<"envelopedb.v1.JsonGet"> & {
  * Use `create(JsonGetSchema)` to create a new message.
  */
 export const JsonGetSchema: GenMessage<JsonGet> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 25);
+  messageDesc(file_envelopedb_v1_envelopedb, 27);
 
 /**
  * `ok` is always true.
@@ -1008,7 +1055,7 @@ export type JsonSet = Message<"envelopedb.v1.JsonSet"> & {
  * Use `create(JsonSetSchema)` to create a new message.
  */
 export const JsonSetSchema: GenMessage<JsonSet> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 26);
+  messageDesc(file_envelopedb_v1_envelopedb, 28);
 
 /**
  * `ok`: the part existed.
@@ -1027,7 +1074,7 @@ export type JsonDelete = Message<"envelopedb.v1.JsonDelete"> & {
  * Use `create(JsonDeleteSchema)` to create a new message.
  */
 export const JsonDeleteSchema: GenMessage<JsonDelete> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 27);
+  messageDesc(file_envelopedb_v1_envelopedb, 29);
 
 /**
  * Adds an element to the vector set at the key. `ok`: the element is new.
@@ -1058,7 +1105,7 @@ export type VectorAdd = Message<"envelopedb.v1.VectorAdd"> & {
  * Use `create(VectorAddSchema)` to create a new message.
  */
 export const VectorAddSchema: GenMessage<VectorAdd> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 28);
+  messageDesc(file_envelopedb_v1_envelopedb, 30);
 
 /**
  * `ok`: the element existed.
@@ -1077,7 +1124,7 @@ export type VectorRemove = Message<"envelopedb.v1.VectorRemove"> & {
  * Use `create(VectorRemoveSchema)` to create a new message.
  */
 export const VectorRemoveSchema: GenMessage<VectorRemove> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 29);
+  messageDesc(file_envelopedb_v1_envelopedb, 31);
 
 /**
  * Reads the keys at one moment. The page has an entry for each, in order and without the key.
@@ -1101,7 +1148,7 @@ export type GetMany = Message<"envelopedb.v1.GetMany"> & {
  * Use `create(GetManySchema)` to create a new message.
  */
 export const GetManySchema: GenMessage<GetMany> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 30);
+  messageDesc(file_envelopedb_v1_envelopedb, 32);
 
 /**
  * Like Get, but waits while the key has this revision (0: is missing). After at most 10 s it answers all the same.
@@ -1138,7 +1185,7 @@ export type AwaitChange = Message<"envelopedb.v1.AwaitChange"> & {
  * Use `create(AwaitChangeSchema)` to create a new message.
  */
 export const AwaitChangeSchema: GenMessage<AwaitChange> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 31);
+  messageDesc(file_envelopedb_v1_envelopedb, 33);
 
 /**
  * Runs `success` atomically if all guards hold, otherwise `failure`. It has at most 10,000 guards and operations.
@@ -1167,7 +1214,7 @@ export type Transaction = Message<"envelopedb.v1.Transaction"> & {
  * Use `create(TransactionSchema)` to create a new message.
  */
 export const TransactionSchema: GenMessage<Transaction> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 32);
+  messageDesc(file_envelopedb_v1_envelopedb, 34);
 
 /**
  * @generated from message envelopedb.v1.Guard
@@ -1215,7 +1262,7 @@ export type Guard = Message<"envelopedb.v1.Guard"> & {
  * Use `create(GuardSchema)` to create a new message.
  */
 export const GuardSchema: GenMessage<Guard> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 33);
+  messageDesc(file_envelopedb_v1_envelopedb, 35);
 
 /**
  * @generated from message envelopedb.v1.TransactionResult
@@ -1241,7 +1288,7 @@ export type TransactionResult = Message<"envelopedb.v1.TransactionResult"> & {
  * Use `create(TransactionResultSchema)` to create a new message.
  */
 export const TransactionResultSchema: GenMessage<TransactionResult> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 34);
+  messageDesc(file_envelopedb_v1_envelopedb, 36);
 
 /**
  * Streams the keys in [start, end) that begin with the prefix, in byte order.
@@ -1294,7 +1341,7 @@ export type Scan = Message<"envelopedb.v1.Scan"> & {
  * Use `create(ScanSchema)` to create a new message.
  */
 export const ScanSchema: GenMessage<Scan> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 35);
+  messageDesc(file_envelopedb_v1_envelopedb, 37);
 
 /**
  * @generated from message envelopedb.v1.Page
@@ -1318,7 +1365,7 @@ export type Page = Message<"envelopedb.v1.Page"> & {
  * Use `create(PageSchema)` to create a new message.
  */
 export const PageSchema: GenMessage<Page> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 36);
+  messageDesc(file_envelopedb_v1_envelopedb, 38);
 
 /**
  * @generated from message envelopedb.v1.Entry
@@ -1342,7 +1389,7 @@ export type Entry = Message<"envelopedb.v1.Entry"> & {
  * Use `create(EntrySchema)` to create a new message.
  */
 export const EntrySchema: GenMessage<Entry> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 37);
+  messageDesc(file_envelopedb_v1_envelopedb, 39);
 
 /**
  * Streams the changes of the keys that begin with the prefix. The first response comes at once, even without a change.
@@ -1373,7 +1420,7 @@ export type Feed = Message<"envelopedb.v1.Feed"> & {
  * Use `create(FeedSchema)` to create a new message.
  */
 export const FeedSchema: GenMessage<Feed> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 38);
+  messageDesc(file_envelopedb_v1_envelopedb, 40);
 
 /**
  * @generated from message envelopedb.v1.Changes
@@ -1397,7 +1444,7 @@ export type Changes = Message<"envelopedb.v1.Changes"> & {
  * Use `create(ChangesSchema)` to create a new message.
  */
 export const ChangesSchema: GenMessage<Changes> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 39);
+  messageDesc(file_envelopedb_v1_envelopedb, 41);
 
 /**
  * @generated from message envelopedb.v1.Change
@@ -1436,7 +1483,7 @@ export type Change = Message<"envelopedb.v1.Change"> & {
  * Use `create(ChangeSchema)` to create a new message.
  */
 export const ChangeSchema: GenMessage<Change> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 40);
+  messageDesc(file_envelopedb_v1_envelopedb, 42);
 
 /**
  * @generated from message envelopedb.v1.VectorSearch
@@ -1507,7 +1554,7 @@ export type VectorSearch = Message<"envelopedb.v1.VectorSearch"> & {
  * Use `create(VectorSearchSchema)` to create a new message.
  */
 export const VectorSearchSchema: GenMessage<VectorSearch> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 41);
+  messageDesc(file_envelopedb_v1_envelopedb, 43);
 
 /**
  * @generated from message envelopedb.v1.Hits
@@ -1526,7 +1573,7 @@ export type Hits = Message<"envelopedb.v1.Hits"> & {
  * Use `create(HitsSchema)` to create a new message.
  */
 export const HitsSchema: GenMessage<Hits> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 42);
+  messageDesc(file_envelopedb_v1_envelopedb, 44);
 
 /**
  * @generated from message envelopedb.v1.Hit
@@ -1557,7 +1604,7 @@ export type Hit = Message<"envelopedb.v1.Hit"> & {
  * Use `create(HitSchema)` to create a new message.
  */
 export const HitSchema: GenMessage<Hit> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 43);
+  messageDesc(file_envelopedb_v1_envelopedb, 45);
 
 /**
  * A command of docs/commands.md, as its words. Those that change the connection's state are refused.
@@ -1574,6 +1621,13 @@ export type Command = Message<"envelopedb.v1.Command"> & {
    * @generated from field: repeated bytes words = 2;
    */
   words: Uint8Array[];
+
+  /**
+   * Lets a blocking command, such as BLPOP, wait for at most this long and at most half of the request's timeout.
+   *
+   * @generated from field: uint32 wait_ms = 3;
+   */
+  waitMs: number;
 };
 
 /**
@@ -1581,7 +1635,7 @@ export type Command = Message<"envelopedb.v1.Command"> & {
  * Use `create(CommandSchema)` to create a new message.
  */
 export const CommandSchema: GenMessage<Command> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 44);
+  messageDesc(file_envelopedb_v1_envelopedb, 46);
 
 /**
  * A reply in the shape that RESP3 gives it. Without a kind it is null.
@@ -1654,7 +1708,7 @@ export type Value = Message<"envelopedb.v1.Value"> & {
  * Use `create(ValueSchema)` to create a new message.
  */
 export const ValueSchema: GenMessage<Value> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 45);
+  messageDesc(file_envelopedb_v1_envelopedb, 47);
 
 /**
  * @generated from message envelopedb.v1.Values
@@ -1671,7 +1725,7 @@ export type Values = Message<"envelopedb.v1.Values"> & {
  * Use `create(ValuesSchema)` to create a new message.
  */
 export const ValuesSchema: GenMessage<Values> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 46);
+  messageDesc(file_envelopedb_v1_envelopedb, 48);
 
 /**
  * Executes commands of a Redis client in order, as on a new connection with this state. With `once`, all its writes take
@@ -1745,7 +1799,7 @@ export type Relay = Message<"envelopedb.v1.Relay"> & {
  * Use `create(RelaySchema)` to create a new message.
  */
 export const RelaySchema: GenMessage<Relay> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 47);
+  messageDesc(file_envelopedb_v1_envelopedb, 49);
 
 /**
  * @generated from message envelopedb.v1.Relayed
@@ -1786,7 +1840,7 @@ export type Relayed = Message<"envelopedb.v1.Relayed"> & {
  * Use `create(RelayedSchema)` to create a new message.
  */
 export const RelayedSchema: GenMessage<Relayed> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 48);
+  messageDesc(file_envelopedb_v1_envelopedb, 50);
 
 /**
  * @generated from message envelopedb.v1.Watched
@@ -1820,7 +1874,7 @@ export type Watched = Message<"envelopedb.v1.Watched"> & {
  * Use `create(WatchedSchema)` to create a new message.
  */
 export const WatchedSchema: GenMessage<Watched> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 49);
+  messageDesc(file_envelopedb_v1_envelopedb, 51);
 
 /**
  * Streams the messages of this connection's subscriptions, which Relay makes. The first response is empty. It needs no credit.
@@ -1842,7 +1896,7 @@ export type Listen = Message<"envelopedb.v1.Listen"> & {
  * Use `create(ListenSchema)` to create a new message.
  */
 export const ListenSchema: GenMessage<Listen> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 50);
+  messageDesc(file_envelopedb_v1_envelopedb, 52);
 
 /**
  * @generated from message envelopedb.v1.Published
@@ -1880,7 +1934,7 @@ export type Published = Message<"envelopedb.v1.Published"> & {
  * Use `create(PublishedSchema)` to create a new message.
  */
 export const PublishedSchema: GenMessage<Published> = /*@__PURE__*/
-  messageDesc(file_envelopedb_v1_envelopedb, 51);
+  messageDesc(file_envelopedb_v1_envelopedb, 53);
 
 /**
  * @generated from enum envelopedb.v1.ErrorCode

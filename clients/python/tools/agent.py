@@ -8,6 +8,7 @@ import asyncio
 import inspect
 import json
 import math
+import re
 import sys
 import threading
 from collections.abc import Coroutine
@@ -15,7 +16,7 @@ from contextlib import suppress
 from typing import Any
 
 import envelopedb
-from envelopedb import Check, Delete, Put, Stale
+from envelopedb import Check, Delete, Page, Put, Scored, Stale, StreamEntry
 
 IS_SYNC = sys.argv[1:] == ["sync"]
 
@@ -160,6 +161,8 @@ async def handle_in(db: Any, ask: Json) -> object:
             return [{"name": text(hit.name), "score": hit.score, "value": text(hit.value)} for hit in hits]
         case "command":
             return shape(await done(db.command(*map(raw, ask["words"]), **read)))
+        case "collection":
+            return plain(await done(call_on(db, ask, {}, read if "level" in ask else write)))
         case "scan":
             return await scan(db, ask, read)
         case "batch":
@@ -194,6 +197,47 @@ async def handle_in(db: Any, ask: Json) -> object:
     raise AssertionError(f"unknown op {ask['op']}")
 
 
+def call_on(owner: Any, ask: Json, place: Json, options: Json) -> Any:
+    kind, call = (re.sub("(?<=.)([A-Z])", r"_\1", ask[one]).lower() for one in ("collection", "call"))
+    given: list[Any] = []
+    for one in ask.get("args", []):
+        is_spread = isinstance(one, list) and not (one and isinstance(one[0], list))
+        given.extend(map(raw, one) if is_spread else [argument(one)])
+    if call.startswith("wait_"):
+        options = {**options, "wait": given.pop()}
+    return getattr(getattr(owner, kind)(raw(ask["key"]), **place), call)(*given, **options)
+
+
+def argument(given: Any) -> Any:
+    match given:
+        case "Infinity" | "-Infinity":
+            return float(given)
+        case str():
+            return raw(given)
+        case {"ms": ms}:
+            return seconds(ms)
+        case list():
+            return {raw(name): argument(value) for name, value in given}
+    return given
+
+
+def plain(result: object) -> object:
+    match result:
+        case bytes():
+            return text(result)
+        case float() if math.isinf(result):
+            return json.dumps(result)
+        case Scored() | StreamEntry():
+            return {name: plain(part) for name, part in result._asdict().items()}
+        case Page():
+            return {"cursor": result.cursor, "items": plain(result.items)}
+        case dict():
+            return {text(name): plain(part) for name, part in result.items()}
+        case list():
+            return [plain(item) for item in result]
+    return result
+
+
 def write_of(write: Json) -> Put | Delete:
     if write["value"] is None:
         return Delete(raw(write["key"]), write.get("bucket"))
@@ -216,8 +260,8 @@ async def scan(db: Any, ask: Json, read: Json) -> list[object]:
     return found
 
 
-async def play(transaction: Any, steps: list[Json]) -> list[str | None]:
-    seen = []
+async def play(transaction: Any, steps: list[Json]) -> list[object]:
+    seen: list[object] = []
     for step in steps:
         key, bucket = raw(step.get("key")), step.get("bucket")
         match step["op"]:
@@ -230,6 +274,10 @@ async def play(transaction: Any, steps: list[Json]) -> list[str | None]:
             case "add":
                 number = int(await done(transaction.get(key, bucket=bucket)) or 0)
                 transaction.put(key, str(number + int(step["by"])), bucket=bucket)
+            case "collection":
+                result = await done(call_on(transaction, step, {"bucket": bucket}, {}))
+                if step.get("isRead"):
+                    seen.append(plain(result))
             case _:
                 raise CallbackError
     return seen

@@ -67,8 +67,20 @@ impl Caller {
         deadline: Instant,
         read: fn(Body) -> Option<T>,
     ) -> Result<T> {
+        let lane = can_write(&body).then(|| self.session.take_lane());
+        self.call_in(lane, body, consistency, deadline, read).await
+    }
+
+    /// Without a lane, the request must not write.
+    pub async fn call_in<T>(
+        &self,
+        mut lane: Option<Lane<'_>>,
+        body: request::Body,
+        consistency: Option<Consistency>,
+        deadline: Instant,
+        read: fn(Body) -> Option<T>,
+    ) -> Result<T> {
         let mut retry = Retry::new(slot_of(&body));
-        let mut lane = can_write(&body).then(|| self.session.take_lane());
         let mut request = Request { consistency, body: Some(body), ..Request::default() };
         let attempts = async {
             loop {
@@ -174,9 +186,10 @@ impl Drop for Caller {
 
 fn can_write(body: &request::Body) -> bool {
     match body {
-        request::Body::Operation(operation) => {
-            !matches!(operation.kind, Some(Kind::Get(_) | Kind::Exists(_) | Kind::TimeToLive(_) | Kind::JsonGet(_)))
-        }
+        request::Body::Operation(operation) => !matches!(
+            operation.kind,
+            Some(Kind::Get(_) | Kind::Exists(_) | Kind::TimeToLive(_) | Kind::JsonGet(_) | Kind::Revision(_))
+        ),
         request::Body::Transaction(_) | request::Body::Command(_) => true,
         _ => false,
     }

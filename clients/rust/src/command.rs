@@ -45,15 +45,16 @@ fn convert(value: proto::Value) -> Value {
     }
 }
 
+pub(crate) fn as_reply(body: Body) -> Option<Value> {
+    if let Body::Reply(value) = body { Some(convert(value)) } else { None }
+}
+
 impl Client {
     /// Runs a command such as `["APPEND", "log", "line"]`. Its writes take effect once. A script or an
     /// administrative command whose answer is lost fails with [`UnknownOutcome`](crate::Code::UnknownOutcome).
     pub async fn command(&self, words: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<Value> {
-        let command = proto::Command { bucket: self.bucket_name(), words: words.into_iter().map(owned).collect() };
-        self.call(request::Body::Command(command), |body| match body {
-            Body::Reply(value) => Some(convert(value)),
-            _ => None,
-        })
-        .await
+        let words = words.into_iter().map(owned).collect();
+        let command = proto::Command { bucket: self.bucket_name(), words, wait_ms: 0 };
+        self.call(request::Body::Command(command), as_reply).await
     }
 }

@@ -18,6 +18,9 @@
 mod batch;
 mod caller;
 mod client;
+mod collection_key;
+#[rustfmt::skip]
+mod collections;
 mod command;
 mod connection;
 mod election;
@@ -30,6 +33,7 @@ mod lock;
 mod pool;
 #[allow(clippy::enum_variant_names, dead_code, reason = "generated")]
 mod proto;
+mod replies;
 mod routing;
 mod scan;
 mod session;
@@ -45,11 +49,16 @@ mod vectors;
 pub use batch::Batch;
 pub use bytes::Bytes;
 pub use client::{Client, Options, ReadLevel};
+pub use collections::{
+    Hash, HashInTransaction, List, ListInTransaction, Set, SetInTransaction, SortedSet, SortedSetInTransaction, Stream,
+    StreamInTransaction,
+};
 pub use command::Value;
 pub use error::{Code, Error, Result};
 pub use feed::{Change, ChangeKind, Feed};
 pub use keys::{Condition, Entry, Ttl};
 pub use lock::{Lock, LockOptions};
+pub use replies::{Page, Scored, StreamEntry};
 pub use scan::Scan;
 pub use stream::Items;
 pub use transaction::Transaction;

@@ -204,7 +204,7 @@ pub struct Operation {
     pub bucket: ::prost::alloc::string::String,
     #[prost(bytes = "bytes", tag = "2")]
     pub key: ::prost::bytes::Bytes,
-    #[prost(oneof = "operation::Kind", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14")]
+    #[prost(oneof = "operation::Kind", tags = "3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16")]
     pub kind: ::core::option::Option<operation::Kind>,
 }
 /// Nested message and enum types in `Operation`.
@@ -235,6 +235,10 @@ pub mod operation {
         VectorRemove(super::VectorRemove),
         #[prost(message, tag = "14")]
         Exists(super::Exists),
+        #[prost(message, tag = "15")]
+        Revision(super::Revision),
+        #[prost(message, tag = "16")]
+        Edit(super::Edit),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -252,6 +256,13 @@ pub struct Result {
 pub struct Get {}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Exists {}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Revision {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Edit {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    pub words: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Put {
     #[prost(bytes = "bytes", tag = "1")]
@@ -482,6 +493,8 @@ pub struct Command {
     pub bucket: ::prost::alloc::string::String,
     #[prost(bytes = "bytes", repeated, tag = "2")]
     pub words: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(uint32, tag = "3")]
+    pub wait_ms: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Value {

@@ -31,7 +31,13 @@ struct Log {
     reads: BTreeMap<Place, Option<Entry>>,
     /// Each is a `Put` or a `Delete`.
     writes: BTreeMap<Place, Kind>,
+    /// A key's edits follow its write.
+    edits: BTreeMap<Place, Vec<proto::Edit>>,
+    /// One for each read of a collection.
+    guards: Vec<proto::Guard>,
 }
+
+const READ_AFTER_WRITE: &str = "a transaction cannot read a collection that it has written: read it first";
 
 impl Log {
     fn value(&self, place: &Place) -> Option<Option<Bytes>> {
@@ -53,10 +59,13 @@ impl Transaction {
     /// Returns the key's value. The transaction only commits if it is still the same.
     pub async fn get(&self, key: impl AsRef<[u8]>) -> Result<Option<Bytes>> {
         let place = self.place(key);
+        if locked(&self.log).edits.contains_key(&place) {
+            return Err(Error::invalid(READ_AFTER_WRITE));
+        }
         if let Some(value) = locked(&self.log).value(&place) {
             return Ok(value);
         }
-        let entry = self.client.until(self.deadline).entry(&place.1).await?;
+        let entry = self.reader().entry(&place.1).await?;
         // Of two concurrent reads of a key, both return what the first has found.
         let mut log = locked(&self.log);
         Ok(log.reads.entry(place).or_insert(entry).as_ref().map(|entry| entry.value.clone()))
@@ -79,7 +88,32 @@ impl Transaction {
     }
 
     fn write(&self, place: Place, kind: Kind) {
-        locked(&self.log).writes.insert(place, kind);
+        let mut log = locked(&self.log);
+        log.edits.remove(&place);
+        log.writes.insert(place, kind);
+    }
+
+    pub(crate) fn edit(&self, key: &[u8], edit: proto::Edit) {
+        locked(&self.log).edits.entry(self.place(key)).or_default().push(edit);
+    }
+
+    /// Makes the commit depend on a collection's revision, and returns whether the key exists.
+    pub(crate) async fn guard(&self, key: &[u8]) -> Result<bool> {
+        let place = self.place(key);
+        let is_written = {
+            let log = locked(&self.log);
+            log.writes.contains_key(&place) || log.edits.contains_key(&place)
+        };
+        if is_written {
+            return Err(Error::invalid(READ_AFTER_WRITE));
+        }
+        let result = self.reader().operate(owned(key), Kind::Revision(proto::Revision {})).await?;
+        locked(&self.log).guards.push(equals(place.0, place.1, Operand::Revision(result.revision)));
+        Ok(result.ok)
+    }
+
+    pub(crate) fn reader(&self) -> Client {
+        self.client.until(self.deadline)
     }
 
     /// The default bucket has two names, which must not make two places.
@@ -88,16 +122,21 @@ impl Transaction {
     }
 
     /// Returns whether the reads still hold, in which case the writes have taken effect.
-    async fn commit(&self, Log { reads, writes }: Log, fence: Option<&Lock>) -> Result<bool> {
-        if writes.is_empty() && reads.len() < 2 && fence.is_none() {
+    async fn commit(&self, Log { reads, writes, edits, guards }: Log, fence: Option<&Lock>) -> Result<bool> {
+        if writes.is_empty() && edits.is_empty() && reads.len() + guards.len() < 2 && fence.is_none() {
             return Ok(true);
         }
-        let mut transaction = proto::Transaction::default();
+        let mut transaction = proto::Transaction { guards, ..Default::default() };
         for ((bucket, key), entry) in reads {
             transaction.guards.push(equals(bucket, key, Operand::Revision(entry.map_or(0, |entry| entry.revision))));
         }
         for ((bucket, key), kind) in writes {
             transaction.success.push(proto::Operation { bucket, key, kind: Some(kind) });
+        }
+        for ((bucket, key), edits) in edits {
+            let operation =
+                |edit| proto::Operation { bucket: bucket.clone(), key: key.clone(), kind: Some(Kind::Edit(edit)) };
+            transaction.success.extend(edits.into_iter().map(operation));
         }
         if let Some(lock) = fence {
             lock.fence(&mut transaction)?;
@@ -145,6 +184,7 @@ impl Client {
             // A callback may have failed only because its reads did not fit together, so they are checked too.
             if outcome.is_err() {
                 log.writes.clear();
+                log.edits.clear();
             }
             if run.commit(log, fence.filter(|_| outcome.is_ok())).await? {
                 return outcome;

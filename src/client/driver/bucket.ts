@@ -6,6 +6,8 @@ import { isEmpty, limitOf, type Range, spanOf } from '../../codec/range.ts';
 import { ChangeType, type Result, type Entry as WireEntry } from '../../wire/envelopedb_pb.ts';
 import { onAbort } from './abort.ts';
 import type { Caller } from './caller.ts';
+import { CollectionKey } from './collection_key.ts';
+import { HashHandle, ListHandle, SetHandle, SortedSetHandle, StreamHandle } from './collections_generated.ts';
 import { DriverError } from './driver_error.ts';
 import { type FeedItem, FeedStream } from './engine/feed_stream.ts';
 import { UINT32_MAX } from './engine/requests.ts';
@@ -181,6 +183,27 @@ export class Bucket<K, V> {
     const { ok, number } = await this.#run(key, { case: 'timeToLive', value: {} }, options);
     if (!ok) return undefined;
     return number < 0n ? Number.POSITIVE_INFINITY : Number(number);
+  }
+
+  /** The hash at this key. In all collections, fields have the encoding of keys, and members that of values. */
+  hash(key: K): HashHandle<K, V> {
+    return new HashHandle(new CollectionKey(this.#caller, this.#space, key));
+  }
+
+  list(key: K): ListHandle<K, V> {
+    return new ListHandle(new CollectionKey(this.#caller, this.#space, key));
+  }
+
+  set(key: K): SetHandle<K, V> {
+    return new SetHandle(new CollectionKey(this.#caller, this.#space, key));
+  }
+
+  sortedSet(key: K): SortedSetHandle<K, V> {
+    return new SortedSetHandle(new CollectionKey(this.#caller, this.#space, key));
+  }
+
+  stream(key: K): StreamHandle<K, V> {
+    return new StreamHandle(new CollectionKey(this.#caller, this.#space, key));
   }
 
   /** Reads a part of a JSON value, such as `items[0].price`. Returns undefined if the key does not exist. */

@@ -43,11 +43,11 @@ export class Caller {
     return { timeoutMs: options.timeoutMs ?? this.timeoutMs, consistency: consistencyOf(options) };
   }
 
-  call<K extends Kind>(body: Body<K>, options: ReadOptions): Promise<Answer<K>> {
+  call<K extends Kind>(body: Body<K>, options: ReadOptions, given?: CallTerms): Promise<Answer<K>> {
     return new Promise((resolve, reject) => {
       const { signal } = options;
       signal?.throwIfAborted();
-      const terms = this.termsOf(options);
+      const terms = given ?? this.termsOf(options);
       const stopListening =
         signal &&
         onAbort(signal, () => {

@@ -3,10 +3,12 @@
  * applies them if no key that it read has changed. Otherwise the callback runs again.
  */
 import { equalBytes } from '../../codec/bytes.ts';
+import type { Item } from '../../codec/collection_values.ts';
 import type { Result } from '../../wire/envelopedb_pb.ts';
 import { TTL_FIELDS, type TtlOptions } from './batch.ts';
 import { Bucket } from './bucket.ts';
 import type { Caller } from './caller.ts';
+import { CollectionKey, type KeyInTransaction } from './collection_key.ts';
 import { DriverError } from './driver_error.ts';
 import type { GuardInit, OperationInit } from './engine/requests.ts';
 import { type Backoff, pauseMsOf } from './engine/seams.ts';
@@ -21,8 +23,16 @@ import {
   NO_OPTIONS,
   type PutOptions,
 } from './options.ts';
+import {
+  HashInTransaction,
+  ListInTransaction,
+  SetInTransaction,
+  SortedSetInTransaction,
+  StreamInTransaction,
+} from './transaction_generated.ts';
 
 const CONFLICT: Backoff = { firstMs: 2, lastMs: 200 };
+const READ_AFTER_WRITE = 'a transaction cannot read a collection that it has written: read it first';
 const FIELDS = fieldsOf(CALL_FIELDS, 'lock');
 
 /** The timeout covers all runs of the callback. */
@@ -37,6 +47,12 @@ export interface Transaction {
   has<K, V>(bucket: Bucket<K, V>, key: K): Promise<boolean>;
   put<K, V>(bucket: Bucket<K, V>, key: K, value: V, options?: TtlOptions): this;
   delete<K, V>(bucket: Bucket<K, V>, key: K): this;
+  /** A collection cannot be read after the transaction has written its key. */
+  hash<K, V>(bucket: Bucket<K, V>, key: K): HashInTransaction<K, V>;
+  list<K, V>(bucket: Bucket<K, V>, key: K): ListInTransaction<K, V>;
+  set<K, V>(bucket: Bucket<K, V>, key: K): SetInTransaction<K, V>;
+  sortedSet<K, V>(bucket: Bucket<K, V>, key: K): SortedSetInTransaction<K, V>;
+  stream<K, V>(bucket: Bucket<K, V>, key: K): StreamInTransaction<K, V>;
 }
 
 type Keyed = OperationInit & { readonly key: Uint8Array };
@@ -77,9 +93,10 @@ export async function runTransaction<T>(
 class Run implements Transaction {
   readonly #caller: Caller;
   readonly #remaining: () => CallOptions;
-  /** Both by `idOf`. */
+  /** All by `idOf`. A key's edits follow its write. */
   readonly #reads = new Map<string, Promise<Result>>();
   readonly #writes = new Map<string, Keyed>();
+  readonly #edits = new Map<string, Keyed[]>();
   /** One for each read that has been answered. */
   readonly #guards: GuardInit[] = [];
   #isOver = false;
@@ -110,10 +127,30 @@ class Run implements Transaction {
     return this.#write(Bucket.spaceOf(bucket, this.#caller).operation(key, DELETE));
   }
 
+  hash<K, V>(bucket: Bucket<K, V>, key: K): HashInTransaction<K, V> {
+    return new HashInTransaction(this.#collection(bucket, key));
+  }
+
+  list<K, V>(bucket: Bucket<K, V>, key: K): ListInTransaction<K, V> {
+    return new ListInTransaction(this.#collection(bucket, key));
+  }
+
+  set<K, V>(bucket: Bucket<K, V>, key: K): SetInTransaction<K, V> {
+    return new SetInTransaction(this.#collection(bucket, key));
+  }
+
+  sortedSet<K, V>(bucket: Bucket<K, V>, key: K): SortedSetInTransaction<K, V> {
+    return new SortedSetInTransaction(this.#collection(bucket, key));
+  }
+
+  stream<K, V>(bucket: Bucket<K, V>, key: K): StreamInTransaction<K, V> {
+    return new StreamInTransaction(this.#collection(bucket, key));
+  }
+
   /** Returns false after a conflict. */
   async commit(fence: LockRecord | null): Promise<boolean> {
     this.#isOver = true;
-    const success = [...this.#writes.values()];
+    const success = [...this.#writes.values(), ...[...this.#edits.values()].flat()];
     if (fence === null) return (success.length === 0 && this.#guards.length <= 1) || this.#send(success);
     const { bucket, key, value } = fence;
     const guards: GuardInit[] = [...this.#guards, { bucket, key, operand: { case: 'value', value } }];
@@ -140,6 +177,7 @@ class Run implements Transaction {
 
   async #read(operation: Keyed): Promise<Uint8Array | undefined> {
     const id = this.#idOf(operation);
+    if (this.#edits.has(id)) throw invalid(READ_AFTER_WRITE);
     const written = this.#writes.get(id)?.kind;
     if (written !== undefined) return written.case === 'put' ? written.value.value : undefined;
     const read = this.#reads.get(id) ?? this.#fetch(operation);
@@ -156,8 +194,34 @@ class Run implements Transaction {
   }
 
   #write(operation: Keyed): this {
-    this.#writes.set(this.#idOf(operation), operation);
+    const id = this.#idOf(operation);
+    this.#writes.set(id, operation);
+    this.#edits.delete(id);
     return this;
+  }
+
+  #collection<K, V>(bucket: Bucket<K, V>, key: K): KeyInTransaction<K, V> {
+    const at = new CollectionKey(this.#caller, Bucket.spaceOf(bucket, this.#caller), key);
+    const place = { bucket: bucket.name, key: at.key };
+    return {
+      replies: at.replies,
+      words: () => at.words(),
+      read: (words) => this.#readCollection(place, () => at.read(words, this.#remaining())),
+      write: ({ list }) => {
+        const id = this.#idOf(place);
+        const edits = this.#edits.get(id) ?? [];
+        edits.push({ ...place, kind: { case: 'edit', value: { words: list } } });
+        this.#edits.set(id, edits);
+      },
+    };
+  }
+
+  async #readCollection({ bucket = '', key }: Keyed, read: () => Promise<Item>): Promise<Item> {
+    const id = this.#idOf({ bucket, key });
+    if (this.#writes.has(id) || this.#edits.has(id)) throw invalid(READ_AFTER_WRITE);
+    const { ok } = await this.#fetch({ bucket, key, kind: { case: 'revision', value: {} } });
+    // A missing key is not read: it could be created and deleted again, which its guard would not notice.
+    return ok ? read() : null;
   }
 
   #idOf({ bucket, key }: Keyed): string {

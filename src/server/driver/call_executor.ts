@@ -8,8 +8,9 @@ import { witness } from '../../base/witness.ts';
 import { isWrite } from '../../kv/requests/operation.ts';
 import type { Evaluated, OnceWrite, Request } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
+import type { InLane } from '../../kv/shard/lane_writes.ts';
 import { type Message, takeMessages } from '../../kv/transactions/messages.ts';
-import type { FoundCommand } from '../../protocol/command.ts';
+import type { Ask, FoundCommand } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
 import { ErrorCode, type Once as WireOnce } from '../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../front/client_state.ts';
@@ -21,6 +22,7 @@ import { isStaleRead } from '../routing/router_job.ts';
 import { Conversation, isRequest } from '../session/conversation.ts';
 import { type Body, type Call, errorBody } from './call.ts';
 import { CallQueues, type QueueListener, type Routed } from './call_queues.ts';
+import { CallWaits } from './call_waits.ts';
 import {
   errorOfCall,
   isRepeatable,
@@ -70,6 +72,7 @@ export class CallExecutor implements QueueListener {
   #isTaskRunning = false;
   #backloggedMessages = 0;
   readonly claims: SessionClaims;
+  readonly waits: CallWaits;
 
   constructor(client: ClientState<DriverInput>, door: FrontDoor, outlet: Outlet) {
     this.#client = client;
@@ -77,6 +80,7 @@ export class CallExecutor implements QueueListener {
     this.#outlet = outlet;
     this.#conversation = new Conversation(client, door);
     this.#queues = new CallQueues(door.node.shards, this);
+    this.waits = new CallWaits(client, door);
     this.claims = new SessionClaims(client, door.node.shards, () => this.wake());
   }
 
@@ -204,6 +208,8 @@ export class CallExecutor implements QueueListener {
     if (once !== undefined && taken !== null) witness?.onCall(client, Number(once.number), taken);
     if (taken !== null && !isRequest(taken)) this.#reply(call, taken);
     else if (taken !== null && this.#isCutOff && !isStaleRead(taken)) this.#fail(call, CUT_OFF);
+    else if (taken !== null && command.verb === 'ask' && command.waitMs > 0)
+      this.#admitWait(call, command, taken);
     else if (taken !== null && once !== undefined && this.claims.hasLane(taken))
       this.#admitOnce(call, once, taken);
     else if (once?.repeated === true && !isRepeatable(command)) this.#fail(call, NOT_REPEATABLE);
@@ -220,10 +226,35 @@ export class CallExecutor implements QueueListener {
   #admitOnce(call: Call, once: WireOnce, write: OnceWrite | Evaluated): void {
     this.claims.claim(once, (answer) => {
       if (!('code' in answer)) this.#route(call, inLane(write, answer, once));
-      // Every client begins like this, so it does not count as an error.
-      else if (answer === NO_SESSION) call.done(call, errorBody(errorOfCall(call, answer)));
-      else this.#fail(call, answer);
+      else this.#refuseLane(call, answer);
     });
+  }
+
+  #refuseLane(call: Call, problem: Problem): void {
+    // Every client begins like this, so it does not count as an error.
+    if (problem === NO_SESSION) call.done(call, errorBody(errorOfCall(call, problem)));
+    else this.#fail(call, problem);
+  }
+
+  #admitWait(call: Call, command: Ask, request: Request): void {
+    const start = (place: InLane | null, sent: Request): void => {
+      const routed = Object.assign(call, { request: sent });
+      this.waits.start(call, { command, request, place }, (result) => {
+        // The time spent waiting is no latency.
+        if (result.type !== 'error') this.#finish(call, this.#bodyOf(routed, result), call.arrivedAtMs);
+        else {
+          this.claims.onError(sent, result);
+          this.#fail(call, problemOfResult(result, sent));
+        }
+        this.wake();
+      });
+    };
+    const { once } = call;
+    if (once === undefined || !this.claims.hasLane(request)) start(null, request);
+    else
+      this.claims.claim(once, (answer) =>
+        'code' in answer ? this.#refuseLane(call, answer) : start(answer, inLane(request, answer, once)),
+      );
   }
 
   #route(call: Call, request: Request): void {

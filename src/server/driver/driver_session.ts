@@ -149,6 +149,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   end(): void {
     if (this.#state !== 'closed') this.#state = 'ending';
     for (const call of this.#calls.values()) if (call instanceof Relay) call.hurry();
+    this.#executor.waits.close();
     this.wake();
   }
 
@@ -174,6 +175,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
 
   onEnd(): void {
     this.#hasInputEnded = true;
+    // The client's process may have ended, and must not be handed an element.
+    this.#executor.waits.close();
     this.wake();
   }
 
@@ -300,6 +303,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     else if (body.case === 'credit') this.#streams.get(id)?.addCredit(body.value.responses);
     else if (body.case === 'cancel') {
       this.#calls.get(id)?.cancel();
+      this.#executor.waits.cancel(id);
       this.#streams.get(id)?.end();
       this.#relays?.stopListening(id);
     } else if (this.#calls.has(id) || this.#streams.has(id)) this.#breakOff(`the id ${id} is in use`);
@@ -430,6 +434,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     this.#hub.leave(this);
     this.#relays?.stopListening();
     for (const call of this.#calls.values()) call.cancel();
+    this.#executor.waits.close();
     for (const stream of this.#streams.values()) stream.end();
   }
 }

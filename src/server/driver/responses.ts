@@ -28,6 +28,12 @@ export function resultOf(kind: Operation['kind']['case'], result: Result): Resul
     }
     case 'put':
       return { ok: result.type === 'count', revision: revisionIn(result) };
+    case 'revision': {
+      const revision = revisionIn(itemsOf(result)[0]);
+      return { ok: revision > 0n, revision };
+    }
+    case 'edit':
+      return {};
     case 'increment':
       return { ok: true, number: integerIn(result) };
     case 'timeToLive':

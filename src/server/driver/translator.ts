@@ -4,7 +4,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { utf8 } from '../../codec/bytes.ts';
-import { isPoint, isWrite } from '../../kv/requests/operation.ts';
+import { isPoint, isPointWrite, isWrite } from '../../kv/requests/operation.ts';
 import {
   type Condition,
   DEFAULT_BUCKET,
@@ -170,6 +170,11 @@ export class Translator {
       }
       case 'vectorRemove':
         return this.#point('VREM', key, kind.value.element);
+      case 'revision':
+        this.#useKey('EXISTS', key);
+        return { type: 'revisions', bucket, keys: [key] };
+      case 'edit':
+        return this.#edit(kind.value.words);
       default:
         return refuse(invalid('the operation is missing, or this node does not know it'));
     }
@@ -253,26 +258,36 @@ export class Translator {
     return invalid('a vector search needs a key or an index');
   }
 
-  #command({ bucket, words }: wire.Command): ClientCommand {
+  #edit(words: readonly Uint8Array[]): Point {
+    const command = this.#parseWords(words);
+    if (command.verb === 'invalid') refuse(command);
+    if (command.verb === 'ask' && command.waitMs === 0 && isPointWrite(command.request))
+      return command.request;
+    return refuse(invalid('an edit is a command that writes named keys and does not wait'));
+  }
+
+  #parseWords(words: readonly Uint8Array[]): ClientCommand {
     const context = this.#context;
-    this.#useBucket(bucket);
     if (words.length === 0) return invalid('the command has no words');
     if (words.length > WORDS_MAX) return tooManyWords(String(words.length));
     // Not every parser checks its words, because the RESP parser does.
     for (const word of words) refuseIf(checkValue(word, context));
-    const command = makeCommand(words[0], words.slice(1), context);
+    return makeCommand(words[0], words.slice(1), context);
+  }
+
+  #command({ bucket, words, waitMs }: wire.Command): ClientCommand {
+    const context = this.#context;
+    this.#useBucket(bucket);
+    const command = this.#parseWords(words);
     const found = context.used.find(({ name }) => CONNECTION_COMMAND.test(name));
     if (found !== undefined)
       return invalid(`${found.verb} needs a connection of its own: use the driver's options and methods`);
     if (command.verb === 'task' && command.name.endsWith('subscribe'))
       return invalid(`${context.used[0].verb} needs a connection of its own: use a Redis client`);
-    return command.verb === 'ask' && command.waitMs > 0
-      ? invalid(
-          command.request.type === 'feed'
-            ? "FEED cannot wait here: use the driver's feed"
-            : `${context.used[0].verb} cannot wait here: use its form that does not block, or a Redis client`,
-        )
-      : command;
+    if (command.verb !== 'ask' || command.waitMs === 0) return command;
+    if (command.request.type === 'feed') return invalid("FEED cannot wait here: use the driver's feed");
+    if (waitMs > 0) return { ...command, waitMs: Math.min(command.waitMs, waitMs) };
+    return invalid(`${context.used[0].verb} cannot wait here: use a collection's method that waits`);
   }
 
   #point(verb: string, ...words: readonly Word[]): Point {

@@ -39,6 +39,9 @@ type request struct {
 	Reverse, KeysOnly, Exact     bool
 	JSON, Attributes             json.RawMessage
 	Vector                       []float32
+	Collection, Call             string
+	Args                         []any
+	IsRead                       bool
 	Checks, Writes, Steps        []request
 }
 

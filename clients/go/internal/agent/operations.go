@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"strconv"
 	"sync"
 
@@ -132,6 +133,8 @@ func runOn(ctx context.Context, db *envelopedb.Client, r request) (any, error) {
 	case "command":
 		reply, err := db.Command(ctx, each(r.Words, plain)...)
 		return tagged(reply), err
+	case "collection":
+		return callOn(db, r, reflect.ValueOf(ctx))
 	case "scan":
 		return scan(ctx, db, r)
 	case "batch":
@@ -283,9 +286,9 @@ func transaction(ctx context.Context, db *envelopedb.Client, r request) (any, er
 	if r.Lock != "" {
 		options = append(options, envelopedb.FencedBy(named[*envelopedb.Lock](&locks, r.Lock)))
 	}
-	var read [][]byte
+	var read []any
 	err := db.Transaction(ctx, func(tx *envelopedb.Tx) error {
-		read = nil
+		read = []any{}
 		for _, step := range r.Steps {
 			tx, key := in(tx, step), string(step.Key)
 			switch step.Op {
@@ -295,7 +298,7 @@ func transaction(ctx context.Context, db *envelopedb.Client, r request) (any, er
 					return err
 				}
 				if step.Op == "get" {
-					read = append(read, value)
+					read = append(read, nullable(value))
 					continue
 				}
 				number, _ := strconv.ParseInt(string(value), 10, 64)
@@ -304,13 +307,21 @@ func transaction(ctx context.Context, db *envelopedb.Client, r request) (any, er
 				tx.Put(key, step.value(), step.ttl()...)
 			case "delete":
 				tx.Delete(key)
+			case "collection":
+				result, err := callOn(tx, step)
+				if err != nil && !errors.Is(err, envelopedb.ErrNotFound) {
+					return err
+				}
+				if step.IsRead {
+					read = append(read, result)
+				}
 			default:
 				return errCallback
 			}
 		}
 		return nil
 	}, options...)
-	return each(read, nullable), err
+	return read, err
 }
 
 // observer runs the driver's loop in the background, so that one wait can time out without ending it.

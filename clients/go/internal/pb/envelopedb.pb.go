@@ -947,7 +947,8 @@ type Hello struct {
 	// The highest version that the client speaks: 1.
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// The optional features that the client wants: "shard-map", for maps pushed when they change, and "relay", for Relay
-	// and Listen. With "relay" the client's certificate names no user.
+	// and Listen. With "relay" the client's certificate names no user. "collections" only asks whether the node knows
+	// Revision, Edit and `Command.wait_ms`: one that does not refuses them with INVALID.
 	Features []string `protobuf:"bytes,2,rep,name=features,proto3" json:"features,omitempty"`
 	// Empty for the user `default`.
 	User string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
@@ -1781,6 +1782,8 @@ type Operation struct {
 	//	*Operation_VectorAdd
 	//	*Operation_VectorRemove
 	//	*Operation_Exists
+	//	*Operation_Revision
+	//	*Operation_Edit
 	Kind          isOperation_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1945,6 +1948,24 @@ func (x *Operation) GetExists() *Exists {
 	return nil
 }
 
+func (x *Operation) GetRevision() *Revision {
+	if x != nil {
+		if x, ok := x.Kind.(*Operation_Revision); ok {
+			return x.Revision
+		}
+	}
+	return nil
+}
+
+func (x *Operation) GetEdit() *Edit {
+	if x != nil {
+		if x, ok := x.Kind.(*Operation_Edit); ok {
+			return x.Edit
+		}
+	}
+	return nil
+}
+
 type isOperation_Kind interface {
 	isOperation_Kind()
 }
@@ -1997,6 +2018,14 @@ type Operation_Exists struct {
 	Exists *Exists `protobuf:"bytes,14,opt,name=exists,proto3,oneof"`
 }
 
+type Operation_Revision struct {
+	Revision *Revision `protobuf:"bytes,15,opt,name=revision,proto3,oneof"`
+}
+
+type Operation_Edit struct {
+	Edit *Edit `protobuf:"bytes,16,opt,name=edit,proto3,oneof"`
+}
+
 func (*Operation_Get) isOperation_Kind() {}
 
 func (*Operation_Put) isOperation_Kind() {}
@@ -2020,6 +2049,10 @@ func (*Operation_VectorAdd) isOperation_Kind() {}
 func (*Operation_VectorRemove) isOperation_Kind() {}
 
 func (*Operation_Exists) isOperation_Kind() {}
+
+func (*Operation_Revision) isOperation_Kind() {}
+
+func (*Operation_Edit) isOperation_Kind() {}
 
 // Each operation says which of these fields it sets.
 type Result struct {
@@ -2164,6 +2197,88 @@ func (*Exists) Descriptor() ([]byte, []int) {
 	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{19}
 }
 
+// `ok`: the key exists, with this `revision`. Unlike Get, it also reads a collection's.
+type Revision struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Revision) Reset() {
+	*x = Revision{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Revision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Revision) ProtoMessage() {}
+
+func (x *Revision) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Revision.ProtoReflect.Descriptor instead.
+func (*Revision) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{20}
+}
+
+// A command that writes named keys, for a transaction. The operation's key only routes it. The result is empty.
+type Edit struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Words         [][]byte               `protobuf:"bytes,1,rep,name=words,proto3" json:"words,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Edit) Reset() {
+	*x = Edit{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Edit) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Edit) ProtoMessage() {}
+
+func (x *Edit) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Edit.ProtoReflect.Descriptor instead.
+func (*Edit) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *Edit) GetWords() [][]byte {
+	if x != nil {
+		return x.Words
+	}
+	return nil
+}
+
 // `ok`: the condition held, and the key has the new `revision`.
 type Put struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2185,7 +2300,7 @@ type Put struct {
 
 func (x *Put) Reset() {
 	*x = Put{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[20]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2197,7 +2312,7 @@ func (x *Put) String() string {
 func (*Put) ProtoMessage() {}
 
 func (x *Put) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[20]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2210,7 +2325,7 @@ func (x *Put) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Put.ProtoReflect.Descriptor instead.
 func (*Put) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{20}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Put) GetValue() []byte {
@@ -2301,7 +2416,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[21]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2313,7 +2428,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[21]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2326,7 +2441,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{21}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{23}
 }
 
 // `number`: the sum. A missing key counts as 0.
@@ -2339,7 +2454,7 @@ type Increment struct {
 
 func (x *Increment) Reset() {
 	*x = Increment{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[22]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2351,7 +2466,7 @@ func (x *Increment) String() string {
 func (*Increment) ProtoMessage() {}
 
 func (x *Increment) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[22]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2364,7 +2479,7 @@ func (x *Increment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Increment.ProtoReflect.Descriptor instead.
 func (*Increment) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{22}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Increment) GetBy() int64 {
@@ -2385,7 +2500,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[23]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2397,7 +2512,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[23]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2410,7 +2525,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{23}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Expire) GetTtlMs() uint64 {
@@ -2429,7 +2544,7 @@ type TimeToLive struct {
 
 func (x *TimeToLive) Reset() {
 	*x = TimeToLive{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[24]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2556,7 @@ func (x *TimeToLive) String() string {
 func (*TimeToLive) ProtoMessage() {}
 
 func (x *TimeToLive) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[24]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2569,7 @@ func (x *TimeToLive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeToLive.ProtoReflect.Descriptor instead.
 func (*TimeToLive) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{24}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{26}
 }
 
 // `ok`: the key exists, and `value` is the JSON text of that part.
@@ -2467,7 +2582,7 @@ type JsonGet struct {
 
 func (x *JsonGet) Reset() {
 	*x = JsonGet{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[25]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2479,7 +2594,7 @@ func (x *JsonGet) String() string {
 func (*JsonGet) ProtoMessage() {}
 
 func (x *JsonGet) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[25]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2492,7 +2607,7 @@ func (x *JsonGet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JsonGet.ProtoReflect.Descriptor instead.
 func (*JsonGet) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{25}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *JsonGet) GetPath() string {
@@ -2513,7 +2628,7 @@ type JsonSet struct {
 
 func (x *JsonSet) Reset() {
 	*x = JsonSet{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[26]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2640,7 @@ func (x *JsonSet) String() string {
 func (*JsonSet) ProtoMessage() {}
 
 func (x *JsonSet) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[26]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2653,7 @@ func (x *JsonSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JsonSet.ProtoReflect.Descriptor instead.
 func (*JsonSet) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{26}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *JsonSet) GetPath() string {
@@ -2565,7 +2680,7 @@ type JsonDelete struct {
 
 func (x *JsonDelete) Reset() {
 	*x = JsonDelete{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[27]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2577,7 +2692,7 @@ func (x *JsonDelete) String() string {
 func (*JsonDelete) ProtoMessage() {}
 
 func (x *JsonDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[27]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2590,7 +2705,7 @@ func (x *JsonDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JsonDelete.ProtoReflect.Descriptor instead.
 func (*JsonDelete) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{27}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *JsonDelete) GetPath() string {
@@ -2613,7 +2728,7 @@ type VectorAdd struct {
 
 func (x *VectorAdd) Reset() {
 	*x = VectorAdd{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[28]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2625,7 +2740,7 @@ func (x *VectorAdd) String() string {
 func (*VectorAdd) ProtoMessage() {}
 
 func (x *VectorAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[28]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2638,7 +2753,7 @@ func (x *VectorAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VectorAdd.ProtoReflect.Descriptor instead.
 func (*VectorAdd) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{28}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *VectorAdd) GetElement() []byte {
@@ -2672,7 +2787,7 @@ type VectorRemove struct {
 
 func (x *VectorRemove) Reset() {
 	*x = VectorRemove{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[29]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2684,7 +2799,7 @@ func (x *VectorRemove) String() string {
 func (*VectorRemove) ProtoMessage() {}
 
 func (x *VectorRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[29]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2697,7 +2812,7 @@ func (x *VectorRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VectorRemove.ProtoReflect.Descriptor instead.
 func (*VectorRemove) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{29}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VectorRemove) GetElement() []byte {
@@ -2718,7 +2833,7 @@ type GetMany struct {
 
 func (x *GetMany) Reset() {
 	*x = GetMany{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[30]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2730,7 +2845,7 @@ func (x *GetMany) String() string {
 func (*GetMany) ProtoMessage() {}
 
 func (x *GetMany) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[30]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2743,7 +2858,7 @@ func (x *GetMany) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMany.ProtoReflect.Descriptor instead.
 func (*GetMany) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{30}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetMany) GetBucket() string {
@@ -2775,7 +2890,7 @@ type AwaitChange struct {
 
 func (x *AwaitChange) Reset() {
 	*x = AwaitChange{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[31]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2787,7 +2902,7 @@ func (x *AwaitChange) String() string {
 func (*AwaitChange) ProtoMessage() {}
 
 func (x *AwaitChange) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[31]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2800,7 +2915,7 @@ func (x *AwaitChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitChange.ProtoReflect.Descriptor instead.
 func (*AwaitChange) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{31}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AwaitChange) GetBucket() string {
@@ -2843,7 +2958,7 @@ type Transaction struct {
 
 func (x *Transaction) Reset() {
 	*x = Transaction{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[32]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +2970,7 @@ func (x *Transaction) String() string {
 func (*Transaction) ProtoMessage() {}
 
 func (x *Transaction) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[32]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +2983,7 @@ func (x *Transaction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Transaction.ProtoReflect.Descriptor instead.
 func (*Transaction) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{32}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Transaction) GetGuards() []*Guard {
@@ -2908,7 +3023,7 @@ type Guard struct {
 
 func (x *Guard) Reset() {
 	*x = Guard{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[33]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +3035,7 @@ func (x *Guard) String() string {
 func (*Guard) ProtoMessage() {}
 
 func (x *Guard) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[33]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +3048,7 @@ func (x *Guard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Guard.ProtoReflect.Descriptor instead.
 func (*Guard) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{33}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Guard) GetBucket() string {
@@ -3012,7 +3127,7 @@ type TransactionResult struct {
 
 func (x *TransactionResult) Reset() {
 	*x = TransactionResult{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[34]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3024,7 +3139,7 @@ func (x *TransactionResult) String() string {
 func (*TransactionResult) ProtoMessage() {}
 
 func (x *TransactionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[34]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3037,7 +3152,7 @@ func (x *TransactionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransactionResult.ProtoReflect.Descriptor instead.
 func (*TransactionResult) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{34}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TransactionResult) GetSucceeded() bool {
@@ -3072,7 +3187,7 @@ type Scan struct {
 
 func (x *Scan) Reset() {
 	*x = Scan{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[35]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3084,7 +3199,7 @@ func (x *Scan) String() string {
 func (*Scan) ProtoMessage() {}
 
 func (x *Scan) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[35]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3097,7 +3212,7 @@ func (x *Scan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scan.ProtoReflect.Descriptor instead.
 func (*Scan) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{35}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Scan) GetBucket() string {
@@ -3160,7 +3275,7 @@ type Page struct {
 
 func (x *Page) Reset() {
 	*x = Page{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[36]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3172,7 +3287,7 @@ func (x *Page) String() string {
 func (*Page) ProtoMessage() {}
 
 func (x *Page) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[36]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3185,7 +3300,7 @@ func (x *Page) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Page.ProtoReflect.Descriptor instead.
 func (*Page) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{36}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Page) GetEntries() []*Entry {
@@ -3213,7 +3328,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[37]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3225,7 +3340,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[37]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3238,7 +3353,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{37}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Entry) GetKey() []byte {
@@ -3268,7 +3383,7 @@ type Feed struct {
 
 func (x *Feed) Reset() {
 	*x = Feed{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[38]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3280,7 +3395,7 @@ func (x *Feed) String() string {
 func (*Feed) ProtoMessage() {}
 
 func (x *Feed) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[38]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3293,7 +3408,7 @@ func (x *Feed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Feed.ProtoReflect.Descriptor instead.
 func (*Feed) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{38}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Feed) GetBucket() string {
@@ -3328,7 +3443,7 @@ type Changes struct {
 
 func (x *Changes) Reset() {
 	*x = Changes{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[39]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3340,7 +3455,7 @@ func (x *Changes) String() string {
 func (*Changes) ProtoMessage() {}
 
 func (x *Changes) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[39]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3353,7 +3468,7 @@ func (x *Changes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changes.ProtoReflect.Descriptor instead.
 func (*Changes) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{39}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Changes) GetChanges() []*Change {
@@ -3384,7 +3499,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[40]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3396,7 +3511,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[40]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3409,7 +3524,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{40}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Change) GetType() ChangeType {
@@ -3470,7 +3585,7 @@ type VectorSearch struct {
 
 func (x *VectorSearch) Reset() {
 	*x = VectorSearch{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[41]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3482,7 +3597,7 @@ func (x *VectorSearch) String() string {
 func (*VectorSearch) ProtoMessage() {}
 
 func (x *VectorSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[41]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3495,7 +3610,7 @@ func (x *VectorSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VectorSearch.ProtoReflect.Descriptor instead.
 func (*VectorSearch) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{41}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *VectorSearch) GetBucket() string {
@@ -3593,7 +3708,7 @@ type Hits struct {
 
 func (x *Hits) Reset() {
 	*x = Hits{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[42]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3605,7 +3720,7 @@ func (x *Hits) String() string {
 func (*Hits) ProtoMessage() {}
 
 func (x *Hits) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[42]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3618,7 +3733,7 @@ func (x *Hits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hits.ProtoReflect.Descriptor instead.
 func (*Hits) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{42}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Hits) GetHits() []*Hit {
@@ -3641,7 +3756,7 @@ type Hit struct {
 
 func (x *Hit) Reset() {
 	*x = Hit{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3653,7 +3768,7 @@ func (x *Hit) String() string {
 func (*Hit) ProtoMessage() {}
 
 func (x *Hit) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3666,7 +3781,7 @@ func (x *Hit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hit.ProtoReflect.Descriptor instead.
 func (*Hit) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{43}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Hit) GetName() []byte {
@@ -3692,16 +3807,18 @@ func (x *Hit) GetValue() []byte {
 
 // A command of docs/commands.md, as its words. Those that change the connection's state are refused.
 type Command struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Bucket        string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Words         [][]byte               `protobuf:"bytes,2,rep,name=words,proto3" json:"words,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Words  [][]byte               `protobuf:"bytes,2,rep,name=words,proto3" json:"words,omitempty"`
+	// Lets a blocking command, such as BLPOP, wait for at most this long and at most half of the request's timeout.
+	WaitMs        uint32 `protobuf:"varint,3,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3713,7 +3830,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3726,7 +3843,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{44}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Command) GetBucket() string {
@@ -3741,6 +3858,13 @@ func (x *Command) GetWords() [][]byte {
 		return x.Words
 	}
 	return nil
+}
+
+func (x *Command) GetWaitMs() uint32 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
 }
 
 // A reply in the shape that RESP3 gives it. Without a kind it is null.
@@ -3763,7 +3887,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3775,7 +3899,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3788,7 +3912,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{45}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Value) GetKind() isValue_Kind {
@@ -3934,7 +4058,7 @@ type Values struct {
 
 func (x *Values) Reset() {
 	*x = Values{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3946,7 +4070,7 @@ func (x *Values) String() string {
 func (*Values) ProtoMessage() {}
 
 func (x *Values) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3959,7 +4083,7 @@ func (x *Values) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Values.ProtoReflect.Descriptor instead.
 func (*Values) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{46}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Values) GetItems() []*Value {
@@ -3995,7 +4119,7 @@ type Relay struct {
 
 func (x *Relay) Reset() {
 	*x = Relay{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4007,7 +4131,7 @@ func (x *Relay) String() string {
 func (*Relay) ProtoMessage() {}
 
 func (x *Relay) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4020,7 +4144,7 @@ func (x *Relay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relay.ProtoReflect.Descriptor instead.
 func (*Relay) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{47}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Relay) GetBucket() string {
@@ -4101,7 +4225,7 @@ type Relayed struct {
 
 func (x *Relayed) Reset() {
 	*x = Relayed{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4113,7 +4237,7 @@ func (x *Relayed) String() string {
 func (*Relayed) ProtoMessage() {}
 
 func (x *Relayed) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4126,7 +4250,7 @@ func (x *Relayed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayed.ProtoReflect.Descriptor instead.
 func (*Relayed) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{48}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Relayed) GetReplies() [][]byte {
@@ -4177,7 +4301,7 @@ type Watched struct {
 
 func (x *Watched) Reset() {
 	*x = Watched{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4189,7 +4313,7 @@ func (x *Watched) String() string {
 func (*Watched) ProtoMessage() {}
 
 func (x *Watched) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4202,7 +4326,7 @@ func (x *Watched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watched.ProtoReflect.Descriptor instead.
 func (*Watched) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{49}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Watched) GetBucket() string {
@@ -4245,7 +4369,7 @@ type Listen struct {
 
 func (x *Listen) Reset() {
 	*x = Listen{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4257,7 +4381,7 @@ func (x *Listen) String() string {
 func (*Listen) ProtoMessage() {}
 
 func (x *Listen) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4270,7 +4394,7 @@ func (x *Listen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listen.ProtoReflect.Descriptor instead.
 func (*Listen) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{50}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Listen) GetStandby() bool {
@@ -4295,7 +4419,7 @@ type Published struct {
 
 func (x *Published) Reset() {
 	*x = Published{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4307,7 +4431,7 @@ func (x *Published) String() string {
 func (*Published) ProtoMessage() {}
 
 func (x *Published) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4320,7 +4444,7 @@ func (x *Published) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Published.ProtoReflect.Descriptor instead.
 func (*Published) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{51}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Published) GetId() string {
@@ -4449,7 +4573,7 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\x05level\x18\x01 \x01(\x0e2\x18.envelopedb.v1.ReadLevelR\x05level\x12\x1c\n" +
 	"\n" +
 	"max_age_ms\x18\x02 \x01(\rR\bmaxAgeMs\x12!\n" +
-	"\fmin_revision\x18\x03 \x01(\x04R\vminRevision\"\xc0\x05\n" +
+	"\fmin_revision\x18\x03 \x01(\x04R\vminRevision\"\xa2\x06\n" +
 	"\tOperation\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12&\n" +
@@ -4468,7 +4592,9 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\n" +
 	"vector_add\x18\f \x01(\v2\x18.envelopedb.v1.VectorAddH\x00R\tvectorAdd\x12B\n" +
 	"\rvector_remove\x18\r \x01(\v2\x1b.envelopedb.v1.VectorRemoveH\x00R\fvectorRemove\x12/\n" +
-	"\x06exists\x18\x0e \x01(\v2\x15.envelopedb.v1.ExistsH\x00R\x06existsB\x06\n" +
+	"\x06exists\x18\x0e \x01(\v2\x15.envelopedb.v1.ExistsH\x00R\x06exists\x125\n" +
+	"\brevision\x18\x0f \x01(\v2\x17.envelopedb.v1.RevisionH\x00R\brevision\x12)\n" +
+	"\x04edit\x18\x10 \x01(\v2\x13.envelopedb.v1.EditH\x00R\x04editB\x06\n" +
 	"\x04kind\"b\n" +
 	"\x06Result\x12\x0e\n" +
 	"\x02ok\x18\x01 \x01(\bR\x02ok\x12\x14\n" +
@@ -4476,7 +4602,11 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x16\n" +
 	"\x06number\x18\x04 \x01(\x12R\x06number\"\x05\n" +
 	"\x03Get\"\b\n" +
-	"\x06Exists\"\xc6\x01\n" +
+	"\x06Exists\"\n" +
+	"\n" +
+	"\bRevision\"\x1c\n" +
+	"\x04Edit\x12\x14\n" +
+	"\x05words\x18\x01 \x03(\fR\x05words\"\xc6\x01\n" +
 	"\x03Put\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\fR\x05value\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x04R\x05ttlMs\x12!\n" +
@@ -4581,10 +4711,11 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\x03Hit\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
 	"\x05score\x18\x02 \x01(\x01R\x05score\x12\x14\n" +
-	"\x05value\x18\x03 \x01(\fR\x05value\"7\n" +
+	"\x05value\x18\x03 \x01(\fR\x05value\"P\n" +
 	"\aCommand\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x14\n" +
-	"\x05words\x18\x02 \x03(\fR\x05words\"\x89\x02\n" +
+	"\x05words\x18\x02 \x03(\fR\x05words\x12\x17\n" +
+	"\await_ms\x18\x03 \x01(\rR\x06waitMs\"\x89\x02\n" +
 	"\x05Value\x12\x14\n" +
 	"\x04data\x18\x01 \x01(\fH\x00R\x04data\x12\x14\n" +
 	"\x04text\x18\x02 \x01(\tH\x00R\x04text\x12\x1a\n" +
@@ -4680,7 +4811,7 @@ func file_envelopedb_v1_envelopedb_proto_rawDescGZIP() []byte {
 }
 
 var file_envelopedb_v1_envelopedb_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_envelopedb_v1_envelopedb_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
+var file_envelopedb_v1_envelopedb_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_envelopedb_v1_envelopedb_proto_goTypes = []any{
 	(ErrorCode)(0),            // 0: envelopedb.v1.ErrorCode
 	(ReadLevel)(0),            // 1: envelopedb.v1.ReadLevel
@@ -4707,108 +4838,112 @@ var file_envelopedb_v1_envelopedb_proto_goTypes = []any{
 	(*Result)(nil),            // 22: envelopedb.v1.Result
 	(*Get)(nil),               // 23: envelopedb.v1.Get
 	(*Exists)(nil),            // 24: envelopedb.v1.Exists
-	(*Put)(nil),               // 25: envelopedb.v1.Put
-	(*Delete)(nil),            // 26: envelopedb.v1.Delete
-	(*Increment)(nil),         // 27: envelopedb.v1.Increment
-	(*Expire)(nil),            // 28: envelopedb.v1.Expire
-	(*TimeToLive)(nil),        // 29: envelopedb.v1.TimeToLive
-	(*JsonGet)(nil),           // 30: envelopedb.v1.JsonGet
-	(*JsonSet)(nil),           // 31: envelopedb.v1.JsonSet
-	(*JsonDelete)(nil),        // 32: envelopedb.v1.JsonDelete
-	(*VectorAdd)(nil),         // 33: envelopedb.v1.VectorAdd
-	(*VectorRemove)(nil),      // 34: envelopedb.v1.VectorRemove
-	(*GetMany)(nil),           // 35: envelopedb.v1.GetMany
-	(*AwaitChange)(nil),       // 36: envelopedb.v1.AwaitChange
-	(*Transaction)(nil),       // 37: envelopedb.v1.Transaction
-	(*Guard)(nil),             // 38: envelopedb.v1.Guard
-	(*TransactionResult)(nil), // 39: envelopedb.v1.TransactionResult
-	(*Scan)(nil),              // 40: envelopedb.v1.Scan
-	(*Page)(nil),              // 41: envelopedb.v1.Page
-	(*Entry)(nil),             // 42: envelopedb.v1.Entry
-	(*Feed)(nil),              // 43: envelopedb.v1.Feed
-	(*Changes)(nil),           // 44: envelopedb.v1.Changes
-	(*Change)(nil),            // 45: envelopedb.v1.Change
-	(*VectorSearch)(nil),      // 46: envelopedb.v1.VectorSearch
-	(*Hits)(nil),              // 47: envelopedb.v1.Hits
-	(*Hit)(nil),               // 48: envelopedb.v1.Hit
-	(*Command)(nil),           // 49: envelopedb.v1.Command
-	(*Value)(nil),             // 50: envelopedb.v1.Value
-	(*Values)(nil),            // 51: envelopedb.v1.Values
-	(*Relay)(nil),             // 52: envelopedb.v1.Relay
-	(*Relayed)(nil),           // 53: envelopedb.v1.Relayed
-	(*Watched)(nil),           // 54: envelopedb.v1.Watched
-	(*Listen)(nil),            // 55: envelopedb.v1.Listen
-	(*Published)(nil),         // 56: envelopedb.v1.Published
+	(*Revision)(nil),          // 25: envelopedb.v1.Revision
+	(*Edit)(nil),              // 26: envelopedb.v1.Edit
+	(*Put)(nil),               // 27: envelopedb.v1.Put
+	(*Delete)(nil),            // 28: envelopedb.v1.Delete
+	(*Increment)(nil),         // 29: envelopedb.v1.Increment
+	(*Expire)(nil),            // 30: envelopedb.v1.Expire
+	(*TimeToLive)(nil),        // 31: envelopedb.v1.TimeToLive
+	(*JsonGet)(nil),           // 32: envelopedb.v1.JsonGet
+	(*JsonSet)(nil),           // 33: envelopedb.v1.JsonSet
+	(*JsonDelete)(nil),        // 34: envelopedb.v1.JsonDelete
+	(*VectorAdd)(nil),         // 35: envelopedb.v1.VectorAdd
+	(*VectorRemove)(nil),      // 36: envelopedb.v1.VectorRemove
+	(*GetMany)(nil),           // 37: envelopedb.v1.GetMany
+	(*AwaitChange)(nil),       // 38: envelopedb.v1.AwaitChange
+	(*Transaction)(nil),       // 39: envelopedb.v1.Transaction
+	(*Guard)(nil),             // 40: envelopedb.v1.Guard
+	(*TransactionResult)(nil), // 41: envelopedb.v1.TransactionResult
+	(*Scan)(nil),              // 42: envelopedb.v1.Scan
+	(*Page)(nil),              // 43: envelopedb.v1.Page
+	(*Entry)(nil),             // 44: envelopedb.v1.Entry
+	(*Feed)(nil),              // 45: envelopedb.v1.Feed
+	(*Changes)(nil),           // 46: envelopedb.v1.Changes
+	(*Change)(nil),            // 47: envelopedb.v1.Change
+	(*VectorSearch)(nil),      // 48: envelopedb.v1.VectorSearch
+	(*Hits)(nil),              // 49: envelopedb.v1.Hits
+	(*Hit)(nil),               // 50: envelopedb.v1.Hit
+	(*Command)(nil),           // 51: envelopedb.v1.Command
+	(*Value)(nil),             // 52: envelopedb.v1.Value
+	(*Values)(nil),            // 53: envelopedb.v1.Values
+	(*Relay)(nil),             // 54: envelopedb.v1.Relay
+	(*Relayed)(nil),           // 55: envelopedb.v1.Relayed
+	(*Watched)(nil),           // 56: envelopedb.v1.Watched
+	(*Listen)(nil),            // 57: envelopedb.v1.Listen
+	(*Published)(nil),         // 58: envelopedb.v1.Published
 }
 var file_envelopedb_v1_envelopedb_proto_depIdxs = []int32{
 	19, // 0: envelopedb.v1.Request.once:type_name -> envelopedb.v1.Once
 	20, // 1: envelopedb.v1.Request.consistency:type_name -> envelopedb.v1.Consistency
 	21, // 2: envelopedb.v1.Request.operation:type_name -> envelopedb.v1.Operation
-	37, // 3: envelopedb.v1.Request.transaction:type_name -> envelopedb.v1.Transaction
-	35, // 4: envelopedb.v1.Request.get_many:type_name -> envelopedb.v1.GetMany
-	36, // 5: envelopedb.v1.Request.await_change:type_name -> envelopedb.v1.AwaitChange
-	40, // 6: envelopedb.v1.Request.scan:type_name -> envelopedb.v1.Scan
-	43, // 7: envelopedb.v1.Request.feed:type_name -> envelopedb.v1.Feed
-	46, // 8: envelopedb.v1.Request.vector_search:type_name -> envelopedb.v1.VectorSearch
-	49, // 9: envelopedb.v1.Request.command:type_name -> envelopedb.v1.Command
+	39, // 3: envelopedb.v1.Request.transaction:type_name -> envelopedb.v1.Transaction
+	37, // 4: envelopedb.v1.Request.get_many:type_name -> envelopedb.v1.GetMany
+	38, // 5: envelopedb.v1.Request.await_change:type_name -> envelopedb.v1.AwaitChange
+	42, // 6: envelopedb.v1.Request.scan:type_name -> envelopedb.v1.Scan
+	45, // 7: envelopedb.v1.Request.feed:type_name -> envelopedb.v1.Feed
+	48, // 8: envelopedb.v1.Request.vector_search:type_name -> envelopedb.v1.VectorSearch
+	51, // 9: envelopedb.v1.Request.command:type_name -> envelopedb.v1.Command
 	15, // 10: envelopedb.v1.Request.credit:type_name -> envelopedb.v1.Credit
 	14, // 11: envelopedb.v1.Request.cancel:type_name -> envelopedb.v1.Cancel
 	12, // 12: envelopedb.v1.Request.ping:type_name -> envelopedb.v1.Ping
 	7,  // 13: envelopedb.v1.Request.hello:type_name -> envelopedb.v1.Hello
 	17, // 14: envelopedb.v1.Request.open_session:type_name -> envelopedb.v1.OpenSession
 	18, // 15: envelopedb.v1.Request.close_session:type_name -> envelopedb.v1.CloseSession
-	52, // 16: envelopedb.v1.Request.relay:type_name -> envelopedb.v1.Relay
-	55, // 17: envelopedb.v1.Request.listen:type_name -> envelopedb.v1.Listen
+	54, // 16: envelopedb.v1.Request.relay:type_name -> envelopedb.v1.Relay
+	57, // 17: envelopedb.v1.Request.listen:type_name -> envelopedb.v1.Listen
 	22, // 18: envelopedb.v1.Response.result:type_name -> envelopedb.v1.Result
 	16, // 19: envelopedb.v1.Response.error:type_name -> envelopedb.v1.Error
-	39, // 20: envelopedb.v1.Response.transaction:type_name -> envelopedb.v1.TransactionResult
-	41, // 21: envelopedb.v1.Response.page:type_name -> envelopedb.v1.Page
-	44, // 22: envelopedb.v1.Response.changes:type_name -> envelopedb.v1.Changes
-	47, // 23: envelopedb.v1.Response.hits:type_name -> envelopedb.v1.Hits
-	50, // 24: envelopedb.v1.Response.reply:type_name -> envelopedb.v1.Value
+	41, // 20: envelopedb.v1.Response.transaction:type_name -> envelopedb.v1.TransactionResult
+	43, // 21: envelopedb.v1.Response.page:type_name -> envelopedb.v1.Page
+	46, // 22: envelopedb.v1.Response.changes:type_name -> envelopedb.v1.Changes
+	49, // 23: envelopedb.v1.Response.hits:type_name -> envelopedb.v1.Hits
+	52, // 24: envelopedb.v1.Response.reply:type_name -> envelopedb.v1.Value
 	13, // 25: envelopedb.v1.Response.pong:type_name -> envelopedb.v1.Pong
 	8,  // 26: envelopedb.v1.Response.welcome:type_name -> envelopedb.v1.Welcome
 	9,  // 27: envelopedb.v1.Response.shard_map:type_name -> envelopedb.v1.ShardMap
-	53, // 28: envelopedb.v1.Response.relayed:type_name -> envelopedb.v1.Relayed
-	56, // 29: envelopedb.v1.Response.published:type_name -> envelopedb.v1.Published
+	55, // 28: envelopedb.v1.Response.relayed:type_name -> envelopedb.v1.Relayed
+	58, // 29: envelopedb.v1.Response.published:type_name -> envelopedb.v1.Published
 	9,  // 30: envelopedb.v1.Welcome.shard_map:type_name -> envelopedb.v1.ShardMap
 	10, // 31: envelopedb.v1.ShardMap.nodes:type_name -> envelopedb.v1.Node
 	11, // 32: envelopedb.v1.ShardMap.shards:type_name -> envelopedb.v1.Shard
 	0,  // 33: envelopedb.v1.Error.code:type_name -> envelopedb.v1.ErrorCode
 	1,  // 34: envelopedb.v1.Consistency.level:type_name -> envelopedb.v1.ReadLevel
 	23, // 35: envelopedb.v1.Operation.get:type_name -> envelopedb.v1.Get
-	25, // 36: envelopedb.v1.Operation.put:type_name -> envelopedb.v1.Put
-	26, // 37: envelopedb.v1.Operation.delete:type_name -> envelopedb.v1.Delete
-	27, // 38: envelopedb.v1.Operation.increment:type_name -> envelopedb.v1.Increment
-	28, // 39: envelopedb.v1.Operation.expire:type_name -> envelopedb.v1.Expire
-	29, // 40: envelopedb.v1.Operation.time_to_live:type_name -> envelopedb.v1.TimeToLive
-	30, // 41: envelopedb.v1.Operation.json_get:type_name -> envelopedb.v1.JsonGet
-	31, // 42: envelopedb.v1.Operation.json_set:type_name -> envelopedb.v1.JsonSet
-	32, // 43: envelopedb.v1.Operation.json_delete:type_name -> envelopedb.v1.JsonDelete
-	33, // 44: envelopedb.v1.Operation.vector_add:type_name -> envelopedb.v1.VectorAdd
-	34, // 45: envelopedb.v1.Operation.vector_remove:type_name -> envelopedb.v1.VectorRemove
+	27, // 36: envelopedb.v1.Operation.put:type_name -> envelopedb.v1.Put
+	28, // 37: envelopedb.v1.Operation.delete:type_name -> envelopedb.v1.Delete
+	29, // 38: envelopedb.v1.Operation.increment:type_name -> envelopedb.v1.Increment
+	30, // 39: envelopedb.v1.Operation.expire:type_name -> envelopedb.v1.Expire
+	31, // 40: envelopedb.v1.Operation.time_to_live:type_name -> envelopedb.v1.TimeToLive
+	32, // 41: envelopedb.v1.Operation.json_get:type_name -> envelopedb.v1.JsonGet
+	33, // 42: envelopedb.v1.Operation.json_set:type_name -> envelopedb.v1.JsonSet
+	34, // 43: envelopedb.v1.Operation.json_delete:type_name -> envelopedb.v1.JsonDelete
+	35, // 44: envelopedb.v1.Operation.vector_add:type_name -> envelopedb.v1.VectorAdd
+	36, // 45: envelopedb.v1.Operation.vector_remove:type_name -> envelopedb.v1.VectorRemove
 	24, // 46: envelopedb.v1.Operation.exists:type_name -> envelopedb.v1.Exists
-	38, // 47: envelopedb.v1.Transaction.guards:type_name -> envelopedb.v1.Guard
-	21, // 48: envelopedb.v1.Transaction.success:type_name -> envelopedb.v1.Operation
-	21, // 49: envelopedb.v1.Transaction.failure:type_name -> envelopedb.v1.Operation
-	2,  // 50: envelopedb.v1.Guard.comparison:type_name -> envelopedb.v1.Comparison
-	22, // 51: envelopedb.v1.TransactionResult.results:type_name -> envelopedb.v1.Result
-	42, // 52: envelopedb.v1.Page.entries:type_name -> envelopedb.v1.Entry
-	45, // 53: envelopedb.v1.Changes.changes:type_name -> envelopedb.v1.Change
-	3,  // 54: envelopedb.v1.Change.type:type_name -> envelopedb.v1.ChangeType
-	48, // 55: envelopedb.v1.Hits.hits:type_name -> envelopedb.v1.Hit
-	51, // 56: envelopedb.v1.Value.list:type_name -> envelopedb.v1.Values
-	51, // 57: envelopedb.v1.Value.map:type_name -> envelopedb.v1.Values
-	16, // 58: envelopedb.v1.Value.error:type_name -> envelopedb.v1.Error
-	50, // 59: envelopedb.v1.Values.items:type_name -> envelopedb.v1.Value
-	54, // 60: envelopedb.v1.Relay.watched:type_name -> envelopedb.v1.Watched
-	4,  // 61: envelopedb.v1.Relayed.status:type_name -> envelopedb.v1.RelayStatus
-	54, // 62: envelopedb.v1.Relayed.watched:type_name -> envelopedb.v1.Watched
-	63, // [63:63] is the sub-list for method output_type
-	63, // [63:63] is the sub-list for method input_type
-	63, // [63:63] is the sub-list for extension type_name
-	63, // [63:63] is the sub-list for extension extendee
-	0,  // [0:63] is the sub-list for field type_name
+	25, // 47: envelopedb.v1.Operation.revision:type_name -> envelopedb.v1.Revision
+	26, // 48: envelopedb.v1.Operation.edit:type_name -> envelopedb.v1.Edit
+	40, // 49: envelopedb.v1.Transaction.guards:type_name -> envelopedb.v1.Guard
+	21, // 50: envelopedb.v1.Transaction.success:type_name -> envelopedb.v1.Operation
+	21, // 51: envelopedb.v1.Transaction.failure:type_name -> envelopedb.v1.Operation
+	2,  // 52: envelopedb.v1.Guard.comparison:type_name -> envelopedb.v1.Comparison
+	22, // 53: envelopedb.v1.TransactionResult.results:type_name -> envelopedb.v1.Result
+	44, // 54: envelopedb.v1.Page.entries:type_name -> envelopedb.v1.Entry
+	47, // 55: envelopedb.v1.Changes.changes:type_name -> envelopedb.v1.Change
+	3,  // 56: envelopedb.v1.Change.type:type_name -> envelopedb.v1.ChangeType
+	50, // 57: envelopedb.v1.Hits.hits:type_name -> envelopedb.v1.Hit
+	53, // 58: envelopedb.v1.Value.list:type_name -> envelopedb.v1.Values
+	53, // 59: envelopedb.v1.Value.map:type_name -> envelopedb.v1.Values
+	16, // 60: envelopedb.v1.Value.error:type_name -> envelopedb.v1.Error
+	52, // 61: envelopedb.v1.Values.items:type_name -> envelopedb.v1.Value
+	56, // 62: envelopedb.v1.Relay.watched:type_name -> envelopedb.v1.Watched
+	4,  // 63: envelopedb.v1.Relayed.status:type_name -> envelopedb.v1.RelayStatus
+	56, // 64: envelopedb.v1.Relayed.watched:type_name -> envelopedb.v1.Watched
+	65, // [65:65] is the sub-list for method output_type
+	65, // [65:65] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_envelopedb_v1_envelopedb_proto_init() }
@@ -4862,24 +4997,26 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 		(*Operation_VectorAdd)(nil),
 		(*Operation_VectorRemove)(nil),
 		(*Operation_Exists)(nil),
+		(*Operation_Revision)(nil),
+		(*Operation_Edit)(nil),
 	}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[20].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[22].OneofWrappers = []any{
 		(*Put_IfRevision)(nil),
 		(*Put_IfValue)(nil),
 		(*Put_IfExists)(nil),
 	}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[33].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[35].OneofWrappers = []any{
 		(*Guard_Revision)(nil),
 		(*Guard_Value)(nil),
 	}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[35].OneofWrappers = []any{}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[36].OneofWrappers = []any{}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[37].OneofWrappers = []any{}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[41].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[38].OneofWrappers = []any{}
+	file_envelopedb_v1_envelopedb_proto_msgTypes[39].OneofWrappers = []any{}
+	file_envelopedb_v1_envelopedb_proto_msgTypes[43].OneofWrappers = []any{
 		(*VectorSearch_Key)(nil),
 		(*VectorSearch_Index)(nil),
 	}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[45].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[47].OneofWrappers = []any{
 		(*Value_Data)(nil),
 		(*Value_Text)(nil),
 		(*Value_Integer)(nil),
@@ -4895,7 +5032,7 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_envelopedb_v1_envelopedb_proto_rawDesc), len(file_envelopedb_v1_envelopedb_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   52,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -2,10 +2,35 @@
 
 from ._bucket import AsyncBucket
 from ._client import AsyncClient, AsyncJsonBucket, connect_async
+from ._collections import (
+    AsyncHash,
+    AsyncHashInTransaction,
+    AsyncList,
+    AsyncListInTransaction,
+    AsyncSet,
+    AsyncSetInTransaction,
+    AsyncSortedSet,
+    AsyncSortedSetInTransaction,
+    AsyncStream,
+    AsyncStreamInTransaction,
+)
 from ._errors import Error, InvalidError, LockLostError, TimedOutError
 from ._lock import AsyncLock, AsyncObserver
+from ._replies import Page, Scored, StreamEntry
 from ._streams import AsyncFeed, AsyncScan
 from ._sync import Bucket, Client, Feed, JsonBucket, Lock, Observer, Scan, Transaction, connect
+from ._sync_collections import (
+    Hash,
+    HashInTransaction,
+    List,
+    ListInTransaction,
+    Set,
+    SetInTransaction,
+    SortedSet,
+    SortedSetInTransaction,
+    Stream,
+    StreamInTransaction,
+)
 from ._transaction import AsyncTransaction
 from ._values import Change, Check, Consistency, Data, Delete, Duration, Entry, Hit, Put, Stale
 from ._version import __version__
@@ -14,10 +39,20 @@ __all__ = [
     "AsyncBucket",
     "AsyncClient",
     "AsyncFeed",
+    "AsyncHash",
+    "AsyncHashInTransaction",
     "AsyncJsonBucket",
+    "AsyncList",
+    "AsyncListInTransaction",
     "AsyncLock",
     "AsyncObserver",
     "AsyncScan",
+    "AsyncSet",
+    "AsyncSetInTransaction",
+    "AsyncSortedSet",
+    "AsyncSortedSetInTransaction",
+    "AsyncStream",
+    "AsyncStreamInTransaction",
     "AsyncTransaction",
     "Bucket",
     "Change",
@@ -30,15 +65,28 @@ __all__ = [
     "Entry",
     "Error",
     "Feed",
+    "Hash",
+    "HashInTransaction",
     "Hit",
     "InvalidError",
     "JsonBucket",
+    "List",
+    "ListInTransaction",
     "Lock",
     "LockLostError",
     "Observer",
+    "Page",
     "Put",
     "Scan",
+    "Scored",
+    "Set",
+    "SetInTransaction",
+    "SortedSet",
+    "SortedSetInTransaction",
     "Stale",
+    "Stream",
+    "StreamEntry",
+    "StreamInTransaction",
     "TimedOutError",
     "Transaction",
     "__version__",

@@ -5,6 +5,8 @@ from collections.abc import Awaitable, Callable, Iterable
 from typing import Any, TypeVar
 
 from . import _lock
+from ._collection_key import CollectionKey
+from ._collections import AsyncCollections
 from ._errors import error_of
 from ._lock import AsyncLock, AsyncObserver
 from ._resource import Opening
@@ -36,7 +38,7 @@ from .v1 import envelopedb_pb2 as pb
 T = TypeVar("T")
 
 
-class AsyncBucket:
+class AsyncBucket(AsyncCollections):
     """The keys of one bucket. Timeouts are in seconds, and None stands for the client's."""
 
     def __init__(self, runtime: Runtime, name: str) -> None:
@@ -300,6 +302,9 @@ class AsyncBucket:
     def observe(self, name: Data, *, timeout: float | None = None) -> Opening[AsyncObserver]:
         """Follows the leaders of an election."""
         return Opening(_lock.observe(self._runtime, self.name, to_bytes(name), timeout))
+
+    def _collection(self, key: Data) -> CollectionKey:
+        return CollectionKey(self._runtime, self.name, to_bytes(key))
 
     def _get(self, key: Data, consistency: Consistency, timeout: float | None) -> Awaitable[pb.Result]:
         request = read_request(consistency)

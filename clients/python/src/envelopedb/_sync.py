@@ -1,35 +1,23 @@
 """The sync API: the asyncio classes' methods, run to their end in the calling thread (see _runtime.py)."""
 
-import functools
 import inspect
 from collections.abc import Callable, Coroutine
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast
+from typing import Any, TypeVar
 
 from ._bucket import AsyncBucket
 from ._client import AsyncClient, AsyncJsonBucket, open_client, unchanged
+from ._facade import _blocking, _Facade, _run, _wrapping
 from ._lock import AsyncLock, AsyncObserver
 from ._resource import Resource
 from ._runtime import ThreadHost
 from ._streams import AsyncFeed, AsyncScan
+from ._sync_collections import Collections, CollectionsInTransaction
 from ._transaction import AsyncTransaction
 from ._values import Change, Consistency, Data, Duration, Entry
 
-A = TypeVar("A")
-A_co = TypeVar("A_co", covariant=True)
 R_co = TypeVar("R_co", bound=Resource, covariant=True)
 S = TypeVar("S")
 T = TypeVar("T")
-P = ParamSpec("P")
-
-
-def _run(coroutine: Coroutine[Any, Any, T]) -> T:
-    try:
-        coroutine.send(None)
-    except StopIteration as end:
-        return cast(T, end.value)
-    # Only a finalizer that the garbage collector runs in the engine's thread gets here.
-    coroutine.close()
-    raise RuntimeError("a Client cannot be called from its own background thread")
 
 
 def _next(coroutine: Coroutine[Any, Any, T]) -> T:
@@ -37,11 +25,6 @@ def _next(coroutine: Coroutine[Any, Any, T]) -> T:
         return _run(coroutine)
     except StopAsyncIteration:
         raise StopIteration from None
-
-
-class _Facade(Generic[A_co]):
-    def __init__(self, inner: A_co) -> None:
-        self._inner = inner
 
 
 class _Closing(_Facade[R_co]):
@@ -54,26 +37,6 @@ class _Closing(_Facade[R_co]):
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-
-def _blocking(
-    method: Callable[Concatenate[A, P], Coroutine[Any, Any, T]],
-) -> Callable[Concatenate[_Facade[A], P], T]:
-    @functools.wraps(method)
-    def call(self: _Facade[A], /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return _run(method(self._inner, *args, **kwargs))
-
-    return call
-
-
-def _wrapping(
-    method: Callable[Concatenate[A, P], S], wrap: Callable[[S], T]
-) -> Callable[Concatenate[_Facade[A], P], T]:
-    @functools.wraps(method)
-    def call(self: _Facade[A], /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return wrap(method(self._inner, *args, **kwargs))
-
-    return call
 
 
 class Scan(_Closing[AsyncScan[T]]):
@@ -132,16 +95,20 @@ class Lock(_Closing[AsyncLock]):
         return self._inner.held
 
 
-class Transaction(_Facade[AsyncTransaction]):
+class Transaction(_Facade[AsyncTransaction], CollectionsInTransaction):
     """One run of a transaction's callback. Reads see its earlier reads and writes."""
+
+    _inner: AsyncTransaction
 
     get = _blocking(AsyncTransaction.get)
     put = _wrapping(AsyncTransaction.put, lambda _: None)
     delete = _wrapping(AsyncTransaction.delete, lambda _: None)
 
 
-class Bucket(_Facade[AsyncBucket]):
+class Bucket(_Facade[AsyncBucket], Collections):
     """The keys of one bucket. Timeouts are in seconds, and None stands for the client's."""
+
+    _inner: AsyncBucket
 
     get = _blocking(AsyncBucket.get)
     entry = _blocking(AsyncBucket.entry)

@@ -5,6 +5,8 @@ from itertools import count
 from time import monotonic
 from typing import TypeVar
 
+from ._collection_key import CollectionKey, KeyInTransaction, Words
+from ._collections import AsyncCollectionsInTransaction
 from ._errors import Error, error_of
 from ._lock import AsyncLock, get_request
 from ._pool import backoff
@@ -14,8 +16,10 @@ from .v1 import envelopedb_pb2 as pb
 
 T = TypeVar("T")
 
+_READ_AFTER_WRITE = "a transaction cannot read a collection that it has written: read it first"
 
-class AsyncTransaction:
+
+class AsyncTransaction(AsyncCollectionsInTransaction):
     """One run of a transaction's callback. Reads see its earlier reads and writes."""
 
     def __init__(self, runtime: Runtime, bucket: str, deadline: float) -> None:
@@ -24,11 +28,15 @@ class AsyncTransaction:
         self._deadline = deadline
         self._reads: dict[tuple[str, bytes], pb.Result] = {}
         self._writes: dict[tuple[str, bytes], pb.Operation] = {}
+        self._edits: dict[tuple[str, bytes], list[pb.Operation]] = {}  # A key's edits follow its write.
+        self._collection_guards: list[pb.Guard] = []  # One for each read.
         self._is_over = False
 
     async def get(self, key: Data, *, bucket: str | None = None) -> bytes | None:
         """Reads a key. The transaction commits only if the key is still the same then."""
         place = self._place(key, bucket)
+        if place in self._edits:
+            raise error_of("INVALID", _READ_AFTER_WRITE)
         if write := self._writes.get(place):
             return write.put.value if write.HasField("put") else None
         if place not in self._reads:
@@ -39,11 +47,35 @@ class AsyncTransaction:
 
     def put(self, key: Data, value: Data, *, ttl: Duration | None = None, bucket: str | None = None) -> None:
         """Buffers a write."""
-        self._writes[self._place(key, bucket)] = encode_write(Put(key, value, ttl, bucket), self._bucket)
+        self._write(Put(key, value, ttl, bucket))
 
     def delete(self, key: Data, *, bucket: str | None = None) -> None:
         """Buffers a deletion."""
-        self._writes[self._place(key, bucket)] = encode_write(Delete(key, bucket), self._bucket)
+        self._write(Delete(key, bucket))
+
+    def _write(self, write: Put | Delete) -> None:
+        place = self._place(write.key, write.bucket)
+        self._writes[place] = encode_write(write, self._bucket)
+        self._edits.pop(place, None)
+
+    def _collection(self, key: Data, bucket: str | None) -> KeyInTransaction:
+        at = CollectionKey(self._runtime, *self._place(key, bucket))
+
+        def write(words: Words) -> None:
+            edit = pb.Operation(bucket=at.bucket, key=at.key, edit=pb.Edit(words=words.list))
+            self._edits.setdefault(self._place(at.key, at.bucket), []).append(edit)
+
+        return KeyInTransaction(at.words, lambda words: self._read_collection(at, words), write)
+
+    async def _read_collection(self, at: CollectionKey, words: Words) -> pb.Value:
+        place = self._place(at.key, at.bucket)
+        if place in self._writes or place in self._edits:
+            raise error_of("INVALID", _READ_AFTER_WRITE)
+        request = pb.Request(operation=pb.Operation(bucket=at.bucket, key=at.key, revision=pb.Revision()))
+        result = (await self._runtime.call(self._deadline, request, "result", at.key)).result
+        self._collection_guards.append(pb.Guard(bucket=at.bucket, key=at.key, revision=result.revision))
+        # A missing key is not read: it could be created and deleted again, which its guard would not notice.
+        return await at.send(words, pb.Request(), self._deadline, writes=False) if result.ok else pb.Value()
 
     def _place(self, key: Data, bucket: str | None) -> tuple[str, bytes]:
         if self._is_over:
@@ -56,11 +88,13 @@ class AsyncTransaction:
                 pb.Guard(bucket=bucket, key=key, revision=result.revision if result.ok else 0)
                 for (bucket, key), result in self._reads.items()
             ]
+            + self._collection_guards
         )
 
     async def _commit(self, lock: AsyncLock | None) -> bool:
         transaction = self._guards()
         transaction.success.extend(self._writes.values())
+        transaction.success.extend(edit for edits in self._edits.values() for edit in edits)
         if lock is None:
             return (await commit(self._runtime, transaction, self._deadline)).succeeded
         _require(lock)
@@ -75,7 +109,7 @@ class AsyncTransaction:
 
     async def _read_a_mix(self) -> bool:
         """Whether the reads may be from different moments, which would explain a failed callback."""
-        if len(self._reads) < 2:
+        if len(self._reads) + len(self._collection_guards) < 2:
             return False
         try:
             return not (await commit(self._runtime, self._guards(), self._deadline)).succeeded

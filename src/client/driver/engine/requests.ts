@@ -53,7 +53,9 @@ export function canWrite(body: AnyBody): boolean {
   if (body.case !== 'operation')
     return body.case === 'transaction' || body.case === 'command' || body.case === 'relay';
   const kind = body.value.kind?.case;
-  return kind !== 'get' && kind !== 'exists' && kind !== 'timeToLive' && kind !== 'jsonGet';
+  return (
+    kind !== 'get' && kind !== 'exists' && kind !== 'timeToLive' && kind !== 'jsonGet' && kind !== 'revision'
+  );
 }
 
 export function isStream(body: AnyBody): boolean {

@@ -288,7 +288,7 @@ class Consistency(_message.Message):
     def __init__(self, level: _Optional[_Union[ReadLevel, str]] = ..., max_age_ms: _Optional[int] = ..., min_revision: _Optional[int] = ...) -> None: ...
 
 class Operation(_message.Message):
-    __slots__ = ("bucket", "key", "get", "put", "delete", "increment", "expire", "time_to_live", "json_get", "json_set", "json_delete", "vector_add", "vector_remove", "exists")
+    __slots__ = ("bucket", "key", "get", "put", "delete", "increment", "expire", "time_to_live", "json_get", "json_set", "json_delete", "vector_add", "vector_remove", "exists", "revision", "edit")
     BUCKET_FIELD_NUMBER: _ClassVar[int]
     KEY_FIELD_NUMBER: _ClassVar[int]
     GET_FIELD_NUMBER: _ClassVar[int]
@@ -303,6 +303,8 @@ class Operation(_message.Message):
     VECTOR_ADD_FIELD_NUMBER: _ClassVar[int]
     VECTOR_REMOVE_FIELD_NUMBER: _ClassVar[int]
     EXISTS_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    EDIT_FIELD_NUMBER: _ClassVar[int]
     bucket: str
     key: bytes
     get: Get
@@ -317,7 +319,9 @@ class Operation(_message.Message):
     vector_add: VectorAdd
     vector_remove: VectorRemove
     exists: Exists
-    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., get: _Optional[_Union[Get, _Mapping]] = ..., put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., increment: _Optional[_Union[Increment, _Mapping]] = ..., expire: _Optional[_Union[Expire, _Mapping]] = ..., time_to_live: _Optional[_Union[TimeToLive, _Mapping]] = ..., json_get: _Optional[_Union[JsonGet, _Mapping]] = ..., json_set: _Optional[_Union[JsonSet, _Mapping]] = ..., json_delete: _Optional[_Union[JsonDelete, _Mapping]] = ..., vector_add: _Optional[_Union[VectorAdd, _Mapping]] = ..., vector_remove: _Optional[_Union[VectorRemove, _Mapping]] = ..., exists: _Optional[_Union[Exists, _Mapping]] = ...) -> None: ...
+    revision: Revision
+    edit: Edit
+    def __init__(self, bucket: _Optional[str] = ..., key: _Optional[bytes] = ..., get: _Optional[_Union[Get, _Mapping]] = ..., put: _Optional[_Union[Put, _Mapping]] = ..., delete: _Optional[_Union[Delete, _Mapping]] = ..., increment: _Optional[_Union[Increment, _Mapping]] = ..., expire: _Optional[_Union[Expire, _Mapping]] = ..., time_to_live: _Optional[_Union[TimeToLive, _Mapping]] = ..., json_get: _Optional[_Union[JsonGet, _Mapping]] = ..., json_set: _Optional[_Union[JsonSet, _Mapping]] = ..., json_delete: _Optional[_Union[JsonDelete, _Mapping]] = ..., vector_add: _Optional[_Union[VectorAdd, _Mapping]] = ..., vector_remove: _Optional[_Union[VectorRemove, _Mapping]] = ..., exists: _Optional[_Union[Exists, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., edit: _Optional[_Union[Edit, _Mapping]] = ...) -> None: ...
 
 class Result(_message.Message):
     __slots__ = ("ok", "value", "revision", "number")
@@ -338,6 +342,16 @@ class Get(_message.Message):
 class Exists(_message.Message):
     __slots__ = ()
     def __init__(self) -> None: ...
+
+class Revision(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class Edit(_message.Message):
+    __slots__ = ("words",)
+    WORDS_FIELD_NUMBER: _ClassVar[int]
+    words: _containers.RepeatedScalarFieldContainer[bytes]
+    def __init__(self, words: _Optional[_Iterable[bytes]] = ...) -> None: ...
 
 class Put(_message.Message):
     __slots__ = ("value", "ttl_ms", "if_revision", "if_value", "if_exists", "ticket")
@@ -566,12 +580,14 @@ class Hit(_message.Message):
     def __init__(self, name: _Optional[bytes] = ..., score: _Optional[float] = ..., value: _Optional[bytes] = ...) -> None: ...
 
 class Command(_message.Message):
-    __slots__ = ("bucket", "words")
+    __slots__ = ("bucket", "words", "wait_ms")
     BUCKET_FIELD_NUMBER: _ClassVar[int]
     WORDS_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
     bucket: str
     words: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, bucket: _Optional[str] = ..., words: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    wait_ms: int
+    def __init__(self, bucket: _Optional[str] = ..., words: _Optional[_Iterable[bytes]] = ..., wait_ms: _Optional[int] = ...) -> None: ...
 
 class Value(_message.Message):
     __slots__ = ("data", "text", "integer", "real", "flag", "list", "map", "error")

@@ -12,6 +12,7 @@ use envelopedb::{
 };
 use serde_json::{Value as Json, json};
 
+use crate::collections;
 use crate::wire::{Call, Failure, reply, text};
 
 type Outcome<T = Json> = Result<T, Failure>;
@@ -172,6 +173,7 @@ async fn simple(db: &Client, call: &Call) -> Outcome {
         "vectorRemove" => db.vector_remove(key, &call.element).await?.into(),
         "vectorSearch" => search(db, call).await?,
         "command" => reply(db.command(&call.words).await?),
+        "collection" => collections::on_client(db, call).await?,
         "scan" => scan(db, call).await?,
         "batch" => db.batch(batch(call)).await?.into(),
         "leader" => db.leader(&call.name).await?.map(text).into(),
@@ -247,7 +249,10 @@ async fn steps(transaction: Transaction, call: &Call) -> Outcome {
     for step in &call.steps {
         let view = step.bucket.as_ref().map_or_else(|| transaction.clone(), |bucket| transaction.bucket(bucket));
         match step.op.as_str() {
-            "get" => reads.push(view.get(&step.key).await?.map(text)),
+            "get" => reads.push(Json::from(view.get(&step.key).await?.map(text))),
+            "collection" => {
+                reads.extend(Some(collections::in_transaction(&view, step).await?).filter(|_| step.is_read))
+            }
             "put" => view.put(&step.key, step.value()),
             "delete" => view.delete(&step.key),
             "add" => {

@@ -1,6 +1,9 @@
 //! The conformance agent: runs the calls on standard input through the driver. See `clients/conformance/README.md`.
 
 mod calls;
+#[rustfmt::skip]
+mod collections;
+mod shapes;
 mod wire;
 
 use std::io::stdin;
