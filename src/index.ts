@@ -11,6 +11,7 @@ export {
 } from './client/client.ts';
 export { OnceClient, type OnceOptions } from './client/once_client.ts';
 export type { ClientReply } from './client/reply_reader.ts';
+export type { Page, Pairs, Scored, StreamEntry } from './codec/collection_values.ts';
 export {
   type BucketOptions,
   type Encoded,
@@ -34,6 +35,13 @@ export type {
   WriteOptions,
 } from './embedded/bucket.ts';
 export type { Backup, BackupOptions, BackupProgress, Checkpoint } from './embedded/checkpoint.ts';
+export type {
+  HashHandle,
+  ListHandle,
+  SetHandle,
+  SortedSetHandle,
+  StreamHandle,
+} from './embedded/collections_generated.ts';
 export type { Cursor } from './embedded/cursor.ts';
 export {
   type CompactOptions,

@@ -6,6 +6,7 @@ import {
   docInTransactions,
   indented,
   inTransactions,
+  lowerFirst,
   NOTICE,
   type ReplyTypes,
   typeOf,
@@ -95,4 +96,29 @@ import type { KeyInTransaction } from './collection_key.ts';`;
   return file(imports, 'KeyInTransaction', 'InTransaction', (collection) =>
     inTransactions(collection).map((one) => (one.mode === 'read' ? method(one, []) : buffered(one))),
   );
+}
+
+/** The embedded store has no calls that wait. */
+export function embedded(): string {
+  const imports = `import type { Page, Pairs, Scored, StreamEntry } from '../codec/collection_values.ts';
+import type { CollectionKey, CollectionWriteOptions } from './collection_key.ts';`;
+  const classes = file(imports, 'CollectionKey', 'Handle', ({ calls }) =>
+    calls
+      .filter(({ mode }) => mode !== 'wait')
+      .map((one) => method(one, one.mode === 'read' ? [] : ['options?: CollectionWriteOptions'])),
+  );
+  const openers = COLLECTIONS.map(
+    ({ name, doc }) => `/** ${doc} */
+${lowerFirst(name)}(key: K): ${name}Handle<K, V> {
+  return new ${name}Handle(this.collectionKey(key));
+}`,
+  );
+  return `${classes}
+/** The collections of a bucket. Fields have the encoding of keys, and members that of values. */
+export abstract class Collections<K, V> {
+  protected abstract collectionKey(key: K): CollectionKey<K, V>;
+
+${indented(openers.join('\n\n'), '  ')}
+}
+`;
 }

@@ -29,6 +29,8 @@ import {
   checkOptions,
   checkScan,
 } from './checks.ts';
+import { CollectionKey } from './collection_key.ts';
+import { Collections } from './collections_generated.ts';
 import { Cursor } from './cursor.ts';
 import type { Decide, Engine } from './engine.ts';
 import type { Durability } from './engine_options.ts';
@@ -81,7 +83,7 @@ export type BucketReader<K, V> = Pick<
   'name' | 'get' | 'view' | 'entry' | 'has' | 'getMany' | 'entries' | 'keys' | 'values' | 'cursor' | 'count'
 >;
 
-export class Bucket<K, V> {
+export class Bucket<K, V> extends Collections<K, V> {
   readonly name: string;
   readonly #engine: Engine;
   readonly #keys: Encoding<K>;
@@ -95,6 +97,7 @@ export class Bucket<K, V> {
 
   /** Use `Database.bucket` or `Snapshot.bucket`. @param moment The snapshot to read, or null for the current state. */
   constructor(engine: Engine, name: string, keys: Encoding<K>, values: Encoding<V>, moment: Moment | null) {
+    super();
     this.#engine = engine;
     this.name = name;
     this.#keys = keys;
@@ -423,6 +426,13 @@ export class Bucket<K, V> {
       'valueBytes',
       `a value has ${VALUE_BYTES_MAX} bytes at most; this one has ${bytes.length}`,
     );
+  }
+
+  protected override collectionKey(key: K): CollectionKey<K, V> {
+    if (this.#moment !== null) throw new EnvelopeError('INVALID', 'a snapshot cannot read collections');
+    const place = { engine: this.#engine, bucket: this.name, keys: this.#keys, values: this.#values };
+    const write = (request: PointWrite, options: WriteOptions) => this.#write(request, options);
+    return new CollectionKey({ ...place, write }, this.keyBytes(key));
   }
 
   async #write(request: PointWrite, { durability = 'sync' }: WriteOptions): Promise<Result> {

@@ -1,4 +1,4 @@
-/** A store that was copied from a server may hold hashes, lists, sets, sorted sets, streams and long bitmaps. Their records are no values. */
+/** The records of hashes, lists, sets, sorted sets and streams are no values, nor are those of a server's long bitmaps. */
 
 import { EnvelopeError } from '../base/errors.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
@@ -15,8 +15,9 @@ export function isServerType({ tag }: Head): boolean {
 
 export function serverTypeError(found: Head, bucket: string, key: Uint8Array): EnvelopeError {
   const { name } = kindOfValue(found);
+  const advice = name === 'string' ? 'which only a server can read' : 'which is no value';
   return new EnvelopeError(
     'REFUSED',
-    `the key ${JSON.stringify(fromUtf8(key.subarray(0, KEY_BYTES_SHOWN)))} in bucket '${bucket}' holds a ${NOUNS[name] ?? name}, which only a server can read`,
+    `the key ${JSON.stringify(fromUtf8(key.subarray(0, KEY_BYTES_SHOWN)))} in bucket '${bucket}' holds a ${NOUNS[name] ?? name}, ${advice}`,
   );
 }

@@ -51,6 +51,7 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'log',
     'lsm',
     'kv',
+    'protocol',
     'threads',
     'embedded/backup',
   ],

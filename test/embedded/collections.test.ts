@@ -1,0 +1,181 @@
+import { describe, expect, it } from 'vitest';
+import { encodingOf } from '../../src/codec/encoding.ts';
+import { Bucket } from '../../src/embedded/bucket.ts';
+import type { Engine } from '../../src/embedded/engine.ts';
+import { readCases } from '../drivers/support/cases.ts';
+import { expand, matches, show } from '../drivers/support/patterns.ts';
+import { runs } from '../long.ts';
+import { EngineRig } from './rig.ts';
+
+const TEXT = encodingOf('utf8');
+const SMALL = {
+  segmentBytes: 4096,
+  store: { memtableBytes: 2048, blockBytes: 128, tableBytes: 2048, levelBytes: 4096, mergeAtTables: 2 },
+};
+
+const bucketOf = (engine: Engine, name = 'b') => new Bucket(engine, name, TEXT, TEXT, null);
+
+/** Runs the simulated disk until the promise has settled. */
+async function settled<T>(rig: EngineRig, promise: Promise<T>): Promise<T> {
+  let isSettled = false;
+  const end = (): boolean => (isSettled = true);
+  promise.then(end, end);
+  while (!isSettled) {
+    rig.pass(3000);
+    await new Promise(setImmediate);
+  }
+  return promise;
+}
+
+function storedRecords(engine: Engine): number {
+  const iterator = engine.iterator({}, null);
+  let count = 0;
+  while (iterator.next()) count++;
+  iterator.close();
+  return count;
+}
+
+describe("the drivers' conformance cases", () => {
+  type Step = Record<'collection' | 'key' | 'call' | 'bucket' | 'error' | 'save', string> & {
+    args?: unknown[];
+    expect?: unknown;
+  };
+  const cases = readCases().filter(({ name }) =>
+    /^collections: a (hash|list|set|sorted set|stream) /.test(name),
+  );
+  const argumentOf = (given: unknown): unknown => {
+    if (Array.isArray(given)) return given.map(argumentOf);
+    return /^-?Infinity$/.test(String(given)) ? Number(given) : ((given as { ms?: number }).ms ?? given);
+  };
+  const plain = (_name: string, part: unknown): unknown =>
+    part instanceof Map ? Object.fromEntries(part) : /^-?Infinity$/.test(String(part)) ? String(part) : part;
+
+  it('cover each type', () => expect(cases).toHaveLength(5));
+
+  it.each(cases)('hold for the store: $name', async ({ steps }) => {
+    const rig = new EngineRig('cases');
+    const engine = rig.mustOpen();
+    const variables: Record<string, unknown> = { bucket: 'b' };
+    for (const given of steps) {
+      const step = expand(given, variables) as Step;
+      const bucket = bucketOf(engine, step.bucket);
+      const opener = step.collection.replace(/^./, (first) => first.toLowerCase());
+      const handle = Reflect.get(bucket, opener).call(bucket, step.key);
+      const answer = settled(rig, handle[step.call](...(step.args ?? []).map(argumentOf)));
+      if (step.error !== undefined) await expect(answer).rejects.toMatchObject({ code: 'REFUSED' });
+      else {
+        const result = JSON.parse(JSON.stringify((await answer) ?? null, plain));
+        variables[step.save] = result;
+        expect(!('expect' in step) || matches(result, step.expect), `${show(step)}: ${show(result)}`).toBe(
+          true,
+        );
+      }
+    }
+  });
+});
+
+it('keeps each acknowledged write through a crash, and a prefix of the others', async () => {
+  for (let seed = 0; seed < runs(6); seed++) {
+    const rig = new EngineRig(`crash ${seed}`, SMALL);
+    let kept = 0;
+    for (let life = 0; life < 3; life++) {
+      const bucket = bucketOf(rig.mustOpen());
+      const [list, hash, set, zset, stream] = [
+        bucket.list('l'),
+        bucket.hash('h'),
+        bucket.set('s'),
+        bucket.sortedSet('z'),
+        bucket.stream('x'),
+      ];
+      const found = [
+        await list.range(0, -1),
+        await hash.fields(),
+        await set.members(),
+        (await zset.range(0, -1)).map(({ member }) => member),
+        (await stream.range('-', '+', 1000)).map(({ fields }) => fields.get('n')),
+      ].map((names) => names.map(Number).sort((a, b) => a - b));
+      // Write number n goes to the collection n % 5.
+      const total = found.flat().length;
+      const all = Array.from({ length: total }, (_none, n) => n);
+      expect(total, `seed ${seed}`).toBeGreaterThanOrEqual(kept);
+      expect(found, `seed ${seed}`).toEqual(found.map((_names, at) => all.filter((n) => n % 5 === at)));
+      const writes = [
+        (n: string) => list.pushBack([n]),
+        (n: string) => hash.set(n, 'v'.repeat(100)),
+        (n: string) => set.add([n]),
+        (n: string) => zset.add(n, Number(n)),
+        (n: string) => stream.add({ n }),
+      ];
+      for (let n = total; n < total + 40 + seed; n++) {
+        void writes[n % 5](String(n)).then(() => {
+          kept = Math.max(kept, n + 1);
+        });
+        rig.pass(700);
+      }
+      await new Promise(setImmediate);
+      expect(kept).toBeGreaterThan(total);
+      rig.crash();
+    }
+  }
+});
+
+it.each([
+  'delete',
+  'put',
+  'deleteRange',
+  'clear',
+] as const)('frees the members when %s removes the key', async (how) => {
+  const rig = new EngineRig('free');
+  const engine = rig.mustOpen();
+  const bucket = bucketOf(engine);
+  await settled(
+    rig,
+    bucket.hash('h').setMany(Array.from({ length: 500 }, (_none, n) => [`${n}`, 'v'.repeat(500)] as const)),
+  );
+  expect(storedRecords(engine)).toBeGreaterThan(50);
+  const removals = {
+    delete: () => bucket.delete('h'),
+    put: () => bucket.put('h', 'v'),
+    deleteRange: () => bucket.deleteRange({ prefix: 'h' }),
+    clear: () => bucket.clear(),
+  };
+  await settled<unknown>(rig, removals[how]());
+  expect(storedRecords(engine)).toBeLessThan(10);
+});
+
+it('reads a long collection in steps, as it was at the call', async () => {
+  const rig = new EngineRig('long');
+  const engine = rig.mustOpen();
+  const set = bucketOf(engine).set('s');
+  await settled(rig, set.add(Array.from({ length: 5000 }, (_none, n) => `${n}`)));
+  const members = set.members();
+  await settled(rig, set.remove(['1', '4999'], { durability: 'buffered' }));
+  expect(await members).toHaveLength(5000);
+  const interrupted = set.members();
+  engine.close(() => {});
+  await expect(interrupted).rejects.toMatchObject({ code: 'CLOSED' });
+});
+
+it('reads an expired key as an empty collection, and refuses another type', async () => {
+  const rig = new EngineRig('types');
+  const bucket = bucketOf(rig.mustOpen());
+  await settled(rig, bucket.put('k', 'v', { ttlMs: 1000 }));
+  await expect(bucket.list('k').size()).rejects.toMatchObject({ code: 'REFUSED' });
+  rig.pass(2_000_000);
+  expect(await bucket.list('k').size()).toBe(0);
+  await settled(rig, bucket.list('k').pushBack(['a']));
+  expect(() => bucket.get('k')).toThrow(/holds a list/);
+});
+
+it('refuses wrong arguments', async () => {
+  const bucket = bucketOf(new EngineRig('wrong').mustOpen());
+  const calls = [
+    () => bucket.set('s').add('abc' as never),
+    () => bucket.set('s').add([]),
+    () => bucket.list('l').get(0.5),
+    () => bucket.hash('h').setMany(['ab'] as never),
+    () => bucket.sortedSet('z').add('m', Number.NaN),
+    () => bucket.hash('h').set('f', 'v', { ttlMs: 1 } as never),
+  ];
+  for (const call of calls) await expect(call()).rejects.toMatchObject({ code: 'INVALID' });
+});
