@@ -173,6 +173,8 @@ func errorIn(response *pb.Response, request *pb.Request) *Error {
 		fits = response.GetPage() != nil
 	case *pb.Request_Feed:
 		fits = response.GetChanges() != nil
+	case *pb.Request_Subscribe:
+		fits = response.GetMessages() != nil
 	case *pb.Request_VectorSearch:
 		fits = response.GetHits() != nil
 	case *pb.Request_Command:

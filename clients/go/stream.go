@@ -1,4 +1,4 @@
-// A request with several responses, which starts again after a failure. Scans and feeds are built on it.
+// A request with several responses, which starts again after a failure. Scans, feeds and subscriptions use it.
 
 package envelopedb
 

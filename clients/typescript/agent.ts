@@ -11,8 +11,10 @@ import {
   type Feed,
   type If,
   type Lock,
+  type Message,
   type ReadOptions,
   type Reply,
+  type Scan,
   type Transaction,
 } from '../../src/client/index.ts';
 
@@ -25,6 +27,8 @@ interface Input extends Record<Text, string>, Record<Count, number> {
   readonly attributes?: object;
   readonly vector: number[];
   readonly keys: string[];
+  readonly channels: string[];
+  readonly patterns?: boolean;
   readonly words: string[];
   readonly exact?: boolean;
   readonly reverse?: boolean;
@@ -54,6 +58,7 @@ type Text =
   | 'prefix'
   | 'position'
   | 'feed'
+  | 'subscription'
   | 'lock'
   | 'name'
   | 'observer';
@@ -82,6 +87,7 @@ const LATIN1: Encoding<string> = {
 
 const clients = new Map<string, Cluster>();
 const feeds = new Map<string, Feed<string, string>>();
+const subscriptions = new Map<string, Scan<Message>>();
 const locks = new Map<string, Lock>();
 const observers = new Map<
   string,
@@ -250,6 +256,15 @@ const OPERATIONS: Record<string, (task: Task, input: Input) => unknown> = {
     return { ...change, key, value };
   },
   feedClose: (_task, { feed }) => named(feeds, feed).close(),
+  publish: ({ db, name, value, call }) => db.publish(name, LATIN1.encode(value), call),
+  subscribe: async ({ db, call }, { subscription, channels, patterns }) => {
+    subscriptions.set(subscription, await db.subscribe(channels, { ...call, patterns, values: LATIN1 }));
+  },
+  messageNext: async (task, { subscription }) => {
+    const { type, channel, payload } = await task.next(named(subscriptions, subscription));
+    return type === 'gap' ? type : [channel, payload];
+  },
+  unsubscribe: (_task, { subscription }) => named(subscriptions, subscription).close(),
   lock: async (task) => task.hold(await task.db.lock(task.name, task.locking)),
   tryLock: async (task) => task.hold(await task.db.tryLock(task.name, task.locking)),
   campaign: async (task, { value }) =>

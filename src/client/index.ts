@@ -22,7 +22,13 @@ export type {
   VectorMatch,
   VectorSearchOptions,
 } from './driver/bucket.ts';
-export type { CampaignOptions, Cluster, LockOptions, ReplyOptions } from './driver/cluster.ts';
+export type {
+  CampaignOptions,
+  Cluster,
+  LockOptions,
+  ReplyOptions,
+  SubscribeOptions,
+} from './driver/cluster.ts';
 export type {
   HashHandle,
   ListHandle,
@@ -38,6 +44,7 @@ export type { Lock } from './driver/lock.ts';
 export type { CallOptions, PutOptions, ReadOptions } from './driver/options.ts';
 export type { Reply } from './driver/reply.ts';
 export type { Change, Feed, Scan } from './driver/streams.ts';
+export type { Message } from './driver/subscription.ts';
 export type { Transaction, TransactionOptions } from './driver/transaction.ts';
 export type {
   HashInTransaction,

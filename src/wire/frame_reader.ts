@@ -8,7 +8,12 @@ import { joinSmallPieces } from '../codec/pieces.ts';
 /** No UTF-8 text begins with its first byte. Its line feed makes a server of text or RESP answer at once. */
 export const PREAMBLE: Uint8Array = Uint8Array.of(0xc1, 0x45, 0x44, 0x0a);
 /** The optional features that a hello may ask for. */
-export const Feature = { ShardMap: 'shard-map', Relay: 'relay', Collections: 'collections' } as const;
+export const Feature = {
+  ShardMap: 'shard-map',
+  Relay: 'relay',
+  Collections: 'collections',
+  Subscriptions: 'subscriptions',
+} as const;
 export const PROTOCOL_VERSION = 1;
 export const LENGTH_BYTES = 4;
 export const RESPONSE_BYTES_MAX = 32 * 1024 * 1024;

@@ -21,7 +21,7 @@ from envelopedb import Check, Delete, Page, Put, Scored, Stale, StreamEntry
 IS_SYNC = sys.argv[1:] == ["sync"]
 
 Json = dict[str, Any]
-named: dict[str, dict[str, Any]] = {"client": {}, "feed": {}, "lock": {}, "observer": {}}
+named: dict[str, dict[str, Any]] = {"client": {}, "feed": {}, "lock": {}, "observer": {}, "subscription": {}}
 output = threading.Lock()
 
 
@@ -87,6 +87,11 @@ async def handle(ask: Json) -> object:
             return {**vars(change), "key": text(change.key), "value": text(change.value)}
         case "feedClose":
             await done(named["feed"][ask["feed"]].close())
+        case "messageNext":
+            message = await done(named["subscription"][ask["subscription"]].next(timeout))
+            return "gap" if message.type == "gap" else [text(message.channel), text(message.payload)]
+        case "unsubscribe":
+            await done(named["subscription"][ask["subscription"]].close())
         case "isHeld":
             return named["lock"][ask["lock"]].held
         case "awaitLost":
@@ -189,6 +194,12 @@ async def handle_in(db: Any, ask: Json) -> object:
             if lock is not None:
                 named["lock"][ask["lock"]] = lock
             return lock and lock.token
+        case "publish":
+            return await done(db.publish(name, value, **write))
+        case "subscribe":
+            opening = db.subscribe(*ask["channels"], patterns=ask.get("patterns", False), **write)
+            named["subscription"][ask["subscription"]] = await done(opening)
+            return None
         case "leader":
             return text(await done(db.leader(name, **read)))
         case "observeOpen":

@@ -162,7 +162,10 @@ impl Connection {
                 drop(sender.send(body));
             }
             Some(Waiter::Stream(sender)) => {
-                let goes_on = matches!(body, Ok(Body::Changes(_) | Body::Page(proto::Page { next: Some(_), .. })));
+                let goes_on = matches!(
+                    body,
+                    Ok(Body::Changes(_) | Body::Messages(_) | Body::Page(proto::Page { next: Some(_), .. }))
+                );
                 drop(sender.send(body));
                 if goes_on {
                     state.waiters.insert(id, Waiter::Stream(sender));

@@ -38,6 +38,7 @@ mod routing;
 mod scan;
 mod session;
 mod stream;
+mod subscription;
 #[cfg(test)]
 mod tests;
 mod time;
@@ -61,6 +62,7 @@ pub use lock::{Lock, LockOptions};
 pub use replies::{Page, Scored, StreamEntry};
 pub use scan::Scan;
 pub use stream::Items;
+pub use subscription::Message;
 pub use transaction::Transaction;
 pub use vectors::{Hit, Search};
 

@@ -9,7 +9,7 @@ pub struct Request {
     pub once: ::core::option::Option<Once>,
     #[prost(message, optional, tag = "4")]
     pub consistency: ::core::option::Option<Consistency>,
-    #[prost(oneof = "request::Body", tags = "5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20")]
+    #[prost(oneof = "request::Body", tags = "5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21")]
     pub body: ::core::option::Option<request::Body>,
 }
 /// Nested message and enum types in `Request`.
@@ -48,13 +48,15 @@ pub mod request {
         Relay(super::Relay),
         #[prost(message, tag = "20")]
         Listen(super::Listen),
+        #[prost(message, tag = "21")]
+        Subscribe(super::Subscribe),
     }
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Response {
     #[prost(uint32, tag = "1")]
     pub id: u32,
-    #[prost(oneof = "response::Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
+    #[prost(oneof = "response::Body", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14")]
     pub body: ::core::option::Option<response::Body>,
 }
 /// Nested message and enum types in `Response`.
@@ -85,6 +87,8 @@ pub mod response {
         Relayed(super::Relayed),
         #[prost(message, tag = "13")]
         Published(super::Published),
+        #[prost(message, tag = "14")]
+        Messages(super::Messages),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -445,6 +449,25 @@ pub struct Change {
     pub revision: u64,
     #[prost(string, tag = "5")]
     pub collection: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Subscribe {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    pub channels: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(bool, tag = "2")]
+    pub patterns: bool,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Messages {
+    #[prost(message, repeated, tag = "1")]
+    pub messages: ::prost::alloc::vec::Vec<ChannelMessage>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChannelMessage {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub channel: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub payload: ::prost::bytes::Bytes,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct VectorSearch {

@@ -14,7 +14,7 @@ use crate::connection::{Connection, InFlight, Waiter};
 use crate::proto::{Request, request, response::Body};
 use crate::{Client, Code, Error, Result};
 
-/// The responses to a `Scan` or a `Feed`.
+/// The responses to a `Scan`, a `Feed` or a `Subscribe`.
 pub(crate) struct Responses {
     pub client: Client,
     /// The node that serves the stream, or was the last to.
@@ -82,7 +82,7 @@ fn fetch<S: Source>(mut source: S) -> Fetch<S::Item> {
     Box::pin(async move { Ok(source.fetch().await?.map(|items| Batch(items, fetch(source)))) })
 }
 
-/// The [`Stream`] of a scan or an observer. It ends after an error, and dropping it cancels it.
+/// The [`Stream`] of a scan, a subscription or an observer. It ends after an error, and dropping it cancels it.
 #[must_use = "a stream does nothing unless it is polled"]
 pub struct Items<T> {
     ready: std::vec::IntoIter<T>,

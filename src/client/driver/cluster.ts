@@ -26,6 +26,8 @@ import {
   wholeMs,
 } from './options.ts';
 import { type Reply, replyOf } from './reply.ts';
+import type { Scan } from './streams.ts';
+import { type Message, subscribe } from './subscription.ts';
 import { runTransaction, type Transaction, type TransactionOptions } from './transaction.ts';
 
 export interface CampaignOptions extends CallOptions {
@@ -50,6 +52,15 @@ export interface ReplyOptions<E extends ValueEncoding> extends ReadOptions {
 const LOCK_TTL_MS = 10_000;
 const CAMPAIGN_FIELDS = fieldsOf(CALL_FIELDS, 'bucket', 'ttlMs');
 const LOCK_FIELDS = fieldsOf(CAMPAIGN_FIELDS, 'label');
+/** The timeout applies until the subscription runs. The signal also ends it later. */
+export interface SubscribeOptions<E extends ValueEncoding = 'utf8'> extends CallOptions {
+  /** The channels are glob patterns. */
+  readonly patterns?: boolean | undefined;
+  /** The encoding of payloads. */
+  readonly values?: E | undefined;
+}
+
+const SUBSCRIBE_FIELDS = fieldsOf(CALL_FIELDS, 'patterns', 'values');
 const REPLY_FIELDS = fieldsOf(READ_FIELDS, 'bucket', 'values');
 
 export class Cluster {
@@ -107,6 +118,21 @@ export class Cluster {
       ),
     };
     return replyOf(await this.#caller.call({ case: 'command', value: command }, options), values);
+  }
+
+  /** Sends a message to the channel's subscribers, and returns their number. */
+  async publish(channel: Bytes, payload: Bytes, options: CallOptions = NO_OPTIONS): Promise<number> {
+    checkOptions('publish', options, CALL_FIELDS);
+    return Number(await this.command(['PUBLISH', channel, payload], options));
+  }
+
+  /** Resolves once the subscription runs. It goes on through failovers, until it or its client is closed. */
+  async subscribe<E extends ValueEncoding = 'utf8'>(
+    channels: readonly Bytes[],
+    options: SubscribeOptions<E> = NO_OPTIONS,
+  ): Promise<Scan<Message<TypeOf<E>>>> {
+    checkOptions('subscribe', options, SUBSCRIBE_FIELDS);
+    return subscribe(this.#caller, channels, encodingOf(options.values ?? ('utf8' as E)), options);
   }
 
   /** Waits for its turn at the lock, for at most `timeoutMs` if that is given. The lock renews itself until it is released. */

@@ -6,6 +6,7 @@ import type { ClientCommand, FoundCommand } from '../../protocol/command.ts';
 import type { Reply } from '../../protocol/reply.ts';
 import type { ErrorInit, ResponseInit } from '../../wire/encoders.ts';
 import type { Once } from '../../wire/envelopedb_pb.ts';
+import type { TaskHandler } from '../front/front_door.ts';
 
 export type Body = NonNullable<ResponseInit['body']>;
 
@@ -18,6 +19,8 @@ export interface Meaning {
   readonly respond: ((result: Result) => Body) | null;
   /** Runs in place of the command's request, once the user's rights allow the command. */
   readonly substitute?: Request | undefined;
+  /** Runs in place of the handler of a command that is a task. */
+  readonly task?: TaskHandler;
 }
 
 export interface CallTerms {

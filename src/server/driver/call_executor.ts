@@ -269,7 +269,7 @@ export class CallExecutor implements QueueListener {
     if (this.mayStart(call, nowMs)) {
       this.#isTaskRunning = true;
       this.#client.wait.onProgress(nowMs);
-      TASKS[command.name](command.args, this.#client, this.#door, (reply) => {
+      (call.meaning.task ?? TASKS[command.name])(command.args, this.#client, this.#door, (reply) => {
         this.#isTaskRunning = false;
         this.#reply(call, reply);
         this.wake();

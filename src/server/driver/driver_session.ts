@@ -29,6 +29,7 @@ import { Relay } from './relay/relay.ts';
 import { Relays } from './relay/relays.ts';
 import { sessionMeaning } from './session_handles.ts';
 import { readerOf, Stream, type StreamHost } from './streams.ts';
+import { SubscriptionStreams } from './subscription_streams.ts';
 
 const MIB = 1024 * 1024;
 const HELLO_BYTES_MAX = 16 * 1024;
@@ -87,6 +88,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   #wantsMaps = false;
   /** Null unless the client is a proxy. */
   #relays: Relays | null = null;
+  /** Null until the client subscribes. */
+  #subscriptions: SubscriptionStreams | null = null;
 
   constructor(connection: Connection, door: FrontDoor, hub: DriverHub) {
     const { clock, limits, node } = door;
@@ -132,7 +135,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   get heldBytes(): number {
     if (this.#isDestroyed) return 0;
     const output = this.#outputBytes + this.#connection.bufferedBytes;
-    return this.#callBytes + this.#streamBytes + this.#frames.unreadBytes + output;
+    const streams = this.#streamBytes + (this.#subscriptions?.heldBytes ?? 0);
+    return this.#callBytes + streams + this.#frames.unreadBytes + output;
   }
 
   isIdleSince(ms: number): boolean {
@@ -233,6 +237,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
       if (this.#streamReads.length > 0)
         for (const call of this.#streamReads.splice(0)) this.#executor.submit(call);
       this.#executor.pump();
+      this.#subscriptions?.pump();
       const isDone = this.#state === 'ending' && (this.#calls.size === 0 || !this.hasRoom);
       if (isDone) this.#close();
       this.#applyBackPressure();
@@ -300,13 +305,17 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     else if ((this.#state === 'new') !== (body.case === 'hello'))
       this.#breakOff('the first request, and only the first, must be a hello');
     else if (body.case === 'hello') this.#onHello(id, body.value);
-    else if (body.case === 'credit') this.#streams.get(id)?.addCredit(body.value.responses);
-    else if (body.case === 'cancel') {
+    else if (body.case === 'credit') {
+      this.#streams.get(id)?.addCredit(body.value.responses);
+      this.#subscriptions?.addCredit(id, body.value.responses);
+    } else if (body.case === 'cancel') {
       this.#calls.get(id)?.cancel();
       this.#executor.waits.cancel(id);
       this.#streams.get(id)?.end();
+      this.#subscriptions?.end(id);
       this.#relays?.stopListening(id);
-    } else if (this.#calls.has(id) || this.#streams.has(id)) this.#breakOff(`the id ${id} is in use`);
+    } else if (this.#calls.has(id) || this.#streams.has(id) || this.#subscriptions?.has(id))
+      this.#breakOff(`the id ${id} is in use`);
     else if (body.case === 'ping') this.send(id, PONG);
     else if (frame.length > ALLOWANCE_BYTES && this.#door.memory.isFull) this.#refuse(id, NO_MEMORY, request);
     else if (body.case === 'relay' && this.#relays !== null)
@@ -347,7 +356,12 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   };
 
   #startStream(request: Request, bytes: number): void {
-    const { id } = request;
+    const { id, body } = request;
+    if (body.case === 'subscribe') {
+      this.#subscriptions ??= new SubscriptionStreams(this.#client, this.#door, this);
+      this.#subscriptions.start(id, body.value);
+      return;
+    }
     const reader = readerOf(request, this);
     if (reader === null)
       this.#refuse(id, { code: ErrorCode.PROTOCOL, message: 'this node does not know the request' });
@@ -433,6 +447,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     this.#client.wait.onClosed();
     this.#hub.leave(this);
     this.#relays?.stopListening();
+    this.#subscriptions?.endAll();
     for (const call of this.#calls.values()) call.cancel();
     this.#executor.waits.close();
     for (const stream of this.#streams.values()) stream.end();

@@ -12,7 +12,7 @@ import type { ProgressWatch, Sleeper } from './progress_watch.ts';
 import { changesBody, getBody, pageBody } from './responses.ts';
 import type { Translator } from './translator.ts';
 
-const FIRST_CREDIT = 2;
+export const FIRST_CREDIT = 2;
 const PAGE_ENTRIES = size('driver-page-entries', 1000, 2);
 /** The first pages are shorter, since many callers leave a scan early. */
 const FIRST_PAGE_ENTRIES = 100;

@@ -117,6 +117,15 @@ export class Translator {
     return meaning;
   }
 
+  subscription({ channels, patterns }: wire.Subscribe): Meaning {
+    const meaning = this.#guarded(undefined, () => [
+      this.#parseWords([utf8(patterns ? 'PSUBSCRIBE' : 'SUBSCRIBE'), ...channels]),
+      null,
+    ]);
+    assert(meaning !== null, 'a subscription has a meaning');
+    return meaning;
+  }
+
   #guarded(
     consistency: wire.Consistency | undefined,
     translate: () => readonly [ClientCommand, Meaning['respond']] | null,
@@ -283,7 +292,7 @@ export class Translator {
     if (found !== undefined)
       return invalid(`${found.verb} needs a connection of its own: use the driver's options and methods`);
     if (command.verb === 'task' && command.name.endsWith('subscribe'))
-      return invalid(`${context.used[0].verb} needs a connection of its own: use a Redis client`);
+      return invalid(`${context.used[0].verb} needs a connection of its own: use the driver's subscribe`);
     if (command.verb !== 'ask' || command.waitMs === 0) return command;
     if (command.request.type === 'feed') return invalid("FEED cannot wait here: use the driver's feed");
     if (waitMs > 0) return { ...command, waitMs: Math.min(command.waitMs, waitMs) };

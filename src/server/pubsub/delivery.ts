@@ -163,6 +163,13 @@ export class Delivery {
       for (const [subscriber, since] of subscribers) {
         // Later subscriptions come last. Without this, one that is renewed during a pause would get the message twice.
         if (since > version) break;
+        if (subscriber.sink !== null) {
+          count++;
+          this.counts.delivered++;
+          subscriber.sink(message);
+          yield WRITE_COST + tail.length / BYTES_PER_COST;
+          continue;
+        }
         const { protocol } = subscriber.client;
         const head = heads[protocol] ?? writePushHead(words, protocol);
         heads[protocol] = head;

@@ -15,8 +15,8 @@ import type { Question, Scope } from './question.ts';
 import { Subscriber } from './subscriber.ts';
 import { bytesOfSubscription } from './subscriptions.ts';
 
-const SUBSCRIPTION_BYTES_MAX = 16 * 1024 * 1024;
-const TOO_MANY = errorReply(
+export const SUBSCRIPTION_BYTES_MAX = 16 * 1024 * 1024;
+export const TOO_MANY = errorReply(
   `the subscriptions of a connection take at most ${SUBSCRIPTION_BYTES_MAX} bytes (max subscription bytes)`,
 );
 const PREFIXES = { channel: '', pattern: 'p', shard: 's' };

@@ -1,6 +1,7 @@
 /** One connection's subscriptions, and the messages that wait to be written to it. */
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Connection } from '../../io/network.ts';
+import type { Message } from '../../kv/transactions/messages.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { MemoryHolder } from '../front/client_memory.ts';
 import type { Scope } from './question.ts';
@@ -38,6 +39,8 @@ export class Subscriber {
   };
   /** Set if the connection is a proxy's. It takes each message in place of `push`. */
   outlet: ((message: RelayedMessage | RelayedChange) => void) | null = null;
+  /** Set for a driver's subscription. It takes each message in place of `push`, and bounds what it keeps. */
+  sink: ((message: Message) => void) | null = null;
   /** The proxy has the same subscriptions at another node, where they are counted. */
   isStandby = false;
   /** The memory that the subscriptions are counted as. */

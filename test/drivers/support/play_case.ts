@@ -12,7 +12,13 @@ const POLL_MS = 50;
 const CLEAN_UP_MS = 5000;
 
 /** The arguments that name something in the agent, and the call that ends it. */
-const CLOSERS = { feed: 'feedClose', observer: 'observeClose', lock: 'unlock', client: 'close' } as const;
+const CLOSERS = {
+  feed: 'feedClose',
+  subscription: 'unsubscribe',
+  observer: 'observeClose',
+  lock: 'unlock',
+  client: 'close',
+} as const;
 
 /** Rejects at the first step that goes wrong. `variables.bucket` must be unique to this run. */
 export async function playCase(
@@ -129,7 +135,10 @@ class Player {
 
 function isOpening({ op }: Call, { result, error }: Answer): boolean {
   if (op === 'tryLock') return typeof result === 'number';
-  return error === undefined && ['connect', 'feedOpen', 'observeOpen', 'lock', 'campaign'].includes(`${op}`);
+  return (
+    error === undefined &&
+    ['connect', 'feedOpen', 'subscribe', 'observeOpen', 'lock', 'campaign'].includes(`${op}`)
+  );
 }
 
 function check(step: Step, answer: Answer, variables: Variables): void {

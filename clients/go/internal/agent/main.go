@@ -42,6 +42,9 @@ type request struct {
 	Collection, Call             string
 	Args                         []any
 	IsRead                       bool
+	Subscription                 string
+	Channels                     []string
+	Patterns                     bool
 	Checks, Writes, Steps        []request
 }
 

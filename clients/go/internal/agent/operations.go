@@ -16,7 +16,7 @@ import (
 )
 
 // The objects that the runner has named.
-var clients, feeds, locks, observers sync.Map
+var clients, feeds, locks, observers, subscriptions sync.Map
 
 func named[T any](objects *sync.Map, name string) T {
 	found, _ := objects.Load(name)
@@ -43,6 +43,14 @@ func run(ctx context.Context, r request) (any, error) {
 		}, err
 	case "feedClose":
 		return nil, named[*envelopedb.Feed](&feeds, r.Feed).Close()
+	case "messageNext":
+		message, err := named[*envelopedb.Subscription](&subscriptions, r.Subscription).Next(ctx)
+		if message.Gap {
+			return "gap", nil
+		}
+		return []latin1{latin1(message.Channel), latin1(message.Payload)}, err
+	case "unsubscribe":
+		return nil, named[*envelopedb.Subscription](&subscriptions, r.Subscription).Close()
 	case "isHeld":
 		return named[*envelopedb.Lock](&locks, r.Lock).Held(), nil
 	case "awaitLost":
@@ -148,6 +156,16 @@ func runOn(ctx context.Context, db *envelopedb.Client, r request) (any, error) {
 		}
 		feeds.Store(r.Feed, feed)
 		return feed.Position(), nil
+	case "publish":
+		return db.Publish(ctx, string(r.Name), r.value())
+	case "subscribe":
+		subscribe := db.Subscribe
+		if r.Patterns {
+			subscribe = db.SubscribePatterns
+		}
+		subscription, err := subscribe(ctx, r.Channels...)
+		subscriptions.Store(r.Subscription, subscription)
+		return nil, err
 	case "lock":
 		return r.hold(db.Lock(ctx, string(r.Name), r.ttl()...))
 	case "tryLock":

@@ -371,6 +371,7 @@ type Request struct {
 	//	*Request_CloseSession
 	//	*Request_Relay
 	//	*Request_Listen
+	//	*Request_Subscribe
 	Body          isRequest_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -585,6 +586,15 @@ func (x *Request) GetListen() *Listen {
 	return nil
 }
 
+func (x *Request) GetSubscribe() *Subscribe {
+	if x != nil {
+		if x, ok := x.Body.(*Request_Subscribe); ok {
+			return x.Subscribe
+		}
+	}
+	return nil
+}
+
 type isRequest_Body interface {
 	isRequest_Body()
 }
@@ -653,6 +663,10 @@ type Request_Listen struct {
 	Listen *Listen `protobuf:"bytes,20,opt,name=listen,proto3,oneof"`
 }
 
+type Request_Subscribe struct {
+	Subscribe *Subscribe `protobuf:"bytes,21,opt,name=subscribe,proto3,oneof"`
+}
+
 func (*Request_Operation) isRequest_Body() {}
 
 func (*Request_Transaction) isRequest_Body() {}
@@ -685,6 +699,8 @@ func (*Request_Relay) isRequest_Body() {}
 
 func (*Request_Listen) isRequest_Body() {}
 
+func (*Request_Subscribe) isRequest_Body() {}
+
 // Every frame from a node holds one Response.
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -704,6 +720,7 @@ type Response struct {
 	//	*Response_ShardMap
 	//	*Response_Relayed
 	//	*Response_Published
+	//	*Response_Messages
 	Body          isResponse_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -861,6 +878,15 @@ func (x *Response) GetPublished() *Published {
 	return nil
 }
 
+func (x *Response) GetMessages() *Messages {
+	if x != nil {
+		if x, ok := x.Body.(*Response_Messages); ok {
+			return x.Messages
+		}
+	}
+	return nil
+}
+
 type isResponse_Body interface {
 	isResponse_Body()
 }
@@ -917,6 +943,11 @@ type Response_Published struct {
 	Published *Published `protobuf:"bytes,13,opt,name=published,proto3,oneof"`
 }
 
+type Response_Messages struct {
+	// Answers Subscribe.
+	Messages *Messages `protobuf:"bytes,14,opt,name=messages,proto3,oneof"`
+}
+
 func (*Response_Result) isResponse_Body() {}
 
 func (*Response_Error) isResponse_Body() {}
@@ -941,6 +972,8 @@ func (*Response_Relayed) isResponse_Body() {}
 
 func (*Response_Published) isResponse_Body() {}
 
+func (*Response_Messages) isResponse_Body() {}
+
 // The first request. The client sends nothing else until it is answered.
 type Hello struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -948,7 +981,8 @@ type Hello struct {
 	Version uint32 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"`
 	// The optional features that the client wants: "shard-map", for maps pushed when they change, and "relay", for Relay
 	// and Listen. With "relay" the client's certificate names no user. "collections" only asks whether the node knows
-	// Revision, Edit and `Command.wait_ms`: one that does not refuses them with INVALID.
+	// Revision, Edit and `Command.wait_ms`: one that does not refuses them with INVALID. "subscriptions" asks the same
+	// of Subscribe, which it refuses with PROTOCOL.
 	Features []string `protobuf:"bytes,2,rep,name=features,proto3" json:"features,omitempty"`
 	// Empty for the user `default`.
 	User string `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
@@ -3562,6 +3596,157 @@ func (x *Change) GetCollection() string {
 	return ""
 }
 
+// Streams the messages that are published from now on. The first response, and no other, is empty. If the node may have
+// missed a message, or too many wait for credit, the stream ends with a retryable error.
+type Subscribe struct {
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Channels [][]byte               `protobuf:"bytes,1,rep,name=channels,proto3" json:"channels,omitempty"`
+	// The channels are glob patterns.
+	Patterns      bool `protobuf:"varint,2,opt,name=patterns,proto3" json:"patterns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Subscribe) Reset() {
+	*x = Subscribe{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Subscribe) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Subscribe) ProtoMessage() {}
+
+func (x *Subscribe) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Subscribe.ProtoReflect.Descriptor instead.
+func (*Subscribe) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *Subscribe) GetChannels() [][]byte {
+	if x != nil {
+		return x.Channels
+	}
+	return nil
+}
+
+func (x *Subscribe) GetPatterns() bool {
+	if x != nil {
+		return x.Patterns
+	}
+	return false
+}
+
+type Messages struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Messages      []*ChannelMessage      `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Messages) Reset() {
+	*x = Messages{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Messages) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Messages) ProtoMessage() {}
+
+func (x *Messages) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Messages.ProtoReflect.Descriptor instead.
+func (*Messages) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *Messages) GetMessages() []*ChannelMessage {
+	if x != nil {
+		return x.Messages
+	}
+	return nil
+}
+
+type ChannelMessage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Channel       []byte                 `protobuf:"bytes,1,opt,name=channel,proto3" json:"channel,omitempty"`
+	Payload       []byte                 `protobuf:"bytes,2,opt,name=payload,proto3" json:"payload,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChannelMessage) Reset() {
+	*x = ChannelMessage{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChannelMessage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChannelMessage) ProtoMessage() {}
+
+func (x *ChannelMessage) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChannelMessage.ProtoReflect.Descriptor instead.
+func (*ChannelMessage) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *ChannelMessage) GetChannel() []byte {
+	if x != nil {
+		return x.Channel
+	}
+	return nil
+}
+
+func (x *ChannelMessage) GetPayload() []byte {
+	if x != nil {
+		return x.Payload
+	}
+	return nil
+}
+
 type VectorSearch struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -3585,7 +3770,7 @@ type VectorSearch struct {
 
 func (x *VectorSearch) Reset() {
 	*x = VectorSearch{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +3782,7 @@ func (x *VectorSearch) String() string {
 func (*VectorSearch) ProtoMessage() {}
 
 func (x *VectorSearch) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[43]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +3795,7 @@ func (x *VectorSearch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VectorSearch.ProtoReflect.Descriptor instead.
 func (*VectorSearch) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{43}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *VectorSearch) GetBucket() string {
@@ -3708,7 +3893,7 @@ type Hits struct {
 
 func (x *Hits) Reset() {
 	*x = Hits{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3720,7 +3905,7 @@ func (x *Hits) String() string {
 func (*Hits) ProtoMessage() {}
 
 func (x *Hits) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[44]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3733,7 +3918,7 @@ func (x *Hits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hits.ProtoReflect.Descriptor instead.
 func (*Hits) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{44}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Hits) GetHits() []*Hit {
@@ -3756,7 +3941,7 @@ type Hit struct {
 
 func (x *Hit) Reset() {
 	*x = Hit{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3768,7 +3953,7 @@ func (x *Hit) String() string {
 func (*Hit) ProtoMessage() {}
 
 func (x *Hit) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[45]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3781,7 +3966,7 @@ func (x *Hit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hit.ProtoReflect.Descriptor instead.
 func (*Hit) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{45}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Hit) GetName() []byte {
@@ -3818,7 +4003,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3830,7 +4015,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[46]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3843,7 +4028,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{46}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Command) GetBucket() string {
@@ -3887,7 +4072,7 @@ type Value struct {
 
 func (x *Value) Reset() {
 	*x = Value{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3899,7 +4084,7 @@ func (x *Value) String() string {
 func (*Value) ProtoMessage() {}
 
 func (x *Value) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[47]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3912,7 +4097,7 @@ func (x *Value) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Value.ProtoReflect.Descriptor instead.
 func (*Value) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{47}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Value) GetKind() isValue_Kind {
@@ -4058,7 +4243,7 @@ type Values struct {
 
 func (x *Values) Reset() {
 	*x = Values{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4070,7 +4255,7 @@ func (x *Values) String() string {
 func (*Values) ProtoMessage() {}
 
 func (x *Values) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[48]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4083,7 +4268,7 @@ func (x *Values) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Values.ProtoReflect.Descriptor instead.
 func (*Values) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{48}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Values) GetItems() []*Value {
@@ -4119,7 +4304,7 @@ type Relay struct {
 
 func (x *Relay) Reset() {
 	*x = Relay{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4131,7 +4316,7 @@ func (x *Relay) String() string {
 func (*Relay) ProtoMessage() {}
 
 func (x *Relay) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[49]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4144,7 +4329,7 @@ func (x *Relay) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relay.ProtoReflect.Descriptor instead.
 func (*Relay) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{49}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Relay) GetBucket() string {
@@ -4225,7 +4410,7 @@ type Relayed struct {
 
 func (x *Relayed) Reset() {
 	*x = Relayed{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4237,7 +4422,7 @@ func (x *Relayed) String() string {
 func (*Relayed) ProtoMessage() {}
 
 func (x *Relayed) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[50]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4250,7 +4435,7 @@ func (x *Relayed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Relayed.ProtoReflect.Descriptor instead.
 func (*Relayed) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{50}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Relayed) GetReplies() [][]byte {
@@ -4301,7 +4486,7 @@ type Watched struct {
 
 func (x *Watched) Reset() {
 	*x = Watched{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4313,7 +4498,7 @@ func (x *Watched) String() string {
 func (*Watched) ProtoMessage() {}
 
 func (x *Watched) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[51]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4326,7 +4511,7 @@ func (x *Watched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watched.ProtoReflect.Descriptor instead.
 func (*Watched) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{51}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Watched) GetBucket() string {
@@ -4369,7 +4554,7 @@ type Listen struct {
 
 func (x *Listen) Reset() {
 	*x = Listen{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[52]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4381,7 +4566,7 @@ func (x *Listen) String() string {
 func (*Listen) ProtoMessage() {}
 
 func (x *Listen) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[52]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4394,7 +4579,7 @@ func (x *Listen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listen.ProtoReflect.Descriptor instead.
 func (*Listen) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{52}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Listen) GetStandby() bool {
@@ -4419,7 +4604,7 @@ type Published struct {
 
 func (x *Published) Reset() {
 	*x = Published{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[53]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4431,7 +4616,7 @@ func (x *Published) String() string {
 func (*Published) ProtoMessage() {}
 
 func (x *Published) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[53]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4444,7 +4629,7 @@ func (x *Published) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Published.ProtoReflect.Descriptor instead.
 func (*Published) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{53}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Published) GetId() string {
@@ -4479,7 +4664,7 @@ var File_envelopedb_v1_envelopedb_proto protoreflect.FileDescriptor
 
 const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\n" +
-	"\x1eenvelopedb/v1/envelopedb.proto\x12\renvelopedb.v1\"\x84\b\n" +
+	"\x1eenvelopedb/v1/envelopedb.proto\x12\renvelopedb.v1\"\xbe\b\n" +
 	"\aRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12\x1d\n" +
 	"\n" +
@@ -4502,8 +4687,9 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\fopen_session\x18\x11 \x01(\v2\x1a.envelopedb.v1.OpenSessionH\x00R\vopenSession\x12B\n" +
 	"\rclose_session\x18\x12 \x01(\v2\x1b.envelopedb.v1.CloseSessionH\x00R\fcloseSession\x12,\n" +
 	"\x05relay\x18\x13 \x01(\v2\x14.envelopedb.v1.RelayH\x00R\x05relay\x12/\n" +
-	"\x06listen\x18\x14 \x01(\v2\x15.envelopedb.v1.ListenH\x00R\x06listenB\x06\n" +
-	"\x04body\"\x84\x05\n" +
+	"\x06listen\x18\x14 \x01(\v2\x15.envelopedb.v1.ListenH\x00R\x06listen\x128\n" +
+	"\tsubscribe\x18\x15 \x01(\v2\x18.envelopedb.v1.SubscribeH\x00R\tsubscribeB\x06\n" +
+	"\x04body\"\xbb\x05\n" +
 	"\bResponse\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\rR\x02id\x12/\n" +
 	"\x06result\x18\x02 \x01(\v2\x15.envelopedb.v1.ResultH\x00R\x06result\x12,\n" +
@@ -4518,7 +4704,8 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	" \x01(\v2\x16.envelopedb.v1.WelcomeH\x00R\awelcome\x126\n" +
 	"\tshard_map\x18\v \x01(\v2\x17.envelopedb.v1.ShardMapH\x00R\bshardMap\x122\n" +
 	"\arelayed\x18\f \x01(\v2\x16.envelopedb.v1.RelayedH\x00R\arelayed\x128\n" +
-	"\tpublished\x18\r \x01(\v2\x18.envelopedb.v1.PublishedH\x00R\tpublishedB\x06\n" +
+	"\tpublished\x18\r \x01(\v2\x18.envelopedb.v1.PublishedH\x00R\tpublished\x125\n" +
+	"\bmessages\x18\x0e \x01(\v2\x17.envelopedb.v1.MessagesH\x00R\bmessagesB\x06\n" +
 	"\x04body\"\xec\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
@@ -4695,7 +4882,15 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\brevision\x18\x04 \x01(\x04R\brevision\x12\x1e\n" +
 	"\n" +
 	"collection\x18\x05 \x01(\tR\n" +
-	"collection\"\xd0\x01\n" +
+	"collection\"C\n" +
+	"\tSubscribe\x12\x1a\n" +
+	"\bchannels\x18\x01 \x03(\fR\bchannels\x12\x1a\n" +
+	"\bpatterns\x18\x02 \x01(\bR\bpatterns\"E\n" +
+	"\bMessages\x129\n" +
+	"\bmessages\x18\x01 \x03(\v2\x1d.envelopedb.v1.ChannelMessageR\bmessages\"D\n" +
+	"\x0eChannelMessage\x12\x18\n" +
+	"\achannel\x18\x01 \x01(\fR\achannel\x12\x18\n" +
+	"\apayload\x18\x02 \x01(\fR\apayload\"\xd0\x01\n" +
 	"\fVectorSearch\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x12\n" +
 	"\x03key\x18\x02 \x01(\fH\x00R\x03key\x12\x16\n" +
@@ -4811,7 +5006,7 @@ func file_envelopedb_v1_envelopedb_proto_rawDescGZIP() []byte {
 }
 
 var file_envelopedb_v1_envelopedb_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_envelopedb_v1_envelopedb_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_envelopedb_v1_envelopedb_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
 var file_envelopedb_v1_envelopedb_proto_goTypes = []any{
 	(ErrorCode)(0),            // 0: envelopedb.v1.ErrorCode
 	(ReadLevel)(0),            // 1: envelopedb.v1.ReadLevel
@@ -4861,17 +5056,20 @@ var file_envelopedb_v1_envelopedb_proto_goTypes = []any{
 	(*Feed)(nil),              // 45: envelopedb.v1.Feed
 	(*Changes)(nil),           // 46: envelopedb.v1.Changes
 	(*Change)(nil),            // 47: envelopedb.v1.Change
-	(*VectorSearch)(nil),      // 48: envelopedb.v1.VectorSearch
-	(*Hits)(nil),              // 49: envelopedb.v1.Hits
-	(*Hit)(nil),               // 50: envelopedb.v1.Hit
-	(*Command)(nil),           // 51: envelopedb.v1.Command
-	(*Value)(nil),             // 52: envelopedb.v1.Value
-	(*Values)(nil),            // 53: envelopedb.v1.Values
-	(*Relay)(nil),             // 54: envelopedb.v1.Relay
-	(*Relayed)(nil),           // 55: envelopedb.v1.Relayed
-	(*Watched)(nil),           // 56: envelopedb.v1.Watched
-	(*Listen)(nil),            // 57: envelopedb.v1.Listen
-	(*Published)(nil),         // 58: envelopedb.v1.Published
+	(*Subscribe)(nil),         // 48: envelopedb.v1.Subscribe
+	(*Messages)(nil),          // 49: envelopedb.v1.Messages
+	(*ChannelMessage)(nil),    // 50: envelopedb.v1.ChannelMessage
+	(*VectorSearch)(nil),      // 51: envelopedb.v1.VectorSearch
+	(*Hits)(nil),              // 52: envelopedb.v1.Hits
+	(*Hit)(nil),               // 53: envelopedb.v1.Hit
+	(*Command)(nil),           // 54: envelopedb.v1.Command
+	(*Value)(nil),             // 55: envelopedb.v1.Value
+	(*Values)(nil),            // 56: envelopedb.v1.Values
+	(*Relay)(nil),             // 57: envelopedb.v1.Relay
+	(*Relayed)(nil),           // 58: envelopedb.v1.Relayed
+	(*Watched)(nil),           // 59: envelopedb.v1.Watched
+	(*Listen)(nil),            // 60: envelopedb.v1.Listen
+	(*Published)(nil),         // 61: envelopedb.v1.Published
 }
 var file_envelopedb_v1_envelopedb_proto_depIdxs = []int32{
 	19, // 0: envelopedb.v1.Request.once:type_name -> envelopedb.v1.Once
@@ -4882,68 +5080,71 @@ var file_envelopedb_v1_envelopedb_proto_depIdxs = []int32{
 	38, // 5: envelopedb.v1.Request.await_change:type_name -> envelopedb.v1.AwaitChange
 	42, // 6: envelopedb.v1.Request.scan:type_name -> envelopedb.v1.Scan
 	45, // 7: envelopedb.v1.Request.feed:type_name -> envelopedb.v1.Feed
-	48, // 8: envelopedb.v1.Request.vector_search:type_name -> envelopedb.v1.VectorSearch
-	51, // 9: envelopedb.v1.Request.command:type_name -> envelopedb.v1.Command
+	51, // 8: envelopedb.v1.Request.vector_search:type_name -> envelopedb.v1.VectorSearch
+	54, // 9: envelopedb.v1.Request.command:type_name -> envelopedb.v1.Command
 	15, // 10: envelopedb.v1.Request.credit:type_name -> envelopedb.v1.Credit
 	14, // 11: envelopedb.v1.Request.cancel:type_name -> envelopedb.v1.Cancel
 	12, // 12: envelopedb.v1.Request.ping:type_name -> envelopedb.v1.Ping
 	7,  // 13: envelopedb.v1.Request.hello:type_name -> envelopedb.v1.Hello
 	17, // 14: envelopedb.v1.Request.open_session:type_name -> envelopedb.v1.OpenSession
 	18, // 15: envelopedb.v1.Request.close_session:type_name -> envelopedb.v1.CloseSession
-	54, // 16: envelopedb.v1.Request.relay:type_name -> envelopedb.v1.Relay
-	57, // 17: envelopedb.v1.Request.listen:type_name -> envelopedb.v1.Listen
-	22, // 18: envelopedb.v1.Response.result:type_name -> envelopedb.v1.Result
-	16, // 19: envelopedb.v1.Response.error:type_name -> envelopedb.v1.Error
-	41, // 20: envelopedb.v1.Response.transaction:type_name -> envelopedb.v1.TransactionResult
-	43, // 21: envelopedb.v1.Response.page:type_name -> envelopedb.v1.Page
-	46, // 22: envelopedb.v1.Response.changes:type_name -> envelopedb.v1.Changes
-	49, // 23: envelopedb.v1.Response.hits:type_name -> envelopedb.v1.Hits
-	52, // 24: envelopedb.v1.Response.reply:type_name -> envelopedb.v1.Value
-	13, // 25: envelopedb.v1.Response.pong:type_name -> envelopedb.v1.Pong
-	8,  // 26: envelopedb.v1.Response.welcome:type_name -> envelopedb.v1.Welcome
-	9,  // 27: envelopedb.v1.Response.shard_map:type_name -> envelopedb.v1.ShardMap
-	55, // 28: envelopedb.v1.Response.relayed:type_name -> envelopedb.v1.Relayed
-	58, // 29: envelopedb.v1.Response.published:type_name -> envelopedb.v1.Published
-	9,  // 30: envelopedb.v1.Welcome.shard_map:type_name -> envelopedb.v1.ShardMap
-	10, // 31: envelopedb.v1.ShardMap.nodes:type_name -> envelopedb.v1.Node
-	11, // 32: envelopedb.v1.ShardMap.shards:type_name -> envelopedb.v1.Shard
-	0,  // 33: envelopedb.v1.Error.code:type_name -> envelopedb.v1.ErrorCode
-	1,  // 34: envelopedb.v1.Consistency.level:type_name -> envelopedb.v1.ReadLevel
-	23, // 35: envelopedb.v1.Operation.get:type_name -> envelopedb.v1.Get
-	27, // 36: envelopedb.v1.Operation.put:type_name -> envelopedb.v1.Put
-	28, // 37: envelopedb.v1.Operation.delete:type_name -> envelopedb.v1.Delete
-	29, // 38: envelopedb.v1.Operation.increment:type_name -> envelopedb.v1.Increment
-	30, // 39: envelopedb.v1.Operation.expire:type_name -> envelopedb.v1.Expire
-	31, // 40: envelopedb.v1.Operation.time_to_live:type_name -> envelopedb.v1.TimeToLive
-	32, // 41: envelopedb.v1.Operation.json_get:type_name -> envelopedb.v1.JsonGet
-	33, // 42: envelopedb.v1.Operation.json_set:type_name -> envelopedb.v1.JsonSet
-	34, // 43: envelopedb.v1.Operation.json_delete:type_name -> envelopedb.v1.JsonDelete
-	35, // 44: envelopedb.v1.Operation.vector_add:type_name -> envelopedb.v1.VectorAdd
-	36, // 45: envelopedb.v1.Operation.vector_remove:type_name -> envelopedb.v1.VectorRemove
-	24, // 46: envelopedb.v1.Operation.exists:type_name -> envelopedb.v1.Exists
-	25, // 47: envelopedb.v1.Operation.revision:type_name -> envelopedb.v1.Revision
-	26, // 48: envelopedb.v1.Operation.edit:type_name -> envelopedb.v1.Edit
-	40, // 49: envelopedb.v1.Transaction.guards:type_name -> envelopedb.v1.Guard
-	21, // 50: envelopedb.v1.Transaction.success:type_name -> envelopedb.v1.Operation
-	21, // 51: envelopedb.v1.Transaction.failure:type_name -> envelopedb.v1.Operation
-	2,  // 52: envelopedb.v1.Guard.comparison:type_name -> envelopedb.v1.Comparison
-	22, // 53: envelopedb.v1.TransactionResult.results:type_name -> envelopedb.v1.Result
-	44, // 54: envelopedb.v1.Page.entries:type_name -> envelopedb.v1.Entry
-	47, // 55: envelopedb.v1.Changes.changes:type_name -> envelopedb.v1.Change
-	3,  // 56: envelopedb.v1.Change.type:type_name -> envelopedb.v1.ChangeType
-	50, // 57: envelopedb.v1.Hits.hits:type_name -> envelopedb.v1.Hit
-	53, // 58: envelopedb.v1.Value.list:type_name -> envelopedb.v1.Values
-	53, // 59: envelopedb.v1.Value.map:type_name -> envelopedb.v1.Values
-	16, // 60: envelopedb.v1.Value.error:type_name -> envelopedb.v1.Error
-	52, // 61: envelopedb.v1.Values.items:type_name -> envelopedb.v1.Value
-	56, // 62: envelopedb.v1.Relay.watched:type_name -> envelopedb.v1.Watched
-	4,  // 63: envelopedb.v1.Relayed.status:type_name -> envelopedb.v1.RelayStatus
-	56, // 64: envelopedb.v1.Relayed.watched:type_name -> envelopedb.v1.Watched
-	65, // [65:65] is the sub-list for method output_type
-	65, // [65:65] is the sub-list for method input_type
-	65, // [65:65] is the sub-list for extension type_name
-	65, // [65:65] is the sub-list for extension extendee
-	0,  // [0:65] is the sub-list for field type_name
+	57, // 16: envelopedb.v1.Request.relay:type_name -> envelopedb.v1.Relay
+	60, // 17: envelopedb.v1.Request.listen:type_name -> envelopedb.v1.Listen
+	48, // 18: envelopedb.v1.Request.subscribe:type_name -> envelopedb.v1.Subscribe
+	22, // 19: envelopedb.v1.Response.result:type_name -> envelopedb.v1.Result
+	16, // 20: envelopedb.v1.Response.error:type_name -> envelopedb.v1.Error
+	41, // 21: envelopedb.v1.Response.transaction:type_name -> envelopedb.v1.TransactionResult
+	43, // 22: envelopedb.v1.Response.page:type_name -> envelopedb.v1.Page
+	46, // 23: envelopedb.v1.Response.changes:type_name -> envelopedb.v1.Changes
+	52, // 24: envelopedb.v1.Response.hits:type_name -> envelopedb.v1.Hits
+	55, // 25: envelopedb.v1.Response.reply:type_name -> envelopedb.v1.Value
+	13, // 26: envelopedb.v1.Response.pong:type_name -> envelopedb.v1.Pong
+	8,  // 27: envelopedb.v1.Response.welcome:type_name -> envelopedb.v1.Welcome
+	9,  // 28: envelopedb.v1.Response.shard_map:type_name -> envelopedb.v1.ShardMap
+	58, // 29: envelopedb.v1.Response.relayed:type_name -> envelopedb.v1.Relayed
+	61, // 30: envelopedb.v1.Response.published:type_name -> envelopedb.v1.Published
+	49, // 31: envelopedb.v1.Response.messages:type_name -> envelopedb.v1.Messages
+	9,  // 32: envelopedb.v1.Welcome.shard_map:type_name -> envelopedb.v1.ShardMap
+	10, // 33: envelopedb.v1.ShardMap.nodes:type_name -> envelopedb.v1.Node
+	11, // 34: envelopedb.v1.ShardMap.shards:type_name -> envelopedb.v1.Shard
+	0,  // 35: envelopedb.v1.Error.code:type_name -> envelopedb.v1.ErrorCode
+	1,  // 36: envelopedb.v1.Consistency.level:type_name -> envelopedb.v1.ReadLevel
+	23, // 37: envelopedb.v1.Operation.get:type_name -> envelopedb.v1.Get
+	27, // 38: envelopedb.v1.Operation.put:type_name -> envelopedb.v1.Put
+	28, // 39: envelopedb.v1.Operation.delete:type_name -> envelopedb.v1.Delete
+	29, // 40: envelopedb.v1.Operation.increment:type_name -> envelopedb.v1.Increment
+	30, // 41: envelopedb.v1.Operation.expire:type_name -> envelopedb.v1.Expire
+	31, // 42: envelopedb.v1.Operation.time_to_live:type_name -> envelopedb.v1.TimeToLive
+	32, // 43: envelopedb.v1.Operation.json_get:type_name -> envelopedb.v1.JsonGet
+	33, // 44: envelopedb.v1.Operation.json_set:type_name -> envelopedb.v1.JsonSet
+	34, // 45: envelopedb.v1.Operation.json_delete:type_name -> envelopedb.v1.JsonDelete
+	35, // 46: envelopedb.v1.Operation.vector_add:type_name -> envelopedb.v1.VectorAdd
+	36, // 47: envelopedb.v1.Operation.vector_remove:type_name -> envelopedb.v1.VectorRemove
+	24, // 48: envelopedb.v1.Operation.exists:type_name -> envelopedb.v1.Exists
+	25, // 49: envelopedb.v1.Operation.revision:type_name -> envelopedb.v1.Revision
+	26, // 50: envelopedb.v1.Operation.edit:type_name -> envelopedb.v1.Edit
+	40, // 51: envelopedb.v1.Transaction.guards:type_name -> envelopedb.v1.Guard
+	21, // 52: envelopedb.v1.Transaction.success:type_name -> envelopedb.v1.Operation
+	21, // 53: envelopedb.v1.Transaction.failure:type_name -> envelopedb.v1.Operation
+	2,  // 54: envelopedb.v1.Guard.comparison:type_name -> envelopedb.v1.Comparison
+	22, // 55: envelopedb.v1.TransactionResult.results:type_name -> envelopedb.v1.Result
+	44, // 56: envelopedb.v1.Page.entries:type_name -> envelopedb.v1.Entry
+	47, // 57: envelopedb.v1.Changes.changes:type_name -> envelopedb.v1.Change
+	3,  // 58: envelopedb.v1.Change.type:type_name -> envelopedb.v1.ChangeType
+	50, // 59: envelopedb.v1.Messages.messages:type_name -> envelopedb.v1.ChannelMessage
+	53, // 60: envelopedb.v1.Hits.hits:type_name -> envelopedb.v1.Hit
+	56, // 61: envelopedb.v1.Value.list:type_name -> envelopedb.v1.Values
+	56, // 62: envelopedb.v1.Value.map:type_name -> envelopedb.v1.Values
+	16, // 63: envelopedb.v1.Value.error:type_name -> envelopedb.v1.Error
+	55, // 64: envelopedb.v1.Values.items:type_name -> envelopedb.v1.Value
+	59, // 65: envelopedb.v1.Relay.watched:type_name -> envelopedb.v1.Watched
+	4,  // 66: envelopedb.v1.Relayed.status:type_name -> envelopedb.v1.RelayStatus
+	59, // 67: envelopedb.v1.Relayed.watched:type_name -> envelopedb.v1.Watched
+	68, // [68:68] is the sub-list for method output_type
+	68, // [68:68] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_envelopedb_v1_envelopedb_proto_init() }
@@ -4968,6 +5169,7 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 		(*Request_CloseSession)(nil),
 		(*Request_Relay)(nil),
 		(*Request_Listen)(nil),
+		(*Request_Subscribe)(nil),
 	}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[1].OneofWrappers = []any{
 		(*Response_Result)(nil),
@@ -4982,6 +5184,7 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 		(*Response_ShardMap)(nil),
 		(*Response_Relayed)(nil),
 		(*Response_Published)(nil),
+		(*Response_Messages)(nil),
 	}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[2].OneofWrappers = []any{}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[16].OneofWrappers = []any{
@@ -5012,11 +5215,11 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 	file_envelopedb_v1_envelopedb_proto_msgTypes[37].OneofWrappers = []any{}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[38].OneofWrappers = []any{}
 	file_envelopedb_v1_envelopedb_proto_msgTypes[39].OneofWrappers = []any{}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[43].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[46].OneofWrappers = []any{
 		(*VectorSearch_Key)(nil),
 		(*VectorSearch_Index)(nil),
 	}
-	file_envelopedb_v1_envelopedb_proto_msgTypes[47].OneofWrappers = []any{
+	file_envelopedb_v1_envelopedb_proto_msgTypes[50].OneofWrappers = []any{
 		(*Value_Data)(nil),
 		(*Value_Text)(nil),
 		(*Value_Integer)(nil),
@@ -5032,7 +5235,7 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_envelopedb_v1_envelopedb_proto_rawDesc), len(file_envelopedb_v1_envelopedb_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   54,
+			NumMessages:   57,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -17,8 +17,8 @@ from ._collections import (
 from ._errors import Error, InvalidError, LockLostError, TimedOutError
 from ._lock import AsyncLock, AsyncObserver
 from ._replies import Page, Scored, StreamEntry
-from ._streams import AsyncFeed, AsyncScan
-from ._sync import Bucket, Client, Feed, JsonBucket, Lock, Observer, Scan, Transaction, connect
+from ._streams import AsyncFeed, AsyncScan, AsyncSubscription
+from ._sync import Bucket, Client, Feed, JsonBucket, Lock, Observer, Scan, Subscription, Transaction, connect
 from ._sync_collections import (
     Hash,
     HashInTransaction,
@@ -32,7 +32,7 @@ from ._sync_collections import (
     StreamInTransaction,
 )
 from ._transaction import AsyncTransaction
-from ._values import Change, Check, Consistency, Data, Delete, Duration, Entry, Hit, Put, Stale
+from ._values import Change, Check, Consistency, Data, Delete, Duration, Entry, Hit, Message, Put, Stale
 from ._version import __version__
 
 __all__ = [
@@ -53,6 +53,7 @@ __all__ = [
     "AsyncSortedSetInTransaction",
     "AsyncStream",
     "AsyncStreamInTransaction",
+    "AsyncSubscription",
     "AsyncTransaction",
     "Bucket",
     "Change",
@@ -74,6 +75,7 @@ __all__ = [
     "ListInTransaction",
     "Lock",
     "LockLostError",
+    "Message",
     "Observer",
     "Page",
     "Put",
@@ -87,6 +89,7 @@ __all__ = [
     "Stream",
     "StreamEntry",
     "StreamInTransaction",
+    "Subscription",
     "TimedOutError",
     "Transaction",
     "__version__",

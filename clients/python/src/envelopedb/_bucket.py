@@ -11,7 +11,7 @@ from ._errors import error_of
 from ._lock import AsyncLock, AsyncObserver
 from ._resource import Opening
 from ._runtime import Runtime
-from ._streams import AsyncFeed, AsyncScan, open_feed
+from ._streams import AsyncFeed, AsyncScan, AsyncSubscription, open_stream
 from ._transaction import AsyncTransaction, commit, transact
 from ._values import (
     UINT32_MAX,
@@ -273,7 +273,18 @@ class AsyncBucket(AsyncCollections):
     ) -> Opening[AsyncFeed]:
         """Follows the changes of the keys with the prefix, from now or from an earlier position."""
         request = pb.Request(feed=pb.Feed(bucket=self.name, prefix=to_bytes(prefix), position=position))
-        return Opening(open_feed(self._runtime, request, timeout))
+        return Opening(open_stream(AsyncFeed, self._runtime, request, timeout))
+
+    async def publish(self, channel: Data, payload: Data, *, timeout: float | None = None) -> int:
+        """Sends a message to the channel's subscribers, and returns their number. Buckets share channels."""
+        return int(await self.command("PUBLISH", channel, payload, timeout=timeout))
+
+    def subscribe(
+        self, *channels: Data, patterns: bool = False, timeout: float | None = None
+    ) -> Opening[AsyncSubscription]:
+        """Follows the messages of these channels, or of those that match these glob patterns."""
+        request = pb.Request(subscribe=pb.Subscribe(channels=map(to_bytes, channels), patterns=patterns))
+        return Opening(open_stream(AsyncSubscription, self._runtime, request, timeout))
 
     def lock(self, name: Data, *, ttl: Duration = 10, timeout: float | None = None) -> Opening[AsyncLock]:
         """Waits for a lock, by default without limit. If its holder dies, it is free after `ttl`."""

@@ -1,4 +1,4 @@
-"""Scans and feeds.
+"""Scans, feeds and subscriptions.
 
 A stream is a call that the engine keeps alive. Each response moves its request forward, so a retry goes
 on after the last one received. A cursor is the caller's end: it takes the responses and gives credit.
@@ -14,7 +14,7 @@ from ._engine import Call, Engine, Until, Wait, wake
 from ._errors import TimedOutError, decode_error, error_of
 from ._resource import Resource
 from ._runtime import Host, Runtime, deadline_after
-from ._values import Change
+from ._values import Change, Message
 from .v1 import envelopedb_pb2 as pb
 
 T = TypeVar("T")
@@ -95,6 +95,7 @@ class _Cursor(Resource, Generic[T]):
         self._stream = stream
         self._items: deque[T] = deque()
         self._is_closed = False
+        self._has_started = False
         host.soon(host.engine.begin, stream)
 
     async def close(self) -> None:
@@ -113,13 +114,14 @@ class _Cursor(Resource, Generic[T]):
         """Unpacks a response, or waits for one. Returns False at the end."""
         stream, host = self._stream, self._host
         if host.is_inherited:
-            raise error_of("CLOSED", "a scan or feed does not pass to a child process")
+            raise error_of("CLOSED", "a stream does not pass to a child process")
         was_done = stream.is_done  # Read first: no response arrives after the end.
         if self._is_closed:
             return False
         if stream.responses:
             response, connection = stream.responses.popleft()
             self._unpack(response)
+            self._has_started = True
             host.soon(connection.credit, response.id)
         elif not was_done:
             try:
@@ -163,7 +165,6 @@ class AsyncFeed(_Cursor[Change]):
     def __init__(self, runtime: Runtime, request: pb.Request) -> None:
         self._received = request.feed.position  # The position after the unpacked changes.
         self._consumed = self._received
-        self._has_started = False
         host = runtime.host()
         super().__init__(runtime, host, _FeedStream(host.engine, request, "changes"))
 
@@ -208,17 +209,54 @@ class AsyncFeed(_Cursor[Change]):
             )
         if not self._items:
             self._consumed = self._received
-        self._has_started = True
 
 
-async def open_feed(runtime: Runtime, request: pb.Request, timeout: float | None) -> AsyncFeed:
-    """Returns once the feed runs, so that it reports every later write."""
+class AsyncSubscription(_Cursor[Message]):
+    """Iterates over messages until it is closed. After a node has failed, it goes on and reports a gap."""
+
+    def __init__(self, runtime: Runtime, request: pb.Request) -> None:
+        host = runtime.host()
+        super().__init__(runtime, host, _Stream(host.engine, request, "messages"))
+
+    async def next(self, timeout: float | None = None) -> Message:
+        """Waits for a message, by default without limit. The subscription stays usable after a timeout."""
+        if not await self._fill(inf if timeout is None else deadline_after(timeout)):
+            raise error_of("CLOSED", "the subscription is closed")
+        return self._items.popleft()
+
+    def __aiter__(self) -> "AsyncSubscription":
+        return self
+
+    async def __anext__(self) -> Message:
+        if not await self._fill(inf):
+            raise StopAsyncIteration
+        return self._items.popleft()
+
+    async def _fill(self, deadline: float) -> bool:
+        while self._is_closed or not self._items:
+            if not await self._advance(deadline):
+                return False
+        return True
+
+    def _unpack(self, response: pb.Response) -> None:
+        messages = response.messages.messages
+        self._items.extend(Message("message", one.channel, one.payload) for one in messages)
+        # Only the first response of an attempt is empty.
+        if not messages and self._has_started:
+            self._items.append(Message("gap"))
+
+
+C = TypeVar("C", AsyncFeed, AsyncSubscription)
+
+
+async def open_stream(kind: type[C], runtime: Runtime, request: pb.Request, timeout: float | None) -> C:
+    """Returns once the stream runs, so that it reports all that happens later."""
     deadline = runtime.deadline(timeout)
-    feed = AsyncFeed(runtime, request)
+    cursor = kind(runtime, request)
     try:
-        while not feed._has_started:
-            await feed._advance(deadline)
+        while not cursor._has_started:
+            await cursor._advance(deadline)
     except BaseException:
-        await feed.close()
+        await cursor.close()
         raise
-    return feed
+    return cursor

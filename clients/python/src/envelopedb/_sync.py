@@ -10,10 +10,10 @@ from ._facade import _blocking, _Facade, _run, _wrapping
 from ._lock import AsyncLock, AsyncObserver
 from ._resource import Resource
 from ._runtime import ThreadHost
-from ._streams import AsyncFeed, AsyncScan
+from ._streams import AsyncFeed, AsyncScan, AsyncSubscription
 from ._sync_collections import Collections, CollectionsInTransaction
 from ._transaction import AsyncTransaction
-from ._values import Change, Consistency, Data, Duration, Entry
+from ._values import Change, Consistency, Data, Duration, Entry, Message
 
 R_co = TypeVar("R_co", bound=Resource, covariant=True)
 S = TypeVar("S")
@@ -63,6 +63,18 @@ class Feed(_Closing[AsyncFeed]):
         return self
 
     def __next__(self) -> Change:
+        return _next(self._inner.__anext__())
+
+
+class Subscription(_Closing[AsyncSubscription]):
+    """Iterates over messages until it is closed, which another thread may do."""
+
+    next = _blocking(AsyncSubscription.next)
+
+    def __iter__(self) -> "Subscription":
+        return self
+
+    def __next__(self) -> Message:
         return _next(self._inner.__anext__())
 
 
@@ -133,6 +145,8 @@ class Bucket(_Facade[AsyncBucket], Collections):
     scan = _wrapping(AsyncBucket.scan, lambda scan: Scan(scan))
     keys = _wrapping(AsyncBucket.keys, lambda scan: Scan(scan))
     feed = _wrapping(AsyncBucket.feed, lambda opening: Feed(_run(opening)))
+    publish = _blocking(AsyncBucket.publish)
+    subscribe = _wrapping(AsyncBucket.subscribe, lambda opening: Subscription(_run(opening)))
     lock = _wrapping(AsyncBucket.lock, lambda opening: Lock(_run(opening)))
     try_lock = _wrapping(AsyncBucket.try_lock, lambda call: Lock(lock) if (lock := _run(call)) else None)
     campaign = _wrapping(AsyncBucket.campaign, lambda opening: Lock(_run(opening)))

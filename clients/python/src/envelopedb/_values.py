@@ -51,6 +51,14 @@ class Change:
 
 
 @dataclass(frozen=True)
+class Message:
+    type: Literal["message", "gap"]
+    """A gap has no channel or payload. The subscription was interrupted, and may have lost messages."""
+    channel: bytes = b""
+    payload: bytes = b""
+
+
+@dataclass(frozen=True)
 class Hit:
     name: bytes
     score: float

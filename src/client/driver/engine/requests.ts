@@ -17,6 +17,7 @@ export const ANSWERS = {
   command: 'reply',
   relay: 'relayed',
   listen: 'published',
+  subscribe: 'messages',
 } as const;
 
 export type Kind = keyof typeof ANSWERS;
@@ -59,5 +60,5 @@ export function canWrite(body: AnyBody): boolean {
 }
 
 export function isStream(body: AnyBody): boolean {
-  return body.case === 'scan' || body.case === 'feed' || body.case === 'listen';
+  return body.case === 'scan' || body.case === 'feed' || body.case === 'listen' || body.case === 'subscribe';
 }

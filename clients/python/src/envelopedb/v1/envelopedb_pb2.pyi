@@ -86,7 +86,7 @@ RELAY_STATUS_NEEDS_SOURCES: RelayStatus
 RELAY_STATUS_ANCHORED: RelayStatus
 
 class Request(_message.Message):
-    __slots__ = ("id", "timeout_ms", "once", "consistency", "operation", "transaction", "get_many", "await_change", "scan", "feed", "vector_search", "command", "credit", "cancel", "ping", "hello", "open_session", "close_session", "relay", "listen")
+    __slots__ = ("id", "timeout_ms", "once", "consistency", "operation", "transaction", "get_many", "await_change", "scan", "feed", "vector_search", "command", "credit", "cancel", "ping", "hello", "open_session", "close_session", "relay", "listen", "subscribe")
     ID_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     ONCE_FIELD_NUMBER: _ClassVar[int]
@@ -107,6 +107,7 @@ class Request(_message.Message):
     CLOSE_SESSION_FIELD_NUMBER: _ClassVar[int]
     RELAY_FIELD_NUMBER: _ClassVar[int]
     LISTEN_FIELD_NUMBER: _ClassVar[int]
+    SUBSCRIBE_FIELD_NUMBER: _ClassVar[int]
     id: int
     timeout_ms: int
     once: Once
@@ -127,10 +128,11 @@ class Request(_message.Message):
     close_session: CloseSession
     relay: Relay
     listen: Listen
-    def __init__(self, id: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., once: _Optional[_Union[Once, _Mapping]] = ..., consistency: _Optional[_Union[Consistency, _Mapping]] = ..., operation: _Optional[_Union[Operation, _Mapping]] = ..., transaction: _Optional[_Union[Transaction, _Mapping]] = ..., get_many: _Optional[_Union[GetMany, _Mapping]] = ..., await_change: _Optional[_Union[AwaitChange, _Mapping]] = ..., scan: _Optional[_Union[Scan, _Mapping]] = ..., feed: _Optional[_Union[Feed, _Mapping]] = ..., vector_search: _Optional[_Union[VectorSearch, _Mapping]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ..., cancel: _Optional[_Union[Cancel, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., open_session: _Optional[_Union[OpenSession, _Mapping]] = ..., close_session: _Optional[_Union[CloseSession, _Mapping]] = ..., relay: _Optional[_Union[Relay, _Mapping]] = ..., listen: _Optional[_Union[Listen, _Mapping]] = ...) -> None: ...
+    subscribe: Subscribe
+    def __init__(self, id: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., once: _Optional[_Union[Once, _Mapping]] = ..., consistency: _Optional[_Union[Consistency, _Mapping]] = ..., operation: _Optional[_Union[Operation, _Mapping]] = ..., transaction: _Optional[_Union[Transaction, _Mapping]] = ..., get_many: _Optional[_Union[GetMany, _Mapping]] = ..., await_change: _Optional[_Union[AwaitChange, _Mapping]] = ..., scan: _Optional[_Union[Scan, _Mapping]] = ..., feed: _Optional[_Union[Feed, _Mapping]] = ..., vector_search: _Optional[_Union[VectorSearch, _Mapping]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ..., cancel: _Optional[_Union[Cancel, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., hello: _Optional[_Union[Hello, _Mapping]] = ..., open_session: _Optional[_Union[OpenSession, _Mapping]] = ..., close_session: _Optional[_Union[CloseSession, _Mapping]] = ..., relay: _Optional[_Union[Relay, _Mapping]] = ..., listen: _Optional[_Union[Listen, _Mapping]] = ..., subscribe: _Optional[_Union[Subscribe, _Mapping]] = ...) -> None: ...
 
 class Response(_message.Message):
-    __slots__ = ("id", "result", "error", "transaction", "page", "changes", "hits", "reply", "pong", "welcome", "shard_map", "relayed", "published")
+    __slots__ = ("id", "result", "error", "transaction", "page", "changes", "hits", "reply", "pong", "welcome", "shard_map", "relayed", "published", "messages")
     ID_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
@@ -144,6 +146,7 @@ class Response(_message.Message):
     SHARD_MAP_FIELD_NUMBER: _ClassVar[int]
     RELAYED_FIELD_NUMBER: _ClassVar[int]
     PUBLISHED_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
     id: int
     result: Result
     error: Error
@@ -157,7 +160,8 @@ class Response(_message.Message):
     shard_map: ShardMap
     relayed: Relayed
     published: Published
-    def __init__(self, id: _Optional[int] = ..., result: _Optional[_Union[Result, _Mapping]] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., transaction: _Optional[_Union[TransactionResult, _Mapping]] = ..., page: _Optional[_Union[Page, _Mapping]] = ..., changes: _Optional[_Union[Changes, _Mapping]] = ..., hits: _Optional[_Union[Hits, _Mapping]] = ..., reply: _Optional[_Union[Value, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., shard_map: _Optional[_Union[ShardMap, _Mapping]] = ..., relayed: _Optional[_Union[Relayed, _Mapping]] = ..., published: _Optional[_Union[Published, _Mapping]] = ...) -> None: ...
+    messages: Messages
+    def __init__(self, id: _Optional[int] = ..., result: _Optional[_Union[Result, _Mapping]] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., transaction: _Optional[_Union[TransactionResult, _Mapping]] = ..., page: _Optional[_Union[Page, _Mapping]] = ..., changes: _Optional[_Union[Changes, _Mapping]] = ..., hits: _Optional[_Union[Hits, _Mapping]] = ..., reply: _Optional[_Union[Value, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., welcome: _Optional[_Union[Welcome, _Mapping]] = ..., shard_map: _Optional[_Union[ShardMap, _Mapping]] = ..., relayed: _Optional[_Union[Relayed, _Mapping]] = ..., published: _Optional[_Union[Published, _Mapping]] = ..., messages: _Optional[_Union[Messages, _Mapping]] = ...) -> None: ...
 
 class Hello(_message.Message):
     __slots__ = ("version", "features", "user", "password", "client_name", "library_name", "library_version")
@@ -542,6 +546,28 @@ class Change(_message.Message):
     revision: int
     collection: str
     def __init__(self, type: _Optional[_Union[ChangeType, str]] = ..., key: _Optional[bytes] = ..., value: _Optional[bytes] = ..., revision: _Optional[int] = ..., collection: _Optional[str] = ...) -> None: ...
+
+class Subscribe(_message.Message):
+    __slots__ = ("channels", "patterns")
+    CHANNELS_FIELD_NUMBER: _ClassVar[int]
+    PATTERNS_FIELD_NUMBER: _ClassVar[int]
+    channels: _containers.RepeatedScalarFieldContainer[bytes]
+    patterns: bool
+    def __init__(self, channels: _Optional[_Iterable[bytes]] = ..., patterns: bool = ...) -> None: ...
+
+class Messages(_message.Message):
+    __slots__ = ("messages",)
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    messages: _containers.RepeatedCompositeFieldContainer[ChannelMessage]
+    def __init__(self, messages: _Optional[_Iterable[_Union[ChannelMessage, _Mapping]]] = ...) -> None: ...
+
+class ChannelMessage(_message.Message):
+    __slots__ = ("channel", "payload")
+    CHANNEL_FIELD_NUMBER: _ClassVar[int]
+    PAYLOAD_FIELD_NUMBER: _ClassVar[int]
+    channel: bytes
+    payload: bytes
+    def __init__(self, channel: _Optional[bytes] = ..., payload: _Optional[bytes] = ...) -> None: ...
 
 class VectorSearch(_message.Message):
     __slots__ = ("bucket", "key", "index", "vector", "count", "filter", "effort", "exact")

@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use envelopedb::{
-    Batch, Bytes, ChangeKind, Client, Condition, Feed, Items, Lock, LockOptions, Options, ReadLevel, Scan, Search,
-    Transaction, Ttl,
+    Batch, Bytes, ChangeKind, Client, Condition, Feed, Items, Lock, LockOptions, Message, Options, ReadLevel, Scan,
+    Search, Transaction, Ttl,
 };
 use serde_json::{Value as Json, json};
 
@@ -45,6 +45,7 @@ pub struct Agent {
     clients: Named<Client>,
     feeds: Named<tokio::sync::Mutex<Feed>>,
     observers: Named<tokio::sync::Mutex<Items<Option<Bytes>>>>,
+    subscriptions: Named<tokio::sync::Mutex<Items<Message>>>,
     locks: Named<Lock>,
 }
 
@@ -78,6 +79,19 @@ impl Agent {
                 self.locks.set(lock_name, lock);
                 token
             }
+            "subscribe" => {
+                let (db, names) = (self.client(call)?, &call.channels);
+                let messages =
+                    if call.patterns { db.subscribe_patterns(names).await } else { db.subscribe(names).await };
+                self.subscriptions.set(&call.subscription, messages?.into()).into()
+            }
+            "messageNext" => {
+                match next(call, self.subscriptions.get(&call.subscription)?.lock().await.try_next()).await? {
+                    Message::Published { channel, payload } => json!([text(channel), text(payload)]),
+                    Message::Gap => "gap".into(),
+                }
+            }
+            "unsubscribe" => self.subscriptions.remove(&call.subscription).into(),
             "isHeld" => self.locks.get(lock_name)?.is_held().into(),
             "awaitLost" => within(call, self.locks.get(lock_name)?.lost()).await?.into(),
             "unlock" => self.locks.get(lock_name)?.release().await?.into(),
@@ -176,6 +190,7 @@ async fn simple(db: &Client, call: &Call) -> Outcome {
         "collection" => collections::on_client(db, call).await?,
         "scan" => scan(db, call).await?,
         "batch" => db.batch(batch(call)).await?.into(),
+        "publish" => db.publish(&call.name, call.value()).await?.into(),
         "leader" => db.leader(&call.name).await?.map(text).into(),
         _ => return Err(Failure::Own("UNKNOWN_OP")),
     })
