@@ -56,7 +56,7 @@ describe('the command table', () => {
       const drawn = Array.from({ length: 200 }, () => commandsIn(generator.request('store').action));
       for (const [verb, ...args] of drawn.flat()) {
         const { access, keys } = COMMANDS[verb as Verb];
-        const command = makeCommand(utf8(verb), args.map(bytesOf), CONTEXT);
+        const command = makeCommand(utf8(verb), args.map(bytesOf), { ...CONTEXT, used: [] });
         if (command.verb !== 'ask') throw new Error(`${verb} ${args} is no request`);
         const { request } = command;
         const told = {
