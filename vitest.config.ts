@@ -28,7 +28,12 @@ const SLOW_SHARED = [
   'test/{kinds/collection/{limits,what_fits,long_answers},kv/long_payloads,lsm/every_operation,redis/scripts,vector/recall}.test.ts',
 ];
 
-/** Quick tests that change modules or globals, or need the TypeScript sources. All others share their processes, and use compiled sources. */
+/** Like the quick tests, but `npm test` has no time for them in its five minutes. */
+const MORE = [
+  'test/{exchange,inspect,level,playground,proxy,server/driver,shards,sim/check,vector}/**/*.test.ts',
+];
+
+/** Tests that change modules or globals, or need the TypeScript sources. */
 const ISOLATED = [
   'test/io/{directory_lock,late_starter,node_clock,node_network,path_sync,platforms,without_links}.test.ts',
   'test/{embedded/fake_timers,exchange/faults,kinds/new_kind,server/vectors}.test.ts',
@@ -64,7 +69,16 @@ export default defineConfig({
         test: {
           name: 'quick',
           include: ['test/**/*.test.ts'],
-          exclude: [...SLOW, ...SLOW_SHARED, ...TIMED, ...ISOLATED],
+          exclude: [...SLOW, ...SLOW_SHARED, ...TIMED, ...ISOLATED, ...MORE],
+          isolate: false,
+        },
+      },
+      {
+        ...compiled,
+        test: {
+          name: 'more',
+          include: MORE,
+          exclude: [...SLOW, ...SLOW_SHARED, ...ISOLATED],
           isolate: false,
         },
       },

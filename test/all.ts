@@ -42,10 +42,11 @@ const build = program('build', [...process.execArgv, 'test/build.ts', built]);
 const quick: readonly Step[] = [
   program('lint', ['node_modules/@biomejs/biome/bin/biome', 'check', '.']),
   program('types', [TSC, '--noEmit']),
-  vitest('quick tests', ['--project', 'quick', '--project', 'isolated']),
+  vitest('quick tests', ['--project', 'quick']),
   simulation(1, QUICK_SEEDS),
 ];
 const rest: readonly Step[] = [
+  vitest('more tests', ['--project', 'more', '--project', 'isolated']),
   vitest('slow tests', ['--project', 'slow', '--project', 'slow-shared']),
   vitest('tests of timing', ['--project', 'timed']),
   // About 200 seeds reach every mark.
