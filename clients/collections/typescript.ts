@@ -43,7 +43,8 @@ const parametersOf = (call: Call): string[] =>
 /** @param last The parameters after the call's own, with their types. */
 function method(call: Call, last: readonly string[]): string {
   const passed = [wordsOf(call), ...last.map((one) => one.replace(/\??:.*/, ''))];
-  const decoder = decoderOf(call.reply, (name) => `as.${name}`);
+  // In `src`, `maybe` is a mark of the simulator.
+  const decoder = decoderOf(call.reply, (name) => `as.${name === 'maybe' ? 'optional' : name}`);
   return `/** ${call.doc} */
 async ${call.name}(${[...parametersOf(call), ...last].join(', ')}): Promise<${typeOf(call.reply, REPLIES)}> {
   const as = this.#at.replies;

@@ -180,7 +180,7 @@ export class Replies<K, V> {
     return { id: this.text(id), fields: this.pairs(fields) };
   };
 
-  maybe<T>(decode: Decode<T>): Decode<T | undefined> {
+  optional<T>(decode: Decode<T>): Decode<T | undefined> {
     return (item) => (item === null || (Array.isArray(item) && item.length === 0) ? undefined : decode(item));
   }
 

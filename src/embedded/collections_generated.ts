@@ -13,13 +13,13 @@ export class HashHandle<K, V> {
   /** Reads a field's value. */
   async get(field: K): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.read(this.#at.words().text('HGET').key().field(field)));
+    return as.optional(as.value)(await this.#at.read(this.#at.words().text('HGET').key().field(field)));
   }
 
   /** Reads the values of these fields, in their order. */
   async getMany(fields: readonly K[]): Promise<(V | undefined)[]> {
     const as = this.#at.replies;
-    return as.list(as.maybe(as.value))(await this.#at.read(this.#at.words().text('HMGET').key().fields(fields)));
+    return as.list(as.optional(as.value))(await this.#at.read(this.#at.words().text('HMGET').key().fields(fields)));
   }
 
   /** Reads all fields and values. */
@@ -94,7 +94,7 @@ export class ListHandle<K, V> {
   /** Reads the value at an index. */
   async get(index: number): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.read(this.#at.words().text('LINDEX').key().integer(index)));
+    return as.optional(as.value)(await this.#at.read(this.#at.words().text('LINDEX').key().integer(index)));
   }
 
   /** Reads from one index to another, both included. */
@@ -124,13 +124,13 @@ export class ListHandle<K, V> {
   /** Takes the first value. */
   async popFront(options?: CollectionWriteOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.write(this.#at.words().text('LPOP').key(), options));
+    return as.optional(as.value)(await this.#at.write(this.#at.words().text('LPOP').key(), options));
   }
 
   /** Takes the last value. */
   async popBack(options?: CollectionWriteOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.write(this.#at.words().text('RPOP').key(), options));
+    return as.optional(as.value)(await this.#at.write(this.#at.words().text('RPOP').key(), options));
   }
 
   /** Replaces the value at an index, which must exist. */
@@ -154,7 +154,7 @@ export class ListHandle<K, V> {
   /** Moves the first value to the back of a list in the same bucket. */
   async moveTo(destination: K, options?: CollectionWriteOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.write(this.#at.words().text('LMOVE').key().field(destination).text('LEFT').text('RIGHT'), options));
+    return as.optional(as.value)(await this.#at.write(this.#at.words().text('LMOVE').key().field(destination).text('LEFT').text('RIGHT'), options));
   }
 }
 
@@ -214,13 +214,13 @@ export class SortedSetHandle<K, V> {
   /** Reads a member's score. */
   async score(member: V): Promise<number | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.real)(await this.#at.read(this.#at.words().text('ZSCORE').key().member(member)));
+    return as.optional(as.real)(await this.#at.read(this.#at.words().text('ZSCORE').key().member(member)));
   }
 
   /** Reads a member's rank. */
   async rank(member: V): Promise<number | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.integer)(await this.#at.read(this.#at.words().text('ZRANK').key().member(member)));
+    return as.optional(as.integer)(await this.#at.read(this.#at.words().text('ZRANK').key().member(member)));
   }
 
   /** Reads from one rank to another, both included. */
@@ -286,13 +286,13 @@ export class SortedSetHandle<K, V> {
   /** Takes the lowest member. */
   async popMin(options?: CollectionWriteOptions): Promise<Scored<V> | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.scored)(await this.#at.write(this.#at.words().text('ZPOPMIN').key(), options));
+    return as.optional(as.scored)(await this.#at.write(this.#at.words().text('ZPOPMIN').key(), options));
   }
 
   /** Takes the highest member. */
   async popMax(options?: CollectionWriteOptions): Promise<Scored<V> | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.scored)(await this.#at.write(this.#at.words().text('ZPOPMAX').key(), options));
+    return as.optional(as.scored)(await this.#at.write(this.#at.words().text('ZPOPMAX').key(), options));
   }
 }
 

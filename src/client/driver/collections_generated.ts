@@ -14,13 +14,13 @@ export class HashHandle<K, V> {
   /** Reads a field's value. */
   async get(field: K, options?: ReadOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.read(this.#at.words().text('HGET').key().field(field), options));
+    return as.optional(as.value)(await this.#at.read(this.#at.words().text('HGET').key().field(field), options));
   }
 
   /** Reads the values of these fields, in their order. */
   async getMany(fields: readonly K[], options?: ReadOptions): Promise<(V | undefined)[]> {
     const as = this.#at.replies;
-    return as.list(as.maybe(as.value))(await this.#at.read(this.#at.words().text('HMGET').key().fields(fields), options));
+    return as.list(as.optional(as.value))(await this.#at.read(this.#at.words().text('HMGET').key().fields(fields), options));
   }
 
   /** Reads all fields and values. */
@@ -95,7 +95,7 @@ export class ListHandle<K, V> {
   /** Reads the value at an index. */
   async get(index: number, options?: ReadOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.read(this.#at.words().text('LINDEX').key().integer(index), options));
+    return as.optional(as.value)(await this.#at.read(this.#at.words().text('LINDEX').key().integer(index), options));
   }
 
   /** Reads from one index to another, both included. */
@@ -125,13 +125,13 @@ export class ListHandle<K, V> {
   /** Takes the first value. */
   async popFront(options?: CallOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.write(this.#at.words().text('LPOP').key(), options));
+    return as.optional(as.value)(await this.#at.write(this.#at.words().text('LPOP').key(), options));
   }
 
   /** Takes the last value. */
   async popBack(options?: CallOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.write(this.#at.words().text('RPOP').key(), options));
+    return as.optional(as.value)(await this.#at.write(this.#at.words().text('RPOP').key(), options));
   }
 
   /** Replaces the value at an index, which must exist. */
@@ -155,25 +155,25 @@ export class ListHandle<K, V> {
   /** Moves the first value to the back of a list in the same bucket. */
   async moveTo(destination: K, options?: CallOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.write(this.#at.words().text('LMOVE').key().field(destination).text('LEFT').text('RIGHT'), options));
+    return as.optional(as.value)(await this.#at.write(this.#at.words().text('LMOVE').key().field(destination).text('LEFT').text('RIGHT'), options));
   }
 
   /** Takes the first value, and waits for one if there is none. */
   async waitPopFront(waitMs: number, options?: CallOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.second(as.value))(await this.#at.wait(this.#at.words().text('BLPOP').key().text('0'), waitMs, options));
+    return as.optional(as.second(as.value))(await this.#at.wait(this.#at.words().text('BLPOP').key().text('0'), waitMs, options));
   }
 
   /** Takes the last value, and waits for one if there is none. */
   async waitPopBack(waitMs: number, options?: CallOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.second(as.value))(await this.#at.wait(this.#at.words().text('BRPOP').key().text('0'), waitMs, options));
+    return as.optional(as.second(as.value))(await this.#at.wait(this.#at.words().text('BRPOP').key().text('0'), waitMs, options));
   }
 
   /** Moves the first value to the back of a list, and waits for one if there is none. */
   async waitMoveTo(destination: K, waitMs: number, options?: CallOptions): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.wait(this.#at.words().text('BLMOVE').key().field(destination).text('LEFT').text('RIGHT').text('0'), waitMs, options));
+    return as.optional(as.value)(await this.#at.wait(this.#at.words().text('BLMOVE').key().field(destination).text('LEFT').text('RIGHT').text('0'), waitMs, options));
   }
 }
 
@@ -233,13 +233,13 @@ export class SortedSetHandle<K, V> {
   /** Reads a member's score. */
   async score(member: V, options?: ReadOptions): Promise<number | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.real)(await this.#at.read(this.#at.words().text('ZSCORE').key().member(member), options));
+    return as.optional(as.real)(await this.#at.read(this.#at.words().text('ZSCORE').key().member(member), options));
   }
 
   /** Reads a member's rank. */
   async rank(member: V, options?: ReadOptions): Promise<number | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.integer)(await this.#at.read(this.#at.words().text('ZRANK').key().member(member), options));
+    return as.optional(as.integer)(await this.#at.read(this.#at.words().text('ZRANK').key().member(member), options));
   }
 
   /** Reads from one rank to another, both included. */
@@ -305,25 +305,25 @@ export class SortedSetHandle<K, V> {
   /** Takes the lowest member. */
   async popMin(options?: CallOptions): Promise<Scored<V> | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.scored)(await this.#at.write(this.#at.words().text('ZPOPMIN').key(), options));
+    return as.optional(as.scored)(await this.#at.write(this.#at.words().text('ZPOPMIN').key(), options));
   }
 
   /** Takes the highest member. */
   async popMax(options?: CallOptions): Promise<Scored<V> | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.scored)(await this.#at.write(this.#at.words().text('ZPOPMAX').key(), options));
+    return as.optional(as.scored)(await this.#at.write(this.#at.words().text('ZPOPMAX').key(), options));
   }
 
   /** Takes the lowest member, and waits for one if there is none. */
   async waitPopMin(waitMs: number, options?: CallOptions): Promise<Scored<V> | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.scored)(await this.#at.wait(this.#at.words().text('BZPOPMIN').key().text('0'), waitMs, options));
+    return as.optional(as.scored)(await this.#at.wait(this.#at.words().text('BZPOPMIN').key().text('0'), waitMs, options));
   }
 
   /** Takes the highest member, and waits for one if there is none. */
   async waitPopMax(waitMs: number, options?: CallOptions): Promise<Scored<V> | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.scored)(await this.#at.wait(this.#at.words().text('BZPOPMAX').key().text('0'), waitMs, options));
+    return as.optional(as.scored)(await this.#at.wait(this.#at.words().text('BZPOPMAX').key().text('0'), waitMs, options));
   }
 }
 

@@ -13,7 +13,7 @@ export class HashInTransaction<K, V> {
   /** Reads a field's value. */
   async get(field: K): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.read(this.#at.words().text('HGET').key().field(field)));
+    return as.optional(as.value)(await this.#at.read(this.#at.words().text('HGET').key().field(field)));
   }
 
   /** Reads all fields and values. */
@@ -82,7 +82,7 @@ export class ListInTransaction<K, V> {
   /** Reads the value at an index. */
   async get(index: number): Promise<V | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.value)(await this.#at.read(this.#at.words().text('LINDEX').key().integer(index)));
+    return as.optional(as.value)(await this.#at.read(this.#at.words().text('LINDEX').key().integer(index)));
   }
 
   /** Reads from one index to another, both included. */
@@ -190,13 +190,13 @@ export class SortedSetInTransaction<K, V> {
   /** Reads a member's score. */
   async score(member: V): Promise<number | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.real)(await this.#at.read(this.#at.words().text('ZSCORE').key().member(member)));
+    return as.optional(as.real)(await this.#at.read(this.#at.words().text('ZSCORE').key().member(member)));
   }
 
   /** Reads a member's rank. */
   async rank(member: V): Promise<number | undefined> {
     const as = this.#at.replies;
-    return as.maybe(as.integer)(await this.#at.read(this.#at.words().text('ZRANK').key().member(member)));
+    return as.optional(as.integer)(await this.#at.read(this.#at.words().text('ZRANK').key().member(member)));
   }
 
   /** Reads from one rank to another, both included. */
