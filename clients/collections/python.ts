@@ -41,7 +41,7 @@ const REPLIES: ReplyTypes = {
   list: (of) => `list[${of}]`,
   page: (of) => `Page[${of}]`,
 };
-const HEAD = `# ${NOTICE}\n# ruff: noqa: E501, I001\n# fmt: off`;
+const headOf = (excused: string): string => `# ${NOTICE}\n# ruff: noqa: ${excused}\n# fmt: off`;
 const TIMEOUT = 'timeout: float | None = None';
 const OPTIONS = {
   read: ['consistency: Consistency = "linearizable"', TIMEOUT],
@@ -119,7 +119,7 @@ export function asynchronous(): string {
     abstract('key: Data, bucket: str | None) -> KeyInTransaction'),
     ...openers('Async', 'InTransaction', IN_BUCKET, () => 'self._collection(key, bucket)'),
   ]);
-  return `${HEAD}
+  return `${headOf('E501')}
 """Typed hashes, lists, sets, sorted sets and streams, for asyncio."""
 
 from abc import ABC, abstractmethod
@@ -167,7 +167,7 @@ export function blocking(): string {
       ({ name }) => `self._inner.${snake(name)}(key, bucket=bucket)`,
     ),
   ]);
-  return `${HEAD}
+  return `${headOf('I001')}
 """Typed hashes, lists, sets, sorted sets and streams, for threads."""
 
 from . import _collections as inner

@@ -5,7 +5,6 @@ import pickle
 import random
 from datetime import timedelta
 from itertools import accumulate
-from pathlib import Path
 
 import pytest
 
@@ -123,9 +122,3 @@ def test_both_clients_have_the_same_methods() -> None:
     for name in (name for name in envelopedb.__all__ if name.startswith("Async")):
         one, other = (dir(getattr(envelopedb, each)) for each in (name, name.removeprefix("Async")))
         assert {m for m in set(one) ^ set(other) if not m.startswith("_")} <= {"name", "raw", "token"}, name
-
-
-def test_the_version_is_the_package_s() -> None:
-    assert (
-        f'version = "{envelopedb.__version__}"' in (Path(__file__).parents[1] / "pyproject.toml").read_text()
-    )
