@@ -16,8 +16,9 @@ const NOW_MS = 4e12;
 const SUBJECTS = ['string', 'number', 'bits', 'hash', 'timed-hash', 'list', 'set', 'zset', 'stream'];
 /** Commands that Redis lacks, that depend on its clock or chance, or whose events docs/types/notifications.md lists as different. */
 const LEFT_OUT = /^(SETX|SPOP|X(READGROUP|CLAIM|AUTOCLAIM))$/;
+/** Redis does not define BYLEX for members of different scores. */
 const LEFT_OUT_WORDS =
-  /^(P?SETEX|H?P?EXPIRE|EX|PX|DELCONSUMER|IFEQ|IFREV|REV|FAIL|SETID|-9223372036854775808|MAXLEN|MINID|\*)$/;
+  /^(P?SETEX|H?P?EXPIRE|EX|PX|DELCONSUMER|IFEQ|IFREV|REV|FAIL|SETID|-9223372036854775808|MAXLEN|MINID|BYLEX|\*)$/;
 
 /** Writes that change the model. Their expiries lie far ahead for both servers. */
 function drawWrites(subject: string): string[][] {
