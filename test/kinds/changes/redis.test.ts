@@ -18,7 +18,7 @@ const SUBJECTS = ['string', 'number', 'bits', 'hash', 'timed-hash', 'list', 'set
 const LEFT_OUT = /^(SETX|SPOP|X(READGROUP|CLAIM|AUTOCLAIM))$/;
 /** Redis does not define BYLEX for members of different scores. */
 const LEFT_OUT_WORDS =
-  /^(P?SETEX|H?P?EXPIRE|EX|PX|DELCONSUMER|IFEQ|IFREV|REV|FAIL|SETID|-9223372036854775808|MAXLEN|MINID|BYLEX|\*)$/;
+  /^(P?SETEX|H?P?EXPIRE|EX|PX|DELCONSUMER|IFEQ|IFREV|REV|FAIL|SETID|-9223372036854775808|MAXLEN|MINID|(ZREMRANGE)?BYLEX|\*)$/;
 
 /** Writes that change the model. Their expiries lie far ahead for both servers. */
 function drawWrites(subject: string): string[][] {
