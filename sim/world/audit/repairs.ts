@@ -9,6 +9,7 @@ import { hasKey } from '../../../src/codec/slots.ts';
 import { runSteps } from '../../../src/embedded/backup/steps.ts';
 import { Target } from '../../../src/embedded/backup/target.ts';
 import { storeKey } from '../../../src/kv/records/key_space.ts';
+import { TIMED_TAG } from '../../../src/kv/records/member_times.ts';
 import { decodeStored, NEVER } from '../../../src/kv/records/stored_value.ts';
 import { isLocked, lockName } from '../../../src/kv/shard/shard_state.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
@@ -122,10 +123,16 @@ function compare(node: Node, server: Node, keys: readonly string[]): void {
   for (const bucket of DATABASES.map((database) => `db${database}`)) {
     for (const key of keys) {
       const [had, has] = [node, server].map((one) => recordOf(one, bucket, bytesOf(key)));
-      if (had === 'unsettled' || (had !== null && decodeStored(had).expiresAtMs !== NEVER)) continue;
+      if (had === 'unsettled' || (had !== null && mayExpire(had))) continue;
       if (`${had}` !== `${has}`) throw new Error(`${key} of ${bucket} was [${had}], and is [${has}]`);
     }
   }
+}
+
+/** The repaired server's time goes on, so it may sweep the key or some of its fields. */
+function mayExpire(record: Uint8Array): boolean {
+  const { expiresAtMs, tag } = decodeStored(record);
+  return expiresAtMs !== NEVER || tag === TIMED_TAG;
 }
 
 /** A key is unsettled while its log has entries to apply, a transaction locks it, or its shard is splitting or elsewhere. */
