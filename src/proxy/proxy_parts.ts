@@ -15,7 +15,7 @@ export interface ProxyParts extends ClientRegistry, FeedHost {
   readonly limits: ProtocolLimits;
   readonly commands: Commands;
   readonly listedClients: readonly ProxyClient[];
-  /** Of the logins that have tracking clients. */
+  /** One feed of changed keys for each login that has a tracking client. */
   readonly feeds: Map<Login, TrackingFeed>;
   /** The proxy answers NOSCRIPT by this cache. A retry can then give any node the source. */
   readonly scripts: ScriptCache;

@@ -148,7 +148,7 @@ export class TrackingFeed {
   /** The changes that arrive together are told together. */
   #add(change: KeyChange): void {
     const { waitingChanges } = this.#trackers;
-    // Beyond the limit, the last waiting change is a flush, which is told after this change has happened.
+    // A full queue ends with a flush. Clients get it after this change, so the change itself can be dropped.
     if (waitingChanges <= WAITING_CHANGES_MAX)
       this.#trackers.add(waitingChanges < WAITING_CHANGES_MAX ? change : FLUSH);
     this.#telling ??= this.#parts.options.clock.after(0, () => {

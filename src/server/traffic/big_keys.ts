@@ -24,7 +24,7 @@ const KEY_BYTES_MAX = 1024 * 1024;
 const PAUSE_FACTOR = 4;
 const PAGE_PAUSE_MS_MAX = 1000;
 const WALK_PAUSE_MS_MIN = 1000;
-/** Whoever starts a walk waits this long for its end, so that a small store gives a complete answer at once. */
+/** The request that starts a walk waits up to this long for it, so that a small store's first answer is complete. */
 const WAIT_MS = 500;
 /** A walk that nobody has asked about for this long rests until somebody does. */
 const INTEREST_MS = 10 * 60_000;

@@ -24,7 +24,7 @@ const ERASE_REST = '\x1b[0m\x1b[K';
 const ESCAPE_MS = 30;
 
 export class Display {
-  /** What was last written for each row. */
+  /** The rows on the screen, so that only changed rows are redrawn. */
   #rows: readonly string[] = [];
 
   /** A serial line reports no size. */
