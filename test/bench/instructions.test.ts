@@ -20,7 +20,7 @@ const COUNTS: Record<string, [leader: number, follower: number]> = {
   'SET pipelined': [32_850, 17_838],
   'SET pipelined, new keys': [35_262, 20_198],
   'SET pipelined, beside a large list': [33_954, 19_010],
-  'GET pipelined': [16_425, 1081],
+  'GET pipelined': [15_964, 810],
   'half SET, half GET': [33_716, 10_788],
   HSET: [60_957, 44_504],
   'HSET, new hashes': [53_331, 36_665],
