@@ -101,6 +101,18 @@ describe('a node with a slow or hung disk', () => {
     expect(group.status(leader)).toMatchObject({ role: 'follower', ready: 'disk slow' });
   });
 
+  it('is detected when it is idle while the other nodes keep reporting their last waits', () => {
+    const group = new Group();
+    const [leader, follower, other] = group.settle();
+    for (const id of [follower, other]) group.sicken(id, 110);
+    group.write(leader, 1000);
+    for (const id of [follower, other]) group.heal(id);
+    group.rig.run(1500);
+    group.sicken(other, HANGS);
+    group.rig.run(6000);
+    expect(group.status(other).ready).toMatch(/^disk/);
+  });
+
   it('loses leadership just as quickly right after another disk has recovered', () => {
     const group = new Group();
     let [leader] = group.settle();

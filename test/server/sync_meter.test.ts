@@ -25,6 +25,30 @@ it('allows extra time for a large sync, but reports its full duration to peers',
   expect([meter.usualMs, meter.peakMs]).toEqual([0, 1000]);
 });
 
+it.each([
+  ['does not blame a fast disk', 1, false],
+  ['blames a crawling disk', 4, true],
+])('%s for a long queue of syncs', (_title, ticksPerPair, isBlamed) => {
+  const meter = new SyncMeter(50);
+  const waits = Array.from({ length: 400 }, () => meter.beginSync(0, 0));
+  let longestMs = 0;
+  while (waits.length > 0) {
+    for (let tick = 0; tick < ticksPerPair; tick++) meter.tick();
+    longestMs = Math.max(longestMs, meter.syncWaitMs);
+    for (const wait of waits.splice(0, 2)) meter.endSync(wait);
+  }
+  expect([meter.usualMs > 0, longestMs >= 1000]).toEqual([isBlamed, isBlamed]);
+  expect(meter.peakMs).toBeGreaterThan(9000);
+});
+
+it('allows no time for a queue of syncs that does not move', () => {
+  const meter = new SyncMeter(50);
+  const [first] = Array.from({ length: 400 }, () => meter.beginSync(0, 0));
+  meter.endSync(first);
+  for (let tick = 0; tick < 21; tick++) meter.tick();
+  expect(meter.syncWaitMs).toBe(1000);
+});
+
 it('sends disk health reports in a form that earlier versions ignore', () => {
   const fields = encodeDiskReport({ peakMs: 1200.5, isSick: true, space: 'short' });
   expect(decodeSnapshotMessage(fields)).toBeNull();

@@ -148,7 +148,9 @@ export class DiskMonitor {
     const isSick = this.status.state !== 'ok';
     const peaksMs = [peakMs, ...[...this.#reports.values()].map((report) => report.peakMs)];
     const isEager = isSick || Math.max(...peaksMs) >= CRAWL_MS;
-    if (isEager && this.#nowMs >= this.#nextProbeMs) this.#runProbe();
+    // Nodes whose reports wake each other never reach `#onIdle`, so a quiet disk is probed here too.
+    const wantsProbe = isEager || meter.quietMs >= PROBE_EVERY_MS;
+    if (wantsProbe && this.#nowMs >= this.#nextProbeMs) this.#runProbe();
     this.#isTicking = false;
     if (isEager || meter.isBusy || this.#reports.size > 0 || this.reserve.level !== 'ample') this.#wake();
     else this.#timer = this.#options.clock.after(PROBE_EVERY_MS, () => this.#onIdle());

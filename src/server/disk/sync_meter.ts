@@ -12,11 +12,20 @@ export interface Wait {
   readonly allowanceMs: number;
   /** How long the slowest write before this sync was blocked. */
   readonly writeMs: number;
+  /** The number of syncs that were pending when this one began, beyond `SHORT_QUEUE`, and the number completed by then. */
+  readonly queued: number;
+  readonly completed: number;
 }
 
 /** 50 MiB/s. A leader syncs larger batches than its followers, which must not make its disk look slower. */
 const ALLOWANCE_MS_PER_MIB = 20;
 const MIB = 1024 * 1024;
+/**
+ * A disk runs few syncs at a time and starts the next from the event loop, so on a busy node each sync ahead in the queue can
+ * cost a tick, however fast the device is. Beyond this many, each that completes adds a tick to the allowance. Otherwise a node
+ * with hundreds of shards would be called slow and hand over its leaders, whose elections would fill the next node's queue.
+ */
+const SHORT_QUEUE = 16;
 /** A disk counts as slow if all but one of this many recent syncs were slow. */
 const SAMPLES = 5;
 const PEAK_SAMPLES = 3;
@@ -38,6 +47,7 @@ export class SyncMeter {
   readonly #excessesMs: number[] = Array(SAMPLES).fill(0);
   #backgroundPeak = { ms: 0, untilMs: 0 };
   #completedAtMs = 0;
+  #completed = 0;
 
   constructor(tickMs: number) {
     this.#tickMs = tickMs;
@@ -100,7 +110,8 @@ export class SyncMeter {
     this.#durationsMs.shift();
     this.#durationsMs.push(ms);
     this.#excessesMs.shift();
-    this.#excessesMs.push(Math.max(0, ms - wait.allowanceMs));
+    this.#excessesMs.push(Math.max(0, ms - this.#allowanceOf(wait)));
+    this.#completed++;
   }
 
   beginBackground(): Wait {
@@ -124,6 +135,8 @@ export class SyncMeter {
       sinceMs: this.#nowMs + this.#tickMs,
       allowanceMs: Math.floor(bytes / MIB) * ALLOWANCE_MS_PER_MIB,
       writeMs,
+      queued: Math.max(0, this.#syncs.size - SHORT_QUEUE),
+      completed: this.#completed,
     };
     waits.add(wait);
     this.onBegin();
@@ -134,9 +147,13 @@ export class SyncMeter {
     return Math.max(0, this.#nowMs - sinceMs);
   }
 
+  #allowanceOf({ allowanceMs, queued, completed }: Wait): number {
+    return allowanceMs + this.#tickMs * Math.min(queued, this.#completed - completed);
+  }
+
   #longestOf(waits: ReadonlySet<Wait>): number {
     let longestMs = 0;
-    for (const wait of waits) longestMs = Math.max(longestMs, this.#ageOf(wait) - wait.allowanceMs);
+    for (const wait of waits) longestMs = Math.max(longestMs, this.#ageOf(wait) - this.#allowanceOf(wait));
     return longestMs;
   }
 }
