@@ -2,6 +2,8 @@
 
 import { beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
+import { setRareProbe } from '../../src/base/rare.ts';
+import { setTinySizes } from '../../src/base/sizes.ts';
 import { Peers } from '../../src/server/peers/peers.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 
@@ -52,6 +54,8 @@ function drawCommand(random: SimRandom, isQueued: boolean): string {
 describe('a cluster of several shards', () => {
   it.each([1, 2, 3])('answers random pipelines exactly as a single group does, seed %i', (seed) => {
     const random = new SimRandom(`shards${seed}`);
+    setTinySizes(seed === 1 ? [] : ['shards-read-at-once']);
+    onTestFinished(() => setTinySizes([]));
     const [single, sharded] = [new ShardRig(1).client(), split(4, 'SHARD SET REPLICAS 2').client(seed)];
     for (let round = 0; round < 120; round++) {
       const commands = Array.from({ length: random.between(1, 6) }, () =>
@@ -65,6 +69,27 @@ describe('a cluster of several shards', () => {
       ).flat();
       expect(sharded.pipeline(...commands), commands.join('; ')).toEqual(single.pipeline(...commands));
     }
+  });
+
+  it('reads a page of keys without reading a page from each shard', () => {
+    const rig = new ShardRig(1);
+    rig.operate('SHARD SPLIT INTO 16');
+    const client = rig.client();
+    const keys = Array.from({ length: 2000 }, (_none, at) => `key${10_000 + at}`);
+    client.pipeline(...keys.map((key) => `SET ${key} 1`));
+    let records = 0;
+    setTinySizes(['shards-read-at-once']);
+    setRareProbe({ sometimes: () => {}, maybe: () => false, touches: () => records++ });
+    onTestFinished(() => {
+      setTinySizes([]);
+      setRareProbe(null);
+    });
+    const keysOf = (command: string) => client.ask(command)[1].filter((word: string) => word !== '1');
+    expect(keysOf('SCAN 0 COUNT 100')).toEqual(keys.slice(0, 100));
+    expect(keysOf('RANGE - + LIMIT 100 REVERSE')).toEqual(keys.slice(-100).reverse());
+    expect(records).toBeGreaterThan(2 * 100);
+    // Each shard has 125 keys, so whole pages from all would be more than 3,200 records.
+    expect(records).toBeLessThan(2000);
   });
 });
 

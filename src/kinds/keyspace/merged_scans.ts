@@ -63,6 +63,14 @@ export function mergePages({ order, answer, limit }: RequestOf<'range'>, one: Re
   };
 }
 
+/** No key beyond the end of `merged` can enter the page. Without this bound, each shard would read a whole page. */
+export function narrowToPage(read: RequestOf<'range'>, merged: Result): RequestOf<'range'> {
+  const end = bytesOf(itemsOf(merged)[0]);
+  if (end === null) return read;
+  if (read.order === 'descending') return compareBytes(end, read.from) > 0 ? { ...read, from: end } : read;
+  return read.to === null || compareBytes(end, read.to) < 0 ? { ...read, to: end } : read;
+}
+
 function rowsOf(items: readonly Result[], width: number): Row[] {
   return Array.from({ length: items.length / width }, (_none, row) => ({
     key: bytesOf(items[row * width]) ?? EMPTY,

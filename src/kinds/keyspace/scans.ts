@@ -33,7 +33,7 @@ import { ask } from '../../protocol/command.ts';
 import { ANY, define, readsKey } from '../../protocol/definition.ts';
 import { parseCursor } from '../../protocol/scan_cursor.ts';
 import { listKeys } from './listed_keys.ts';
-import { mergeKeys, mergePages, mergeRandomKeys, PAGE_BYTES } from './merged_scans.ts';
+import { mergeKeys, mergePages, mergeRandomKeys, narrowToPage, PAGE_BYTES } from './merged_scans.ts';
 import { drawKey } from './random_key.ts';
 
 declare module '../../kv/requests/request.ts' {
@@ -88,6 +88,7 @@ export const SCANS = [
     // Filtering by type needs nodes that know the type. An older node would ignore the filter.
     peerRevision: ({ kind }) => valueKinds().find(({ name }) => name === kind)?.peerRevision ?? 0,
     merge: mergePages,
+    narrow: narrowToPage,
     start: startPage,
   }),
   define('keys', {

@@ -122,6 +122,8 @@ export interface Traits<R> {
   readonly divide?: (request: R, group: Grouping) => Division;
   /** Required of a scan without a key: combines the results of two sets of shards. */
   readonly merge?: (request: R, one: Result, other: Result) => Result;
+  /** Restricts the scan, for the remaining shards, to the keys that can still change the merged result. */
+  readonly narrow?: (request: R, merged: Result) => R;
   /** Turns the merged result of all shards into the client's. */
   readonly finish?: (request: R, merged: Result) => Result;
   /** Its name in error messages, if that is not its type. */
@@ -150,6 +152,7 @@ const DEFAULTS = {
   list: null as ((keys: LiveKeys, read: Request) => Work<Result>) | null,
   divide: null as ((point: Point, group: Grouping) => Division) | null,
   merge: null as ((read: LongRead, one: Result, other: Result) => Result) | null,
+  narrow: (read: LongRead, _merged: Result): LongRead => read,
   finish: (_read: LongRead, merged: Result): Result => merged,
   run: throwWrongExecution as (keys: LiveKeys, point: Point) => ResultOrWork,
   apply: throwWrongExecution as (applying: ApplyContext, write: Write) => ResultOrWork,

@@ -6,6 +6,7 @@
  */
 
 import { maybe } from '../../base/rare.ts';
+import { size } from '../../base/sizes.ts';
 import { witness } from '../../base/witness.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { SLOTS } from '../../codec/slots.ts';
@@ -25,7 +26,7 @@ import type { ShardMap } from './shard_map.ts';
 import { divide } from './transactions/transaction_plan.ts';
 
 /** This many shards are read at once, which bounds the memory of their answers. */
-const PARALLEL_MAX = 16;
+const PARALLEL_MAX = size('shards-read-at-once', 16, 1);
 const FEED_PAGE_BYTES = ANSWER_BYTES_MAX / 4;
 /** The simulator may delay a scan by this long, so that splits overtake it. */
 const SLOW_SCAN_MS = 300;
@@ -120,7 +121,7 @@ export class ShardReads {
   }
 
   *#scan(read: LongRead & Read, shards: readonly Shard[], marks: Mark[], requester: Requester): Task<Result> {
-    const { merge, finish, label } = operationOf(read);
+    const { merge, narrow, finish, label } = operationOf(read);
     if (merge === null) return errorResult('invalid', `'${label}' cannot read several shards`);
     // Merges results of equally many shards, so that each item is copied only log(shards) times.
     const stack: Result[] = [];
@@ -131,10 +132,15 @@ export class ShardReads {
     };
     const parts = shards.map((shard) => partOf(shard, read));
     if (maybe('slow-scan')) yield { pauseMs: SLOW_SCAN_MS };
-    const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
+    const take = ({ result, mark }: Answered): Result | null => {
       stack.push(result);
       for (let count = marks.push(mark); count % 2 === 0; count /= 2) mergeLast();
       return stack.find(isError) ?? null;
+    };
+    const failure = yield* this.#ask(parts, requester, take, (whole) => {
+      const narrowed = stack.reduce(narrow, whole as LongRead) as Read;
+      if (narrowed !== whole) witness?.onDerived(narrowed, whole);
+      return narrowed;
     });
     if (failure !== null) return failure;
     while (stack.length > 1) mergeLast();
@@ -185,17 +191,21 @@ export class ShardReads {
     );
   }
 
-  /** Passes the answers to `take` in order, until it returns something. Returns the first error, or null. */
+  /**
+   * Passes the answers to `take` in order, until it returns something. Returns the first error, or null.
+   * @param narrow Changes a part's read just before it is sent.
+   */
   *#ask(
     parts: readonly Part[],
     requester: Requester,
     take: (answered: Answered) => Result | 'enough' | null,
+    narrow = (read: Read): Read => read,
   ): Task<Result | null> {
-    for (let from = 0; from < parts.length; from += PARALLEL_MAX) {
-      const batch = parts.slice(from, from + PARALLEL_MAX);
+    for (let from = 0; from < parts.length; from += PARALLEL_MAX.value) {
+      const batch = parts.slice(from, from + PARALLEL_MAX.value);
       const answers = yield batch.map(({ shard, read }) => ({
         target: shard,
-        batch: [read, { type: 'shard-mark', ...(read.terms && { terms: read.terms }) }],
+        batch: [narrow(read), { type: 'shard-mark', ...(read.terms && { terms: read.terms }) }],
         requester: from === 0 ? requester : null,
       }));
       for (const [at, results] of answers.entries()) {
