@@ -79,10 +79,14 @@ describe('the command table', () => {
     expect(checked.size).toBeGreaterThan(60);
   });
 
-  it('agrees with the tables of the manual on commands and their options', () => {
+  it('agrees with the tables and lists of the manual on commands and their options', () => {
     const tables = manual.match(/^\| command \| answer \|\n(\|.*\n)+/gm)?.join('') ?? '';
-    const verbs = [...tables.matchAll(/^\| `([A-Z_.]+)/gm)].map(([, verb]) => verb);
-    expect(verbs.length).toBeGreaterThan(50);
+    const described = [...tables.matchAll(/^\| `([A-Z_.]+)/gm)];
+    const lists = manual.match(/as in Redis: (`[^`]+`(, )?)+/gi)?.join('') ?? '';
+    const listed = [...lists.matchAll(/`([A-Z_.-]+)[^`]*`/g)];
+    expect(described.length).toBeGreaterThan(40);
+    expect(listed.length).toBeGreaterThan(250);
+    const verbs = [...described, ...listed].map(([, verb]) => verb);
     expect(verbs.filter((verb) => COMMAND_TABLE.find(utf8(verb)) === null)).toEqual([]);
     const options = COMMAND_TABLE.all.flatMap(({ help: [usage] }) => usage.match(/[A-Z][A-Z\d-]+/g) ?? []);
     expect(options.filter((option) => !new RegExp(`\\b${option}\\b`).test(manual))).toEqual([]);
