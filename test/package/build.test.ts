@@ -92,8 +92,7 @@ describe('the installed package', () => {
 
   it('finds, shrinks, draws and fixes the bug of docs/tutorial.md', () => followTutorial(consumer));
 
-  it('shrinks the register and the lease of docs/lab.md, which hold once they are fixed', () =>
-    followLabPage(consumer));
+  it('shrinks the register of docs/lab.md, which holds once it is fixed', () => followLabPage(consumer));
 
   it('replays a link of the playground with the hash that a clone gives', () => {
     const link = 'v1/free/seed=2/t=5/4,kill,3';

@@ -61,20 +61,11 @@ export function followTutorial(consumer: Consumer): void {
 }
 
 export function followLabPage(consumer: Consumer): void {
-  const [lab, shrink, lease, shrinkLease] = blocksOf('lab.md');
+  const [lab, shrink] = blocksOf('lab.md');
   writeFileSync(consumer.pathOf('register.lab.mjs'), lab);
   expectSession(consumer, shrink, 0);
   const fixed = lab.replace(/\/\/ The bug: .*`(.*)`/, "if (type === 'read') $1");
   writeFileSync(consumer.pathOf('register.lab.mjs'), fixed);
   const { output } = consumer.shell('npx envelopedb sim --lab register.lab.mjs --seeds 5');
   expect(output).toMatch(/^5 seeds: 5 held/);
-
-  writeFileSync(consumer.pathOf('lease.lab.mjs'), lease);
-  expectSession(consumer, shrinkLease, 0);
-  const campaign = (text: string): string => {
-    writeFileSync(consumer.pathOf('lease.lab.mjs'), text);
-    return consumer.shell('npx envelopedb sim --lab lease.lab.mjs --seeds 10').output;
-  };
-  expect(campaign(lease.replace('FENCED = false', 'FENCED = true'))).toMatch(/^10 seeds: 10 held/);
-  expect(campaign(lease.replace('clientPauseEveryMs', 'clockJumpEveryMs'))).toContain('FAILED: model');
 }

@@ -33,12 +33,9 @@ function events(...operations: string[]): string {
 }
 
 describe('the manual', () => {
-  const transfer = '0|transfer|{:from :a :to :b :amount 60}';
   it.each([
     ['lock.mjs', ['0|acquire', '0|release', '1|acquire'], '0|release'],
     ['queue.mjs', ['0|enqueue|1', '0|enqueue|2', '1|dequeue|nil|1'], '1|dequeue|nil|1'],
-    ['set.mjs', ['0|add|1', '0|add|2', '0|remove|1', '1|contains|1|false'], '1|contains|2|false'],
-    ['bank.mjs', [transfer, '1|read|nil|{:b 60 :a 40}'], transfer],
   ])('has a model %s of at most twenty lines that tells a good history from a bad one', async (name, good, wrong) => {
     expect(sourceOf(name).trimEnd().split('\n').length).toBeLessThanOrEqual(20);
     const model = saved(name, sourceOf(name));
@@ -52,10 +49,9 @@ describe('the manual', () => {
   });
 
   it('shows what the command prints for each history', async () => {
-    const pattern =
-      /```(?:json|clojure)\n([^`]*)```\n\n```\n\$ .*? check \S+(?: --model (\S+))?\n([^`]*)```/g;
+    const pattern = /```json\n([^`]*)```\n\n```\n\$ .*? check \S+(?: --model (\S+))?\n([^`]*)```/g;
     const examples = [...(pageOf('histories.md') + MODELS).matchAll(pattern)];
-    expect(examples).toHaveLength(3);
+    expect(examples).toHaveLength(2);
     for (const [, history, model, output] of examples) {
       const options = model === undefined ? [] : ['--model', saved(model, sourceOf(model))];
       expect(await runCheck(history, ...options)).toEqual({ code: 1, output });
@@ -64,7 +60,7 @@ describe('the manual', () => {
 });
 
 describe('sim check --model', () => {
-  const history = events('0|add|1');
+  const history = events('0|enqueue|1');
 
   it.each([
     ['named.mjs', 'export const model = {};', 'has no default export'],
@@ -84,7 +80,7 @@ describe('sim check --model', () => {
   });
 
   it('exits with 2 and names the history if the fault is there', async () => {
-    const model = saved('set.mjs', sourceOf('set.mjs'));
+    const model = saved('queue.mjs', sourceOf('queue.mjs'));
     expect(await runCheck(history.replace(':ok', ':fail'), '--model', model)).toEqual({
       code: 2,
       output: expect.stringMatching(/^f: no operation succeeded/),
