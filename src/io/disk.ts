@@ -27,6 +27,8 @@ import type { DiskError } from '../base/errors.ts';
 export type Access = 'in-order' | 'random';
 
 export interface Disk {
+  /** How many syncs run at a time, if that is limited. Later ones wait for their turn, in order. */
+  readonly concurrentSyncs?: number | undefined;
   /** Names (not paths) of the entries of a directory, sorted by code unit. */
   list(directory: string): string[];
   exists(path: string): boolean;

@@ -26,25 +26,23 @@ it('allows extra time for a large sync, but reports its full duration to peers',
 });
 
 it.each([
-  ['does not blame a fast disk', 1, false],
-  ['blames a crawling disk', 4, true],
-])('%s for a long queue of syncs', (_title, ticksPerPair, isBlamed) => {
-  const meter = new SyncMeter(50);
+  [1, 0],
+  [5, 200],
+])('does not count the queue: a pair of syncs every %i ticks takes %i ms', (ticks, ms) => {
+  const meter = new SyncMeter(50, 2);
   const waits = Array.from({ length: 400 }, () => meter.beginSync(0, 0));
-  let longestMs = 0;
   while (waits.length > 0) {
-    for (let tick = 0; tick < ticksPerPair; tick++) meter.tick();
-    longestMs = Math.max(longestMs, meter.syncWaitMs);
+    for (let tick = 0; tick < ticks; tick++) meter.tick();
+    expect(meter.syncWaitMs).toBe(ms);
     for (const wait of waits.splice(0, 2)) meter.endSync(wait);
   }
-  expect([meter.usualMs > 0, longestMs >= 1000]).toEqual([isBlamed, isBlamed]);
-  expect(meter.peakMs).toBeGreaterThan(9000);
+  expect([meter.usualMs, meter.peakMs]).toEqual([ms, 200 * ticks * 50 - 50]);
 });
 
-it('allows no time for a queue of syncs that does not move', () => {
-  const meter = new SyncMeter(50);
-  const [first] = Array.from({ length: 400 }, () => meter.beginSync(0, 0));
-  meter.endSync(first);
+it('sees at once that the end of a long queue hangs', () => {
+  const meter = new SyncMeter(50, 2);
+  const waits = Array.from({ length: 400 }, () => meter.beginSync(0, 0));
+  for (const wait of waits.slice(0, -1)) meter.endSync(wait);
   for (let tick = 0; tick < 21; tick++) meter.tick();
   expect(meter.syncWaitMs).toBe(1000);
 });

@@ -47,10 +47,12 @@ export class NodeDisk implements Disk {
   readonly #pool: PoolShare;
   readonly #pathSync: PathSync;
   readonly pageCache: PageCache | null;
+  readonly concurrentSyncs: number;
 
   constructor(options: NodeDiskOptions) {
     this.#reads = options.reads;
-    this.#pool = new PoolShare(options.poolThreads ?? diskThreadsDefault());
+    this.concurrentSyncs = options.poolThreads ?? diskThreadsDefault();
+    this.#pool = new PoolShare(this.concurrentSyncs);
     this.#pathSync = makePathSync(this.#pool);
     this.pageCache =
       options.reads === 'direct' ? new PageCache(options.pageCacheBytes ?? PAGE_CACHE_BYTES) : null;

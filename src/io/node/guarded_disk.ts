@@ -10,10 +10,12 @@ import { toDiskError } from './disk_error.ts';
 type Done = (error: DiskError | null) => void;
 
 export class GuardedDisk implements Disk {
+  readonly concurrentSyncs: number | undefined;
   readonly #disk: Disk;
   readonly #lock: DirectoryLock;
 
   constructor(disk: Disk, lock: DirectoryLock) {
+    this.concurrentSyncs = disk.concurrentSyncs;
     this.#disk = disk;
     this.#lock = lock;
   }

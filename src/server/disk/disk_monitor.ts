@@ -69,7 +69,7 @@ export class DiskMonitor {
   /** How long this node currently has to wait for its disk, as of the last periodic check. */
   waitMs = 0;
   readonly #options: DiskMonitorOptions;
-  readonly #meter = new SyncMeter(TICK_MS);
+  readonly #meter: SyncMeter;
   readonly #probe: DiskProbe;
   readonly #reports = new Map<NodeId, DiskReport & { readonly untilMs: number }>();
   /** Null while the node opens its files. */
@@ -90,6 +90,7 @@ export class DiskMonitor {
   constructor(options: DiskMonitorOptions) {
     const { disk, directory, clock, runBuilder } = options;
     this.#options = options;
+    this.#meter = new SyncMeter(TICK_MS, disk.concurrentSyncs);
     this.disk = new MeteredDisk(disk, this.#meter, clock);
     this.runBuilder = runBuilder && new MeteredBuilder(runBuilder, this.#meter);
     this.#probe = new DiskProbe(this.disk, directory);

@@ -3,29 +3,25 @@
  *
  * Time is counted in ticks, which the owner calls after the event loop has delivered completions. A paused or busy process
  * ticks rarely, so its disk is not blamed. All times are lower bounds.
+ *
+ * A disk is judged by the time from a sync's turn to its end. The time in the queue before that depends on the node's load:
+ * if it counted, a busy node with hundreds of shards would hand over its leaders, whose elections would fill the next node's queue.
  */
 
 /** A pending sync or step of background work. */
 export interface Wait {
   readonly sinceMs: number;
+  /** How much of the wait was spent in the queue. Infinite until its turn has come. */
+  queuedMs: number;
   /** The time that a healthy disk may need for this many bytes. */
   readonly allowanceMs: number;
   /** How long the slowest write before this sync was blocked. */
   readonly writeMs: number;
-  /** The number of syncs that were pending when this one began, beyond `SHORT_QUEUE`, and the number completed by then. */
-  readonly queued: number;
-  readonly completed: number;
 }
 
 /** 50 MiB/s. A leader syncs larger batches than its followers, which must not make its disk look slower. */
 const ALLOWANCE_MS_PER_MIB = 20;
 const MIB = 1024 * 1024;
-/**
- * A disk runs few syncs at a time and starts the next from the event loop, so on a busy node each sync ahead in the queue can
- * cost a tick, however fast the device is. Beyond this many, each that completes adds a tick to the allowance. Otherwise a node
- * with hundreds of shards would be called slow and hand over its leaders, whose elections would fill the next node's queue.
- */
-const SHORT_QUEUE = 16;
 /** A disk counts as slow if all but one of this many recent syncs were slow. */
 const SAMPLES = 5;
 const PEAK_SAMPLES = 3;
@@ -38,19 +34,22 @@ export class SyncMeter {
   /** While set, the disk also times each sync of a file by the clock, and reports it here. */
   onTimedSync: ((ms: number) => void) | null = null;
   readonly #tickMs: number;
+  readonly #concurrentSyncs: number;
   #nowMs = 0;
   /** Oldest first. */
   readonly #syncs = new Set<Wait>();
+  /** Those of `#syncs` whose turn has not come. */
+  readonly #queued = new Set<Wait>();
   readonly #background = new Set<Wait>();
   /** The durations of recent syncs, oldest first, with and without their allowances. */
   readonly #durationsMs: number[] = Array(PEAK_SAMPLES).fill(0);
   readonly #excessesMs: number[] = Array(SAMPLES).fill(0);
   #backgroundPeak = { ms: 0, untilMs: 0 };
   #completedAtMs = 0;
-  #completed = 0;
 
-  constructor(tickMs: number) {
+  constructor(tickMs: number, concurrentSyncs = Number.POSITIVE_INFINITY) {
     this.#tickMs = tickMs;
+    this.#concurrentSyncs = concurrentSyncs;
   }
 
   tick(): void {
@@ -91,7 +90,7 @@ export class SyncMeter {
     return second;
   }
 
-  /** The longest wait of any kind, pending or recent, without allowance. Other nodes compare their disks with this. */
+  /** The longest wait of any kind, pending or recent, with the queue and without allowance. Other nodes compare their disks with this. */
   get peakMs(): number {
     let peakMs = Math.max(this.#backgroundPeakMs, ...this.#durationsMs);
     for (const waits of [this.#syncs, this.#background])
@@ -100,18 +99,27 @@ export class SyncMeter {
   }
 
   beginSync(bytes: number, writeMs: number): Wait {
-    return this.#begin(this.#syncs, bytes, writeMs);
+    const wait = this.#begin(this.#syncs, bytes, writeMs);
+    if (this.#syncs.size > this.#concurrentSyncs) {
+      wait.queuedMs = Number.POSITIVE_INFINITY;
+      this.#queued.add(wait);
+    }
+    return wait;
   }
 
   endSync(wait: Wait): void {
     this.#syncs.delete(wait);
+    if (this.#queued.size > 0 && !this.#queued.delete(wait)) {
+      const [next] = this.#queued;
+      this.#queued.delete(next);
+      next.queuedMs = this.#nowMs + this.#tickMs - next.sinceMs;
+    }
     this.#completedAtMs = this.#nowMs;
     const ms = this.#ageOf(wait) + wait.writeMs;
     this.#durationsMs.shift();
     this.#durationsMs.push(ms);
     this.#excessesMs.shift();
-    this.#excessesMs.push(Math.max(0, ms - this.#allowanceOf(wait)));
-    this.#completed++;
+    this.#excessesMs.push(Math.max(0, ms - wait.queuedMs - wait.allowanceMs));
   }
 
   beginBackground(): Wait {
@@ -133,10 +141,9 @@ export class SyncMeter {
     // Count the wait from the next tick, which may come at once and so must not add a full interval.
     const wait = {
       sinceMs: this.#nowMs + this.#tickMs,
+      queuedMs: 0,
       allowanceMs: Math.floor(bytes / MIB) * ALLOWANCE_MS_PER_MIB,
       writeMs,
-      queued: Math.max(0, this.#syncs.size - SHORT_QUEUE),
-      completed: this.#completed,
     };
     waits.add(wait);
     this.onBegin();
@@ -147,13 +154,10 @@ export class SyncMeter {
     return Math.max(0, this.#nowMs - sinceMs);
   }
 
-  #allowanceOf({ allowanceMs, queued, completed }: Wait): number {
-    return allowanceMs + this.#tickMs * Math.min(queued, this.#completed - completed);
-  }
-
   #longestOf(waits: ReadonlySet<Wait>): number {
     let longestMs = 0;
-    for (const wait of waits) longestMs = Math.max(longestMs, this.#ageOf(wait) - this.#allowanceOf(wait));
+    for (const wait of waits)
+      longestMs = Math.max(longestMs, this.#ageOf(wait) - wait.queuedMs - wait.allowanceMs);
     return longestMs;
   }
 }
