@@ -30,6 +30,13 @@ describe('hot keys', () => {
     expect(slots[slotOf(utf8('a')) >> 7]).toBe(hot);
   });
 
+  it.each(['TRAFFIC KEYS', 'OBJECT FREQ a'])('are shown by an idle node of a split cluster: %s', (line) => {
+    const rig = new ShardRig(3);
+    rig.operate('SHARD SPLIT INTO 2');
+    rig.run(8000);
+    for (const id of [1, 2, 3]) expect([[], 0]).toContainEqual(rig.client(id).ask(line));
+  });
+
   it.each([
     [['MULTI', 'GET r', 'INCR w', 'EXEC']],
     [['COPY r w']],

@@ -32,9 +32,16 @@ export function classOf(command: ClientCommand): CommandClass {
     case 'reset':
     case 'group':
       return 'alone';
+    case 'node':
+      return namesKeys(command.name) ? 'alone' : 'local';
     default:
       return 'local';
   }
+}
+
+/** The node answers these by itself, but they show keys, so its copy of the users must be recent. */
+export function namesKeys(name: string): boolean {
+  return name === 'traffic|keys' || name === 'traffic|bigkeys' || name === 'object|freq';
 }
 
 /** Whether the command waits for something to take or read, as BLPOP does. */

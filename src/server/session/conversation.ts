@@ -33,7 +33,7 @@ import { type MessageSink, Publisher, withStamp } from '../pubsub/publisher.ts';
 import { replyWhileSubscribed } from '../pubsub/subscribed_mode.ts';
 import { movedReply } from '../shards/commands/cluster_commands.ts';
 import { mayNameKeys } from '../traffic/traffic_commands.ts';
-import { type CommandClass, classOf } from './command_class.ts';
+import { type CommandClass, classOf, namesKeys } from './command_class.ts';
 import { reportsRevision } from './pending_batch.ts';
 import { withSeeds } from './seeds.ts';
 import { TransactionQueue } from './transaction_queue.ts';
@@ -42,7 +42,6 @@ import { WatchRenewal } from './watch_renewal.ts';
 type Asking = Extract<ClientCommand, { request: unknown }>;
 type Exec = Extract<ClientCommand, { verb: 'exec' }>;
 
-const NAMES_KEYS = /^(traffic\|(big)?keys|object\|freq)$/;
 const NO_SCRIPT = codedReply('NOSCRIPT', 'No matching script. Please use EVAL.');
 export const NO_FUNCTION = 'Function not found';
 const DISCARDED = codedReply('EXECABORT', 'Transaction discarded because of previous errors.');
@@ -175,7 +174,7 @@ export class Conversation {
       if (users.wasConfirmed) users.keepFresh();
       return users.wasConfirmed;
     }
-    if ((command.verb === 'task' || command.verb === 'node') && NAMES_KEYS.test(command.name))
+    if ((command.verb === 'task' || command.verb === 'node') && namesKeys(command.name))
       return mayNameKeys(this.#door);
     if (command.verb === 'task')
       return !/^(acl\||function\||shard\||member\||backup\|(open|shards|hold))/.test(command.name);
