@@ -21,3 +21,8 @@ it('lists a big key once, however many replicas report it', () => {
     ['5B', 'set', 'a', 'x'],
   ]);
 });
+
+it('shows the beginning of a long key, and keeps apart two that begin alike', () => {
+  const rows = bigRows(['1', '2'].map((end) => row('a', 'k'.repeat(60_000) + end, 'set', 5)));
+  expect(rows.map((cells) => cells[3].length)).toEqual([512, 512]);
+});

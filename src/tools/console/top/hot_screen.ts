@@ -17,12 +17,15 @@ type View = 'hot' | 'big';
 
 interface Listing {
   readonly poll: Poll;
-  rows: readonly Row[];
+  /** Null until the node has answered. */
+  rows: readonly Row[] | null;
   isWalking: boolean;
 }
 
 const ROWS_ASKED = '100';
 const FOOTER_ROWS = 4;
+/** More than the footer can show. A key has up to 64 KiB, and each frame escapes all keys. */
+const SHOWN_BYTES = 512;
 const TITLES = { hot: ['READS/S', 'WRITES/S', 'BUCKET', 'KEY'], big: ['SIZE', 'TYPE', 'BUCKET', 'KEY'] };
 
 export class HotScreen implements Screen {
@@ -61,10 +64,15 @@ export class HotScreen implements Screen {
       return error === '' ? [] : [`node ${node.id}: ${error}`];
     });
     const isWalking = this.#current().some((listing) => listing.isWalking);
+    const isKnown = this.#current().some((listing) => listing.poll.error === '' && listing.rows !== null);
     return [
       ...this.#selection.table(TITLES[this.#view], rows, { width, height: height - FOOTER_ROWS }),
       [span(isWalking ? 'Still walking the keys… ' : '', 'accent'), span(errors.join('; '), 'bad')],
-      ...paragraph(rows[this.#selection.index]?.[3] ?? `No ${this.#view} keys.`, width, 'plain'),
+      ...paragraph(
+        rows[this.#selection.index]?.[3] ?? (isKnown ? `No ${this.#view} keys.` : ''),
+        width,
+        'plain',
+      ),
     ];
   }
 
@@ -74,17 +82,17 @@ export class HotScreen implements Screen {
   }
 
   #rows(): string[][] {
-    const rows = this.#current().flatMap((listing) => (listing.poll.error === '' ? listing.rows : []));
+    const rows = this.#current().flatMap((listing) => (listing.poll.error === '' && listing.rows) || []);
     return this.#view === 'hot' ? hotRows(rows) : bigRows(rows);
   }
 
   #listingOf(node: NodeMonitor): Listing {
     const view = this.#view;
     const listing: Listing = this.#listings[view].get(node) ?? {
-      rows: [],
+      rows: null,
       isWalking: false,
       poll: new Poll(async () => {
-        const ask = (...words: string[]) => node.statusQueue.ask(['TRAFFIC', ...words]);
+        const ask = (...words: string[]) => node.dataQueue.ask(['TRAFFIC', ...words]);
         listing.rows = itemsOf(await ask(view === 'hot' ? 'KEYS' : 'BIGKEYS', ROWS_ASKED)).map(itemsOf);
         listing.isWalking = view === 'big' && fieldsOf(await ask('WALK')).get('running') === '1';
       }),
@@ -122,5 +130,5 @@ function byKey(rows: readonly Row[]): Row[][] {
 }
 
 function namesOf([bucket, key]: Row): string[] {
-  return [textOf(bucket), escapeBytes(bytesOf(key))];
+  return [textOf(bucket), escapeBytes(bytesOf(key).subarray(0, SHOWN_BYTES))];
 }
