@@ -220,7 +220,7 @@ export class ProcessCluster {
       `${HOST}:${this.ports[0]}`,
       ...flags,
     );
-    if (!output.includes(`${shards} shards`)) throw new Error(output);
+    if (!output.includes(`${shards} shards`) || output.includes('envelopedb: ')) throw new Error(output);
   }
 
   async stop(): Promise<void> {

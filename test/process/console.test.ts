@@ -4,7 +4,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { version } from '../../src/cli/version.ts';
 import type { Client } from '../../src/client/client.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -58,6 +58,22 @@ describe('the key listing', () => {
     expect(requests).toBe(2);
     expect(await list('z[/')).toEqual(['z[/1']);
     expect(await list('many:', '*200')).toEqual(['many:0200', 'many:1200', 'many:2200']);
+  });
+
+  it('ends a page early if scans are slow, and goes on from there', async () => {
+    let nowMs = 0;
+    const now = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+    onTestFinished(() => now.mockRestore());
+    const ask: Ask = (...parts) => {
+      nowMs += 4000;
+      return client.command(...parts);
+    };
+    const first = await readKeyPage(ask, { prefix: '', pattern: '', from: '' });
+    const second = await readKeyPage(ask, { prefix: '', pattern: '', from: first.next ?? '' });
+    expect([first, second].map(({ entries }) => entries.map(({ path }) => path))).toEqual([
+      ['many:'],
+      ['z[/'],
+    ]);
   });
 });
 

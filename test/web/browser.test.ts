@@ -9,6 +9,8 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { SLOTS, slotOf } from '../../src/codec/slots.ts';
 import type { Plots } from '../../src/server/admin/console/views.ts';
 import { CHROMIUM, launchChromium } from '../chromium.ts';
 import { IS_LONG } from '../long.ts';
@@ -58,15 +60,15 @@ async function look(name: string): Promise<void> {
 }
 
 async function plant(): Promise<void> {
-  for (let first = 0; first < KEYS; first += 1000) {
-    const sets = Array.from({ length: 1000 }, (_none, at) => [
-      'SET',
-      `user:${first + at}`,
-      `{"score":${at}}`,
-    ]);
-    // Leaders are still being spread.
-    await vi.waitFor(() => cluster.run(sets), { timeout: PATIENCE_MS });
+  // One shard at a time, since three nodes on one machine cannot keep a thousand busy.
+  const pairs = Array.from({ length: SHARDS }, (): string[] => []);
+  for (let at = 0; at < KEYS; at++) {
+    const key = `user:${at}`;
+    pairs[Math.floor((slotOf(utf8(key)) * SHARDS) / SLOTS)].push(key, `{"score":${at % 1000}}`);
   }
+  // Leaders are still being spread.
+  for (const words of pairs)
+    await vi.waitFor(() => cluster.run([['MSET', ...words]]), { timeout: PATIENCE_MS });
   await cluster.run([
     ['SET', 'report:yearly', 'x'.repeat(500_000)],
     ['HSET', `page:${MARKUP}`, MARKUP, `<script>alert(2)</script>`],
@@ -85,8 +87,6 @@ async function load(): Promise<void> {
         1,
       )
       .catch(() => {});
-    // So that every disk has something to sync.
-    await cluster.run([['INCR', 'visits']], 1).catch(() => {});
     await pause(100);
   }
 }

@@ -44,6 +44,8 @@ const FILES = '/console/';
 const API = '/console/api/';
 const NOT_BUILT =
   'this package was installed without being built, so it has no console: install a release, or use a clone';
+/** With more shards, listings read this node's copies: a linearizable scan wakes every idle shard, which takes seconds. */
+const FEW_SHARDS = 16;
 const CALLS_MAX = 32;
 const BODY_BYTES_MAX = 1024 * 1024;
 /** A page of a collection is far smaller, unless a few members are huge. One member always fits. */
@@ -66,12 +68,12 @@ const DATA_ROUTES = new Map<string, Route>([
   ...(['hot', 'big', 'slow', 'clients'] as const).map(
     (name) => [name, (call: Call) => gather(call, name)] as const,
   ),
-  ['buckets', (call) => asUser(call, async ({ ask }) => itemsOf(await ask('LIST', 'BUCKETS')).map(textOf))],
+  ['buckets', (call) => scanAsUser(call, async (ask) => itemsOf(await ask('LIST', 'BUCKETS')).map(textOf))],
   [
     'keys',
     (call) => {
       const [prefix, pattern, from] = ['prefix', 'pattern', 'from'].map(call.field);
-      return asUser(call, ({ ask }) => listKeys(ask, { prefix, pattern, from: from || prefix }));
+      return scanAsUser(call, (ask) => listKeys(ask, { prefix, pattern, from: from || prefix }));
     },
   ],
   [
@@ -191,6 +193,14 @@ function asUser(
 ): Promise<unknown> {
   const bucket = field('bucket') || 'default';
   return withLocalClient({ door: node.internals.door, caller, bucket, replyBytesMax }, work);
+}
+
+function scanAsUser(call: Call, work: (ask: LocalClient['ask']) => Promise<unknown>): Promise<unknown> {
+  return asUser(call, async ({ ask, send }) => {
+    // A user who may not change the read level keeps the default.
+    if (call.node.internals.shards.map.all.length > FEW_SHARDS) await send('CONSISTENCY', 'STALE');
+    return await work(ask);
+  });
 }
 
 /** @throws Error unless the body is a short JSON object. */

@@ -30,13 +30,17 @@ export interface KeyPage {
 const PAGE_ENTRIES = 200;
 const SEARCH_KEYS = 10_000;
 const ROUNDS_MAX = 50;
+/** No scan starts after this long, and the page is shorter instead. A scan asks every shard, and each may read COUNT keys. */
+const PAGE_MS = 3000;
+const SEARCH_GROWTH = 3;
 
 export async function readKeyPage(ask: Ask, { prefix, pattern, from }: KeyQuery): Promise<KeyPage> {
   const everything = `${prefix.replace(/[*?[\]\\]/g, '\\$&')}*`;
   const entries: KeyEntry[] = [];
   let next = from;
   let count = PAGE_ENTRIES;
-  for (let round = 0; round < ROUNDS_MAX; round++) {
+  const endMs = performance.now() + PAGE_MS;
+  for (let round = 0; round < ROUNDS_MAX && performance.now() < endMs; round++) {
     const { cursor, keys } = await scan(
       ask,
       formatCursor(fromLatin1(next), null),
@@ -58,7 +62,7 @@ export async function readKeyPage(ask: Ask, { prefix, pattern, from }: KeyQuery)
     const [reached] = (await scan(ask, cursor, everything, 1)).keys;
     if (reached === undefined) return { entries, next: null };
     if (reached > next) next = reached;
-    count = keys.length < PAGE_ENTRIES ? SEARCH_KEYS : PAGE_ENTRIES;
+    count = keys.length < PAGE_ENTRIES ? Math.min(SEARCH_GROWTH * count, SEARCH_KEYS) : PAGE_ENTRIES;
   }
   return { entries, next };
 }
