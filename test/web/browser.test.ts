@@ -106,6 +106,8 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
         'test/process/sick_disk.c',
         '-ldl',
       ]);
+    // As the manual advises for many shards.
+    if (IS_LONG) vi.stubEnv('UV_THREADPOOL_SIZE', '16');
     cluster = await ConsoleCluster.start(3, (at, port) => {
       if (at === 2 && canPreload)
         vi.stubEnv('LD_PRELOAD', `${scratch}/sick.so`).stubEnv('SICK_DISK', `${scratch}/sick`);
