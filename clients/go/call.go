@@ -130,7 +130,7 @@ func (c *Client) try(b budget, request *pb.Request, key []byte, tries *retries) 
 	if err != nil {
 		return nil, err
 	}
-	if tries.conn, err = c.pool.pick(b, key, tries.conn); err != nil {
+	if tries.conn, err = c.pool.pickFor(b, request, key, tries.conn); err != nil {
 		return nil, err
 	}
 	response, err := tries.conn.exchange(b, request)

@@ -97,6 +97,7 @@ func dialTarget(ctx context.Context, config *config, address, target string) dia
 		return dialled{failure: dialError(address, err)}
 	}
 	c.node, c.identity, c.requestBytesMax = welcome.NodeId, welcome.Identity, int(welcome.RequestBytesMax)
+	c.features = welcome.Features
 	return dialled{conn: c, shardMap: welcome.ShardMap}
 }
 
@@ -111,7 +112,7 @@ func (c *conn) hello() (*pb.Welcome, error) {
 	c.in = bufio.NewReaderSize(c, readBufferBytes)
 	hello := &pb.Hello{
 		Version:        1,
-		Features:       []string{"shard-map"},
+		Features:       []string{"shard-map", featureCollections, featureSubscriptions},
 		User:           c.config.user,
 		Password:       c.config.password,
 		ClientName:     c.config.name,

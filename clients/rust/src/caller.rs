@@ -6,10 +6,10 @@ use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::connection::Waiter;
+use crate::connection::{Connection, Waiter};
 use crate::pool::{Pool, Route};
 use crate::proto::{self, Consistency, Request, operation::Kind, request, response::Body};
-use crate::routing::slot_of;
+use crate::routing::{feature_of, slot_of};
 use crate::session::{Lane, Session};
 use crate::time::{Backoff, millis};
 use crate::{Code, Error, Result};
@@ -27,7 +27,7 @@ pub struct Caller {
 
 /// What the earlier attempts at a call or stream have left behind.
 pub struct Retry {
-    pub route: Route,
+    route: Route,
     backoff: Backoff,
     last: Option<Error>,
     /// An attempt is unanswered, or was answered with `may_have_applied`.
@@ -37,6 +37,20 @@ pub struct Retry {
 impl Retry {
     pub fn new(slot: Option<u16>) -> Self {
         Self { route: Route { slot, avoid: None }, backoff: Backoff::RETRY, last: None, in_doubt: false }
+    }
+
+    /// Returns the connection for the next attempt, to a node with the feature. An earlier node's refusal would end a
+    /// subscription, or a repeated pop whose element is already taken.
+    pub async fn connection(&mut self, pool: &Arc<Pool>, feature: Option<&str>) -> Result<Arc<Connection>> {
+        loop {
+            let best = pool.connection(self.route).await?;
+            let Some(feature) = feature.filter(|feature| !best.has_feature(feature)) else { return Ok(best) };
+            if let Some(able) = pool.with_feature(feature) {
+                return Ok(able);
+            }
+            let error = Error::lost(format!("no connected node has the feature '{feature}': upgrade the nodes"));
+            self.on_error(best.node, error).await?;
+        }
     }
 
     /// Pauses before the next attempt, or returns the error if there is to be none.
@@ -116,7 +130,7 @@ impl Caller {
         deadline: Instant,
     ) -> Result<Body> {
         loop {
-            let connection = self.pool.connection(retry.route).await?;
+            let connection = retry.connection(&self.pool, request.body.as_ref().and_then(feature_of)).await?;
             request.timeout_ms = millis(deadline.saturating_duration_since(Instant::now()));
             if request.timeout_ms == 0 {
                 return Err(retry.timeout(&self.pool));

@@ -19,6 +19,7 @@ use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 
 use crate::frame::{self, PREAMBLE, Parser};
 use crate::proto::{Hello, Request, Response, Welcome, request, response};
+use crate::routing::{COLLECTIONS, SUBSCRIPTIONS};
 use crate::url::{Address, TlsFiles, Url};
 use crate::{Code, Error, Result};
 
@@ -47,7 +48,7 @@ impl Dialer {
     pub async fn new(url: &mut Url, client_name: String) -> Result<Self> {
         let hello = Hello {
             version: 1,
-            features: vec!["shard-map".into()],
+            features: vec!["shard-map".into(), COLLECTIONS.into(), SUBSCRIPTIONS.into()],
             user: url.user.clone(),
             password: url.password.clone().map(Into::into),
             client_name,

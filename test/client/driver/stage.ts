@@ -47,6 +47,8 @@ export class Stage {
   sessions = 0;
   /** The leaders of equal shards. */
   leaders = [1];
+  /** The nodes that grant no feature. */
+  earlierNodes: number[] = [];
   /** By default requests stay unanswered. */
   onRequest: (seen: Seen) => void = () => {};
   onHello: (seen: Seen) => void = (seen) => this.welcome(seen);
@@ -79,10 +81,11 @@ export class Stage {
     };
   }
 
-  welcome({ node, answer }: Seen, identity = BigInt(node)): void {
+  welcome({ node, answer, request: { body } }: Seen, identity = BigInt(node)): void {
+    const features = body.case === 'hello' && !this.earlierNodes.includes(node) ? body.value.features : [];
     answer({
       case: 'welcome',
-      value: { version: 1, nodeId: node, identity, shardMap: this.map, requestBytesMax: 1000 },
+      value: { version: 1, features, nodeId: node, identity, shardMap: this.map, requestBytesMax: 1000 },
     });
   }
 

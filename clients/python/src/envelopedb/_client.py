@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any, Generic, TypeVar
 
 from ._bucket import AsyncBucket
+from ._connection import FEATURES
 from ._errors import error_of
 from ._pool import Settings
 from ._resource import Opening, Resource
@@ -107,9 +108,7 @@ async def open_client(
     idle_ms = 0 if session_idle is None else to_ms("session_idle", session_idle, UINT32_MAX)
     if 0 < idle_ms < 1000:
         raise error_of("INVALID", "session_idle must be at least 1 s")
-    hello = pb.Hello(
-        version=1, features=["shard-map"], user=url.user, password=url.password, client_name=name
-    )
+    hello = pb.Hello(version=1, features=FEATURES, user=url.user, password=url.password, client_name=name)
     hello.library_name, hello.library_version = "envelopedb-python", __version__
     tls = None if url.tls is None else tls_context(url.tls)
     runtime = Runtime(Settings(url, tls, hello, timeout, idle_ms), start)

@@ -3,6 +3,7 @@
 mod calls;
 mod connections;
 mod fake;
+mod features;
 mod locks;
 mod parsing;
 mod streams;

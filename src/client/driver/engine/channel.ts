@@ -66,6 +66,8 @@ export interface ChannelOwner {
 export class Channel {
   /** 0 until the node has sent `Welcome`. */
   nodeId = 0;
+  /** The features that `Hello` has asked for and the node has not granted. */
+  lackedFeatures: readonly string[];
   readonly #name: string;
   readonly #seams: DriverSeams;
   readonly #owner: ChannelOwner;
@@ -87,7 +89,11 @@ export class Channel {
     this.#owner = owner;
     this.#silenceMsMax = login.password === undefined ? SILENCE_MS_MAX : LOGIN_MS_MAX;
     const { relays, ...credentials } = login;
-    const features = relays ? [Feature.ShardMap, Feature.Relay] : [Feature.ShardMap];
+    const features = [
+      Feature.ShardMap,
+      ...(relays ? [Feature.Relay] : [Feature.Collections, Feature.Subscriptions]),
+    ];
+    this.lackedFeatures = features;
     const hello = { ...credentials, ...LIBRARY, version: PROTOCOL_VERSION, features };
     const frame = encodeRequest({ id: this.nextId(), body: { case: 'hello', value: hello } });
     this.#connection = seams.network.connect(address, {
@@ -217,6 +223,7 @@ export class Channel {
     }
     this.#state = 'open';
     this.nodeId = body.value.nodeId;
+    this.lackedFeatures = this.lackedFeatures.filter((one) => !body.value.features.includes(one));
     this.#requestBytesMax = body.value.requestBytesMax;
     this.#silentMs = 0;
     this.#silenceMsMax = SILENCE_MS_MAX;
