@@ -62,6 +62,7 @@ export class SubscriptionStreams {
   readonly #all = new Map<number, Subscription>();
   /** Those that may have both messages and credit. */
   readonly #ready = new Set<Subscription>();
+  readonly #subscribers = new Set<Subscriber>();
   #bytes = 0;
   #messageBytes = 0;
 
@@ -69,6 +70,7 @@ export class SubscriptionStreams {
     this.#client = client;
     this.#door = door;
     this.#host = host;
+    client.streamSubscribers = this.#subscribers;
   }
 
   get heldBytes(): number {
@@ -111,6 +113,7 @@ export class SubscriptionStreams {
     };
     subscriber.sink = (message) => this.#keep(one, message);
     this.#all.set(id, one);
+    this.#subscribers.add(subscriber);
     this.#bytes += bytes;
     const task: TaskHandler = (names, _client, door, done) =>
       door.notifications.prepare(scope, names, (failure) =>
@@ -144,6 +147,7 @@ export class SubscriptionStreams {
     const one = this.#all.get(id);
     if (one === undefined) return;
     this.#all.delete(id);
+    this.#subscribers.delete(one.subscriber);
     this.#ready.delete(one);
     this.#door.pubsub.subscriptions.removeAll(one.subscriber);
     if (!one.isStarting) this.#bytes -= one.bytes;

@@ -2,6 +2,11 @@
 import type { Scope } from '../pubsub/question.ts';
 import type { ClientState } from './client_state.ts';
 
+interface ListedSubscriber {
+  readonly isSubscribed: boolean;
+  readonly names: Readonly<Record<Scope, { readonly size: number }>>;
+}
+
 export interface ListedClient
   extends Pick<
     ClientState,
@@ -16,10 +21,19 @@ export interface ListedClient
     | 'libraryVersion'
     | 'lastCommand'
     | 'userName'
-    | 'isSubscribed'
     | 'tracker'
   > {
-  readonly subscriber: { readonly names: Readonly<Record<Scope, { readonly size: number }>> } | null;
+  readonly subscriber: ListedSubscriber | null;
+  readonly streamSubscribers?: Iterable<ListedSubscriber> | null;
+}
+
+function subscribersOf({ subscriber, streamSubscribers }: ListedClient): ListedSubscriber[] {
+  return [...(subscriber === null ? [] : [subscriber]), ...(streamSubscribers ?? [])];
+}
+
+/** Whether the client's type is `pubsub`. */
+export function hasSubscriptions(client: ListedClient): boolean {
+  return subscribersOf(client).some(({ isSubscribed }) => isSubscribed);
 }
 
 export function clientLine(
@@ -27,7 +41,8 @@ export function clientLine(
   nowMs: number,
   { localAddress, isBlocked }: { localAddress: string; isBlocked: boolean },
 ): string {
-  const names = client.subscriber?.names;
+  const count = (scope: Scope): number =>
+    subscribersOf(client).reduce((sum, { names }) => sum + names[scope].size, 0);
   const { bucket, unreadBytes } = client.parser;
   const secondsSince = (atMs: number): number => Math.floor((nowMs - atMs) / 1000);
   const fields = {
@@ -37,11 +52,11 @@ export function clientLine(
     name: client.name,
     age: secondsSince(client.connectedAtMs),
     idle: secondsSince(Math.max(client.heardAtMs, client.connectedAtMs)),
-    flags: `${client.isSubscribed ? 'P' : ''}${isBlocked ? 'b' : ''}` || 'N',
+    flags: `${hasSubscriptions(client) ? 'P' : ''}${isBlocked ? 'b' : ''}` || 'N',
     db: /^db(\d+)$/.exec(bucket)?.[1] ?? 0,
-    sub: names?.channel.size ?? 0,
-    psub: names?.pattern.size ?? 0,
-    ssub: names?.shard.size ?? 0,
+    sub: count('channel'),
+    psub: count('pattern'),
+    ssub: count('shard'),
     qbuf: unreadBytes,
     omem: client.connection.bufferedBytes,
     'tot-mem': unreadBytes + client.connection.bufferedBytes,

@@ -58,6 +58,8 @@ export class ClientState<Parser extends Input = Input> {
   isRelaying = false;
   /** Null until the first subscription. */
   subscriber: Subscriber | null = null;
+  /** A driver's subscriptions, each with a subscriber of its own. Null until the first. */
+  streamSubscribers: Set<Subscriber> | null = null;
   /** Null unless CLIENT TRACKING is on. */
   tracker: Tracker | null = null;
 

@@ -5,7 +5,7 @@ import type { Clock } from '../../io/clock.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { integerIn, isWord, NOT_AN_INTEGER, printable } from '../../protocol/arguments.ts';
 import { errorReply, OK, type Reply, replyOf } from '../../protocol/reply.ts';
-import type { ListedClient } from '../front/client_line.ts';
+import { hasSubscriptions, type ListedClient } from '../front/client_line.ts';
 
 /** The clients of a node, or of a proxy. */
 export interface ClientRegistry {
@@ -54,7 +54,7 @@ function typeFilter(word: Uint8Array): Filter | Reply {
   const type = printable(word).toLowerCase();
   if (!['normal', 'pubsub', 'master', 'replica', 'slave'].includes(type))
     return errorReply(`Unknown client type '${printable(word)}'`);
-  return ({ isSubscribed }) => type === (isSubscribed ? 'pubsub' : 'normal');
+  return (client) => type === (hasSubscriptions(client) ? 'pubsub' : 'normal');
 }
 
 function killFilter(name: string, word: Uint8Array, door: ClientRegistry): Filter | Reply {

@@ -46,6 +46,22 @@ describe("a driver's subscription", () => {
     expect(driver.call(command('PUBLISH c last')).reply.integer).toBe(0);
   });
 
+  it('makes its connection one of the type pubsub', () => {
+    const { rig, driver, id } = prepare(1);
+    const admin = new RawDriver(rig, 1);
+    const listed = () => admin.call(command('CLIENT LIST TYPE pubsub')).reply.text;
+    const other = driver.send(ask('subscribe', { channels: [utf8('a*'), utf8('b*')], patterns: true }));
+    driver.next(other);
+    expect(listed()).toMatch(/^id=.* flags=P .* sub=1 psub=2 .*\n$/);
+    for (const one of [id, other]) driver.send(ask('cancel', {}, { id: one }));
+    rig.run(10);
+    expect(listed()).toBe('');
+    driver.call(subscribe);
+    expect(admin.call(command('CLIENT KILL TYPE pubsub')).reply.integer).toBe(1);
+    rig.run(10);
+    expect(driver.isClosed).toBe(true);
+  });
+
   it('ends when its node is cut off', () => {
     const { rig, driver, id } = prepare(3);
     rig.crash(2);
