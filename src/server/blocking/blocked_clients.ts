@@ -220,11 +220,15 @@ export class BlockedClients {
       waitingSinceMs: startedAtMs,
       isCalledWaiter: cause === 'called',
       get hasGivenUp() {
-        return waiter.isGone;
+        return waiter.isGone || from.hasGivenUp?.() === true;
       },
     };
     const onResults: Done = ([result]) => {
-      if (cause === 'called' && isEmptyAnswer(result)) sometimes('a woken client finds nothing');
+      if (cause === 'called' && isEmptyAnswer(result)) {
+        sometimes('a woken client finds nothing');
+        // A repeat elsewhere may have closed its lane. The leader would then call it again and again, and nobody after it.
+        if (from.wrap !== undefined) waiter.ending ??= TIMED_OUT;
+      }
       this.#onAttempted(waiter, result, startedAtMs);
     };
     const anchor = operationOf(request).anchor(request);

@@ -9,8 +9,13 @@ import type { KeyHome } from './key_locator.ts';
 /** The connection that sent the command. */
 export interface BlockedClient {
   readonly client: ClientState;
-  /** Makes the request that an attempt sends, if that is not the command's own. */
+  /**
+   * Makes the request that an attempt sends, if that is not the command's own. It may find nothing although the command would,
+   * so the wait times out at once if it does so after a call.
+   */
   readonly wrap?: (request: Point) => Request;
+  /** Whether the client no longer waits. An attempt that is not proposed yet is then dropped. */
+  readonly hasGivenUp?: () => boolean;
   /** The error if the user has lost a right that the command needs; otherwise null. */
   refusal(): Result | null;
   /** @param attemptMs When the last attempt began. The time before it was not the node's work. */

@@ -28,8 +28,8 @@ export interface Waiting {
 export class CallWaits {
   readonly #client: ClientState;
   readonly #door: FrontDoor;
-  /** The function that ends each wait. */
-  readonly #waits = new Map<number, () => void>();
+  /** By the id of their call. */
+  readonly #waits = new Map<number, RelayWait>();
   #isClosed = false;
 
   constructor(client: ClientState, door: FrontDoor) {
@@ -65,6 +65,7 @@ export class CallWaits {
       request,
       // The answer must arrive before the caller gives up, or an element would be taken for nobody.
       waitMs: Math.min(command.waitMs, (call.deadlineMs - nowMs) / 2),
+      deadlineMs: call.deadlineMs,
       anchor: [],
       place,
       isRepeated: call.once?.repeated === true,
@@ -72,21 +73,18 @@ export class CallWaits {
       onAnchor: () => finish(NO_ID),
       done: finish,
     });
-    this.#waits.set(call.id, () => {
-      leaderWait.onClosed();
-      wait.end();
-    });
+    this.#waits.set(call.id, wait);
     wait.start();
   }
 
   /** Ends the wait of this call, if it has one. */
   cancel(id: number): void {
-    this.#waits.get(id)?.();
+    this.#waits.get(id)?.end();
   }
 
   /** Ends all waits, and refuses later ones. The driver repeats them elsewhere. */
   close(): void {
     this.#isClosed = true;
-    for (const end of [...this.#waits.values()]) end();
+    for (const wait of [...this.#waits.values()]) wait.end();
   }
 }

@@ -152,9 +152,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   /** Takes no more requests, and closes the connection when the calls in flight are answered. */
   end(): void {
     if (this.#state !== 'closed') this.#state = 'ending';
-    for (const call of this.#calls.values()) if (call instanceof Relay) call.hurry();
-    this.#executor.waits.close();
-    this.wake();
+    this.#endWaits();
   }
 
   /** Called at shutdown, after the routers have stopped. The driver repeats elsewhere what is left unanswered. */
@@ -180,8 +178,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   onEnd(): void {
     this.#hasInputEnded = true;
     // The client's process may have ended, and must not be handed an element.
-    this.#executor.waits.close();
-    this.wake();
+    this.#endWaits();
   }
 
   onClose(): void {
@@ -223,6 +220,12 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
 
   onStreamEnd(stream: Stream): void {
     if (this.#streams.delete(stream.id)) this.#streamBytes -= stream.bytes + CALL_OVERHEAD_BYTES;
+  }
+
+  #endWaits(): void {
+    for (const call of this.#calls.values()) if (call instanceof Relay) call.hurry();
+    this.#executor.waits.close();
+    this.wake();
   }
 
   readonly #onTurn = (): void => {
@@ -330,6 +333,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     const relay = new Relay(relays, request, value, (body) => this.#onCallDone(terms, body));
     this.#calls.set(request.id, relay);
     this.#callBytes += bytes + CALL_OVERHEAD_BYTES;
+    if (this.#hasInputEnded) relay.hurry();
     relay.start();
   }
 

@@ -53,6 +53,57 @@ describe("a driver's blocking pop", () => {
     expect(second.call(command('LLEN q')).reply.integer).toBe(1);
   });
 
+  it('does not hold up the next waiter once its repeat has timed out', () => {
+    const rig = new ShardRig(3);
+    const [first, second] = [1, 2].map((id) => new RawDriver(rig, id));
+    const once = first.open();
+    const stale = first.send(wait('BLPOP q 0', 5000, once(0, 1)));
+    expect(second.call(wait('BLPOP q 0', 100, once(0, 1, true)))).toEqual(NOTHING);
+    const next = second.send(wait('BLPOP q 0', 5000, once(1, 2)));
+    rig.run(100);
+    second.call(command('RPUSH q a'));
+    rig.run(200);
+    expect([first.poll(stale), second.poll(next)]).toEqual([NOTHING, popped('a')]);
+  });
+
+  it.each([
+    { attempt: 'first', cause: 'timeout' },
+    { attempt: 'repeated', cause: 'timeout' },
+    { attempt: 'first', cause: 'closed connection' },
+    { attempt: 'repeated', cause: 'closed connection' },
+  ])('stops waiting for a leader in its $attempt attempt after a $cause', ({ attempt, cause }) => {
+    const rig = new ShardRig(3);
+    const leader = rig.leader();
+    const [own, other] = [1, 2, 3].filter((id) => id !== leader);
+    const driver = new RawDriver(rig, own);
+    const once = driver.open();
+    driver.call(command('RPUSH q a', once(0, 1)));
+    for (const id of [leader, other]) rig.kill(id);
+    rig.run(100);
+    const timeoutMs = cause === 'timeout' ? 100 : 0;
+    driver.send(wait('BLPOP q 0', 5000, { ...once(0, 2, attempt === 'repeated'), timeoutMs }));
+    rig.run(150);
+    if (cause !== 'timeout') driver.connection.close();
+    rig.boot(other);
+    rig.leader();
+    rig.run(500);
+    expect(new RawDriver(rig, other).call(command('LLEN q')).reply.integer).toBe(1);
+  });
+
+  it('takes nothing for a proxy that has left', () => {
+    const rig = new ShardRig(3);
+    const proxy = new RawDriver(rig, 1, { features: ['relay'] });
+    const driver = new RawDriver(rig, 2);
+    const input = utf8('*3\r\n$5\r\nBLPOP\r\n$1\r\nq\r\n$1\r\n0\r\n');
+    proxy.send(ask('relay', { input }, proxy.open()(0, 1)));
+    rig.run(50);
+    proxy.connection.close();
+    rig.run(10);
+    driver.call(command('RPUSH q a'));
+    rig.run(100);
+    expect(driver.call(command('LLEN q')).reply.integer).toBe(1);
+  });
+
   it('needs wait_ms, ends well before its timeout, and keeps its session open', () => {
     const rig = new ShardRig(3);
     const driver = new RawDriver(rig, 1, { features: ['collections'] });

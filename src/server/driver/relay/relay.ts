@@ -85,6 +85,7 @@ export class Relay implements MessageSink {
   #batch = new PendingBatch();
   #bucket = '';
   #wait: RelayWait | null = null;
+  #isHurried = false;
   #messages = 0;
   /** The proxy has told its client that the commands up to EXEC are queued, so they must not run by themselves. */
   #refusedMulti: Reply | null = null;
@@ -132,8 +133,9 @@ export class Relay implements MessageSink {
     this.hurry();
   }
 
-  /** Ends a wait, so that the proxy repeats the call elsewhere. */
+  /** Ends a wait, also one that has not begun, so that the proxy repeats the call elsewhere. */
   hurry(): void {
+    this.#isHurried = true;
     this.#wait?.end();
   }
 
@@ -344,6 +346,7 @@ export class Relay implements MessageSink {
       this.#wait = new RelayWait(door, this.#client, {
         request,
         waitMs: Math.min(command.waitMs, leftMs),
+        deadlineMs: timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.#startedAtMs + timeoutMs,
         anchor: this.#relay.anchor,
         place,
         isRepeated: this.#isRepeated,
@@ -356,6 +359,7 @@ export class Relay implements MessageSink {
           else this.#failWith(result);
         },
       });
+      if (this.#isHurried) this.#wait.end();
       this.#wait.start();
     };
     if (once !== undefined && isWrite(request) && isPoint(request)) this.#claim(once, start);

@@ -3,6 +3,7 @@
  *
  * So each attempt of a pop is a **trial** in the call's lane: one that finds something fixes the lane's answer, and later ones
  * get that. A repeated call that times out closes the lane, or an earlier attempt could still take an element for nobody.
+ * A wait may time out early (see `BlockedClient.wrap`), so its caller goes by its own clock.
  */
 
 import { sometimes } from '../../../base/rare.ts';
@@ -14,6 +15,7 @@ import type { InLane } from '../../../kv/shard/lane_writes.ts';
 import { isEmptyAnswer } from '../../../kv/transactions/readiness.ts';
 import type { ClientState } from '../../front/client_state.ts';
 import type { FrontDoor } from '../../front/front_door.ts';
+import type { Requester } from '../../routing/router_job.ts';
 import { anchorResultOf } from './relay_input.ts';
 
 const ENDED = errorResult('unavailable', 'the wait was ended');
@@ -23,6 +25,8 @@ const BAD_ANCHOR = errorResult('invalid', 'the anchor is not that of this comman
 export interface RelayWaitOptions {
   readonly request: Request;
   readonly waitMs: number;
+  /** The caller gives up at this time, and its `Cancel` may never arrive. */
+  readonly deadlineMs: number;
   readonly anchor: readonly Uint8Array[];
   /** Null for a read. */
   readonly place: InLane | null;
@@ -37,21 +41,23 @@ export class RelayWait {
   readonly #door: FrontDoor;
   readonly #client: ClientState;
   readonly #options: RelayWaitOptions;
+  readonly #endMs: number;
   #isEnded = false;
 
   constructor(door: FrontDoor, client: ClientState, options: RelayWaitOptions) {
     this.#door = door;
     this.#client = client;
     this.#options = options;
+    this.#endMs = door.clock.monotonicMs() + options.waitMs;
   }
 
   start(): void {
-    const { request, waitMs, place, isRepeated, isAllowed, done } = this.#options;
+    const { request, place, isRepeated, isAllowed, done } = this.#options;
     const { feedWaits, clock } = this.#door;
     if (request.type === 'feed') {
       feedWaits.start(request, {
         client: this.#client,
-        deadlineMs: clock.monotonicMs() + waitMs,
+        deadlineMs: this.#endMs,
         isEnding: () => this.#isEnded,
         done: ([result]) => done(this.#isEnded ? ENDED : isAllowed() ? result : RIGHTS_CHANGED, false),
       });
@@ -88,14 +94,16 @@ export class RelayWait {
   }
 
   #block(request: Point): void {
-    const { waitMs, place, isRepeated, isAllowed, done } = this.#options;
-    if (this.#isEnded || this.#client.wait.hasGivenUp) {
+    const { place, isRepeated, isAllowed, done } = this.#options;
+    if (this.#hasGivenUp()) {
       done(ENDED, false);
       return;
     }
     const write = place !== null && isPointWrite(request) ? request : null;
+    const waitMs = Math.max(1, this.#endMs - this.#door.clock.monotonicMs());
     this.#door.blocked.start(request, waitMs, {
       client: this.#client,
+      hasGivenUp: this.#hasGivenUp,
       ...(place && write && { wrap: () => trialOf(write, place) }),
       refusal: () => (isAllowed() ? null : RIGHTS_CHANGED),
       done: (result) => {
@@ -114,8 +122,24 @@ export class RelayWait {
     );
   }
 
+  readonly #hasGivenUp = (): boolean =>
+    this.#isEnded ||
+    this.#client.wait.hasGivenUp ||
+    this.#door.clock.monotonicMs() >= this.#options.deadlineMs;
+
   #route(request: Request, done: (result: Result) => void): void {
-    this.#client.route([request], ([result]) => done(result));
+    const hasGivenUp = this.#hasGivenUp;
+    const { wait } = this.#client;
+    const requester: Requester = {
+      get waitingSinceMs() {
+        return wait.waitingSinceMs;
+      },
+      get hasGivenUp() {
+        return hasGivenUp();
+      },
+      onProgress: (nowMs) => wait.onProgress(nowMs),
+    };
+    this.#client.route([request], ([result]) => done(result), requester);
   }
 }
 
