@@ -86,9 +86,10 @@ import type { CallOptions, ReadOptions } from './options.ts';`;
     write: ['options?: CallOptions'],
     wait: ['waitMs: number', 'options?: CallOptions'],
   };
-  return file(imports, 'CollectionKey', 'Handle', ({ calls }) =>
-    calls.map((one) => method(one, last[one.mode])),
-  );
+  // If a write's result does not decode, the error must say that the write has taken effect.
+  const withReplies = (call: Call): string =>
+    method(call, last[call.mode]).replace('.replies;', call.mode === 'read' ? '$&' : '.writeReplies;');
+  return file(imports, 'CollectionKey', 'Handle', ({ calls }) => calls.map(withReplies));
 }
 
 export function transactions(): string {

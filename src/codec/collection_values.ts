@@ -3,7 +3,7 @@
  * The calls are generated from `clients/collections/description.ts`, which names these methods.
  */
 import { describeValue } from '../base/arguments.ts';
-import { EnvelopeError } from '../base/errors.ts';
+import { EnvelopeError, toError } from '../base/errors.ts';
 import { type Encoding, encodingOf } from './encoding.ts';
 
 /** A `Map`, a list of pairs, or with names that are strings a plain object. */
@@ -140,16 +140,35 @@ type Decode<T> = (item: Item) => T;
 const itemsOf = (item: Item | undefined): readonly Item[] => (Array.isArray(item) ? item : []);
 const bytesOf = (item: Item): Uint8Array => (item instanceof Uint8Array ? item : EMPTY);
 
+/** Why a result cannot be returned. Its error carries the result, because a pop has already removed it. */
+export interface DecodeFailure {
+  readonly code: 'ENCODING' | 'INVALID';
+  readonly message: string;
+  readonly cause?: unknown;
+  /** The result with bytes in place of a value, or a bigint in place of a number. */
+  readonly undecoded: unknown;
+}
+
+export function encodingFailure(cause: unknown, undecoded: unknown): DecodeFailure {
+  return { code: 'ENCODING', message: toError(cause).message, cause, undecoded };
+}
+
+function plainError({ code, message, ...details }: DecodeFailure): Error {
+  return Object.assign(new EnvelopeError(code, message), details);
+}
+
 /** Null decodes as the answer for a missing key: 0, false, or nothing. */
 export class Replies<K, V> {
   readonly #encodings: Encodings<K, V>;
+  readonly #errorOf: (failure: DecodeFailure) => Error;
 
-  constructor(encodings: Encodings<K, V>) {
+  constructor(encodings: Encodings<K, V>, errorOf = plainError) {
     this.#encodings = encodings;
+    this.#errorOf = errorOf;
   }
 
-  readonly field: Decode<K> = (item) => this.#encodings.keys.decode(bytesOf(item));
-  readonly value: Decode<V> = (item) => this.#encodings.values.decode(bytesOf(item));
+  readonly field: Decode<K> = (item) => this.#decode(this.#encodings.keys, item);
+  readonly value: Decode<V> = (item) => this.#decode(this.#encodings.values, item);
   readonly member = this.value;
   readonly text: Decode<string> = (item) => (typeof item === 'string' ? item : TEXT.decode(bytesOf(item)));
   readonly real: Decode<number> = Number;
@@ -158,7 +177,8 @@ export class Replies<K, V> {
 
   readonly integer: Decode<number> = (item) => {
     if (Number.isSafeInteger(Number(item))) return Number(item);
-    throw new RangeError(`the call has taken effect, but a number cannot represent its result ${item}`);
+    const message = `the call has taken effect, but a number cannot represent its result ${item}`;
+    throw this.#errorOf({ code: 'INVALID', message, undecoded: item });
   };
 
   readonly pairs: Decode<Map<K, V>> = (item) => {
@@ -171,8 +191,9 @@ export class Replies<K, V> {
 
   /** The reply of a pop that waits begins with the key. */
   readonly scored: Decode<Scored<V>> = (item) => {
-    const [member, score] = itemsOf(item).slice(-2);
-    return { member: this.value(member), score: Number(score) };
+    const [member, given] = itemsOf(item).slice(-2);
+    const score = Number(given);
+    return { member: this.#decode(this.#encodings.values, member, score), score };
   };
 
   readonly entry: Decode<StreamEntry<K, V>> = (item) => {
@@ -194,5 +215,15 @@ export class Replies<K, V> {
 
   page<T>(decode: Decode<T>): Decode<Page<T>> {
     return (item) => ({ cursor: this.text(itemsOf(item)[0]), items: this.second(decode)(item) });
+  }
+
+  /** @param score That of a sorted set's member. */
+  #decode<T>(encoding: Encoding<T>, item: Item, score?: number): T {
+    try {
+      return encoding.decode(bytesOf(item));
+    } catch (cause) {
+      const bytes = new Uint8Array(bytesOf(item));
+      throw this.#errorOf(encodingFailure(cause, score === undefined ? bytes : { member: bytes, score }));
+    }
   }
 }

@@ -8,7 +8,7 @@ import { onAbort } from './abort.ts';
 import type { Caller } from './caller.ts';
 import { CollectionKey } from './collection_key.ts';
 import { HashHandle, ListHandle, SetHandle, SortedSetHandle, StreamHandle } from './collections_generated.ts';
-import { DriverError } from './driver_error.ts';
+import { errorAfterWrite } from './driver_error.ts';
 import { type FeedItem, FeedStream } from './engine/feed_stream.ts';
 import { UINT32_MAX } from './engine/requests.ts';
 import { ScanStream } from './engine/scan_stream.ts';
@@ -160,7 +160,7 @@ export class Bucket<K, V> {
     if (typeof by === 'bigint') return sum;
     if (Number.isSafeInteger(Number(sum))) return Number(sum);
     const message = `the key now holds ${sum}, which a number cannot represent: increment by a bigint`;
-    throw new DriverError('INVALID', message, { mayHaveApplied: true });
+    throw errorAfterWrite({ code: 'INVALID', message, undecoded: sum });
   }
 
   /** Sets the key's time to live. Returns whether the key exists. */

@@ -1,5 +1,6 @@
 /** A client of one cluster, as `connect` returns it. Any number of concurrent callers may share it. */
 import { describeValue } from '../../base/arguments.ts';
+import { encodingFailure } from '../../codec/collection_values.ts';
 import {
   type BucketOptions,
   encodingOf,
@@ -11,6 +12,7 @@ import {
 import { Batch } from './batch.ts';
 import { Bucket } from './bucket.ts';
 import type { Caller } from './caller.ts';
+import { errorAfterWrite } from './driver_error.ts';
 import { leaderOf, observe } from './election.ts';
 import { type Bytes, bytesOf, checkedBucket, KeySpace } from './key_space.ts';
 import { type Lock, type LockPlace, type LockRequest, lock, read, tryLock } from './lock.ts';
@@ -117,7 +119,12 @@ export class Cluster {
         bytesOf(typeof word === 'number' || typeof word === 'bigint' ? String(word) : word),
       ),
     };
-    return replyOf(await this.#caller.call({ case: 'command', value: command }, options), values);
+    const reply = await this.#caller.call({ case: 'command', value: command }, options);
+    try {
+      return replyOf(reply, values);
+    } catch (cause) {
+      throw errorAfterWrite(encodingFailure(cause, replyOf(reply, encodingOf('view'))));
+    }
   }
 
   /** Sends a message to the channel's subscribers, and returns their number. */

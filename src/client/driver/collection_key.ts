@@ -3,6 +3,7 @@ import { describeValue } from '../../base/arguments.ts';
 import { type Item, Replies, Words } from '../../codec/collection_values.ts';
 import type { Value } from '../../wire/envelopedb_pb.ts';
 import type { Caller } from './caller.ts';
+import { errorAfterWrite } from './driver_error.ts';
 import type { CallTerms } from './engine/call.ts';
 import type { KeySpace } from './key_space.ts';
 import {
@@ -19,16 +20,26 @@ import {
 const ROUND_MS = 5000;
 
 export class CollectionKey<K, V> {
-  readonly replies: Replies<K, V>;
   readonly key: Uint8Array;
   readonly #caller: Caller;
   readonly #space: KeySpace<K, V>;
+  #replies: Replies<K, V> | null = null;
+  #writeReplies: Replies<K, V> | null = null;
 
   constructor(caller: Caller, space: KeySpace<K, V>, key: K) {
-    this.replies = new Replies(space);
     this.key = space.keys.encode(key);
     this.#caller = caller;
     this.#space = space;
+  }
+
+  get replies(): Replies<K, V> {
+    this.#replies ??= new Replies(this.#space);
+    return this.#replies;
+  }
+
+  get writeReplies(): Replies<K, V> {
+    this.#writeReplies ??= new Replies(this.#space, errorAfterWrite);
+    return this.#writeReplies;
   }
 
   words(): Words<K, V> {

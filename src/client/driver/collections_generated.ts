@@ -55,31 +55,31 @@ export class HashHandle<K, V> {
 
   /** Sets a field. Returns whether it is new. */
   async set(field: K, value: V, options?: CallOptions): Promise<boolean> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.flag(await this.#at.write(this.#at.words().text('HSET').key().field(field).value(value), options));
   }
 
   /** Sets several fields. Returns how many are new. */
   async setMany(entries: Pairs<K, V>, options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('HSET').key().pairs(entries), options));
   }
 
   /** Sets a field unless it exists. Returns whether it is new. */
   async setIfAbsent(field: K, value: V, options?: CallOptions): Promise<boolean> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.flag(await this.#at.write(this.#at.words().text('HSETNX').key().field(field).value(value), options));
   }
 
   /** Adds to a decimal integer, or to 0. Returns the sum. */
   async increment(field: K, by: number, options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('HINCRBY').key().field(field).integer(by), options));
   }
 
   /** Removes fields. Returns how many existed. */
   async remove(fields: readonly K[], options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('HDEL').key().fields(fields), options));
   }
 }
@@ -112,67 +112,67 @@ export class ListHandle<K, V> {
 
   /** Adds each value at the front. Returns the new size. */
   async pushFront(values: readonly V[], options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('LPUSH').key().values(values), options));
   }
 
   /** Adds each value at the back. Returns the new size. */
   async pushBack(values: readonly V[], options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('RPUSH').key().values(values), options));
   }
 
   /** Takes the first value. */
   async popFront(options?: CallOptions): Promise<V | undefined> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.optional(as.value)(await this.#at.write(this.#at.words().text('LPOP').key(), options));
   }
 
   /** Takes the last value. */
   async popBack(options?: CallOptions): Promise<V | undefined> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.optional(as.value)(await this.#at.write(this.#at.words().text('RPOP').key(), options));
   }
 
   /** Replaces the value at an index, which must exist. */
   async set(index: number, value: V, options?: CallOptions): Promise<void> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.nothing(await this.#at.write(this.#at.words().text('LSET').key().integer(index).value(value), options));
   }
 
   /** Removes `count` equal values: from the back if negative, all if 0. Returns how many it found. */
   async remove(value: V, count: number, options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('LREM').key().integer(count).value(value), options));
   }
 
   /** Keeps only the values from one index to another, both included. */
   async trim(start: number, stop: number, options?: CallOptions): Promise<void> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.nothing(await this.#at.write(this.#at.words().text('LTRIM').key().integer(start).integer(stop), options));
   }
 
   /** Moves the first value to the back of a list in the same bucket. */
   async moveTo(destination: K, options?: CallOptions): Promise<V | undefined> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.optional(as.value)(await this.#at.write(this.#at.words().text('LMOVE').key().field(destination).text('LEFT').text('RIGHT'), options));
   }
 
   /** Takes the first value, and waits for one if there is none. */
   async waitPopFront(waitMs: number, options?: CallOptions): Promise<V | undefined> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.optional(as.second(as.value))(await this.#at.wait(this.#at.words().text('BLPOP').key().text('0'), waitMs, options));
   }
 
   /** Takes the last value, and waits for one if there is none. */
   async waitPopBack(waitMs: number, options?: CallOptions): Promise<V | undefined> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.optional(as.second(as.value))(await this.#at.wait(this.#at.words().text('BRPOP').key().text('0'), waitMs, options));
   }
 
   /** Moves the first value to the back of a list, and waits for one if there is none. */
   async waitMoveTo(destination: K, waitMs: number, options?: CallOptions): Promise<V | undefined> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.optional(as.value)(await this.#at.wait(this.#at.words().text('BLMOVE').key().field(destination).text('LEFT').text('RIGHT').text('0'), waitMs, options));
   }
 }
@@ -211,13 +211,13 @@ export class SetHandle<K, V> {
 
   /** Adds members. Returns how many are new. */
   async add(members: readonly V[], options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('SADD').key().members(members), options));
   }
 
   /** Removes members. Returns how many existed. */
   async remove(members: readonly V[], options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('SREM').key().members(members), options));
   }
 }
@@ -274,55 +274,55 @@ export class SortedSetHandle<K, V> {
 
   /** Sets a member's score. Returns whether the member is new. */
   async add(member: V, score: number, options?: CallOptions): Promise<boolean> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.flag(await this.#at.write(this.#at.words().text('ZADD').key().real(score).member(member), options));
   }
 
   /** Sets the scores of several members. Returns how many are new. */
   async addMany(scores: Pairs<V, number>, options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('ZADD').key().scores(scores), options));
   }
 
   /** Adds to a member's score, or to 0. Returns the sum. */
   async increment(member: V, amount: number, options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.real(await this.#at.write(this.#at.words().text('ZINCRBY').key().real(amount).member(member), options));
   }
 
   /** Removes members. Returns how many existed. */
   async remove(members: readonly V[], options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('ZREM').key().members(members), options));
   }
 
   /** Removes the members between two scores, both included. Returns their number. */
   async removeByScore(low: number, high: number, options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('ZREMRANGEBYSCORE').key().real(low).real(high), options));
   }
 
   /** Takes the lowest member. */
   async popMin(options?: CallOptions): Promise<Scored<V> | undefined> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.optional(as.scored)(await this.#at.write(this.#at.words().text('ZPOPMIN').key(), options));
   }
 
   /** Takes the highest member. */
   async popMax(options?: CallOptions): Promise<Scored<V> | undefined> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.optional(as.scored)(await this.#at.write(this.#at.words().text('ZPOPMAX').key(), options));
   }
 
   /** Takes the lowest member, and waits for one if there is none. */
   async waitPopMin(waitMs: number, options?: CallOptions): Promise<Scored<V> | undefined> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.optional(as.scored)(await this.#at.wait(this.#at.words().text('BZPOPMIN').key().text('0'), waitMs, options));
   }
 
   /** Takes the highest member, and waits for one if there is none. */
   async waitPopMax(waitMs: number, options?: CallOptions): Promise<Scored<V> | undefined> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.optional(as.scored)(await this.#at.wait(this.#at.words().text('BZPOPMAX').key().text('0'), waitMs, options));
   }
 }
@@ -361,61 +361,61 @@ export class StreamHandle<K, V> {
 
   /** Appends an entry with these fields. Returns its id. */
   async add(entries: Pairs<K, V>, options?: CallOptions): Promise<string> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.text(await this.#at.write(this.#at.words().text('XADD').key().text('*').pairs(entries), options));
   }
 
   /** Removes entries. Returns how many existed. */
   async remove(ids: readonly string[], options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('XDEL').key().texts(ids), options));
   }
 
   /** Keeps only the newest entries. Returns how many it removed. */
   async trim(length: number, options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('XTRIM').key().text('MAXLEN').integer(length), options));
   }
 
   /** Creates a group that reads after an id, or with "$" from now on. It fails if the group exists. */
   async createGroup(group: string, after: string, options?: CallOptions): Promise<void> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.nothing(await this.#at.write(this.#at.words().text('XGROUP').text('CREATE').key().text(group).text(after).text('MKSTREAM'), options));
   }
 
   /** Removes a group. Returns whether it existed. */
   async removeGroup(group: string, options?: CallOptions): Promise<boolean> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.flag(await this.#at.write(this.#at.words().text('XGROUP').text('DESTROY').key().text(group), options));
   }
 
   /** Takes up to `count` entries that are new to the group. They are pending until acknowledged. */
   async readGroup(group: string, consumer: string, count: number, options?: CallOptions): Promise<StreamEntry<K, V>[]> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.second(as.list(as.entry))(await this.#at.write(this.#at.words().text('XREADGROUP').text('GROUP').text(group).text(consumer).text('COUNT').integer(count).text('STREAMS').key().text('>'), options));
   }
 
   /** Marks entries as handled. Returns how many were pending. */
   async acknowledge(group: string, ids: readonly string[], options?: CallOptions): Promise<number> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.integer(await this.#at.write(this.#at.words().text('XACK').key().text(group).texts(ids), options));
   }
 
   /** Takes over entries that have been pending for so long. The first and last cursor are "0-0". */
   async claim(group: string, consumer: string, minIdleMs: number, cursor: string, count: number, options?: CallOptions): Promise<Page<StreamEntry<K, V>[]>> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.page(as.list(as.entry))(await this.#at.write(this.#at.words().text('XAUTOCLAIM').key().text(group).text(consumer).duration(minIdleMs).text(cursor).text('COUNT').integer(count), options));
   }
 
   /** Reads up to `count` entries after an id, and waits for one if there is none. */
   async waitRead(after: string, count: number, waitMs: number, options?: CallOptions): Promise<StreamEntry<K, V>[]> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.second(as.list(as.entry))(await this.#at.wait(this.#at.words().text('XREAD').text('COUNT').integer(count).text('BLOCK').text('0').text('STREAMS').key().text(after), waitMs, options));
   }
 
   /** Takes up to `count` entries that are new to the group, and waits for one if there is none. */
   async waitReadGroup(group: string, consumer: string, count: number, waitMs: number, options?: CallOptions): Promise<StreamEntry<K, V>[]> {
-    const as = this.#at.replies;
+    const as = this.#at.writeReplies;
     return as.second(as.list(as.entry))(await this.#at.wait(this.#at.words().text('XREADGROUP').text('GROUP').text(group).text(consumer).text('COUNT').integer(count).text('BLOCK').text('0').text('STREAMS').key().text('>'), waitMs, options));
   }
 }

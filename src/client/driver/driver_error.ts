@@ -1,17 +1,21 @@
 /** The errors of the driver: those that a node sends, and its own. */
 import { EnvelopeError } from '../../base/errors.ts';
+import type { DecodeFailure } from '../../codec/collection_values.ts';
 import { ErrorCode, type Error as WireError } from '../../wire/envelopedb_pb.ts';
 
 export type DriverErrorCode =
   | Exclude<keyof typeof ErrorCode, 'UNSPECIFIED'>
   | 'CONNECTION'
   | 'CLOSED'
+  | 'ENCODING'
   | 'LOCK_LOST';
 
 export class DriverError extends EnvelopeError {
   declare readonly code: DriverErrorCode;
   /** The write may have taken effect, or may still do so. If false, the call has changed nothing. */
   readonly mayHaveApplied: boolean;
+  /** A write's result that could not be returned, with bytes in place of a value, or a bigint in place of a number. */
+  declare readonly undecoded?: unknown;
 
   constructor(code: DriverErrorCode, message: string, { mayHaveApplied = false } = {}) {
     super(code, message);
@@ -40,6 +44,11 @@ export function failureOf({ code, message }: WireError): Failure {
 
 export function errorOf({ code, message }: Failure): DriverError {
   return new DriverError(code, message);
+}
+
+/** The error of a write whose result does not decode. */
+export function errorAfterWrite({ code, message, ...details }: DecodeFailure): DriverError {
+  return Object.assign(new DriverError(code, message, { mayHaveApplied: true }), details);
 }
 
 export function hasCode(error: unknown, code: DriverErrorCode): error is DriverError {
