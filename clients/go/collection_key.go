@@ -16,7 +16,8 @@ import (
 // A long wait is made of calls that wait this long. They keep the session open, and a repeat prolongs only one.
 const waitRound = 5 * time.Second
 
-// A wait ends this long before its context's deadline, at which a pop in flight could lose its element.
+// A wait starts no further round this close to its context's deadline, at which a pop in flight could lose its
+// element. The node ends each round within half of the time that is left.
 const waitMargin = 250 * time.Millisecond
 
 type collectionKey struct {
@@ -47,7 +48,6 @@ func (k collectionKey) write(ctx context.Context, w *words) (*pb.Value, error) {
 
 // wait gives each round the client's timeout beyond its wait, unless the context has a deadline.
 func (k collectionKey) wait(ctx context.Context, w *words, wait time.Duration) (*pb.Value, error) {
-	deadline, hasDeadline := ctx.Deadline()
 	for start := time.Now(); ; {
 		round := min(waitRound, max(wait, 0)-time.Since(start))
 		b := k.client.unlimited(ctx)
@@ -55,6 +55,7 @@ func (k collectionKey) wait(ctx context.Context, w *words, wait time.Duration) (
 			b.deadline = time.Now().Add(round).Add(k.client.pool.config.timeout)
 		}
 		response, err := k.client.write(b, k.request(w, milliseconds32(round)), []byte(k.key))
+		deadline, hasDeadline := ctx.Deadline()
 		isLast := time.Since(start) >= wait || (hasDeadline && time.Until(deadline) < waitMargin)
 		if err != nil || response.GetReply().GetKind() != nil || isLast {
 			return response.GetReply(), err
