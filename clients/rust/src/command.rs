@@ -50,7 +50,7 @@ pub(crate) fn as_reply(body: Body) -> Option<Value> {
 }
 
 impl Client {
-    /// Runs a command such as `["APPEND", "log", "line"]`. Its writes take effect once. A script or an
+    /// Runs a command such as `["APPEND", "log", "line"]`. Its writes take effect once. `PUBLISH` or an
     /// administrative command whose answer is lost fails with [`UnknownOutcome`](crate::Code::UnknownOutcome).
     pub async fn command(&self, words: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Result<Value> {
         let words = words.into_iter().map(owned).collect();
