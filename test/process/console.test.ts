@@ -212,7 +212,7 @@ describe.skipIf(!HAS_PTY)('in a terminal', PATIENT, () => {
 
   it('top shows hot keys and big keys', async () => {
     await client.set('the-big-one', 'v'.repeat(50_000));
-    await Promise.all(Array.from({ length: 2000 }, () => client.get('the-hot-one')));
+    await Promise.all(Array.from({ length: 6000 }, () => client.get('the-hot-one')));
     const top = open(['top', '--interval-ms', '100']);
     await top.shows('7 Hot');
     await top.type('7', /KEY *\n\S+ +0 +default +the-hot-one/);

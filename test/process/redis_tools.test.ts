@@ -35,7 +35,7 @@ describe.skipIf(!isThere)("Redis' tools", () => {
     );
     expect(await shell(`${cli} --scan --pattern '*:?00' | wc -l`)).toBe('5');
     expect(await shell(`${cli} --bigkeys`)).toContain('500 strings with 1392 bytes');
-    await shell(`yes 'GET a-long-key:7' | head -n 1000 | ${cli} --pipe`);
+    await shell(`yes 'GET a-long-key:7' | head -n 3000 | ${cli} --pipe`);
     expect(await shell(`${cli} --hotkeys`)).toMatch(
       /summary.*?hot key found with counter: \d{3,4}\s+keyname: "?a-long-key:7\b/s,
     );

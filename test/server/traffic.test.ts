@@ -16,15 +16,15 @@ describe('hot keys', () => {
   it('are counted at the node that was asked, whatever the period of the traffic', () => {
     const rig = new ShardRig(3);
     const [client, atLeader] = [rig.client((rig.leader() % 3) + 1), rig.client(rig.leader())];
-    repeat(client, 2000, 'GET a', 'GET a', 'GET a', 'SET b 1');
+    repeat(client, 6000, 'GET a', 'GET a', 'GET a', 'SET b 1');
     const seconds = rig.scheduler.nowUs / 1e6;
     const [a, b, ...others] = client.ask('TRAFFIC KEYS');
     expect([a, b, others]).toEqual([['default', 'a', a[2], 0], ['default', 'b', 0, b[3]], []]);
-    expect(Math.abs((a[2] * seconds) / 6000 - 1)).toBeLessThan(0.2);
-    expect(Math.abs((b[3] * seconds) / 2000 - 1)).toBeLessThan(0.3);
+    expect(Math.abs((a[2] * seconds) / 18_000 - 1)).toBeLessThan(0.2);
+    expect(Math.abs((b[3] * seconds) / 6000 - 1)).toBeLessThan(0.3);
     expect(atLeader.ask('TRAFFIC KEYS')).toEqual([]);
     const [hot, cold] = client.pipeline('OBJECT FREQ a', 'OBJECT FREQ c');
-    expect([Math.round(hot / 3000), cold]).toEqual([2, 0]);
+    expect([Math.round(hot / 9000), cold]).toEqual([2, 0]);
     const slots: number[] = client.ask('TRAFFIC SLOTS');
     expect([slots.length, slots.filter((total) => total > 0).length]).toEqual([128, 2]);
     expect(slots[slotOf(utf8('a')) >> 7]).toBe(hot);
@@ -44,7 +44,7 @@ describe('hot keys', () => {
     [['HSCAN r 0', 'MSET w 1']],
   ])('tell the reads from the writes of %s', (lines) => {
     const client = new ShardRig(1).client();
-    repeat(client, 500, ...lines);
+    repeat(client, 1500, ...lines);
     const rows: [string, string, number, number][] = client.ask('TRAFFIC KEYS');
     expect(rows.map(([, key, reads, writes]) => `${key} ${reads > 0} ${writes > 0}`).sort()).toEqual([
       'r true false',
@@ -56,12 +56,16 @@ describe('hot keys', () => {
     const rig = new ProxyRig();
     const driver = new RawDriver(rig, 1);
     const once = driver.open();
-    for (let number = 1; number <= 160; number++) driver.call(put('put', 'v', once(0, number)));
-    for (let count = 0; count < 300; count++) driver.send(get('got'));
-    repeat(rig.application(), 500, 'INCR relayed');
+    for (let number = 1; number <= 500; number++) driver.call(put('put', 'v', once(0, number)));
+    for (let count = 0; count < 1000; count++) driver.send(get('got'));
+    repeat(rig.application(), 4000, 'INCR relayed');
     const sumOf = (key: string): number =>
       [1, 2, 3].reduce((sum, id) => sum + rig.client(id).ask(`OBJECT FREQ ${key}`), 0);
-    expect([sumOf('put') > 0, sumOf('got') > 0, Math.round(sumOf('relayed') / 500)]).toEqual([true, true, 1]);
+    expect([sumOf('put') > 0, sumOf('got') > 0, Math.round(sumOf('relayed') / 4000)]).toEqual([
+      true,
+      true,
+      1,
+    ]);
   });
 
   it('are forgotten after a minute', () => {
@@ -132,7 +136,7 @@ describe('big keys', () => {
 
 it('shows a user only the keys that it may read', () => {
   const client = new ShardRig(1).client();
-  repeat(client, 500, 'MSET mine 1 secret 22222', 'USE other', 'SET mine 1', 'USE default');
+  repeat(client, 1500, 'MSET mine 1 secret 22222', 'USE other', 'SET mine 1', 'USE default');
   client.pipeline('ACL SETUSER ann on >pw +@all ~mine %W~secret resetbuckets bucket:default', 'AUTH ann pw');
   for (const command of ['TRAFFIC KEYS', 'TRAFFIC BIGKEYS'])
     expect(client.ask(command).map((row: string[]) => row.slice(0, 2))).toEqual([['default', 'mine']]);
@@ -141,7 +145,7 @@ it('shows a user only the keys that it may read', () => {
 
 it("counts a driver's OBJECT FREQ in the bucket of its call", () => {
   const rig = new ShardRig(1);
-  repeat(rig.client(), 500, 'GET k');
+  repeat(rig.client(), 1500, 'GET k');
   const driver = new RawDriver(rig, 1);
   const words = ['OBJECT', 'FREQ', 'k'].map(utf8);
   const [here, there] = ['default', 'other'].map((bucket) => driver.call(ask('command', { words, bucket })));

@@ -110,7 +110,7 @@ describe('access', () => {
   it('shows a user only the keys that it may read, from all nodes', async () => {
     for (const at of [1, 2])
       await cluster.run(
-        Array.from({ length: 4000 }, (_none, n) => ['GET', n % 2 ? 'shop:1' : 'bank:1']),
+        Array.from({ length: 12_000 }, (_none, n) => ['GET', n % 2 ? 'shop:1' : 'bank:1']),
         at,
       );
     const names = async (list: string, user: RequestOptions) => {

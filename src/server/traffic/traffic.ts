@@ -11,8 +11,8 @@ import { type OfKey, type Request, SYSTEM_BUCKET } from '../../kv/requests/reque
 import type { Result } from '../../kv/requests/result.ts';
 import { HotKeys, type Use } from './hot_keys.ts';
 
-/** On average one request in this many is sampled. */
-const GAP_MEAN = 64;
+/** On average one request in this many is sampled. A sample costs about as much as a whole GET, since its code is rarely optimized. */
+const GAP_MEAN = 200;
 const SLOT_RANGES = 128;
 /** These bound the work for one sampled request. */
 const KEYS_MAX = 1024;
