@@ -40,7 +40,11 @@ export const UNPARSABLE = new Refusal('the parser refuses these words');
 
 export type Expected = string | number | bigint | null | Matcher | Refusal | readonly Expected[];
 
+/** Stands for the reply of a command that has succeeded, where the protocol does not carry it. */
+export const UNREPORTED = '<not reported>';
+
 export function matches(expected: Expected, reply: Reply): boolean {
+  if (reply === UNREPORTED) return !(expected instanceof Refusal);
   if (expected instanceof Matcher) return expected.test(reply);
   if (expected instanceof Refusal) return reply instanceof ErrorReply && reply.text.includes(expected.phrase);
   if (typeof expected === 'bigint') return (typeof reply === 'number' ? BigInt(reply) : reply) === expected;

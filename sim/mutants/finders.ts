@@ -57,7 +57,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'drivers profile': `
     driver-forgets-lost-attempt driver-frees-lane-early driver-renews-session-in-doubt
     driver-renumbers-retry driver-restarts-scan driver-resumes-feed-at-now expired-session-settles-write
-    lane-answer-ignored`,
+    lane-answer-ignored driver-wait-outside-its-lane`,
   'embedded trial': `
     expired-counts-for-the-limit seek-leaves-the-range snapshot-expires-by-now`,
   'install trial': `

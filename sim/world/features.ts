@@ -7,6 +7,7 @@ export function featuresOf(options: WorldOptions, own: readonly string[]): strin
   const drawn = {
     shards: audit?.isSplit === true,
     drivers: (audit?.drivers ?? 0) > 0,
+    "drivers' collections": audit?.hasDriverCollections === true,
     proxy: audit?.hasProxy === true,
     users: (audit?.userPermille ?? 0) > 0,
     'text dialect': audit !== undefined || (clients > 0 && workload.respPermille < 1000),

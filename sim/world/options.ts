@@ -49,6 +49,8 @@ export interface AuditOptions {
   readonly userPermille?: number;
   /** Some clients and subscribers connect to a proxy. */
   readonly hasProxy?: boolean;
+  /** The drivers also use collections, wait for elements and subscribe. */
+  readonly hasDriverCollections?: boolean;
   readonly hasBackups?: boolean;
   readonly hasRepairs?: boolean;
   /** See `GeneratorOptions`. */

@@ -113,6 +113,7 @@ async function simplifyOptions(search: Search): Promise<void> {
     { hasProxy: false },
     { hasBackups: false },
     { hasRepairs: false },
+    { hasDriverCollections: false },
     { drivers: 0 },
     { userPermille: 0 },
   ]) {

@@ -45,6 +45,8 @@ const MARKS: Readonly<Record<string, readonly string[]>> = {
     'the session of a driver expires while a write is in doubt',
     'the feed of a driver has expired at every node',
     'the calls beside a late one are queued again',
+    "a driver's wait gets an element",
+    "a driver's subscription has a gap",
   ],
   'driver-shards': ['a shard is forked from its parent', 'a request waits for a lock'],
   'one-node': [

@@ -77,4 +77,11 @@ export const DRIVER_MUTANTS: readonly Mutant[] = [
     find: 'return session === 0n;',
     replace: 'return session >= 0n;',
   },
+  {
+    name: 'driver-wait-outside-its-lane',
+    what: "a driver's waiting pop is executed outside its lane, so a repeat loses the element that was taken",
+    file: 'src/server/driver/call_waits.ts',
+    find: '      anchor: [],\n      place,\n',
+    replace: '      anchor: [],\n      place: null,\n',
+  },
 ];

@@ -1,12 +1,12 @@
 /** A caller of a driver that sends the generator's requests as typed calls or generic commands. The oracle checks their answers. */
 import type { Outcome } from '../../../src/base/errors.ts';
 import { DriverError } from '../../../src/client/driver/driver_error.ts';
-import { type Answer, canWrite, type Kind } from '../../../src/client/driver/engine/requests.ts';
+import type { Answer, Kind } from '../../../src/client/driver/engine/requests.ts';
 import { ErrorCode, type Value } from '../../../src/wire/envelopedb_pb.ts';
 import { formatScore } from '../../model/commands/scores.ts';
 import { bytesOf, ErrorReply, type Reply, textOf } from '../../model/reply.ts';
-import { asResp2, hasScript, type Request, wireOf } from '../../model/request.ts';
-import type { Ending, SimDriver } from '../drivers/sim_driver.ts';
+import { asResp2, hasScript, hasTrait, isWords, type Request, wireOf } from '../../model/request.ts';
+import { type Ending, isNumbered, type SimDriver } from '../drivers/sim_driver.ts';
 import type { Call } from '../oracle/call.ts';
 import type { Audit } from './audited_client.ts';
 import { outcomeOf } from './outcome.ts';
@@ -22,18 +22,31 @@ const PREFIXES: Readonly<Record<string, string>> = {
 };
 
 export function callThrough(driver: SimDriver, audit: Audit, done: () => void): void {
-  const { oracle, generator } = audit;
+  const { generator } = audit;
   const request = driver.random.chance(TYPED_PERMILLE)
     ? generator.requestAmong(TYPED_ROWS)
     : generator.request('driver');
-  const { body, replyOf } = typedCallOf(request) ?? genericCallOf(request);
-  // Reads have no number.
-  const number = canWrite(body) ? driver.writes + 1 : 0;
-  const call = oracle.begin(`${driver.name}.${number}`, { ...request, isOnce: !hasScript(request.action) });
+  sendThrough(driver, audit, request, typedCallOf(request) ?? genericCallOf(request), done);
+}
+
+/** @param done Gets the answer, if there is one. */
+export function sendThrough(
+  driver: SimDriver,
+  audit: Audit,
+  request: Request,
+  sent: TypedCall,
+  done: (reply?: Reply) => void,
+): void {
+  const { oracle } = audit;
+  const number = isNumbered(sent) ? driver.writes + 1 : 0;
+  // A pop that waits has an entry for each of its trials.
+  const isOnce =
+    !hasScript(request.action) && !(isWords(request.action) && hasTrait(request.action, 'blocks'));
+  const call = oracle.begin(`${driver.name}.${number}`, { ...request, isOnce });
   const calls = oracle.commitOrder.senders.get(driver.name) ?? new Map<number, Call>();
   oracle.commitOrder.senders.set(driver.name, calls.set(number, call));
   const endingOf = (outcome: Outcome<Answer<Kind>>): Ending<{ reply: Reply }> => {
-    if (outcome.ok) return { reply: replyOf(outcome.value) };
+    if (outcome.ok) return { reply: sent.replyOf(outcome.value) };
     const { error } = outcome;
     if (!(error instanceof DriverError)) throw error;
     const { code, message, mayHaveApplied } = error;
@@ -46,18 +59,18 @@ export function callThrough(driver: SimDriver, audit: Audit, done: () => void): 
     const reply = new ErrorReply(message.startsWith('NOSCRIPT') ? message : `${PREFIXES[code]} ${message}`);
     return outcomeOf(audit, call, reply) === 'answered' ? { reply } : 'refused';
   };
-  driver.callWith<Kind, { reply: Reply }>(body, endingOf, (ending) => {
+  driver.callWith<Kind, { reply: Reply }>(sent, endingOf, (ending) => {
     if (ending === 'refused') oracle.onRefused(call, "a driver's error");
     else if (ending !== 'unknown') oracle.onAnswer(call, ending.reply);
-    done();
+    done(typeof ending === 'object' ? ending.reply : undefined);
   });
 }
 
-function genericCallOf(request: Request): TypedCall {
+export function genericCallOf(request: Request, waitMs = 0): TypedCall {
   return {
     body: {
       case: 'command',
-      value: { bucket: `db${request.database}`, words: wireOf(request)[0].map(bytesOf) },
+      value: { bucket: `db${request.database}`, words: wireOf(request)[0].map(bytesOf), waitMs },
     },
     replyOf: (value: Value) => asResp2(request.action, replyOfValue(value)),
   };

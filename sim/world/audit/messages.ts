@@ -1,14 +1,17 @@
 /**
- * Subscribers that come and go at any node or the proxy, and get the unique messages of the audited clients. A message arrives at most once,
+ * Subscribers that come and go at any node or the proxy, or are a driver's, and get the unique messages of the audited clients. A message arrives at most once,
  * after the writes before it have committed, and never from a request that failed. A subscriber that gets a message has got the
  * earlier ones of its connection.
  */
+import { sometimes } from '../../../src/base/rare.ts';
+import { SubscriptionStream } from '../../../src/client/driver/engine/subscription_stream.ts';
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { CHANNELS, SHARD_CHANNEL } from '../../model/commands/messages.ts';
-import { describe, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
+import { bytesOf, describe, ErrorReply, type Reply, replyOf, textOf } from '../../model/reply.ts';
 import { commandsIn } from '../../model/request.ts';
 import { LineClient } from '../clients/line_client.ts';
+import { type SimDriver, TIMEOUT_MS_MAX } from '../drivers/sim_driver.ts';
 import type { Call } from '../oracle/call.ts';
 import type { Oracle } from '../oracle/oracle.ts';
 import type { WorldState } from '../state.ts';
@@ -19,6 +22,8 @@ import { encode, knownMachines } from './wire.ts';
 /** The calm publishes it until that is answered, so it may arrive twice. */
 export const LAST_MESSAGE = 'last';
 const SUBSCRIBERS = 2;
+/** A slow reader lets a driver's subscription run out of credit. */
+const READ_MS_MAX = 20;
 /** Each matches every message of `PUBLISH` once. */
 const SUBSCRIPTIONS = [
   ['SUBSCRIBE', ...CHANNELS],
@@ -34,11 +39,17 @@ interface Published {
   deliveredAt: number | null;
 }
 
-export interface Subscriber {
-  readonly line: LineClient;
+/** A subscription that has not been interrupted. */
+interface Receiver {
   readonly received: Set<Published>;
+  /** A driver cannot subscribe to it. */
+  readonly hasShardChannel: boolean;
   /** The serial of the first message that was sent after the subscriptions were confirmed. */
   firstSerial: number | null;
+}
+
+export interface Subscriber extends Receiver {
+  readonly line: LineClient;
 }
 
 export class Messages {
@@ -77,12 +88,42 @@ export class Messages {
   subscribe(host: string): Subscriber {
     const commands = [this.#random.pick(SUBSCRIPTIONS), ['SSUBSCRIBE', SHARD_CHANNEL]];
     const line = new LineClient(this.#network, host, encode(commands));
-    const subscriber = { line, received: new Set<Published>(), firstSerial: null };
+    const subscriber = { line, received: new Set<Published>(), hasShardChannel: true, firstSerial: null };
     line.onData = () => {
       for (const reply of line.answers.splice(0)) if (!line.isClosed) this.#take(subscriber, replyOf(reply));
     };
     this.#subscribers.push(subscriber);
     return subscriber;
+  }
+
+  /** A driver subscribes again by itself. It may miss messages only where it reports a gap. */
+  subscribeThrough(driver: SimDriver): void {
+    const [verb, ...names] = driver.random.pick(SUBSCRIPTIONS);
+    const fresh = (): Receiver => ({
+      received: new Set(),
+      hasShardChannel: false,
+      firstSerial: this.#published.size,
+    });
+    const onError = (error: Error): void => {
+      if (driver.isCalm) return;
+      driver.endingOf({ ok: false, error });
+      driver.soon(READ_MS_MAX, () => this.subscribeThrough(driver));
+    };
+    const read = (receiver: Receiver): void =>
+      stream.next((outcome) => {
+        if (!outcome.ok) onError(outcome.error);
+        else if (outcome.value !== null) {
+          const item = outcome.value;
+          if (item === 'gap') sometimes("a driver's subscription has a gap");
+          else this.#deliver(receiver, [textOf(item.channel), textOf(item.payload)]);
+          const next = item === 'gap' ? fresh() : receiver;
+          driver.soon(READ_MS_MAX, () => read(next));
+        }
+      });
+    const request = { channels: names.map(bytesOf), patterns: verb === 'PSUBSCRIBE' };
+    const stream = new SubscriptionStream(driver.engine, request, TIMEOUT_MS_MAX, (error) =>
+      error === null ? read(fresh()) : onError(error),
+    );
   }
 
   /** Call it once all answers are in. */
@@ -126,9 +167,14 @@ export class Messages {
     const items: readonly Reply[] = Array.isArray(reply) ? reply : [];
     if (items[0] === 'ssubscribe') subscriber.firstSerial = this.#published.size;
     if (String(items[0]).endsWith('subscribe')) return;
+    this.#deliver(subscriber, items);
+  }
+
+  /** @param items They end with the channel and the message. */
+  #deliver(subscriber: Receiver, items: readonly Reply[]): void {
     const message = this.#published.get(String(items.at(-1)));
     if (message === undefined || message.channel !== items.at(-2)) {
-      this.#world.fail('messages', `nobody has published ${describe(reply)}`);
+      this.#world.fail('messages', `nobody has published ${describe(items)}`);
       return;
     }
     const { call } = message;
@@ -138,6 +184,7 @@ export class Messages {
       if (other.call !== call && (call.isRepeated || other.call.isRepeated)) continue;
       // A proxy publishes through several nodes, and none waits long for a peer.
       if (other.call !== call && call.connection?.isToProxy && this.#hasFaults) continue;
+      if (other.channel === SHARD_CHANNEL && !subscriber.hasShardChannel) continue;
       const isReceived = subscriber.received.has(other);
       if (other.serial > message.serial && isReceived)
         this.#fail(`was delivered after one of ${other.call}`, call);

@@ -14,6 +14,7 @@ import { ShardedCluster } from '../shards/sharded_cluster.ts';
 import type { WorldState } from '../state.ts';
 import { Backups } from './backups.ts';
 import { callThrough } from './driver_caller.ts';
+import { startCollectionCallers } from './driver_collections.ts';
 import { startRepairs } from './repairs.ts';
 import { startUpgrade } from './upgrade.ts';
 import { VectorIndexes } from './vector_indexes.ts';
@@ -24,6 +25,8 @@ interface Weights extends Pick<Profile, 'name' | 'permille' | 'stormMs'> {
   readonly clients: number;
   readonly splitPermille: number;
   readonly driversPermille: number;
+  /** The share of runs in which the drivers use collections and subscribe. It applies to those without an upgrade. */
+  readonly driverCollectionsPermille: number;
   readonly proxyPermille: number;
   /** The share of runs with the general world's slow machines and long outages. They have little time with leaders. */
   readonly harshPermille: number;
@@ -37,11 +40,12 @@ const USUAL = {
   clients: 5,
   splitPermille: 1000,
   driversPermille: 250,
+  driverCollectionsPermille: 0,
   proxyPermille: 250,
   harshPermille: 0,
   leanPermille: 750,
 };
-const DRIVEN = { stormMs: 4000, clients: 2, driversPermille: 1000 };
+const DRIVEN = { stormMs: 4000, clients: 2, driversPermille: 1000, driverCollectionsPermille: 600 };
 const WEIGHTS: readonly Weights[] = [
   { ...USUAL, name: 'one-node', permille: 1000, stormMs: 3000, nodes: [1], splitPermille: 600 },
   { ...USUAL, name: 'collections', permille: 350, stormMs: 4000, splitPermille: 0 },
@@ -90,7 +94,7 @@ export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
 
 function auditOf(weights: Weights, random: SimRandom): AuditOptions {
   const upgrade = { from: random.pick(EARLIER_REVISIONS), atMs: random.between(1, weights.stormMs / 2) };
-  return {
+  const audit: AuditOptions = {
     clients: weights.clients,
     isSplit: random.chance(weights.splitPermille),
     drivers: random.chance(weights.driversPermille) ? DRIVER_COUNT : 0,
@@ -100,6 +104,8 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     hasRepairs: random.fork('repairs').chance(REPAIRS_PERMILLE),
     ...(weights.subjects ? { subjects: weights.subjects } : random.chance(UPGRADE_PERMILLE) && { upgrade }),
   };
+  const hasCollections = random.fork('driver collections').chance(weights.driverCollectionsPermille);
+  return hasCollections && audit.upgrade === undefined ? { ...audit, hasDriverCollections: true } : audit;
 }
 
 function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): WorldOptions {
@@ -177,16 +183,14 @@ function rarer(maybes: WorldOptions['maybes']): WorldOptions['maybes'] {
 export function startAudit(world: WorldState, options: AuditOptions): Actor {
   const workload = new AuditedWorkload(world, options);
   const { audit } = workload;
-  const drivers = new Drivers(
-    world,
-    world.options.clients + options.clients + 1,
-    options.drivers,
-    (driver) => {
-      const thinkMsMax = driver.random.pick([20, 100]);
-      for (let count = driver.random.between(2, 6); count > 0; count--)
-        driver.loop(thinkMsMax, (next) => (audit.isQuiet() ? next() : callThrough(driver, audit, next)));
-    },
-  );
+  const drivers = new Drivers(world, world.options.clients + options.clients + 1, options, (driver) => {
+    const thinkMsMax = driver.random.pick([20, 100]);
+    for (let count = driver.random.between(2, 6); count > 0; count--)
+      driver.loop(thinkMsMax, (next) => (audit.isQuiet() ? next() : callThrough(driver, audit, next)));
+    if (!options.hasDriverCollections) return;
+    startCollectionCallers(driver, audit);
+    workload.messages.subscribeThrough(driver);
+  });
   const cluster = options.isSplit ? [new ShardedCluster(world, audit.generator.keys)] : [];
   const upgrade = options.upgrade ? [startUpgrade(world, audit.oracle, options.upgrade)] : [];
   const backups = options.hasBackups ? [new Backups(audit)] : [];

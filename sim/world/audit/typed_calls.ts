@@ -8,14 +8,19 @@ import type {
 } from '../../../src/client/driver/engine/requests.ts';
 import { Comparison, type Result } from '../../../src/wire/envelopedb_pb.ts';
 import { vectorIn } from '../../model/commands/vector_search.ts';
-import { bytesOf, type Reply, textOf } from '../../model/reply.ts';
-import { isWords, type Request } from '../../model/request.ts';
+import { bytesOf, type Reply, textOf, UNREPORTED } from '../../model/reply.ts';
+import { commandsIn, isWords, type Request, type Txn } from '../../model/request.ts';
 import { type Arguments, Syntax, type Words } from '../../model/syntax.ts';
 import { parse, type Row, TABLE } from '../../model/table.ts';
+import type { Sent } from '../drivers/sim_driver.ts';
 
-export interface TypedCall<K extends Kind = Kind> {
-  readonly body: Body<K>;
+export interface TypedCall<K extends Kind = Kind> extends Sent<K> {
   replyOf(answer: Answer<K>): Reply;
+}
+
+interface Step {
+  readonly operation: OperationInit;
+  replyOf(result: Result): Reply;
 }
 
 type OperationKind = NonNullable<OperationInit['kind']>;
@@ -104,7 +109,32 @@ export function typedCallOf({ database, action }: Request): TypedCall | null {
   const [success, failure] = [action.success, action.failure].map((all) =>
     all.flatMap((words) => stepOf(bucket, words)),
   );
-  if (success.length + failure.length < action.success.length + action.failure.length) return null;
+  const isTyped = success.length + failure.length === action.success.length + action.failure.length;
+  return isTyped ? transactionOf(bucket, action, success, failure) : null;
+}
+
+/** A transaction whose commands are edits. Null unless the request is a transaction that only writes. */
+export function editingCallOf({ database, action }: Request): TypedCall | null {
+  if (!('guards' in action) || commandsIn(action).some((words) => parse(words).row.access !== 'write'))
+    return null;
+  const bucket = `db${database}`;
+  const edit = (words: Words): Step => ({
+    operation: {
+      bucket,
+      key: bytesOf(parse(words).keys[0]),
+      kind: { case: 'edit', value: { words: words.map(bytesOf) } },
+    },
+    replyOf: () => UNREPORTED,
+  });
+  return transactionOf(bucket, action, action.success.map(edit), action.failure.map(edit));
+}
+
+function transactionOf(
+  bucket: string,
+  action: Txn,
+  success: readonly Step[],
+  failure: readonly Step[],
+): TypedCall {
   const value = {
     guards: action.guards.map((guard) => guardOf(bucket, guard)),
     success: success.map(({ operation }) => operation),
@@ -120,10 +150,7 @@ function typed<K extends Kind>(body: Body<K>, replyOf: (answer: Answer<K>) => Re
   return { body, replyOf };
 }
 
-function stepOf(
-  bucket: string,
-  words: Words,
-): { operation: OperationInit; replyOf: (result: Result) => Reply }[] {
+function stepOf(bucket: string, words: Words): Step[] {
   return OPERATIONS.flatMap(([, kindOf, replyOf], at) => {
     const args = GRAMMARS[at].parse(words);
     // To a driver, a time to live of 0 means none.

@@ -47,9 +47,9 @@ const PATIENCE_MS = 20_000;
 
 export class AuditedWorkload implements Actor {
   readonly audit: Audit;
+  readonly messages: Messages;
   readonly #clients: readonly AuditedClient[];
   readonly #reader: AuditedClient;
-  readonly #messages: Messages;
   readonly #followers: readonly (FeedReader | CursorReader)[];
   /** Null on slow machines, where its time bounds do not hold. */
   readonly #waiters: Waiters | null;
@@ -99,7 +99,7 @@ export class AuditedWorkload implements Actor {
       (_none, at) => new AuditedClient(this.audit, others + at + 1, at === 1 ? 'chaser' : 'client'),
     );
     this.#reader = new AuditedClient(this.audit, 0, 'reader');
-    this.#messages = new Messages(this.audit);
+    this.messages = new Messages(this.audit);
     this.#followers = [new FeedReader(this.audit), new CursorReader(this.audit)];
     this.#waiters = options.timing.heartbeatMs < SLOW_HEARTBEAT_MS ? new Waiters(world) : null;
     const hasListeners =
@@ -115,7 +115,7 @@ export class AuditedWorkload implements Actor {
         for (const follower of this.#followers) follower.step();
         // Earlier revisions promise subscribers and blocked clients less.
         if (upgrade !== undefined) return;
-        this.#messages.step();
+        this.messages.step();
         this.#waiters?.step();
         this.#listeners?.step();
       }),
@@ -142,7 +142,7 @@ export class AuditedWorkload implements Actor {
     if (!world.failed) this.#waiters?.check();
     if (!world.failed) this.#listeners?.check();
     if (!world.failed) this.#checkDelivery();
-    this.#messages.finish();
+    this.messages.finish();
     if (!world.failed) proxy?.finish();
   }
 
@@ -155,7 +155,7 @@ export class AuditedWorkload implements Actor {
   #checkDelivery(): void {
     const { world } = this.audit;
     const hosts = [...world.inService().map(({ host }) => host), ...(this.audit.proxy ? [PROXY_HOST] : [])];
-    const subscribers = hosts.map((host) => this.#messages.subscribe(host));
+    const subscribers = hosts.map((host) => this.messages.subscribe(host));
     advanceUntil(world, PATIENCE_MS, () =>
       subscribers.every(({ firstSerial, line }) => firstSerial !== null || line.isClosed),
     );

@@ -6,6 +6,7 @@
  * lock is held. After the faults, no abandoned place may keep the lock from a waiter.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
+import type { FencedList } from './fenced_list.ts';
 import type { SimDriver } from './sim_driver.ts';
 
 const PLACE = { bucket: 'locks', key: utf8('lock') };
@@ -25,20 +26,25 @@ type State =
 
 const START: State = { step: 'acquire', ticket: NO_TICKET };
 
+const fenceOf = (value: Uint8Array) => ({ ...PLACE, operand: { case: 'value', value } }) as const;
+
 export class LockCaller {
   /** How often it has got the lock. */
   turns = 0;
   readonly #driver: SimDriver;
   readonly #tokens: Tokens;
+  readonly #fenced: FencedList | null;
   #state = START;
   #puts = 0;
 
-  constructor(driver: SimDriver, tokens: Tokens) {
+  /** @param fenced It appends to this list whenever it has got the lock. */
+  constructor(driver: SimDriver, tokens: Tokens, fenced: FencedList | null) {
     this.#driver = driver;
     this.#tokens = tokens;
+    this.#fenced = fenced;
   }
 
-  /** Makes one call. */
+  /** Takes one step of the protocol. */
   step(done: () => void): void {
     const state = this.#state;
     const go = (next: State): void => {
@@ -72,7 +78,9 @@ export class LockCaller {
           if (token <= before) this.#driver.fail(`the lock's token ${token} came after ${before}`);
           if (token > tokens.highest) tokens.highest = token;
           this.turns++;
-          go({ step: 'release', value, token });
+          const release = (): void => go({ step: 'release', value, token });
+          if (this.#fenced === null) release();
+          else this.#fenced.append(this.#driver, fenceOf(value), token, release);
         }
       },
     );
@@ -80,7 +88,7 @@ export class LockCaller {
 
   #release({ value, token }: Extract<State, { step: 'release' }>, go: (next: State) => void): void {
     const { highest } = this.#tokens;
-    const guards = [{ ...PLACE, operand: { case: 'value', value } } as const];
+    const guards = [fenceOf(value)];
     const success = [{ ...PLACE, kind: { case: 'delete', value: {} } } as const];
     this.#driver.call({ case: 'transaction', value: { guards, success } }, (ending) => {
       if (typeof ending === 'object' && ending.succeeded && highest > token)

@@ -34,6 +34,17 @@ const RECONNECT_MS = 100;
 /** How a call ended: with its answer, without any effect, or in doubt. */
 export type Ending<T> = T | 'refused' | 'unknown';
 
+export interface Sent<K extends Kind> {
+  readonly body: Body<K>;
+  /** A command that is sent as a read. */
+  readonly onlyReads?: boolean;
+}
+
+/** Whether the engine gives the call a lane and a number. */
+export function isNumbered({ body, onlyReads }: Sent<Kind>): boolean {
+  return canWrite(body) && onlyReads !== true;
+}
+
 export class SimDriver {
   readonly name: string;
   readonly world: WorldState;
@@ -87,16 +98,18 @@ export class SimDriver {
   }
 
   call<K extends Kind>(body: Body<K>, done: (ending: Ending<Answer<K>>) => void): void {
-    this.callWith<K, Answer<K>>(body, (outcome) => this.endingOf(outcome), done);
+    this.callWith<K, Answer<K>>({ body }, (outcome) => this.endingOf(outcome), done);
   }
 
   /** Like `call`, for a caller that expects other errors too. */
   callWith<K extends Kind, T>(
-    body: Body<K>,
+    sent: Sent<K>,
     endingOf: (outcome: Outcome<Answer<K>>) => Ending<T>,
     done: (ending: Ending<T>) => void,
   ): void {
     const { random } = this;
+    const { body, onlyReads = false } = sent;
+    const isWrite = isNumbered(sent);
     const timeoutMs = this.isCalm ? TIMEOUT_MS_MAX : random.pick(TIMEOUTS_MS);
     const deadlineUs = this.nowUs + (timeoutMs + 1) * 1000;
     const consistency = random.chance(LEASE_PERMILLE) ? { level: ReadLevel.LEASE } : undefined;
@@ -110,16 +123,17 @@ export class SimDriver {
       done(ending);
     };
     this.pending++;
-    if (canWrite(body)) this.writes++;
-    const call = this.#engine.call<K>(body, { timeoutMs, consistency }, (outcome) => end(endingOf(outcome)));
+    if (isWrite) this.writes++;
+    const call = this.#engine.call<K>(body, { timeoutMs, consistency, onlyReads }, (outcome) =>
+      end(endingOf(outcome)),
+    );
     if (this.isCalm) return;
-    if (canWrite(body) && random.chance(this.#breakPermille))
-      this.soon(ANSWERED_MS, () => this.#breakConnections());
+    if (isWrite && random.chance(this.#breakPermille)) this.soon(ANSWERED_MS, () => this.#breakConnections());
     if (!random.chance(CANCEL_PERMILLE)) return;
     this.soon(ANSWERED_MS, () => {
       if (hasEnded) return;
       call.cancel();
-      end(canWrite(body) ? 'unknown' : 'refused');
+      end(isWrite ? 'unknown' : 'refused');
     });
   }
 
