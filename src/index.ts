@@ -35,6 +35,7 @@ export type {
   WriteOptions,
 } from './embedded/bucket.ts';
 export type { Backup, BackupOptions, BackupProgress, Checkpoint } from './embedded/checkpoint.ts';
+export type { WaitOptions } from './embedded/collection_key.ts';
 export type {
   HashHandle,
   ListHandle,
@@ -54,6 +55,13 @@ export type { Durability, StoreTuning } from './embedded/engine_options.ts';
 export type { OpenOptions } from './embedded/open_options.ts';
 export type { Scan } from './embedded/scan.ts';
 export type { Synchronous, Transaction } from './embedded/transaction.ts';
+export type {
+  HashInTransaction,
+  ListInTransaction,
+  SetInTransaction,
+  SortedSetInTransaction,
+  StreamInTransaction,
+} from './embedded/transaction_generated.ts';
 export type {
   VectorItem,
   VectorMatch,

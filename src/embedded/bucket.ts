@@ -30,7 +30,7 @@ import {
   checkScan,
 } from './checks.ts';
 import { CollectionKey } from './collection_key.ts';
-import { Collections } from './collections_generated.ts';
+import { type CollectionReaders, Collections } from './collections_generated.ts';
 import { Cursor } from './cursor.ts';
 import type { Decide, Engine } from './engine.ts';
 import type { Durability } from './engine_options.ts';
@@ -81,7 +81,8 @@ export interface Entry<V> {
 export type BucketReader<K, V> = Pick<
   Bucket<K, V>,
   'name' | 'get' | 'view' | 'entry' | 'has' | 'getMany' | 'entries' | 'keys' | 'values' | 'cursor' | 'count'
->;
+> &
+  CollectionReaders<K, V>;
 
 export class Bucket<K, V> extends Collections<K, V> {
   readonly name: string;
@@ -402,6 +403,10 @@ export class Bucket<K, V> extends Collections<K, V> {
     };
   }
 
+  static collectionKeyOf<K, V>(bucket: Bucket<K, V>, key: K): CollectionKey<K, V> {
+    return bucket.collectionKey(key);
+  }
+
   static encodingsOf<K, V>(
     bucket: Bucket<K, V>,
   ): { readonly keys: Encoding<K>; readonly values: Encoding<V> } {
@@ -429,10 +434,9 @@ export class Bucket<K, V> extends Collections<K, V> {
   }
 
   protected override collectionKey(key: K): CollectionKey<K, V> {
-    if (this.#moment !== null) throw new EnvelopeError('INVALID', 'a snapshot cannot read collections');
     const place = { engine: this.#engine, bucket: this.name, keys: this.#keys, values: this.#values };
     const write = (request: PointWrite, options: WriteOptions) => this.#write(request, options);
-    return new CollectionKey({ ...place, write }, this.keyBytes(key));
+    return new CollectionKey({ ...place, moment: this.#moment, write }, this.keyBytes(key));
   }
 
   async #write(request: PointWrite, { durability = 'sync' }: WriteOptions): Promise<Result> {

@@ -22,6 +22,7 @@ const OPTIONS = {
   deleteRange: new Set(['durability']),
   'Batch.put': new Set(['ttlMs']),
   write: new Set(['durability']),
+  wait: new Set(['durability', 'signal']),
   writeIf: new Set(['durability']),
   transact: new Set(['durability']),
   clear: new Set(['durability', ...LONG_WORK]),

@@ -35,6 +35,7 @@ import type { Moment } from './moment.ts';
 import { ownedWrite } from './owned_write.ts';
 import { openFiles, replay } from './recovery.ts';
 import { fitToDisk, StoreReserve } from './store_reserve.ts';
+import { Waiters } from './waiters.ts';
 import { type Done, WriteAheadLog } from './write_ahead_log.ts';
 import { WritePace } from './write_pace.ts';
 
@@ -61,11 +62,12 @@ const WAITING_DECISION_BYTES = 1024;
 
 export class Engine {
   readonly vectors: VectorIndexes;
+  readonly machine: StateMachine;
+  readonly waiters: Waiters;
   readonly #options: EngineOptions;
   readonly #log: Log;
   readonly #wal: WriteAheadLog;
   readonly #store: Store;
-  readonly #machine: StateMachine;
   /** Writes that wait for memtable room, disk space or the next turn, in order. */
   readonly #postponed = new Queue<Postponed>();
   readonly #pace: WritePace;
@@ -97,16 +99,17 @@ export class Engine {
     const alarm = new ClockAlarm(options.logger, { directory: options.directory });
     this.#wal = new WriteAheadLog(options, log, store, {
       beforeFlush: () =>
-        alarm.review(options.clock.monotonicMs(), () => this.#time.wallAheadMs(this.#machine.nowMs)),
+        alarm.review(options.clock.monotonicMs(), () => this.#time.wallAheadMs(this.machine.nowMs)),
       onFailure: (error) => {
         this.#reserve.stop();
         this.#refusePostponed(error);
       },
     });
-    this.#machine = new StateMachine(store, NO_JOURNAL);
+    this.machine = new StateMachine(store, NO_JOURNAL);
+    this.waiters = new Waiters(this.machine, options.clock, () => this.timeMs);
     const isReady = (): boolean => store.appliedIndex >= this.#wal.entries.lastIndex;
     this.vectors = new VectorIndexes({ ...options, ...options.vectors, store, isReady, onDamage: () => {} });
-    this.#machine.useIndexes(this.vectors);
+    this.machine.useIndexes(this.vectors);
     this.#reserve = new StoreReserve(options, space, store, () => this.#resume());
     this.#pace = new WritePace(options.clock, store, log, this.#reserve, () => this.#resume());
     this.#time = new SteadyTime(options);
@@ -118,7 +121,7 @@ export class Engine {
   get timeMs(): number {
     // All reads within one `Decide` callback, such as a transaction, see the same time.
     if (this.#decidingAtMs !== null) return this.#decidingAtMs;
-    return Math.floor(this.#time.nowMs(this.#machine.nowMs));
+    return Math.floor(this.#time.nowMs(this.machine.nowMs));
   }
 
   get store(): Store {
@@ -194,7 +197,7 @@ export class Engine {
   /** Pins the current state for a long read. */
   reading(): Reading {
     this.assertOpen();
-    return this.#machine.reading();
+    return this.machine.reading();
   }
 
   /** Takes a snapshot. The caller must release its `view`. */
@@ -203,9 +206,7 @@ export class Engine {
     return { view: this.#store.takeSnapshot(), timeMs: this.timeMs };
   }
 
-  /**
-   * Calls `done` when all queued writes have executed, or at once if none is queued. Passes an error if they are refused.
-   */
+  /** Calls `done` when all queued writes have executed, or at once if none is queued. Passes an error if they are refused. */
   afterWrites(done: (error: Error | null) => void): void {
     const onDone: Done = (outcome) => done(outcome.ok ? null : outcome.error);
     if (this.#decidingAtMs !== null) done(this.#refusal());
@@ -233,7 +234,7 @@ export class Engine {
    * queued writes, which may be waiting for the space that it frees.
    */
   #flushWithTime(done: (error: Error | null) => void): void {
-    if (this.#machine.nowMs > 0 && this.#store.writable && this.#wal.failure === null && !this.#wal.isClosed)
+    if (this.machine.nowMs > 0 && this.#store.writable && this.#wal.failure === null && !this.#wal.isClosed)
       this.#execute(TIME_ONLY, 'buffered', () => {});
     this.#flushStore(done);
   }
@@ -259,8 +260,7 @@ export class Engine {
       });
     };
     // Compaction expires keys by the stored time, so advance it with a tick first. Skip the tick if no time is stored yet.
-    if (this.#machine.nowMs === 0 || this.#wal.failure !== null || this.#wal.isClosed)
-      this.afterWrites(merge);
+    if (this.machine.nowMs === 0 || this.#wal.failure !== null || this.#wal.isClosed) this.afterWrites(merge);
     else this.write({ type: 'tick' }, 'buffered', (outcome) => merge(outcome.ok ? null : outcome.error));
     return (error) => {
       if (isOver) return;
@@ -357,7 +357,8 @@ export class Engine {
       this.#awaitRoom({ write: decide, durability, done }, DECISION_BYTES);
       return;
     }
-    this.#decidingAtMs = this.timeMs;
+    const { timeMs } = this;
+    this.#decidingAtMs = timeMs;
     let write: Write | null = null;
     let error: Error | null = null;
     try {
@@ -369,7 +370,7 @@ export class Engine {
     this.#nestedWriteError = null;
     this.#decidingAtMs = null;
     if (error === null && write !== null) {
-      this.#execute(write, durability, done, 'decided');
+      this.#execute(write, durability, done, timeMs);
       return;
     }
     this.#pace.countBytes(DECISION_BYTES);
@@ -378,15 +379,16 @@ export class Engine {
     else done({ ok: true, value: NOTHING_DONE });
   }
 
-  #execute(write: Write, durability: Durability, done: Done, origin: 'given' | 'decided' = 'given'): void {
+  /** A decided write keeps its decision's time: a stream's id, for one, must be the one that was returned. */
+  #execute(write: Write, durability: Durability, done: Done, decidedAtMs: number | null = null): void {
     const index = this.#wal.entries.lastIndex + 1;
-    const { timeMs } = this;
+    const timeMs = decidedAtMs ?? this.timeMs;
     // The buffer is only borrowed: the log copies it.
     const payload = lendEncodedWrite(write, timeMs);
     if (!this.#reserve.admits(write, payload.length)) {
       if (
         this.#options.whenFull === 'fail' ||
-        (origin === 'decided' && !this.#reserve.lends(payload.length))
+        (decidedAtMs !== null && !this.#reserve.lends(payload.length))
       ) {
         // A caller that retries at once must not keep the store from freeing space.
         this.#pace.countBytes(DECISION_BYTES + payload.length);
@@ -394,7 +396,7 @@ export class Engine {
         done({ ok: false, error: new EnvelopeError('NO_SPACE', message) });
         return;
       }
-      if (origin === 'given') {
+      if (decidedAtMs === null) {
         this.#awaitRoom({ write: ownedWrite(write), durability, done }, payload.length);
         return;
       }
@@ -404,12 +406,12 @@ export class Engine {
     this.#logWrittenBytes += recordBytes(payload.length);
     let result: Result | null;
     try {
-      result = this.#machine.applyWrite(index, { timeMs, write }, 'wanted');
+      result = this.machine.applyWrite(index, { timeMs, write }, 'wanted');
     } catch (error) {
       // Roll the write back, and fill its index with a no-op.
       this.#store.abandonEntry();
-      this.#machine.abandonEntry();
-      this.#machine.applyNothing(index);
+      this.machine.abandonEntry();
+      this.machine.applyNothing(index);
       this.#wal.append(index, EntryKind.Noop, new Uint8Array(0));
       done({ ok: false, error: toError(error) });
       return;
@@ -449,7 +451,7 @@ export class Engine {
       clock: this.#options.clock,
       entries: this.#wal.entries,
       store: this.#store,
-      machine: this.#machine,
+      machine: this.machine,
     };
     replay(parts, (error) => {
       if (error !== null) {
@@ -468,9 +470,9 @@ export class Engine {
   }
 
   #refusePostponed(error: Error): void {
-    for (let next = this.#postponed.shift(); next !== null; next = this.#postponed.shift()) {
+    this.waiters.end(this.#refusal());
+    for (let next = this.#postponed.shift(); next !== null; next = this.#postponed.shift())
       next.done({ ok: false, error });
-    }
   }
 
   /** @throws EnvelopeError `CLOSED` */

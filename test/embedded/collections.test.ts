@@ -1,31 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { encodingOf } from '../../src/codec/encoding.ts';
-import { Bucket } from '../../src/embedded/bucket.ts';
+import { Snapshot } from '../../src/embedded/database.ts';
 import type { Engine } from '../../src/embedded/engine.ts';
+import { transact } from '../../src/embedded/transaction.ts';
 import { readCases } from '../drivers/support/cases.ts';
 import { expand, matches, show } from '../drivers/support/patterns.ts';
 import { runs } from '../long.ts';
-import { EngineRig } from './rig.ts';
+import { bucketOf, EngineRig, settled } from './rig.ts';
 
-const TEXT = encodingOf('utf8');
 const SMALL = {
   segmentBytes: 4096,
   store: { memtableBytes: 2048, blockBytes: 128, tableBytes: 2048, levelBytes: 4096, mergeAtTables: 2 },
 };
-
-const bucketOf = (engine: Engine, name = 'b') => new Bucket(engine, name, TEXT, TEXT, null);
-
-/** Runs the simulated disk until the promise has settled. */
-async function settled<T>(rig: EngineRig, promise: Promise<T>): Promise<T> {
-  let isSettled = false;
-  const end = (): boolean => (isSettled = true);
-  promise.then(end, end);
-  while (!isSettled) {
-    rig.pass(3000);
-    await new Promise(setImmediate);
-  }
-  return promise;
-}
 
 function storedRecords(engine: Engine): number {
   const iterator = engine.iterator({}, null);
@@ -52,7 +37,9 @@ describe("the drivers' conformance cases", () => {
 
   it('cover each type', () => expect(cases).toHaveLength(5));
 
-  it.each(cases)('hold for the store: $name', async ({ steps }) => {
+  const ways = cases.flatMap((one) => ['the store', 'a transaction'].map((way) => ({ ...one, way })));
+
+  it.each(ways)('hold for $way: $name', async ({ steps, way }) => {
     const rig = new EngineRig('cases');
     const engine = rig.mustOpen();
     const variables: Record<string, unknown> = { bucket: 'b' };
@@ -60,8 +47,16 @@ describe("the drivers' conformance cases", () => {
       const step = expand(given, variables) as Step;
       const bucket = bucketOf(engine, step.bucket);
       const opener = step.collection.replace(/^./, (first) => first.toLowerCase());
-      const handle = Reflect.get(bucket, opener).call(bucket, step.key);
-      const answer = settled(rig, handle[step.call](...(step.args ?? []).map(argumentOf)));
+      const callOn = (owner: object, ...place: unknown[]) =>
+        Reflect.get(owner, opener)
+          .apply(owner, place)
+          [step.call](...(step.args ?? []).map(argumentOf));
+      const answer = settled(
+        rig,
+        way === 'the store'
+          ? callOn(bucket, step.key)
+          : transact(engine, (txn) => callOn(txn, bucket, step.key), {}),
+      );
       if (step.error !== undefined) await expect(answer).rejects.toMatchObject({ code: 'REFUSED' });
       else {
         const result = JSON.parse(JSON.stringify((await answer) ?? null, plain));
@@ -167,6 +162,34 @@ it('reads an expired key as an empty collection, and refuses another type', asyn
   expect(() => bucket.get('k')).toThrow(/holds a list/);
 });
 
+it('reads a snapshot as it was taken, through later writes and a compaction', async () => {
+  const rig = new EngineRig('snapshot', SMALL);
+  const engine = rig.mustOpen();
+  const bucket = bucketOf(engine);
+  const members = Array.from({ length: 3000 }, (_none, n) => `${n}`);
+  await settled(rig, bucket.list('l').pushBack(members));
+  await settled(rig, bucket.hash('h').set('f', 'old'));
+  await settled(rig, bucket.put('brief', 'v', { ttlMs: 1000 }));
+  const snapshot = new Snapshot(engine, engine.moment());
+  const then = snapshot.bucket('b');
+  await settled(rig, bucket.hash('h').set('f', 'new'));
+  expect(await then.hash('h').get('f')).toBe('old');
+  await settled(rig, bucket.delete('l'));
+  await settled(rig, bucket.set('s').add(['m']));
+  rig.pass(2_000_000);
+  await settled(rig, new Promise((resolve) => engine.compact(resolve)));
+  expect(await then.list('l').range(0, -1)).toEqual(members);
+  expect((await then.hash('h').scan('0', 10)).items).toEqual(new Map([['f', 'old']]));
+  expect(await then.set('s').size()).toBe(0);
+  await expect(then.set('brief').size()).rejects.toMatchObject({ code: 'REFUSED' });
+  // @ts-expect-error
+  await expect(then.list('l').popFront()).rejects.toMatchObject({ code: 'INVALID' });
+  // @ts-expect-error
+  await expect(then.stream('x').waitRead('0', 1, 10)).rejects.toMatchObject({ code: 'INVALID' });
+  snapshot.release();
+  await expect(then.hash('h').size()).rejects.toMatchObject({ code: 'RELEASED' });
+});
+
 it('refuses wrong arguments', async () => {
   const bucket = bucketOf(new EngineRig('wrong').mustOpen());
   const calls = [
@@ -176,6 +199,10 @@ it('refuses wrong arguments', async () => {
     () => bucket.hash('h').setMany(['ab'] as never),
     () => bucket.sortedSet('z').add('m', Number.NaN),
     () => bucket.hash('h').set('f', 'v', { ttlMs: 1 } as never),
+    () => bucket.list('l').waitPopFront(Number.NaN),
+    () => bucket.list('l').waitPopFront(1, { signal: 1 } as never),
+    () => bucket.list('l').waitPopFront(1, { timeoutMs: 1 } as never),
+    () => bucket.stream('x').waitRead('$', 1, 1),
   ];
   for (const call of calls) await expect(call()).rejects.toMatchObject({ code: 'INVALID' });
 });

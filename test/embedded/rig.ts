@@ -5,10 +5,13 @@ import { SimProcess } from '../../sim/env/process.ts';
 import { SimRandom } from '../../sim/env/random.ts';
 import { Scheduler } from '../../sim/env/scheduler.ts';
 import { Trace } from '../../sim/env/trace.ts';
+import { encodingOf } from '../../src/codec/encoding.ts';
+import { Bucket } from '../../src/embedded/bucket.ts';
 import { Engine } from '../../src/embedded/engine.ts';
 import type { EngineOptions } from '../../src/embedded/engine_options.ts';
 
 const OPENING_US = 60_000_000;
+const TEXT = encodingOf('utf8');
 
 export class EngineRig {
   readonly scheduler = new Scheduler();
@@ -69,4 +72,18 @@ export class EngineRig {
     this.disk.heal();
     this.process.restart();
   }
+}
+
+export const bucketOf = (engine: Engine, name = 'b') => new Bucket(engine, name, TEXT, TEXT, null);
+
+/** Runs the simulated disk until the promise has settled. */
+export async function settled<T>(rig: EngineRig, promise: Promise<T>): Promise<T> {
+  let isSettled = false;
+  const end = (): boolean => (isSettled = true);
+  promise.then(end, end);
+  while (!isSettled) {
+    rig.pass(3000);
+    await new Promise(setImmediate);
+  }
+  return promise;
 }

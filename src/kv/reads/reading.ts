@@ -2,7 +2,13 @@
 
 import type { Outcome } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
-import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from '../records/key_value_store.ts';
+import type {
+  KeyRange,
+  KeyValueIterator,
+  KeyValueStore,
+  PinnedView,
+  StoreView,
+} from '../records/key_value_store.ts';
 import { LiveKeys, type MachineState } from '../records/live_keys.ts';
 import type { Work } from '../work.ts';
 
@@ -32,7 +38,11 @@ export class Reading {
   /** Set while the read waits for a worker. Called when the worker has answered. */
   onAnswer: (() => void) | null = null;
 
-  constructor(store: KeyValueStore, state: MachineState, indexes: DerivedIndexes | null) {
+  constructor(
+    store: StoreView & Pick<KeyValueStore, 'pin'>,
+    state: MachineState,
+    indexes: DerivedIndexes | null,
+  ) {
     const view = store.pin?.() ?? {
       get: (key) => store.get(key),
       peek: (key) => store.peek(key),
