@@ -11,6 +11,7 @@ export const GENERATED: Readonly<Record<string, string>> = {
   'src/client/driver/collections_generated.ts': typescript.driver(),
   'src/client/driver/transaction_generated.ts': typescript.transactions(),
   'src/embedded/collections_generated.ts': typescript.embedded(),
+  'src/embedded/transaction_generated.ts': typescript.embeddedTransactions(),
   'clients/python/src/envelopedb/_collections.py': python.asynchronous(),
   'clients/python/src/envelopedb/_sync_collections.py': python.blocking(),
   'clients/go/collections.go': go.driver(),

@@ -39,16 +39,17 @@ const nameOf = ({ name, type }: Parameter): string => (type === 'duration' ? `${
 const wordsOf = (call: Call): string => `this.#at.words()${chainOf(call, nameOf, "'")}`;
 const parametersOf = (call: Call): string[] =>
   call.parameters.map((one) => `${nameOf(one)}: ${ARGUMENTS[one.type]}`);
+/** In `src`, `maybe` is a mark of the simulator. */
+const decoderIn = (call: Call): string =>
+  decoderOf(call.reply, (name) => `as.${name === 'maybe' ? 'optional' : name}`);
 
 /** @param last The parameters after the call's own, with their types. */
 function method(call: Call, last: readonly string[]): string {
   const passed = [wordsOf(call), ...last.map((one) => one.replace(/\??:.*/, ''))];
-  // In `src`, `maybe` is a mark of the simulator.
-  const decoder = decoderOf(call.reply, (name) => `as.${name === 'maybe' ? 'optional' : name}`);
   return `/** ${call.doc} */
 async ${call.name}(${[...parametersOf(call), ...last].join(', ')}): Promise<${typeOf(call.reply, REPLIES)}> {
   const as = this.#at.replies;
-  return ${decoder}(await this.#at.${call.mode}(${passed.join(', ')}));
+  return ${decoderIn(call)}(await this.#at.${call.mode}(${passed.join(', ')}));
 }`;
 }
 
@@ -100,15 +101,21 @@ import type { KeyInTransaction } from './collection_key.ts';`;
   );
 }
 
-/** The embedded store has no calls that wait. */
 export function embedded(): string {
   const imports = `import type { Page, Pairs, Scored, StreamEntry } from '../codec/collection_values.ts';
-import type { CollectionKey, CollectionWriteOptions } from './collection_key.ts';`;
+import type { CollectionKey, CollectionWriteOptions, WaitOptions } from './collection_key.ts';`;
+  const last = {
+    read: [],
+    write: ['options?: CollectionWriteOptions'],
+    wait: ['waitMs: number', 'options?: WaitOptions'],
+  };
   const classes = file(imports, 'CollectionKey', 'Handle', ({ calls }) =>
-    calls
-      .filter(({ mode }) => mode !== 'wait')
-      .map((one) => method(one, one.mode === 'read' ? [] : ['options?: CollectionWriteOptions'])),
+    calls.map((one) => method(one, last[one.mode])),
   );
+  const readers = COLLECTIONS.map(({ name, calls }) => {
+    const reads = calls.filter(({ mode }) => mode === 'read').map((one) => `'${one.name}'`);
+    return `${lowerFirst(name)}(key: K): Pick<${name}Handle<K, V>, ${reads.join(' | ')}>;`;
+  });
   const openers = COLLECTIONS.map(
     ({ name, doc }) => `/** ${doc} */
 ${lowerFirst(name)}(key: K): ${name}Handle<K, V> {
@@ -116,6 +123,11 @@ ${lowerFirst(name)}(key: K): ${name}Handle<K, V> {
 }`,
   );
   return `${classes}
+/** The collections of a snapshot. */
+export interface CollectionReaders<K, V> {
+${indented(readers.join('\n'), '  ')}
+}
+
 /** The collections of a bucket. Fields have the encoding of keys, and members that of values. */
 export abstract class Collections<K, V> {
   protected abstract collectionKey(key: K): CollectionKey<K, V>;
@@ -123,4 +135,18 @@ export abstract class Collections<K, V> {
 ${indented(openers.join('\n\n'), '  ')}
 }
 `;
+}
+
+/** An embedded transaction is synchronous and sees its own writes, so it has all calls but the waits, with their results. */
+export function embeddedTransactions(): string {
+  const imports = `import type { Page, Pairs, Scored, StreamEntry } from '../codec/collection_values.ts';
+import type { KeyInTransaction } from './collection_key.ts';`;
+  const synchronous = (call: Call): string => `/** ${call.doc} */
+${call.name}(${parametersOf(call).join(', ')}): ${typeOf(call.reply, REPLIES)} {
+  const as = this.#at.replies;
+  ${call.reply === 'nothing' ? '' : 'return '}${decoderIn(call)}(this.#at.call(${wordsOf(call)}));
+}`;
+  return file(imports, 'KeyInTransaction', 'InTransaction', ({ calls }) =>
+    calls.filter(({ mode }) => mode !== 'wait').map(synchronous),
+  );
 }
