@@ -37,6 +37,10 @@ const click = (name: string): Promise<void> => page.getByRole('link', { name, ex
 const see = (name: string, text: string | RegExp): Promise<void> =>
   region(name).getByText(text).first().waitFor();
 
+/** Playwright's `waitForFunction` evaluates text in the page from its second try on, which the page's policy forbids. */
+const until = (condition: string): Promise<void> =>
+  expect.poll(() => page.evaluate(condition), { timeout: PATIENCE_MS }).toBe(true);
+
 async function open(fragment = ''): Promise<void> {
   await page.goto('about:blank');
   await page.goto(address + fragment);
@@ -48,7 +52,7 @@ async function look(name: string): Promise<void> {
     for (const width of [390, 1280]) {
       await page.emulateMedia({ colorScheme });
       await page.setViewportSize({ width, height: 800 });
-      await page.waitForFunction('document.documentElement.scrollWidth <= innerWidth');
+      await until('document.documentElement.scrollWidth <= innerWidth');
       if (SCREENSHOTS === undefined) continue;
       await pause(500);
       await page.screenshot({
@@ -197,7 +201,7 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
       .filter({ hasText: /Node 3 has a (slow disk|disk that hangs)/ })
       .getByRole('link')
       .click();
-    await page.waitForFunction(
+    await until(
       "Math.abs(document.getElementById('at-a-disk-that-hangs-or-crawls')?.getBoundingClientRect().top - 68) < 9",
     );
     await look('manual');
