@@ -1,10 +1,11 @@
 /** A bucket of a cluster. It has the names and encodings of the embedded API, but its reads are asynchronous too. */
+
+import { onAbort } from '../../base/abort.ts';
 import { describeValue } from '../../base/arguments.ts';
 import { checkCondition, type If } from '../../base/condition.ts';
 import { json } from '../../codec/encoding.ts';
 import { isEmpty, limitOf, type Range, spanOf } from '../../codec/range.ts';
 import { ChangeType, type Result, type Entry as WireEntry } from '../../wire/envelopedb_pb.ts';
-import { onAbort } from './abort.ts';
 import type { Caller } from './caller.ts';
 import { CollectionKey } from './collection_key.ts';
 import { HashHandle, ListHandle, SetHandle, SortedSetHandle, StreamHandle } from './collections_generated.ts';

@@ -1,5 +1,5 @@
 /** Turns the engine's callbacks into promises. All time and randomness above the engine comes through here, from the seams. */
-import { onAbort } from './abort.ts';
+import { onAbort } from '../../base/abort.ts';
 import { CLOSED, errorOf } from './driver_error.ts';
 import type { CallTerms } from './engine/call.ts';
 import type { Engine } from './engine/engine.ts';

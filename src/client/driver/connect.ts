@@ -1,11 +1,11 @@
 /** Makes a client from a URL. This is the only part of the driver that chooses the real network, clock and randomness. */
 import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
+import { onAbort } from '../../base/abort.ts';
 import { toError } from '../../base/errors.ts';
 import { NodeClock } from '../../io/node/clock.ts';
 import { NodeNetwork } from '../../io/node/network.ts';
 import { NodeRandom } from '../../io/node/random.ts';
-import { onAbort } from './abort.ts';
 import { Caller } from './caller.ts';
 import { Cluster } from './cluster.ts';
 import { DriverError } from './driver_error.ts';

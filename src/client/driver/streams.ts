@@ -1,7 +1,8 @@
 /** Scans and feeds as async iterators. Leaving a `for await` loop closes them. */
+
+import { onAbort } from '../../base/abort.ts';
 import { toError } from '../../base/errors.ts';
 import type { Signal } from '../../base/node_types.ts';
-import { onAbort } from './abort.ts';
 import type { FeedItem, FeedStream } from './engine/feed_stream.ts';
 import type { Stream } from './engine/inbox.ts';
 

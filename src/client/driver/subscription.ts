@@ -1,7 +1,8 @@
 /** Subscriptions to channels, as async iterators. */
+
+import { onAbort } from '../../base/abort.ts';
 import { describeValue } from '../../base/arguments.ts';
 import { type Encoding, encodingOf } from '../../codec/encoding.ts';
-import { onAbort } from './abort.ts';
 import type { Caller } from './caller.ts';
 import { type SubscriptionItem, SubscriptionStream } from './engine/subscription_stream.ts';
 import { type Bytes, bytesOf } from './key_space.ts';
