@@ -139,7 +139,8 @@ function lineOption(plots: Plots, figure: Figure, palette: Palette): EChartsCore
     silent: true,
     symbol: 'none',
     label: { show: false },
-    lineStyle: { color: palette.kinds.vote, type: 'dashed' },
+    // Many marks would hide the lines.
+    lineStyle: { color: palette.kinds.vote, type: 'dashed', opacity: elections.length > 8 ? 0.25 : 1 },
     data: elections.map(({ atMs }) => ({ xAxis: atMs })),
   };
   // Sizes get steps that are round in their own unit.

@@ -169,7 +169,8 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
     await click('jobs');
     await see('Consumer groups', 'mail');
     await look('keys');
-    await click('user:');
+    // With many shards, the first page may end before this folder.
+    await (IS_LONG ? open('#keys?prefix=user:') : click('user:'));
     await click('0');
     await see('Value', '"score"');
     await region('Keys').getByRole('button', { name: 'Next' }).click();
