@@ -179,7 +179,9 @@ export class DiskMonitor {
     this.waitMs = Math.max(pendingMs, usualMs);
     const isStalled = pendingMs >= Math.max(STALL_MS, this.#options.timing?.electionTimeoutMs ?? 0);
     const sustainedMs = isStalled ? this.waitMs : usualMs;
-    const isOutrun = sustainedMs >= CRAWL_MS && this.#isOutrun(sustainedMs);
+    // The peers' peaks include their queues.
+    const comparedMs = sustainedMs + this.#meter.queueMs;
+    const isOutrun = sustainedMs >= CRAWL_MS && this.#isOutrun(comparedMs);
     if (isOutrun) this.#slowUntilMs = this.#nowMs + RECOVERY_MS;
     const isHung = pendingMs >= HUNG_MS || Math.min(pendingMs, quietMs) >= QUIET_MS;
     const state = isHung ? 'hung' : this.#nowMs < this.#slowUntilMs ? 'slow' : 'ok';
@@ -189,7 +191,7 @@ export class DiskMonitor {
       isStalled,
       isOutrun,
       majorityMs: this.#majorityMs(),
-      unfitPeers: this.#unfitPeers(isOutrun ? sustainedMs : Number.POSITIVE_INFINITY),
+      unfitPeers: this.#unfitPeers(isOutrun ? comparedMs : Number.POSITIVE_INFINITY),
       space: this.reserve,
     };
   }
