@@ -42,6 +42,8 @@ export const READINESS: Operation = operation('readiness', {
     // A write at an earlier revision would be hidden by a pending drop of its bucket.
     drafted.revision = Number.MAX_SAFE_INTEGER;
     const items: Result[] = [];
+    // Another type of command may answer a missing key with an error, so only the last run of one type ends early.
+    const lastUnlike = points.findLastIndex(({ type }) => type !== points[points.length - 1].type);
     for (const [at, point] of points.entries()) {
       let isReady = false;
       for (const part of partsIn(keys.state.shard, point)) {
@@ -52,9 +54,7 @@ export const READINESS: Operation = operation('readiness', {
         if (!isEmptyAnswer(isWork(started) ? yield* started : started)) isReady = true;
       }
       items.push({ type: 'flag', value: isReady });
-      // Another type of command may answer a missing key with an error.
-      const isAlike = (other: Point): boolean => other.type === point.type;
-      if (!isReady && drafted.find(bucket, key) === null && points.slice(at).every(isAlike)) break;
+      if (!isReady && drafted.find(bucket, key) === null && at > lastUnlike) break;
       yield KEY_COST * keysOf(point).length;
     }
     return { type: 'list', items };
