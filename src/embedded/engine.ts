@@ -59,6 +59,8 @@ const TIME_ONLY: Write = { type: 'transaction', guards: [], success: [], failure
 const DECISION_BYTES = 64;
 /** The memory assumed for a queued `Decide` callback, in addition to the bytes that its caller declares. */
 const WAITING_DECISION_BYTES = 1024;
+/** A draft's write keeps the time of its decision, so that a stream gets the id that was returned. */
+const isDrafted = ({ type }: Write): boolean => type === 'transaction' || type === 'packed-writes';
 
 export class Engine {
   readonly vectors: VectorIndexes;
@@ -370,7 +372,7 @@ export class Engine {
     this.#nestedWriteError = null;
     this.#decidingAtMs = null;
     if (error === null && write !== null) {
-      this.#execute(write, durability, done, timeMs);
+      this.#execute(write, durability, done, isDrafted(write) ? timeMs : this.timeMs);
       return;
     }
     this.#pace.countBytes(DECISION_BYTES);
@@ -379,7 +381,6 @@ export class Engine {
     else done({ ok: true, value: NOTHING_DONE });
   }
 
-  /** A decided write keeps its decision's time: a stream's id, for one, must be the one that was returned. */
   #execute(write: Write, durability: Durability, done: Done, decidedAtMs: number | null = null): void {
     const index = this.#wal.entries.lastIndex + 1;
     const timeMs = decidedAtMs ?? this.timeMs;
@@ -418,6 +419,7 @@ export class Engine {
     }
     assert(result !== null, 'the state machine returns a requested result', { index });
     this.#wal.append(index, EntryKind.Command, payload);
+    this.waiters.onApplied(write);
     if (this.#wal.failure !== null) {
       done({ ok: false, error: this.#wal.failure });
       return;

@@ -66,6 +66,20 @@ it('stores the stream id that it has returned, although time has passed', async 
   expect(await afterCrash().stream('x').range('-', '+', 10)).toMatchObject([{ id }]);
 });
 
+it('counts an expiry from the commit, but from the start if it uses collections', async () => {
+  const { rig, bucket, run } = start('expiry');
+  await run((txn) => {
+    rig.pass(300_000);
+    txn.put(bucket, 'plain', 'v', { ttlMs: 200 });
+  });
+  expect(bucket.get('plain')).toBe('v');
+  await run((txn) => {
+    rig.pass(300_000);
+    txn.put(bucket, 'mixed', 'v', { ttlMs: 200 }).list(bucket, 'l').size();
+  });
+  expect(bucket.get('mixed')).toBeUndefined();
+});
+
 it('keeps more writes than a plain entry of a transaction holds', async () => {
   const { bucket, run, afterCrash } = start('many');
   await run((txn) => {

@@ -1,6 +1,11 @@
 import { getEventListeners } from 'node:events';
 import { expect, it } from 'vitest';
-import { transact } from '../../src/embedded/transaction.ts';
+import { Batch } from '../../src/embedded/batch.ts';
+import { Bucket, written } from '../../src/embedded/bucket.ts';
+import { requestOf } from '../../src/embedded/collection_key.ts';
+import type { Engine } from '../../src/embedded/engine.ts';
+import { type Transaction, transact } from '../../src/embedded/transaction.ts';
+import type { Write } from '../../src/kv/requests/request.ts';
 import { bucketOf, EngineRig, settled } from './rig.ts';
 
 const FOR_EVER = Number.POSITIVE_INFINITY;
@@ -91,6 +96,99 @@ it('gets an element that arrives while its first attempt is being synced', async
   const wait = bucket.list('l').waitPopFront(FOR_EVER);
   void bucket.list('l').pushBack(['a']);
   expect(await settled(rig, wait)).toBe('a');
+});
+
+it.each(['sleeps', 'makes its first attempt'])('serves a wait that %s before a newer one', async (state) => {
+  const { rig, bucket, rest } = start('order');
+  const list = bucket.list('l');
+  const older = list.waitPopFront(500);
+  if (state === 'sleeps') await rest();
+  void list.pushBack(['x']);
+  const newer = list.waitMoveTo('m', 500);
+  expect(await settled(rig, Promise.all([older, newer]))).toEqual(['x', undefined]);
+});
+
+it('serves a long line in order, and a wait whose time ends before its turn', async () => {
+  const { rig, bucket } = start('line');
+  const list = bucket.list('l');
+  const values = Array.from({ length: 150 }, (_, n) => `${n}`);
+  const waits = Promise.all(values.map(() => list.waitPopFront(FOR_EVER)));
+  void list.pushBack([...values, 'last']);
+  expect(await settled(rig, Promise.all([waits, list.waitPopBack(0)]))).toEqual([values, 'last']);
+});
+
+it('serves a reader behind many that get nothing', async () => {
+  const { rig, bucket, rest } = start('lines');
+  const stream = bucket.stream('x');
+  await settled(
+    rig,
+    Promise.all([stream.createGroup('late', '9999999999999'), stream.createGroup('g', '0')]),
+  );
+  for (let n = 0; n < 100; n++) {
+    void stream.waitRead('9999999999999', 1, FOR_EVER);
+    void stream.waitReadGroup('late', 'c', 1, FOR_EVER);
+  }
+  const waits = Promise.all([stream.waitRead('0', 1, 500), stream.waitReadGroup('g', 'c', 1, 500)]);
+  await rest();
+  const id = await settled(rig, stream.add({ f: 'v' }));
+  expect(await settled(rig, waits)).toMatchObject([[{ id }], [{ id }]]);
+});
+
+it.each([1, 300])('wakes a part of many readers in each turn, with %i streams', async (streams) => {
+  const { rig, engine, bucket, rest } = start('turns');
+  let served = 0;
+  for (let n = 0; n < 300; n++) {
+    void bucket
+      .stream(`${n % streams}`)
+      .waitRead('0', 1, FOR_EVER)
+      .then(() => served++);
+  }
+  await rest();
+  const turn: (() => void)[] = [];
+  rig.clock.later = (task) => turn.push(task);
+  const add = (txn: Transaction): void => {
+    for (let n = 0; n < streams; n++) txn.stream(bucket, `${n}`).add({ f: 'v' });
+  };
+  void transact(engine, add, { durability: 'buffered' });
+  while (turn.length > 0) {
+    const before = served;
+    for (const task of turn.splice(0)) task();
+    await new Promise(setImmediate);
+    expect(served - before).toBeLessThan(100);
+  }
+  expect(served).toBe(300);
+});
+
+it.each<[string, (bucket: Bucket<string, string>, engine: Engine) => Promise<unknown>]>([
+  ['delete', (bucket) => bucket.delete('x')],
+  ['deleteRange', (bucket) => bucket.deleteRange({ gte: 'x', lte: 'x' })],
+  ['clear', (bucket) => bucket.clear()],
+  ['put', (bucket) => bucket.put('x', 'v')],
+  ['put with an expiry', (bucket) => bucket.put('x', 'v', { ttlMs: 60_000 })],
+  ['delete in a batch', (bucket, engine) => new Batch(engine).delete(bucket, 'x').write()],
+  ['put in a batch', (bucket, engine) => new Batch(engine).put(bucket, 'x', 'v').write()],
+  ['delete in a transaction', (bucket, engine) => transact(engine, (txn) => txn.delete(bucket, 'x'), {})],
+  [
+    'put in a transaction with collections',
+    (bucket, engine) => transact(engine, (txn) => txn.put(bucket, 'x', 'v').list(bucket, 'l').size(), {}),
+  ],
+  [
+    'an expiry that a server has set',
+    (bucket, engine) => {
+      const words = Bucket.collectionKeyOf(bucket, 'x').words().text('PEXPIRE').key().text('50');
+      return written(engine, requestOf(words, bucket.name) as Write, 'sync');
+    },
+  ],
+])('fails the wait of a group whose stream is removed by %s', async (_how, remove) => {
+  const { rig, engine, bucket, rest } = start('removed');
+  await settled(rig, bucket.stream('x').createGroup('g', '0'));
+  const wait = bucket
+    .stream('x')
+    .waitReadGroup('g', 'c', 1, 500)
+    .catch(({ code }) => code);
+  await rest();
+  await settled(rig, remove(bucket, engine));
+  expect(await settled(rig, wait)).toBe('REFUSED');
 });
 
 it('loses no element, whenever a wait is aborted', async () => {
