@@ -50,7 +50,7 @@ function Verdict({ problems, work, nodes, leader, commonPeerRevision, upgrade }:
           </li>
         ))}
         {work.map((text) => (
-          <li class="busy">{text}.</li>
+          <li class="busy">In progress. {text}.</li>
         ))}
       </ul>
     </section>
@@ -131,7 +131,7 @@ function Shards({ shards }: { shards: readonly ShardView[] }) {
         ))}
       </div>
       <Grid
-        titles={['Slots', 'State', 'Leader', 'Voters', 'Learners', 'Size#']}
+        titles={['Slots', 'State', 'Leader', 'Voters', 'Learners', 'Size in tables#']}
         rows={sorted.slice(page * SHARD_ROWS, (page + 1) * SHARD_ROWS).map((shard) => [
           <code>{`${shard.first}–${shard.end - 1}`}</code>,
           <span class="legend">

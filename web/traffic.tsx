@@ -116,7 +116,7 @@ function List<Name extends keyof NodeLists>({ name, title, note, empty, titles, 
             {rows.length > FIRST_ROWS && (
               <div class="pager">
                 <button type="button" onClick={() => setShowsAll(!showsAll)}>
-                  Show the first {showsAll ? FIRST_ROWS : rows.length}
+                  {showsAll ? 'Show fewer' : `Show ${rows.length - FIRST_ROWS} more`}
                 </button>
               </div>
             )}

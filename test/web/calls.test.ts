@@ -117,10 +117,12 @@ describe('access', () => {
       const { rows, gaps } = await cluster.call<Gathered<NodeLists['hot']>>(list, {}, user);
       return [...rows.map(({ key }) => key.name), ...gaps];
     };
+    expect(await names('big', root)).toContainEqual(expect.stringContaining('still running'));
     for (const list of ['hot', 'big']) {
       await soon(async () => expect(await names(list, root)).toContain('bank:1'));
       await soon(async () => expect(await names(list, shop)).toEqual(['shop:1']));
     }
+    expect((await cluster.post('slow', {}, root)).text).not.toContain('TRAFFIC');
     await prompt('GET bank:1');
     expect((await cluster.post('slow', {}, root)).text).toContain('GET bank:1');
     expect((await cluster.post('slow', {}, shop)).text).toContain('"GET"');

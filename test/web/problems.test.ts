@@ -43,6 +43,7 @@ it.each<[string, Partial<typeof CLUSTER>]>([
   ['Node 1 has a slow disk', withFirst({ disk: 'slow', ready: 'disk slow' })],
   ['a sync takes 300ms', withFirst({ disk_wait_ms: 300 })],
   ['Node 1 has a disk that hangs', withFirst({ disk: 'hung', disk_wait_ms: 4000 })],
+  ['Node 1 has a slow disk', withFirst({ disk: 'slow', disk_wait_ms: 400, ready: 'disk slow, catching up' })],
   ['Node 1 has a full disk', withFirst({ out_of_space: 'ENOSPC', disk_free_bytes: 0 })],
   ['Node 1 has only 5B of disk left', withFirst({ disk_free_bytes: 5 })],
   ['Node 1 has damaged tables', withFirst({ damaged_tables: 1 })],

@@ -72,7 +72,11 @@ export function describeWork(status: ShardStatus): string {
   const draining = nodes.filter(({ state }) => state === 'draining');
   const absent = nodes.filter(({ state }) => state === 'down' || state === 'dead');
   const counts = nodes.map(({ replicas }) => replicas);
-  let work = `balancing: ${Math.min(...counts)} to ${Math.max(...counts)} replicas a node`;
+  const [least, most] = [Math.min(...counts), Math.max(...counts)];
+  let work =
+    least === most
+      ? `balancing: ${most} replicas on each node`
+      : `balancing: ${least} to ${most} replicas a node`;
   if (splitsLeft > 0) work = `splitting: ${shards} of ${shards + splitsLeft} shards`;
   else if (draining.length > 0)
     work = `draining: ${draining.map(({ id, replicas }) => `${replicas} left on node ${id}`).join(', ')}`;

@@ -30,12 +30,14 @@ export interface Sample {
 }
 
 type Lists = { [Name in keyof NodeLists]: NodeLists[Name][] };
-export type Answers = Lists & { status: NodeView['fields']; sample: Sample };
+export type Answers = Lists & { status: NodeView['fields']; sample: Sample; searching: boolean };
 export type Topic = keyof Answers;
 
 const ROWS_MAX = 100;
 /** What the sessions for these questions have in place of an address. */
 const REMOTE = 'console:0';
+/** While a walk for big keys runs, the findings of the one before count as complete for this long. */
+const WALK_FRESH_MS = 60_000;
 
 const LISTS: { [Name in keyof Lists]: (ask: Ask, node: number) => Promise<Lists[Name]> } = {
   hot: async (ask) =>
@@ -54,13 +56,15 @@ const LISTS: { [Name in keyof Lists]: (ask: Ask, node: number) => Promise<Lists[
       bytes: numberOf(bytes),
     })),
   slow: async (ask, node) =>
-    rowsOf(await ask('SLOWLOG', 'GET', `${ROWS_MAX}`)).map(([, seconds, micros, words, address, name]) => ({
-      node,
-      atMs: 1000 * numberOf(seconds),
-      tookMs: numberOf(micros) / 1000,
-      command: itemsOf(words).map(bytesOf).map(shown).join(' '),
-      client: shown(bytesOf(name)) || textOf(address),
-    })),
+    rowsOf(await ask('SLOWLOG', 'GET', `${ROWS_MAX}`))
+      .filter(([, , , , address]) => textOf(address) !== REMOTE)
+      .map(([, seconds, micros, words, address, name]) => ({
+        node,
+        atMs: 1000 * numberOf(seconds),
+        tookMs: numberOf(micros) / 1000,
+        command: itemsOf(words).map(bytesOf).map(shown).join(' '),
+        client: shown(bytesOf(name)) || textOf(address),
+      })),
   clients: async (ask, node) => {
     const lines = textOf(await ask('CLIENT', 'LIST')).match(/^.+$/gm) ?? [];
     const figure = (line: string, pattern: RegExp): number => Number(pattern.exec(line)?.[1]);
@@ -91,6 +95,10 @@ export async function answer(
   if (node.isStopped) throw new Error('it is stopping');
   if (topic === 'status') return statusOf(node);
   if (topic === 'sample') return sampleOf(node);
+  if (topic === 'searching') {
+    const { isWalking, completedAtMs } = door.bigKeys;
+    return completedAtMs === null || (isWalking && door.clock.monotonicMs() - completedAtMs > WALK_FRESH_MS);
+  }
   if (!Object.hasOwn(LISTS, topic)) throw new Error('its version does not know this question');
   const caller = { login, certified, remote: REMOTE };
   const read = LISTS[topic as keyof Lists];

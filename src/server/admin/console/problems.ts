@@ -91,7 +91,9 @@ function* nodeProblems({ id, address, state, fields }: NodeView, cluster: Cluste
     .split(', ')
     .filter(
       (why) => why !== 'yes' && !why.startsWith('disk') && (why !== 'no leader' || cluster.leader !== null),
-    );
+    )
+    // The sick disk is named above, and is the cause.
+    .filter((why) => why !== 'catching up' || (fields.disk !== 'slow' && fields.disk !== 'hung'));
   if (reasons.length > 0)
     yield warn(
       `${node} is not ready: ${reasons.join(', ')}. Send clients elsewhere.`,

@@ -92,7 +92,7 @@ export interface NodeLists {
 
 export interface Gathered<Row> {
   readonly rows: readonly Row[];
-  /** The nodes that contributed nothing, each with the reason. */
+  /** Why rows may be missing: a node has contributed nothing, or a search still runs. */
   readonly gaps: readonly string[];
 }
 

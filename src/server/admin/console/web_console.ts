@@ -20,7 +20,7 @@ import { isFromOwnPage, isKnownHost, PROTECTIVE_HEADERS, UNKNOWN_HOST } from './
 import { overviewOf } from './overview.ts';
 import { PROMPT_REPLY_BYTES_MAX, runLines } from './prompt.ts';
 import { readSiteFile } from './site.ts';
-import type { Identity, NodeLists } from './views.ts';
+import type { Gathered, Identity, NodeLists } from './views.ts';
 
 export interface ConsoleOptions {
   /** Whether keys, values, clients and the prompt are served. */
@@ -46,6 +46,7 @@ const NOT_BUILT =
   'this package was installed without being built, so it has no console: install a release, or use a clone';
 /** With more shards, listings read this node's copies: a linearizable scan wakes every idle shard, which takes seconds. */
 const FEW_SHARDS = 16;
+const STILL_SEARCHING = 'The search is still running, so bigger keys may follow.';
 const CALLS_MAX = 32;
 const BODY_BYTES_MAX = 1024 * 1024;
 /** A page of a collection is far smaller, unless a few members are huge. One member always fits. */
@@ -65,9 +66,8 @@ const STATUS_ROUTES = new Map<string, Route>([
 
 /** These run commands as the user, so the user's rights decide. */
 const DATA_ROUTES = new Map<string, Route>([
-  ...(['hot', 'big', 'slow', 'clients'] as const).map(
-    (name) => [name, (call: Call) => gather(call, name)] as const,
-  ),
+  ['big', bigKeys],
+  ...(['hot', 'slow', 'clients'] as const).map((name) => [name, (call: Call) => gather(call, name)] as const),
   ['buckets', (call) => scanAsUser(call, async (ask) => itemsOf(await ask('LIST', 'BUCKETS')).map(textOf))],
   [
     'keys',
@@ -173,12 +173,21 @@ async function serveFile(name: string, { method }: IncomingMessage): Promise<Ans
 async function gather<Name extends keyof NodeLists>(
   { questions, caller }: Call,
   name: Name,
-): Promise<unknown> {
+): Promise<Gathered<unknown>> {
   const answers = await questions.askAll(name, caller);
   // An entry of the slow log does not say in which bucket its key is.
   if (name === 'slow' && !caller.rights.seesAll)
     return mergeLists('slow', (answers as NodeAnswer<NodeLists['slow'][]>[]).map(withoutKeys));
   return mergeLists(name, answers as NodeAnswer<NodeLists[Name][]>[]);
+}
+
+/** The nodes are asked about their walks twice, since the list may start a walk, and one may end just after it. */
+async function bigKeys(call: Call): Promise<Gathered<unknown>> {
+  const before = await call.questions.askAll('searching');
+  const { rows, gaps } = await gather(call, 'big');
+  const answers = [...before, ...(await call.questions.askAll('searching'))];
+  const isSearching = answers.some((one) => one.state === 'up' && one.value);
+  return { rows, gaps: isSearching ? [STILL_SEARCHING, ...gaps] : gaps };
 }
 
 function withoutKeys(answer: NodeAnswer<NodeLists['slow'][]>): NodeAnswer<NodeLists['slow'][]> {
