@@ -30,7 +30,7 @@ const COUNTS: Record<string, [leader: number, follower: number]> = {
   SADD: [59_538, 44_151],
   ZADD: [101_745, 82_865],
   XADD: [75_528, 55_809],
-  'LRANGE of 100': [233_838, 2325],
+  'LRANGE of 100': [230_199, 1906],
   MULTI: [112_193, 57_024],
   "a rate limiter's script": [235_663, 48_958],
   'a BullMQ job': [3_191_651, 838_520],
