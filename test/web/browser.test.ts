@@ -31,6 +31,8 @@ let address = '';
 let isLoading = true;
 /** Errors of the page, violations of its security policy, and requests to anywhere else. */
 const problems: string[] = [];
+/** Calls that failed, which the page repeats. A test that fails prints them. */
+const refusals: string[] = [];
 
 const region = (name: string): Locator => page.getByRole('region', { name, exact: true });
 const click = (name: string): Promise<void> => page.getByRole('link', { name, exact: true }).click();
@@ -132,10 +134,18 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
       if (message.type() === 'error' && !message.text().startsWith('Failed to load'))
         problems.push(message.text());
     });
+    page.on('response', async (response) => {
+      if (response.status() === 400)
+        refusals.push(`${response.url()}: ${await response.text().catch(String)}`);
+    });
     page.on('request', (request) => request.url().startsWith(address) || problems.push(request.url()));
   });
 
-  afterEach(() => expect(problems.splice(0)).toEqual([]));
+  afterEach(({ task }) => {
+    const refused = refusals.splice(0);
+    if (task.result?.state === 'fail') console.warn(refused.join('\n'));
+    expect(problems.splice(0)).toEqual([]);
+  });
 
   afterAll(async () => {
     isLoading = false;

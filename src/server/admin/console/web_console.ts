@@ -46,6 +46,7 @@ const NOT_BUILT =
   'this package was installed without being built, so it has no console: install a release, or use a clone';
 /** With more shards, listings read this node's copies: a linearizable scan wakes every idle shard, which takes seconds. */
 const FEW_SHARDS = 16;
+const LISTING_AGE_MS = 60_000;
 const STILL_SEARCHING = 'The search is still running, so bigger keys may follow.';
 const CALLS_MAX = 32;
 const BODY_BYTES_MAX = 1024 * 1024;
@@ -206,9 +207,14 @@ function asUser(
 
 function scanAsUser(call: Call, work: (ask: LocalClient['ask']) => Promise<unknown>): Promise<unknown> {
   return asUser(call, async ({ ask, send }) => {
+    if (call.node.internals.shards.map.all.length <= FEW_SHARDS) return await work(ask);
     // A user who may not change the read level keeps the default.
-    if (call.node.internals.shards.map.all.length > FEW_SHARDS) await send('CONSISTENCY', 'STALE');
-    return await work(ask);
+    await send('CONSISTENCY', 'STALE', 'MAXAGE', `${LISTING_AGE_MS}`);
+    return await work(ask).catch(async () => {
+      // A stale read is refused while any shard changes its leader. A linearizable one waits.
+      await send('CONSISTENCY', 'LINEARIZABLE');
+      return await work(ask);
+    });
   });
 }
 
