@@ -1,6 +1,7 @@
 /** A script may touch any key of a split cluster, declared or not, and scan. */
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
+import { utf8 } from '../../src/codec/bytes.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 
 const [A, B, C, D] = [0, 1, 2, 3].map((shard) => keyIn(shard, 4));
@@ -29,6 +30,16 @@ describe.each([3, 5])('with %i nodes, a script across shards', (nodes) => {
       return redis.call('MGET', KEYS[1], KEYS[2], '${C}', '${D}')`;
     expect(client.ask(evalOf(source, [A, B]))).toEqual(['a', 'b', null, 'c']);
     expect(client.ask(`MGET ${A} ${B} ${C} ${D}`)).toEqual(['a', 'b', null, 'c']);
+  });
+
+  it.each([
+    ['a watched key', [`WATCH ${B}`, 'MULTI']],
+    ["another command's key", ['MULTI', `GET ${B}`]],
+  ])('that declares no key keeps its place in a pipeline, even beside %s', (value, opening) => {
+    client.pipeline(...opening, evalOf(`redis.call('SET', '${D}', ARGV[1])`, [], [value]));
+    // In one packet, so that they share a batch.
+    client.raw.send(utf8(`*1\r\n$4\r\nEXEC\r\n*2\r\n$3\r\nGET\r\n$${D.length}\r\n${D}\r\n`));
+    expect([client.next(), client.next()][1]).toBe(value);
   });
 
   it('scans and empties a bucket', () => {

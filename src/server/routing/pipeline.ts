@@ -205,7 +205,7 @@ export class Pipeline {
       const request = target instanceof Shard ? this.#requestFor(target, this.#batch[at]) : this.#batch[at];
       if (target === null || request === null) break;
       // A script that declares no key may well need other shards, so none of their requests may pass it.
-      isAlone ||= isEvaluated(request) && footprintOf(request).length === 0;
+      isAlone ||= isEvaluated(request) && hasScriptWithoutKeys(request);
       if (isAlone && parts.size > Number(parts.has(target))) break;
       if (keptBytes <= KEPT_BYTES_MAX || at === 0 || parts.has(target)) addTo(parts, target, { at, request });
     }
@@ -319,6 +319,15 @@ export function targetOf({ map, first }: Shards, request: Request): Target | nul
   const shard = map.ofKey(footprint[0].key);
   for (let at = 1; at < footprint.length; at++) if (map.ofKey(footprint[at].key) !== shard) return null;
   return shard;
+}
+
+/** The keys of a transaction's guards and other commands say nothing about those of its script. */
+function hasScriptWithoutKeys(request: Evaluated): boolean {
+  const steps = request.type === 'program' ? request.steps : [request];
+  return (
+    footprintOf(request).length === 0 ||
+    steps.some((step) => step.type === 'script' && step.keys.length === 0)
+  );
 }
 
 function isMisrouted(result: Result): boolean {
