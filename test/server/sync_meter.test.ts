@@ -37,9 +37,9 @@ it.each([
     for (const wait of waits.splice(0, 2)) meter.endSync(wait);
   }
   expect([meter.usualMs, meter.peakMs]).toEqual([ms, 200 * ticks * 50 - 50]);
-  expect(meter.queueMs).toBe(199 * ticks * 50);
+  expect(meter.lastQueuedMs).toBe(199 * ticks * 50);
   sync(meter, ticks);
-  expect(meter.queueMs).toBe(0);
+  expect(meter.lastQueuedMs).toBe(0);
 });
 
 it('sees at once that the end of a long queue hangs', () => {

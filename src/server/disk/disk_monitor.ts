@@ -180,7 +180,7 @@ export class DiskMonitor {
     const isStalled = pendingMs >= Math.max(STALL_MS, this.#options.timing?.electionTimeoutMs ?? 0);
     const sustainedMs = isStalled ? this.waitMs : usualMs;
     // The peers' peaks include their queues.
-    const comparedMs = sustainedMs + this.#meter.queueMs;
+    const comparedMs = sustainedMs + this.#meter.lastQueuedMs;
     const isOutrun = sustainedMs >= CRAWL_MS && this.#isOutrun(comparedMs);
     if (isOutrun) this.#slowUntilMs = this.#nowMs + RECOVERY_MS;
     const isHung = pendingMs >= HUNG_MS || Math.min(pendingMs, quietMs) >= QUIET_MS;

@@ -34,7 +34,7 @@ export class SyncMeter {
   /** While set, the disk also times each sync of a file by the clock, and reports it here. */
   onTimedSync: ((ms: number) => void) | null = null;
   /** How long the sync whose turn came last had been in the queue. */
-  queueMs = 0;
+  lastQueuedMs = 0;
   readonly #tickMs: number;
   readonly #concurrentSyncs: number;
   #nowMs = 0;
@@ -105,7 +105,7 @@ export class SyncMeter {
     if (this.#syncs.size > this.#concurrentSyncs) {
       wait.queuedMs = Number.POSITIVE_INFINITY;
       this.#queued.add(wait);
-    } else this.queueMs = 0;
+    } else this.lastQueuedMs = 0;
     return wait;
   }
 
@@ -115,7 +115,7 @@ export class SyncMeter {
       const [next] = this.#queued;
       this.#queued.delete(next);
       next.queuedMs = this.#nowMs + this.#tickMs - next.sinceMs;
-      this.queueMs = next.queuedMs;
+      this.lastQueuedMs = next.queuedMs;
     }
     this.#completedAtMs = this.#nowMs;
     const ms = this.#ageOf(wait) + wait.writeMs;

@@ -33,14 +33,14 @@ export function classOf(command: ClientCommand): CommandClass {
     case 'group':
       return 'alone';
     case 'node':
-      return namesKeys(command.name) ? 'alone' : 'local';
+      return showsKeys(command.name) ? 'alone' : 'local';
     default:
       return 'local';
   }
 }
 
 /** The node answers these by itself, but they show keys, so its copy of the users must be recent. */
-export function namesKeys(name: string): boolean {
+export function showsKeys(name: string): boolean {
   return name === 'traffic|keys' || name === 'traffic|bigkeys' || name === 'object|freq';
 }
 

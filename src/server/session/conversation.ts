@@ -33,7 +33,7 @@ import { type MessageSink, Publisher, withStamp } from '../pubsub/publisher.ts';
 import { replyWhileSubscribed } from '../pubsub/subscribed_mode.ts';
 import { movedReply } from '../shards/commands/cluster_commands.ts';
 import { mayNameKeys } from '../traffic/traffic_commands.ts';
-import { type CommandClass, classOf, namesKeys } from './command_class.ts';
+import { type CommandClass, classOf, showsKeys } from './command_class.ts';
 import { reportsRevision } from './pending_batch.ts';
 import { withSeeds } from './seeds.ts';
 import { TransactionQueue } from './transaction_queue.ts';
@@ -174,7 +174,7 @@ export class Conversation {
       if (users.wasConfirmed) users.keepFresh();
       return users.wasConfirmed;
     }
-    if ((command.verb === 'task' || command.verb === 'node') && namesKeys(command.name))
+    if ((command.verb === 'task' || command.verb === 'node') && showsKeys(command.name))
       return mayNameKeys(this.#door);
     if (command.verb === 'task')
       return !/^(acl\||function\||shard\||member\||backup\|(open|shards|hold))/.test(command.name);

@@ -67,7 +67,7 @@ const STATUS_ROUTES = new Map<string, Route>([
 
 /** These run commands as the user, so the user's rights decide. */
 const DATA_ROUTES = new Map<string, Route>([
-  ['big', bigKeys],
+  ['big', gatherBigKeys],
   ...(['hot', 'slow', 'clients'] as const).map((name) => [name, (call: Call) => gather(call, name)] as const),
   ['buckets', (call) => scanAsUser(call, async (ask) => itemsOf(await ask('LIST', 'BUCKETS')).map(textOf))],
   [
@@ -183,7 +183,7 @@ async function gather<Name extends keyof NodeLists>(
 }
 
 /** The nodes are asked about their walks twice, since the list may start a walk, and one may end just after it. */
-async function bigKeys(call: Call): Promise<Gathered<unknown>> {
+async function gatherBigKeys(call: Call): Promise<Gathered<unknown>> {
   const before = await call.questions.askAll('searching');
   const { rows, gaps } = await gather(call, 'big');
   const answers = [...before, ...(await call.questions.askAll('searching'))];
