@@ -50,4 +50,6 @@ export const PeerRevision = {
   ChunkedBitmaps: 16,
   /** DUMP and RESTORE. */
   Payloads: 16,
+  /** Requests that correct what those of revision 16 write or report, such as RedisJSON's rules for paths. */
+  Corrections: 17,
 } as const;

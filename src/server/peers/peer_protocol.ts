@@ -25,7 +25,7 @@ import type { LastRead } from './last_read.ts';
 export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03]);
 
 /** The peer revision of this node: the highest of `PeerRevision`. */
-export const PEER_REVISION = 16;
+export const PEER_REVISION = 17;
 
 export const FrameKind = {
   Hello: 0,
