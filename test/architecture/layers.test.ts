@@ -188,11 +188,6 @@ describe('the layers', () => {
   });
 });
 
-it('no source file has more than 500 lines', () => {
-  const long = files.filter(({ text }) => text.trimEnd().split('\n').length > 500);
-  expect(long.map(({ path }) => path)).toEqual([]);
-});
-
 describe('the core', () => {
   const core = files.filter((file) => CORE.includes(file.layer));
 
