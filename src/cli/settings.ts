@@ -8,8 +8,7 @@ import { SETTLING_MS } from '../kv/expiry/steady_time.ts';
 import { CACHE_BYTES_DEFAULT } from '../log/log.ts';
 import { LIMITS } from '../lsm/option_limits.ts';
 import { type CompactionStrategy, DEFAULTS } from '../lsm/store_options.ts';
-import { DEFAULT_LIMITS } from '../protocol/command.ts';
-import { SERVER_NAME } from '../protocol/redis_version.ts';
+import { type Answers, DEFAULT_LIMITS } from '../protocol/command.ts';
 import { DEFAULT_SENTINEL_NAMES } from '../protocol/sentinel_command.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
@@ -93,7 +92,11 @@ export const SETTINGS = {
     'The masters that SENTINEL MASTERS lists, separated by commas',
     DEFAULT_SENTINEL_NAMES.join(),
   ),
-  'server-name': textOption('NAME', 'What HELLO calls the server', SERVER_NAME),
+  answers: choice(
+    ['envelopedb', 'redis'],
+    'Whose answers clients get where the two differ, as in the role of INFO',
+  ),
+  'server-name': textOption('NAME', 'What HELLO calls the server; by default the value of answers', ''),
 
   'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches, vectors and clients'),
   'connections-max': count(CONNECTIONS_MAX, 1, 1_000_000, 'Connections at a time'),
@@ -252,7 +255,8 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     memoryBytes: number('memory-bytes') - number('page-cache-bytes'),
     diskReserveBytes: number('disk-reserve-bytes'),
     sentinelNames: sentinelNamesOf(values),
-    serverName: String(values['server-name'] ?? SERVER_NAME),
+    answers: values.answers as Answers,
+    serverName: String(values['server-name'] || values.answers),
     slowLog: { slowMs: number('slowlog-ms'), entriesMax: number('slowlog-entries') },
     log: {
       segmentBytes: Math.min(SEGMENT_BYTES_MAX, Math.floor(number('log-bytes') / SEGMENTS)),

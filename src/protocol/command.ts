@@ -196,8 +196,13 @@ export interface ProtocolLimits {
    * earlier one below that request's revision, so it works throughout a rolling upgrade.
    */
   readonly commonRevision?: () => number;
+  /** Default: `envelopedb`. */
+  readonly answers?: Answers | undefined;
   readonly tap?: WordTap;
 }
+
+/** Whose answer a client gets where Redis' differs from the one that programs written for EnvelopeDB rely on. */
+export type Answers = 'envelopedb' | 'redis';
 
 /** Gets the words of each command while it is on, for MONITOR. */
 export interface WordTap {

@@ -148,7 +148,11 @@ export function hostGroup(
 export function interpreterOf({ options, peers, cursors, audienceOf }: SharedParts): Interpreter {
   return luaInterpreter({
     commands: options.commands ?? COMMAND_TABLE,
-    limits: { ...(options.limits ?? DEFAULT_LIMITS), commonRevision: () => peers.commonRevision() },
+    limits: {
+      ...(options.limits ?? DEFAULT_LIMITS),
+      answers: options.answers,
+      commonRevision: () => peers.commonRevision(),
+    },
     runner: options.luaRunner,
     cursors,
     audienceOf,

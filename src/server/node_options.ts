@@ -12,7 +12,7 @@ import type { ScriptLimits } from '../kv/transactions/script_limits.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { LogOptions } from '../log/log.ts';
 import type { StoreOptions } from '../lsm/store_options.ts';
-import type { Commands, ProtocolLimits } from '../protocol/command.ts';
+import type { Answers, Commands, ProtocolLimits } from '../protocol/command.ts';
 import type { Addresses } from '../raft/configuration.ts';
 import type { RaftTiming } from '../raft/core.ts';
 import type { FlowLimits } from '../raft/flow.ts';
@@ -78,7 +78,9 @@ export interface NodeOptions {
   readonly logging?: { level: LogLevel | 'silent' };
   /** The masters that SENTINEL MASTERS lists. */
   readonly sentinelNames?: readonly string[];
-  /** What HELLO calls the server. Default: `SERVER_NAME`. */
+  /** Default: `envelopedb`. */
+  readonly answers?: Answers;
+  /** What HELLO calls the server. Default: the value of `answers`. */
   readonly serverName?: string;
   readonly slowLog?: SlowLogLimits;
   /** The budget for memtables, caches and clients together; see `memory_plan.ts`. By default clients get 1 GiB. */

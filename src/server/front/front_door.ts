@@ -136,6 +136,7 @@ export class FrontDoor {
     this.limits = {
       ...(options.limits ?? DEFAULT_LIMITS),
       commonRevision: node.commonRevision,
+      answers: options.answers,
       tap: this.monitors,
     };
     this.commands = options.commands ?? COMMAND_TABLE;

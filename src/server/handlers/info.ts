@@ -17,6 +17,7 @@ export const info: Handler = (args, client, door) => {
   // Many clients send one plain INFO when they connect, so the first one does not start a key count.
   if (asked.size === 0 ? client.hasAskedInfo : isAll || asked.has('keyspace')) door.keyCounts.refresh();
   const isRedisClient =
+    door.limits.answers === 'redis' ||
     client.isRelaying ||
     (!client.hasAskedInfo && door.sentinelAskers.hasAsked(client.connection, client.connectedAtMs));
   client.hasAskedInfo = true;

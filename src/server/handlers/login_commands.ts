@@ -98,7 +98,7 @@ export const hello: TaskHandler = (args, client, door, done) => {
     }
     client.protocol = asked.protocol ?? client.protocol;
     client.name = asked.name ?? client.name;
-    done(helloReply(client, modeOf(client), door.node.options.serverName));
+    done(helloReply(client, modeOf(client), door.node.options.serverName ?? door.limits.answers));
   };
   if (asked.login === undefined) greet(client.rights === null ? NO_AUTH : OK);
   else auth(asked.login, client, door, greet);
