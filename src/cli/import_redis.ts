@@ -60,6 +60,7 @@ export async function importRedis(values: Values, target: Target): Promise<void>
           ...options,
           goal,
           note: say,
+          onHazard: (message) => say(`envelopedb: warning: ${message}`),
           isPaused: () => enter?.hasCome === true,
           onStatus: (status) => progress.note(describeStatus(status)),
           onComparison: () => {

@@ -79,13 +79,13 @@ export interface RedisOptions {
 export class RealRedis {
   readonly port: number;
   readonly link: BucketLink;
-  readonly #directory: string;
+  readonly directory: string;
   readonly #child: ChildProcess;
 
   private constructor(port: number, directory: string, child: ChildProcess) {
     this.port = port;
     this.link = linkTo([port], 'default', 'off');
-    this.#directory = directory;
+    this.directory = directory;
     this.#child = child;
   }
 
@@ -131,12 +131,12 @@ export class RealRedis {
 
   async save(): Promise<{ path: string; bytes: Buffer }> {
     await this.text('SAVE');
-    const path = join(this.#directory, 'dump.rdb');
+    const path = join(this.directory, 'dump.rdb');
     return { path, bytes: readFileSync(path) };
   }
 
-  async kill(): Promise<void> {
-    if (this.#child.kill('SIGKILL')) await once(this.#child, 'exit');
+  async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+    if (this.#child.kill(signal)) await once(this.#child, 'exit');
   }
 }
 

@@ -45,12 +45,12 @@ async function moveUnderLoad(
     await until(() => expect(first.errors).toContain('following'));
     const leader = await cluster.leader();
     await cluster.end(leader, 'SIGKILL');
-    await caughtUp(...masters);
+    await caughtUp(cluster, ...masters);
     cluster.start(leader);
     await first.kill();
     const second = startFollower(flags);
     await until(() => expect(second.errors.match(/going on at offset/g)).toHaveLength(masters.length));
-    await caughtUp(...masters);
+    await caughtUp(cluster, ...masters);
     expect(first.errors + second.errors).not.toMatch(/again|skipped/);
     finisher = startFollower(flags, '--finish');
     await until(() => expect(finisher.errors).toContain('pause the writers now'));

@@ -147,10 +147,10 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     const follower = startFollower(flags);
     await until(async () => expect(await ask('EXISTS', 'flushed')).toBe('1'));
     await redis.link.ask([['FLUSHALL'], ...sampleData(), ['INCR', 'counter']]);
-    await caughtUp(redis);
+    await caughtUp(cluster, redis);
 
     await redis.text('PEXPIRE', 'counter', '60000');
-    await caughtUp(redis);
+    await caughtUp(cluster, redis);
     expect(Number(await ask('PTTL', 'counter'))).toBeGreaterThan(1e12);
     const [payload] = await redis.link.ask([['DUMP', 'expiring 600']]);
     await redis.link.ask([
@@ -171,7 +171,7 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
       ['COPY', 'zset', 'elsewhere', 'DB', '5'],
       ['VADD', 'vectors', 'VALUES', '2', '1', '2', 'e'],
     ]);
-    await caughtUp(redis);
+    await caughtUp(cluster, redis);
     await until(() => expect(follower.errors).toMatch(/following: [\d.]+ s and .* behind/));
     await expectFinishWithoutRepair(startFollower(flags, '--finish'));
     expect(await follower.exitCode).toBe(0);
@@ -384,7 +384,7 @@ describe.skipIf(!HAS_REDIS_8)('a move from Redis', () => {
     await failOver();
     await master.kill();
     await replica.text('INCR', 'counter');
-    await caughtUp(replica);
+    await caughtUp(cluster, replica);
     await expectFinishWithoutRepair(
       startFollower([...flagsFor(sentinel.url), '--from-master', 'main'], '--finish'),
     );

@@ -1,13 +1,13 @@
 /** Runs the commands of a move from Redis, as an operator would. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect } from 'vitest';
 import { runCli } from '../cli/run_cli.ts';
-import { contentOf, HOST, linkTo, RealRedis } from '../exchange/real_redis.ts';
+import { contentOf, HOST, linkTo, RealRedis, textOf } from '../exchange/real_redis.ts';
 import { until } from '../jobs/failover_run.ts';
 import { Program } from '../jobs/program.ts';
 import { PROGRAM } from '../loader.ts';
-import type { ProcessCluster } from './cluster.ts';
+import { eventually, ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
 
 export const BACKLOG = 'repl-backlog-size 256mb';
@@ -34,6 +34,19 @@ export async function startRedisCluster(masters: number, spares = 0): Promise<Re
   return nodes;
 }
 
+/** One node for the tests of a suite. Each finds it empty. */
+export function useNode(flags: string[] = []): () => ProcessCluster {
+  let cluster: ProcessCluster;
+  beforeAll(async () => {
+    cluster = await ProcessCluster.prepare(flags, 1);
+    cluster.start(cluster.ports[0]);
+    await eventually('the node', 60_000, () => cluster.info(cluster.ports[0]));
+  });
+  beforeEach(async () => void (await linkTo(cluster.ports).ask([['FLUSHALL']])));
+  afterAll(() => cluster.stop());
+  return () => cluster;
+}
+
 export function nodeFlag({ ports }: ProcessCluster): string[] {
   return ['--node', ports.map((port) => `${HOST}:${port}`).join()];
 }
@@ -43,13 +56,21 @@ export function startFollower(flags: readonly string[], goal = '--follow'): Prog
   return new Program({ words: [process.execPath, ...PROGRAM, 'import', goal, ...flags] });
 }
 
-/** Waits until the followers of these masters have applied all that the masters have now. They acknowledge only that. */
-export async function caughtUp(...masters: readonly RealRedis[]): Promise<void> {
+/** Waits until the followers of these masters have applied all that the masters have now. */
+export async function caughtUp(cluster: ProcessCluster, ...masters: readonly RealRedis[]): Promise<void> {
+  const state = linkTo(cluster.ports, 'moving.default');
   for (const master of masters) {
-    const offset = Number(/master_repl_offset:(\d+)/.exec(await master.text('INFO', 'replication'))?.[1]);
+    const field = async (name: string) =>
+      new RegExp(`master_${name}:(\\w+)`).exec(await master.text('INFO', 'replication'))?.[1];
+    const offset = Number(await field('repl_offset'));
     await until(async () => {
-      const acknowledged = /port=0,state=online,offset=(\d+)/.exec(await master.text('INFO', 'replication'));
-      expect(Number(acknowledged?.[1])).toBeGreaterThanOrEqual(Math.max(1, offset));
+      const [key] = await state.ask([['KEYS', '*']]);
+      const [list] = await state.ask([['LRANGE', textOf(key), '1', '-1']]);
+      const positions = textOf(list)
+        .split(' ')
+        .map((text) => JSON.parse(text));
+      const id = await field('replid');
+      expect(positions.find((one) => one?.replicationId === id).offset).toBeGreaterThanOrEqual(offset);
     });
   }
 }

@@ -31,6 +31,8 @@ export interface FollowOptions extends RedisImportOptions {
   readonly isPaused: () => boolean;
   /** Gets events that need no action. */
   readonly note: Warn;
+  /** Gets each way in which following puts Redis at risk. The copy lacks nothing because of it. */
+  readonly onHazard: Warn;
   readonly onStatus: (status: FollowStatus) => void;
   readonly onRepair: RedisImportOptions['onDifference'];
   /** A comparison begins. It replaces the warnings and differences of an earlier one. */
@@ -123,9 +125,13 @@ class Move {
         );
       positions = await this.#state.begin(plan);
     }
+    note(
+      'Redis and its Sentinels list this tool as a replica with port 0. It confirms no write, and cannot take over',
+    );
     const shared = {
       from,
       note,
+      onHazard: options.onHazard,
       state: this.#state,
       written: () => this.#verifier.due,
       buckets: this.#buckets,

@@ -17,6 +17,7 @@ import { scanKeys } from '../from_redis/read_keys.ts';
 import type { RedisPlace } from '../from_redis/redis_url.ts';
 import { Importer, PAUSE } from '../importer.ts';
 import { notWhole, toBuffer, type Write } from '../record.ts';
+import { hazardsOf } from './hazards.ts';
 import type { KeySets } from './key_sets.ts';
 import type { MoveState, Position } from './move_state.ts';
 import { readCommand, readSnapshot, type StreamCommand } from './read_commands.ts';
@@ -38,6 +39,7 @@ export interface FollowerOptions {
   /** Where to record the keys that Redis has written, for the comparison. */
   readonly written: () => KeySets;
   readonly note: Warn;
+  readonly onHazard: Warn;
 }
 
 interface FollowedWrite extends Write {
@@ -82,6 +84,8 @@ export class Follower {
   #link: ReplicaLink | null = null;
   #isStopped = false;
   #skips = 0;
+  /** Those of the master's last INFO, which were reported. */
+  #hazards: readonly string[] = [];
   /** Settles when the latest work of `inTurn` has ended. */
   #turn: Promise<unknown> = Promise.resolve();
 
@@ -138,6 +142,18 @@ export class Follower {
     this.#link?.close('it is no longer the master');
   }
 
+  /** Gets the master's INFO, with the offset in it, about once a second. */
+  onInfo(info: string, offset: number): void {
+    const hazards = hazardsOf(info).map(
+      (hazard) => `Redis at ${formatAddress(this.master.address)}: ${hazard}`,
+    );
+    for (const hazard of hazards) if (!this.#hazards.includes(hazard)) this.#options.onHazard(hazard);
+    this.#hazards = hazards;
+    // SHUTDOWN holds all writes until each replica has confirmed them or left.
+    if (/^shutdown_in_milliseconds:/m.test(info) && this.position?.offset === offset)
+      this.#link?.close('it shuts down');
+  }
+
   /** Runs the work between two batches. */
   inTurn(work: () => Promise<void>): Promise<void> {
     const done = this.#turn.then(work);
@@ -168,7 +184,7 @@ export class Follower {
     this.#link = link;
     try {
       const known = this.position;
-      const { hasSnapshot, ...place } = await link.synchronize(known, () => this.position?.offset ?? 0);
+      const { hasSnapshot, ...place } = await link.synchronize(known);
       onConnected();
       if (!hasSnapshot) this.#note(`going on at offset ${place.offset}`);
       else {

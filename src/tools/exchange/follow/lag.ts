@@ -30,9 +30,9 @@ export class LagMeter {
   /** Null while the master does not answer, or the follower does not stream from it. */
   async measure(): Promise<Lag | null> {
     const askedAtMs = performance.now();
-    const place = this.#follower.isStreaming ? await this.#askMaster() : null;
-    const { position } = this.#follower;
-    if (place === null || position?.replicationId !== place.replicationId) {
+    const place = await this.#askMaster();
+    const { position, isStreaming } = this.#follower;
+    if (place === null || !isStreaming || position?.replicationId !== place.replicationId) {
       this.#samples = [];
       return null;
     }
@@ -46,12 +46,14 @@ export class LagMeter {
 
   async #askMaster(): Promise<StreamPlace | null> {
     const link = linkToRedis([this.#follower.master.address], this.#from, TIMEOUT_MS);
-    const [info] = await link.ask([['INFO', 'replication']]).catch(() => []);
+    const sections = await link.ask(['server', 'replication'].map((name) => ['INFO', name])).catch(() => []);
     link.close();
-    const text = info === undefined ? '' : String(bulkOf(info));
+    const text = sections.map(bulkOf).join('');
     const [replicationId, offset] = ['replid', 'repl_offset'].map(
       (name) => new RegExp(`^master_${name}:(\\w+)`, 'm').exec(text)?.[1],
     );
-    return replicationId === undefined ? null : { replicationId, offset: Number(offset) };
+    if (replicationId === undefined) return null;
+    this.#follower.onInfo(text, Number(offset));
+    return { replicationId, offset: Number(offset) };
   }
 }

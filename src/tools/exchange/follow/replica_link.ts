@@ -3,6 +3,9 @@
  *
  * Redis drops a replica that reads slowly, and a snapshot takes us longer than Redis. So the socket is always read at full speed,
  * into a spool.
+ *
+ * We cannot take a master's place, so we confirm no write. Otherwise WAIT would count us, and FAILOVER might choose us. Our
+ * acknowledgements only keep the link alive.
  */
 
 import { connect, isIP, type Socket } from 'node:net';
@@ -62,13 +65,9 @@ export class ReplicaLink {
 
   /**
    * Asks for the writes after a place. If Redis no longer has them, a snapshot comes first.
-   * @param applied Gives the offset to acknowledge.
    * @returns the place of the first write that will come.
    */
-  async synchronize(
-    from: StreamPlace | null,
-    applied: () => number,
-  ): Promise<StreamPlace & { hasSnapshot: boolean }> {
+  async synchronize(from: StreamPlace | null): Promise<StreamPlace & { hasSnapshot: boolean }> {
     const { user, password } = this.#access;
     if (password !== undefined) {
       const answer = await this.#ask(['AUTH', ...(user === undefined ? [] : [user]), password]);
@@ -85,12 +84,19 @@ export class ReplicaLink {
       String(from === null ? -1 : from.offset + 1),
     ]);
     const [word, replicationId, offset] = answer.split(' ');
-    const acknowledge = () => this.#socket.write(encodeCommand(['REPLCONF', 'ACK', String(applied())]));
-    this.#acknowledging = setInterval(acknowledge, ACKNOWLEDGE_MS);
-    if (word === '+FULLRESYNC') return { replicationId, offset: Number(offset), hasSnapshot: true };
-    if (word !== '+CONTINUE' || from === null) throw new PsyncRefused(answer.slice(1));
+    const hasSnapshot = word === '+FULLRESYNC';
+    const start = hasSnapshot
+      ? { replicationId, offset: Number(offset) }
+      : word === '+CONTINUE'
+        ? from
+        : null;
+    if (start === null) throw new PsyncRefused(answer.slice(1));
+    // FAILOVER takes a replica whose offset equals the master's. A history that is still empty is at 0, and no command has 1 byte.
+    const acknowledgement = encodeCommand(['REPLCONF', 'ACK', start.offset === 0 ? '1' : '0']);
+    this.#socket.write(acknowledgement);
+    this.#acknowledging = setInterval(() => this.#socket.write(acknowledgement), ACKNOWLEDGE_MS);
     // After a failover the history goes on under a new id.
-    return { replicationId: replicationId ?? from.replicationId, offset: from.offset, hasSnapshot: false };
+    return { replicationId: replicationId ?? start.replicationId, offset: start.offset, hasSnapshot };
   }
 
   /** Gives `input` its next chunk. @throws LinkBroken */
