@@ -84,7 +84,7 @@ async function readInfo(address: Address, access: AccessOptions): Promise<Readon
   const client = await Client.connect(address, access);
   const timer = setTimeout(() => client.close(), POLICY.replyMs);
   try {
-    return infoFieldsOf(acceptedText(await client.command('INFO', 'stats')));
+    return infoFieldsOf(acceptedText(await client.command('INFO', 'envelopedb', 'stats')));
   } finally {
     clearTimeout(timer);
     client.close();

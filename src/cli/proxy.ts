@@ -9,6 +9,7 @@ import { NodeClock } from '../io/node/clock.ts';
 import { NodeNetwork } from '../io/node/network.ts';
 import { NodeRandom } from '../io/node/random.ts';
 import { notifySystemd } from '../io/node/systemd.ts';
+import type { Answers } from '../protocol/command.ts';
 import { RedisProxy } from '../proxy/proxy.ts';
 import { PROXY_MEMORY_BYTES, PROXY_TIMEOUT_MS } from '../proxy/proxy_options.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
@@ -28,6 +29,7 @@ const SHARED = [
   'admin-host',
   'log-level',
   'log-format',
+  'answers',
   'sentinel-names',
   'connections-max',
   'key-bytes-max',
@@ -104,7 +106,7 @@ async function runProxy(values: Values): Promise<void> {
     random: new NodeRandom(),
     logger,
     timeoutMs: Number(values['timeout-ms']),
-    limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes },
+    limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes, answers: values.answers as Answers },
     connectionsMax: Number(values['connections-max']),
     memoryBytes: Number(values['memory-bytes']),
     sentinelNames: sentinelNamesOf(values),

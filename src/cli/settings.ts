@@ -9,6 +9,7 @@ import { CACHE_BYTES_DEFAULT } from '../log/log.ts';
 import { LIMITS } from '../lsm/option_limits.ts';
 import { type CompactionStrategy, DEFAULTS } from '../lsm/store_options.ts';
 import { type Answers, DEFAULT_LIMITS } from '../protocol/command.ts';
+import { DATABASES } from '../protocol/databases.ts';
 import { DEFAULT_SENTINEL_NAMES } from '../protocol/sentinel_command.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
@@ -92,6 +93,7 @@ export const SETTINGS = {
     'The masters that SENTINEL MASTERS lists, separated by commas',
     DEFAULT_SENTINEL_NAMES.join(),
   ),
+  databases: count(DATABASES, DATABASES, 1_000_000, 'How many numbered databases SELECT can choose'),
   answers: choice(
     ['envelopedb', 'redis'],
     'Whose answers clients get where the two differ, as in the role of INFO',
@@ -243,7 +245,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     clockDriftPpmMax: number('clock-drift-ppm-max') || null,
     clockSettlingMs: number('clock-settling-ms'),
     flow: numbers(Object.keys(DEFAULT_FLOW)),
-    limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes },
+    limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes, databases: number('databases') },
     connectionsMax: number('connections-max'),
     vectors: {
       workers: new VectorThreads(number('vector-threads'), 'background'),

@@ -37,7 +37,9 @@ const PREFIXES = [
 
 export type ErrorReason = (typeof PREFIXES)[number][0] | 'other';
 
-export function reasonOf(text: string): ErrorReason {
+export function reasonOf(error: string): ErrorReason {
+  // With `--answers redis`, the same messages have Redis' codes.
+  const text = error.replace(/^(TRYAGAIN|CLUSTERDOWN|OOM) /, 'ERR ');
   return PREFIXES.find(([, prefixes]) => prefixes.some((prefix) => text.startsWith(prefix)))?.[0] ?? 'other';
 }
 

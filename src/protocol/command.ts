@@ -196,6 +196,8 @@ export interface ProtocolLimits {
    * earlier one below that request's revision, so it works throughout a rolling upgrade.
    */
   readonly commonRevision?: () => number;
+  /** How many databases SELECT can choose. Default: 16. */
+  readonly databases?: number | undefined;
   /** Default: `envelopedb`. */
   readonly answers?: Answers | undefined;
   readonly tap?: WordTap;

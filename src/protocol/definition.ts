@@ -85,7 +85,7 @@ export function family(
     keys: 'none',
     args: [1, ANY],
     subcommands,
-    parse: ([word]) => invalid(unknownWord('subcommand', word)),
+    parse: ([word], _context, verb) => invalid(unknownWord('subcommand', word, verb)),
   };
 }
 

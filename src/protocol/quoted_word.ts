@@ -4,6 +4,7 @@
  */
 import { fromUtf8, utf8 } from '../codec/bytes.ts';
 import { printable } from './arguments.ts';
+import { MISSING_COMMANDS } from './missing_commands.ts';
 
 const EXAMINED_BYTES = 256;
 /** The no-break space of Latin-1 and Windows' code pages. Alone it is not valid UTF-8. */
@@ -31,7 +32,9 @@ export function hasOtherBlank(word: Uint8Array): boolean {
   return text.search(OTHER_BLANK) > 0 || (malformedAt > 0 && word[malformedAt] === LATIN_NO_BREAK);
 }
 
-/** The message for an unknown command or subcommand. */
-export function unknownWord(what: 'command' | 'subcommand', word: Uint8Array): string {
-  return `unknown ${what} ${quotedWord(word)}${hasOtherBlank(word) ? `: ${BLANKS_ADVICE}` : ''}`;
+/** The message for an unknown command, or for an unknown subcommand of `verb`. */
+export function unknownWord(what: 'command' | 'subcommand', word: Uint8Array, verb = ''): string {
+  const name = `${verb} ${printable(word).toUpperCase()}`.trimStart();
+  const advice = hasOtherBlank(word) ? BLANKS_ADVICE : MISSING_COMMANDS.get(name);
+  return `unknown ${what} ${quotedWord(word)}${advice === undefined ? '' : `: ${advice}`}`;
 }

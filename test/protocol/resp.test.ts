@@ -37,7 +37,7 @@ const table: readonly (readonly [readonly string[], unknown])[] = [
   [['SELECT', '16'], invalid('DB index is out of range')],
   [['SELECT', 'x'], invalid('invalid DB index')],
   [['CONFIG', 'get', 'save'], { verb: 'node', name: 'config|get', args: ['save'] }],
-  [['CONFIG', 'REWRITE'], invalid("unknown subcommand 'REWRITE'")],
+  [['CONFIG', 'FROB'], invalid("unknown subcommand 'FROB'")],
   [['INFO', 'server'], { verb: 'node', name: 'info', args: ['server'] }],
   [['DBSIZE'], { type: 'count' }],
   [['JGET', 'k', 'a b'], { type: 'json-get', key: 'k', path: 'a b' }],

@@ -230,6 +230,11 @@ export class FrontDoor {
       part.stop();
   }
 
+  /** The first group has another leader, or none. */
+  onLeaderChange(): void {
+    this.users.refresh();
+  }
+
   /** A new link to the peer is open. Earlier messages to it may have been lost. */
   onLinkUp(peer: NodeId): void {
     this.clusterPorts.onLinkUp(peer);

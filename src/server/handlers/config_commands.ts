@@ -47,7 +47,7 @@ function settingsOf({ node, limits, slowLog, latency, notifications }: FrontDoor
   const settings = new Map(
     Object.entries({
       port: fixed(node.port()),
-      databases: fixed(DATABASES),
+      databases: fixed(limits.databases ?? DATABASES),
       maxclients: integer(connections.max, [1, options.connectionsMax ?? CONNECTIONS_MAX], (max) => {
         connections.max = max;
       }),

@@ -1,7 +1,7 @@
 /** The INFO command: this node's own fields, then sections with Redis' field names for Redis tools. */
 import { BOUNDS_MS } from '../../base/histogram.ts';
 import { printable } from '../../protocol/arguments.ts';
-import { bucketOfDatabase, DATABASES } from '../../protocol/databases.ts';
+import { DATABASES, databaseOfBucket } from '../../protocol/databases.ts';
 import { REDIS_VERSION } from '../../protocol/redis_version.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
@@ -30,8 +30,9 @@ export const info: Handler = (args, client, door) => {
     ['EnvelopeDB', hasRedisRole ? { ...withoutRole, raft_role: role } : own] as const,
     ...Object.entries(redis).filter(([name]) => isAll || asked.has(name.toLowerCase())),
   ];
+  if (door.limits.answers === 'redis' && !isAll && !asked.has('envelopedb')) all.shift();
   // Some clients take the first field of this reply for the role.
-  if (hasRedisRole) all.push(...all.splice(0, 1));
+  else if (hasRedisRole) all.push(...all.splice(0, 1));
   const texts = all.map(([name, fields]) => `# ${name}\r\n${formatFields(fields)}`);
   return { type: 'verbatim', text: texts.join('\r\n') };
 };
@@ -162,13 +163,15 @@ function countedGroups({ share }: ClientState, { node }: FrontDoor): HostedGroup
   return hostedGroups(node.shards).filter(({ replica }) => !isMaster || replica.isLeader);
 }
 
-function keyspace({ keyCounts }: FrontDoor, groups: readonly HostedGroup[]): Fields {
+function keyspace({ keyCounts, limits }: FrontDoor, groups: readonly HostedGroup[]): Fields {
   const counts = keyCounts.sumOf(groups.map(({ replica }) => replica));
-  const fields: Record<string, string> = {};
-  for (let number = 0; number < DATABASES; number++) {
-    const counted = counts.get(bucketOfDatabase(number));
-    if (counted !== undefined)
-      fields[`db${number}`] = `keys=${counted.keys},expires=${counted.expiring},avg_ttl=0`;
-  }
-  return fields;
+  const databases = [...counts].flatMap(([bucket, { keys, expiring }]) => {
+    const number = databaseOfBucket(bucket) ?? Number.POSITIVE_INFINITY;
+    return number < (limits.databases ?? DATABASES) ? { number, keys, expiring } : [];
+  });
+  return Object.fromEntries(
+    databases
+      .sort((one, other) => one.number - other.number)
+      .map(({ number, keys, expiring }) => [`db${number}`, `keys=${keys},expires=${expiring},avg_ttl=0`]),
+  );
 }

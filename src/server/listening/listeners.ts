@@ -2,7 +2,7 @@
 
 import { toError } from '../../base/errors.ts';
 import type { Address, Connection, ConnectionHandler, Listener } from '../../io/network.ts';
-import { RESP_CODEC } from '../../protocol/codecs.ts';
+import { CODECS, RESP_CODEC } from '../../protocol/codecs.ts';
 import { errorReply } from '../../protocol/reply.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { ErrorCode } from '../../wire/envelopedb_pb.ts';
@@ -175,7 +175,7 @@ export class Listeners {
       if (refusal === null && isDriver) return new DriverSession(connection, door, this.#drivers);
       if (refusal === null) {
         const share = rules.isClusterPort ? new MasterShare(this.#node.shards, door.cursors) : null;
-        return new Session(connection, door, RESP_CODEC, share);
+        return new Session(connection, door, CODECS[door.limits.answers ?? 'envelopedb'], share);
       }
       door.logDenied(connection.remote, refusal);
       code = ErrorCode.UNAUTHENTICATED;

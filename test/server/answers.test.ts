@@ -1,0 +1,34 @@
+/** The setting `answers`, and the advice for missing commands. */
+import { expect, it } from 'vitest';
+import { reasonOf } from '../../src/client/error_reason.ts';
+import { MISSING_COMMANDS } from '../../src/protocol/missing_commands.ts';
+import { ShardRig } from '../shards/rig.ts';
+
+it.each([
+  ['envelopedb', 'leader', ['# EnvelopeDB', '# Memory'], 'ERR'],
+  ['redis', 'master', ['# Memory'], 'CLUSTERDOWN'],
+] as const)('answers as %s', (answers, role, sections, code) => {
+  const rig = new ShardRig(2, { answers });
+  const leader = Number(rig.client().fields('INFO').leader);
+  const client = rig.client(leader);
+  expect(['INFO', 'INFO', 'INFO all'].map((info) => client.fields(info).role)).toEqual([role, role, role]);
+  expect(client.fields('INFO envelopedb').role).toBe('leader');
+  expect(client.ask('INFO memory').match(/^#.*/gm)).toEqual(sections);
+  expect(client.ask('HELLO').slice(0, 2)).toEqual(['server', answers]);
+  rig.kill(3 - leader);
+  rig.run(2000);
+  expect(client.ask('SET k v')).toBe(`-${code} no leader`);
+  expect(reasonOf(`${code} no leader`)).toBe('unavailable');
+});
+
+it('says what to use instead of a command that is missing on purpose', () => {
+  const client = new ShardRig(1).client();
+  client.raw.send('bgsave schedule\n');
+  expect(client.next()).toMatch(/^-ERR unknown command 'bgsave': .*envelopedb backup/);
+  for (const [command, advice] of MISSING_COMMANDS) {
+    const [verb, word] = command.split(' ');
+    const unknown = word === undefined ? `command '${verb}'` : `subcommand '${word}'`;
+    expect.soft(client.ask(command)).toBe(`-ERR unknown ${unknown}: ${advice}`);
+  }
+  expect(client.ask('CONFIG SAVE')).toBe("-ERR unknown subcommand 'SAVE'");
+});
