@@ -173,8 +173,10 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       takesMessages: field.optional(field.flag),
       sourceAt: field.optional(field.number),
       once,
+      reportsKeys: field.optional(field.flag),
     },
-    peerRevision: peerRevisionOfScript,
+    peerRevision: (script) =>
+      script.reportsKeys === true ? PeerRevision.Corrections : peerRevisionOfScript(script),
     answersValues: true,
   }),
   operation('program', {

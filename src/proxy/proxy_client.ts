@@ -60,7 +60,11 @@ export class ProxyClient implements ListedClient {
   /** The fields of a relay that stand for this state. */
   get state(): Fields<'relay'> {
     const { bucket } = this.parser;
-    const state = { bucket: bucket === DEFAULT_BUCKET ? '' : bucket, resp3: this.protocol === 3 };
+    const state = {
+      bucket: bucket === DEFAULT_BUCKET ? '' : bucket,
+      resp3: this.protocol === 3,
+      tracks: this.tracker !== null,
+    };
     return this.#joinedSettings === null ? state : { ...state, settings: this.#joinedSettings };
   }
 

@@ -1,5 +1,6 @@
 /** Decides for each command of a client whether the proxy answers it or a node does, and follows what changes the connection. */
 
+import { declaredKeys } from '../kv/transactions/touched_keys.ts';
 import type { ClientCommand } from '../protocol/command.ts';
 import { codedReply, errorReply, failureReply, OK, type Reply } from '../protocol/reply.ts';
 import { TRACKING_HANDLERS } from '../server/changes/tracking_commands.ts';
@@ -107,6 +108,17 @@ export class ProxyConversation {
       const request = 'request' in command ? command.request : null;
       tracker.onCommand(command, request, parsed !== last, readsStale ? 'stale' : 'as-asked');
     }
+  }
+
+  /** A node has answered these units. One of an earlier version does not name the keys of their scripts. */
+  onRelayed(units: readonly Unit[], { touched }: Relayed): void {
+    const { tracker } = this.#client;
+    if (tracker === null) return;
+    if (touched !== undefined) tracker.onScript(touched);
+    else
+      for (const { command } of units.flatMap(({ commands }) => commands))
+        if ('request' in command && command.request.type === 'script')
+          tracker.onScript(declaredKeys(command.request));
   }
 
   /** The proxy has answered a command itself, which may end the effect of CLIENT CACHING. */

@@ -143,6 +143,7 @@ function readRelay(end: number): Request['body'] | null {
   const resp3 = fields.integer(3, end, 1) === 1;
   const spareMs = fields.integer(4, end, UINT32_MAX);
   const settings = fields.bytes(5, end);
+  const tracks = fields.integer(10, end, 1) === 1;
   fields.leave(end);
   if (bucket === null) return null;
   return {
@@ -158,6 +159,7 @@ function readRelay(end: number): Request['body'] | null {
       sources: [],
       anchor: [],
       checksOnly: false,
+      tracks,
     },
   };
 }

@@ -571,6 +571,8 @@ pub struct Relay {
     pub anchor: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
     #[prost(bool, tag = "9")]
     pub checks_only: bool,
+    #[prost(bool, tag = "10")]
+    pub tracks: bool,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Relayed {
@@ -584,6 +586,17 @@ pub struct Relayed {
     pub watched: ::prost::alloc::vec::Vec<Watched>,
     #[prost(bytes = "bytes", repeated, tag = "5")]
     pub anchor: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(message, optional, tag = "6")]
+    pub touched: ::core::option::Option<Touched>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Touched {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    pub read: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub written: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    #[prost(bool, tag = "3")]
+    pub unlisted: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Watched {

@@ -210,6 +210,8 @@ export interface Script extends OfKeys {
   /** Only between nodes: the script has that one of its batch's sources. See `shared_sources.ts`. */
   readonly sourceAt?: number;
   readonly once?: ScriptLane;
+  /** The client caches, so the result names the keys that were touched: see `touched_keys.ts`. */
+  readonly reportsKeys?: boolean;
 }
 
 /** A request that a script or a MULTI block may contain. */

@@ -25,6 +25,7 @@ import type { Work } from '../work.ts';
 import { bytesOfMessage, type Message, SCRIPT_MESSAGE_BYTES_MAX, withMessages } from './messages.ts';
 import type { EffectsEntry } from './script_effects.ts';
 import { overLimit, type ScriptLimits, TooLarge } from './script_limits.ts';
+import { KeyCollector, withTouchedKeys } from './touched_keys.ts';
 import { aborted } from './transaction.ts';
 import { type Attempt, OutsideShard, Workspace, type WorkspaceOptions } from './workspace.ts';
 
@@ -139,6 +140,8 @@ export class Evaluation implements ScriptStore {
   #messages: Message[] = [];
   #messageBytes = 0;
   #steps = 0;
+  /** Null unless a script has `reportsKeys`. */
+  #touched: KeyCollector | null = null;
 
   constructor(target: CommandTarget, { interpret, clock, limits }: ScriptOptions, place: Place) {
     this.clock = clock;
@@ -153,6 +156,7 @@ export class Evaluation implements ScriptStore {
   }
 
   call(step: Exclude<Step, Script>): Work<Result> {
+    this.#touched?.onStep(step);
     return this.#target.call(step);
   }
 
@@ -171,12 +175,21 @@ export class Evaluation implements ScriptStore {
 
   /** @throws TooLarge, TooLongInPlace, and what the target has thrown. */
   run(request: Evaluated): Work<ScriptEnding> {
+    if (request.type === 'script' ? reportsKeys(request) : request.steps.some(reportsKeys))
+      this.#touched = new KeyCollector();
     return request.type === 'script' ? this.#runScript(request) : this.#runSteps(request.steps);
   }
 
   *#runScript(script: Script): Work<ScriptEnding> {
-    const { end, result } = yield* this.#interpret(script, this, this.#place);
+    const { end, result: plain } = yield* this.#interpret(script, this, this.#place);
+    const result = this.#withKeys(script, plain);
     return { end, result: end === 'failed' ? result : withMessages(result, this.#messages) };
+  }
+
+  #withKeys(step: Step, result: Result): Result {
+    return this.#touched !== null && reportsKeys(step)
+      ? withTouchedKeys(result, this.#touched.take())
+      : result;
   }
 
   *#runSteps(steps: readonly Step[]): Work<ScriptEnding> {
@@ -189,15 +202,19 @@ export class Evaluation implements ScriptStore {
       const result =
         step.type === 'script'
           ? (yield* this.#interpret(step, this, this.#place)).result
-          : yield* this.call(step);
+          : yield* this.#target.call(step);
       if (result.type === 'error' || result.type === 'script-error')
         return { end: 'failed', result: aborted(at, result.message) };
       bytes += answerBytes(result);
       if (bytes > ANSWER_BYTES_MAX)
         throw new TooLarge(`the answer is longer than ${ANSWER_BYTES_MAX} bytes (max answer bytes)`);
-      results.push(withMessages(result, this.#messages));
+      results.push(withMessages(this.#withKeys(step, result), this.#messages));
       this.#messages = [];
     }
     return { end: 'returned', result: { type: 'transaction', branch: 'success', results } };
   }
+}
+
+function reportsKeys(step: Step): boolean {
+  return step.type === 'script' && step.reportsKeys === true;
 }

@@ -37,7 +37,7 @@ export function withMessages(result: Result, messages: readonly Message[]): Resu
 
 /** Passes on the messages that came with the result of a script, and returns the result without them. */
 export function takeMessages(request: Request, result: Result, take: (message: Message) => void): Result {
-  // A script's other maps begin with `ok` (cursors) or with `names` (RESP3 forms).
+  // A script's other maps begin with `ok` (cursors), a flag (touched keys) or `names` (RESP3 forms).
   if (request.type !== 'script' || result.type !== 'map' || result.items[0].type !== 'word') return result;
   const { items } = result;
   for (let at = 2; at < items.length; at += 2) {

@@ -3,12 +3,17 @@
  *
  * A key is tracked from before its read, so no later change is missed. Its invalidation may then overtake the reply, and the client
  * would cache the old value for ever. So it is held back until the batch is answered.
+ *
+ * A script's keys are known only with its result. Those that may have changed since it was sent are invalidated after the reply.
  */
+
 import { nameOf } from '../../kv/records/key_name.ts';
 import { isPoint, isWrite, keysOf } from '../../kv/requests/operation.ts';
-import type { Request } from '../../kv/requests/request.ts';
+import type { OfKey, Request } from '../../kv/requests/request.ts';
+import type { ScriptListener, TouchedKeys } from '../../kv/transactions/touched_keys.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import { isBlocking } from '../session/command_class.ts';
+import type { ChangeMarks } from './change_marks.ts';
 
 export interface TrackingOptions {
   /** `in`: only reads after CLIENT CACHING YES count. `out`: all but those after CLIENT CACHING NO. */
@@ -23,6 +28,7 @@ export interface TrackingOptions {
 export interface TrackerHost {
   /** The trackers of each key, by its `nameOf`. */
   readonly table: Map<string, Set<Tracker>>;
+  readonly marks: ChangeMarks;
   /** Null invalidates all keys. */
   send(tracker: Tracker, keys: readonly Uint8Array[] | null): void;
 }
@@ -32,7 +38,7 @@ const TRACKED_BYTES_MAX = 32 * 1024 * 1024;
 const FREED_BYTES = TRACKED_BYTES_MAX / 16;
 const KEY_OVERHEAD_BYTES = 320;
 
-export class Tracker {
+export class Tracker implements ScriptListener {
   options: TrackingOptions;
   /** CLIENT CACHING has been sent for the next command. */
   isOpted = false;
@@ -43,6 +49,8 @@ export class Tracker {
   readonly #keys = new Map<string, Uint8Array>();
   /** The keys that the unanswered commands read. */
   readonly #unanswered = new Set<string>();
+  /** When the first unanswered script whose reads count was sent, or null. */
+  #scriptMark: number | null = null;
   #readsStale = false;
   /** Invalidations that may be sent, and those that wait for the replies. `all` stands for a flush. */
   #due: Uint8Array[] = [];
@@ -69,10 +77,21 @@ export class Tracker {
     if (!isQueueing && !(command.verb === 'node' && command.name === 'client|caching')) this.isOpted = false;
   }
 
+  /** Call it before the script's reply is sent. */
+  onScript({ read, written, unlisted }: TouchedKeys): void {
+    const mark = this.#scriptMark;
+    if (unlisted) this.invalidateAll();
+    if (mark !== null)
+      for (const key of read)
+        this.#onRead(key, this.#host.marks.mayHaveChanged(key, mark) ? 'stale' : 'current');
+    for (const key of written) this.#onWrite(key);
+  }
+
   /** Call it when all commands so far have their replies. */
   onAnswered(): void {
     const held = this.#held;
     this.#unanswered.clear();
+    this.#scriptMark = null;
     this.#held = [];
     if (held === 'all') this.#host.send(this, null);
     else for (const key of held) this.#due.push(key);
@@ -83,13 +102,13 @@ export class Tracker {
   invalidate(key: Uint8Array, name = nameOf(key)): void {
     this.#forget(name);
     if (!this.#unanswered.has(name)) this.#due.push(key);
-    else if (this.#held !== 'all') this.#held.push(key);
+    else if (this.#held !== 'all') this.#held.push(new Uint8Array(key));
   }
 
   invalidateAll(): void {
     for (const name of this.#keys.keys()) if (!this.#unanswered.has(name)) this.#forget(name);
     this.#due = [];
-    if (this.#unanswered.size > 0) this.#held = 'all';
+    if (this.#unanswered.size > 0 || this.#scriptMark !== null) this.#held = 'all';
     this.#host.send(this, null);
   }
 
@@ -117,32 +136,43 @@ export class Tracker {
     else if (request.type === 'program') for (const step of request.steps) this.#visit(step);
     else if (request.type === 'drop-bucket' || request.type === 'drop-all') this.invalidateAll();
     else if (request.type === 'session-write') this.#visit(request.write);
-    else if (request.type === 'script' || isPoint(request)) {
-      const writes = request.type === 'script' ? request.mode === 'write' : isWrite(request);
-      for (const { key } of keysOf(request))
-        if (writes) this.#onWrite(key);
-        else this.#onRead(key, request);
-    } else if ('key' in request) this.#onRead(request.key, request);
+    else if (request.type === 'script') {
+      if (this.#readsCount) this.#scriptMark ??= this.#host.marks.mark();
+      if (request.mode === 'read') this.#visitRead(keysOf(request), request);
+    } else if (isPoint(request)) {
+      if (isWrite(request)) for (const { key } of keysOf(request)) this.#onWrite(key);
+      else this.#visitRead(keysOf(request), request);
+    } else if ('key' in request) this.#visitRead([request], request);
+  }
+
+  get #readsCount(): boolean {
+    const { mode } = this.options;
+    return mode === 'all' || mode === 'broadcast' || this.isOpted === (mode === 'in');
+  }
+
+  #visitRead(keys: readonly Pick<OfKey, 'key'>[], read: Request): void {
+    if (!this.#readsCount) return;
+    const isStale = this.#readsStale || ('terms' in read && read.terms?.consistency === 'stale');
+    for (const { key } of keys) this.#onRead(key, isStale ? 'stale' : 'current');
   }
 
   /** The feed would report the client's own write only after its reply. */
   #onWrite(key: Uint8Array): void {
     const name = nameOf(key);
+    if (this.#scriptMark !== null) this.#host.marks.onChange(key);
     if (this.options.isNoLoop || !(this.#keys.has(name) || this.#covers(key))) return;
     this.invalidate(key, name);
     this.flush();
   }
 
-  #onRead(key: Uint8Array, read: Request): void {
+  /** A `stale` read may show a value whose change the feed has passed already. */
+  #onRead(key: Uint8Array, value: 'current' | 'stale'): void {
     const { mode } = this.options;
-    if (mode === 'broadcast' ? !this.#covers(key) : mode !== 'all' && this.isOpted !== (mode === 'in'))
-      return;
+    if (mode === 'broadcast' && !this.#covers(key)) return;
     const name = nameOf(key);
     this.#unanswered.add(name);
-    // A stale read may show a value whose change the feed has passed already.
-    if (this.#readsStale || ('terms' in read && read.terms?.consistency === 'stale'))
-      this.invalidate(key, name);
-    else if (mode !== 'broadcast' && !this.#keys.has(name)) this.#track(name, key.slice());
+    if (value === 'stale') this.invalidate(key, name);
+    else if (mode !== 'broadcast' && !this.#keys.has(name)) this.#track(name, new Uint8Array(key));
   }
 
   #track(name: string, key: Uint8Array): void {

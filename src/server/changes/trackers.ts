@@ -1,4 +1,5 @@
 /** The tracking connections of a node or of a proxy. It is given the changed keys, and tells those that may have cached them. */
+
 import { Queue } from '../../base/queue.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
@@ -7,6 +8,7 @@ import { nameOf } from '../../kv/records/key_name.ts';
 import { SLICE_COST } from '../../kv/slices.ts';
 import { NO_LIST, replyOf } from '../../protocol/reply.ts';
 import { type Protocol, writeReply } from '../../protocol/reply_writer.ts';
+import { ChangeMarks } from './change_marks.ts';
 import { PrefixTable } from './prefix_table.ts';
 import { Tracker, type TrackerHost, type TrackingOptions } from './tracker.ts';
 
@@ -32,6 +34,7 @@ export interface TrackersHost<Client, Change> {
 
 export class Trackers<Client extends TrackingClient, Change extends KeyChange> implements TrackerHost {
   readonly table = new Map<string, Set<Tracker>>();
+  readonly marks = new ChangeMarks();
   readonly #host: TrackersHost<Client, Change>;
   readonly #broadcasts = new PrefixTable<Tracker>();
   /** The changes that the trackers have not been told of yet. */
@@ -105,6 +108,7 @@ export class Trackers<Client extends TrackingClient, Change extends KeyChange> i
     for (let cost = 0; cost < SLICE_COST; ) {
       const change = this.#changes.shift();
       if (change === null) break;
+      this.marks.onChange(change.key);
       const trackers = this.#trackersOf(change);
       for (const tracker of trackers) {
         if (change.name === 'flush') tracker.invalidateAll();

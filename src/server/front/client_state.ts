@@ -5,6 +5,7 @@ import { DEFAULT_USER } from '../../access/user.ts';
 import type { Connection } from '../../io/network.ts';
 import type { ReadTerms, Request } from '../../kv/requests/request.ts';
 import type { RequestBatch } from '../../kv/requests/request_batch.ts';
+import type { KeyCollector } from '../../kv/transactions/touched_keys.ts';
 import type { CommandParser } from '../../protocol/client_codec.ts';
 import type { Protocol } from '../../protocol/reply_writer.ts';
 import type { Tracker } from '../changes/tracker.ts';
@@ -62,6 +63,8 @@ export class ClientState<Parser extends Input = Input> {
   streamSubscribers: Set<Subscriber> | null = null;
   /** Null unless CLIENT TRACKING is on. */
   tracker: Tracker | null = null;
+  /** Set in a relay whose client tracks keys at the proxy. */
+  scriptKeys: KeyCollector | null = null;
 
   constructor(
     id: number,

@@ -5,10 +5,12 @@
 
 import { describeDenial, type Rights } from '../../access/rights.ts';
 import { assert, unreachable } from '../../base/assert.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { isRequestType, isStep, isWrite } from '../../kv/requests/operation.ts';
 import { DEFAULT_BUCKET, type Guard, type Request, type Script } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
+import { type ScriptListener, takeTouchedKeys } from '../../kv/transactions/touched_keys.ts';
 import { renumbered } from '../../kv/transactions/transaction.ts';
 import { answer, type Dialect } from '../../protocol/answer.ts';
 import { type ClientCommand, type FoundCommand, nameOf } from '../../protocol/command.ts';
@@ -201,7 +203,7 @@ export class Conversation {
 
   replyTo(dialect: Dialect, command: ClientCommand, request: Request, answered: Result): Reply {
     const { counts, cursors } = this.#door;
-    const result = takeCursors(request, answered, cursors);
+    const result = takeCursors(request, takeTouchedKeys(request, answered, this.#scriptListener), cursors);
     if (command.verb === 'exec') return this.#onExecuted(dialect, result);
     if (command.verb === 'watch') {
       if (result.type === 'list') {
@@ -266,13 +268,13 @@ export class Conversation {
       case 'evalsha': {
         const source = scripts.find(command.request.source);
         if (source === null) return NO_SCRIPT;
-        return withCursors({ ...command.request, source }, this.#client.userName, cursors);
+        return this.#bindScript({ ...command.request, source });
       }
       case 'fcall':
         return this.#bindFunction(command.request);
       case 'eval':
         scripts.add(command.request.source);
-        return withCursors(command.request, this.#client.userName, cursors);
+        return this.#bindScript(command.request);
       default:
         return withSeeds(command.request, node.options.random);
     }
@@ -280,17 +282,22 @@ export class Conversation {
 
   /** The caller has confirmed this node's copy of the functions. */
   #bindFunction(call: Script): Request | Reply {
-    const { functions, cursors } = this.#door;
-    const found = functions.find(textOf(call.source));
+    const found = this.#door.functions.find(textOf(call.source));
     if (found === undefined) return errorReply(NO_FUNCTION);
     if (found.mayWrite && call.mode === 'read')
       return errorReply('Can not execute a script with write flag using *_ro command.');
     const mode = found.mayWrite ? 'write' : 'read';
-    return withCursors(
-      { ...call, source: found.source, args: [call.source, ...call.args], mode },
-      this.#client.userName,
-      cursors,
-    );
+    return this.#bindScript({ ...call, source: found.source, args: [call.source, ...call.args], mode });
+  }
+
+  #bindScript(script: Script): Script {
+    const { cursors, node } = this.#door;
+    const reportsKeys = this.#scriptListener !== null && node.commonRevision() >= PeerRevision.Corrections;
+    return withCursors(reportsKeys ? { ...script, reportsKeys } : script, this.#client.userName, cursors);
+  }
+
+  get #scriptListener(): ScriptListener | null {
+    return this.#client.tracker ?? this.#client.scriptKeys;
   }
 
   #queue(): TransactionQueue {

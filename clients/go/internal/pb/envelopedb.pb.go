@@ -4297,7 +4297,9 @@ type Relay struct {
 	// From an answer with RELAY_STATUS_ANCHORED.
 	Anchor [][]byte `protobuf:"bytes,8,rep,name=anchor,proto3" json:"anchor,omitempty"`
 	// Only checks the user's rights. Each reply is OK or the denial.
-	ChecksOnly    bool `protobuf:"varint,9,opt,name=checks_only,json=checksOnly,proto3" json:"checks_only,omitempty"`
+	ChecksOnly bool `protobuf:"varint,9,opt,name=checks_only,json=checksOnly,proto3" json:"checks_only,omitempty"`
+	// The client caches what it reads, so the answer to scripts has `touched`.
+	Tracks        bool `protobuf:"varint,10,opt,name=tracks,proto3" json:"tracks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4395,6 +4397,13 @@ func (x *Relay) GetChecksOnly() bool {
 	return false
 }
 
+func (x *Relay) GetTracks() bool {
+	if x != nil {
+		return x.Tracks
+	}
+	return false
+}
+
 type Relayed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each of the first commands, in RESP. The others were not executed.
@@ -4404,6 +4413,7 @@ type Relayed struct {
 	Bucket        string     `protobuf:"bytes,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
 	Watched       []*Watched `protobuf:"bytes,4,rep,name=watched,proto3" json:"watched,omitempty"`
 	Anchor        [][]byte   `protobuf:"bytes,5,rep,name=anchor,proto3" json:"anchor,omitempty"`
+	Touched       *Touched   `protobuf:"bytes,6,opt,name=touched,proto3" json:"touched,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4473,6 +4483,75 @@ func (x *Relayed) GetAnchor() [][]byte {
 	return nil
 }
 
+func (x *Relayed) GetTouched() *Touched {
+	if x != nil {
+		return x.Touched
+	}
+	return nil
+}
+
+// The keys that the scripts of a relay have read and written.
+type Touched struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Read    [][]byte               `protobuf:"bytes,1,rep,name=read,proto3" json:"read,omitempty"`
+	Written [][]byte               `protobuf:"bytes,2,rep,name=written,proto3" json:"written,omitempty"`
+	// The scripts may have touched any other key too.
+	Unlisted      bool `protobuf:"varint,3,opt,name=unlisted,proto3" json:"unlisted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Touched) Reset() {
+	*x = Touched{}
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Touched) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Touched) ProtoMessage() {}
+
+func (x *Touched) ProtoReflect() protoreflect.Message {
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Touched.ProtoReflect.Descriptor instead.
+func (*Touched) Descriptor() ([]byte, []int) {
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *Touched) GetRead() [][]byte {
+	if x != nil {
+		return x.Read
+	}
+	return nil
+}
+
+func (x *Touched) GetWritten() [][]byte {
+	if x != nil {
+		return x.Written
+	}
+	return nil
+}
+
+func (x *Touched) GetUnlisted() bool {
+	if x != nil {
+		return x.Unlisted
+	}
+	return false
+}
+
 type Watched struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Bucket string                 `protobuf:"bytes,1,opt,name=bucket,proto3" json:"bucket,omitempty"`
@@ -4486,7 +4565,7 @@ type Watched struct {
 
 func (x *Watched) Reset() {
 	*x = Watched{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[54]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4498,7 +4577,7 @@ func (x *Watched) String() string {
 func (*Watched) ProtoMessage() {}
 
 func (x *Watched) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[54]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4511,7 +4590,7 @@ func (x *Watched) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watched.ProtoReflect.Descriptor instead.
 func (*Watched) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{54}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Watched) GetBucket() string {
@@ -4554,7 +4633,7 @@ type Listen struct {
 
 func (x *Listen) Reset() {
 	*x = Listen{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[55]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4566,7 +4645,7 @@ func (x *Listen) String() string {
 func (*Listen) ProtoMessage() {}
 
 func (x *Listen) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[55]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4579,7 +4658,7 @@ func (x *Listen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Listen.ProtoReflect.Descriptor instead.
 func (*Listen) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{55}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Listen) GetStandby() bool {
@@ -4604,7 +4683,7 @@ type Published struct {
 
 func (x *Published) Reset() {
 	*x = Published{}
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[56]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4616,7 +4695,7 @@ func (x *Published) String() string {
 func (*Published) ProtoMessage() {}
 
 func (x *Published) ProtoReflect() protoreflect.Message {
-	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[56]
+	mi := &file_envelopedb_v1_envelopedb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4629,7 +4708,7 @@ func (x *Published) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Published.ProtoReflect.Descriptor instead.
 func (*Published) Descriptor() ([]byte, []int) {
-	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{56}
+	return file_envelopedb_v1_envelopedb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Published) GetId() string {
@@ -4922,7 +5001,7 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\x05error\x18\b \x01(\v2\x14.envelopedb.v1.ErrorH\x00R\x05errorB\x06\n" +
 	"\x04kind\"4\n" +
 	"\x06Values\x12*\n" +
-	"\x05items\x18\x01 \x03(\v2\x14.envelopedb.v1.ValueR\x05items\"\x87\x02\n" +
+	"\x05items\x18\x01 \x03(\v2\x14.envelopedb.v1.ValueR\x05items\"\x9f\x02\n" +
 	"\x05Relay\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x14\n" +
 	"\x05input\x18\x02 \x01(\fR\x05input\x12\x14\n" +
@@ -4933,13 +5012,20 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\asources\x18\a \x03(\fR\asources\x12\x16\n" +
 	"\x06anchor\x18\b \x03(\fR\x06anchor\x12\x1f\n" +
 	"\vchecks_only\x18\t \x01(\bR\n" +
-	"checksOnly\"\xb9\x01\n" +
+	"checksOnly\x12\x16\n" +
+	"\x06tracks\x18\n" +
+	" \x01(\bR\x06tracks\"\xeb\x01\n" +
 	"\aRelayed\x12\x18\n" +
 	"\areplies\x18\x01 \x03(\fR\areplies\x122\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x1a.envelopedb.v1.RelayStatusR\x06status\x12\x16\n" +
 	"\x06bucket\x18\x03 \x01(\tR\x06bucket\x120\n" +
 	"\awatched\x18\x04 \x03(\v2\x16.envelopedb.v1.WatchedR\awatched\x12\x16\n" +
-	"\x06anchor\x18\x05 \x03(\fR\x06anchor\"i\n" +
+	"\x06anchor\x18\x05 \x03(\fR\x06anchor\x120\n" +
+	"\atouched\x18\x06 \x01(\v2\x16.envelopedb.v1.TouchedR\atouched\"S\n" +
+	"\aTouched\x12\x12\n" +
+	"\x04read\x18\x01 \x03(\fR\x04read\x12\x18\n" +
+	"\awritten\x18\x02 \x03(\fR\awritten\x12\x1a\n" +
+	"\bunlisted\x18\x03 \x01(\bR\bunlisted\"i\n" +
 	"\aWatched\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\fR\x03key\x12\x1a\n" +
@@ -5006,7 +5092,7 @@ func file_envelopedb_v1_envelopedb_proto_rawDescGZIP() []byte {
 }
 
 var file_envelopedb_v1_envelopedb_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
-var file_envelopedb_v1_envelopedb_proto_msgTypes = make([]protoimpl.MessageInfo, 57)
+var file_envelopedb_v1_envelopedb_proto_msgTypes = make([]protoimpl.MessageInfo, 58)
 var file_envelopedb_v1_envelopedb_proto_goTypes = []any{
 	(ErrorCode)(0),            // 0: envelopedb.v1.ErrorCode
 	(ReadLevel)(0),            // 1: envelopedb.v1.ReadLevel
@@ -5067,9 +5153,10 @@ var file_envelopedb_v1_envelopedb_proto_goTypes = []any{
 	(*Values)(nil),            // 56: envelopedb.v1.Values
 	(*Relay)(nil),             // 57: envelopedb.v1.Relay
 	(*Relayed)(nil),           // 58: envelopedb.v1.Relayed
-	(*Watched)(nil),           // 59: envelopedb.v1.Watched
-	(*Listen)(nil),            // 60: envelopedb.v1.Listen
-	(*Published)(nil),         // 61: envelopedb.v1.Published
+	(*Touched)(nil),           // 59: envelopedb.v1.Touched
+	(*Watched)(nil),           // 60: envelopedb.v1.Watched
+	(*Listen)(nil),            // 61: envelopedb.v1.Listen
+	(*Published)(nil),         // 62: envelopedb.v1.Published
 }
 var file_envelopedb_v1_envelopedb_proto_depIdxs = []int32{
 	19, // 0: envelopedb.v1.Request.once:type_name -> envelopedb.v1.Once
@@ -5089,7 +5176,7 @@ var file_envelopedb_v1_envelopedb_proto_depIdxs = []int32{
 	17, // 14: envelopedb.v1.Request.open_session:type_name -> envelopedb.v1.OpenSession
 	18, // 15: envelopedb.v1.Request.close_session:type_name -> envelopedb.v1.CloseSession
 	57, // 16: envelopedb.v1.Request.relay:type_name -> envelopedb.v1.Relay
-	60, // 17: envelopedb.v1.Request.listen:type_name -> envelopedb.v1.Listen
+	61, // 17: envelopedb.v1.Request.listen:type_name -> envelopedb.v1.Listen
 	48, // 18: envelopedb.v1.Request.subscribe:type_name -> envelopedb.v1.Subscribe
 	22, // 19: envelopedb.v1.Response.result:type_name -> envelopedb.v1.Result
 	16, // 20: envelopedb.v1.Response.error:type_name -> envelopedb.v1.Error
@@ -5102,7 +5189,7 @@ var file_envelopedb_v1_envelopedb_proto_depIdxs = []int32{
 	8,  // 27: envelopedb.v1.Response.welcome:type_name -> envelopedb.v1.Welcome
 	9,  // 28: envelopedb.v1.Response.shard_map:type_name -> envelopedb.v1.ShardMap
 	58, // 29: envelopedb.v1.Response.relayed:type_name -> envelopedb.v1.Relayed
-	61, // 30: envelopedb.v1.Response.published:type_name -> envelopedb.v1.Published
+	62, // 30: envelopedb.v1.Response.published:type_name -> envelopedb.v1.Published
 	49, // 31: envelopedb.v1.Response.messages:type_name -> envelopedb.v1.Messages
 	9,  // 32: envelopedb.v1.Welcome.shard_map:type_name -> envelopedb.v1.ShardMap
 	10, // 33: envelopedb.v1.ShardMap.nodes:type_name -> envelopedb.v1.Node
@@ -5137,14 +5224,15 @@ var file_envelopedb_v1_envelopedb_proto_depIdxs = []int32{
 	56, // 62: envelopedb.v1.Value.map:type_name -> envelopedb.v1.Values
 	16, // 63: envelopedb.v1.Value.error:type_name -> envelopedb.v1.Error
 	55, // 64: envelopedb.v1.Values.items:type_name -> envelopedb.v1.Value
-	59, // 65: envelopedb.v1.Relay.watched:type_name -> envelopedb.v1.Watched
+	60, // 65: envelopedb.v1.Relay.watched:type_name -> envelopedb.v1.Watched
 	4,  // 66: envelopedb.v1.Relayed.status:type_name -> envelopedb.v1.RelayStatus
-	59, // 67: envelopedb.v1.Relayed.watched:type_name -> envelopedb.v1.Watched
-	68, // [68:68] is the sub-list for method output_type
-	68, // [68:68] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	60, // 67: envelopedb.v1.Relayed.watched:type_name -> envelopedb.v1.Watched
+	59, // 68: envelopedb.v1.Relayed.touched:type_name -> envelopedb.v1.Touched
+	69, // [69:69] is the sub-list for method output_type
+	69, // [69:69] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_envelopedb_v1_envelopedb_proto_init() }
@@ -5235,7 +5323,7 @@ func file_envelopedb_v1_envelopedb_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_envelopedb_v1_envelopedb_proto_rawDesc), len(file_envelopedb_v1_envelopedb_proto_rawDesc)),
 			NumEnums:      5,
-			NumMessages:   57,
+			NumMessages:   58,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -642,7 +642,7 @@ class Values(_message.Message):
     def __init__(self, items: _Optional[_Iterable[_Union[Value, _Mapping]]] = ...) -> None: ...
 
 class Relay(_message.Message):
-    __slots__ = ("bucket", "input", "resp3", "spare_ms", "settings", "watched", "sources", "anchor", "checks_only")
+    __slots__ = ("bucket", "input", "resp3", "spare_ms", "settings", "watched", "sources", "anchor", "checks_only", "tracks")
     BUCKET_FIELD_NUMBER: _ClassVar[int]
     INPUT_FIELD_NUMBER: _ClassVar[int]
     RESP3_FIELD_NUMBER: _ClassVar[int]
@@ -652,6 +652,7 @@ class Relay(_message.Message):
     SOURCES_FIELD_NUMBER: _ClassVar[int]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     CHECKS_ONLY_FIELD_NUMBER: _ClassVar[int]
+    TRACKS_FIELD_NUMBER: _ClassVar[int]
     bucket: str
     input: bytes
     resp3: bool
@@ -661,21 +662,34 @@ class Relay(_message.Message):
     sources: _containers.RepeatedScalarFieldContainer[bytes]
     anchor: _containers.RepeatedScalarFieldContainer[bytes]
     checks_only: bool
-    def __init__(self, bucket: _Optional[str] = ..., input: _Optional[bytes] = ..., resp3: bool = ..., spare_ms: _Optional[int] = ..., settings: _Optional[bytes] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., sources: _Optional[_Iterable[bytes]] = ..., anchor: _Optional[_Iterable[bytes]] = ..., checks_only: bool = ...) -> None: ...
+    tracks: bool
+    def __init__(self, bucket: _Optional[str] = ..., input: _Optional[bytes] = ..., resp3: bool = ..., spare_ms: _Optional[int] = ..., settings: _Optional[bytes] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., sources: _Optional[_Iterable[bytes]] = ..., anchor: _Optional[_Iterable[bytes]] = ..., checks_only: bool = ..., tracks: bool = ...) -> None: ...
 
 class Relayed(_message.Message):
-    __slots__ = ("replies", "status", "bucket", "watched", "anchor")
+    __slots__ = ("replies", "status", "bucket", "watched", "anchor", "touched")
     REPLIES_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     BUCKET_FIELD_NUMBER: _ClassVar[int]
     WATCHED_FIELD_NUMBER: _ClassVar[int]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    TOUCHED_FIELD_NUMBER: _ClassVar[int]
     replies: _containers.RepeatedScalarFieldContainer[bytes]
     status: RelayStatus
     bucket: str
     watched: _containers.RepeatedCompositeFieldContainer[Watched]
     anchor: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, replies: _Optional[_Iterable[bytes]] = ..., status: _Optional[_Union[RelayStatus, str]] = ..., bucket: _Optional[str] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., anchor: _Optional[_Iterable[bytes]] = ...) -> None: ...
+    touched: Touched
+    def __init__(self, replies: _Optional[_Iterable[bytes]] = ..., status: _Optional[_Union[RelayStatus, str]] = ..., bucket: _Optional[str] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., anchor: _Optional[_Iterable[bytes]] = ..., touched: _Optional[_Union[Touched, _Mapping]] = ...) -> None: ...
+
+class Touched(_message.Message):
+    __slots__ = ("read", "written", "unlisted")
+    READ_FIELD_NUMBER: _ClassVar[int]
+    WRITTEN_FIELD_NUMBER: _ClassVar[int]
+    UNLISTED_FIELD_NUMBER: _ClassVar[int]
+    read: _containers.RepeatedScalarFieldContainer[bytes]
+    written: _containers.RepeatedScalarFieldContainer[bytes]
+    unlisted: bool
+    def __init__(self, read: _Optional[_Iterable[bytes]] = ..., written: _Optional[_Iterable[bytes]] = ..., unlisted: bool = ...) -> None: ...
 
 class Watched(_message.Message):
     __slots__ = ("bucket", "key", "revision", "missing")
