@@ -26,6 +26,8 @@ export interface FollowerOptions {
   onChanges(changes: readonly FollowedChange[]): void;
   /** Some changes are lost. */
   onGap(why: string): void;
+  /** Takes the place of `onGap` while the leaders are known: any key may have changed until now, and the follower goes on. */
+  onUnknownChanges?(): void;
   /** A gap is also reported if no read has succeeded for this long. */
   readonly silenceMs?: number;
 }
@@ -34,6 +36,7 @@ const PAGE_CHANGES = 1000;
 /** Each read asks all shards, so the pause between two grows with their number. */
 const PAUSE_MS = { least: 10, perShard: 2, most: 250 };
 const IDLE_REREAD_MS = 1000;
+const NOW = { since: null } as const;
 const NOT_UPGRADED = errorResult(
   'invalid',
   'a node runs an earlier version that lacks this command: upgrade all nodes first',
@@ -41,8 +44,8 @@ const NOT_UPGRADED = errorResult(
 
 export class ChangeFollower {
   readonly #options: FollowerOptions;
-  /** Null until the first read has answered. */
-  #place: FeedPlace | null = null;
+  /** Null until the first read has answered. `NOW` while it skips changes that the journals have dropped. */
+  #place: FeedPlace | typeof NOW | null = null;
   #joining: ((failure: Result | null) => void)[] = [];
   #timer: Timer | null = null;
   #isReading = false;
@@ -87,7 +90,7 @@ export class ChangeFollower {
     } as const;
     this.#isReading = true;
     this.#plan();
-    routeAside(shards, shards.first, { ...read, ...(asked ?? { since: null }) }, (result) =>
+    routeAside(shards, shards.first, { ...read, ...(asked ?? NOW) }, (result) =>
       // Continue later, so that clients do not re-enter the router or the replica.
       clock.later(() => {
         this.#isReading = false;
@@ -95,7 +98,8 @@ export class ChangeFollower {
           if (this.#joining.length > 0) this.#read();
           return;
         }
-        if (result.type !== 'error') [this.#readAtMs, this.#progress] = [atMs, progress];
+        if (result.type !== 'error')
+          [this.#readAtMs, this.#progress] = [Math.max(this.#readAtMs, atMs), progress];
         this.#onPage(result);
       }),
     );
@@ -103,9 +107,12 @@ export class ChangeFollower {
 
   #onPage(result: Result): void {
     if (isFeedExpired(result)) {
-      this.#fail('this node has fallen behind the changes');
+      if (this.#options.onUnknownChanges === undefined) this.#fail('this node has fallen behind the changes');
+      else [this.#place, this.#progress] = [NOW, -1];
       return;
     }
+    // Only now, or a key could be cached again and then change before the new position.
+    if (this.#place === NOW && result.type !== 'error') this.#options.onUnknownChanges?.();
     if (this.#place === null) this.#readAtMs = this.#options.clock.monotonicMs();
     this.#place = placeAfter(result) ?? this.#place;
     for (const done of this.#joining.splice(0)) done(result.type === 'error' ? result : null);
@@ -133,13 +140,26 @@ export class ChangeFollower {
     if (this.#place === null) {
       if (this.#isReading) this.#plan();
     } else if (!isNeeded()) this.#place = null;
-    else if (ageMs > silenceMs) this.#fail('this node has not reached the leaders');
+    else if (ageMs > silenceMs) this.#onSilence();
     else if (this.#isReading || this.#options.isBusy()) this.#plan();
     else if (ageMs < IDLE_REREAD_MS && this.#options.isIdle?.()) this.#plan();
     else if (ageMs >= rereadMsOf(shards.map) || progressOf(shards.map, shards.first) !== this.#progress)
       this.#read();
     else this.#plan();
   };
+
+  /** Reads also wait in a healthy cluster, for a long script or entry. */
+  #onSilence(): void {
+    const { clock, shards, onUnknownChanges } = this.#options;
+    const knowsLeaders = [shards.first.replica, ...shards.map.all].every(({ leader }) => leader !== null);
+    if (!knowsLeaders || onUnknownChanges === undefined) {
+      this.#fail('this node has not reached the leaders');
+      return;
+    }
+    [this.#readAtMs, this.#progress] = [clock.monotonicMs(), -1];
+    onUnknownChanges();
+    this.#plan();
+  }
 
   #fail(why: string): void {
     this.#place = null;

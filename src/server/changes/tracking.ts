@@ -1,6 +1,6 @@
 /**
- * CLIENT TRACKING at one node. It follows the changed keys of all shards, and tells the connections that may have cached them. A
- * connection that may have missed an invalidation is closed, upon which clients empty their cache.
+ * CLIENT TRACKING at one node. It follows the changed keys of all shards, and tells the connections that may have cached them. If
+ * it loses changes, it flushes their caches. If it loses the leaders, it closes the connections, upon which clients do the same.
  *
  * A proxy tracks its clients' keys itself. Its connection has a broadcast, and gets each key on its stream of messages.
  */
@@ -18,6 +18,7 @@ import { invalidationFor, Trackers } from './trackers.ts';
 
 /** A cache is at most about this stale. It is long enough for a failover. */
 const SILENCE_MS = 4000;
+const FLUSH: FollowedChange = { id: '', name: 'flush', bucket: '', key: new Uint8Array(0), channels: 0 };
 
 /** What tracking uses of the node's front door. */
 interface Door {
@@ -51,10 +52,8 @@ export class Tracking {
       silenceMs: SILENCE_MS,
       isNeeded: () => this.#trackers.size > 0,
       isBusy: () => this.#trackers.waitingChanges > 0,
-      onChanges: (changes) => {
-        for (const change of changes) this.#trackers.add(change);
-        this.#trackers.tell();
-      },
+      onChanges: (changes) => this.#tell(changes),
+      onUnknownChanges: () => this.#tell([FLUSH]),
       onGap: (why) => {
         const clients = this.#trackers.size;
         if (clients > 0) door.node.options.logger.log('warn', 'tracking-closed', { clients, why });
@@ -88,6 +87,11 @@ export class Tracking {
   stop(): void {
     this.#follower.stop();
     this.#trackers.stop();
+  }
+
+  #tell(changes: readonly FollowedChange[]): void {
+    for (const change of changes) this.#trackers.add(change);
+    this.#trackers.tell();
   }
 
   #send(target: ClientState, keys: readonly Uint8Array[] | null): boolean {
