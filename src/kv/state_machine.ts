@@ -217,7 +217,7 @@ export class StateMachine {
     return this.#store.appliedIndex;
   }
 
-  get journal(): Pick<Journal, 'mayHavePut'> {
+  get journal(): Pick<Journal, 'mayHavePut' | 'events'> {
     return this.#journal;
   }
 
