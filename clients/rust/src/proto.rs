@@ -794,6 +794,7 @@ pub enum RelayStatus {
     Singly = 2,
     NeedsSources = 3,
     Anchored = 4,
+    Piece = 5,
 }
 impl RelayStatus {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -807,6 +808,7 @@ impl RelayStatus {
             Self::Singly => "RELAY_STATUS_SINGLY",
             Self::NeedsSources => "RELAY_STATUS_NEEDS_SOURCES",
             Self::Anchored => "RELAY_STATUS_ANCHORED",
+            Self::Piece => "RELAY_STATUS_PIECE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -817,6 +819,7 @@ impl RelayStatus {
             "RELAY_STATUS_SINGLY" => Some(Self::Singly),
             "RELAY_STATUS_NEEDS_SOURCES" => Some(Self::NeedsSources),
             "RELAY_STATUS_ANCHORED" => Some(Self::Anchored),
+            "RELAY_STATUS_PIECE" => Some(Self::Piece),
             _ => None,
         }
     }

@@ -295,6 +295,9 @@ const (
 	RelayStatus_RELAY_STATUS_NEEDS_SOURCES RelayStatus = 3
 	// The command waits for what is new from now on. Repeat the call with `anchor`, so that "now" is the same at every node.
 	RelayStatus_RELAY_STATUS_ANCHORED RelayStatus = 4
+	// `replies` has a piece of the call's only reply, and further responses follow. The last has no status, or is an error
+	// that voids the pieces. Only a client with the feature "relay-pieces" gets this.
+	RelayStatus_RELAY_STATUS_PIECE RelayStatus = 5
 )
 
 // Enum value maps for RelayStatus.
@@ -305,6 +308,7 @@ var (
 		2: "RELAY_STATUS_SINGLY",
 		3: "RELAY_STATUS_NEEDS_SOURCES",
 		4: "RELAY_STATUS_ANCHORED",
+		5: "RELAY_STATUS_PIECE",
 	}
 	RelayStatus_value = map[string]int32{
 		"RELAY_STATUS_UNSPECIFIED":   0,
@@ -312,6 +316,7 @@ var (
 		"RELAY_STATUS_SINGLY":        2,
 		"RELAY_STATUS_NEEDS_SOURCES": 3,
 		"RELAY_STATUS_ANCHORED":      4,
+		"RELAY_STATUS_PIECE":         5,
 	}
 )
 
@@ -5071,13 +5076,14 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\x17CHANGE_TYPE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fCHANGE_TYPE_PUT\x10\x01\x12\x16\n" +
 	"\x12CHANGE_TYPE_DELETE\x10\x02\x12\x14\n" +
-	"\x10CHANGE_TYPE_DROP\x10\x03*\x9b\x01\n" +
+	"\x10CHANGE_TYPE_DROP\x10\x03*\xb3\x01\n" +
 	"\vRelayStatus\x12\x1c\n" +
 	"\x18RELAY_STATUS_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16RELAY_STATUS_TIMED_OUT\x10\x01\x12\x17\n" +
 	"\x13RELAY_STATUS_SINGLY\x10\x02\x12\x1e\n" +
 	"\x1aRELAY_STATUS_NEEDS_SOURCES\x10\x03\x12\x19\n" +
-	"\x15RELAY_STATUS_ANCHORED\x10\x04b\x06proto3"
+	"\x15RELAY_STATUS_ANCHORED\x10\x04\x12\x16\n" +
+	"\x12RELAY_STATUS_PIECE\x10\x05b\x06proto3"
 
 var (
 	file_envelopedb_v1_envelopedb_proto_rawDescOnce sync.Once

@@ -52,6 +52,7 @@ class RelayStatus(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     RELAY_STATUS_SINGLY: _ClassVar[RelayStatus]
     RELAY_STATUS_NEEDS_SOURCES: _ClassVar[RelayStatus]
     RELAY_STATUS_ANCHORED: _ClassVar[RelayStatus]
+    RELAY_STATUS_PIECE: _ClassVar[RelayStatus]
 ERROR_CODE_UNSPECIFIED: ErrorCode
 ERROR_CODE_INVALID: ErrorCode
 ERROR_CODE_WRONG_TYPE: ErrorCode
@@ -84,6 +85,7 @@ RELAY_STATUS_TIMED_OUT: RelayStatus
 RELAY_STATUS_SINGLY: RelayStatus
 RELAY_STATUS_NEEDS_SOURCES: RelayStatus
 RELAY_STATUS_ANCHORED: RelayStatus
+RELAY_STATUS_PIECE: RelayStatus
 
 class Request(_message.Message):
     __slots__ = ("id", "timeout_ms", "once", "consistency", "operation", "transaction", "get_many", "await_change", "scan", "feed", "vector_search", "command", "credit", "cancel", "ping", "hello", "open_session", "close_session", "relay", "listen", "subscribe")
