@@ -21,7 +21,7 @@ const SLOW_SHARED = [
   'test/sim/{world,campaign,shrink,scenarios,nemesis,profiles,history_watch,faults,disk_crash,members}.test.ts',
   'test/{sim/lab/run_lab,sim/report/recorder,playground/storms,backup/live_copy,embedded/disk_reserve}.test.ts',
   'test/{script/long_scripts,script/large_scripts,script/limits,inspect/repair,cli/backup,cli/repair,lsm/every_failure}.test.ts',
-  'test/server/{disk_reserve,table_repair,divergence,sick_disk,log_damage,vector_load}.test.ts',
+  'test/server/{disk_reserve,table_repair,divergence,sick_disk,log_damage,vector_load,upgrade}.test.ts',
   'test/server/{driver/{locks,waits,subscriptions},scan_cursors,waiting_order,watch}.test.ts',
   'test/kinds/**/*redis.test.ts',
   'test/shards/{backup,cluster_port,commands,degraded,limits,repair,split}.test.ts',

@@ -63,6 +63,8 @@ export interface UpgradeOptions {
   readonly from: number;
   /** A node that starts after this time is upgraded. */
   readonly atMs: number;
+  /** The upgrade is held until the calm, and every third start goes back. */
+  readonly isHeld?: boolean;
 }
 
 export interface Tuning {

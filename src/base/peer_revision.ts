@@ -1,3 +1,5 @@
+import { EnvelopeError } from './errors.ts';
+
 /**
  * The peer revision that brought each feature. A node announces its own in each hello and pong, and is sent nothing newer. A leader
  * proposes a new kind of entry only once every member knows it. Revision 0 announces none.
@@ -53,3 +55,17 @@ export const PeerRevision = {
   /** Requests that correct what those of revision 16 write or report, such as RedisJSON's rules for paths. */
   Corrections: 17,
 } as const;
+
+/** The peer revision of this release: the highest of `PeerRevision`. */
+export const PEER_REVISION = 17;
+/** Files hold nothing newer than this revision, unless they carry a later one as their **mark**. */
+export const UNMARKED_REVISION = 16;
+
+/** @throws EnvelopeError `FORMAT` if the file's mark is above the revision that its reader knows. */
+export function assertKnownMark(path: string, mark: number, known = PEER_REVISION): void {
+  if (mark <= known) return;
+  throw new EnvelopeError(
+    'FORMAT',
+    `${path} holds data of peer revision ${mark}, and this version reads up to ${known}: use the version that wrote it, or a later one`,
+  );
+}

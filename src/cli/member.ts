@@ -26,6 +26,7 @@ const ACTIONS: Readonly<
   remove: { takes: 'ID', done: 'has left the group; it can be stopped' },
   promote: { takes: 'ID', done: 'is a voter' },
   transfer: { takes: 'ID', done: 'is to lead' },
+  'finish-upgrade': { takes: 'nothing', done: 'the upgrade is finished: earlier versions are now refused' },
 };
 
 /** Returns the text to print. */
@@ -45,7 +46,7 @@ export async function runMember(command: MemberCommand): Promise<string> {
   const client = await Client.connect(given('--node', parseAddress(node)), access);
   try {
     const words = which === null ? [] : [which];
-    const reply = await client.command('MEMBER', action, ...words);
+    const reply = await client.command('MEMBER', action.replace('-', ''), ...words);
     switch (reply.type) {
       case 'error':
         throw new EnvelopeError('REPLY', reply.text.replace(/^ERR /, ''));
@@ -65,7 +66,7 @@ export async function runMember(command: MemberCommand): Promise<string> {
         }
         return `node ${reply.value} ${spec.done}\n`;
       default:
-        return `node ${which} ${spec.done}\n`;
+        return which === null ? `${spec.done}\n` : `node ${which} ${spec.done}\n`;
     }
   } finally {
     client.close();

@@ -18,7 +18,7 @@ import { GuardedDisk } from '../io/node/guarded_disk.ts';
 import { NodeLogger } from '../io/node/logger.ts';
 import { NodeRandom } from '../io/node/random.ts';
 import { Node } from '../server/node.ts';
-import { nodeNumberOf } from '../tools/inspect/node_number.ts';
+import { nodeNumberOf } from '../tools/inspect/stored_votes.ts';
 import { given } from './given.ts';
 import { founderIdentity, type Identity, readIdentity, writeIdentity } from './identity.ts';
 import { assertStore, offlineDisk } from './store_directory.ts';

@@ -1,6 +1,7 @@
 /** Declares and interprets the options that tune a node. Most are named after the field that they set. */
 
 import { toError } from '../base/errors.ts';
+import { PEER_REVISION, UNMARKED_REVISION } from '../base/peer_revision.ts';
 import { LOG_LEVELS } from '../io/logger.ts';
 import { nodeCompressions } from '../io/node/compression.ts';
 import type { NodeDiskOptions } from '../io/node/disk.ts';
@@ -99,6 +100,12 @@ export const SETTINGS = {
     'Whose answers clients get where the two differ, as in the role of INFO',
   ),
   'server-name': textOption('NAME', 'What HELLO calls the server; by default the value of answers', ''),
+  'hold-revision': count(
+    0,
+    0,
+    PEER_REVISION,
+    'Keeps an upgrade undoable: the cluster stays at this peer revision until member finish-upgrade; 0: no hold',
+  ),
 
   'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches, vectors and clients'),
   'connections-max': count(CONNECTIONS_MAX, 1, 1_000_000, 'Connections at a time'),
@@ -224,6 +231,13 @@ function zoneOf(text: string): string {
   throw new UsageError(`zone takes up to 255 letters, digits and the characters . : / - _, not '${zone}'`);
 }
 
+function holdOf(revision: number): number {
+  if (revision === 0 || revision >= UNMARKED_REVISION) return revision;
+  throw new UsageError(
+    `hold-revision must be at least ${UNMARKED_REVISION}: only a backup leads back to an earlier version`,
+  );
+}
+
 /** @throws UsageError if settings conflict. */
 export function tuningOf(given: Values): Partial<NodeOptions> {
   const values = { ...defaultsOf(SETTINGS), ...given };
@@ -256,6 +270,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     // The disk owns the page cache, so the node's budget excludes it.
     memoryBytes: number('memory-bytes') - number('page-cache-bytes'),
     diskReserveBytes: number('disk-reserve-bytes'),
+    holdRevision: holdOf(number('hold-revision')),
     sentinelNames: sentinelNamesOf(values),
     answers: values.answers as Answers,
     serverName: String(values['server-name'] || values.answers),

@@ -30,12 +30,12 @@ export const TOOL_COMMANDS: readonly Subcommand[] = [
     name: 'member',
     summary: 'List or change the members of a running cluster',
     usage:
-      'envelopedb member list|add HOST:PORT|remove ID|promote ID|transfer ID|drain ID|can-stop [ID] [options]',
+      'envelopedb member list|add HOST:PORT|remove ID|promote ID|transfer ID|drain ID|can-stop [ID]|finish-upgrade [options]',
     positionals: [
       {
         name: 'ACTION',
         description:
-          'list, add, remove, promote (a learner, at once), transfer (leadership), drain (move its shards to other nodes), can-stop (exits with 0 if the node may be stopped now, else with 3)',
+          'list, add, remove, promote (a learner, at once), transfer (leadership), drain (move its shards to other nodes), can-stop (exits with 0 if the node may be stopped now, else with 3), finish-upgrade (ends --hold-revision for good)',
       },
       { name: 'WHICH', description: 'The address of a new node, or the number of a member', optional: true },
     ],

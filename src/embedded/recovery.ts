@@ -23,9 +23,11 @@ export function openFiles(
 ): void {
   const { disk, directory, clock, logger, segmentBytes } = options;
   try {
-    // `Log.open` would silently create a new log in place of a missing one.
-    if (!holdsLog(disk, `${directory}/log`) && disk.exists(`${directory}/tables`)) {
-      assertNoLog(`${directory}/log`, readState(disk, `${directory}/tables`).flushedIndex);
+    if (disk.exists(`${directory}/tables`)) {
+      // This refuses a later version's store before `Log.open` writes to it.
+      const { flushedIndex } = readState(disk, `${directory}/tables`);
+      // `Log.open` would silently create a new log in place of a missing one.
+      if (!holdsLog(disk, `${directory}/log`)) assertNoLog(`${directory}/log`, flushedIndex);
     }
   } catch (error) {
     clock.later(() => fail(error));

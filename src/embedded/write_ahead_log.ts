@@ -97,6 +97,7 @@ export class WriteAheadLog {
     return {
       tablesDirectory: `${this.#options.directory}/tables`,
       tables,
+      mark: this.#store.mark,
       flushedIndex,
       lastIndex: this.entries.lastIndex,
       group: GROUP,

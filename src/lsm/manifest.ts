@@ -11,6 +11,7 @@
 
 import { assert } from '../base/assert.ts';
 import { CorruptionError, EnvelopeError, toError } from '../base/errors.ts';
+import { assertKnownMark } from '../base/peer_revision.ts';
 import { sometimes } from '../base/rare.ts';
 import { compareBytes, concatBytes } from '../codec/bytes.ts';
 import { crc32 } from '../codec/crc32.ts';
@@ -25,8 +26,8 @@ const RECORD_HEADER_BYTES = 9;
 const PAYLOAD_BYTES_MAX = 64 * 1024 * 1024;
 /** The highest level lists the value tables. Versions that predate them refuse such a manifest. */
 export const VALUE_LEVEL = 64;
-/** Kind 1 was an edit without levels and key ranges. */
-export const ManifestRecord = { Seal: 2, Edit: 3 } as const;
+/** Kind 1 was an edit without levels and key ranges. Releases that know no marks refuse kind 4. */
+export const ManifestRecord = { Seal: 2, Edit: 3, MarkingEdit: 4 } as const;
 const EMPTY = new Uint8Array(0);
 
 export interface TableEntry {
@@ -40,6 +41,8 @@ export interface TableEntry {
 
 /** A change to the store's state. The first edit of a manifest holds the whole state. */
 export interface VersionEdit {
+  /** Raises the store's mark. */
+  readonly mark?: number;
   readonly flushedIndex: Index;
   readonly nextFile: number;
   /** Applied after `removed`, so a table in both lists has moved. */
@@ -48,6 +51,8 @@ export interface VersionEdit {
 }
 
 export interface ManifestState {
+  /** The peer revision that a reader of the tables and their log must know. Absent or 0: see `UNMARKED_REVISION`. */
+  readonly mark?: number;
   readonly flushedIndex: Index;
   readonly nextFile: number;
   /** Sorted by table number. */
@@ -78,7 +83,7 @@ export class ManifestWriter {
   append(edit: VersionEdit, done: (error: Error | null) => void): void {
     assert(this.#pending.length === 0, 'edits are appended one at a time');
     this.#pending = [
-      { kind: ManifestRecord.Edit, payload: encodeEdit(edit) },
+      { kind: edit.mark ? ManifestRecord.MarkingEdit : ManifestRecord.Edit, payload: encodeEdit(edit) },
       { kind: ManifestRecord.Seal, payload: EMPTY },
     ];
     this.#writeNext(done);
@@ -126,12 +131,13 @@ export class ManifestWriter {
 
 /**
  * Replays all edits of the manifest and returns the resulting state.
- * @throws CorruptionError if a record that was once durable is damaged.
+ * @throws CorruptionError if a record that was once durable is damaged; EnvelopeError `FORMAT` if a later version wrote it.
  */
 export function readManifest(bytes: Uint8Array, path: string, number: number): ManifestState {
   const tables = new Map<number, TableEntry>();
   let flushedIndex: Index = 0;
   let nextFile = 1;
+  let mark = 0;
   let at = 0;
   let edits = 0;
   while (at < bytes.length) {
@@ -143,8 +149,10 @@ export function readManifest(bytes: Uint8Array, path: string, number: number): M
       sometimes('the manifest ends in a torn edit');
       break;
     }
-    if (record.kind === ManifestRecord.Edit) {
-      const edit = decodeEdit(record.payload, path, at);
+    if (isEdit(record.kind)) {
+      const edit = decodeEdit(record.payload, path, at, record.kind);
+      mark = Math.max(mark, edit.mark ?? 0);
+      assertKnownMark(path, mark);
       for (const table of edit.removed) {
         if (!tables.delete(table))
           throw new CorruptionError(path, at, `table ${table} is removed but was not there`);
@@ -166,7 +174,12 @@ export function readManifest(bytes: Uint8Array, path: string, number: number): M
     at = record.end;
   }
   if (edits === 0) throw new CorruptionError(path, 0, 'the manifest is empty');
-  return { flushedIndex, nextFile, tables: [...tables.values()].sort((a, b) => a.number - b.number) };
+  const sorted = [...tables.values()].sort((a, b) => a.number - b.number);
+  return { flushedIndex, nextFile, tables: sorted, ...(mark > 0 && { mark }) };
+}
+
+export function isEdit(kind: number): boolean {
+  return kind === ManifestRecord.Edit || kind === ManifestRecord.MarkingEdit;
 }
 
 function encodeRecord(kind: number, payload: Uint8Array, seed: number): Uint8Array {
@@ -205,6 +218,7 @@ function hasRecordAfter(bytes: Uint8Array, damagedAt: number, number: number): b
 
 function encodeEdit(edit: VersionEdit): Uint8Array {
   const parts = [varint(edit.flushedIndex), varint(edit.nextFile), varint(edit.added.length)];
+  if (edit.mark) parts.unshift(varint(edit.mark));
   for (const { number, level, run, low, end } of edit.added) {
     parts.push(varint(number), varint(level), varint(run), varint(low.length), low, varint(end.length), end);
   }
@@ -219,7 +233,12 @@ function varint(number: number): Uint8Array {
 }
 
 /** @throws CorruptionError */
-export function decodeEdit(payload: Uint8Array, path: string, at: number): VersionEdit {
+export function decodeEdit(
+  payload: Uint8Array,
+  path: string,
+  at: number,
+  kind: number = ManifestRecord.Edit,
+): VersionEdit {
   const reader = new VarintReader(payload);
   const read = (): number => {
     const value = reader.read();
@@ -247,6 +266,7 @@ export function decodeEdit(payload: Uint8Array, path: string, at: number): Versi
     return Array.from({ length: count }, readOne);
   };
   const edit = {
+    ...(kind === ManifestRecord.MarkingEdit && { mark: read() }),
     flushedIndex: read(),
     nextFile: read(),
     added: readList(readTable),

@@ -126,6 +126,25 @@ export class Store implements StoreEvents {
     this.#tables = this.#background.tables;
   }
 
+  /** See `ManifestState`. */
+  get mark(): number {
+    return this.#tables.mark;
+  }
+
+  /** Waits while the disk is full. Other errors go to `onFailure`. */
+  saveMark(mark: number, onDurable: () => void): void {
+    this.#tables.change({
+      mark,
+      flushedIndex: null,
+      built: [],
+      level: 0,
+      run: 0,
+      removed: [],
+      moved: [],
+      onDurable,
+    });
+  }
+
   /** The last log index that is durable in the tables. */
   get flushedIndex(): Index {
     return this.#tables.flushedIndex;

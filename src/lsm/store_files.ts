@@ -93,9 +93,9 @@ export function renewManifest(
       }
     };
   const writeManifest = (): void => {
-    const { flushedIndex, nextFile, tables } = state;
+    const { flushedIndex, nextFile, tables, mark = 0 } = state;
     manifest = new ManifestWriter(disk, disk.create(`${directory}/manifest-${number}`), number);
-    manifest.append({ flushedIndex, nextFile, added: tables, removed: [] }, then(writeCurrent));
+    manifest.append({ mark, flushedIndex, nextFile, added: tables, removed: [] }, then(writeCurrent));
   };
   const writeCurrent = (): void => {
     if (disk.exists(newCurrent)) disk.remove(newCurrent);

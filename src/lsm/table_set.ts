@@ -22,6 +22,8 @@ import { type LinkedReaders, openTable, type TableReader } from './table_reader.
 import { type PlacedTable, Version } from './version.ts';
 
 export interface VersionChange {
+  /** See `ManifestState`. */
+  readonly mark?: number;
   /** The new flushed index, or null to keep the current one. */
   readonly flushedIndex: Index | null;
   /** The new tables: one run, and any value tables. The set takes ownership of them, even if the change fails. */
@@ -57,6 +59,8 @@ export class TableSet {
   #closed = false;
   /** The error while a change waits for disk space, otherwise null. */
   outOfSpace: Error | null = null;
+  /** The durable mark: see `ManifestState`. */
+  mark: number;
 
   constructor(
     options: StoreSettings,
@@ -67,6 +71,7 @@ export class TableSet {
     this.#options = options;
     this.#manifest = files.manifest;
     this.#host = host;
+    this.mark = files.state.mark ?? 0;
     this.#nextFile = files.state.nextFile;
     this.#flushedIndex = files.state.flushedIndex;
     this.#version = Version.of(
@@ -105,12 +110,13 @@ export class TableSet {
     this.#version.release();
   }
 
-  #append({ built, level, run, flushedIndex, removed, moved }: VersionChange): void {
+  #append({ built, level, run, flushedIndex, removed, moved, mark = 0 }: VersionChange): void {
     const added = [
       ...built.map((reader) => entryOf(reader, level, run)),
       ...moved.map(({ number, low, end }) => ({ number, level, run, low, end })),
     ];
     const edit = {
+      mark,
       flushedIndex: flushedIndex ?? this.#flushedIndex,
       nextFile: this.#nextFile,
       added,
@@ -137,6 +143,7 @@ export class TableSet {
     const [change] = this.#changes;
     this.#changes.shift();
     assert(change !== undefined, 'an edit belongs to a change');
+    this.mark = Math.max(this.mark, change.mark ?? 0);
     this.#install(change);
     const [next] = this.#changes;
     if (next !== undefined) this.#append(next);

@@ -107,7 +107,7 @@ export type TaskName =
   | 'auth'
   | 'merge'
   | 'flush'
-  | `member|${'drain' | 'canstop'}`
+  | `member|${'drain' | 'canstop' | 'finishupgrade'}`
   | `shard|${'status' | 'split' | 'move' | 'rebalance' | 'set'}`
   | `backup|${'open' | 'shards' | 'hold' | 'lock' | 'unlock' | 'read' | 'digest'}`
   | `acl|${'setuser' | 'deluser' | 'getuser' | 'list' | 'users' | 'dryrun'}`;

@@ -6,6 +6,7 @@
  * - `MEMBER REMOVE id`, `MEMBER PROMOTE id`, `MEMBER TRANSFER id`
  * - `MEMBER DRAIN id [CANCEL]`: moves all replicas of shards off the node
  * - `MEMBER CANSTOP [id]`: tells whether the node may be stopped now
+ * - `MEMBER FINISHUPGRADE`: ends the hold of an upgrade
  */
 
 import { parseAddress, storedAddress } from '../base/address.ts';
@@ -19,7 +20,10 @@ const ADDRESS_BYTES_MAX = 255 + 6;
 export const MEMBER_COMMAND = commandsOnly({
   MEMBER: {
     group: 'replication',
-    help: ['LIST|ADD|REMOVE|PROMOTE|TRANSFER|DRAIN|CANSTOP [argument...]', 'The members of the cluster'],
+    help: [
+      'LIST|ADD|REMOVE|PROMOTE|TRANSFER|DRAIN|CANSTOP|FINISHUPGRADE [argument...]',
+      'The members of the cluster',
+    ],
     access: 'admin',
     keys: 'none',
     categories: ['admin', 'dangerous'],
@@ -44,6 +48,10 @@ function member(args: readonly Uint8Array[]): ClientCommand {
     return args.length > 2
       ? wrongCount('MEMBER CANSTOP')
       : { verb: 'task', name: 'member|canstop', args: args.slice(1) };
+  if (isWord(subcommand, 'FINISHUPGRADE'))
+    return args.length > 1
+      ? wrongCount('MEMBER FINISHUPGRADE')
+      : { verb: 'task', name: 'member|finishupgrade', args: [] };
   for (const [word, type] of OF_ID) {
     if (!isWord(subcommand, word)) continue;
     if (args.length !== 2) return wrongCount(`MEMBER ${word}`);

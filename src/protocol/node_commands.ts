@@ -278,11 +278,11 @@ export const NODE_COMMANDS = commandsOnly({
       'The tables of this node, for envelopedb backup',
     ],
     ...family('admin', {
-      OPEN: task('backup|open', ADMIN),
+      OPEN: task('backup|open', ADMIN, 0, 1),
       SHARDS: task('backup|shards', ADMIN),
       HOLD: task('backup|hold', ADMIN, 0, ANY),
       LOCK: task('backup|lock', ADMIN, 1),
-      UNLOCK: task('backup|unlock', ADMIN),
+      UNLOCK: task('backup|unlock', ADMIN, 0, 1),
       READ: task('backup|read', ADMIN, 3, 4),
       DIGEST: task('backup|digest', ADMIN, 3, 4),
     }),

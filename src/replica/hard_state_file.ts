@@ -6,11 +6,12 @@
  * Opening rewrites both copies, because after a kill or a failed sync the data read may exist only in the page cache.
  *
  * Record, 48 bytes, little-endian: u32 magic | u16 version | u16 common revision | u32 group | u32 node | u64 generation |
- * u64 term | u64 vote (0: none) | u32 0 | u32 crc32 of the preceding 44 bytes.
+ * u64 term | u64 vote (0: none) | u32 held revision | u32 crc32 of the preceding 44 bytes.
  */
 
 import { assert } from '../base/assert.ts';
 import { CorruptionError, EnvelopeError, type Outcome, toError } from '../base/errors.ts';
+import { assertKnownMark } from '../base/peer_revision.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { isShortage } from '../base/shortage.ts';
 import { crc32 } from '../codec/crc32.ts';
@@ -26,6 +27,8 @@ const MAGIC = 0x54534845; // "EHST"
 const VERSION = 1;
 /** The same layout, in the first group of a node with shards. Releases that know no shards refuse it. */
 const SHARDED_VERSION = 2;
+/** The same layout, with the node's mark as its common revision. Releases that know no marks refuse it. */
+const MARKED_VERSION = 3;
 const NAMES = ['vote-a', 'vote-b'] as const;
 /** Retry interval while the disk is full. */
 const RETRY_MS = 1000;
@@ -41,6 +44,8 @@ export interface HardStateOptions {
   readonly assertMayBeNew?: () => void;
   /** The common revision with which new files begin. Default: 0. */
   readonly firstRevision?: number;
+  /** Files with a higher mark are refused. Default: `PEER_REVISION`. */
+  readonly knownRevision?: number | undefined;
 }
 
 interface Copy {
@@ -53,7 +58,7 @@ interface Copy {
   readonly lastIsIntact: boolean;
 }
 
-type Newest = HardState & Readonly<Record<'generation' | 'version' | 'commonRevision', number>>;
+type Newest = HardState & Readonly<Record<'generation' | 'version' | 'commonRevision' | 'hold', number>>;
 
 type SaveCallback = (error: Error | null) => void;
 
@@ -63,6 +68,7 @@ export class HardStateFile {
   #generation: number;
   #version: number;
   #commonRevision: number;
+  #hold: number;
   readonly #options: HardStateOptions;
   readonly #files: AppendFile[];
   /** For each file, the end offset of the last durable record. */
@@ -83,6 +89,7 @@ export class HardStateFile {
     this.#generation = opened.generation;
     this.#version = opened.version;
     this.#commonRevision = opened.commonRevision;
+    this.#hold = opened.hold;
     this.#durable = opened;
   }
 
@@ -96,7 +103,17 @@ export class HardStateFile {
     return this.#commonRevision;
   }
 
-  /** Fails with CorruptionError, DiskError, or EnvelopeError `WRONG_NODE` for another node's data. */
+  /** The peer revision that a reader of this node's files must know, or 0. */
+  get mark(): number {
+    return markOf({ version: this.#version, commonRevision: this.#commonRevision });
+  }
+
+  /** The peer revision at which an upgrade is held, or 0. */
+  get hold(): number {
+    return this.#hold;
+  }
+
+  /** Fails with CorruptionError, DiskError, or EnvelopeError: `WRONG_NODE` for another node's data, `FORMAT` for a later version's. */
   static open(options: HardStateOptions, done: (outcome: Outcome<HardStateFile>) => void): void {
     try {
       const { disk, directory } = options;
@@ -119,6 +136,7 @@ export class HardStateFile {
         );
       }
       if (newest === null) options.assertMayBeNew?.();
+      else assertKnownMark(directory, markOf(newest), options.knownRevision);
       // Write a record even before the first vote, so that lost files can be distinguished from a new node.
       rewriteBothCopies(
         options,
@@ -129,6 +147,7 @@ export class HardStateFile {
           generation: 1,
           version: VERSION,
           commonRevision: options.firstRevision ?? 0,
+          hold: 0,
         },
         done,
       );
@@ -153,14 +172,29 @@ export class HardStateFile {
 
   /** Raises the format version for good, by saving the newest state again. */
   markSharded(done: SaveCallback): void {
-    const isMarked = this.#version === SHARDED_VERSION;
-    this.#version = SHARDED_VERSION;
-    if (isMarked) done(null);
+    const isRaised = this.#version >= SHARDED_VERSION;
+    this.#version = Math.max(this.#version, SHARDED_VERSION);
+    if (isRaised) done(null);
     else this.#saveAgain(done);
   }
 
   saveCommonRevision(revision: number, done: SaveCallback): void {
+    assert(this.mark === 0, 'only a higher mark replaces a mark', { revision });
     this.#commonRevision = revision;
+    this.#saveAgain(done);
+  }
+
+  /** Also ends a hold at a lower revision. */
+  saveMark(revision: number, done: SaveCallback): void {
+    assert(revision >= this.mark, 'marks only rise', { revision });
+    this.#version = MARKED_VERSION;
+    this.#commonRevision = revision;
+    if (this.#hold < revision) this.#hold = 0;
+    this.#saveAgain(done);
+  }
+
+  saveHold(revision: number, done: SaveCallback): void {
+    this.#hold = revision;
     this.#saveAgain(done);
   }
 
@@ -184,6 +218,7 @@ export class HardStateFile {
       generation: this.#generation,
       version: this.#version,
       commonRevision: this.#commonRevision,
+      hold: this.#hold,
     });
     this.#write(0, record, job.done);
   }
@@ -238,6 +273,10 @@ export class HardStateFile {
   }
 }
 
+function markOf({ version, commonRevision }: Pick<Newest, 'version' | 'commonRevision'>): number {
+  return version === MARKED_VERSION ? commonRevision : 0;
+}
+
 /** Replaces each copy with a file of one record, then opens both for appending. */
 function rewriteBothCopies(
   options: HardStateOptions,
@@ -276,6 +315,8 @@ function rewriteBothCopies(
 /** A decoded record, including the node and group that it belongs to. */
 export interface VoteRecord extends HardState {
   readonly generation: number;
+  readonly mark: number;
+  readonly hold: number;
   readonly group: GroupId;
   readonly node: NodeId;
 }
@@ -294,7 +335,7 @@ export function* readVotes(
     const view = new DataView(record.buffer, record.byteOffset, record.length);
     const owner = { group: view.getUint32(8, true), node: view.getUint32(12, true) };
     const state = decodeRecord(owner, record, path, offset);
-    yield { offset, record: state === null ? null : { ...state, ...owner } };
+    yield { offset, record: state === null ? null : { ...state, ...owner, mark: markOf(state) } };
   }
 }
 
@@ -359,6 +400,7 @@ function encodeRecord(options: HardStateOptions, state: Newest): Uint8Array {
   view.setBigUint64(16, BigInt(state.generation), true);
   view.setBigUint64(24, BigInt(state.term), true);
   view.setBigUint64(32, BigInt(state.vote ?? 0), true);
+  view.setUint32(40, state.hold, true);
   view.setUint32(44, crc32(record.subarray(0, 44)), true);
   return record;
 }
@@ -372,7 +414,7 @@ function decodeRecord(
   if (!isIntact(record)) return null;
   const view = new DataView(record.buffer, record.byteOffset, record.length);
   const version = view.getUint16(4, true);
-  if (version !== VERSION && version !== SHARDED_VERSION)
+  if (version < VERSION || version > MARKED_VERSION)
     throw new CorruptionError(path, offset, `format version ${version} is not known`);
   const node = view.getUint32(12, true);
   if (node !== options.node || view.getUint32(8, true) !== options.group) {
@@ -385,6 +427,7 @@ function decodeRecord(
   return {
     version,
     commonRevision: view.getUint16(6, true),
+    hold: view.getUint32(40, true),
     generation: Number(view.getBigUint64(16, true)),
     term: Number(view.getBigUint64(24, true)),
     vote: vote === 0 ? null : vote,

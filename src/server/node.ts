@@ -104,7 +104,7 @@ export class Node {
     const onFailure = (error: Error): void => this.#fail(error);
     const firstParts = groups.find(({ group }) => group === FIRST_GROUP);
     assert(firstParts !== undefined, 'every node has the files of the first group');
-    const peers = new Peers(options, this.#groups, this.#routers, firstParts.hardState, onFailure);
+    const peers = new Peers(options, this.#groups, this.#routers, firstParts, onFailure);
     this.#peers = peers;
     log.onFailure = onFailure;
     log.onRest = () => {
@@ -145,7 +145,7 @@ export class Node {
       hosted.replica.onLeaderChange = () => {
         hosted.router.onLeaderChange();
         if (parts.group !== FIRST_GROUP) return;
-        this.#door.users.refresh();
+        this.#door.onLeaderChange();
         peers.onLeaderChange();
       };
       hosted.replica.onMembersChange = () => this.#onMembersChange();

@@ -14,7 +14,9 @@ import type { LinkedReaders } from '../lsm/table_reader.ts';
 import { HardStateFile } from '../replica/hard_state_file.ts';
 import type { GroupParts } from './hosted_group.ts';
 import { FIRST_GROUP, type NodeOptions, type Tuning } from './node_options.ts';
+import { markFiles } from './peers/mark_files.ts';
 import { PEER_REVISION } from './peers/peer_protocol.ts';
+import { isFounding } from './peers/upgrade.ts';
 import { hasReplica, removeLeftovers, shardsIn } from './shards/shard_files.ts';
 
 export interface NodeParts {
@@ -32,7 +34,10 @@ export function openParts(options: NodeOptions, done: (outcome: Outcome<NodePart
   const fail = (error: Error): void => done({ ok: false, error });
   try {
     assertComplete(disk, directory);
-    groups = [...configured, ...shardGroupsOnDisk(options)];
+    groups = [
+      ...configured,
+      ...shardGroupsOnDisk(options).filter((group) => hasReplica(disk, directoryOf(directory, group))),
+    ];
   } catch (error) {
     clock.later(() => fail(toError(error)));
     return;
@@ -44,6 +49,12 @@ export function openParts(options: NodeOptions, done: (outcome: Outcome<NodePart
     (hardStates) => {
       const missing = missingLog(options, hardStates);
       if (missing !== null) return fail(missing);
+      try {
+        // The vote files have shown that no later version wrote these directories.
+        for (const group of shardGroupsOnDisk(options)) removeLeftovers(disk, directoryOf(directory, group));
+      } catch (error) {
+        return fail(toError(error));
+      }
       const logOptions = { disk, directory: `${directory}/log`, clock, logger, ...options.log };
       Log.open({ damage: 'name', ...logOptions }, (log) => {
         if (!log.ok) return fail(log.error);
@@ -60,12 +71,30 @@ export function openParts(options: NodeOptions, done: (outcome: Outcome<NodePart
               hardState: hardStates[at],
               store: stores[at],
             }));
-            done({ ok: true, value: { log: log.value, groups: parts } });
+            const value = { log: log.value, groups: parts };
+            markLoneFounder(options, parts[groups.indexOf(FIRST_GROUP)], (error) => {
+              if (error === null) return done({ ok: true, value });
+              releaseParts(value);
+              fail(error);
+            });
           },
         );
       });
     },
   );
+}
+
+/** A cluster's only founder leads as soon as it starts, so it needs its mark before that. */
+function markLoneFounder(
+  { members }: NodeOptions,
+  first: GroupParts,
+  done: (error: Error | null) => void,
+): void {
+  const { commonRevision: common, mark, hold } = first.hardState;
+  if (members.length === 1 && isFounding({ common, mark, hold })) {
+    first.store.onFailure = done;
+    markFiles(first, common, done);
+  } else done(null);
 }
 
 /** @param state `may-be-new` for a replica that is about to be created. Otherwise missing files are checked against the log. */
@@ -81,9 +110,19 @@ export function openHardState(
   };
   // The founders of a cluster run one version. A node that joins learns the common revision from its peers.
   const isFounder = group === FIRST_GROUP && options.members.length > 0;
-  const firstRevision = isFounder ? (options.peerRevision ?? PEER_REVISION) : 0;
+  const knownRevision = options.peerRevision ?? PEER_REVISION;
+  const firstRevision = isFounder ? Math.min(knownRevision, options.holdRevision || knownRevision) : 0;
   HardStateFile.open(
-    { disk, clock, directory: directoryOf(directory, group), group, node, assertMayBeNew, firstRevision },
+    {
+      disk,
+      clock,
+      directory: directoryOf(directory, group),
+      group,
+      node,
+      assertMayBeNew,
+      firstRevision,
+      knownRevision,
+    },
     opened,
   );
 }
@@ -112,9 +151,7 @@ export function openStore(
 
 /** @throws DiskError */
 function shardGroupsOnDisk({ disk, directory }: NodeOptions): GroupId[] {
-  const groups = shardsIn(disk, directory).map(groupOfShard);
-  for (const group of groups) removeLeftovers(disk, directoryOf(directory, group));
-  return groups.filter((group) => hasReplica(disk, directoryOf(directory, group)));
+  return shardsIn(disk, directory).map(groupOfShard);
 }
 
 /**

@@ -94,7 +94,9 @@ export interface NodeOptions {
   readonly clockSettlingMs?: number;
   /** For tests of upgrades: the node announces this earlier peer revision, and proposes no later kind of entry. */
   readonly peerRevision?: number;
-  /** The least common revision with which the node starts. @deprecated A node stores its common revision. */
+  /** The common revision does not rise above this one until `MEMBER FINISHUPGRADE`. At least `UNMARKED_REVISION`; 0: no hold. */
+  readonly holdRevision?: number;
+  /** The least common revision with which the node starts, up to `UNMARKED_REVISION`. @deprecated A node stores its common revision. */
   readonly presumedRevision?: number;
   /** See `StateDigest`. Default: 1024. Nodes with different values do not compare their states. */
   readonly digestWindowEntries?: number;

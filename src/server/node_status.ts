@@ -126,7 +126,8 @@ export function nodeStatus(
     client_memory_bytes_max: memory.bytesMax,
     peer_revision: peers.revision,
     common_peer_revision: peers.commonRevision(),
-    ...versionFields(peers.memberVersions()),
+    held_peer_revision: peers.upgrade.hold,
+    ...versionFields(peers.memberVersions(), peers.upgradeStage),
     ...shardInfo(node.shards),
   };
 }

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { UNMARKED_REVISION } from '../../src/base/peer_revision.ts';
 import { PEER_REVISION } from '../../src/server/peers/peer_protocol.ts';
 import { ServerRig } from './rig.ts';
 
@@ -45,21 +46,21 @@ it('a dead member of an earlier version holds the common revision down', () => {
   expect(commonRevisions(rig)).toEqual([EARLIER, EARLIER, undefined]);
 });
 
-it('a founder of an earlier version lowers the stored revision', () => {
+it('a founder of an earlier version lowers the stored revision of one that meets it first', () => {
   const rig = new ServerRig(3);
-  rig.leader();
+  rig.crash(2);
   restart(rig, 3, EARLIER);
   for (const id of [1, 2, 3]) rig.crash(id);
   restart(rig, 1, PEER_REVISION);
   expect(commonRevisions(rig)).toEqual([EARLIER, undefined, undefined]);
 });
 
-it('presumedRevision still raises the revision with which a node starts', () => {
+it('presumedRevision still raises the revision with which a node starts, as far as that needs no mark', () => {
   const rig = startEarlierCluster();
   for (const id of [1, 2, 3]) rig.crash(id);
   rig.bootWith(1, { peerRevision: PEER_REVISION, presumedRevision: PEER_REVISION });
   rig.run(100);
-  expect(commonRevisions(rig)[0]).toBe(PEER_REVISION);
+  expect(commonRevisions(rig)[0]).toBe(UNMARKED_REVISION);
 });
 
 it('a node that has missed the addition of an earlier member does not presume that member upgraded', () => {

@@ -70,10 +70,10 @@ export class ServerRig {
   }
 
   /** Starts a new node with an empty disk. The group must already list it as `node<id>` with this identity. */
-  join(identity: number): void {
+  join(identity: number, options: Partial<NodeOptions> = {}): void {
     const id = this.machines.length + 1;
     this.#addMachine(id);
-    this.boot(id, identity);
+    this.bootWith(id, options, identity);
   }
 
   machine(id: number): TestMachine {

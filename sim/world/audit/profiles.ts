@@ -2,6 +2,7 @@
  * The audited world, and the profiles that weight it. Clients and drivers send the generator's requests under the general faults,
  * perhaps while an operator splits and moves shards. Blocked clients, subscribers and a feed reader run beside them.
  */
+import { UNMARKED_REVISION } from '../../../src/base/peer_revision.ts';
 import { DEFAULT_FLOW } from '../../../src/raft/flow.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { DOCUMENTS } from '../../model/commands/documents.ts';
@@ -81,7 +82,7 @@ const BACKUPS_PERMILLE = 150;
 const REPAIRS_PERMILLE = 300;
 const UPGRADE_PERMILLE = 100;
 /** Drivers need revision 9, and collections 11. */
-const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15];
+const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15, 16, 16, 16, 16];
 
 export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   name: weights.name,
@@ -93,7 +94,8 @@ export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
 }));
 
 function auditOf(weights: Weights, random: SimRandom): AuditOptions {
-  const upgrade = { from: random.pick(EARLIER_REVISIONS), atMs: random.between(1, weights.stormMs / 2) };
+  const [from, atMs] = [random.pick(EARLIER_REVISIONS), random.between(1, weights.stormMs / 2)];
+  const upgrade = { from, atMs, isHeld: from >= UNMARKED_REVISION && atMs % 2 === 0 };
   const audit: AuditOptions = {
     clients: weights.clients,
     isSplit: random.chance(weights.splitPermille),

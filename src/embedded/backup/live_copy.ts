@@ -20,6 +20,8 @@ import type { Target } from './target.ts';
 
 /** The pinned state of an open store. */
 export interface PinnedStoreState extends LogPart {
+  /** See `ManifestState`. */
+  readonly mark: number;
   readonly tablesDirectory: string;
   readonly tables: readonly TableEntry[];
   readonly release: () => void;
@@ -185,9 +187,9 @@ class LiveCopier {
 
   *#writeManifest(): Steps<void> {
     const { disk } = this.#options;
-    const { tables, flushedIndex } = this.#state;
+    const { tables, flushedIndex, mark } = this.#state;
     // `renewManifest` raises `nextFile` above the table numbers.
-    const state = { flushedIndex, nextFile: 1, tables };
+    const state = { flushedIndex, nextFile: 1, tables, mark };
     const directory = `${this.#directory}/tables`;
     const close = ({ manifest }: OpenedFiles): void => manifest.close();
     close(yield* resultOf<OpenedFiles>((done) => renewManifest(disk, directory, state, done), close));

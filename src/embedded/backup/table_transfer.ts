@@ -17,6 +17,8 @@ export interface OfferedTable extends TableEntry {
 
 /** The tables that hold the state at one index. */
 export interface Offer {
+  /** See `ManifestState`. */
+  readonly mark?: number;
   readonly index: Index;
   readonly tables: readonly OfferedTable[];
 }

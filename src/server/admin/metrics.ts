@@ -87,7 +87,7 @@ function versions(out: Families, { internals: { peers } }: Node): void {
   out.gauge(
     'upgrade_complete',
     'Whether all members are known to run the same version',
-    Number(versionFields(peers.memberVersions()).upgrade === 'complete'),
+    Number(versionFields(peers.memberVersions(), peers.upgradeStage).upgrade === 'complete'),
   );
 }
 

@@ -82,15 +82,17 @@ export class BackupSource {
     return this.#readers.size;
   }
 
-  open(client: ClientState, done: Done): void {
+  /** @param args The tool's peer revision, if it knows marks. */
+  open(client: ClientState, args: readonly Uint8Array[], done: Done): void {
     this.close(client);
     const { group } = client;
+    const known = revisionIn(args);
     const end = this.#closingOnError(client, done);
     const isSplit = (): boolean => group.stateMachine.shard !== null;
     const refusal = this.#admit(client) ?? (isSplit() ? SHARDED : null);
     if (refusal !== null) end(refusal);
     // The group may apply its split while it catches up.
-    else this.#pin(client, null, group, (offer) => (isSplit() ? SHARDED : this.#opened(offer)), end);
+    else this.#pin(client, null, group, (offer) => (isSplit() ? SHARDED : this.#opened(offer, known)), end);
   }
 
   /** Opens a backup of shards, and answers where they are. */
@@ -152,8 +154,10 @@ export class BackupSource {
   /**
    * Ends the lock, and then holds the first group. That must come after the shards: they refer to its indices and sessions,
    * and a restored first group that lacked one would hand it out again.
+   * @param args As for `open`.
    */
-  unlock(client: ClientState, done: Done): void {
+  unlock(client: ClientState, args: readonly Uint8Array[], done: Done): void {
+    const known = revisionIn(args);
     const reader = this.#readers.get(client);
     const lock = reader?.lock ?? null;
     if (reader === undefined || lock === null) {
@@ -164,7 +168,7 @@ export class BackupSource {
     const { calls, first, settings } = this.#shards;
     const end = this.#closingOnError(client, done);
     const answer = (offer: Offer): Reply =>
-      this.#opened({ ...offer, settings: portableSettings(settings.current) });
+      this.#opened({ ...offer, settings: portableSettings(settings.current) }, known);
     calls.start(unlockShards(this.#shards, lock), (failure) => {
       if (failure !== null) end(plainAnswer(failure));
       else this.#pin(client, null, first, answer, end);
@@ -262,10 +266,16 @@ export class BackupSource {
         bytes: this.#withTable(group, table.number, ({ size }) => size),
       }),
     );
-    return { index, tables };
+    const { mark } = this.#shards.first.store;
+    return { index, tables, ...(mark > 0 && { mark }) };
   }
 
-  #opened(offer: Extract<TransferAnswer, Offer>): Reply {
+  #opened(offer: Extract<TransferAnswer, Offer>, knownRevision: number): Reply {
+    // An earlier tool would leave the mark out, and an earlier release would then restore data that it cannot read.
+    if ((offer.mark ?? 0) > knownRevision)
+      return errorReply(
+        `the data has peer revision ${offer.mark}: back it up with the cluster's version of envelopedb`,
+      );
     this.#options.logger.log('info', 'backup-opened', { index: offer.index, tables: offer.tables.length });
     return this.#answer(offer);
   }
@@ -299,6 +309,10 @@ export class BackupSource {
       file.close();
     }
   }
+}
+
+function revisionIn([word]: readonly Uint8Array[]): number {
+  return (word && integerIn(word, 0, Number.MAX_SAFE_INTEGER)) ?? 0;
 }
 
 /** Null if the replica is still here, and its tables are intact. */

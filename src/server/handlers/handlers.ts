@@ -14,6 +14,7 @@ import { TRAFFIC_HANDLERS, trafficBigKeys } from '../traffic/traffic_commands.ts
 import { CLIENT_HANDLERS, SYNTAX_ERROR } from './client_commands.ts';
 import { CLUSTER_HANDLERS } from './cluster_commands.ts';
 import { configGet, configSet } from './config_commands.ts';
+import { finishUpgrade } from './finish_upgrade.ts';
 import { FUNCTION_TASKS } from './function_commands.ts';
 import { info } from './info.ts';
 import { auth, hello } from './login_commands.ts';
@@ -73,11 +74,12 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   monitor: (_none, client, { monitors, clients }, done) => done(monitors.add(client, clients.get(client))),
   hello,
   auth,
-  'backup|open': (_none, client, { backups }, done) => backups.open(client, done),
+  'member|finishupgrade': finishUpgrade,
+  'backup|open': (args, client, { backups }, done) => backups.open(client, args, done),
   'backup|shards': (_none, client, { backups }, done) => done(backups.shards(client)),
   'backup|hold': (args, client, { backups }, done) => backups.hold(client, args, done),
   'backup|lock': (args, client, { backups }, done) => backups.lock(client, args, done),
-  'backup|unlock': (_none, client, { backups }, done) => backups.unlock(client, done),
+  'backup|unlock': (args, client, { backups }, done) => backups.unlock(client, args, done),
   'backup|read': (args, client, { backups }, done) => done(backups.read(client, args, 'bytes')),
   'backup|digest': (args, client, { backups }, done) => done(backups.read(client, args, 'digest')),
   'script|load': ([word], _client, { scripts, scriptChecks }, done) => {

@@ -4,6 +4,8 @@
  * A member that has not been heard counts as the **presumed** revision, which the node stores and its peers report. Otherwise
  * a restart, a dead member or a new one would bring back the behaviour of the oldest commands. Only a leader raises it by
  * itself, since another node may not know all members.
+ *
+ * This holds up to `UNMARKED_REVISION`, where the value can also fall. `upgrade.ts` decides on later revisions.
  */
 
 export interface CommonRevisionOptions {

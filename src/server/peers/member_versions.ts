@@ -9,8 +9,10 @@ export interface MemberVersion {
   readonly revision: number | null;
 }
 
+export type UpgradeStage = 'held' | 'incomplete' | 'complete';
+
 /** Every build that announces no version has this one. */
-const UNANNOUNCED = '0.1.0';
+export const UNANNOUNCED = '0.1.0';
 const UNKNOWN = 'unknown';
 /** A version appears in INFO, where spaces and line ends separate fields. */
 const VERSION = /^[\w.+-]{1,64}$/;
@@ -27,7 +29,11 @@ export function memberVersion(id: NodeId, announced: string | null, revision: nu
   return { id, version: isSilent ? UNANNOUNCED : announced, revision };
 }
 
-export function versionFields(members: readonly MemberVersion[]): Record<string, string> {
+/** @param stage The verdict if all members run one version. */
+export function versionFields(
+  members: readonly MemberVersion[],
+  stage: UpgradeStage = 'complete',
+): Record<string, string> {
   const columns = (['version', 'revision'] as const).map((name) =>
     members.map((one) => one[name] ?? UNKNOWN),
   );
@@ -39,6 +45,6 @@ export function versionFields(members: readonly MemberVersion[]): Record<string,
   return {
     versions,
     peer_revisions: revisions,
-    upgrade: differ ? 'incomplete' : areKnown ? 'complete' : UNKNOWN,
+    upgrade: differ ? 'incomplete' : areKnown ? stage : UNKNOWN,
   };
 }

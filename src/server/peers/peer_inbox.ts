@@ -35,6 +35,7 @@ export function deliverFrame(
 ): void {
   switch (frame.kind) {
     case 'raft': {
+      if (!shards.peers.upgrade.mayReplicate) return;
       const [hosted, message] = [groups.get(frame.group), decodeMessage(frame.message)];
       // Messages for a group that this node does not host yet are dropped. Raft will repeat them.
       if (hosted === undefined) shards.onStrayMessage(frame.group, from, message);
@@ -51,7 +52,8 @@ export function deliverFrame(
       watches.onMessage(from, frame.message);
       pieces.onMessage(from, frame.message);
       const message = decodeSnapshotMessage(frame.message);
-      if (message !== null) groups.get(frame.group)?.replica.stepSnapshot(from, message);
+      if (message !== null && shards.peers.upgrade.mayReplicate)
+        groups.get(frame.group)?.replica.stepSnapshot(from, message);
       return;
     }
     case 'pubsub':

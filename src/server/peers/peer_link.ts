@@ -62,8 +62,10 @@ export interface PeerLinkOptions {
    * @param lastRead The last requests that the peer read, if it reported them while shutting down. Otherwise null.
    */
   readonly onDown: (lastRead: LastRead | null) => void;
-  /** `lastRevision` has changed. */
+  /** `revision` or `lastRevision` has changed. */
   readonly onRevision?: () => void;
+  /** Returns why a peer of this revision is refused, or null. */
+  readonly revisionRefusal?: (revision: number) => string | null;
 }
 
 const PING_MS = 1000;
@@ -255,12 +257,13 @@ export class PeerLink {
         return;
       }
       this.#onHeard();
+      if (frame.kind === 'pong' && !this.#accepts(frame.revision)) return;
       if (frame.kind === 'turned-away') this.#failure = frame.why;
       else this.#onAnswered();
       if (frame.kind === 'refused') this.#options.onRefused(frame.why);
       else if (frame.kind === 'pong') {
+        if (this.revision === frame.revision && this.lastRevision === frame.revision) continue;
         if (this.#frames !== null) this.#frames.peerRevision = frame.revision;
-        if (this.lastRevision === frame.revision) continue;
         this.lastRevision = frame.revision;
         this.#options.onRevision?.();
       } else if ((isResponse(frame) || frame.kind === 'tally') && !this.#options.onAnswer(frame)) {
@@ -272,6 +275,16 @@ export class PeerLink {
         return;
       }
     }
+  }
+
+  /** Drops the connection if the peer is too old. */
+  #accepts(revision: number): boolean {
+    const why = this.#options.revisionRefusal?.(revision) ?? null;
+    if (why === null) return true;
+    this.lastRevision = revision;
+    this.#failure = why;
+    this.#drop(null);
+    return false;
   }
 
   /** The peer is alive. A few bytes do not show that: after a corrupt length, all pongs look like part of one frame. */

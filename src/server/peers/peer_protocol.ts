@@ -24,8 +24,7 @@ import type { LastRead } from './last_read.ts';
 /** NUL, "EDB", then the version of the peer protocol. */
 export const PREAMBLE: Uint8Array = new Uint8Array([0x00, 0x45, 0x44, 0x42, 0x03]);
 
-/** The peer revision of this node: the highest of `PeerRevision`. */
-export const PEER_REVISION = 17;
+export { PEER_REVISION } from '../../base/peer_revision.ts';
 
 export const FrameKind = {
   Hello: 0,

@@ -3,7 +3,7 @@
 import { isSameAddress, isSameStored, parseAddress, storedAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { PeerRevision, UNMARKED_REVISION } from '../../base/peer_revision.ts';
 import { rarely } from '../../base/rare.ts';
 import type { Address } from '../../io/network.ts';
 import { decodeList, decodeNumber } from '../../kv/requests/field_codecs.ts';
@@ -13,8 +13,7 @@ import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type Member, memberOf } from '../../raft/configuration.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import type { NodeId } from '../../raft/message.ts';
-import type { HardStateFile } from '../../replica/hard_state_file.ts';
-import type { HostedGroup } from '../hosted_group.ts';
+import type { GroupParts, HostedGroup } from '../hosted_group.ts';
 import { FIRST_GROUP, type NodeOptions, secretsOf } from '../node_options.ts';
 import type { OutdatedMember, Response } from '../routing/batch_frames.ts';
 import type { Router } from '../routing/router.ts';
@@ -23,7 +22,14 @@ import { CommonRevision } from './common_revision.ts';
 import { clusterChecksum, describeClusterMismatch } from './founders.ts';
 import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
-import { decodeVersion, type MemberVersion, memberVersion } from './member_versions.ts';
+import { markFiles } from './mark_files.ts';
+import {
+  decodeVersion,
+  type MemberVersion,
+  memberVersion,
+  UNANNOUNCED,
+  type UpgradeStage,
+} from './member_versions.ts';
 import { NodeMessage } from './node_messages.ts';
 import type { Refusal } from './peer_acceptor.ts';
 import { PeerLinks } from './peer_links.ts';
@@ -36,6 +42,7 @@ import {
   type Tally,
 } from './peer_protocol.ts';
 import { PeerWatch } from './peer_watch.ts';
+import { Upgrade } from './upgrade.ts';
 
 export class Peers {
   /** The number that all nodes of this cluster share. */
@@ -43,6 +50,7 @@ export class Peers {
   /** The revision that this node announces. */
   readonly revision: number;
   readonly watch: PeerWatch;
+  readonly upgrade: Upgrade;
   /** Called when the link to a peer is new, so that earlier frames may have been lost. */
   onLinkUp: (peer: NodeId) => void = () => {};
   /** Called when the peer has admitted that link. */
@@ -66,13 +74,13 @@ export class Peers {
 
   /**
    * @param groups The hosted groups. The owner fills this map and `routers` before it calls any method.
-   * @param hardState That of the first group.
+   * @param first The files of the first group.
    */
   constructor(
     options: NodeOptions,
     groups: ReadonlyMap<GroupId, HostedGroup>,
     routers: ReadonlyMap<GroupId, Router>,
-    hardState: HardStateFile,
+    first: GroupParts,
     onFailure: (error: Error) => void,
   ) {
     const { id, members, listen, address = members[id - 1] ?? listen, cluster } = options;
@@ -83,17 +91,37 @@ export class Peers {
     this.#onFailure = onFailure;
     this.#identities = new IdentityRegistry(options.disk, options.directory, options.clock, onFailure);
     this.revision = options.peerRevision ?? PEER_REVISION;
-    this.#common = new CommonRevision(
+    const { hardState } = first;
+    const onSaved = (error: Error | null): void => void (error && onFailure(error));
+    const isLeader = (): boolean => this.#firstGroup.replica.isLeader;
+    this.upgrade = new Upgrade(
       {
         own: this.revision,
-        announced: () => {
-          const ids = [...this.#known().map((member) => member.id), ...this.#links.keys()];
-          return ids.map((peer) => this.lastPeerRevisionOf(peer));
-        },
-        isLeader: () => this.#firstGroup.replica.isLeader,
+        founders: members.length,
+        peers: () =>
+          this.#others().map((peer) => ({
+            id: peer,
+            revision: this.isUp(peer) ? this.peerRevisionOf(peer) : 0,
+          })),
+        isLeader: () => this.#hasStarted && isLeader(),
+        saveMark: (revision, done) =>
+          markFiles(first, revision, (error) => (error ? onFailure(error) : done())),
+        saveHold: (revision) => hardState.saveHold(revision, onSaved),
+        onLateFounder: () => hardState.saveCommonRevision(this.#common.presumed, onSaved),
+        onChange: () => this.#broadcastRevisions(),
+        logger: options.logger,
+      },
+      { common: hardState.commonRevision, mark: hardState.mark, hold: hardState.hold },
+    );
+    this.#common = new CommonRevision(
+      {
+        own: Math.min(this.revision, UNMARKED_REVISION),
+        announced: () => this.#others().map((peer) => this.lastPeerRevisionOf(peer)),
+        isLeader,
         onPresumed: (revision) => {
-          hardState.saveCommonRevision(revision, (error) => error && onFailure(error));
-          for (const peer of this.#links.keys()) this.#sendRevisions(peer);
+          if (this.upgrade.decided > 0) return;
+          hardState.saveCommonRevision(revision, onSaved);
+          this.#broadcastRevisions();
         },
       },
       Math.max(hardState.commonRevision, options.presumedRevision ?? 0),
@@ -110,6 +138,12 @@ export class Peers {
 
   /** Starts dialling. Members that are added later are dialled at once. */
   start(): void {
+    const { holdRevision = 0, logger } = this.#options;
+    // A crash may have left the mark only in the manifest.
+    this.upgrade.decide(this.#firstGroup.store.mark);
+    this.upgrade.holdAt(holdRevision);
+    if (holdRevision > 0 && holdRevision < this.upgrade.decided)
+      logger.log('warn', 'hold-ignored', { revision: holdRevision, common: this.upgrade.decided });
     this.#hasStarted = true;
     this.#options.clock.later(() => this.#identities.renew());
     this.#reviewMembership();
@@ -118,7 +152,12 @@ export class Peers {
 
   /** Returns false if the frame was certainly not sent. True does not guarantee delivery. */
   send(to: NodeId, frame: PeerFrame): boolean {
-    return this.#links.get(to)?.send(frame) ?? false;
+    const link = this.#links.get(to);
+    if (link === undefined) return false;
+    // Until its first pong, an unmarked peer could be an earlier release, which would store entries that it cannot read.
+    if (link.main.revision < this.upgrade.mark && frame.kind === 'raft' && !this.upgrade.isMarked(to))
+      return false;
+    return link.send(frame);
   }
 
   linked(): Iterable<NodeId> {
@@ -148,13 +187,23 @@ export class Peers {
     return this.watch.inboundAtMs(peer);
   }
 
-  /** See `CommonRevision`. */
+  /** See `CommonRevision` and `Upgrade`. */
   commonRevision(): number {
-    return this.#common.value;
+    return this.upgrade.common || this.#common.value;
+  }
+
+  get upgradeStage(): UpgradeStage {
+    if (this.commonRevision() === this.revision) return 'complete';
+    return this.commonRevision() === this.upgrade.hold ? 'held' : 'incomplete';
   }
 
   onLeaderChange(): void {
+    this.#reviewRevisions();
+  }
+
+  #reviewRevisions(): void {
     this.#common.review();
+    this.upgrade.review();
   }
 
   /** What this node has last heard of each member, itself included. */
@@ -168,7 +217,7 @@ export class Peers {
   }
 
   /** Takes a peer's version and the revisions that it knows, and ignores messages of other types. @throws EnvelopeError `FORMAT` */
-  onMessage(from: NodeId, [type, rows, common = 0, version]: readonly unknown[]): void {
+  onMessage(from: NodeId, [type, rows, common = 0, version, mark, hold]: readonly unknown[]): void {
     if (type !== NodeMessage.Revisions) return;
     this.#versions.set(from, decodeVersion(version));
     for (const [id, revision] of decodeList(rows).map(decodeList)) {
@@ -178,14 +227,30 @@ export class Peers {
         link.main.lastRevision ??= decodeNumber(revision);
     }
     this.#common.review(decodeNumber(common));
+    if (mark !== undefined)
+      this.upgrade.onReport(from, {
+        common: decodeNumber(common),
+        mark: decodeNumber(mark),
+        hold: decodeNumber(hold),
+      });
+  }
+
+  #broadcastRevisions(): void {
+    for (const peer of this.#links.keys()) this.#sendRevisions(peer);
   }
 
   #sendRevisions(to: NodeId): void {
     const rows = [...this.#links].flatMap(([id, { main }]) =>
       id === to || main.lastRevision === null ? [] : [[id, main.lastRevision]],
     );
-    const { version } = this.#options;
-    const message = [NodeMessage.Revisions, rows, this.#common.presumed, ...(version ? [version] : [])];
+    const { common, mark, hold } = this.upgrade;
+    const message = [
+      NodeMessage.Revisions,
+      rows,
+      common || this.#common.presumed,
+      this.#options.version || UNANNOUNCED,
+    ];
+    if (this.revision > UNMARKED_REVISION) message.push(mark, hold);
     this.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
   }
 
@@ -197,11 +262,12 @@ export class Peers {
     );
   }
 
-  /** The member with the oldest protocol revision, or null if all have the latest. */
+  /** The member that keeps the common revision down, or null if that is the latest. */
   earliestMember(): OutdatedMember | null {
+    const { common } = this.upgrade;
+    if (common === PEER_REVISION) return null;
     // An unheard member is not blamed while nothing is presumed: the directory may be from a release that did not store it.
-    const { presumed, value } = this.#common;
-    if (value === PEER_REVISION) return null;
+    const { presumed } = this.#common;
     const links = [...this.#links].map(([id, { main }]) => ({ id, revision: main.lastRevision }));
     const heard = links.flatMap(({ id, revision }) => (revision === null ? [] : { id, revision }));
     const unheard = links.flatMap(({ id, revision }) =>
@@ -211,7 +277,9 @@ export class Peers {
     const earliest = [...heard, self, ...unheard].reduce((one, other) =>
       other.revision < one.revision ? other : one,
     );
-    return earliest.revision < PEER_REVISION ? earliest : null;
+    const allowed = common || UNMARKED_REVISION;
+    if (earliest.revision > allowed) return { id: null, revision: allowed };
+    return { id: earliest.id, revision: Math.max(earliest.revision, common) };
   }
 
   /**
@@ -239,7 +307,7 @@ export class Peers {
       this.watch.remove(peer);
       link.close('at-once');
     }
-    this.#common.review();
+    this.#reviewRevisions();
   }
 
   close(how: 'in-order' | 'at-once'): void {
@@ -252,6 +320,8 @@ export class Peers {
   onGreeted(peer: NodeId): void {
     this.watch.onInboundOpened(peer);
     if (this.#hasStarted) this.#links.get(peer)?.main.hurry();
+    // See `Upgrade.onLinkDown`.
+    if (this.upgrade.common < this.revision) this.#sendRevisions(peer);
   }
 
   onInboundClosed(peer: NodeId): void {
@@ -275,6 +345,8 @@ export class Peers {
       return temporaryRefusal(
         `node ${from} runs a version without shards, and this cluster has some: upgrade it`,
       );
+    const tooOld = this.#revisionRefusal(from, revision);
+    if (tooOld !== null) return temporaryRefusal(tooOld);
     const member = this.#known().find((one) => one.id === from);
     // The configuration records the identity of members that joined later. For founding members, ask the registry.
     const known =
@@ -298,7 +370,14 @@ export class Peers {
       const advice = 'stop it; it can join anew with an empty directory (--join, --clear)';
       return temporaryRefusal(`node ${from} was removed from the group: ${advice}`);
     }
+    this.upgrade.onPeerRevision(revision);
     return null;
+  }
+
+  #revisionRefusal(peer: NodeId, revision: number): string | null {
+    const { decided } = this.upgrade;
+    if (revision >= decided) return null;
+    return `node ${peer} has peer revision ${revision}, and this cluster has finished its upgrade to ${decided}: upgrade that node`;
   }
 
   #reviewMembership(): void {
@@ -306,7 +385,12 @@ export class Peers {
     const isMember = memberOf(configuration, this.#options.id) !== undefined;
     const hasConfiguration = configuration.members.length > 0;
     this.watch.onMembership(isMember ? 'member' : hasConfiguration ? 'no-member' : 'unknown');
-    this.#common.review();
+    this.#reviewRevisions();
+  }
+
+  /** The other members, and the nodes that may be joining. */
+  #others(): NodeId[] {
+    return [...new Set([...this.#known().map(({ id }) => id), ...this.#links.keys()])];
   }
 
   /** The other members of the committed configuration and of all later ones. */
@@ -415,7 +499,8 @@ export class Peers {
       logger,
       onRefused: (why) =>
         this.#onFailure(new EnvelopeError('REFUSED', `the group refuses this node: ${why}`)),
-      onRevision: () => this.#common.review(),
+      onRevision: () => this.#reviewRevisions(),
+      revisionRefusal: (revision) => this.#revisionRefusal(peer, revision),
       onHeard: () => this.watch.onHeard(peer),
       onAnswered: () => {
         this.watch.onAnswered(peer);
@@ -435,6 +520,7 @@ export class Peers {
         }
         for (const [group, router] of this.#routers)
           router.onPeerDown(peer, lastRead === null ? null : lastReadOf(lastRead, group));
+        this.upgrade.onLinkDown(peer);
         this.onLinkDown(peer);
       },
     });

@@ -22,7 +22,8 @@ import type { GroupId, Term } from '../../log/entry.ts';
 import type { IdRange, PeerFrame } from '../peers/peer_protocol.ts';
 
 export interface OutdatedMember {
-  readonly id: number;
+  /** Null if all members are upgraded, but the upgrade is not finished. */
+  readonly id: number | null;
   readonly revision: number;
 }
 
@@ -31,12 +32,14 @@ export function upgradeRefusal(request: Request, member: OutdatedMember | null):
   if (member === null || peerRevisionNeeded(request) <= member.revision) return null;
   return errorResult(
     'invalid',
-    `node ${member.id} runs an earlier version that lacks this command: upgrade all nodes first`,
+    member.id === null
+      ? `the cluster still uses peer revision ${member.revision}, which lacks this command: finish the upgrade first`
+      : `node ${member.id} runs an earlier version that lacks this command: upgrade all nodes first`,
   );
 }
 
 export function isUpgradeRefusal(message: string): boolean {
-  return message.endsWith('upgrade all nodes first');
+  return message.endsWith('upgrade all nodes first') || message.endsWith('finish the upgrade first');
 }
 
 /** After this many bytes of values, the remaining results go into another response frame. */

@@ -6,7 +6,14 @@ import { FRAME_HEADER_BYTES } from '../../codec/frame.ts';
 import { VarintReader } from '../../codec/varint.ts';
 import { decodeList } from '../../embedded/backup/file_list.ts';
 import { readUint32 } from '../../lsm/bytes.ts';
-import { decodeEdit, ManifestRecord, readManifest, recordAt, type TableEntry } from '../../lsm/manifest.ts';
+import {
+  decodeEdit,
+  isEdit,
+  ManifestRecord,
+  readManifest,
+  recordAt,
+  type TableEntry,
+} from '../../lsm/manifest.ts';
 import { readCurrent } from '../../lsm/store_files.ts';
 import { readVotes } from '../../replica/hard_state_file.ts';
 import { RecordUnpacker } from '../../replica/transfer/codec.ts';
@@ -33,24 +40,24 @@ export function* inspectManifest(path: string, bytes: Uint8Array, number: number
       continue;
     }
     if (found.kind === ManifestRecord.Seal) yield record('seal', at, {});
-    else if (found.kind === ManifestRecord.Edit) yield inspectEdit(found.payload, path, at);
+    else if (isEdit(found.kind)) yield inspectEdit(found.kind, found.payload, path, at);
     else yield damageAt(at, `a record of unknown kind ${found.kind}`);
     at = found.end;
   }
   try {
-    const { flushedIndex, nextFile, tables } = readManifest(bytes, path, number);
-    yield part('state', bytes.length, { flushedIndex, nextFile, tables: tables.map(tableFields) });
+    const { tables, ...numbers } = readManifest(bytes, path, number);
+    yield part('state', bytes.length, { ...numbers, tables: tables.map(tableFields) });
   } catch (error) {
     if (!(error instanceof EnvelopeError)) throw error;
     yield error instanceof CorruptionError ? damaged(error) : damageAt(0, error.message);
   }
 }
 
-function inspectEdit(payload: Uint8Array, path: string, at: number): Item {
+function inspectEdit(kind: number, payload: Uint8Array, path: string, at: number): Item {
   try {
-    const { flushedIndex, nextFile, added, removed } = decodeEdit(payload, path, at);
+    const { added, removed, ...numbers } = decodeEdit(payload, path, at, kind);
     const changes = { added: added.map(tableFields), removed: removed.map((table) => ({ table })) };
-    return record('edit', at, { flushedIndex, nextFile, ...changes });
+    return record('edit', at, { ...numbers, ...changes });
   } catch (error) {
     if (!(error instanceof CorruptionError)) throw error;
     return damaged(error);
@@ -73,8 +80,9 @@ export function* inspectVotes(path: string, bytes: Uint8Array): Generator<Item> 
       yield damageAt(offset, 'a record of term and vote is not intact');
       continue;
     }
-    const { group, node, generation, term, vote } = found;
-    yield record('vote', offset, { group, node, generation, term, vote: vote ?? 'none' });
+    const { group, node, generation, term, vote, mark, hold } = found;
+    const upgrade = { ...(mark > 0 && { mark }), ...(hold > 0 && { hold }) };
+    yield record('vote', offset, { group, node, generation, term, vote: vote ?? 'none', ...upgrade });
   }
 }
 

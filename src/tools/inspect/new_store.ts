@@ -2,7 +2,7 @@
 import { shardsWithDirectory } from '../../embedded/backup/paths.ts';
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
 import type { Disk } from '../../io/disk.ts';
-import { type OpenedFiles, renewManifest } from '../../lsm/store_files.ts';
+import { type OpenedFiles, readState, renewManifest } from '../../lsm/store_files.ts';
 import type { Member } from '../../raft/configuration.ts';
 import { HardStateFile } from '../../replica/hard_state_file.ts';
 
@@ -23,7 +23,7 @@ export function* writeManifest(
   );
 }
 
-/** For the first group, call it after the shards' directories are made. */
+/** For the first group, call it after its manifest and the shards' directories are made. */
 export function* writeVotes(
   disk: Disk,
   directory: string,
@@ -38,6 +38,8 @@ export function* writeVotes(
   try {
     yield (done) => file.save({ term: TERM, vote }, done);
     if (shardsWithDirectory(disk, directory).length > 0) yield (done) => file.markSharded(done);
+    const { mark } = group === GROUP ? readState(disk, `${directory}/tables`) : {};
+    if (mark !== undefined) yield (done) => file.saveMark(mark, done);
   } finally {
     file.close();
   }

@@ -5,6 +5,7 @@
  */
 
 import { CorruptionError, DiskError, EnvelopeError } from '../../base/errors.ts';
+import { assertKnownMark, PEER_REVISION } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { shardDirectory } from '../../embedded/backup/paths.ts';
 import type { Steps } from '../../embedded/backup/steps.ts';
@@ -37,6 +38,7 @@ import {
   surveyTable,
 } from './salvage_tables.ts';
 import { ResolvingCursor, SalvagedValues } from './salvage_values.ts';
+import { storedVotes } from './stored_votes.ts';
 import { tablesIn } from './verify.ts';
 import '../../kinds/index.ts';
 
@@ -105,6 +107,8 @@ class GroupSalvage {
   #lastTable = 0;
   #recordsKept = 0;
   #hasShardRecord = false;
+  /** See `ManifestState`. Null unless the manifest is readable. */
+  #mark: number | null = null;
 
   constructor(
     disk: Disk,
@@ -163,7 +167,8 @@ class GroupSalvage {
       return { tables: [], flushedIndex: 0 };
     }
     try {
-      const { flushedIndex, tables } = readState(this.#disk, directory);
+      const { flushedIndex, tables, mark = 0 } = readState(this.#disk, directory);
+      this.#mark = mark;
       const listed = new Set(tables.map(({ number }) => number));
       const missing = tables.filter(({ number }) => !there.includes(number));
       const unlisted = there.filter((number) => !listed.has(number));
@@ -320,7 +325,24 @@ class GroupSalvage {
   }
 
   *#writeManifest(tables: readonly TableEntry[], flushedIndex: Index): Steps<void> {
-    yield* writeManifest(this.#disk, this.#partial, { flushedIndex, nextFile: 1, tables });
+    yield* writeManifest(this.#disk, this.#partial, {
+      flushedIndex,
+      nextFile: 1,
+      tables,
+      mark: this.#markToKeep(),
+    });
+  }
+
+  /** If neither the manifest nor a vote file can be read, the data may be as new as this release. */
+  #markToKeep(): number {
+    let mark = this.#mark;
+    try {
+      for (const vote of storedVotes(this.#disk, this.#directory)) mark = Math.max(mark ?? 0, vote.mark);
+    } catch (error) {
+      asCorruption(error);
+    }
+    assertKnownMark(this.#directory, mark ?? 0);
+    return mark ?? PEER_REVISION;
   }
 
   /** Returns the index after which the log continues. A gap between the tables and the log is reported as a loss. */

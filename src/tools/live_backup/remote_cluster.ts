@@ -6,8 +6,10 @@
  * 2. HOLD on those nodes flushes them, so that little is left to flush under the lock.
  * 3. LOCK makes all requests wait, HOLD flushes again and holds the tables, and UNLOCK proves that the lock lasted.
  */
+
 import { formatAddress, parseAddress } from '../../base/address.ts';
 import { EnvelopeError } from '../../base/errors.ts';
+import { PEER_REVISION } from '../../base/peer_revision.ts';
 import type { ShardsFile } from '../../embedded/backup/shards_file.ts';
 import type { Steps } from '../../embedded/backup/steps.ts';
 import {
@@ -59,7 +61,10 @@ export class RemoteCluster {
   *open(): Steps<Moment> {
     const node = this.#coordinator;
     try {
-      return { groups: [{ ...(yield* node.ask<Offer>('OPEN')), shard: null, node }], sharding: null };
+      return {
+        groups: [{ ...(yield* this.#askForOffer<Offer>('OPEN')), shard: null, node }],
+        sharding: null,
+      };
     } catch (error) {
       if (!(error instanceof EnvelopeError) || !error.message.includes(HAS_SHARDS)) throw error;
     }
@@ -71,7 +76,7 @@ export class RemoteCluster {
     if (locked.join() !== places.map(({ shard }) => shard).join()) throw again('a shard has just split');
     this.#locks++;
     const shards = yield* this.#holdShards();
-    const { settings, ...first } = yield* node.ask<UnlockedOffer>('UNLOCK');
+    const { settings, ...first } = yield* this.#askForOffer<UnlockedOffer>('UNLOCK');
     const stranger = shards.find(({ locks }) => !locks.includes(txn));
     if (stranger !== undefined) {
       const where = formatAddress(stranger.node.address);
@@ -94,6 +99,17 @@ export class RemoteCluster {
 
   close(): void {
     for (const node of [this.#coordinator, ...this.#others.values()]) node.close();
+  }
+
+  /** Tells the node which data this tool can keep. A node that knows no marks refuses that argument. */
+  *#askForOffer<Value extends Offer>(subcommand: 'OPEN' | 'UNLOCK'): Steps<Value> {
+    try {
+      return yield* this.#coordinator.ask<Value>(subcommand, PEER_REVISION);
+    } catch (error) {
+      if (!(error instanceof EnvelopeError) || !error.message.includes('wrong number of arguments'))
+        throw error;
+      return yield* this.#coordinator.ask<Value>(subcommand);
+    }
   }
 
   #choose(places: readonly ShardPlace[]): void {

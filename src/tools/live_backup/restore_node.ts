@@ -150,7 +150,7 @@ function* addTable(
   recordsAt: (index: Index) => Records,
 ): Steps<GroupTables> {
   const directory = `${shardDirectory(store, shard)}/tables`;
-  const { flushedIndex, nextFile: number, tables } = readState(disk, directory);
+  const { flushedIndex, nextFile: number, tables, mark = 0 } = readState(disk, directory);
   const index = flushedIndex + 1;
   const path = tablePath(directory, number);
   yield* writeFile(disk, path, (file) => {
@@ -167,7 +167,7 @@ function* addTable(
   const table = openTable(disk, path, number);
   const { low, end } = table;
   table.close();
-  return { shard, index, tables: [...tables, { number, level: 0, run: number, low, end }] };
+  return { shard, index, mark, tables: [...tables, { number, level: 0, run: number, low, end }] };
 }
 
 function notClusterBackupError(): Error {

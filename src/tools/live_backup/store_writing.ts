@@ -13,6 +13,8 @@ import type { TableEntry } from '../../lsm/manifest.ts';
 import { GROUP, TERM, writeManifest } from '../inspect/new_store.ts';
 
 export interface GroupTables {
+  /** See `ManifestState`. */
+  readonly mark?: number;
   /** Null for the first group. */
   readonly shard: number | null;
   /** The last log index that the tables cover. */
@@ -26,9 +28,15 @@ export function* writeStore(
   directory: string,
   groups: readonly GroupTables[],
 ): Steps<void> {
+  const mark = Math.max(...groups.map((group) => group.mark ?? 0));
   for (const { shard, index, tables } of groups) {
     const nextFile = Math.max(0, ...tables.map(({ run }) => run)) + 1;
-    yield* writeManifest(disk, shardDirectory(directory, shard), { flushedIndex: index, nextFile, tables });
+    yield* writeManifest(disk, shardDirectory(directory, shard), {
+      flushedIndex: index,
+      nextFile,
+      tables,
+      mark,
+    });
   }
   const log = `${directory}/log`;
   for (const name of disk.list(log)) if (!isSystemEntry(name)) disk.remove(`${log}/${name}`);

@@ -16,7 +16,7 @@ export async function overviewOf(node: Node, questions: NodeQuestions, caller: C
   const { door, peers, shards } = node.internals;
   const { id: self, leader, configuration } = node.replica.raft;
   const versions = peers.memberVersions();
-  const { upgrade } = versionFields(versions);
+  const { upgrade } = versionFields(versions, peers.upgradeStage);
   const nodes = answers.map((answer): NodeView => {
     const { id } = answer;
     const known = versions.find((one) => one.id === id);

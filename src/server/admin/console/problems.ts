@@ -39,6 +39,8 @@ function* clusterProblems({ self, leader, upgrade, nodes }: Cluster): Generator<
   if (leaderless !== null) yield bad(`${leaderless} no leader. Start the voters that are down.`, SHARDS);
   if (degraded !== null)
     yield warn(`${degraded} too few live replicas. Start or replace their nodes.`, SHARDS);
+  if (upgrade === 'held')
+    yield warn('An upgrade is held. Finish it with envelopedb member finish-upgrade, or go back.', UPGRADE);
   if (upgrade === 'incomplete')
     yield warn('An upgrade is not complete: the nodes run different versions. Upgrade the rest.', UPGRADE);
 }
