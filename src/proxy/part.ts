@@ -34,6 +34,8 @@ export interface PartOwner {
   readonly state: Fields<'relay'>;
   /** The length that a reply to a read is expected to have. */
   readBytes: number;
+  /** These units have got their replies, which are not sent yet. */
+  onRelayed(units: readonly Unit[], answer: Relayed): void;
   /** A unit that went alone has got its reply. */
   onAnswered(unit: Unit, answer: Relayed): void;
   /** Some units have their replies, and others not yet. Call `send` when there is room for more. */
@@ -156,6 +158,7 @@ export class Part {
       this.#singles = units.length;
     } else if (!isWaiting) {
       const answered = this.#take(units, replies);
+      owner.onRelayed(answered === units.length ? units : units.slice(0, answered), outcome.value);
       if (answered === 1 && !units[0].isPlain) owner.onAnswered(units[0], outcome.value);
       this.#units = this.#units.slice(answered);
       this.#singles = Math.max(0, this.#singles - answered);

@@ -183,6 +183,10 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     this.#proxy.memory.update(this);
   }
 
+  onRelayed(units: readonly Unit[], answer: Relayed): void {
+    this.#conversation.onRelayed(units, answer);
+  }
+
   onAnswered(unit: Unit, answer: Relayed): void {
     if (answer.status === RelayStatus.TIMED_OUT && this.#unblocked?.type === 'error')
       unit.reply = this.#encode(plainAnswer(this.#unblocked));

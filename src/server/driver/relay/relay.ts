@@ -15,6 +15,7 @@ import type { Result } from '../../../kv/requests/result.ts';
 import type { InLane } from '../../../kv/shard/lane_writes.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
 import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
+import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
 import type { ClientParser } from '../../../protocol/client_parser.ts';
 import { RESP_CODEC } from '../../../protocol/codecs.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
@@ -110,6 +111,7 @@ export class Relay implements MessageSink {
       client.connectedAtMs,
     );
     this.#client.isRelaying = true;
+    if (relay.tracks) this.#client.scriptKeys = new KeyCollector();
     this.#conversation = new Conversation(this.#client, door, this);
     wait.onProgress(this.#startedAtMs);
   }
@@ -414,6 +416,7 @@ export class Relay implements MessageSink {
       replies: this.#batch.slots.length === 0 ? [] : responder.answer(this.#batch, results, 'unsafe', ms),
     };
     if (parser.bucket !== (this.#relay.bucket || DEFAULT_BUCKET)) answer.bucket = parser.bucket;
+    if (this.#client.scriptKeys?.hasScripts) answer.touched = this.#client.scriptKeys.take();
     if (isWatch) answer.watched = conversation.watched.map(watchedOf);
     if (isTimedOut) answer.status = RelayStatus.TIMED_OUT;
     conversation.onClosed();
