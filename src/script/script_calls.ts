@@ -58,7 +58,7 @@ export class ScriptCalls {
     this.#mode = mode;
     this.#rights = rules === undefined ? null : new Rights(applyRules('', rules));
     this.#takesMessages = script.takesMessages === true;
-    const { keyBytes, valueBytes, lineBytes, commonRevision = () => 0 } = setting.limits;
+    const { keyBytes, valueBytes, lineBytes, answers, commonRevision = () => 0 } = setting.limits;
     this.#context = {
       commands: setting.commands,
       bucket,
@@ -67,6 +67,7 @@ export class ScriptCalls {
       valueBytes,
       lineBytes,
       commonRevision,
+      answers,
     };
   }
 
