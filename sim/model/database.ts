@@ -8,7 +8,10 @@ export interface Contents {
 }
 
 export type Type = keyof Contents;
-export type Value = { [Some in Type]: { readonly type: Some; readonly content: Contents[Some] } }[Type];
+export type Value = { [Some in Type]: { readonly type: Some; readonly content: Contents[Some] } }[Type] & {
+  /** A string that a `JSON.*` command has written. */
+  readonly isDocument?: true;
+};
 
 /** Never changed: a write makes a new one. */
 export type Stored = Value & {
@@ -150,10 +153,18 @@ export class Database {
   }
 
   /** Gives the key a new revision, so WATCH sees a change. An expiry in the past deletes the key. */
-  put(key: string, { type, content }: Value, expiry: number | null | 'keep' = 'keep'): void {
+  put(key: string, { type, content, isDocument }: Value, expiry: number | null | 'keep' = 'keep'): void {
     const expiresAtMs = expiry === 'keep' ? (this.find(key)?.expiresAtMs ?? null) : expiry;
     const revision = this.draft.moment.revision(key);
-    const stored = { type, content, database: this.number, key, expiresAtMs, revision } as Stored;
+    const stored = {
+      type,
+      content,
+      ...(isDocument && { isDocument }),
+      database: this.number,
+      key,
+      expiresAtMs,
+      revision,
+    } as Stored;
     if (isLive(stored, this.nowMs(key))) this.draft.changes.set(nameOf(this.number, key), stored);
     else this.delete(key);
   }

@@ -89,7 +89,7 @@ describe('the RDB reader', () => {
         bytesOf(ValueType.module, string('doc'), moduleId('ReJSON-RL', 3), 5, string('{"a":1}'), 0),
       ),
     );
-    expect(linesOf(parts)).toEqual(['DEL filter', 'DEL doc', 'SET doc {"a":1}']);
+    expect(linesOf(parts)).toEqual(['DEL filter', 'DEL doc', 'JSON.SET doc $ {"a":1}']);
     expect(omissionsOf(parts)).toEqual(['filter: its type MBbloom-- (version 4) is not supported']);
   });
 

@@ -1,6 +1,6 @@
 /**
  * The `JSON.*` commands, on parsed values. Its documents have one spelling each: integers, plain strings and no white space. Its paths
- * have names, indexes, wildcards and one filter. test/kinds/json has the rest of JSONPath.
+ * have names, indexes, wildcards and three filters. test/kinds/json has the rest of JSONPath.
  */
 import { type Command, type Draws, type Family, read, write } from '../command.ts';
 import type { Database } from '../database.ts';
@@ -18,8 +18,13 @@ interface Place {
 }
 
 const NAMES = ['a', 'b', 'c'];
-const FILTER = '[?(@>0)]';
-const STEP = /\.\w|\.\*|\[-?\d+\]|\[\?\(@>0\)\]/g;
+const isPositive = (value: Json): boolean => typeof value === 'number' && value > 0;
+const FILTERS: Readonly<Record<string, (value: Json) => boolean>> = {
+  '[?(@>0)]': isPositive,
+  '[?(@.*>0)]': (value) => itemsIn(value).some(isPositive),
+  '[?(@.*!=1)]': (value) => !itemsIn(value).includes(1),
+};
+const STEP = /\.\w|\.\*|\[[^\]]+\]/g;
 const CHARACTERS_MAX = 2000;
 const NO_KEY = new Refusal("key that doesn't exist");
 const NO_PATH = new Refusal('does not exist');
@@ -37,6 +42,7 @@ export const JSON_PATHS: Family = {
     path: drawPath,
     legacyPath: (draws) => drawPath(draws, 0).slice(1) || '.',
     integer: ({ random }) => `${random.between(-3, 3)}`,
+    bit: ({ random }) => random.pick(['0', '1']),
     sign: ({ random }) => random.pick(['1', '-1']),
   },
   commands: [
@@ -44,7 +50,7 @@ export const JSON_PATHS: Family = {
     write('JSON.SET key path:root json:document', set),
     write('JSON.MSET (key path:root json:document)...', (args, db) => {
       for (const [at, key] of args.all('key').entries())
-        db.put(key, { type: 'string', content: args.all('json')[at] });
+        db.put(key, { type: 'string', isDocument: true, content: args.all('json')[at] });
       return 'OK';
     }),
     write('JSON.MERGE key path json', set),
@@ -67,6 +73,7 @@ export const JSON_PATHS: Family = {
     }),
     arithmetic('JSON.NUMINCRBY key path integer', (value, args) => value + args.number('integer')),
     arithmetic('JSON.NUMMULTBY key path integer:sign', (value, args) => value * args.number('integer') + 0),
+    arithmetic('JSON.NUMPOWBY key path integer:bit', (value, args) => value ** args.number('integer')),
     changes('JSON.TOGGLE key path', 'boolean', (value: boolean) => [!value, Number(!value)]),
     changes('JSON.STRAPPEND key path text', 'string', (value: string, args) =>
       withLength(value + JSON.parse(args.one('text'))),
@@ -121,6 +128,7 @@ export const JSON_PATHS: Family = {
           ?.select(args.one('path'))
           .map(({ value }) => JSON.stringify(value).length) ?? [],
     ),
+    read('JSON.DEBUG TYPE key', (args, db) => (db.find(args.one('key')) ? 'ReJSON-RL' : 'none')),
     ...TRANSFERS,
   ],
 };
@@ -131,7 +139,8 @@ class Document {
 
   constructor(db: Database, key: string, text: string) {
     this.#holder = { root: JSON.parse(text) };
-    this.save = () => db.put(key, { type: 'string', content: JSON.stringify(this.#holder.root) });
+    this.save = () =>
+      db.put(key, { type: 'string', isDocument: true, content: JSON.stringify(this.#holder.root) });
   }
 
   select(path: string): Place[] {
@@ -151,10 +160,11 @@ function placeOf(parent: Container, step: string | number): Place {
   return { parent, step, value: parent[step] };
 }
 
-/** As in RedisJSON, a filter tests a value that has no parts itself. */
-function placesAfter(place: Place, step: string): Place[] {
-  const { value } = place;
-  if (step === FILTER && typeof value === 'number') return value > 0 ? [place] : [];
+function itemsIn(value: Json): Json[] {
+  return stepsIn(value).map((step) => (value as Container)[step]);
+}
+
+function placesAfter({ value }: Place, step: string): Place[] {
   return stepsIn(value, step).map((one) => placeOf(value as Container, one));
 }
 
@@ -170,12 +180,9 @@ function stepsIn(value: Json, step: unknown = '.*'): (string | number)[] {
       ? Object.keys(value as object)
       : [];
   if (step === '.*' || typeof step !== 'string') return all;
-  if (step === FILTER)
-    return all.filter(
-      (one) => typeof (value as Container)[one] === 'number' && Number((value as Container)[one]) > 0,
-    );
+  if (step in FILTERS) return all.filter((one) => FILTERS[step]((value as Container)[one]));
   if (step.startsWith('.')) return all.filter((one) => one === step.slice(1));
-  const at = Array.isArray(value) ? all.at(Number(step.slice(1, -1))) : undefined;
+  const at = Array.isArray(value) ? all.at(Math.max(-all.length, Number(step.slice(1, -1)))) : undefined;
   return at === undefined ? [] : [at];
 }
 
@@ -199,25 +206,27 @@ function set(args: Arguments, db: Database): Expected {
   if (found === undefined) {
     if (args.has('XX')) return null;
     if (steps.length > 0) throw new Refusal('must be created at the root');
-    db.put(key, { type: 'string', content: args.one('json') });
+    db.put(key, { type: 'string', isDocument: true, content: args.one('json') });
     return 'OK';
   }
   const places = found.select(path);
+  if (args.has('NX')) requireStatic(steps);
   if (args.has(places.length > 0 ? 'NX' : 'XX')) return null;
   if (places.length === 0) places.push(...newMember(found, steps));
   if (places.length === 0) return null;
-  for (const { parent, step, value } of places) {
-    if (args.has('JSON.SET')) parent[step] = operand;
-    else if (operand === null && steps.length > 0 && !Array.isArray(parent)) delete parent[step];
-    else parent[step] = merged(value, operand);
-  }
+  for (const { parent, step, value } of places)
+    parent[step] = args.has('JSON.SET') || value === undefined ? operand : merged(value, operand);
   found.save();
   return 'OK';
 }
 
+function requireStatic(steps: readonly string[]): void {
+  if (steps.some((step) => step === '.*' || step in FILTERS)) throw new Refusal('wrong static path');
+}
+
 function newMember(document: Document, steps: readonly string[]): Place[] {
   const last = steps[steps.length - 1];
-  if (steps.includes('.*') || steps.includes(FILTER)) throw new Refusal('wrong static path');
+  requireStatic(steps);
   if (last.startsWith('[')) throw new Refusal('out of range');
   const parents = document
     .select(steps.slice(0, -1).join(''))
@@ -242,7 +251,9 @@ function remove(args: Arguments, db: Database): number {
   for (const { parent, step } of places.toReversed())
     if (Array.isArray(parent)) parent.splice(Number(step), 1);
     else delete parent[step];
-  if (places.length > 0) document?.save();
+  if (places.length === 0) return 0;
+  if (document?.select('$.*').length === 0) db.delete(args.one('key'));
+  else document?.save();
   return places.length;
 }
 
@@ -351,7 +362,7 @@ function drawPath({ random, stored }: Draws, widePermille = 250): string {
     const step: string | number = random.pick(stepsIn(value));
     const index = Number(step) - random.pick([0, stepsIn(value).length]);
     path += random.chance(widePermille)
-      ? random.pick(['.*', '.*', FILTER])
+      ? random.pick(['.*', '.*', '.*', ...Object.keys(FILTERS)])
       : typeof step === 'string'
         ? `.${step}`
         : `[${index}]`;

@@ -7,6 +7,8 @@ import { type Stored, TimedFields, type Value } from '../database.ts';
 import { bytesOf, describe, type Expected, Matcher, Refusal, textOf } from '../reply.ts';
 
 /** The plain types, by their first byte. */
+/** A module's value, the id of version 3 of ReJSON-RL, and the tag of a string. */
+const DOCUMENT_HEAD = '\x07\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\x05';
 const TYPES = ['string', 'list', 'set', null, 'hash', 'zset'] as const;
 const VERSION = '\x09\x00';
 const CHECKSUM_BYTES = 8;
@@ -53,6 +55,7 @@ export function drawPayload(draws: Draws): string {
 
 function payloadOf(stored: Stored): Expected {
   if (stored.type === 'vectorset') throw new Refusal('cannot write a vectorset');
+  if (stored.isDocument) return sealed(`${DOCUMENT_HEAD}${stringOf(`${stored.content}`)}\0${VERSION}`);
   const hasExpiries = stored.content instanceof TimedFields && stored.content.expiries.size > 0;
   const isKnown = TYPES.some((type) => type === stored.type) && !hasExpiries;
   return new Matcher(

@@ -37,7 +37,7 @@ const BUSY_EVENTS_MAX = 25_000;
 const MODELLED_FROM: Readonly<Record<string, number>> = {
   vector: 10,
   stream: 12,
-  'json-path': 16,
+  'json-path': 17,
   'timed-hash': 16,
   geo: 16,
 };

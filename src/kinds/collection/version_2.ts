@@ -47,7 +47,10 @@ const NAMES = new Map<string, string>();
 
 /** The latest version of the request type that all members know. */
 export function latest<Type extends string>(type: Type, context: CommandContext): Type | Version2<Type> {
-  if (!knowsVersion2(context)) return type;
+  return knowsVersion2(context) ? version2Of(type) : type;
+}
+
+export function version2Of<Type extends string>(type: Type): Version2<Type> {
   // Joining the name for each command would make every lookup of its operation hash it again.
   if (!NAMES.has(type)) NAMES.set(type, type + SUFFIX);
   return NAMES.get(type) as Version2<Type>;

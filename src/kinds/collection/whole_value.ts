@@ -20,7 +20,7 @@ import {
 import { kindOfValue, type ValueKind } from '../../kv/records/kind.ts';
 import { LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
 import { memberTimesOf, TIMED_TAG } from '../../kv/records/member_times.ts';
-import { type Head, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
+import { type Head, PLAIN, type StoredValue, storedTag } from '../../kv/records/stored_value.ts';
 import { type OfKey, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
 import { Draft } from '../../kv/transactions/draft.ts';
@@ -73,7 +73,7 @@ export function* dumpValue(keys: LiveKeys, { bucket, key }: OfKey): Work<Uint8Ar
   }
   if (hasExpiredMembers(keys, found))
     return yield* dumpValue(yield* swept(keys, { bucket, key }), { bucket, key });
-  const head = pack([tag, expiresAtMs, found.length, Math.sign(found.collection)], found.value);
+  const head = pack([storedTag(found), expiresAtMs, found.length, Math.sign(found.collection)], found.value);
   return concatBytes([head, ...(yield* packRecords(keys, found.collection))]);
 }
 

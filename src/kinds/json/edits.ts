@@ -7,33 +7,50 @@ import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
-import { NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import { isInvalid, NOT_AN_INTEGER, wrongCount } from '../../protocol/arguments.ts';
 import type { Help } from '../../protocol/command.ts';
 import { ANY, type Documented, define, valueLength } from '../../protocol/definition.ts';
 import { byProtocol } from '../../protocol/script_forms.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
+import { version2Of } from '../collection/version_2.ts';
 import { integersOf, keyAndTexts, LEGACY_ROOT, numberResult, WRITE, WRITES } from './command_parts.ts';
-import { Document, NO_DOCUMENT, noSuchPath, type Operand, operandOf } from './document.ts';
+import { Document, NO_DOCUMENT, noSuchPath, type Operand, operandOf, WHOLE } from './document.ts';
+import { type Effort, openJson, sizeOf } from './json_tree.ts';
 import { CHANGES, type Change, clearAll, deleteAll } from './part_changes.ts';
-import { positionsByDepth } from './query.ts';
+import { type Place, positionsByDepth } from './query.ts';
 import { parseQuery, type Query } from './query_parser.ts';
+import { comparePaths } from './redis_order.ts';
+import { expanded, FORMAT_FIELD, parseFormat, type WithFormat } from './reply_formats.ts';
+import { RULES_FIELD, rulesOf, type WithRules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     'json-change': Edit & { readonly action: (typeof GROWING)[number] };
     /** A type of its own, because a full disk lets it pass. */
     'json-remove': Edit & { readonly action: (typeof REMOVING)[number] };
+    'json-change-v2': PointWrites['json-change'];
+    'json-remove-v2': PointWrites['json-remove'];
   }
 }
 
-interface Edit extends OfKey {
+interface Edit extends OfKey, WithRules, WithFormat {
   readonly path: string;
   readonly indexes: readonly number[];
   readonly values: readonly string[];
 }
 
-const GROWING = ['numincrby', 'nummultby', 'toggle', 'strappend', 'arrappend', 'arrinsert'] as const;
+const GROWING = [
+  'numincrby',
+  'nummultby',
+  'toggle',
+  'strappend',
+  'arrappend',
+  'arrinsert',
+  'numpowby',
+] as const;
 const REMOVING = ['del', 'clear', 'arrpop', 'arrtrim'] as const;
+/** RedisJSON sorts the places of these, since they move elements. */
+const SORTING: readonly string[] = ['arrinsert', 'arrpop', 'arrtrim'];
 type Write = RequestOf<'json-change' | 'json-remove'>;
 
 const FIELDS = {
@@ -49,6 +66,7 @@ export const JSON_EDITS = [
     commands: {
       'JSON.NUMINCRBY': edits('numincrby', ['key path n', 'Adds to the selected numbers'], [3, 3]),
       'JSON.NUMMULTBY': edits('nummultby', ['key path n', 'Multiplies the selected numbers'], [3, 3]),
+      'JSON.NUMPOWBY': edits('numpowby', ['key path n', 'Raises the selected numbers to a power'], [3, 3]),
       'JSON.TOGGLE': edits('toggle', ['key path', 'Negates the selected booleans'], [2, 2]),
       'JSON.STRAPPEND': edits('strappend', ['key [path] json', 'Appends to the selected strings'], [2, 3]),
       'JSON.ARRAPPEND': edits('arrappend', ['key path json...', 'Appends to the selected arrays'], [3, ANY]),
@@ -60,7 +78,7 @@ export const JSON_EDITS = [
       ),
     },
     ...WRITE,
-    fields: { ...FIELDS, action: field.oneOf(...GROWING) },
+    fields: { ...FIELDS, action: field.oneOf(...GROWING), ...RULES_FIELD, ...FORMAT_FIELD },
     answersValues: true,
     wholeValueBytes: valueLength,
     run: edit,
@@ -76,8 +94,8 @@ export const JSON_EDITS = [
       ),
       'JSON.ARRPOP': edits(
         'arrpop',
-        ['key [path [index]]', 'Takes an element from the selected arrays'],
-        [1, 3],
+        ['key [FORMAT format] [path [index]]', 'Takes an element from the selected arrays'],
+        [1, 5],
         1,
       ),
       'JSON.ARRTRIM': edits(
@@ -88,7 +106,7 @@ export const JSON_EDITS = [
       ),
     },
     ...WRITE,
-    fields: { ...FIELDS, action: field.oneOf(...REMOVING) },
+    fields: { ...FIELDS, action: field.oneOf(...REMOVING), ...RULES_FIELD, ...FORMAT_FIELD },
     answersValues: true,
     wholeValueBytes: valueLength,
     run: edit,
@@ -97,23 +115,31 @@ export const JSON_EDITS = [
 
 /** @param indexCount How many of the words after the path are integers. The others are JSON. */
 function edits(action: Write['action'], help: Help, args: Documented['args'], indexCount = 0): Documented {
-  const type = REMOVING.some((one) => one === action) ? 'json-remove' : 'json-change';
-  const parse = keyAndTexts((key, words) => {
+  const first = REMOVING.some((one) => one === action) ? 'json-remove' : 'json-change';
+  const parse = keyAndTexts((key, all) => {
+    const hasFormat =
+      action === 'arrpop' && all[0]?.toUpperCase() === 'FORMAT' && /^[a-z]/i.test(all[1] ?? '');
+    const [reply, words] = hasFormat ? [parseFormat(all[1], 'STRINGS'), all.slice(2)] : [{}, all];
+    if (isInvalid(reply)) return reply;
+    if (action === 'arrpop' && words.length > 2) return wrongCount('JSON.ARRPOP');
+    const type = action === 'numpowby' || 'format' in reply ? version2Of(first) : first;
     const [path = LEGACY_ROOT, ...rest] =
       action === 'strappend' && words.length === 1 ? [LEGACY_ROOT, ...words] : words;
     const indexes = integersOf(rest.slice(0, indexCount));
     return indexes === null
       ? NOT_AN_INTEGER
-      : ({ type, ...key, path, indexes, values: rest.slice(indexCount), action } as Write);
+      : ({ type, ...key, ...reply, path, indexes, values: rest.slice(indexCount), action } as Write);
   });
   return { ...WRITES, help, args, parse };
 }
 
 function* edit(keys: LiveKeys, write: Write): Work<Result> {
   const { action } = write;
-  const query = parseQuery(write.path);
+  const query = parseQuery(write.path, rulesOf(write));
+  if (write.format !== undefined && query.isLegacy)
+    throw new Refused('Legacy paths are supported only with FORMAT STRINGS');
   const operands: Operand[] = [];
-  for (const json of write.values) operands.push(yield* operandOf(json));
+  for (const json of write.values) operands.push(yield* operandOf(json, query.rules));
   const document = yield* Document.open(
     keys,
     write,
@@ -128,8 +154,12 @@ function* edit(keys: LiveKeys, write: Write): Work<Result> {
   }
   const places = yield* document.select(query.segments);
   if (action === 'del' || action === 'clear') {
-    const count = yield* (action === 'del' ? deleteAll : clearAll)(places, document.effort);
-    if (count > 0) yield* document.save(keys, write);
+    const count = yield* (action === 'del' ? deleteAll : clearAll)(places, document);
+    if (count === 0) return ZERO;
+    const { value } = document.root;
+    const isEmpty = typeof value !== 'string' && sizeOf(value) === 0;
+    if (action === 'del' && isEmpty && query.rules !== 'first') keys.delete(write.bucket, write.key);
+    else yield* document.save(keys, write);
     return countResult(count);
   }
   const change = CHANGES[action];
@@ -143,13 +173,35 @@ function* edit(keys: LiveKeys, write: Write): Work<Result> {
       yield 1 + document.effort.take();
     }
   }
-  const result = yield* resultOf(change, query, outcomes);
+  const isSorted = query.isLegacy && query.rules !== 'first' && SORTING.includes(action);
+  const answered = isSorted ? yield* lastInRedis(places, outcomes, document.effort) : outcomes;
+  const result = yield* write.format === undefined
+    ? resultOf(change, query, answered)
+    : expandAll(outcomes, document, write);
   if (outcomes.some((one) => one !== undefined && one !== null)) yield* document.save(keys, write);
   return result;
 }
 
 /** For each place what `Change.apply` has returned, or undefined if the value has another type. */
 type Outcomes = (string | number | null | undefined)[];
+
+/** Keeps the outcome of the place that RedisJSON changes last, which is what a legacy path answers. */
+function* lastInRedis(places: readonly Place[], outcomes: Outcomes, effort: Effort): Work<Outcomes> {
+  let last = outcomes.findIndex((one) => one !== undefined);
+  for (const [at, { path }] of places.entries()) {
+    if (outcomes[at] !== undefined && comparePaths(path, places[last].path) >= 0) last = at;
+    effort.spend(8 + path.length);
+    if (effort.isDue) yield effort.take();
+  }
+  return [outcomes[last]];
+}
+
+function* expandAll(popped: Outcomes, document: Document, { format }: WithFormat): Work<Result> {
+  const list = new AnswerList();
+  for (const json of popped)
+    list.add(yield* expanded(yield* openJson(`${json ?? null}`, WHOLE, document.effort), document, format));
+  return list.result();
+}
 
 function* resultOf({ answers, otherwise }: Change, query: Query, outcomes: Outcomes): Work<Result> {
   const last = outcomes.findLast((one) => one !== undefined);

@@ -1,9 +1,8 @@
-/** Commands on parts of JSON documents. A document is stored as a string, so this kind has no tag and no records of its own. */
+/** Commands on parts of JSON documents. A document is stored as a string, so this kind has no records of its own. */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { fromUtf8, strictUtf8, utf8 } from '../../codec/bytes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
-import { NEVER } from '../../kv/records/stored_value.ts';
 import { NO_VALUE, OK, ONE, valueWouldBeTooLong, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey, Point } from '../../kv/requests/request.ts';
@@ -17,6 +16,7 @@ import type { ClientCommand, CommandContext, Description } from '../../protocol/
 import { ask } from '../../protocol/command.ts';
 import type { Kind } from '../../protocol/definition.ts';
 import { define, readsKey, valueLength, writesKey } from '../../protocol/definition.ts';
+import { putDocument } from './document.ts';
 import { JSON_EDITS } from './edits.ts';
 import { JSON_INSPECTIONS } from './inspections.ts';
 import type { Edit } from './json_edit.ts';
@@ -24,6 +24,7 @@ import { jsonAdd, jsonDelete, jsonSet } from './json_edit.ts';
 import { jsonGet } from './json_path.ts';
 import { JSON_PUTS } from './puts.ts';
 import { JSON_READS } from './reads.ts';
+import { withCorrection } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
@@ -129,7 +130,7 @@ export const JSON_DOCUMENT = {
 
 /** RedisJSON's commands, on the same values. */
 export const JSON_PATHS: Kind = {
-  definitions: [...JSON_READS, JSON_INSPECTIONS, ...JSON_PUTS, ...JSON_EDITS],
+  definitions: [...JSON_READS, JSON_INSPECTIONS, ...JSON_PUTS, ...JSON_EDITS].flatMap(withCorrection),
 };
 
 /** The parser of `key path [operand]`. */
@@ -179,7 +180,6 @@ function* edit(
   if (done.type === 'absent') return NO_VALUE;
   const value = utf8(done.text);
   if (value.length > VALUE_BYTES_MAX) return valueWouldBeTooLong(value.length);
-  const found = keys.find(write.bucket, write.key);
-  keys.put(write.bucket, write.key, value, found?.expiresAtMs ?? NEVER);
+  putDocument(keys, write, value, 'first');
   return answer ?? { type: 'value', value: utf8(done.part ?? '') };
 }

@@ -7,12 +7,13 @@ import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
-import { NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import { checkKeys, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import { ask } from '../../protocol/command.ts';
 import { type Documented, define, family, valueLength } from '../../protocol/definition.ts';
 import { byProtocol } from '../../protocol/script_forms.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { integersOf, keyAndTexts, LEGACY_ROOT, numberResult, READ, READS } from './command_parts.ts';
-import { Document, NO_DOCUMENT, noSuchPath, operandOf, WHOLE } from './document.ts';
+import { Document, NO_DOCUMENT, noSuchPath, operandOf, WHOLE, wrongPathType } from './document.ts';
 import {
   areEqual,
   decodeString,
@@ -22,17 +23,21 @@ import {
   openJson,
   typeOfJson,
 } from './json_tree.ts';
-import { parseQuery } from './query_parser.ts';
+import { parseQuery, type Query } from './query_parser.ts';
+import { checkReplyDepth } from './reply_formats.ts';
+import { knowsCorrections, RULES_FIELD, rulesOf, type WithRules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** Only `index` has a value and a range. */
-    'json-inspect': OfKey & {
-      readonly about: About;
-      readonly path: string;
-      readonly json: string;
-      readonly range: readonly number[];
-    };
+    'json-inspect': OfKey &
+      WithRules & {
+        readonly about: About;
+        readonly path: string;
+        readonly json: string;
+        readonly range: readonly number[];
+      };
+    'json-inspect-v2': PointReads['json-inspect'];
   }
 }
 
@@ -58,9 +63,6 @@ interface Inspection {
   readonly ifNothing?: Result;
   describe(value: Json, document: Document, read: Read, operand: Json): Result | Work<Result>;
 }
-
-/** Nodes forward results in MessagePack, which allows 100 levels. Each list takes two. */
-const RESP_DEPTH_MAX = 40;
 
 const INSPECTIONS: Readonly<Record<About, Inspection>> = {
   type: { levels: 0, ifNothing: NO_VALUE, describe: (value) => textResult(typeOfJson(value)) },
@@ -108,9 +110,22 @@ export const JSON_INSPECTIONS = define('json-inspect', {
       }),
     },
     'JSON.DEBUG': {
-      ...family('read', { MEMORY: inspects('bytes', 'The bytes of the selected parts') }),
+      ...family('read', {
+        MEMORY: inspects('bytes', 'The bytes of the selected parts'),
+        TYPE: {
+          ...READS,
+          args: [1, 1],
+          parse([key], context) {
+            const type = knowsCorrections(context) ? 'redis-type' : 'kind';
+            return checkKeys([key], context) ?? ask({ type, bucket: context.bucket, key });
+          },
+        },
+      }),
       group: 'json',
-      help: ['MEMORY key [path]', 'The bytes of the selected parts of a JSON value'],
+      help: [
+        'MEMORY key [path] | TYPE key',
+        'The bytes of the selected parts, or the type of the key in Redis',
+      ],
     },
   },
   ...READ,
@@ -120,6 +135,7 @@ export const JSON_INSPECTIONS = define('json-inspect', {
     path: field.text,
     json: field.text,
     range: field.list(field.number),
+    ...RULES_FIELD,
   },
   wholeValueBytes: valueLength,
   *run(keys, read) {
@@ -143,21 +159,19 @@ function inspects(about: About, summary: string): Documented {
 function* inspect(keys: LiveKeys, read: Read): Work<Result> {
   const { about } = read;
   const { levels, needs, ifNothing, describe } = INSPECTIONS[about];
-  const query = parseQuery(read.path);
-  const { text } = yield* operandOf(read.json);
+  const query = parseQuery(read.path, rulesOf(read));
+  const { text } = yield* operandOf(read.json, query.rules);
   const document = yield* Document.open(keys, read, [query], levels);
-  if (document === null) {
-    if (about === 'bytes') return query.isLegacy ? ZERO : listResult([]);
-    if (about === 'index' || (needs !== undefined && !query.isLegacy)) throw new Refused(NO_DOCUMENT);
-    return NO_VALUE;
-  }
+  if (document === null) return ofMissingKey(about, query);
   const operand = yield* openJson(text, WHOLE, document.effort);
   const answer = new AnswerList();
   for (const { value } of yield* document.select(query.segments)) {
     const type = typeOfJson(value);
     if (needs !== undefined && type !== needs) {
       if (query.isLegacy)
-        throw new Refused(`WRONGTYPE wrong type of path value - expected ${needs} but found ${type}`);
+        throw query.rules === 'redis' && (about === 'array-length' || about === 'names')
+          ? noSuchPath(query, `not an ${needs}`)
+          : wrongPathType(needs, value, query.rules);
       answer.add(null);
     } else {
       if (typeof value === 'string' && about !== 'type') document.effort.spendOnText(value);
@@ -170,6 +184,15 @@ function* inspect(keys: LiveKeys, read: Read): Work<Result> {
   if (!query.isLegacy) return answer.result();
   if (ifNothing === undefined) throw noSuchPath(query);
   return ifNothing;
+}
+
+/** @throws Refused */
+function ofMissingKey(about: About, query: Query): Result {
+  if (about === 'bytes') return query.isLegacy ? ZERO : listResult([]);
+  if (about !== 'index' && (INSPECTIONS[about].needs === undefined || query.isLegacy)) return NO_VALUE;
+  if (query.rules === 'redis' && about === 'index') throw noSuchPath(query);
+  if (query.rules === 'redis' && about === 'object-length') throw noSuchPath(query, 'not an object');
+  throw new Refused(NO_DOCUMENT);
 }
 
 function* namesOf(object: Json): Work<Result> {
@@ -203,7 +226,7 @@ function* respOf(value: Json, document: Document, depth: number): Work<Result> {
   if (isJsonString(value)) return textResult(decodeString(value));
   if (isJsonNumber(value)) return numberResult(value);
   if (typeof value === 'string') return value === 'null' ? NO_VALUE : { type: 'word', word: value };
-  if (depth === RESP_DEPTH_MAX) throw new Refused(`the answer is nested more than ${RESP_DEPTH_MAX} deep`);
+  checkReplyDepth(depth);
   const answer = new AnswerList();
   answer.add({ type: 'word', word: value instanceof Map ? '{' : '[' });
   for (const [name, item] of value.entries()) {

@@ -220,6 +220,13 @@ export function compareScalars(one: Json, other: Json, effort: Effort): number {
   return isLong(one) && isLong(other) ? order(BigInt(one), BigInt(other)) : order(Number(one), Number(other));
 }
 
+/** The order of the texts' UTF-8 bytes. `<` would put a surrogate pair before U+E000. */
+export function compareCodePoints(one: string, other: string): number {
+  let at = 0;
+  while (at < one.length && one.charCodeAt(at) === other.charCodeAt(at)) at++;
+  return (one.codePointAt(at) ?? -1) - (other.codePointAt(at) ?? -1);
+}
+
 /** Both must be opened whole. @param numbers `by-type`: 3 and 3.0 differ. */
 export function* areEqual(
   first: Json,

@@ -5,7 +5,9 @@ import { Refused } from '../../kv/records/live_keys.ts';
 import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { bytesOf } from '../../kv/shard/division.ts';
 import type { Work } from '../../kv/work.ts';
-import { checkDepth, type Document, type Operand, TOO_LONG } from './document.ts';
+import { numberResult } from './command_parts.ts';
+import { checkDepth, type Document, type Operand, TOO_LONG, wrongPathType } from './document.ts';
+import { printFloat } from './floats.ts';
 import {
   type Container,
   decodeString,
@@ -16,7 +18,10 @@ import {
   sizeOf,
   typeOfJson,
 } from './json_tree.ts';
+import { integerPower, power } from './power.ts';
 import { type Place, positionsByDepth } from './query.ts';
+import { compareSteps, MemberOrder } from './redis_order.ts';
+import type { Rules } from './rules.ts';
 
 export interface Change {
   fits(value: Json): boolean;
@@ -33,6 +38,10 @@ export interface Change {
 }
 
 const EXACT = /^-?\d{1,400}$/;
+// These two decide what a log entry writes, so they must never change.
+const POWER_STEPS = 500;
+/** A sort cannot pause, so more members are deleted in the order of their selection. */
+const SORTED_MEMBERS_MAX = 1000;
 const OF_ARRAY = { fits: Array.isArray, otherwise: 'not an array', answers: 'length' } as const;
 
 export const CHANGES = {
@@ -44,6 +53,7 @@ export const CHANGES = {
     (a, b) => a * b,
     (a, b) => a * b,
   ),
+  numpowby: arithmetic(integerPower, power, POWER_STEPS),
   toggle: {
     fits: (value) => typeOfJson(value) === 'boolean',
     otherwise: 'not a bool',
@@ -58,11 +68,8 @@ export const CHANGES = {
     fits: isJsonString,
     otherwise: 'not a string',
     answers: 'length',
-    *apply(place, [{ text }], _indexes, { effort }) {
-      if (!isJsonString(text))
-        throw new Refused(
-          `WRONGTYPE wrong type of path value - expected string but found ${typeOfJson(text)}`,
-        );
+    *apply(place, [{ text }], _indexes, { effort, rules }) {
+      if (!isJsonString(text)) throw wrongPathType('string', text, rules);
       const joined = (place.value as string).slice(0, -1) + text.slice(1);
       if (joined.length > VALUE_BYTES_MAX) throw new Refused(TOO_LONG);
       effort.hold(Math.ceil(joined.length / 32));
@@ -106,26 +113,38 @@ export const CHANGES = {
 
 /** Exact if both are written as integers. Otherwise the result is a double, and is written so that it stays one. */
 function arithmetic(
-  exactly: (a: bigint, b: bigint) => bigint,
+  exactly: (a: bigint, b: bigint) => bigint | null,
   roughly: (a: number, b: number) => number,
+  steps = 0,
 ): Change {
   return {
     fits: isJsonNumber,
     otherwise: 'does not contains a number',
     answers: 'number',
-    *apply(place, [{ text }], _indexes, { effort }) {
+    *apply(place, [{ text }], _indexes, { effort, rules }) {
       const before = place.value as string;
-      if (!isJsonNumber(text)) throw new Refused('the operand is not a number');
+      if (!isJsonNumber(text))
+        throw new Refused(rules === 'redis' ? 'bad input number' : 'the operand is not a number');
       effort.spendOnText(before + text);
-      const isExact = EXACT.test(before) && EXACT.test(text);
-      const after = isExact ? exactly(BigInt(before), BigInt(text)) : roughly(Number(before), Number(text));
+      effort.spend(steps);
+      const isExact = [before, text].every((one) =>
+        rules === 'redis' ? numberResult(one).type === 'integer' : EXACT.test(one),
+      );
+      const after =
+        (isExact ? exactly(BigInt(before), BigInt(text)) : null) ?? roughly(Number(before), Number(text));
       if (!Number.isFinite(Number(after))) throw new Refused('result is not a number');
-      const written = `${after}${isExact || /[.e]/.test(`${after}`) ? '' : '.0'}`;
+      const written = printNumber(after, rules);
       place.value = written;
       yield effort.take();
       return written;
     },
   };
+}
+
+function printNumber(number: number | bigint, rules: Rules): string {
+  if (typeof number === 'bigint') return `${number}`;
+  if (rules === 'redis') return printFloat(number);
+  return /[.e]/.test(`${number}`) ? `${number}` : `${number}.0`;
 }
 
 function* insert(
@@ -154,7 +173,7 @@ function nearestIndex(index: number, { length }: readonly Json[]): number {
 }
 
 /** Returns how many values it has deleted. One inside another does not count. */
-export function* deleteAll(places: readonly Place[], effort: Effort): Work<number> {
+export function* deleteAll(places: readonly Place[], { effort, rules }: Document): Work<number> {
   const doomed = new Map<Container, Set<string | number>>();
   const isDoomed = ({ parent, step }: Place): boolean => doomed.get(parent)?.has(step) === true;
   let count = 0;
@@ -169,6 +188,7 @@ export function* deleteAll(places: readonly Place[], effort: Effort): Work<numbe
     if (effort.isDue) yield effort.take();
   }
   for (const [parent, steps] of doomed) {
+    if (rules === 'redis' && parent instanceof Map) yield* fillGaps(parent, [...steps], effort);
     let kept = 0;
     for (const [step, item] of parent.entries()) {
       if (!(parent instanceof Map)) parent[kept] = item;
@@ -182,8 +202,18 @@ export function* deleteAll(places: readonly Place[], effort: Effort): Work<numbe
   return count;
 }
 
+/** Gives the members that stay the order that they would have in RedisJSON. */
+function* fillGaps(object: Map<string, Json>, deleted: (string | number)[], effort: Effort): Work<void> {
+  const order = yield* MemberOrder.of(object, effort);
+  for (const name of deleted.length > SORTED_MEMBERS_MAX ? deleted : deleted.sort(compareSteps)) {
+    order.delete(`${name}`);
+    yield 2;
+  }
+  yield* order.arrange(object, effort);
+}
+
 /** Returns how many values it has changed. */
-export function* clearAll(places: readonly Place[], effort: Effort): Work<number> {
+export function* clearAll(places: readonly Place[], { effort }: Document): Work<number> {
   let count = 0;
   for (const place of placesAt(places, (yield* positionsByDepth(places)).reverse())) {
     const { value } = place;

@@ -4,65 +4,85 @@ import { nameOf } from '../../kv/records/key_name.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NO_VALUE, OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import { type OfKey, type RequestOf, TRANSACTION_VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import {
+  type OfKey,
+  type Point,
+  type RequestOf,
+  TRANSACTION_VALUE_BYTES_MAX,
+} from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { pick } from '../../kv/shard/division.ts';
 import { TOO_MUCH } from '../../kv/transactions/transaction.ts';
 import type { Work } from '../../kv/work.ts';
-import { checkKeys, isInvalid, wrongCount } from '../../protocol/arguments.ts';
+import { checkKeys, type Invalid, invalid, isInvalid, wrongCount } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, valueLength } from '../../protocol/definition.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { checkPaths, keyAndTexts, textsOf, WRITE, WRITES } from './command_parts.ts';
 import { checkDepth, Document, type Operand, operandOf, putDocument, WHOLE } from './document.ts';
-import { CONTAINER_WEIGHT, Effort, type Json, openJson } from './json_tree.ts';
+import { FLOAT_TYPES, type FloatType } from './floats.ts';
+import { CONTAINER_WEIGHT, Effort, itemOf, type Json, openJson } from './json_tree.ts';
 import { Place } from './query.ts';
 import { parseQuery, type Query } from './query_parser.ts';
+import { MemberOrder } from './redis_order.ts';
+import { RULES_FIELD, rulesOf, type WithRules, withLatestRules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
-    'json-put': OfKey & { readonly path: string; readonly json: string; readonly mode: Mode };
+    'json-put': OfKey & WithRules & Put & { readonly path: string };
+    'json-put-v2': PointWrites['json-put'];
     /** One path and one value for each key. */
-    'json-put-many': OfKeys & { readonly paths: readonly string[]; readonly values: readonly string[] };
+    'json-put-many': OfKeys &
+      WithRules & { readonly paths: readonly string[]; readonly values: readonly string[] };
+    'json-put-many-v2': PointWrites['json-put-many'];
   }
 }
 
 const MODES = ['any', 'absent', 'present', 'merge'] as const;
 type Mode = (typeof MODES)[number];
-const CONDITIONS: ReadonlyMap<string | undefined, Mode> = new Map([
-  [undefined, 'any'],
-  ['NX', 'absent'],
-  ['XX', 'present'],
-]);
+
+interface Put {
+  readonly json: string;
+  readonly mode: Mode;
+  /** The option FPHA. Only in second versions. */
+  readonly floats?: FloatType;
+}
 
 export const JSON_PUTS = [
   define('json-put', {
     commands: {
       'JSON.SET': {
         ...WRITES,
-        help: ['key path json [NX|XX]', 'Replaces the selected parts of a JSON value, or adds a member'],
-        args: [3, 4],
-        parse: keyAndTexts((key, [path, json, condition]) => {
-          const mode = CONDITIONS.get(condition?.toUpperCase());
-          return mode === undefined ? SYNTAX_ERROR : { type: 'json-put', ...key, path, json, mode };
-        }),
+        help: [
+          'key path json [NX|XX] [FPHA type]',
+          'Replaces the selected parts of a JSON value, or adds a member',
+        ],
+        args: [3, 8],
+        parse: keyAndTexts((key, words) => requestOfPut(key, words, 'any')),
       },
       'JSON.MERGE': {
         ...WRITES,
         help: ['key path json', 'Applies a merge patch to the selected parts of a JSON value'],
-        args: [3, 3],
-        parse: keyAndTexts((key, [path, json]) => ({ type: 'json-put', ...key, path, json, mode: 'merge' })),
+        args: [3, 5],
+        parse: keyAndTexts((key, words) => requestOfPut(key, words, 'merge')),
       },
     },
     ...WRITE,
-    fields: { ...field.ofKey, path: field.text, json: field.text, mode: field.oneOf(...MODES) },
+    fields: {
+      ...field.ofKey,
+      path: field.text,
+      json: field.text,
+      mode: field.oneOf(...MODES),
+      ...RULES_FIELD,
+      floats: field.optional(field.oneOf(...FLOAT_TYPES)),
+    },
     wholeValueBytes: valueLength,
     *run(keys, write) {
       const document = yield* put(
         keys,
         write,
         null,
-        { ...write, query: parseQuery(write.path) },
+        { ...write, query: parseQuery(write.path, rulesOf(write)) },
         new Effort(),
       );
       if (document === null) return NO_VALUE;
@@ -81,7 +101,12 @@ export const JSON_PUTS = [
       },
     },
     ...WRITE,
-    fields: { ...field.ofKeys, paths: field.list(field.text), values: field.list(field.text) },
+    fields: {
+      ...field.ofKeys,
+      paths: field.list(field.text),
+      values: field.list(field.text),
+      ...RULES_FIELD,
+    },
     divide: (write, group) => ({
       parts: group(write.keys).map((at) => ({
         ...write,
@@ -95,6 +120,28 @@ export const JSON_PUTS = [
   }),
 ];
 
+function requestOfPut(key: OfKey, [path, json, ...words]: readonly string[], plain: Mode): Point | Invalid {
+  const options = words.map((word) => word.toUpperCase());
+  let mode = plain;
+  let floats: FloatType | undefined;
+  while (options.length > 0) {
+    const option = options.shift();
+    if (mode === 'any' && (option === 'NX' || option === 'XX')) {
+      mode = option === 'NX' ? 'absent' : 'present';
+      continue;
+    }
+    if (option !== 'FORMAT' && (option !== 'FPHA' || mode === 'merge')) return SYNTAX_ERROR;
+    const name = options.shift();
+    if (name === undefined) return wrongCount(mode === 'merge' ? 'JSON.MERGE' : 'JSON.SET');
+    if (option === 'FPHA') {
+      floats = FLOAT_TYPES.find((type) => type === name);
+      if (floats === undefined) return invalid('invalid FPHA type');
+    } else if (name !== 'JSON' && name !== 'STRING') return invalid('wrong format: send the value as JSON');
+  }
+  const write = { type: 'json-put', ...key, path, json, mode } as const;
+  return floats === undefined ? write : { ...write, type: 'json-put-v2', floats };
+}
+
 function parsePutMany(args: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
   if (args.length % 3 !== 0) return wrongCount(verb);
   const [keys, ...others] = [0, 1, 2].map((column) => args.filter((_word, at) => at % 3 === column));
@@ -102,19 +149,19 @@ function parsePutMany(args: readonly Uint8Array[], context: CommandContext, verb
   if (isInvalid(paths)) return paths;
   if (isInvalid(values)) return values;
   const bad = checkKeys(keys, context) ?? checkPaths([...new Set(paths)]);
-  return bad ?? ask({ type: 'json-put-many', bucket: context.bucket, keys, paths, values });
+  const write = { type: 'json-put-many', bucket: context.bucket, keys, paths, values } as const;
+  return bad ?? ask(withLatestRules(write, context));
 }
 
-function* putMany(
-  keys: LiveKeys,
-  { bucket, keys: names, paths, values }: RequestOf<'json-put-many'>,
-): Work<Result> {
+function* putMany(keys: LiveKeys, write: RequestOf<'json-put-many'>): Work<Result> {
+  const { bucket, keys: names, paths, values } = write;
+  const rules = rulesOf(write);
   const changed = new Map<string, { readonly key: Uint8Array; readonly bytes: Uint8Array }>();
   const [queries, effort] = [new Map<string, Query>(), new Effort()];
   let total = 0;
   for (const [at, key] of names.entries()) {
     const earlier = changed.get(nameOf(key))?.bytes ?? null;
-    const query = queries.get(paths[at]) ?? parseQuery(paths[at]);
+    const query = queries.get(paths[at]) ?? parseQuery(paths[at], rules);
     queries.set(paths[at], query);
     const document = yield* put(
       keys,
@@ -130,7 +177,7 @@ function* putMany(
     yield 4 + query.cost;
   }
   for (const { key, bytes } of changed.values()) {
-    putDocument(keys, { bucket, key }, bytes);
+    putDocument(keys, { bucket, key }, bytes, rules);
     yield 4 + bytes.length / 1024;
   }
   return OK;
@@ -141,58 +188,99 @@ function* put(
   keys: LiveKeys,
   key: OfKey,
   earlier: Uint8Array | null,
-  { query, json, mode }: { readonly query: Query; readonly json: string; readonly mode: Mode },
+  { query, json, mode, floats }: Put & { readonly query: Query },
   effort: Effort,
 ): Work<Document | null> {
-  const operand = yield* operandOf(json);
+  const { rules } = query;
+  const operand = yield* operandOf(json, rules, floats);
   const exists = earlier !== null || keys.findValue(key.bucket, key.key) !== null;
   if (!exists && mode === 'present') return null;
   if (query.segments.length === 0 && (mode !== 'merge' || !exists))
-    return exists && mode === 'absent' ? null : new Document(operand.text);
+    return exists && mode === 'absent' ? null : new Document(operand.text, rules);
   const below = mode === 'merge' ? operand.depth : 0;
   const document = yield* earlier === null
     ? Document.open(keys, key, [query], below, effort)
     : Document.of(earlier, [query], below, effort);
   if (document === null) throw new Refused('new objects must be created at the root');
-  const places = yield* document.select(query.segments);
-  if (places.length > 0 ? mode === 'absent' : mode === 'present') return null;
-  const targets = places.length > 0 ? places : yield* newMember(document, query);
-  yield* write(document, targets, operand, mode);
+  // RedisJSON finds the places of all parts of a JSON.MSET before it changes any.
+  const before =
+    earlier === null || rules === 'first' ? null : yield* Document.open(keys, key, [query], 0, effort);
+  if (mode === 'absent' && rules !== 'first') staticSteps(query);
+  const places = yield* (before ?? document).select(query.segments);
+  const isNew = places.length === 0;
+  if (mode === (isNew ? 'present' : 'absent')) return null;
+  const found = isNew ? yield* newMember(before ?? document, query) : places;
+  const targets = before === null ? found : yield* samePlaces(document, found);
+  // A patch for a new member is stored as it is, with its nulls.
+  yield* write(document, targets, operand, isNew && rules !== 'first' ? 'any' : mode);
   return targets.length > 0 ? document : null;
 }
 
-function* write({ effort }: Document, places: readonly Place[], operand: Operand, mode: Mode): Work<void> {
+/** Finds the places of an earlier state of the document again. It drops those that have gone, and those that were free and are taken. */
+function* samePlaces({ root, effort }: Document, earlier: readonly Place[]): Work<Place[]> {
+  const exists = ({ parent, step }: Place): boolean => itemOf(parent, step) !== undefined;
+  const places: Place[] = [];
+  for (const old of earlier) {
+    const place = old.path.reduce<Place | null>(
+      (above, step) =>
+        above === null || typeof above.value === 'string' ? null : new Place(above.value, step, above),
+      root,
+    );
+    if (place !== null && (exists(old) ? exists(place) : !exists(place) && place.parent instanceof Map))
+      places.push(place);
+    effort.hold(old.depth);
+    if (effort.isDue) yield effort.take();
+  }
+  return places;
+}
+
+function* write(document: Document, places: readonly Place[], operand: Operand, mode: Mode): Work<void> {
+  const { effort, rules } = document;
   const patch = mode === 'merge' ? yield* openJson(operand.text, WHOLE, effort) : null;
   for (const place of places) {
     checkDepth(place.depth + operand.depth);
-    if (patch === 'null' && place.parent instanceof Map) place.parent.delete(String(place.step));
-    else place.value = patch === null ? operand.text : yield* merged(place.value, patch, effort);
+    if (rules === 'first' && patch === 'null' && place.parent instanceof Map)
+      place.parent.delete(String(place.step));
+    else place.value = patch === null ? operand.text : yield* merged(place.value, patch, document);
     effort.spend(1);
     if (effort.isDue) yield effort.take();
   }
 }
 
-/** The place of the member that the path would name, if its object exists. @throws Refused unless the path can name one member only. */
-function* newMember(document: Document, { segments }: Query): Work<Place[]> {
-  const steps = segments.map(({ isDeep, selectors: [first, second] }) =>
-    !isDeep && second === undefined && first.is === 'step' ? first.step : null,
-  );
-  const name = steps.at(-1);
-  if (steps.includes(null)) throw new Refused('wrong static path');
+/** @throws Refused unless the path can name one place only. */
+function staticSteps({ segments }: Query): (string | number)[] {
+  return segments.map(({ isDeep, selectors: [first, second] }) => {
+    if (isDeep || second !== undefined || first.is !== 'step') throw new Refused('wrong static path');
+    return first.step;
+  });
+}
+
+/** The place of the member that the path would name, if its object exists. @throws Refused */
+function* newMember(document: Document, query: Query): Work<Place[]> {
+  const name = staticSteps(query).at(-1);
   if (typeof name !== 'string') throw new Refused('array index out of range');
-  const [parent] = yield* document.select(segments.slice(0, -1));
+  const [parent] = yield* document.select(query.segments.slice(0, -1));
   return parent?.value instanceof Map ? [new Place(parent.value, name, parent)] : [];
 }
 
 /** RFC 7396. The target must be open as deep as the patch is. The patch's objects are never shared, since later places change theirs. */
-function* merged(target: Json | undefined, patch: Json, effort: Effort): Work<Json> {
+function* merged(target: Json | undefined, patch: Json, document: Document): Work<Json> {
+  const { effort, rules } = document;
   if (!(patch instanceof Map)) return patch;
   const object = target instanceof Map ? target : new Map<string, Json>();
   effort.hold(CONTAINER_WEIGHT + patch.size);
+  let order: MemberOrder | null = null;
   for (const [name, value] of patch) {
-    if (value === 'null') object.delete(name);
-    else object.set(name, yield* merged(object.get(name), value, effort));
+    if (value === 'null') {
+      if (rules === 'redis') order ??= yield* MemberOrder.of(object, effort);
+      object.delete(name);
+      order?.delete(name);
+    } else {
+      object.set(name, yield* merged(object.get(name), value, document));
+      order?.add(name);
+    }
     if (effort.isDue) yield effort.take();
   }
+  if (order !== null) yield* order.arrange(object, effort);
   return object;
 }

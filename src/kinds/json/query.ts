@@ -6,6 +6,7 @@ import type { Work } from '../../kv/work.ts';
 import {
   areEqual,
   type Container,
+  compareCodePoints,
   compareScalars,
   decodeString,
   type Effort,
@@ -21,13 +22,18 @@ import {
   PATTERN_SIZE_MAX,
   sizeOfPattern,
 } from './pattern.ts';
-import type { Path, Segment, Selector, Term, Test } from './query_parser.ts';
+import type { Comparison, Path, Segment, Selector, Term, Test } from './query_parser.ts';
+import type { Rules } from './rules.ts';
 
 /** One match cannot pause, and takes time in proportion to both lengths. */
 const MATCHED_PRODUCT_MAX = 2 ** 21;
 const FILTERED_PLACE_STEPS = 12;
 const PLACES_PER_YIELD = 256;
 const ALL: Selector = { is: 'all' };
+const BOOLEANS: readonly Json[] = ['false', 'true'];
+
+/** What one side of a comparison stands for. */
+type Values = readonly { readonly value: Json }[];
 
 /** A member or an element. The document itself is the only element of an array. */
 export class Place {
@@ -43,6 +49,13 @@ export class Place {
     this.step = step;
     this.above = above;
     this.depth = above === null ? 0 : above.depth + 1;
+  }
+
+  /** The steps from the document to here. */
+  get path(): (string | number)[] {
+    const steps = [];
+    for (let at: Place = this; at.above !== null; at = at.above) steps.push(at.step);
+    return steps.reverse();
   }
 
   get value(): Json {
@@ -77,10 +90,12 @@ export function levelsOf(segments: readonly Segment[]): number {
 export class Selection {
   readonly #root: Place;
   readonly #effort: Effort;
+  readonly #rules: Rules;
   /** The last pattern that the document has given, as JSON text and compiled. */
   #stored: { readonly json: string; readonly pattern: RE2JS | null } | null = null;
 
-  constructor(root: Place, effort: Effort) {
+  constructor(root: Place, effort: Effort, rules: Rules) {
+    this.#rules = rules;
     this.#root = root;
     this.#effort = effort;
   }
@@ -93,9 +108,9 @@ export class Selection {
       const found: Place[] = [];
       for (const place of isDeep ? withDescendants(places) : places) {
         for (const selector of selectors) {
-          // The descent has tested this scalar already, as an item of its parent.
-          const isTested = isDeep && typeof place.value === 'string';
-          for (const item of isTested ? [] : candidatesOf(place, selector)) {
+          // By the first rules a filter tests a scalar itself, unless the descent has tested it as an item of its parent.
+          const isSkipped = (isDeep || this.#rules !== 'first') && typeof place.value === 'string';
+          for (const item of isSkipped ? [] : candidatesOf(place, selector, this.#rules)) {
             if (from === null) effort.hold(1);
             else effort.spend(FILTERED_PLACE_STEPS);
             if (selector.is !== 'filter' || (yield* this.#holds(selector.test, item))) found.push(item);
@@ -124,37 +139,46 @@ export class Selection {
         return !(yield* this.#holds(test.test, place));
       case 'exists':
         return (yield* this.#valuesOf(test.term, place)).length > 0;
-      case '=~': {
-        const values = yield* this.#valuesOf(test.left, place);
-        if (values.length !== 1 || !isJsonString(values[0])) return false;
-        const pattern = 'from' in test.pattern ? yield* this.#patternAt(test.pattern, place) : test.pattern;
-        return pattern !== null && this.#matches(pattern, values[0]);
-      }
+      case '=~':
+        return yield* this.#anyMatches(yield* this.#operands(test.left, place), test.pattern, place);
       default: {
         const [left, right] = [
-          yield* this.#valuesOf(test.left, place),
-          yield* this.#valuesOf(test.right, place),
+          yield* this.#operands(test.left, place),
+          yield* this.#operands(test.right, place),
         ];
-        if (left.length !== 1 || right.length !== 1) return test.is === '!=';
-        if (test.is.endsWith('=') && (yield* areEqual(left[0], right[0], 'by-value', this.#effort)))
-          return test.is !== '!=';
-        const order = compareScalars(left[0], right[0], this.#effort);
-        return test.is === '!=' || (test.is[0] === '<' && order < 0) || (test.is[0] === '>' && order > 0);
+        if (this.#rules === 'first') return yield* holdsByFirstRules(test.is, left, right, this.#effort);
+        if (test.is === '!=') return !(yield* holdsForAny('==', left, right, this.#effort));
+        return yield* holdsForAny(test.is, left, right, this.#effort);
       }
     }
   }
 
-  /** At most two, since a test only asks whether there are none, one or more. */
-  *#valuesOf(term: Term, place: Place): Work<Json[]> {
-    if (typeof term === 'string') return [term];
-    const places = yield* this.select(term.segments, term.from === '@' ? place : this.#root);
-    return places.slice(0, 2).map(({ value }) => value);
+  *#valuesOf(term: Term, place: Place): Work<Values> {
+    if (typeof term === 'string') return [{ value: term }];
+    return yield* this.select(term.segments, term.from === '@' ? place : this.#root);
   }
 
-  /** Null unless the path selects one string that is a valid pattern. @throws Refused if that is too large. */
-  *#patternAt(path: Path, place: Place): Work<RE2JS | null> {
-    const [json, other] = yield* this.#valuesOf(path, place);
-    if (json === undefined || other !== undefined || !isJsonString(json)) return null;
+  /** By the first rules, several values count as none. */
+  *#operands(term: Term, place: Place): Work<Values> {
+    const values = yield* this.#valuesOf(term, place);
+    return this.#rules === 'first' && values.length > 1 ? [] : values;
+  }
+
+  *#anyMatches(values: Values, source: RE2JS | Path, place: Place): Work<boolean> {
+    for (const { value } of values) {
+      if (!isJsonString(value)) continue;
+      for (const one of 'from' in source ? yield* this.#operands(source, place) : [source]) {
+        const pattern = 'value' in one ? this.#patternOf(one.value) : one;
+        if (pattern !== null && this.#matches(pattern, value)) return true;
+        if (this.#effort.isDue) yield this.#effort.take();
+      }
+    }
+    return false;
+  }
+
+  /** Null unless the value is a string that is a valid pattern. @throws Refused if that is too large. */
+  #patternOf(json: Json): RE2JS | null {
+    if (!isJsonString(json)) return null;
     this.#effort.spendOnText(json);
     if (this.#stored?.json === json) return this.#stored.pattern;
     const source = decodeString(json);
@@ -179,14 +203,62 @@ export class Selection {
   }
 }
 
-/** A filter on a scalar tests that scalar, as in RedisJSON. */
-function* candidatesOf(place: Place, selector: Selector): Generator<Place, void, void> {
+/** A comparison holds if it does for any pair of values. */
+function* holdsForAny(
+  is: Exclude<Comparison, '!='>,
+  left: Values,
+  right: Values,
+  effort: Effort,
+): Work<boolean> {
+  for (const { value: one } of left) {
+    for (const { value: other } of right) {
+      if (
+        is === '=='
+          ? yield* areEqual(one, other, 'by-value', effort)
+          : isInOrder(is, orderOf(one, other, effort))
+      )
+        return true;
+      effort.spend(2);
+      if (effort.isDue) yield effort.take();
+    }
+  }
+  return false;
+}
+
+function isInOrder(is: Comparison, order: number): boolean {
+  return order === 0 ? is.endsWith('=') : is[0] === '<' ? order < 0 : order > 0;
+}
+
+/** NaN unless both are scalars of one type. */
+function orderOf(one: Json, other: Json, effort: Effort): number {
+  const order = compareScalars(one, other, effort);
+  if (one === 'null' && other === 'null') return 0;
+  if (BOOLEANS.includes(one) && BOOLEANS.includes(other))
+    return BOOLEANS.indexOf(one) - BOOLEANS.indexOf(other);
+  return isJsonString(one) && isJsonString(other)
+    ? compareCodePoints(decodeString(one), decodeString(other))
+    : order;
+}
+
+function* holdsByFirstRules(is: Comparison, [left]: Values, [right]: Values, effort: Effort): Work<boolean> {
+  if (left === undefined || right === undefined) return is === '!=';
+  if (is.endsWith('=') && (yield* areEqual(left.value, right.value, 'by-value', effort))) return is !== '!=';
+  const order = compareScalars(left.value, right.value, effort);
+  return is === '!=' || (is[0] === '<' && order < 0) || (is[0] === '>' && order > 0);
+}
+
+function* candidatesOf(place: Place, selector: Selector, rules?: Rules): Generator<Place, void, void> {
   const { value } = place;
   if (typeof value === 'string') {
     if (selector.is === 'filter') yield place;
   } else if (selector.is === 'step') {
     const { step } = selector;
-    const own = typeof step === 'number' && step < 0 && Array.isArray(value) ? value.length + step : step;
+    // In RedisJSON, an index before the start selects the first element.
+    const lowest = rules === 'first' ? -1 : 0;
+    const own =
+      typeof step === 'number' && step < 0 && Array.isArray(value)
+        ? Math.max(lowest, value.length + step)
+        : step;
     if (itemOf(value, own) !== undefined) yield new Place(value, own, place);
   } else if (selector.is !== 'slice') for (const step of value.keys()) yield new Place(value, step, place);
   else if (Array.isArray(value)) {

@@ -12,6 +12,7 @@ import {
   PATTERN_SIZE_MAX,
   sizeOfPattern,
 } from './pattern.ts';
+import type { Rules } from './rules.ts';
 
 export type Selector =
   | { readonly is: 'step'; readonly step: string | number }
@@ -37,10 +38,11 @@ export type Test =
   | { readonly is: '||' | '&&'; readonly tests: readonly Test[] }
   | { readonly is: '!'; readonly test: Test }
   | { readonly is: 'exists'; readonly term: Term }
-  | { readonly is: (typeof COMPARISONS)[number]; readonly left: Term; readonly right: Term }
+  | { readonly is: Comparison; readonly left: Term; readonly right: Term }
   | { readonly is: '=~'; readonly left: Term; readonly pattern: RE2JS | Path };
 
 export interface Query {
+  readonly rules: Rules;
   readonly isLegacy: boolean;
   /** With its `$`, as error messages show it. */
   readonly text: string;
@@ -50,30 +52,40 @@ export interface Query {
 }
 
 const COMPARISONS = ['==', '!=', '<=', '>=', '<', '>'] as const;
+export type Comparison = (typeof COMPARISONS)[number];
 const NESTING_MAX = 32;
 const NAME = /[^\s.[\]()=!<>&|,'"*?]+/y;
-const INTEGER = /-?\d{1,18}/y;
+const INTEGER = /-?\d+/y;
+const SHORT_INTEGER = /-?\d{1,18}/y;
 const LITERAL = /(true|false|null|-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?)(?!\w)/y;
 const STRING = /"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'/sy;
 const ESCAPES: Readonly<Record<string, string | undefined>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' };
 
 /** @throws Refused */
-export function parseQuery(path: string): Query {
+export function parseQuery(path: string, rules: Rules = 'corrected'): Query {
   const isLegacy = !/^\$($|[.[])/.test(path);
   const text = !isLegacy ? path : path === '.' ? '$' : path[0] === '.' ? `$${path}` : `$.${path}`;
-  const parser = new QueryParser(text);
+  const parser = new QueryParser(text, rules);
   const segments = parser.whole();
-  return { isLegacy, text, segments, cost: text.length / 4 + parser.patternSize * COST_PER_PATTERN_SIZE };
+  return {
+    rules,
+    isLegacy,
+    text,
+    segments,
+    cost: text.length / 4 + parser.patternSize * COST_PER_PATTERN_SIZE,
+  };
 }
 
 class QueryParser {
   patternSize = 0;
   readonly #text: string;
+  readonly #rules: Rules;
   #at = 1;
   #nesting = 0;
   #patternCharacters = 0;
 
-  constructor(text: string) {
+  constructor(text: string, rules: Rules) {
+    this.#rules = rules;
     this.#text = text;
   }
 
@@ -151,7 +163,15 @@ class QueryParser {
 
   #path(): Path | null {
     const from = this.#take('@') ? '@' : this.#take('$') ? '$' : null;
-    return from && { from, segments: this.#segments() };
+    return from && { from, segments: [...this.#withoutDot(), ...this.#segments()] };
+  }
+
+  /** RedisJSON reads `@price` as `@.price`. */
+  #withoutDot(): Segment[] {
+    if (this.#rules === 'first') return [];
+    if (this.#take('*')) return [{ isDeep: false, selectors: [{ is: 'all' }] }];
+    const step = this.#match(NAME);
+    return step === null ? [] : [{ isDeep: false, selectors: [{ is: 'step', step }] }];
   }
 
   #term(): Term {
@@ -190,7 +210,7 @@ class QueryParser {
   }
 
   #integer(): number | null {
-    const digits = this.#match(INTEGER);
+    const digits = this.#match(this.#rules === 'first' ? SHORT_INTEGER : INTEGER);
     return digits === null ? null : Number(digits);
   }
 

@@ -16,11 +16,15 @@ import { checkPaths, keyAndTexts, LEGACY_ROOT, READ, READS, textsOf } from './co
 import { Document, noSuchPath, WHOLE } from './document.ts';
 import { COMPACT, Effort, type Json, type Layout } from './json_tree.ts';
 import { parseQuery, type Query } from './query_parser.ts';
+import { expanded, FORMAT_FIELD, parseFormat, type WithFormat } from './reply_formats.ts';
+import { RULES_FIELD, rulesOf, type WithRules, withLatestRules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
-    'json-select': OfKey & Layout & { readonly paths: readonly string[] };
-    'json-select-many': OfKeys & { readonly path: string };
+    'json-select': OfKey & Layout & WithRules & WithFormat & { readonly paths: readonly string[] };
+    'json-select-many': OfKeys & WithRules & { readonly path: string };
+    'json-select-v2': PointReads['json-select'];
+    'json-select-many-v2': PointReads['json-select-many'];
   }
 }
 
@@ -30,7 +34,7 @@ export const JSON_READS = [
       'JSON.GET': {
         ...READS,
         help: [
-          'key [INDENT text] [NEWLINE text] [SPACE text] [path...]',
+          'key [INDENT text] [NEWLINE text] [SPACE text] [FORMAT format] [path...]',
           'The parts of a JSON value that paths select',
         ],
         args: [1, ANY],
@@ -44,6 +48,8 @@ export const JSON_READS = [
       indent: field.text,
       newline: field.text,
       space: field.text,
+      ...RULES_FIELD,
+      ...FORMAT_FIELD,
     },
     wholeValueBytes: valueLength,
     run: get,
@@ -59,7 +65,7 @@ export const JSON_READS = [
       },
     },
     ...READ,
-    fields: { ...field.ofKeys, path: field.text },
+    fields: { ...field.ofKeys, path: field.text, ...RULES_FIELD },
     divide: divideAndList,
     run: getMany,
   }),
@@ -68,26 +74,39 @@ export const JSON_READS = [
 function requestOfGet(key: OfKey, words: readonly string[]): Point | Invalid {
   const layout = { ...COMPACT };
   const paths: string[] = [];
+  let reply: WithFormat = {};
   for (let at = 0; at < words.length; at++) {
     const option = words[at].slice(0, 'noescape.'.length).toLowerCase();
     if (option === 'indent' || option === 'newline' || option === 'space') {
       if (++at === words.length) return SYNTAX_ERROR;
       layout[option] = words[at];
+    } else if (option === 'format' && /^(strings?|expand1?)$/i.test(words[at + 1] ?? '')) {
+      // Before any other word it is the legacy path of a member, as it always was.
+      const parsed = parseFormat(words[++at], 'STRING');
+      if (isInvalid(parsed)) return parsed;
+      reply = parsed;
     } else if (option !== 'noescape') paths.push(words[at]);
   }
-  return { type: 'json-select', ...key, paths: paths.length > 0 ? paths : [LEGACY_ROOT], ...layout };
+  const type = reply.format === undefined ? 'json-select' : 'json-select-v2';
+  return { type, ...key, ...reply, paths: paths.length > 0 ? paths : [LEGACY_ROOT], ...layout };
 }
 
 function* get(keys: LiveKeys, read: RequestOf<'json-select'>): Work<Result> {
   const queries: Query[] = [];
   for (const path of read.paths) {
-    const query = parseQuery(path);
+    const query = parseQuery(path, rulesOf(read));
     queries.push(query);
     yield query.cost;
   }
   const layout = read.indent + read.newline + read.space === '' ? COMPACT : read;
-  const document = yield* Document.open(keys, read, queries, layout === COMPACT ? 0 : WHOLE);
+  const document = yield* Document.open(
+    keys,
+    read,
+    queries,
+    layout === COMPACT && read.format === undefined ? 0 : WHOLE,
+  );
   if (document === null) return NO_VALUE;
+  if (read.format !== undefined) return yield* expandAll(document, queries, read, layout);
   const isLegacy = queries.every((query) => query.isLegacy);
   const byPath = new Map<string, Json>();
   for (const [at, query] of queries.entries()) {
@@ -97,6 +116,23 @@ function* get(keys: LiveKeys, read: RequestOf<'json-select'>): Work<Result> {
     byPath.set(read.paths[at], selected);
   }
   return yield* document.answer(byPath, layout);
+}
+
+/** A list of values for each path, legacy or not. */
+function* expandAll(
+  document: Document,
+  queries: readonly Query[],
+  { format }: WithFormat,
+  layout: Layout,
+): Work<Result> {
+  const answer = new AnswerList();
+  for (const { segments } of queries) {
+    const values = new AnswerList();
+    for (const { value } of yield* document.select(segments))
+      values.add(yield* expanded(value, document, format, layout));
+    answer.add(values.result());
+  }
+  return answer.result();
 }
 
 function* selectedBy(
@@ -112,14 +148,13 @@ function parseGetMany(args: readonly Uint8Array[], context: CommandContext): Cli
   const keys = args.slice(0, -1);
   const paths = checkKeys(keys, context) ?? textsOf(args.slice(-1), context);
   if (isInvalid(paths)) return paths;
-  return checkPaths(paths) ?? ask({ type: 'json-select-many', bucket: context.bucket, keys, path: paths[0] });
+  const read = { type: 'json-select-many', bucket: context.bucket, keys, path: paths[0] } as const;
+  return checkPaths(paths) ?? ask(withLatestRules(read, context));
 }
 
-function* getMany(
-  keys: LiveKeys,
-  { bucket, keys: names, path }: RequestOf<'json-select-many'>,
-): Work<Result> {
-  const query = parseQuery(path);
+function* getMany(keys: LiveKeys, read: RequestOf<'json-select-many'>): Work<Result> {
+  const { bucket, keys: names, path } = read;
+  const query = parseQuery(path, rulesOf(read));
   const [answer, effort] = [new AnswerList(), new Effort()];
   for (const key of names) {
     const document = yield* openIfJson(keys, { bucket, key }, query, effort);

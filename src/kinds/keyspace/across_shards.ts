@@ -7,6 +7,7 @@ import type { Expiry, OfKey, PointWrite, RequestOf } from '../../kv/requests/req
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { bytesOf, countOf, crossSlot, type Division, itemsOf, settled } from '../../kv/shard/division.ts';
 import { LAYOUTS } from '../collection/stored_collection.ts';
+import { JSON_TYPE } from '../json/document_type.ts';
 
 const NO_SUCH_KEY = errorResult('invalid', 'no such key');
 const STAYS = crossSlot('a vector set cannot move to another shard');
@@ -41,7 +42,7 @@ function named(
 }
 
 function transfer(
-  { bucket, key }: OfKey,
+  { bucket, key, keepsMark }: RequestOf<'rename' | 'copy' | 'copy-any'>,
   to: OfKey,
   target: 'any' | 'absent',
   ifMissing: Result,
@@ -52,7 +53,7 @@ function transfer(
       { type: 'expiry', bucket, key, from: 'epoch', unit: 'ms' },
       { type: 'get-many', bucket, keys: [key], skipsLong: true },
       { type: 'exists', bucket: to.bucket, keys: [to.key] },
-      { type: 'kind', bucket, key },
+      { type: keepsMark === true ? 'redis-type' : 'kind', bucket, key },
     ],
     next([expiresAt, values, existing, kind]) {
       const [ms, value] = [countOf(expiresAt), bytesOf(itemsOf(values)[0])];
@@ -69,7 +70,7 @@ function transfer(
           return write({ type: 'restore', ...to, dump });
         },
       };
-      if (value === null) return dumped;
+      if (value === null || (kind.type === 'word' && kind.word === JSON_TYPE)) return dumped;
       const expiry: Expiry = ms === LASTING ? { type: 'never' } : { type: 'at', ms };
       const set = write({
         type: 'set-if',

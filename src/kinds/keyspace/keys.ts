@@ -29,10 +29,14 @@ import {
   valueLength,
   writesKey,
 } from '../../protocol/definition.ts';
+import { redisTypeOf } from '../json/document_type.ts';
+import { knowsCorrections } from '../json/rules.ts';
 import { divideCopy, divideRename } from './across_shards.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
+    /** Like `kind`, but a document is no string. */
+    'redis-type': OfKey;
     /** The name of the value's kind, or `none`. */
     kind: OfKey;
     /** Counts the given keys that exist. A key named twice counts twice, as in Redis. */
@@ -55,6 +59,8 @@ declare module '../../kv/requests/request.ts' {
 interface Target {
   /** All members know `named-write`. Only the node that divides the command among shards reads this. */
   readonly namesEvents?: boolean;
+  /** Likewise, all members know the mark of documents. */
+  readonly keepsMark?: boolean;
   readonly to: Uint8Array;
   readonly target: 'any' | 'absent';
 }
@@ -84,6 +90,7 @@ const targetFields = {
   to: field.bytes,
   target: field.oneOf('any', 'absent'),
   namesEvents: field.optional(field.flag),
+  keepsMark: field.optional(field.flag),
 };
 const COPIES = {
   is: 'point-write',
@@ -100,7 +107,10 @@ export const KEYS = [
         ...fast(READS),
         help: ['key', 'The type of the value, or none'],
         args: [1, 1],
-        parse: oneKey((key, bucket) => ({ type: 'kind', bucket, key })),
+        parse([key], context) {
+          const type = context.answers === 'redis' && knowsCorrections(context) ? 'redis-type' : 'kind';
+          return checkKeys([key], context) ?? ask({ type, bucket: context.bucket, key });
+        },
       },
     },
     is: 'point-read',
@@ -108,6 +118,15 @@ export const KEYS = [
     run(keys, { bucket, key }) {
       const found = keys.find(bucket, key);
       return { type: 'word', word: found === null ? 'none' : kindOfValue(found).name };
+    },
+  }),
+  define('redis-type', {
+    is: 'point-read',
+    fields: field.ofKey,
+    peerRevision: PeerRevision.Corrections,
+    run(keys, { bucket, key }) {
+      const found = keys.find(bucket, key);
+      return { type: 'word', word: found === null ? 'none' : redisTypeOf(found) };
     },
   }),
   // Outside a transaction, DEL takes a fast path in `write_codec.ts` and `state_machine.ts` instead.
@@ -246,7 +265,7 @@ function parseRename([key, to]: readonly Uint8Array[], context: CommandContext, 
   const target = verb === 'RENAME' ? 'any' : 'absent';
   return (
     checkKeys([key, to], context) ??
-    ask({ type: 'rename', bucket: context.bucket, key, to, target, ...eventsOf(context) })
+    ask({ type: 'rename', bucket: context.bucket, key, to, target, ...divisionFlags(context) })
   );
 }
 
@@ -324,12 +343,14 @@ function parseCopy([key, to, ...options]: readonly Uint8Array[], context: Comman
     return invalid('source and destination objects are the same');
   const type = knowsMembers(context) ? 'copy-any' : 'copy';
   return (
-    checkKeys([key, to], context) ?? ask({ type, bucket, key, toBucket, to, target, ...eventsOf(context) })
+    checkKeys([key, to], context) ??
+    ask({ type, bucket, key, toBucket, to, target, ...divisionFlags(context) })
   );
 }
 
-function eventsOf({ commonRevision }: CommandContext): Pick<Target, 'namesEvents'> {
-  return (commonRevision?.() ?? 0) >= PeerRevision.Notifications ? { namesEvents: true } : {};
+function divisionFlags(context: CommandContext): Pick<Target, 'namesEvents' | 'keepsMark'> {
+  if (knowsCorrections(context)) return { namesEvents: true, keepsMark: true };
+  return (context.commonRevision?.() ?? 0) >= PeerRevision.Notifications ? { namesEvents: true } : {};
 }
 
 function parseFrequency(args: readonly Uint8Array[], context: CommandContext): ClientCommand {

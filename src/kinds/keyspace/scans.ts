@@ -1,5 +1,6 @@
 /** Commands that list the keys of a bucket, of any kind: SCAN, KEYS, RANDOMKEY and RANGE. */
 
+import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
 import { GLOB_REST_BYTES_MAX, Glob, matchesAnything, splitGlob } from '../../kv/reads/glob.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
@@ -11,7 +12,7 @@ import { readableString } from '../../kv/records/chunked_strings.ts';
 import { prefixRange, storeKey } from '../../kv/records/key_space.ts';
 import { kindOfValue, valueKinds } from '../../kv/records/kind.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
-import type { StoredValue } from '../../kv/records/stored_value.ts';
+import { isDocument, type StoredValue } from '../../kv/records/stored_value.ts';
 import { answerTooLong } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { ScanContext } from '../../kv/requests/operation.ts';
@@ -32,6 +33,8 @@ import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
 import { ask } from '../../protocol/command.ts';
 import { ANY, define, readsKey } from '../../protocol/definition.ts';
 import { parseCursor } from '../../protocol/scan_cursor.ts';
+import { JSON_TYPE, mayBeDocument, redisTypeOf } from '../json/document_type.ts';
+import { knowsCorrections } from '../json/rules.ts';
 import { listKeys } from './listed_keys.ts';
 import { mergeKeys, mergePages, mergeRandomKeys, narrowToPage, PAGE_BYTES } from './merged_scans.ts';
 import { drawKey } from './random_key.ts';
@@ -51,9 +54,16 @@ const FIRST = new Uint8Array([0x2d]);
 const LAST = new Uint8Array([0x2b]);
 const READS = { ...readsKey('keyspace', 'keyspace'), keys: 'none' } as const;
 
+/** What a `range` may ask for besides the name of a kind. */
+const STRING_FILTERS = new Map<string, (found: StoredValue) => boolean>([
+  ['document', isDocument],
+  ['possible-document', mayBeDocument],
+  ['plain-string', (found) => redisTypeOf(found) === 'string'],
+]);
+
 const kindName: field.Codec<string> = {
   encode: (name) => name,
-  decode: (raw) => field.oneOf(...valueKinds().map(({ name }) => name)).decode(raw),
+  decode: (raw) => field.oneOf(...valueKinds().map(({ name }) => name), ...STRING_FILTERS.keys()).decode(raw),
 };
 
 export const SCANS = [
@@ -86,7 +96,10 @@ export const SCANS = [
       kind: field.optional(kindName),
     },
     // Filtering by type needs nodes that know the type. An older node would ignore the filter.
-    peerRevision: ({ kind }) => valueKinds().find(({ name }) => name === kind)?.peerRevision ?? 0,
+    peerRevision: ({ kind = '' }) =>
+      STRING_FILTERS.has(kind)
+        ? PeerRevision.Corrections
+        : (valueKinds().find(({ name }) => name === kind)?.peerRevision ?? 0),
     merge: mergePages,
     narrow: narrowToPage,
     start: startPage,
@@ -160,7 +173,7 @@ function parseScan(args: readonly Uint8Array[], context: CommandContext): Client
       if (isInvalid(parsed)) return parsed;
       pattern = parsed;
     } else if (isWord(args[at], 'TYPE')) {
-      kind = valueKinds().find(({ name }) => isWord(argument, name.toUpperCase()))?.name;
+      kind = parseType(argument, context);
       // An unknown type matches no key.
       to = kind === undefined ? EMPTY : null;
     } else if (isWord(args[at], 'COUNT')) {
@@ -184,6 +197,15 @@ function parseScan(args: readonly Uint8Array[], context: CommandContext): Client
     order: 'ascending',
   } as const;
   return isRemembered ? { verb: 'scan-on', cursor, request } : ask(request, 'page');
+}
+
+function parseType(word: Uint8Array, context: CommandContext): string | undefined {
+  const kind = valueKinds().find(({ name }) => isWord(word, name.toUpperCase()))?.name;
+  if (!knowsCorrections(context)) return kind;
+  const isExact = context.answers === 'redis';
+  if (printable(word).toUpperCase() === JSON_TYPE.toUpperCase())
+    return isExact ? 'document' : 'possible-document';
+  return isExact && kind === 'string' ? 'plain-string' : kind;
 }
 
 function parseKeys([word]: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -313,7 +335,7 @@ class Page implements KeyCollector {
     this.#last = name;
     this.#bytes += name.length;
     if (this.#match?.matches(name) === false) return 'more';
-    if (this.#read.kind !== undefined && this.#read.kind !== kindOfValue(found).name) return 'more';
+    if (this.#read.kind !== undefined && !this.#isOfKind(found, this.#read.kind)) return 'more';
     this.#items.push({ type: 'value', value: name });
     if (this.#read.answer === 'entries') {
       const string = readableString(this.#live, found);
@@ -321,6 +343,11 @@ class Page implements KeyCollector {
       this.#items.push({ type: 'value', value: string?.copy() ?? null });
     }
     return 'more';
+  }
+
+  #isOfKind(found: StoredValue, kind: string): boolean {
+    if (kind === 'possible-document' && !isDocument(found)) this.#bytes += found.length;
+    return STRING_FILTERS.get(kind)?.(found) ?? kind === kindOfValue(found).name;
   }
 
   release(): void {

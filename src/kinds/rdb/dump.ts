@@ -5,6 +5,7 @@ import { PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import { kindOfValue } from '../../kv/records/kind.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { isDocument } from '../../kv/records/stored_value.ts';
 import { NO_VALUE } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import { isPoint, runPoint } from '../../kv/requests/operation.ts';
@@ -17,6 +18,7 @@ import { makeCommand } from '../../protocol/command_table.ts';
 import { type Definition, define, type Kind, oneKey, readsKey } from '../../protocol/definition.ts';
 import type { Exporting, KindExchange, ReadReply, Words } from '../../protocol/kind_exchange.ts';
 import * as encode from './encode.ts';
+import { encodeDocument } from './json_value.ts';
 import { Checksum, ValueType } from './layout.ts';
 import { type ByteQueue, VALUE_WRITERS } from './value_writers.ts';
 
@@ -61,7 +63,8 @@ function* dump(keys: LiveKeys, read: OfKey, { kinds, commands }: ReturnType<Inst
   const { name } = kindOfValue(found);
   const ask = (words: Words) => answer(keys, read.bucket, commands, words);
   let value: readonly [type: number, ...chunks: Uint8Array[]] | null;
-  if (name === 'string') {
+  if (isDocument(found)) value = [ValueType.module, ...encodeDocument(found.copy())];
+  else if (name === 'string') {
     const reply = yield* ask(['GET', read.key]);
     if (reply.type !== 'bulk' || reply.value === null) throw new Refused(TOO_LARGE);
     value = [ValueType.string, encode.length(reply.value.length), reply.value];

@@ -4,11 +4,12 @@
  */
 
 import { LINKS_MAX } from '../../vector/spec.ts';
+import { JSON_TYPE } from '../json/document_type.ts';
+import { JSON_VERSIONS, textOfDocument } from './json_value.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
 
 const Tag = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 } as const;
-export const JSON_TYPE = 'ReJSON-RL';
 export const OTHER_PROJECTION =
   'it was made with REDUCE: its vectors are copied, but new vectors and queries are projected differently';
 
@@ -22,9 +23,8 @@ const DIMENSIONS_MAX = 65_536;
 export function* readModuleValue(input: RdbInput, writes: KeyWrites): KeyReading {
   const id = yield* input.exactLength();
   const [name, version] = [moduleName(id), Number(id & 1023n)];
-  // Versions 2 and 3 begin with the text of the document.
-  if (name === JSON_TYPE && (version === 2 || version === 3))
-    yield* writes.command('SET', writes.key, yield* string(input));
+  if (name === JSON_TYPE && JSON_VERSIONS.includes(version))
+    yield* writes.command('JSON.SET', writes.key, '$', textOfDocument(yield* string(input), version, input));
   else if (name === 'vectorset' && version === 0) yield* readVectorSet(input, writes);
   else yield* writes.omit(`its type ${name} (version ${version}) is not supported`);
   yield* skipModuleItems(input);

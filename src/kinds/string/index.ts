@@ -25,7 +25,7 @@ export const STRING = {
       if (parseInteger(found.value) !== null) return 'int';
       return found.length <= EMBEDDED_BYTES_MAX ? 'embstr' : 'raw';
     },
-    copy: () => PLAIN,
+    copy: (_keys, found) => found,
   },
   definitions: [...GET_AND_SET, ...SUBSTRINGS, ...COUNTERS, ...MANY_KEYS],
 } satisfies Kind;

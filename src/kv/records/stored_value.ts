@@ -48,6 +48,9 @@ export interface Head {
 /** The header of a plain string value, which has no type tag and no collection. */
 export const PLAIN: Head = { tag: 0, collection: 0 };
 
+/** Marks a string that a `JSON.*` command has written. It is decoded with the tag of a plain string, so it is one to all other commands. */
+export const DOCUMENT: Head = { tag: 9, collection: 0 };
+
 export interface Header extends Head {
   readonly revision: Index;
   /** `NEVER` or a point in time. */
@@ -144,6 +147,18 @@ export class StoredValue implements Head {
   }
 }
 
+/** A class instead of a field, which every read of a key would pay for. */
+class StoredDocument extends StoredValue {}
+
+export function isDocument(found: Head | null): boolean {
+  return found instanceof StoredDocument;
+}
+
+/** The tag as it is stored. */
+export function storedTag(head: Head): number {
+  return head !== PLAIN && isDocument(head) ? DOCUMENT.tag : head.tag;
+}
+
 /** The bytes are valid until the next call. */
 export function encodeStored(value: Uint8Array, revision: Index, expiresAtMs: number): Uint8Array {
   return encodeStoredRange(value, 0, value.length, revision, expiresAtMs);
@@ -187,11 +202,12 @@ export function encodeWithHead(
   revision: Index,
   expiresAtMs: number,
 ): Uint8Array {
-  if (head.tag === PLAIN.tag) return encodeStored(value, revision, expiresAtMs);
+  const tag = storedTag(head);
+  if (tag === PLAIN.tag) return encodeStored(value, revision, expiresAtMs);
   const rest = slabBytes(varintSize(head.collection) + value.length);
   rest.set(value, writeVarint(rest, 0, head.collection));
   const bytes = encodeStored(rest, revision, expiresAtMs);
-  bytes[0] |= head.tag << TAG_SHIFT;
+  bytes[0] |= tag << TAG_SHIFT;
   return bytes;
 }
 
@@ -269,7 +285,9 @@ function decodeRange(record: AnyValue, bytes: Uint8Array, start: number, end: nu
   if (tag === 0) return new StoredValue(record, at, end, revision, expiresAtMs, 0, 0);
   const reader = new VarintReader(bytes, at);
   const collection = reader.read();
-  return new StoredValue(record, Math.min(reader.offset, end), end, revision, expiresAtMs, tag, collection);
+  at = Math.min(reader.offset, end);
+  if (tag === DOCUMENT.tag) return new StoredDocument(record, at, end, revision, expiresAtMs, PLAIN.tag, 0);
+  return new StoredValue(record, at, end, revision, expiresAtMs, tag, collection);
 }
 
 /** The tags of the installed kinds. `kind.ts` adds to it. */

@@ -2,17 +2,19 @@
  * Entries as JSON objects, written and read. Bytes that are not text go in a `_base64` field.
  *
  *     {"key":"user:1","value":"Alice"}
+ *     {"key":"cart:1","value":"[1,2]","is_document":1}
  *     {"key_base64":"/w==","value_base64":"AAE=","expires_at_ms":4102444800000}
  */
 
 import { isUtf8 } from 'node:buffer';
+import { isJson } from '../../kinds/json/whole_texts.ts';
 import type { ExportRecord, ImportedObject } from '../../protocol/kind_exchange.ts';
 import { EXPIRY_FIELD } from '../../protocol/kind_exchange.ts';
 import type { JsonObject } from './json_objects.ts';
 import type { KindRecord } from './record.ts';
 import { type Entry, RecordError, toBuffer } from './record.ts';
 
-const FIELDS = ['key', 'key_base64', 'value', 'value_base64', EXPIRY_FIELD];
+const FIELDS = ['key', 'key_base64', 'value', 'value_base64', 'is_document', EXPIRY_FIELD];
 /** The earliest valid expiry: March 1973. A smaller number, in seconds or a duration, would silently expire the key. */
 const EXPIRY_MS_MIN = 1e11;
 const FIELDS_SHOWN = 10;
@@ -22,7 +24,11 @@ export function formatJson(entry: Entry | KindRecord | ExportRecord): Buffer {
   const fields =
     'words' in entry
       ? entry.fields
-      : { value: entry.value, ...(entry.expiresAtMs !== null && { [EXPIRY_FIELD]: entry.expiresAtMs }) };
+      : {
+          value: entry.value,
+          ...(entry.isDocument === true && { is_document: 1 }),
+          ...(entry.expiresAtMs !== null && { [EXPIRY_FIELD]: entry.expiresAtMs }),
+        };
   const texts = Object.entries({ ...('key' in entry && { key: entry.key }), ...fields }).map(
     ([name, value]) => formatField(name, value),
   );
@@ -77,7 +83,12 @@ export function entryOf(object: JsonObject, keyField: string | null): Entry {
     const why = `the field ${JSON.stringify(name)} would be lost: a record has "key", "value" and "${EXPIRY_FIELD}"`;
     throw new RecordError(line, `${why}; ${KEY_HINT}`);
   }
-  return entry;
+  const mark = fields.get('is_document') ?? '0';
+  if (mark === '0' || mark === 'false') return entry;
+  if (mark !== '1' && mark !== 'true')
+    throw new RecordError(line, '"is_document" must be 1, 0, true or false');
+  if (!isJson(entry.value)) throw new RecordError(line, 'the "value" of a document must be JSON');
+  return { ...entry, isDocument: true };
 }
 
 /** Wraps the object for the importer of a value kind, such as vector sets. */

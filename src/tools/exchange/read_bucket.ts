@@ -9,6 +9,7 @@ import type { CommandParts } from '../../client/command_connection.ts';
 import type { ClientReply } from '../../client/reply_reader.ts';
 import { integerOf, itemsOf } from '../../protocol/kind_exchange.ts';
 import { requireSuccess } from './bucket_link.ts';
+import { type Documents, withDocuments } from './documents.ts';
 import type { Link, Warn } from './export_run.ts';
 import { needsKindExport, readKinds } from './read_kinds.ts';
 import type { Entry, KindRecord } from './record.ts';
@@ -20,7 +21,11 @@ const PAGE_KEYS = 1000;
 const REREADS = 3;
 const DASH = Buffer.from('-');
 
-export async function* readBucket(link: Link, prefix: Buffer, warn: Warn): Pages {
+export function readBucket(link: Link, prefix: Buffer, warn: Warn, documents: Documents = 'marked'): Pages {
+  return withDocuments(readPages(link, prefix, warn), link, documents, warn);
+}
+
+async function* readPages(link: Link, prefix: Buffer, warn: Warn): Pages {
   const matches = (key: Buffer): boolean => prefix.equals(key.subarray(0, prefix.length));
   let from: Buffer | null = prefix;
   while (from !== null && matches(from)) {

@@ -15,6 +15,7 @@ export interface Entry {
   readonly value: Buffer;
   /** The expiry in milliseconds since 1970, or null if the key never expires. */
   readonly expiresAtMs: number | null;
+  readonly isDocument?: boolean;
 }
 
 /** One exported record of a key that holds something other than a string, such as a vector set. */
@@ -29,6 +30,8 @@ export interface Write {
   /** The line on which the record starts. */
   readonly line: number;
   readonly words: readonly Buffer[];
+  /** Another write of the same record follows. */
+  readonly isPartial?: boolean;
   /** For messages about a record that has no line. */
   readonly key?: Buffer;
   /** Without it, the write goes to the bucket of the import's link. All writes of an import have it, or none. */
@@ -69,6 +72,14 @@ const PXAT = Buffer.from('PXAT');
 
 export function setCommand({ key, value, expiresAtMs }: Entry): Buffer[] {
   return expiresAtMs === null ? [SET, key, value] : [SET, key, value, PXAT, Buffer.from(String(expiresAtMs))];
+}
+
+/** JSON.SET neither replaces another type nor changes an expiry, so a document takes several commands. */
+export function commandsOfEntry(entry: Entry): Buffer[][] {
+  if (entry.isDocument !== true) return [setCommand(entry)];
+  const { key, value, expiresAtMs } = entry;
+  const expiry = expiresAtMs === null ? [] : [['PEXPIREAT', key, String(expiresAtMs)]];
+  return [['DEL', key], ['JSON.SET', key, '$', value], ...expiry].map((words) => words.map(toBuffer));
 }
 
 export function bulkOf(reply: ReadReply): Buffer | null {

@@ -11,14 +11,18 @@ import type { ExportRecord } from '../../protocol/kind_exchange.ts';
 import { unknownWord } from '../../protocol/quoted_word.ts';
 import type { Input } from './input.ts';
 import { definitionExchanges } from './read_kinds.ts';
-import { type Entry, RecordError, requireUtf8, setCommand, toBuffer, type Write } from './record.ts';
+import { commandsOfEntry, type Entry, RecordError, requireUtf8, toBuffer, type Write } from './record.ts';
 
 const CRLF = Buffer.from('\r\n');
 /** This only bounds memory. The node enforces a lower limit, and states it in its error. */
 const COMMAND_BYTES_MAX = 2 * DEFAULT_LIMITS.valueBytes;
 
 export function formatRedis(entry: Entry | ExportRecord): Buffer {
-  const words = 'words' in entry ? (entry.redisWords ?? entry.words).map(toBuffer) : setCommand(entry);
+  if ('words' in entry) return formatCommand((entry.redisWords ?? entry.words).map(toBuffer));
+  return Buffer.concat(commandsOfEntry(entry).map(formatCommand));
+}
+
+function formatCommand(words: readonly Buffer[]): Buffer {
   const bulks = words.flatMap((word) => [Buffer.from(`$${word.length}\r\n`), word, CRLF]);
   return Buffer.concat([Buffer.from(`*${words.length}\r\n`), ...bulks]);
 }

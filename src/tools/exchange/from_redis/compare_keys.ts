@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { JSON_TYPE } from '../../../kinds/rdb/read_module.ts';
+import { JSON_TYPE } from '../../../kinds/json/document_type.ts';
 import { EXPIRY_FIELD, integerOf, type Words } from '../../../protocol/kind_exchange.ts';
 import type { Link } from '../export_run.ts';
 import { toBuffer } from '../record.ts';
@@ -68,6 +68,16 @@ export async function differences(
   const { source, target, toleranceMs } = sides;
   const read = await withoutEqualSmallKeys(sides, keys.filter(fitsHere));
   const [theirs, ours] = await Promise.all([summarize(source, read, warn), summarize(target, read, null)]);
+  const documents = [...read.keys()].filter(
+    (at) => theirs[at].type === JSON_TYPE && ours[at].type === 'string',
+  );
+  const reread = await summarize(
+    target,
+    documents.map((at) => read[at]),
+    null,
+    JSON_TYPE,
+  );
+  for (const [place, at] of documents.entries()) ours[at] = reread[place];
   const found = read.flatMap((key, at): Difference | [] => {
     const why = describeDifference(theirs[at], ours[at], toleranceMs);
     return why === null ? [] : { key, why, isUnsupported: !isSupported(theirs[at].type) };
@@ -88,9 +98,14 @@ function describeDifference(theirs: Summary, ours: Summary, toleranceMs: number)
   return apartMs > toleranceMs ? 'its expiry differs' : null;
 }
 
-async function summarize(link: Link, keys: readonly Buffer[], warn: KeyWarn | null): Promise<Summary[]> {
+async function summarize(
+  link: Link,
+  keys: readonly Buffer[],
+  warn: KeyWarn | null,
+  strings?: string,
+): Promise<Summary[]> {
   const summaries: Summary[] = [];
-  for await (const { type, pages } of readKeys(link, keys, warn)) {
+  for await (const { type, pages } of readKeys(link, keys, warn, strings)) {
     let sum = 0n;
     let expiresAtMs: number | null = null;
     for await (const records of pages) {
@@ -99,7 +114,7 @@ async function summarize(link: Link, keys: readonly Buffer[], warn: KeyWarn | nu
         if (words[0] !== 'PEXPIREAT') sum += hashOf([words[0], ...(compared ?? words)]);
       }
     }
-    summaries.push({ type: type === JSON_TYPE ? 'string' : type, sum, expiresAtMs });
+    summaries.push({ type, sum, expiresAtMs });
   }
   return summaries;
 }

@@ -6,7 +6,8 @@ import { fromUtf8 } from '../../../codec/bytes.ts';
 import { MISSING } from '../../../kinds/collection/exchange.ts';
 import { LAYOUTS } from '../../../kinds/collection/stored_collection.ts';
 import { KINDS } from '../../../kinds/index.ts';
-import { JSON_TYPE } from '../../../kinds/rdb/read_module.ts';
+import { JSON_TYPE } from '../../../kinds/json/document_type.ts';
+import { comparableText } from '../../../kinds/json/whole_texts.ts';
 import { BITMAP_EXCHANGE } from '../../../kinds/string/exchange.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
@@ -20,7 +21,7 @@ import {
 import { requireSuccess } from '../bucket_link.ts';
 import { ExportRun, type Link, startTogether } from '../export_run.ts';
 import { isWrongTypeError } from '../read_kinds.ts';
-import { bulkOf, notWhole, setCommand } from '../record.ts';
+import { bulkOf, commandsOfEntry, type Entry, notWhole, setCommand } from '../record.ts';
 import { withOmissions } from './omissions.ts';
 
 export interface ReadKey {
@@ -65,11 +66,13 @@ export async function* scanKeys(link: Link, pageKeys = SCAN_KEYS): AsyncGenerato
 /**
  * Yields the keys in their order. Read the pages of each before asking for the next.
  * @param warn Gets what the records leave out. Null skips the reads that only find that out.
+ * @param strings The type as which strings are read. TYPE may call a node's documents strings.
  */
 export async function* readKeys(
   link: Link,
   keys: readonly Buffer[],
   warn: KeyWarn | null,
+  strings = 'string',
 ): AsyncGenerator<ReadKey> {
   if (keys.length === 0) return;
   const replies = await link.send(
@@ -78,9 +81,9 @@ export async function* readKeys(
       ['MEMORY', 'USAGE', key],
     ]),
   );
-  const types = requireSuccess(replies.filter((_reply, at) => at % 2 === 0)).map((reply) =>
-    'text' in reply ? reply.text : fromUtf8(bulkOf(reply) ?? Buffer.alloc(0)),
-  );
+  const types = requireSuccess(replies.filter((_reply, at) => at % 2 === 0))
+    .map((reply) => ('text' in reply ? reply.text : fromUtf8(bulkOf(reply) ?? Buffer.alloc(0))))
+    .map((type) => (type === 'string' ? strings : type));
   for (let start = 0; start < keys.length; ) {
     const runs: ExportRun[] = [];
     for (let at = start, bytes = 0; at < keys.length && bytes < TOGETHER_BYTES; at++) {
@@ -128,9 +131,26 @@ function* exportValue(readVerb: string, key: Buffer): Exporting {
   const [read, expiry] = yield { ask: [readVerb, 'PEXPIRETIME'].map((verb) => [verb, key]) };
   const [value, ms] = [bulkOf(read), integerOf(expiry)];
   if (value === null || ms === MISSING) return;
-  const words = setCommand({ key, value, expiresAtMs: ms < 0 ? null : ms });
+  const entry = { key, value, expiresAtMs: ms < 0 ? null : ms };
+  if (readVerb === 'JSON.GET') return yield* exportDocument(entry);
+  const words = setCommand(entry);
   const compared = value.subarray(0, 4).equals(HYPERLOGLOG)
     ? [value.subarray(0, 8), value.subarray(16)]
     : [value];
   yield { records: [{ words, fields: ms < 0 ? {} : { [EXPIRY_FIELD]: ms }, compared }] };
+}
+
+function* exportDocument(entry: Entry): Exporting {
+  const { value, expiresAtMs } = entry;
+  const records = commandsOfEntry({ ...entry, isDocument: true }).map(
+    ([verb, ...args]): ExportRecord => ({
+      words: [String(verb), ...args],
+      fields: expiresAtMs === null ? {} : { [EXPIRY_FIELD]: expiresAtMs },
+      // A copy does not pay for this.
+      get compared() {
+        return String(verb) === 'JSON.SET' ? [comparableText(String(value))] : [];
+      },
+    }),
+  );
+  yield { records };
 }

@@ -3,13 +3,15 @@
  * Redis packs small values itself while it loads them.
  */
 
-import { isUtf8 } from 'node:buffer';
+import { isContainer, isJson } from '../../../kinds/json/whole_texts.ts';
 import * as encode from '../../../kinds/rdb/encode.ts';
+import { encodeDocument } from '../../../kinds/rdb/json_value.ts';
 import { Checksum, Opcode, ValueType } from '../../../kinds/rdb/layout.ts';
 import { encodeLibraries } from '../../../kinds/rdb/payload.ts';
 import { VALUE_WRITERS, type ValueWriter } from '../../../kinds/rdb/value_writers.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { EXPIRY_FIELD } from '../../../protocol/kind_exchange.ts';
+import { redisCanLoad } from '../documents.ts';
 import type { Warn } from '../export_run.ts';
 import type { Entry, KindRecord } from '../record.ts';
 import { Spool } from '../spool.ts';
@@ -75,6 +77,7 @@ export async function* writeRdb(content: RdbContent): AsyncGenerator<Buffer> {
 class KeyWriter {
   readonly #content: RdbContent;
   #collection: Collection | null = null;
+  #documents = 0;
   #jsonKeys = 0;
   #expiringHashes = 0;
 
@@ -122,6 +125,10 @@ class KeyWriter {
     const { note } = this.#content;
     const unnamed = this.#jsonKeys - JSON_KEYS_NAMED;
     if (unnamed > 0) note(`so do ${unnamed} more JSON values`);
+    if (this.#documents > 0)
+      note(
+        'the file has JSON documents, so it needs a Redis with RedisJSON; --documents none makes them strings',
+      );
     if (this.#expiringHashes > 0)
       note('some hashes have fields with an expiry, so the file needs Redis 7.4 or later');
   }
@@ -145,9 +152,16 @@ class KeyWriter {
       );
   }
 
-  *#writeString({ key, value, expiresAtMs }: Entry): Generator<Buffer> {
-    if (isJsonDocument(value) && ++this.#jsonKeys <= JSON_KEYS_NAMED)
-      this.#content.note(`the JSON value '${printable(key)}' becomes a string`);
+  *#writeString(entry: Entry): Generator<Buffer> {
+    const { key, value, expiresAtMs, isDocument } = entry;
+    if (isDocument === true && redisCanLoad(entry, this.#content.warn)) {
+      this.#documents++;
+      yield* this.#head(ValueType.module, key, expiresAtMs);
+      return yield* encodeDocument(value);
+    }
+    // It may be a document from before the mark.
+    if (isDocument !== true && isContainer(value) && isJson(value) && ++this.#jsonKeys <= JSON_KEYS_NAMED)
+      this.#content.note(`the JSON value '${printable(key)}' becomes a string (see --documents)`);
     yield* this.#head(ValueType.string, key, expiresAtMs);
     yield encode.length(value.length);
     yield value;
@@ -157,16 +171,5 @@ class KeyWriter {
     this.#content.onKey();
     const expiry = expiresAtMs === null ? [] : [Buffer.of(Opcode.expiryMs), encode.time(expiresAtMs)];
     return [...expiry, Buffer.of(type), encode.string(key)];
-  }
-}
-
-/** Nothing marks a JSON value here. Numbers and other scalars are far more often plain strings, so only objects and arrays count. */
-function isJsonDocument(value: Buffer): boolean {
-  if (!/^\s*[[{]/.test(value.toString('latin1', 0, 16)) || !isUtf8(value)) return false;
-  try {
-    JSON.parse(value.toString());
-    return true;
-  } catch {
-    return false;
   }
 }

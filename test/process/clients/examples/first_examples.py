@@ -53,6 +53,8 @@ def object_mapper(port):
     assert 0 < customer.field_ttl("code") <= 120
     order = Order(items=["tea"]).save()
     assert Order.get(order.pk).items == ["tea"]
+    orders = [order] + [Order(items=[]).save() for _ in range(25)]
+    assert sorted(Order.all_pks()) == sorted(one.pk for one in orders)
 
 
 globals()[sys.argv[1]](int(sys.argv[2]))

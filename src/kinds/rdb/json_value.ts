@@ -1,0 +1,33 @@
+/** A value of RedisJSON begins with one string: the document's text in versions 2 and 3, and its CBOR in version 4. */
+
+import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import { JSON_TYPE } from '../json/document_type.ts';
+import * as encode from './encode.ts';
+import { jsonOfCbor } from './json_cbor.ts';
+import { type RdbInput, TOO_LONG } from './rdb_input.ts';
+
+export const JSON_VERSIONS = [2, 3, 4];
+const CBOR_VERSION = 4;
+/** Later releases of RedisJSON read it too. */
+const WRITTEN_VERSION = 3n;
+const [STRING_ITEM, END] = [5, 0];
+const JOINED_PIECES = 1024;
+
+/** May return `TOO_LONG`. @throws RdbError */
+export function textOfDocument(stored: Buffer, version: number, input: RdbInput): Buffer {
+  if (version !== CBOR_VERSION || stored === TOO_LONG) return stored;
+  const [chunks, pieces]: Buffer[][] = [[], []];
+  let bytes = 0;
+  for (const piece of input.counted(jsonOfCbor(stored))) {
+    bytes += piece.length;
+    if (bytes > VALUE_BYTES_MAX) return TOO_LONG;
+    if (pieces.push(piece) === JOINED_PIECES) chunks.push(Buffer.concat(pieces.splice(0)));
+  }
+  return Buffer.concat(chunks.concat(pieces));
+}
+
+/** What follows the type and the key. */
+export function encodeDocument<Text extends Uint8Array>(text: Text): (Buffer | Text)[] {
+  const id = Buffer.from(`${JSON_TYPE.replace('-', '+')}AA=`, 'base64').readBigUInt64BE() | WRITTEN_VERSION;
+  return [encode.length(id), Buffer.of(STRING_ITEM), encode.length(text.length), text, Buffer.of(END)];
+}

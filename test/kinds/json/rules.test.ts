@@ -1,0 +1,131 @@
+/**
+ * Where RedisJSON 8.8's rules differ from those of peer revision 16. No Redis here has the module, so the new answers follow its source.
+ * The old answers are those of release 1.0, and must never change.
+ */
+import { describe, expect, it } from 'vitest';
+import { ShardRig } from '../../shards/rig.ts';
+
+const first = new ShardRig(1, { peerRevision: 16, answers: 'redis' }).client();
+const rig = new ShardRig(1);
+const corrected = rig.client();
+const redis = new ShardRig(1, { answers: 'redis' }).client();
+
+/** The reply, and the document afterwards if it has changed. */
+function outcome(client: typeof first, json: string, command: string): unknown[] {
+  const [, reply, after] = client.pipeline(['SET', 'k', json], `JSON.${command}`, 'GET k');
+  return after === json ? [reply] : [reply, after];
+}
+
+const POSTS = '[{"id":1,"tags":["red"]},{"id":2,"tags":["blue","red"]}]';
+const BAD_PATH = expect.stringMatching(/^-ERR invalid path/);
+type Row = [json: string, command: string, before: unknown[], after: unknown[]];
+
+const CORRECTIONS: Row[] = [
+  [POSTS, 'GET k $[?(@.tags[*]=="red")].id', ['[1]'], ['[1,2]']],
+  [POSTS, 'MGET k $[?("red"==@.tags.*)].id', [['[1]']], [['[1,2]']]],
+  [POSTS, 'ARRLEN k $[?(@.tags[*]=~"^b")].tags', [[]], [[2]]],
+  [POSTS, 'DEL k $[?(@.tags[*]!="red")]', [1, '[{"id":1,"tags":["red"]}]'], [0]],
+  ['[[1,5],[0,1]]', 'NUMINCRBY k $[?(@.*>$[1].*)][0] 1', ['[]'], ['[2,1]', '[[2,5],[1,1]]']],
+  ['[["ab"],["x","b"]]', 'GET k $[0][?(@=~$[1].*)]', ['[]'], ['["ab"]']],
+  ['{"n":5}', 'CLEAR k $.n[?(@>1)]', [1, '{"n":0}'], [0]],
+  ['[true,false]', 'GET k $[?(@>false)]', ['[]'], ['[true]']],
+  ['[[1],null]', 'GET k $[?(@>=@)]', ['[[1],null]'], ['[null]']],
+  ['["😀"]', 'GET k $[?(@>"\uff00")]', ['[]'], ['["😀"]']],
+  ['[{"a":1}]', 'GET k $[?(@a==1)].a', [BAD_PATH], ['[1]']],
+  ['[7,8]', 'GET k $[-3]', ['[]'], ['[7]']],
+  ['[7,8]', `GET k $[1:${'9'.repeat(30)}]`, [BAD_PATH], ['[8]']],
+  ['{"pen":1}', 'DEL k $.pen', [1, '{}'], [1, null]],
+  ['[1,2]', 'FORGET k $[*]', [2, '[]'], [2, null]],
+  ['{"cart":{"pen":1}}', 'MERGE k $.cart.pen null', ['OK', '{"cart":{}}'], ['OK', '{"cart":{"pen":null}}']],
+  ['{}', 'MERGE k $.a {"b":null}', ['OK', '{"a":{}}'], ['OK', '{"a":{"b":null}}']],
+  ['{"a":1}', 'SET k $.* 2 NX', [null], ['-ERR wrong static path']],
+  ['{"a":[1]}', 'MSET k $.a 0 k $.a[0] 2', ['-ERR array index out of range'], ['OK', '{"a":0}']],
+  ['{"a":1}', 'MSET k $.b 2 k $.* 3 k $.b 4', ['OK', '{"a":3,"b":4}'], ['OK', '{"a":3,"b":2}']],
+  ['[[1],[2]]', 'ARRPOP k .*', ['2', '[[],[]]'], ['1', '[[],[]]']],
+];
+
+it.each(CORRECTIONS)('on %s, %s is corrected, and its old request is not', (json, command, before, after) =>
+  expect([first, corrected, redis].map((client) => outcome(client, json, command))).toEqual([
+    before,
+    after,
+    after,
+  ]));
+
+const MEMBERS = '{"a":1,"b":2,"c":3,"d":4}';
+const SPELLED = '[1.50,1E2,1e+30,-0,"\\u00e9\\/\\n"]';
+const SPELLINGS: Row[] = [
+  ['0', `SET k $ ${SPELLED}`, ['OK', SPELLED], ['OK', '[1.5,100.0,1e30,-0.0,"é/\\n"]']],
+  ['0', 'SET k $ 1e999', ['OK', '1e999'], ['-ERR number out of range']],
+  ['1e20', 'NUMMULTBY k . 10', ['1e+21', '1e+21'], ['1e21', '1e21']],
+  ['1', `NUMINCRBY k . ${10n ** 19n}`, Array(2).fill(`${10n ** 19n + 1n}`), ['1e19', '1e19']],
+  [MEMBERS, 'DEL k $["b","a"]', [2, '{"c":3,"d":4}'], [2, '{"d":4,"c":3}']],
+  [
+    MEMBERS,
+    'MERGE k $ {"a":null,"e":5,"b":null}',
+    ['OK', '{"c":3,"d":4,"e":5}'],
+    ['OK', '{"d":4,"e":5,"c":3}'],
+  ],
+  ['{}', 'GET k .a', ["-ERR Path '$.a' does not exist"], ['-ERR Path does not exist']],
+  [
+    '{}',
+    'ARRLEN k',
+    [expect.stringMatching(/array but found object$/)],
+    ['-ERR Path does not exist or not an array'],
+  ],
+];
+
+it.each(
+  SPELLINGS,
+)('on %s, %s has the spelling of Redis only with --answers redis', (json, command, before, after) =>
+  expect([first, corrected, redis].map((client) => outcome(client, json, command))).toEqual([
+    before,
+    before,
+    after,
+  ]));
+
+it.each([
+  ['{}', 'DEL k $.a', [0]],
+  ['{"a":{"b":1}}', 'DEL k $.a.b', [1, '{"a":{}}']],
+  ['[1]', 'CLEAR k', [1, '[]']],
+  ['[1]', 'ARRPOP k', ['1', '[]']],
+  ['{"a":1}', 'MERGE k $ {"a":null}', ['OK', '{}']],
+  ['{"format":[1],"b":2}', 'GET k format b', ['{"format":[1],"b":2}']],
+  ['{"format":[1]}', 'ARRPOP k format 0', ['1', '{"format":[]}']],
+])('on %s, %s does what it did', (json, command, same) =>
+  expect([first, corrected].map((client) => outcome(client, json, command))).toEqual([same, same]));
+
+describe('an option of RedisJSON', () => {
+  it.each([
+    ['[3,2.5,"a"]', 'NUMPOWBY k $.* 2', ['[9,6.25,null]', '[9,6.25,"a"]']],
+    ['4', 'NUMPOWBY k . -0.5', ['0.5', '0.5']],
+    ['3', 'NUMPOWBY k . 99999999999', ['-ERR result is not a number']],
+    ['0', 'SET k $ [[1,3.14159],3.14159] XX FPHA fp16', ['OK', '[[1.0,3.14],3.14159]']],
+    ['0', 'SET k $ [7e4] FPHA FP16', ['-ERR value out of range for F16']],
+    ['[[1,"a"]]', 'ARRPOP k FORMAT EXPAND $', [[[1, 'a']], '[]']],
+  ])('on %s, %s waits for the upgrade', (json, command, after) => {
+    expect(outcome(corrected, json, command)).toEqual(after);
+    expect(outcome(first, json, command)).toEqual([expect.stringMatching(/^-.*(upgrade|revision)/)]);
+  });
+
+  it.each([
+    ['SET k $ 1 FPHA FP8', 'invalid FPHA type'],
+    ['SET k $ 1 FPHA', 'wrong number of arguments'],
+    ['SET k $ 1 NX XX', 'syntax error'],
+    ['MERGE k $ 1 NX', 'syntax error'],
+    ['SET k $ 1 FORMAT BSON', 'send the value as JSON'],
+    ['GET k FORMAT STRINGS', 'wrong reply format'],
+    ['ARRPOP k FORMAT EXPAND .', 'only with FORMAT STRINGS'],
+  ])('%s is refused', (command, why) =>
+    expect(outcome(corrected, '[0]', command)).toEqual([expect.stringContaining(why)]));
+
+  it('FORMAT EXPAND1 answers a list of texts for each path', () =>
+    expect(outcome(corrected, '[[1],"a"]', 'GET k FORMAT EXPAND1 $.* .x')).toEqual([[['[1]', '"a"'], []]]));
+
+  it("FORMAT EXPAND answers in RESP3's types", () => {
+    const client = rig.client();
+    client.pipeline('HELLO 3', 'JSON.SET k $ {"a":[true,1.5,null]} FORMAT JSON');
+    client.send('JSON.GET k FORMAT EXPAND $');
+    rig.run(50);
+    expect(client.raw.take().replaceAll('\r\n', ' ')).toBe('*1 *1 %1 $1 a *3 #t ,1.5 _ ');
+  });
+});
