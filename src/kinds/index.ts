@@ -39,6 +39,7 @@ import { SCANS } from './keyspace/scans.ts';
 import { LIST } from './list/index.ts';
 import { dumpCommand } from './rdb/dump.ts';
 import { RESTORE } from './rdb/restore.ts';
+import { restorePacked } from './rdb/restore_packed.ts';
 import { SET } from './set/index.ts';
 import { SORT } from './sort/index.ts';
 import { SORTED_SET } from './sorted_set/index.ts';
@@ -75,10 +76,11 @@ export const DATA_TYPES: readonly Kind[] = [
 ];
 
 const DUMP = dumpCommand(() => ({ kinds: KINDS, commands: COMMAND_TABLE }));
+const RESTORE_PACKED = restorePacked(() => COMMAND_TABLE);
 const ALL: readonly Kind[] = [
   ...BUILT_IN,
   ...DATA_TYPES,
-  { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS, DUMP, RESTORE, KEY_SIZES] },
+  { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS, DUMP, RESTORE, RESTORE_PACKED, KEY_SIZES] },
 ];
 
 /** COMMAND and ACL CAT list these verbs first, in the order of earlier versions. New commands follow, and need no place here. */

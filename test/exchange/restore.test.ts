@@ -1,6 +1,8 @@
 /** RESTORE of payloads that no Redis would make, at a simulated node. `test/process/dump_restore.test.ts` has those of real servers. */
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { PeerRevision } from '../../src/base/peer_revision.ts';
+import { setTinySizes } from '../../src/base/sizes.ts';
 import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import * as encode from '../../src/kinds/rdb/encode.ts';
 import { ValueType } from '../../src/kinds/rdb/layout.ts';
@@ -77,7 +79,7 @@ describe('RESTORE', () => {
     );
     expect(batch.isFull).toBe(true);
 
-    const client = new ShardRig(1).client();
+    const client = new ShardRig(1, { peerRevision: PeerRevision.Corrections - 1 }).client();
     const replies = client.pipeline(
       ...[20, 400].map((matches) => ['RESTORE', 'k', '0', compressedList(matches), 'REPLACE']),
       'MULTI',
@@ -96,6 +98,42 @@ describe('RESTORE', () => {
       2641,
       133,
       133,
+    ]);
+  });
+
+  it('takes a large payload in a transaction and a script, and changes nothing if its end is damaged', () => {
+    const client = new ShardRig(1).client();
+    const elements = repeated(2000, string('e'.repeat(100)));
+    const [large, cut] = [2000, 2001].map((count) =>
+      payloadOf(ValueType.list, encode.length(count), elements),
+    );
+    const replies = client.pipeline(
+      ['RESTORE', 'k', '0', compressedList(400)],
+      ['RESTORE', 'k', '0', large],
+      ['RESTORE', 'k', '0', cut, 'REPLACE'],
+      ['RESTORE', 'k', '0', large.subarray(0, -1), 'REPLACE'],
+      ['RESTORE', 'k', '0', payloadOf(ValueType.module, moduleId('MBbloom--', 4), elements), 'REPLACE'],
+      'MULTI',
+      ['RESTORE', 'queued', '900000', large],
+      'TTL queued',
+      'EXEC',
+      ['EVAL', "return redis.call('RESTORE', 'called', 0, ARGV[1])", '0', large],
+      ...['k', 'queued', 'called'].map((key) => ['LLEN', key]),
+    );
+    const refusals = ['BUSYKEY', 'ends too early', 'checksum are wrong', 'MBbloom'].map((why) =>
+      expect.stringContaining(why),
+    );
+    expect(replies).toEqual([
+      'OK',
+      ...refusals,
+      'OK',
+      'QUEUED',
+      'QUEUED',
+      ['OK', 900],
+      'OK',
+      52_801,
+      2000,
+      2000,
     ]);
   });
 
@@ -126,7 +164,7 @@ describe('RESTORE', () => {
       ['RESTORE', 'k', '9000', LIST],
       ['RESTORE', 'k', '0', LIST],
       'MULTI',
-      ['RESTORE', 'k', '0', payloadOf(ValueType.string, string('v')), 'REPLACE'],
+      ['RESTORE', 'k', '0', payloadOf(ValueType.string, string('v'.repeat(200_000))), 'REPLACE'],
       'APPEND k w',
       'EXEC',
       ['RESTORE', 'k', '1', LIST, 'REPLACE', 'ABSTTL'],
@@ -143,9 +181,11 @@ describe('RESTORE', () => {
     ]);
   });
 
-  it.skipIf(!HAS_REDIS_8)(
-    'takes or refuses any damaged payload whose checksum is right, and the node goes on',
-    async () => {
+  it.skipIf(!HAS_REDIS_8).each(['parsed', 'applied'])(
+    'takes or refuses any damaged payload whose checksum is right, and the node goes on: read when it is %s',
+    async (when) => {
+      if (when === 'applied') setTinySizes(['parsed-payload-bytes']);
+      onTestFinished(() => setTinySizes([]));
       const redis = await RealRedis.start({ config: ['rdbcompression no', 'zset-max-listpack-entries 2'] });
       await redis.link.ask([
         ['RPUSH', 'list', 'a', '1', '-300', '70000'],

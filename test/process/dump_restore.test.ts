@@ -16,6 +16,7 @@ import {
   textOf,
 } from '../exchange/real_redis.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
+import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 describe.skipIf(!HAS_REDIS_8)('DUMP and RESTORE', () => {
@@ -47,6 +48,32 @@ describe.skipIf(!HAS_REDIS_8)('DUMP and RESTORE', () => {
     const payloads = await node.ask(keys.map((key) => ['DUMP', key]));
     await redis.link.ask(keys.map((key, at) => ['RESTORE', key, '0', bytesOf(textOf(payloads[at]))]));
     expect(await contentOf(redis.link)).toEqual(expected);
+  });
+
+  const members = IS_LONG ? 250_000 : 52_000;
+  it.each([
+    ['string', 1, "redis.call('SETRANGE', k, 16e6, 'x')"],
+    ['bitmap', 1, "redis.call('SETBIT', k, 5e7, 1)"],
+    ['list', members, "redis.call('RPUSH', k, i)"],
+    ['set', members, "redis.call('SADD', k, i)"],
+    ['sorted set', members / 2, "redis.call('ZADD', k, i / 4, i)"],
+    ['hash', 26_000, "redis.call('HSET', k, i, i)"],
+    ['hash with expiries', 6000, `redis.call('HSETEX', k, 'PXAT', '${EXPIRY}', 'FIELDS', 1, i, i)`],
+    [
+      'stream',
+      IS_LONG ? 60_000 : 6000,
+      "redis.call('XADD', k, i, 'f', i) redis.pcall('XGROUP', 'CREATE', k, 'g', 0) redis.call('XCLAIM', k, 'g', 'c', 0, i, 'FORCE')",
+    ],
+  ])("take a large %s from Redis' DUMP and from our own", async (type, count, add) => {
+    const redis = await RealRedis.start();
+    await redis.text('EVAL', `local k = KEYS[1] for i = 1, ${count} do ${add} end`, '1', 'k');
+    await redis.text('PEXPIREAT', 'k', EXPIRY);
+    const node = linkTo(cluster.ports, type.replaceAll(' ', '-'));
+    for (const from of [redis.link, node]) {
+      const [payload] = await from.ask([['DUMP', 'k']]);
+      await node.ask([['RESTORE', 'k', EXPIRY, bytesOf(textOf(payload)), 'REPLACE', 'ABSTTL']]);
+    }
+    expect(await contentOf(node)).toEqual(await contentOf(redis.link));
   });
 
   it('answer as Redis does', async () => {
@@ -133,7 +160,7 @@ describe.skipIf(!HAS_REDIS_8)('DUMP and RESTORE', () => {
     await redis.link.ask([
       ...range(3).map((at) => ['VADD', 'vectors', 'VALUES', '2', '1', String(at), `e${at}`]),
       ['VADD', 'reduced', 'REDUCE', '2', 'VALUES', '3', '1', '2', '3', 'e'],
-      ['SETRANGE', 'long', String(5 * 2 ** 20), 'x'],
+      ['SETRANGE', 'long', String(65 * 2 ** 20), 'x'],
     ]);
     const node = linkTo(cluster.ports, 'limits');
     const restore = async (key: string) =>

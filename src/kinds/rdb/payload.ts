@@ -10,13 +10,13 @@ const VERSION_BYTES = 2;
 /** That of Redis 7.0, which added functions. */
 const LIBRARIES_VERSION = 10;
 
-/** @throws RdbError */
-export function openPayload(payload: Buffer): { readonly body: Buffer; readonly version: number } {
+/** @param checksum Of all bytes before the stored one. @throws RdbError */
+export function openPayload(
+  payload: Buffer,
+  checksum = new Checksum().add(payload.subarray(0, -CHECKSUM_BYTES)),
+): { readonly body: Buffer; readonly version: number } {
   const end = payload.length - CHECKSUM_BYTES;
-  if (
-    end < VERSION_BYTES ||
-    !new Checksum().add(payload.subarray(0, end)).finish().equals(payload.subarray(end))
-  )
+  if (end < VERSION_BYTES || !checksum.finish().equals(payload.subarray(end)))
     throw new RdbError(WRONG_PAYLOAD);
   return {
     body: payload.subarray(0, end - VERSION_BYTES),

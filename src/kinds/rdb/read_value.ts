@@ -1,4 +1,7 @@
-/** Reads one value of an RDB file or of a DUMP payload, in any encoding, and yields the commands that restore it. */
+/**
+ * Reads one value of an RDB file or of a DUMP payload, in any encoding, and yields the commands that restore it.
+ * Log entries depend on those commands: read `restore_packed.ts` before you change them.
+ */
 
 import { LATEST_EXPIRY_MS } from '../../protocol/kind_exchange.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';

@@ -1,21 +1,17 @@
 /**
  * RESTORE. The node that receives it turns the payload into ordinary writes, and the log holds those. So what an entry writes does
- * not depend on which encodings a replica can read.
+ * not depend on which encodings a replica can read. That cannot pause, so a large payload goes to `restore_packed.ts`.
  */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { size } from '../../base/sizes.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
-import { nameOf } from '../../kv/records/key_name.ts';
-import { storeKey } from '../../kv/records/key_space.ts';
-import { LiveKeys } from '../../kv/records/live_keys.ts';
-import { OK } from '../../kv/requests/answers.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import { highestPeerRevision, isPointWrite } from '../../kv/requests/operation.ts';
-import { bytesOfFields, type PointWrite, type RequestOf } from '../../kv/requests/request.ts';
+import { bytesOfFields, type PointWrite } from '../../kv/requests/request.ts';
 import { nested } from '../../kv/requests/request_codec.ts';
-import { errorResult, type Result } from '../../kv/requests/result.ts';
-import { Draft } from '../../kv/transactions/draft.ts';
 import { failureOfCommand, runPoints } from '../../kv/transactions/transaction.ts';
 import type { Work } from '../../kv/work.ts';
 import {
@@ -27,12 +23,12 @@ import {
   NOT_AN_INTEGER,
 } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { makeCommand } from '../../protocol/command_table.ts';
 import { ANY, type Documented, define, writesKey } from '../../protocol/definition.ts';
 import { toBuffer } from './key_writes.ts';
-import { WRONG_PAYLOAD } from './payload.ts';
 import { OVER_BUDGET, RdbError, type ReadBudget } from './rdb_input.ts';
 import { readPayload } from './read_rdb.ts';
+import { checkType } from './restore_packed.ts';
+import { BAD_FORMAT, describeDamage, notWhole, replaceKey, writeOf } from './restored_key.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
@@ -41,13 +37,15 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
+/** A longer payload is not even tried, once all members know `restore-payload-v2`. */
+const PARSED_BYTES_MAX = size('parsed-payload-bytes', 128 * 1024, 32);
 /** Parsing cannot pause, so these bound a turn of the event loop. */
 const BYTES_MAX = 4 * 1024 * 1024;
 const ITEMS_MAX = 50_000;
 /** Parsing a command takes as long as this many of its words. */
 const COMMAND_ITEMS = 5;
 const TOO_LARGE = invalid(
-  `a restored value has at most ${BYTES_MAX} bytes and ${ITEMS_MAX} items; use envelopedb import (max restored bytes)`,
+  `until all nodes are upgraded, a restored value has at most ${BYTES_MAX} bytes and ${ITEMS_MAX} items; use envelopedb import (max restored bytes)`,
 );
 /** Expanding and copying this many bytes takes as long as reading an item. */
 const BYTES_PER_ITEM = 128;
@@ -71,7 +69,7 @@ export const RESTORE = define('restore-payload', {
   peerRevision: ({ writes }) => Math.max(PeerRevision.Payloads, highestPeerRevision(writes)),
   isBlind: () => true,
   wholeValueBytes: (_keys, { writes }) => bytesOfFields(writes),
-  run: restore,
+  run: (keys, restore) => replaceKey(keys, restore, (drafted) => build(drafted, restore.writes)),
 });
 
 interface Options {
@@ -94,12 +92,20 @@ function parse(
   if (ms < 0) return invalid('Invalid TTL value, must be >= 0');
   const expiry = ms > 0 ? [[utf8(options.expiryVerb), key, time]] : [];
   const budget = { expandedBytes: BYTES_MAX, items: ITEMS_MAX };
-  const commands = checkKeys([key], context) ?? commandsOf(key, payload, budget);
-  const writes = isInvalid(commands) ? commands : writesOf([...commands, ...expiry], context);
-  const { replaces } = options;
+  const mayPack = (context.commonRevision?.() ?? 0) >= PeerRevision.Corrections;
+  const isLong = payload.length > (mayPack ? PARSED_BYTES_MAX.value : BYTES_MAX);
+  const commands = checkKeys([key], context) ?? (isLong ? TOO_LARGE : commandsOf(key, payload, budget));
+  const isPacked = mayPack && commands === TOO_LARGE;
+  const parsed = isPacked ? (checkType(payload) ?? []) : commands;
+  const writes = isInvalid(parsed) ? parsed : writesOf([...parsed, ...expiry], context);
+  const named = { bucket: context.bucket, key, replaces: options.replaces };
   const command = isInvalid(writes)
     ? writes
-    : ask({ type: 'restore-payload', bucket: context.bucket, key, replaces, writes });
+    : ask(
+        isPacked
+          ? { type: 'restore-payload-v2', ...named, writes, payload }
+          : { type: 'restore-payload', ...named, writes },
+      );
   const items = ITEMS_MAX - budget.items + (BYTES_MAX - budget.expandedBytes) / BYTES_PER_ITEM;
   return items > FREE_ITEMS + payload.length / 2 ? { ...command, wasCostly: true } : command;
 }
@@ -127,23 +133,15 @@ function parseOptions(words: readonly Uint8Array[]): Options | Invalid {
 
 function writesOf(commands: readonly Uint8Array[][], context: CommandContext): PointWrite[] | Invalid {
   const writes: PointWrite[] = [];
-  for (const [verb, ...args] of commands) {
-    // The user needs only the right to RESTORE. Requests may not hold a Buffer, whose `slice` does not copy.
-    const command = makeCommand(
-      verb,
-      args.map((word) => new Uint8Array(word)),
-      { ...context, used: [] },
-    );
-    if (command.verb === 'invalid') return command;
-    const request = command.verb === 'ask' ? command.request : null;
-    if (request === null || !isPointWrite(request)) return invalid('Bad data format');
-    writes.push(request);
+  for (const words of commands) {
+    const write = writeOf(words, context);
+    if (isInvalid(write)) return write;
+    writes.push(write);
   }
   return writes;
 }
 
 function commandsOf(key: Uint8Array, payload: Uint8Array, budget: ReadBudget): Uint8Array[][] | Invalid {
-  if (payload.length > BYTES_MAX) return TOO_LARGE;
   const commands: Uint8Array[][] = [];
   let [bytes, items] = [0, 0];
   try {
@@ -153,38 +151,24 @@ function commandsOf(key: Uint8Array, payload: Uint8Array, budget: ReadBudget): U
       { expiresAtMs: null, nowMs: null },
       budget,
     )) {
-      if (part.type === 'omission') return invalid(`the value cannot be restored whole: ${part.why}`);
+      if (part.type === 'omission') return invalid(notWhole(part.why));
       bytes += bytesOfFields(part.words);
       items += COMMAND_ITEMS + part.words.length;
       if (bytes > BYTES_MAX || items > ITEMS_MAX) return TOO_LARGE;
       commands.push(part.words);
     }
     // Only a stream may be empty. Any other empty collection would just delete the key.
-    return commands.length === 1 && isWord(commands[0][0], 'DEL') ? invalid('Bad data format') : commands;
+    return commands.length === 1 && isWord(commands[0][0], 'DEL') ? invalid(BAD_FORMAT) : commands;
   } catch (error) {
     if (!(error instanceof RdbError)) throw error;
     if (error.message === OVER_BUDGET) return TOO_LARGE;
-    return invalid(error.message === WRONG_PAYLOAD ? WRONG_PAYLOAD : `Bad data format: ${error.message}`);
+    return invalid(describeDamage(error.message));
   }
 }
 
-function* restore(
-  keys: LiveKeys,
-  { bucket, key, replaces, writes }: RequestOf<'restore-payload'>,
-): Work<Result> {
-  if (!replaces && keys.find(bucket, key) !== null)
-    return errorResult('invalid', 'BUSYKEY Target key name already exists.');
-  // Like a transaction, but to subscribers it is one write.
-  const draft = new Draft(keys.cells);
-  const drafted = new LiveKeys(draft, keys.state);
-  drafted.revision = keys.revision;
-  const results = yield* runPoints(drafted, writes);
-  keys.touchedBytes += drafted.touchedBytes;
+function* build(keys: LiveKeys, writes: readonly PointWrite[]): Work<void> {
+  const results = yield* runPoints(keys, writes);
   const last = results.at(-1);
   if (last?.type === 'error')
-    return errorResult('invalid', `Bad data format: ${failureOfCommand(results.length - 1, last.message)}`);
-  draft.dropEvents();
-  yield* draft.commit();
-  keys.written?.add(nameOf(storeKey(bucket, key)));
-  return OK;
+    throw new Refused(describeDamage(failureOfCommand(results.length - 1, last.message)));
 }
