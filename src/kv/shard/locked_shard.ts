@@ -7,14 +7,14 @@
  * | `undo`    | takes back the last write: another shard's part of that command has failed |
  * | `keep`    | ends the script. Later ones see its writes, which are the result          |
  * | `discard` | ends the script, and undoes its writes                                    |
- * | `lane`    | answers what a lane has stored, in a list of at most one                  |
+ * | `lane`    | answers a list of the lane's answer or refusal, if any, or `NEW_SESSION`  |
  */
 
 import { assert } from '../../base/assert.ts';
 import { OK } from '../requests/answers.ts';
 import { isWrite } from '../requests/operation.ts';
-import type { RequestOf, Script, Step } from '../requests/request.ts';
-import type { Result } from '../requests/result.ts';
+import type { RequestOf, Script, ScriptLane, Step } from '../requests/request.ts';
+import { failure, type Result } from '../requests/result.ts';
 import { isWork } from '../slices.ts';
 import type { StateMachine } from '../state_machine.ts';
 import type { EffectsEntry } from '../transactions/script_effects.ts';
@@ -25,6 +25,9 @@ import type { Intent } from './shard_state.ts';
 
 export type Action = Omit<RequestOf<'txn-run'>, 'type' | 'txn' | 'sequence'>;
 export type Outcome = { readonly result: Result } | { readonly effects: EffectsEntry | null };
+
+/** The script is to run, and is its session's first write in this shard. Earlier versions read this as an empty list. */
+export const NEW_SESSION: Result = { type: 'nothing' };
 
 /** The transaction was aborted, or this replica can no longer show the locked state. */
 export class LockLost extends Error {}
@@ -105,11 +108,20 @@ export class LockedShard {
       case 'discard':
         this.#end();
         return { result: OK };
-      case 'lane': {
-        const answer = once && this.#machine.answerInLane(once);
-        return { result: { type: 'list', items: answer ? [answer] : [] } };
-      }
+      case 'lane':
+        assert(once !== undefined, 'the action names a lane');
+        return { result: this.#askLane(once) };
     }
+  }
+
+  /** The script's effects are applied even if its lane then refuses the record. So the session is checked here, before it runs. */
+  #askLane(once: ScriptLane): Result {
+    const answer = this.#machine.answerInLane(once);
+    if (answer !== null) return { type: 'list', items: [answer] };
+    if (this.#machine.session(once.session) !== null) return { type: 'list', items: [] };
+    // The lock does not keep the shard from forgetting sessions, so the fork's index may be outdated.
+    const isProven = once.openIndex >= (this.#replica.stateMachine.shard?.sessionsIndex ?? 0);
+    return isProven ? NEW_SESSION : { type: 'list', items: [failure('session-unproven')] };
   }
 
   *#call(step: Exclude<Step, Script>): Work<Result> {
