@@ -39,9 +39,11 @@ export async function call<Value>(name: string, fields: Fields = {}): Promise<Va
       'The node that serves this page does not answer. Open the console of another node.',
     );
   };
+  // The browser adds the login that it keeps for /status. `credentials: 'omit'` would withhold a certificate too.
+  const login = authorization === null ? { 'envelopedb-login': 'none' } : { authorization };
   const response = await fetch(`console/api/${name}`, {
     method: 'POST',
-    headers: { 'content-type': 'application/json', ...(authorization !== null && { authorization }) },
+    headers: { 'content-type': 'application/json', ...login },
     body: JSON.stringify(fields),
     signal: AbortSignal.timeout(PATIENCE_MS),
   }).catch(silence);

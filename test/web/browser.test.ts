@@ -258,4 +258,23 @@ describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
     expect(await page.getByText('jobs').count()).toBe(0);
     await look('login');
   });
+
+  it('ignores the login that the browser keeps for /status', async () => {
+    await cluster.run([['ACL', 'SETUSER', 'viewer', 'on', '>secret', '+info']]);
+    const tab = await browser.newPage();
+    onTestFinished(() => tab.close());
+    const status = new URL('/status', address).href;
+    await tab.goto(status.replace('//', '//viewer:secret@'));
+    expect((await tab.goto(status))?.status()).toBe(200);
+    const [identity] = await Promise.all([tab.waitForResponse('**/api/identity'), tab.goto(address)]);
+    expect(identity.status()).toBe(401);
+    for (const leave of [() => tab.reload(), () => tab.getByRole('button', { name: 'Log out' }).click()]) {
+      await tab.getByLabel('User').fill('root');
+      await tab.getByLabel('Password').fill('pä:ss');
+      await tab.keyboard.press('Enter');
+      await tab.getByText('root at node').waitFor();
+      await leave();
+      await tab.getByLabel('Password').waitFor();
+    }
+  });
 });

@@ -35,7 +35,8 @@ export async function callerOf(
   };
   const basic = Buffer.from(/^basic +(\S+)$/i.exec(headers.authorization ?? '')?.[1] ?? '', 'base64');
   const colon = basic.indexOf(':');
-  if (colon < 0) {
+  // The console's page says when it has no login. Any in its request is then one that the browser has kept.
+  if (colon < 0 || headers['envelopedb-login'] === 'none') {
     if (certified !== null && users.table.has(certified)) return named(certified, null);
     return users.isOpen ? named(DEFAULT_USER, null) : null;
   }
