@@ -12,6 +12,16 @@ function exitOnUnhandledSignals(): void {
   }
 }
 
+/** As `engines` in package.json, about which npm only warns. */
+const OLDEST_NODE = [20, 15];
+const [major, minor] = process.versions.node.split('.').map(Number);
+if ((major - OLDEST_NODE[0] || minor - OLDEST_NODE[1]) < 0) {
+  process.stderr.write(
+    `envelopedb: Node ${OLDEST_NODE.join('.')} or newer is needed, and ${process.execPath} is ${process.versions.node}\n`,
+  );
+  process.exit(2);
+}
+
 if (['node', 'server', 'cluster', 'proxy'].includes(process.argv[2])) catchStopSignals();
 else if (process.pid === 1) exitOnUnhandledSignals();
 

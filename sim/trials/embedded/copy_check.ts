@@ -2,7 +2,7 @@
  * Checks a copy of a store as the worst power loss would leave it now (see `docs/embedding.md` and `docs/formats.md`). It must
  * be complete, pass `verify`, list exactly its files, open with the copied state, and accept writes.
  */
-import { crc32 } from 'node:zlib';
+import { crc32 } from '../../../src/codec/crc32.ts';
 import { Engine } from '../../../src/embedded/engine.ts';
 import { userKeyOf, userRange } from '../../../src/kv/records/key_space.ts';
 import { decodeStored } from '../../../src/kv/records/stored_value.ts';
