@@ -1,7 +1,10 @@
 /** Runs the commands of the units in deploy/systemd in a `Lab`, and has systemd check the files. */
 import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readdirSync, utimesSync, writeFileSync } from 'node:fs';
-import { expect, it } from 'vitest';
+import { type AddressInfo, createServer } from 'node:net';
+import { expect, it, onTestFinished } from 'vitest';
+import { PROGRAM } from '../loader.ts';
 import { asUser, deployFile, documented, expectProxyWorks, labOfTest, until } from './files.ts';
 import { HAS_LAB, type Lab, LEFT_OUT, type Mount, type Program } from './lab.ts';
 
@@ -98,6 +101,25 @@ it.skipIf(!HAS_LAB)(
   },
   300_000,
 );
+
+it.each([
+  ['envelopedb.service', 'server'],
+  ['envelopedb-proxy.service', 'proxy'],
+])('%s is started again for as long as its port is busy', async (unit, command) => {
+  const holder = createServer().listen(0, '127.0.0.1');
+  onTestFinished(() => void holder.close());
+  await once(holder, 'listening');
+  const { port } = holder.address() as AddressInfo;
+  const { status, stderr } = spawnSync(process.execPath, [...PROGRAM, command, '--port', `${port}`], {
+    cwd: labOfTest().makeDirectory('busy'),
+    env: { ENVELOPEDB_NODES: `127.0.0.1:${port}` },
+    encoding: 'utf8',
+  });
+  expect([status, stderr]).toEqual([1, expect.stringContaining('in use')]);
+  const [general, service] = deployFile(`systemd/${unit}`).split('[Service]');
+  expect(general).toMatch(/^StartLimitIntervalSec=0$/m);
+  expect(/^RestartPreventExitStatus=(.*)/m.exec(service)?.[1].split(' ')).not.toContain(`${status}`);
+});
 
 const hasSystemd = spawnSync('systemd-analyze', ['--version']).status === 0;
 
