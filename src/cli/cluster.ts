@@ -49,12 +49,14 @@ export async function runCluster(given: ClusterCommand): Promise<void> {
   await assertPortsFree(ports, 'port');
   let { clusterPort } = given;
   if (clusterPort !== 'auto') await assertPortsFree(portsFrom(clusterPort), 'cluster-port');
+  const sentinelPorts = portsFrom(Number(given.flags['sentinel-port']));
+  await assertPortsFree(sentinelPorts, 'sentinel-port');
   claimClusterSize(given);
   if (clusterPort === 'auto') {
-    const reserved = given.adminPort === 'auto' ? [] : portsFrom(given.adminPort);
+    const reserved = [...sentinelPorts, ...(given.adminPort === 'auto' ? [] : portsFrom(given.adminPort))];
     clusterPort = await defaultClusterPort({ ...given, host: HOST, ports, reserved });
   }
-  const admin = await adminFlags(given, ports, portsFrom(clusterPort));
+  const admin = await adminFlags(given, ports, [...sentinelPorts, ...portsFrom(clusterPort)]);
   const command = { ...given, flags: { ...given.flags, ...admin, 'cluster-port': clusterPort } };
   const children = ports.map((port) => startNode(port, ports, command));
   let isStopping = false;
@@ -133,7 +135,12 @@ function startNode(port: number, ports: readonly number[], command: ClusterComma
     const first = Number(command.flags[option]);
     return first && first + port - command.port;
   };
-  const flags = { ...command.flags, 'admin-port': own('admin-port'), 'cluster-port': own('cluster-port') };
+  const flags = {
+    ...command.flags,
+    'admin-port': own('admin-port'),
+    'cluster-port': own('cluster-port'),
+    'sentinel-port': own('sentinel-port'),
+  };
   const peers = ports.map((peer) => `${HOST}:${peer}`).join(',');
   const node: ClusterNodeCommand = {
     port: String(port),

@@ -43,13 +43,18 @@ function clusterCommandOf(values: Values): ClusterCommand {
   );
   const clusterPort = portOrAuto(values, 'cluster-port');
   const adminPort = portOrAuto(values, 'admin-port');
-  for (const first of [port, clusterPort, adminPort])
+  const sentinelPort = Number(values['sentinel-port']);
+  for (const first of [port, clusterPort, adminPort, sentinelPort])
     if (first !== 'auto' && first + nodes - 1 > PORT_MAX)
       throw new UsageError(`${nodes} nodes from port ${first} on would pass port ${PORT_MAX}`);
-  if (clusterPort !== 'auto' && clusterPort > 0 && Math.abs(clusterPort - port) < nodes)
-    throw new UsageError(
-      `--cluster-port must lie at least ${nodes} from --port, since each node takes one of each`,
-    );
+  for (const [option, first] of Object.entries({
+    'cluster-port': clusterPort,
+    'sentinel-port': sentinelPort,
+  }))
+    if (first !== 'auto' && first > 0 && Math.abs(first - port) < nodes)
+      throw new UsageError(
+        `--${option} must lie at least ${nodes} from --port, since each node takes one of each`,
+      );
   if (replicas > 0 && shards === 1) throw new UsageError('--replicas needs --shards');
   if (replicas > nodes) throw new UsageError(`--replicas ${replicas} is more than the ${nodes} nodes`);
   return { ...commonOptionsOf(values), port, clusterPort, adminPort, nodes, shards, replicas };

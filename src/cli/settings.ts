@@ -89,6 +89,7 @@ export const SETTINGS = {
   'log-format': choice(['text', 'json'], 'Format of log events'),
   'slowlog-ms': ms(DEFAULT_SLOW_LOG.slowMs, 0, HOUR_MS, 'Commands that take this long are kept for SLOWLOG'),
   'slowlog-entries': count(DEFAULT_SLOW_LOG.entriesMax, 0, SLOW_ENTRIES_MAX, 'Entries that SLOWLOG keeps'),
+  'sentinel-port': port(0, 0, 65_535, 'A port that answers only as a sentinel, without a login; 0: none'),
   'sentinel-names': textOption(
     'NAMES',
     'The masters that SENTINEL MASTERS lists, separated by commas',
@@ -271,6 +272,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     memoryBytes: number('memory-bytes') - number('page-cache-bytes'),
     diskReserveBytes: number('disk-reserve-bytes'),
     holdRevision: holdOf(number('hold-revision')),
+    sentinelPort: number('sentinel-port'),
     sentinelNames: sentinelNamesOf(values),
     answers: values.answers as Answers,
     serverName: String(values['server-name'] || values.answers),

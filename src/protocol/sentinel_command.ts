@@ -38,6 +38,10 @@ export function sentinelReply([word, ...args]: readonly Uint8Array[], view: Sent
     };
     return replyOf(replicas.map((one) => ({ ...fieldsOf(one, 'slave'), ...link, 'slave-priority': '100' })));
   }
+  if (subcommand === 'failover')
+    return errorReply(
+      'SENTINEL takes no FAILOVER: the master is the leader, so send MEMBER TRANSFER to a node',
+    );
   return errorReply(
     'SENTINEL takes MASTERS, or one of GET-MASTER-ADDR-BY-NAME, MASTER, REPLICAS and SENTINELS with a name',
   );

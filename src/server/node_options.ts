@@ -76,6 +76,8 @@ export interface NodeOptions {
   readonly diskReserveBytes?: number;
   /** `CONFIG SET loglevel` changes this. */
   readonly logging?: { level: LogLevel | 'silent' };
+  /** A port that answers only as a sentinel, and needs no login. */
+  readonly sentinelPort?: number;
   /** The masters that SENTINEL MASTERS lists. */
   readonly sentinelNames?: readonly string[];
   /** Default: `envelopedb`. */

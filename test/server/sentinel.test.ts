@@ -1,40 +1,146 @@
-/** Each node is a sentinel, and names itself as the master. Real clients are in test/process/clients. */
-import { expect, it } from 'vitest';
-import { ShardRig } from '../shards/rig.ts';
+/** Each node is a sentinel, and all name one master. Real clients are in test/process/clients. */
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import type { NodeOptions } from '../../src/server/node_options.ts';
+import { ShardClient, ShardRig } from '../shards/rig.ts';
 
-const fieldsOf = (items: string[]) =>
-  Object.fromEntries(items.flatMap((name, at) => (at % 2 ? [] : [[name, items[at + 1]]])));
+const SENTINEL_PORT = 26_379;
+const ASK = 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster';
 
-it('names itself for any name, and lists the others', () => {
-  const rig = new ShardRig(3, { sentinelNames: ['jobs', 'cache'] });
-  const client = rig.client(2);
-  const ask = (words: string, field: string) =>
-    client.ask(`SENTINEL ${words}`).map((one: string[]) => fieldsOf(one)[field]);
-  expect(client.ask('sentinel get-master-addr-by-name any')).toEqual(['node2', '9000']);
-  expect(ask('MASTERS', 'name')).toEqual(['jobs', 'cache']);
-  expect(ask('SENTINELS any', 'ip')).toEqual(['node1', 'node3']);
-  rig.kill(3);
-  rig.run(1000);
-  expect(ask('REPLICAS any', 'ip')).toEqual(['node1']);
-  expect(client.ask('SENTINEL FAILOVER any')).toMatch(/^-ERR SENTINEL takes/);
+function start(nodes: number, options: Partial<NodeOptions> = {}) {
+  const rig = new ShardRig(nodes, { sentinelPort: SENTINEL_PORT, ...options });
+  const leader = Number(rig.client().fields('INFO').leader);
+  const [one, other] = [1, 2, 3].filter((id) => id !== leader);
+  return { rig, leader, one, other };
+}
+
+describe.each([9000, SENTINEL_PORT])('at port %d', (port) => {
+  it('all nodes name the leader, and announce its successor under the names in use', () => {
+    const { rig, leader, one, other } = start(3, { sentinelNames: ['jobs'] });
+    const at = (id: number) => new ShardClient(rig, id, port);
+    const names = (words: string) =>
+      at(one)
+        .ask(`SENTINEL ${words}`)
+        .map((fields: string[]) => fields[1]);
+    expect(at(leader).ask('SENTINEL MASTER cache')).toContain(`node${leader}`);
+    for (const id of [1, 2, 3])
+      expect(at(id).ask('sentinel get-master-addr-by-name jobs')).toEqual([`node${leader}`, '9000']);
+    expect(names('MASTERS')).toEqual(['jobs']);
+    expect(names('REPLICAS jobs')).toEqual([one, other].map((id) => `node${id}:9000`));
+    expect(names('SENTINELS jobs')).toEqual([leader, other].sort().map((id) => `node${id}:${port}`));
+    expect(at(one).ask('SENTINEL FAILOVER jobs')).toMatch(/^-ERR .*MEMBER TRANSFER/);
+
+    const [byChannel, byPattern, late] = [at(one), at(other), at(one)];
+    byChannel.ask('SUBSCRIBE +switch-master');
+    byPattern.ask('PSUBSCRIBE *');
+    late.ask('SENTINEL MASTER jobs');
+    rig.kill(leader);
+    rig.run(2000);
+    const [successor] = at(one).ask('SENTINEL GET-MASTER-ADDR-BY-NAME jobs');
+    expect([`node${one}`, `node${other}`]).toContain(successor);
+    late.ask('SUBSCRIBE +switch-master');
+    for (const name of ['jobs', 'cache']) {
+      const event = ['+switch-master', `${name} node${leader} 9000 ${successor} 9000`];
+      for (const client of [byChannel, late]) expect(client.next()).toEqual(['message', ...event]);
+      expect(byPattern.next()).toEqual(['pmessage', '*', ...event]);
+    }
+    expect(names('REPLICAS jobs')).toHaveLength(1);
+    expect(byChannel.ask('PING')).toEqual(['pong', '']);
+    expect(byPattern.ask('PUNSUBSCRIBE')).toEqual(['punsubscribe', '*', 0]);
+
+    rig.kill(other);
+    rig.run(5000);
+    expect(at(one).ask(ASK)).toBe('-ERR no leader');
+    rig.expectNoFailure();
+  });
+
+  it('a question waits for the election', () => {
+    const { rig } = start(2);
+    for (const id of [1, 2]) rig.kill(id);
+    rig.boot(1);
+    rig.run(200);
+    const client = new ShardClient(rig, 1, port);
+    client.send(ASK, 'PING');
+    rig.boot(2);
+    expect([client.next(), client.next()]).toEqual([[`node${rig.leader()}`, '9000'], 'PONG']);
+  });
 });
 
-it('names no master while it is cut off', () => {
-  const rig = new ShardRig(3);
-  for (const id of [1, 3]) rig.kill(id);
-  rig.run(10_000);
-  expect(rig.client(2).ask('SENTINEL GET-MASTER-ADDR-BY-NAME mymaster')).toBe('-ERR no leader');
+it("keeps the event from an application's pattern while nobody uses Sentinel", () => {
+  const { rig, leader, one } = start(3);
+  const [byChannel, byPattern] = [rig.client(one), rig.client(one)];
+  byChannel.ask('SUBSCRIBE +switch-master');
+  byPattern.ask('PSUBSCRIBE *');
+  rig.client().ask(`MEMBER TRANSFER ${one}`);
+  expect(byChannel.next()[2]).toBe(`mymaster node${leader} 9000 node${one} 9000`);
+  expect(byPattern.ask('PING')).toEqual(['pong', '']);
 });
 
-it("gives Redis' role only to the first INFO of a connection that follows the question", () => {
-  const rig = new ShardRig(1);
+it("gives Redis' role only to the first INFO of a connection that follows the question, at any node", () => {
+  const { rig, leader, one } = start(3);
   const roles = (count: number) => {
-    const client = rig.client();
+    const client = rig.client(leader);
     return Array.from({ length: count }, () => client.fields('INFO').role);
   };
-  expect(roles(1)).toEqual(['leader']);
-  rig.client().ask('SENTINEL GET-MASTER-ADDR-BY-NAME mymaster');
-  expect(roles(2)).toEqual(['master', 'leader']);
-  rig.run(2000);
-  expect(roles(1)).toEqual(['leader']);
+  for (const asked of [leader, one]) {
+    expect(roles(1)).toEqual(['leader']);
+    rig.client(asked).ask(ASK);
+    expect(roles(2)).toEqual(['master', 'leader']);
+    rig.run(2000);
+  }
+});
+
+describe('the sentinel port', () => {
+  it('needs no login, and reaches neither keys nor the messages of clients', () => {
+    const { rig } = start(1);
+    const [owner, guest] = [rig.client(), new ShardClient(rig, 1, SENTINEL_PORT)];
+    owner.ask('ACL SETUSER default >secret');
+    expect(owner.ask(ASK)).toMatch(/^-NOAUTH/);
+    for (const client of [owner, guest]) expect(client.ask('AUTH secret')).toBe('OK');
+    expect(guest.ask('ROLE')).toEqual(['sentinel', ['mymaster']]);
+    for (const command of ['GET k', 'PUBLISH +switch-master x', 'CLIENT LIST', 'ACL LIST'])
+      expect(guest.ask(command)).toMatch(/^-ERR unknown command .* sentinel port/);
+    const listener = new ShardClient(rig, 1, SENTINEL_PORT);
+    expect(listener.ask(ASK)).toEqual(['node1', '9000']);
+    listener.ask('PSUBSCRIBE *');
+    expect(owner.ask('PUBLISH +switch-master private')).toBe(0);
+    // A stranger at the first port would be closed by now.
+    rig.run(12_000);
+    expect(listener.ask('PING')).toEqual(['pong', '']);
+  });
+
+  it('bounds its connections and their memory', () => {
+    const { rig } = start(1, { connectionsMax: 8 });
+    const connect = () => new ShardClient(rig, 1, SENTINEL_PORT);
+    const guests = Array.from({ length: 4 }, connect);
+    for (const guest of guests) expect(guest.ask('PING')).toBe('PONG');
+    expect(connect().ask('PING')).toMatch(/max number of clients/);
+    expect(rig.client().ask('PING')).toBe('PONG');
+    expect(guests[0].ask(['PSUBSCRIBE', '*'.repeat(1024)])).toMatch(/holds at most/);
+    expect(guests[0].ask(['PING', 'x'.repeat(40_000)])).toMatch(/holds at most/);
+    guests[0].raw.end();
+    rig.run(100);
+    expect(connect().ask('PING')).toBe('PONG');
+  });
+
+  it('answers any sequence of words', () => {
+    const { rig } = start(1);
+    const word = fc.constantFrom(
+      ...'SENTINEL MASTER MASTERS SUBSCRIBE PSUBSCRIBE UNSUBSCRIBE CLIENT ID HELP HELLO 2 3 AUTH INFO ROLE PING SET ['.split(
+        ' ',
+      ),
+    );
+    fc.assert(
+      fc.property(fc.array(fc.array(word, { minLength: 1, maxLength: 3 })), (commands) => {
+        const guest = new ShardClient(rig, 1, SENTINEL_PORT);
+        guest.send(...commands, 'PING last');
+        rig.run(10);
+        guest.raw.endSending();
+        rig.run(10);
+        expect(guest.raw.isClosed).toBe(true);
+        expect(guest.raw.take()).toMatch(/last\r\n$/);
+      }),
+      { seed: 1 },
+    );
+  });
 });

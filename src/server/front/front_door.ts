@@ -23,6 +23,7 @@ import type { ConnectionLimit } from '../listening/connection_limit.ts';
 import { type NodeOptions, secretsOf } from '../node_options.ts';
 import { PubSub, type PubSubOptions } from '../pubsub/pubsub.ts';
 import type { Requester } from '../routing/router_job.ts';
+import { Sentinel } from '../sentinel/sentinel.ts';
 import type { PieceExchange } from '../session/piece_exchange.ts';
 import { replicasWithKeys } from '../shards/shard_status.ts';
 import type { Shards } from '../shards/shards.ts';
@@ -44,7 +45,6 @@ import { HttpRefusals } from './http_refusals.ts';
 import { KeyCounts } from './key_counts.ts';
 import { RateMeter } from './rate_meter.ts';
 import { ScriptChecks } from './script_checks.ts';
-import { SentinelAskers } from './sentinel_askers.ts';
 import { DEFAULT_SLOW_LOG, SlowLog } from './slow_log.ts';
 import { Users } from './users.ts';
 
@@ -105,7 +105,7 @@ export class FrontDoor {
   readonly tracking: Tracking;
   readonly functions: Functions;
   readonly scripts = new ScriptCache();
-  readonly sentinelAskers = new SentinelAskers();
+  readonly sentinel: Sentinel;
   readonly scriptChecks: ScriptChecks;
   /** Each client with its session. `end` closes a session after its pending replies. `push` writes between two replies. */
   readonly clients = new Map<ClientState, MemoryHolder & { end(): void; push?(bytes: Uint8Array): number }>();
@@ -163,6 +163,7 @@ export class FrontDoor {
       onFailure: node.onFailure,
       onTraffic: () => this.users.keepFresh(),
     });
+    this.sentinel = new Sentinel(node, this.pubsub.subscriptions);
     this.notifications = new Notifications(node.shards, clock, this.pubsub);
     this.tracking = new Tracking(this);
     this.functions = new Functions(first.router);
@@ -225,6 +226,7 @@ export class FrontDoor {
       this.blocked,
       this.notifications,
       this.tracking,
+      this.sentinel,
       this.pubsub,
     ])
       part.stop();
@@ -233,17 +235,25 @@ export class FrontDoor {
   /** The first group has another leader, or none. */
   onLeaderChange(): void {
     this.users.refresh();
+    this.sentinel.reviewMaster();
+  }
+
+  /** Calls `done` when the first group's leader has answered, or a command would stop waiting for one. */
+  awaitLeader(done: () => void, requester: Requester | null = null): void {
+    this.users.confirm(done, requester);
   }
 
   /** A new link to the peer is open. Earlier messages to it may have been lost. */
   onLinkUp(peer: NodeId): void {
     this.clusterPorts.onLinkUp(peer);
+    this.sentinel.peers.onLinkUp(peer);
     this.cursorExchange.onLinkUp(peer);
   }
 
   /** Takes a message of a `snapshot` frame, and ignores unknown types. @throws EnvelopeError `FORMAT` */
   onPeerMessage(from: NodeId, message: readonly unknown[]): void {
     this.clusterPorts.onMessage(from, message);
+    this.sentinel.peers.onMessage(from, message);
     this.cursorExchange.onMessage(from, message);
     this.onConsoleMessage?.(from, message);
   }

@@ -1,12 +1,10 @@
 /** The members of a group, as Redis Cluster names and addresses its nodes. */
-import { parseAddress } from '../../base/address.ts';
 import type { NodeId } from '../../raft/message.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor } from '../front/front_door.ts';
+import { memberAddress } from '../listening/member_address.ts';
 
 const NAME_CHARACTERS = 40;
-/** Matches 0.0.0.0 and ::. Such a member runs on this machine, so it has the address that the client dialled. */
-const WILDCARD = /^[0.:]+$/;
 
 export interface ClusterNode {
   readonly id: NodeId;
@@ -24,23 +22,20 @@ export function nameOf(id: NodeId): string {
 export function clusterNodesOf(
   { group, connection }: ClientState,
   { node, clusterPorts }: FrontDoor,
-  ports: 'advertised' | 'first' = 'advertised',
 ): ClusterNode[] {
-  const areAdvertised = ports === 'advertised' && clusterPorts.areAdvertised;
+  const { areAdvertised } = clusterPorts;
   const unreachable = String(node.shards.peers.watch.status().unreachable).split(' ').map(Number);
   return group.replica.raft.configuration.members.flatMap(({ id, address }) => {
-    const parsed = parseAddress(address.replace(/:0$/, `:${node.port()}`));
-    if (!parsed.ok) return [];
-    const host = WILDCARD.test(parsed.value.host)
-      ? (connection.localHost ?? parsed.value.host)
-      : parsed.value.host;
+    const first = memberAddress(address, connection, node.port());
+    if (first === null) return [];
+    const { host, port } = first;
     // A member that has not announced its cluster port is down, or about to. It probably keeps the same distance.
-    const clusterPort = clusterPorts.portOf(id) ?? parsed.value.port + clusterPorts.own - node.port();
+    const clusterPort = clusterPorts.portOf(id) ?? port + clusterPorts.own - node.port();
     return [
       {
         id,
         host,
-        port: areAdvertised ? clusterPort : parsed.value.port,
+        port: areAdvertised ? clusterPort : port,
         name: nameOf(id),
         isSelf: id === node.options.id,
         isFailed: unreachable.includes(id),

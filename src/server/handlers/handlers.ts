@@ -18,7 +18,7 @@ import { finishUpgrade } from './finish_upgrade.ts';
 import { FUNCTION_TASKS } from './function_commands.ts';
 import { info } from './info.ts';
 import { auth, hello } from './login_commands.ts';
-import { role, sentinel, wait, waitAof } from './replication.ts';
+import { role, wait, waitAof } from './replication.ts';
 import { killScript } from './script_kill.ts';
 import { USER_HANDLERS, USER_TASKS } from './user_commands.ts';
 
@@ -32,7 +32,7 @@ export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
   ...TRAFFIC_HANDLERS,
   info,
   role,
-  sentinel,
+  sentinel: (args, { connection }, { sentinel }) => sentinel.answer(args, connection, 'client'),
   wait,
   waitaof: waitAof,
   'config|get': configGet,
@@ -68,6 +68,8 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   ...USER_TASKS,
   ...SHARD_TASKS,
   ...PUBSUB_TASKS,
+  subscribe: tellingSentinel(PUBSUB_TASKS.subscribe),
+  psubscribe: tellingSentinel(PUBSUB_TASKS.psubscribe),
   ...FUNCTION_TASKS,
   'client|tracking': clientTracking,
   'traffic|bigkeys': trafficBigKeys,
@@ -94,6 +96,14 @@ export const TASKS: Readonly<Record<TaskName, TaskHandler>> = {
   merge: maintenance('merge'),
   flush: maintenance('flush'),
 };
+
+function tellingSentinel(subscribe: TaskHandler): TaskHandler {
+  return (names, client, door, done) =>
+    subscribe(names, client, door, (reply) => {
+      door.sentinel.onSubscribed(client.connection);
+      done(reply);
+    });
+}
 
 /** Acts only on this node's stores, one after the other, and is not replicated. */
 function maintenance(verb: 'merge' | 'flush'): TaskHandler {

@@ -19,7 +19,7 @@ export const info: Handler = (args, client, door) => {
   const isRedisClient =
     door.limits.answers === 'redis' ||
     client.isRelaying ||
-    (!client.hasAskedInfo && door.sentinelAskers.hasAsked(client.connection, client.connectedAtMs));
+    (!client.hasAskedInfo && door.sentinel.peers.askers.hasAsked(client.connection, client.connectedAtMs));
   client.hasAskedInfo = true;
   const [own, redis] = [door.node.status(), redisSections(client, door)];
   // Our section and the Replication section both define `role`. A reply contains only one of the two.

@@ -1,14 +1,13 @@
 /**
- * ROLE, SENTINEL, WAIT, WAITAOF and `INFO replication`, for clients that look for a master and its replicas.
+ * ROLE, WAIT, WAITAOF and `INFO replication`, for clients that look for a master and its replicas.
  *
  * Every node accepts writes, and clients refuse to write to a replica, so every node calls itself the master. Every node
  * also serves reads, so it lists the other members as its replicas.
  */
 
 import { type Address, parseAddress } from '../../base/address.ts';
-import { integerIn, NOT_AN_INTEGER, printable } from '../../protocol/arguments.ts';
-import { errorReply, failureReply, type Reply, replyOf } from '../../protocol/reply.ts';
-import { DEFAULT_SENTINEL_NAMES, sentinelReply } from '../../protocol/sentinel_command.ts';
+import { integerIn, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
+import { errorReply, type Reply, replyOf } from '../../protocol/reply.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
 import { clusterNodesOf } from './cluster_nodes.ts';
@@ -24,26 +23,6 @@ export const role: Handler = (_none, client, door) => {
   const offset = door.node.first.replica.appliedIndex;
   const replicas = replicasOf(client, door).map(({ host, port }) => [host, String(port), String(offset)]);
   return replyOf([ROLE, offset, replicas]);
-};
-
-/** A node names itself as the master. One that is cut off refuses, so that the client asks the next. */
-export const sentinel: Handler = (args, client, door) => {
-  const { options, shards, first } = door.node;
-  const { tlsPort } = options.security ?? {};
-  // The others' ports for TLS probably keep the same distance.
-  const shift = tlsPort !== undefined && client.connection.tls !== undefined ? tlsPort - door.node.port() : 0;
-  const members = clusterNodesOf(client, door, 'first').map((one) => ({ ...one, port: one.port + shift }));
-  const master = members.find(({ isSelf }) => isSelf);
-  if (master === undefined) return errorReply('this node is not a member of the cluster');
-  if (first.router.isLongLeaderless) return failureReply('unavailable', 'no leader');
-  if (printable(args[0]).toLowerCase() === 'get-master-addr-by-name')
-    door.sentinelAskers.onAsked(client.connection, door.clock.monotonicMs());
-  return sentinelReply(args, {
-    names: options.sentinelNames ?? DEFAULT_SENTINEL_NAMES,
-    master,
-    replicas: members.filter(({ id, isSelf }) => !isSelf && shards.peers.isUp(id)),
-    sentinels: members.filter(({ isSelf }) => !isSelf),
-  });
 };
 
 /** A write is acknowledged only after a majority has synced it, so WAIT returns at once. */

@@ -16,6 +16,7 @@ import { deliverFrame, type Recipients } from '../peers/peer_inbox.ts';
 import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from '../peers/peer_protocol.ts';
 import type { Peers } from '../peers/peers.ts';
 import { clientRefusal, peerRefusal, SecretExchange, type SecurityOptions } from '../security.ts';
+import { SentinelSession } from '../sentinel/sentinel_session.ts';
 import { Session } from '../session/session.ts';
 import { MasterShare } from '../shards/commands/master_share.ts';
 import { StrangerWatch } from './stranger_watch.ts';
@@ -28,6 +29,7 @@ const CLIENTS_MAX_REACHED = 'max number of clients reached';
 
 interface PortRules extends SecurityOptions {
   readonly isClusterPort?: true;
+  readonly isSentinelPort?: true;
 }
 
 export interface ListenersOptions extends Recipients {
@@ -64,9 +66,10 @@ export class Listeners {
   }
 
   start(address: Address): void {
-    const { security = {}, clusterPort } = this.#node.options;
+    const { security = {}, clusterPort, sentinelPort } = this.#node.options;
     this.#listen(address, security);
     if (clusterPort) this.#listen({ ...address, port: clusterPort }, { ...security, isClusterPort: true });
+    if (sentinelPort) this.#listen({ ...address, port: sentinelPort }, { ...security, isSentinelPort: true });
     const { tlsPort, clientsNeed } = security;
     if (tlsPort !== undefined)
       this.#listen(
@@ -116,6 +119,7 @@ export class Listeners {
 
   #isStranger(connection: Connection): boolean {
     const { handler, tls } = connection;
+    if (handler instanceof SentinelSession) return false;
     if (handler instanceof Session || handler instanceof DriverSession || handler instanceof PeerAcceptor)
       return handler.isStranger;
     return (
@@ -145,7 +149,7 @@ export class Listeners {
       onData: (bytes) => {
         if (bytes.length === 0) return;
         connection.handler =
-          bytes[0] === PREAMBLE[0]
+          bytes[0] === PREAMBLE[0] && !rules.isSentinelPort
             ? this.#acceptPeer(connection, rules)
             : this.#acceptClient(connection, bytes[0], rules);
         connection.handler.onData(bytes);
@@ -170,8 +174,11 @@ export class Listeners {
     const isDriver = firstByte === DRIVER_PREAMBLE[0];
     let code: ErrorCode = ErrorCode.OVERLOADED;
     let why = `too many connections: this node takes ${connections.limit} at a time`;
-    if (connections.admits(connection, 'client')) {
+    // Connections without a login must leave room for those with one.
+    const isCrowded = rules.isSentinelPort && 2 * door.sentinel.portConnections >= connections.limit;
+    if (!isCrowded && connections.admits(connection, 'client')) {
       const refusal = clientRefusal(connection, rules);
+      if (refusal === null && rules.isSentinelPort) return new SentinelSession(connection, door);
       if (refusal === null && isDriver) return new DriverSession(connection, door, this.#drivers);
       if (refusal === null) {
         const share = rules.isClusterPort ? new MasterShare(this.#node.shards, door.cursors) : null;

@@ -18,6 +18,7 @@ export const NodeMessage = {
   CursorQuestion: 61,
   CursorAnswer: 62,
   ClusterPort: 63,
+  Sentinel: 64,
   LineJoin: 70,
   LineCall: 71,
   LineComing: 72,

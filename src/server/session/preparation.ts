@@ -1,4 +1,4 @@
-/** Fetches from other nodes what a connection's next command needs before it can begin a batch: functions, cursors or users. */
+/** Fetches from other nodes what a connection's next command needs before it can begin a batch: functions, cursors, users or a leader. */
 import type { Result } from '../../kv/requests/result.ts';
 import type { ClientCommand } from '../../protocol/command.ts';
 import type { ClientState } from '../front/client_state.ts';
@@ -13,6 +13,8 @@ export class Preparation {
   readonly #cursors: CursorLookup;
   /** The functions were confirmed after the input up to here had arrived. So a pipeline of calls needs one confirmation. */
   #confirmedBytes = 0;
+  /** The SENTINEL command that has had its wait for a leader. */
+  #waited: ClientCommand | null = null;
 
   constructor(client: ClientState, door: FrontDoor, reader: CommandReader) {
     this.#client = client;
@@ -23,7 +25,10 @@ export class Preparation {
 
   /** Whether the command, which was parsed last, needs more than the users. */
   isNeeded(command: ClientCommand): boolean {
-    return command.verb !== 'ask' && (this.#needsFunctions(command) || this.#cursors.isNeeded(command));
+    return (
+      command.verb !== 'ask' &&
+      (this.#needsFunctions(command) || this.#cursors.isNeeded(command) || this.#needsLeader(command))
+    );
   }
 
   /** @param done Gets the result of confirming the users, if any, and the command to go on with. */
@@ -39,11 +44,19 @@ export class Preparation {
     };
     if (this.#needsFunctions(command)) this.#door.confirm('functions', onFunctions, wait);
     else if (this.#cursors.isNeeded(command)) this.#cursors.start(command, () => done(null, command));
-    else this.#door.confirm('users', (result) => done(result, command), wait);
+    else if (this.#needsLeader(command)) {
+      this.#waited = command;
+      this.#door.awaitLeader(() => done(null, command), wait);
+    } else this.#door.confirm('users', (result) => done(result, command), wait);
   }
 
   get #parsedBytes(): number {
     return this.#reader.receivedBytes - this.#client.parser.unreadBytes;
+  }
+
+  #needsLeader(command: ClientCommand): boolean {
+    if (command.verb !== 'node' || command.name !== 'sentinel') return false;
+    return command !== this.#waited && this.#client.rights !== null && this.#door.sentinel.expectsElection;
   }
 
   #needsFunctions({ verb }: ClientCommand): boolean {

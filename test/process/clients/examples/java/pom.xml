@@ -19,5 +19,10 @@
       <artifactId>spring-session-data-redis</artifactId>
       <version>4.2.0</version>
     </dependency>
+    <dependency>
+      <groupId>redis.clients</groupId>
+      <artifactId>jedis</artifactId>
+      <version>7.0.0</version>
+    </dependency>
   </dependencies>
 </project>

@@ -13,8 +13,8 @@ const HOSTS_MAX = 10_000;
 export class SentinelAskers {
   readonly #askedAtMs = new RecentMap<number>(CONNECT_MS, HOSTS_MAX);
 
-  onAsked(connection: Connection, nowMs: number): void {
-    this.#askedAtMs.set(hostOf(connection), nowMs, nowMs);
+  onAsked(host: string, nowMs: number): void {
+    this.#askedAtMs.set(host, nowMs, nowMs);
   }
 
   hasAsked(connection: Connection, connectedAtMs: number): boolean {
@@ -24,6 +24,6 @@ export class SentinelAskers {
   }
 }
 
-function hostOf({ remote }: Connection): string {
+export function hostOf({ remote }: Connection): string {
   return remote.replace(/:\d+$/, '');
 }
