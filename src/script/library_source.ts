@@ -1,6 +1,9 @@
 /**
  * Turns the code of a library of functions into a script, so that FCALL is an EVAL like any other. The script first runs the
  * library, which registers its functions. It then calls the one that its first argument names. Without arguments it lists them.
+ *
+ * So a library's variables last for one call. Keeping them would not be safe: a call may be rolled back or run twice, and each shard's
+ * leader would have its own. The sandbox reports those that a call changes. A leader of an earlier version lacks `__watch`.
  */
 import { REDIS } from './libraries/redis.ts';
 
@@ -14,7 +17,7 @@ export const FUNCTION_FLAGS = [
 
 /** What a library may use of `redis` while it is loaded. */
 const WHILE_LOADING = /^(log|LOG_.*|REDIS_VERSION.*)$/;
-const NAMES = ['call', 'pcall', ...Object.keys(REDIS)];
+const NAMES = ['call', 'pcall', ...Object.keys(REDIS).filter((name) => name !== '__watch')];
 
 function copies(names: readonly string[]): string {
   return names.map((name) => `redis.${name} = __redis.${name}`).join(' ');
@@ -33,12 +36,16 @@ function redis.register_function(name, callback)
 end
 local function __library()`.replaceAll(/\s+/g, ' ');
 
-const TAIL = `
+const tailOf = (library: string): string => `
 end
 __library()
 redis.register_function = nil
 ${copies(NAMES.filter((name) => !WHILE_LOADING.test(name)))}
-if #ARGV > 0 then return __functions[table.remove(ARGV, 1)].callback(KEYS, ARGV) end
+if #ARGV > 0 then
+  local callback = __functions[table.remove(ARGV, 1)].callback
+  if __redis.__watch then __redis.__watch('${library}', callback, redis) end
+  return callback(KEYS, ARGV)
+end
 local listed = {}
 for name, given in pairs(__functions) do listed[#listed + 1] = {name, given.description or false, given.flags or {}} end
 return listed`;
@@ -58,5 +65,6 @@ export function parseLibraryHead(code: string): { readonly name: string } | stri
 }
 
 export function scriptOfLibrary(code: string): string {
-  return `${HEAD} ${code.replace(/^[^\r\n]*/, '')}${TAIL}`;
+  const head = parseLibraryHead(code);
+  return `${HEAD} ${code.replace(/^[^\r\n]*/, '')}${tailOf(typeof head === 'string' ? '' : head.name)}`;
 }

@@ -7,6 +7,12 @@ import type { Value } from './values.ts';
 export type Purpose = 'run' | 'check';
 export type Call<Answer> = (words: readonly Uint8Array[], purpose: Purpose) => Answer;
 
+/** Variables of a library that a call has changed. The next call will not see that. */
+export interface LostVariables {
+  readonly library: string;
+  readonly names: readonly string[];
+}
+
 export interface RunningScript {
   readonly keys: readonly Uint8Array[];
   readonly args: readonly Uint8Array[];
@@ -19,6 +25,8 @@ export interface RunningScript {
   protocol: 2 | 3;
   /** The settings of `cjson` that the script has changed. */
   jsonSettings: Readonly<Record<string, readonly Value[]>> | null;
+  /** Set when the run has ended. */
+  lost?: LostVariables | undefined;
 }
 
 /** A library function. An array stands for several results. @throws LuaError */

@@ -47,6 +47,9 @@ export const command: Native = (script, args) => {
   return [valueOfReply(reply, script), reply.type === 'error'];
 };
 
+/** For `library_source.ts`. It takes a library's name, a function and its `redis`. The sandbox of Lua 5.1 executes it itself. */
+export const watchVariables: Native = () => [];
+
 function refuse(message: string): never {
   throw new LuaError(tagged('err', `ERR ${message}`));
 }
@@ -87,6 +90,7 @@ export const REDIS: Library = {
   // Redis does the same outside its debugger.
   breakpoint: () => false,
   debug: () => [],
+  __watch: watchVariables,
   LOG_DEBUG: 0,
   LOG_VERBOSE: 1,
   LOG_NOTICE: 2,

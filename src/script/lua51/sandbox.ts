@@ -7,6 +7,7 @@
  * callback, so there the command is executed at once. After a long reply, a hook also makes the script yield between commands.
  * Such a script tends to loop over the reply and then run a command for each item, which would be much slower on a thread.
  */
+
 import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
 import type { Work } from '../../kv/work.ts';
@@ -15,13 +16,14 @@ import { Budget } from '../budget.ts';
 import { valueOfReply } from '../conversion.ts';
 import { codeOf, hasIndexMetamethods, needsLua53, withDecimalEscapes } from '../dialect.ts';
 import { LIBRARIES, VIEWED_ARGUMENTS } from '../libraries/all.ts';
-import { command, wordsOf } from '../libraries/redis.ts';
+import { command, watchVariables, wordsOf } from '../libraries/redis.ts';
 import type { Call, Native, RunningScript } from '../running_script.ts';
 import { LuaError, type Value } from '../values.ts';
 import { type Api, type Image, Machine } from './machine.ts';
 import { PATTERN_FUNCTIONS, Patterns } from './patterns.ts';
 import { PRELUDE } from './prelude.ts';
 import { Stack } from './stack.ts';
+import { VariableWatch } from './variable_watch.ts';
 
 /** A script that is ready to run, in any sandbox of this thread. */
 export interface Compiled {
@@ -35,6 +37,7 @@ export interface Compiled {
 }
 
 const [GLOBALS_INDEX, FIRST_UPVALUE_INDEX, YIELDED, COLLECT_GARBAGE] = [-10_002, -10_003, 1, 2];
+const [REGISTRY_INDEX, STRING, FUNCTION] = [-10_000, 4, 6];
 /** Stack positions of the prelude's results, which stay at the bottom of the main state's stack. */
 const [GLOBALS, EXTEND_TABLES] = [1, 2];
 /** The offset in `lua_State` of two 16-bit counts: nested C calls now, and at the last resume. Lua can yield if they are equal. */
@@ -61,6 +64,8 @@ export class Lua51Sandbox {
   /** The interpreter after the prelude. */
   readonly #empty: Image;
   #script: RunningScript | null = null;
+  /** Set while a function of a library runs. */
+  #watch: { readonly library: string; readonly variables: VariableWatch } | null = null;
   /** The coroutine that may yield for commands, or 0. */
   #pausable = 0;
   /** Why the coroutine has yielded. Null if the script did so itself. */
@@ -157,12 +162,17 @@ export class Lua51Sandbox {
         api.lua_pushboolean(coroutine, Number(reply.type === 'error'));
         status = api.lua_resume(coroutine, 2);
       }
+      if (this.#watch !== null) {
+        const names = this.#watch.variables.changedNames();
+        if (names.length > 0) script.lost = { library: this.#watch.library, names };
+      }
       this.budget.beginTransfer();
       if (status !== 0) throw new LuaError(stack.read(coroutine, api.lua_gettop(coroutine)));
       if (api.lua_gettop(coroutine) === 0) return null;
       return stack.isList(coroutine, 1) ? yield* stack.readList(coroutine, 1) : stack.read(coroutine, 1);
     } finally {
       this.#script = null;
+      this.#watch = null;
     }
   }
 
@@ -264,6 +274,7 @@ export class Lua51Sandbox {
   #onCall(state: number, native: Native): number {
     const [api, stack, script] = [this.#api, this.#stack, this.#script];
     assert(script !== null, 'libraries are called by a running script');
+    if (native === watchVariables) return this.#watchVariables(state);
     if (native === command && this.#mayYield(state)) {
       this.#yieldedFor = 'command';
       return api.lua_yield(state, api.lua_gettop(state));
@@ -288,6 +299,24 @@ export class Lua51Sandbox {
     } finally {
       this.budget.endTransfer();
     }
+  }
+
+  /** Any script can call this, so it checks the arguments and lets no free text into the node's log. */
+  #watchVariables(state: number): number {
+    const api = this.#api;
+    if (api.lua_type(state, 1) !== STRING || api.lua_type(state, 2) !== FUNCTION) return 0;
+    const library = /^\w{0,64}/.exec(String(this.#stack.read(state, 1)))?.[0] ?? '';
+    const variables = new VariableWatch(
+      this.#machine,
+      this.budget,
+      api.lua_topointer(state, 2),
+      api.lua_topointer(state, 3),
+    );
+    this.#watch = { library, variables };
+    // After a tail call, nothing else would keep the function from the collector.
+    api.lua_settop(state, 2);
+    api.lua_rawseti(state, REGISTRY_INDEX, 1);
+    return 0;
   }
 
   #mayYield(state: number): boolean {

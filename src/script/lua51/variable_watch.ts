@@ -1,0 +1,145 @@
+/**
+ * Finds the variables of a library that one call of a function has changed. It takes a digest of each variable, table and function that
+ * the called function can reach, and compares them after the call.
+ *
+ * It reads Lua's objects from memory, as `lobject.h` of Lua 5.1 lays them out in 32 bits. The C API would take a call for each value,
+ * and charge it to the script. Offsets and addresses here count words of four bytes.
+ */
+import type { Budget } from '../budget.ts';
+import type { Machine } from './machine.ts';
+
+const [NIL, NUMBER, STRING, TABLE, FUNCTION] = [0, 3, 4, 5, 6];
+const VALUE = { type: 2, words: 4 };
+const TABLE_AT = { metatable: 2, array: 3, nodes: 4, arrayLength: 7 };
+const CLOSURE_AT = { prototype: 4, upvalues: 5 };
+const STRING_AT = { hash: 2, length: 3, text: 4 };
+const [UPVALUE_VALUE_AT, PROTOTYPE_NAMES_AT] = [2, 7];
+/** Offsets in bytes: whether a closure is C's, and its number of upvalues or the logarithm of a table's nodes. */
+const [IS_C_BYTE, COUNT_BYTE] = [6, 7];
+const NAME_BYTES_MAX = 64;
+const NAMES_MAX = 16;
+const VALUES_PER_STEP = 32;
+
+type Kind = 'variable' | 'table' | 'function';
+
+interface Watched {
+  readonly kind: Kind;
+  readonly at: number;
+  /** The address of the name of the nearest variable on the way to it. */
+  readonly name: number;
+  readonly parent: Watched | null;
+  digest: number;
+  /** It or an object on the way to it has changed. */
+  isChanged: boolean;
+}
+
+export class VariableWatch {
+  readonly #machine: Machine;
+  readonly #budget: Budget;
+  /** By address, each after its parent. */
+  readonly #watched = new Map<number, Watched>();
+  /** The object whose references are being added. Null once all are known. */
+  #parent: Watched | null = null;
+  readonly #ignored: number;
+
+  /**
+   * @param closure A pointer to the function, which must stay alive until `changedNames`.
+   * @param ignored A pointer to a table that is not the library's own.
+   */
+  constructor(machine: Machine, budget: Budget, closure: number, ignored: number) {
+    this.#machine = machine;
+    this.#budget = budget;
+    this.#ignored = ignored >>> 2;
+    this.#add('function', closure >>> 2, 0);
+    for (const object of this.#watched.values()) {
+      budget.spend(1);
+      this.#parent = object;
+      object.digest = this.#digestOf(object);
+    }
+    this.#parent = null;
+  }
+
+  changedNames(): string[] {
+    const { bytes, words } = this.#machine;
+    const names = new Set<number>();
+    for (const object of this.#watched.values()) {
+      // What a changed object referred to may have been freed.
+      const isCutOff = object.parent?.isChanged === true;
+      object.isChanged = isCutOff || this.#digestOf(object) !== object.digest;
+      if (object.isChanged && !isCutOff && names.size < NAMES_MAX) names.add(object.name);
+    }
+    return [...names].map((at) => {
+      const start = 4 * (at + STRING_AT.text);
+      return bytes.toString('latin1', start, start + Math.min(words[at + STRING_AT.length], NAME_BYTES_MAX));
+    });
+  }
+
+  #add(kind: Kind, at: number, name: number): void {
+    if (at === this.#ignored || this.#watched.has(at)) return;
+    this.#watched.set(at, { kind, at, name, parent: this.#parent, digest: 0, isChanged: false });
+  }
+
+  #digestOf({ kind, at }: Watched): number {
+    if (kind === 'variable') return this.#digestOfValue(this.#follow(at + UPVALUE_VALUE_AT));
+    return kind === 'table' ? this.#digestOfTable(at) : this.#digestOfFunction(at);
+  }
+
+  #digestOfFunction(at: number): number {
+    const { bytes } = this.#machine;
+    if (bytes[4 * at + IS_C_BYTE] !== 0) return 0;
+    const names = this.#follow(this.#follow(at + CLOSURE_AT.prototype) + PROTOTYPE_NAMES_AT);
+    let digest = 0;
+    for (let next = 0; next < bytes[4 * at + COUNT_BYTE]; next++) {
+      const upvalue = this.#follow(at + CLOSURE_AT.upvalues + next);
+      if (this.#parent !== null) this.#add('variable', upvalue, this.#follow(names + next));
+      digest = mix(digest, upvalue);
+    }
+    return digest;
+  }
+
+  /** A sum, so that it stays the same when Lua moves the items, also between the array and the nodes. */
+  #digestOfTable(at: number): number {
+    const { bytes, words } = this.#machine;
+    const metatable = this.#follow(at + TABLE_AT.metatable);
+    const [items, nodes] = [words[at + TABLE_AT.arrayLength], 1 << bytes[4 * at + COUNT_BYTE]];
+    if (this.#parent !== null) {
+      this.#budget.spend((items + nodes) / VALUES_PER_STEP);
+      if (metatable !== 0) this.#add('table', metatable, this.#parent.name);
+    }
+    let digest = metatable;
+    for (let key = 1, item = this.#follow(at + TABLE_AT.array); key <= items; key++, item += VALUE.words)
+      if (words[item + VALUE.type] !== NIL)
+        digest = (digest + mix(mix(NUMBER, key), this.#digestOfValue(item))) | 0;
+    for (
+      let left = nodes, item = this.#follow(at + TABLE_AT.nodes);
+      left > 0;
+      left--, item += 2 * VALUE.words
+    )
+      if (words[item + VALUE.type] !== NIL)
+        digest = (digest + mix(this.#digestOfValue(item + VALUE.words), this.#digestOfValue(item))) | 0;
+    return digest;
+  }
+
+  #digestOfValue(at: number): number {
+    const { words, view } = this.#machine;
+    const type = words[at + VALUE.type];
+    if (type === NIL) return 0;
+    if (type === NUMBER) {
+      const number = view.getFloat64(4 * at, true);
+      return (number | 0) === number ? mix(NUMBER, number) : mix(words[at], words[at + 1]);
+    }
+    if (type === STRING) return mix(words[at], words[this.#follow(at) + STRING_AT.hash]);
+    if (this.#parent !== null && (type === TABLE || type === FUNCTION))
+      this.#add(type === TABLE ? 'table' : 'function', this.#follow(at), this.#parent.name);
+    return mix(type, words[at]);
+  }
+
+  #follow(pointerAt: number): number {
+    return this.#machine.words[pointerAt] >>> 2;
+  }
+}
+
+function mix(one: number, other: number): number {
+  const mixed = Math.imul(Math.imul(one, 0x9e3779b1) ^ other, 0x85ebca6b);
+  return mixed ^ (mixed >>> 15);
+}
