@@ -1,7 +1,7 @@
 /**
  * Checks keyspace events and CLIENT TRACKING. A listener subscribes to the events of a counter of its own and caches it, while other
- * connections increment it, some through a function. In the calm, a listener that was not closed must have heard each increment
- * once, and must hold the counter's value.
+ * connections increment it. Some read through a script, and some write through a function. In the calm, a listener that was not closed
+ * must have heard each increment once, and must hold the counter's value.
  */
 import { sometimes } from '../../../src/base/rare.ts';
 import type { Network } from '../../../src/io/network.ts';
@@ -21,6 +21,7 @@ const SETUP: readonly Words[] = [
     "#!lua name=counters\nredis.register_function('bump', function(keys) return redis.call('INCR', keys[1]) end)",
   ],
 ];
+const READ_SCRIPT = "return redis.call('GET', KEYS[1])";
 const LISTENERS = 2;
 /** A node looks for changes at least once a second. */
 const SETTLE_MS = 2500;
@@ -30,19 +31,21 @@ class Listener {
   readonly key: string;
   readonly line: LineClient;
   readonly sinceUs: number;
+  readonly #read: Words;
   heard = 0;
   /** Undefined until the first read, which follows the subscription. */
   cached: Reply | undefined;
   hasFailed = false;
 
-  constructor(network: Network, host: string, key: string, sinceUs: number) {
+  constructor(network: Network, host: string, key: string, read: Words, sinceUs: number) {
+    this.#read = read;
     this.key = key;
     this.sinceUs = sinceUs;
     const commands = [
       ['HELLO', '3'],
       ['CLIENT', 'TRACKING', 'ON'],
       ['SUBSCRIBE', `__keyspace@0__:${key}`],
-      ['GET', key],
+      read,
     ];
     this.line = new LineClient(network, host, encode(commands));
   }
@@ -57,7 +60,7 @@ class Listener {
       if (answer.type === 'error') this.hasFailed = true;
       else if (!Array.isArray(reply)) this.cached = answer.type === 'simple' ? this.cached : reply;
       else if (reply[0] === 'message') this.heard++;
-      else if (reply[0] === 'invalidate') this.line.send(encode([['GET', this.key]]));
+      else if (reply[0] === 'invalidate') this.line.send(encode([this.#read]));
     }
   }
 }
@@ -80,10 +83,11 @@ export class ChangeListeners {
   step(): void {
     if (!this.#isSetUp()) return;
     this.#read();
-    if (this.#listeners.length < LISTENERS)
-      this.#listeners.push(
-        new Listener(this.#network, this.#host(), `heard${++this.#count}`, this.#world.scheduler.nowUs),
-      );
+    if (this.#listeners.length < LISTENERS) {
+      const key = `heard${++this.#count}`;
+      const read = this.#count % 2 === 1 ? ['GET', key] : ['EVAL', READ_SCRIPT, '1', key];
+      this.#listeners.push(new Listener(this.#network, this.#host(), key, read, this.#world.scheduler.nowUs));
+    }
     this.#writers = this.#writers.filter((line) => line.answers.length === 0 || void line.leave());
     for (const { key } of this.#listeners.filter(({ cached }) => cached !== undefined))
       this.#writers.push(
