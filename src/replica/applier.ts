@@ -20,6 +20,7 @@ import { type Entry, EntryKind } from '../log/entry.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { ExecutedEntries } from './executed_entries.ts';
 import type { Outbox } from './outbox.ts';
+import type { OwnEntries } from './own_entries.ts';
 import type { Proposals } from './proposals.ts';
 import type { RecentResults } from './recent_results.ts';
 import type { TableRepair } from './repair/table_repair.ts';
@@ -31,6 +32,7 @@ export interface ApplierOptions
   extends Pick<ReplicaOptions, 'log' | 'store' | 'stateMachine' | 'prepareSplit'> {
   readonly raft: Pick<Raft, 'commitIndex'>;
   readonly proposals: Proposals;
+  readonly ownEntries: Pick<OwnEntries, 'onApplied'>;
   readonly recent: Pick<RecentResults, 'add'>;
   readonly executed: Pick<ExecutedEntries, 'find'>;
   readonly outbox: Pick<Outbox, 'isHoldingBack'>;
@@ -142,6 +144,7 @@ export class Applier {
     if (result === 'unfinished') return true;
     witness?.onApplied(log.group, entry.index, entry.term, result, stateMachine.nowMs);
     if (result !== null && hasOrigin(entry.payload)) recent.add(entry, result);
+    this.#options.ownEntries.onApplied(entry);
     proposals.onApplied(entry, result);
     return true;
   }

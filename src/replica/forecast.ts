@@ -111,7 +111,15 @@ export class Forecast {
       if ('type' in fork) return fork;
       this.startedAtMs = clock.monotonicMs();
       const needsTime = fork.machine.mayMeetDue(timeMs);
-      const options = { index: fork.index + 1, timeMs, interpret, clock, limits, mayPack: this.#mayPack };
+      const options = {
+        index: fork.index + 1,
+        timeMs,
+        interpret,
+        clock,
+        limits,
+        mayPack: this.#mayPack,
+        mayFlush: this.#mayFlush,
+      };
       const { write, result, crossesSlots, attempt } = yield* evaluate(fork.machine, request, options);
       this.#latest =
         attempt === undefined || write === null ? null : { write, attempt, index: options.index, term };
@@ -132,6 +140,8 @@ export class Forecast {
   get #maySpan(): boolean {
     return (this.#options.commonRevision?.() ?? PeerRevision.SpanningScripts) >= PeerRevision.SpanningScripts;
   }
+
+  readonly #mayFlush = (): boolean => (this.#options.commonRevision?.() ?? 0) >= PeerRevision.Corrections;
 
   readonly #mayPack = (): boolean =>
     (this.#options.commonRevision?.() ?? PeerRevision.PackedWrites) >= PeerRevision.PackedWrites;

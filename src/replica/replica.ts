@@ -40,6 +40,7 @@ import { configurationIfReadable } from './known_configuration.ts';
 import { Maintenance } from './maintenance.ts';
 import type { TimedMessage } from './message_codec.ts';
 import { Outbox } from './outbox.ts';
+import { OwnEntries } from './own_entries.ts';
 import { Proposals } from './proposals.ts';
 import { RaftNews } from './raft_news.ts';
 import { RecentResults, ResultBudget } from './recent_results.ts';
@@ -74,6 +75,7 @@ export class Replica {
   readonly #applier: Applier;
   readonly #administrator: Administrator;
   readonly maintenance: Maintenance;
+  readonly ownEntries: OwnEntries;
   readonly #disks: DiskPolicy;
   readonly #replay: ReplayPolicy;
   /** Null unless the group is a shard. */
@@ -112,6 +114,7 @@ export class Replica {
       nowMs: clock.monotonicMs(),
     });
     this.#raft = raft;
+    this.ownEntries = new OwnEntries(stateMachine);
     this.#news = new RaftNews(options, raft);
     this.#recent = new RecentResults(options.resultBudget ?? new ResultBudget(), store.appliedIndex);
     this.#sleep = options.shard === undefined ? null : new ShardSleep(options, options.shard, raft);
@@ -139,6 +142,7 @@ export class Replica {
       raft,
       onInstalled: (index) => {
         this.#recent.onSnapshot(index);
+        this.ownEntries.onSnapshot(index);
         this.#proposals.onSnapshot(index);
       },
       isAlone: () => this.isAlone,
@@ -183,6 +187,7 @@ export class Replica {
       raft,
       ...options,
       proposals: this.#proposals,
+      ownEntries: this.ownEntries,
       recent: this.#recent,
       executed: this.#writes.queue.executed,
       outbox: this.#outbox,
@@ -215,6 +220,11 @@ export class Replica {
 
   get isLeader(): boolean {
     return this.#raft.role === 'leader';
+  }
+
+  /** The highest peer revision that all members know. */
+  get commonRevision(): number {
+    return this.#options.commonRevision?.() ?? 0;
   }
 
   get raft(): RaftView {
@@ -452,6 +462,7 @@ export class Replica {
     if (this.#stopped) return;
     // Other groups may have taken some time, and stale reads are judged by this one.
     const nowMs = this.#options.clock.monotonicMs();
+    if (this.isLeader) this.ownEntries.onLeading(this.#raft.term);
     if (this.appliedIndex < this.#raft.commitIndex) this.#apply(nowMs);
     this.#writes.queue.onApplied();
     this.#options.gate?.onApplied();

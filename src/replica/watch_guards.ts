@@ -24,6 +24,7 @@ const CATCHING_UP = errorResult('unavailable', 'the leader is catching up with i
 /** Frequent writes that never create a key. Any other write of a key counts as creating it. */
 const NEVER_CREATING: ReadonlySet<string> = new Set(
   [
+    'flush-keys',
     ...['delete', 'get-delete', 'get-expire', 'expire', 'persist', 'hash-delete', 'set-remove', 'set-pop'],
     ...['list-pop', 'list-pop-first', 'list-remove', 'list-trim'],
     ...['zset-pop', 'zset-pop-first', 'zset-remove', 'zset-remove-range'],

@@ -182,6 +182,7 @@ class InstallTrial {
         stateMachine: machine,
         raft,
         proposals: new Proposals(),
+        ownEntries: { onApplied: () => {} },
         recent: { add: () => {} },
         executed: { find: () => null },
         outbox: { isHoldingBack: false },

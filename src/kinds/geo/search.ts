@@ -21,7 +21,8 @@ declare module '../../kv/requests/request.ts' {
   }
   interface PointWrites {
     /** The keys are the destination and the source. */
-    'geo-store': OfKeys & Search & { readonly stored: 'scores' | 'distances' };
+    /** `isRadius`: it sends the keyspace event of GEORADIUS. */
+    'geo-store': OfKeys & Search & { readonly stored: 'scores' | 'distances'; readonly isRadius?: boolean };
   }
 }
 

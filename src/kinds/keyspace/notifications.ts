@@ -21,6 +21,8 @@ declare module '../../kv/requests/request.ts' {
   interface PointWrites {
     /** A shard's part of a RENAME or COPY, which must send that command's event. */
     'named-write': OfKey & { readonly event: string; readonly write: PointWrite };
+    /** The keys that FLUSHDB deletes in a script or transaction. Unlike `delete`, it sends no events. */
+    'flush-keys': OfKeys;
   }
 }
 
@@ -56,5 +58,14 @@ export const NOTIFICATIONS = [
     fields: { ...field.ofKey, event: field.text, write: nested(isPointWrite, 'a named write') },
     peerRevision,
     run: (keys, { write }) => operationOf(write).run(keys, write),
+  }),
+  define('flush-keys', {
+    is: 'point-write',
+    fields: field.ofKeys,
+    peerRevision: PeerRevision.Corrections,
+    run(keys, flush) {
+      const write = { ...flush, type: 'delete' } as const;
+      return operationOf(write).run(keys, write);
+    },
   }),
 ];

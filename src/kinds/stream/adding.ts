@@ -250,7 +250,10 @@ function* add(keys: LiveKeys, write: RequestOf<'stream-add'>): Work<Result> {
   stream.lastId = id;
   stream.entriesAdded = increased(stream.entriesAdded);
   const trimmed = countTrimmed(stream.entries, write);
-  if (trimmed > 0) yield* stream.entries.removeRange(0, trimmed);
+  if (trimmed > 0) {
+    yield* stream.entries.removeRange(0, trimmed);
+    stream.noteEvent('xtrim');
+  }
   yield* stream.save();
   return idResult(id);
 }

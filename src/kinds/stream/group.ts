@@ -167,7 +167,10 @@ export class Group {
   ): Consumer {
     if (known?.seenAtMs === seenAtMs && known.activeAtMs === activeAtMs) return known;
     const number = known?.number ?? this.stream.takeNumber();
-    if (known === null) this.#set(pack([this.#number, Section.Names, number]), name);
+    if (known === null) {
+      this.#set(pack([this.#number, Section.Names, number]), name);
+      this.stream.noteEvent('xgroup-createconsumer');
+    }
     const times = activeAtMs === seenAtMs ? [seenAtMs] : [seenAtMs, (activeAtMs ?? -1) + 1];
     this.#set(pack([this.#number, Section.Consumers], name), pack([number, ...times]));
     return { name, number, seenAtMs, activeAtMs };

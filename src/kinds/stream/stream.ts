@@ -10,6 +10,7 @@
 
 import { compareBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
+import { noteEvent } from '../../kv/events/key_events.ts';
 import { pack } from '../../kv/records/collections.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
@@ -29,8 +30,12 @@ export class Stream {
   entriesAdded = 0;
   #lastNumber = 0;
   readonly #stored: StoredCollection;
+  readonly #keys: LiveKeys;
+  readonly #key: OfKey;
 
-  private constructor(stored: StoredCollection) {
+  private constructor(keys: LiveKeys, key: OfKey, stored: StoredCollection) {
+    this.#keys = keys;
+    this.#key = key;
     this.#stored = stored;
     this.entries = stored.trees[0];
     this.groups = stored.trees[1];
@@ -47,12 +52,12 @@ export class Stream {
   /** Null if the key is missing. @throws WrongType */
   static find(keys: LiveKeys, key: OfKey): Stream | null {
     const stored = StoredCollection.find(keys, key, LAYOUTS.stream);
-    return stored && new Stream(stored);
+    return stored && new Stream(keys, key, stored);
   }
 
   /** Like `find`, but a missing key is an empty stream. */
   static open(keys: LiveKeys, key: OfKey): Stream {
-    return new Stream(StoredCollection.open(keys, key, LAYOUTS.stream));
+    return new Stream(keys, key, StoredCollection.open(keys, key, LAYOUTS.stream));
   }
 
   /** @throws Refused if the key is missing, WrongType */
@@ -76,6 +81,11 @@ export class Stream {
   /** A number above 0 that no group or consumer of this stream has had. */
   takeNumber(): number {
     return ++this.#lastNumber;
+  }
+
+  /** Sends the keyspace event after the command's own. */
+  noteEvent(name: 'xtrim' | 'xgroup-createconsumer'): void {
+    noteEvent(this.#keys, this.#key, ['t', name]);
   }
 
   save(): Work<void> {

@@ -54,6 +54,9 @@ const sortedPop = edits<{ readonly end: string }>('z', ({ end }) => `zpop${end}`
 const STORES = { union: 'unionstore', intersection: 'interstore', difference: 'diffstore' } as const;
 const jsonEdit: Rule<{ readonly action: string }> = ({ action }) => [['d', `json.${action}`]];
 
+/** The write has only the events that it notes itself, with `noteEvent`. */
+const noted: Rule<unknown> = () => [];
+
 const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } = {
   set: replaces('$', 'set'),
   'set-if': ({ expiry }, { isGone }) =>
@@ -124,7 +127,7 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   'zset-pop-first': sortedPop,
   'zset-store-range': replaces('z', 'zrangestore'),
   'zset-store-combined': replaces('z', ({ operator }) => `z${STORES[operator]}`),
-  'geo-store': replaces('z', 'geosearchstore'),
+  'geo-store': replaces('z', ({ isRadius }) => (isRadius === true ? 'georadiusstore' : 'geosearchstore')),
 
   'stream-add': edits('t', 'xadd'),
   'stream-trim': edits('t', 'xtrim'),
@@ -135,13 +138,43 @@ const RULES: { readonly [Type in PointWrite['type']]?: Rule<RequestOf<Type>> } =
   'stream-destroy-group': edits('t', 'xgroup-destroy'),
   'stream-create-consumer': edits('t', 'xgroup-createconsumer'),
   'stream-delete-consumer': edits('t', 'xgroup-delconsumer'),
+  'stream-deliver': noted,
+  'stream-claim': noted,
+  'stream-auto-claim': noted,
 };
 
-export function ruleOf({ type }: PointWrite): Rule<PointWrite> | undefined {
-  return RULES[type.replace(SECOND_VERSION, '') as PointWrite['type']] as Rule<PointWrite> | undefined;
+export function ruleOf(write: PointWrite): Rule<PointWrite> | undefined {
+  return RULES[firstVersionOf(write)] as Rule<PointWrite> | undefined;
 }
 
-/** Whether a key that the write names twice has the events of both places, as when a list is rotated. */
-export function hasTwoRoles({ type }: PointWrite): boolean {
-  return type === 'list-move';
+/**
+ * Where Redis departs from "each changed key has its events once, in the order named":
+ * - `target-first`: the last key comes first, and a key that is named twice has the events of both places;
+ * - `each-mention`: a key has its events as often as it is named;
+ * - `recreates`: the target is `new` even if it replaces a key, and that event comes first;
+ * - `even-unchanged`: the first key has its events whenever it exists and the write succeeds.
+ */
+export type Manner = 'target-first' | 'each-mention' | 'recreates' | 'even-unchanged';
+
+const MANNERS: { readonly [Type in PointWrite['type']]?: Manner } = {
+  'list-move': 'target-first',
+  'set-many': 'each-mention',
+  rename: 'recreates',
+  move: 'recreates',
+  copy: 'recreates',
+  'copy-any': 'recreates',
+  'named-write': 'recreates',
+  'restore-payload': 'recreates',
+  'list-trim': 'even-unchanged',
+  'sketch-merge': 'even-unchanged',
+  'stream-set-id': 'even-unchanged',
+  'stream-move-group': 'even-unchanged',
+};
+
+export function mannerOf(write: PointWrite): Manner | undefined {
+  return MANNERS[firstVersionOf(write)];
+}
+
+function firstVersionOf({ type }: PointWrite): PointWrite['type'] {
+  return type.replace(SECOND_VERSION, '') as PointWrite['type'];
 }

@@ -15,19 +15,35 @@ import { type OfKey, type PointWrite, SYSTEM_BUCKET } from '../requests/request.
 import type { Result } from '../requests/result.ts';
 import { isWork, type ResultOrWork, recordCost } from '../slices.ts';
 import type { Work } from '../work.ts';
-import { hasTwoRoles, type KeyEvent, ruleOf } from './event_names.ts';
+import { type KeyEvent, mannerOf, ruleOf } from './event_names.ts';
 
 export const Channels = { Keyspace: 1, Keyevent: 2 } as const;
+/**
+ * Beside the channels: nodes before peer revision 17 do not find this event. It is numbered apart, so that the others have the same
+ * ids at all nodes of a half-upgraded cluster. A proxy would otherwise pass some on twice.
+ */
+export const ADDED = 4;
 
 type Presence = 'live' | 'expired' | 'missing';
 
 /** Sends the event if the flags ask for it. @param key A store key. */
-export function notify({ cells, state }: LiveKeys, [eventClass, name]: KeyEvent, key: Uint8Array): void {
+export function notify(
+  { cells, state }: LiveKeys,
+  [eventClass, name]: KeyEvent,
+  key: Uint8Array,
+  mark = 0,
+): void {
   const flags = state.catalogue.notified;
   if (flags === undefined || !flags.includes(eventClass)) return;
   const channels =
     (flags.includes('K') ? Channels.Keyspace : 0) | (flags.includes('E') ? Channels.Keyevent : 0);
-  if (channels !== 0) cells.notify?.(concatBytes([Uint8Array.of(channels, name.length), utf8(name), key]));
+  if (channels !== 0)
+    cells.notify?.(concatBytes([Uint8Array.of(channels | mark, name.length), utf8(name), key]));
+}
+
+/** Adds an event to those of the running write, if that goes on to change the key. */
+export function noteEvent(keys: LiveKeys, { bucket, key }: OfKey, event: readonly ['t', string]): void {
+  keys.sideEvents?.set(nameOf(storeKey(bucket, key)), event);
 }
 
 /** The key is a view. */
@@ -51,25 +67,48 @@ export function* runWithEvents(
     yield recordCost(key.length, 0);
   }
   const written = new Set<string>();
+  const sideEvents: LiveKeys['sideEvents'] = new Map();
   keys.written = written;
+  keys.sideEvents = sideEvents;
   let result: Result;
   try {
     const started = run();
     result = isWork(started) ? yield* started : started;
   } finally {
     keys.written = null;
+    keys.sideEvents = null;
   }
-  for (const [at, { bucket, key, before }] of watched.entries()) {
-    if (!(hasTwoRoles(write) ? written.has(nameOf(key)) : written.delete(nameOf(key)))) continue;
+  const manner = mannerOf(write);
+  const hasSucceeded = result.type !== 'error' && result.type !== 'script-error';
+  const announced = new Set<string>();
+  const afterNew: [KeyEvent, Uint8Array][] = [];
+  for (let turn = 0; turn < watched.length; turn++) {
+    const at = manner === 'target-first' ? watched.length - 1 - turn : turn;
+    const { bucket, key, before } = watched[at];
+    const name = nameOf(key);
+    const eventsOf = (isGone: boolean) => rule?.(write, { at, isGone, nowMs: keys.state.nowMs }) ?? [];
+    yield 2 * recordCost(key.length, 0);
+    if (!written.has(name) || (announced.has(name) && manner !== 'target-first')) {
+      const counts = written.has(name)
+        ? manner === 'each-mention'
+        : manner === 'even-unchanged' && at === 0 && before === 'live' && hasSucceeded;
+      if (counts) for (const event of eventsOf(false)) notify(keys, event, key, ADDED);
+      continue;
+    }
+    announced.add(name);
     // The sweep will not find the record any more.
     if (before === 'expired') notify(keys, ['x', 'expired'], key);
     const isGone = presenceOf(keys, bucket, key) !== 'live';
     if (before !== 'live' && isGone) continue;
     if (before !== 'live') notify(keys, ['n', 'new'], key);
-    for (const event of rule?.(write, { at, isGone, nowMs: keys.state.nowMs }) ?? [])
-      notify(keys, event, key);
-    yield 2 * recordCost(key.length, 0);
+    else if (manner === 'recreates' && !isGone) notify(keys, ['n', 'new'], key, ADDED);
+    const [events, side] = [eventsOf(isGone), sideEvents.get(name)];
+    for (const event of events)
+      if (manner === 'recreates') afterNew.push([event, key]);
+      else notify(keys, event, key);
+    if (side !== undefined && side[1] !== events[0]?.[1]) notify(keys, side, key, ADDED);
   }
+  for (const [event, key] of afterNew) notify(keys, event, key);
   return result;
 }
 

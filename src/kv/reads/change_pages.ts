@@ -3,9 +3,9 @@
  * only the journal, so they need no moment without locks.
  */
 
-import { hasKey, slotOf } from '../../codec/slots.ts';
+import { hasKey, SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
-import { decodeEvent } from '../events/key_events.ts';
+import { ADDED, decodeEvent } from '../events/key_events.ts';
 import { type Change, ChangeKind, type Journal } from '../journal.ts';
 import { userKeyOf } from '../records/key_space.ts';
 import { type RequestOf, SYSTEM_BUCKET } from '../requests/request.ts';
@@ -56,7 +56,7 @@ export function readChangePage(
         : { name: isDrop ? 'flush' : 'write', channels: 0, key: change.key };
     const { bucket, key } = userKeyOf(event.key);
     if (!isDrop && (bucket === SYSTEM_BUCKET || !hasKey(shard, key))) return 'more';
-    const slot = slotOf(key);
+    const slot = slotOf(key) + (event.channels & ADDED ? SLOTS : 0);
     counts.set(slot, (counts.get(slot) ?? 0) + 1);
     bytes += key.length;
     const words = [`${revision}.${slot}.${counts.get(slot)}`, event.name, bucket].map(
@@ -64,7 +64,11 @@ export function readChangePage(
     );
     items.push({
       type: 'list',
-      items: [...words, { type: 'value', value: key.slice() }, { type: 'count', count: event.channels }],
+      items: [
+        ...words,
+        { type: 'value', value: key.slice() },
+        { type: 'count', count: event.channels & ~ADDED },
+      ],
     });
     return 'more';
   };

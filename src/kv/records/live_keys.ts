@@ -94,6 +94,8 @@ export class LiveKeys {
   listing: Listing | null = null;
   /** Set while a write sends events. It collects the `nameOf` each written store key. */
   written: Set<string> | null = null;
+  /** Set with `written`: the events that only the write's execution knows of, under the same names. */
+  sideEvents: Map<string, readonly [eventClass: 't', name: string]> | null = null;
 
   constructor(cells: Cells, state: MachineState) {
     this.cells = cells;

@@ -32,7 +32,7 @@ export const NEW_SESSION: Result = { type: 'nothing' };
 /** The transaction was aborted, or this replica can no longer show the locked state. */
 export class LockLost extends Error {}
 
-export interface LockedReplica {
+export interface LockedReplica extends Pick<WorkspaceOptions, 'mayFlush'> {
   readonly stateMachine: StateMachine;
   /** False while its store must not be read. */
   readonly isReadable: () => boolean;
@@ -65,7 +65,7 @@ export class LockedShard {
     this.txn = txn;
     this.#replica = replica;
     this.#intent = intent;
-    this.#options = { index, timeMs, limits, mayPack: () => true, isPart: true };
+    this.#options = { index, timeMs, limits, mayPack: () => true, mayFlush: replica.mayFlush, isPart: true };
     // The writes will take effect as of the lock's time, whatever ticks have followed it.
     this.#machine = replica.stateMachine.fork({
       nowMs: timeMs,

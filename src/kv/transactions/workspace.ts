@@ -34,6 +34,8 @@ export interface WorkspaceOptions {
   readonly limits: ScriptLimits;
   /** Whether all members can apply packed writes. */
   readonly mayPack: () => boolean;
+  /** Whether all members can apply `flush-keys`. */
+  readonly mayFlush?: (() => boolean) | undefined;
   /** A coordinator divides each command among the shards, so a scan asks for this shard's part alone. */
   readonly isPart?: true;
 }
@@ -81,6 +83,7 @@ export class Workspace {
   readonly #index: Index;
   readonly #timeMs: number;
   readonly #isPart: boolean;
+  readonly #mayFlush: WorkspaceOptions['mayFlush'];
   readonly #effects: ScriptEffects;
   #touchedBytes = 0;
   #changedBytes = 0;
@@ -91,7 +94,7 @@ export class Workspace {
   #slot = -1;
 
   /** @param base Is not changed. */
-  constructor(base: StateMachine, { index, timeMs, limits, mayPack, isPart }: WorkspaceOptions) {
+  constructor(base: StateMachine, { index, timeMs, limits, mayPack, mayFlush, isPart }: WorkspaceOptions) {
     const machine = base.fork();
     this.limits = limits;
     this.#effects = new ScriptEffects(mayPack);
@@ -99,6 +102,7 @@ export class Workspace {
     this.#writes = machine.writes;
     this.#index = index;
     this.#timeMs = timeMs;
+    this.#mayFlush = mayFlush;
     this.#isPart = isPart === true;
     // Advance the fork's time to the log entry's timestamp, as applying the entry will.
     finished(machine.attempt(index, timeMs, NO_READ));
@@ -249,7 +253,8 @@ export class Workspace {
     const keys = listed.items.flatMap((item) =>
       item.type === 'value' && item.value !== null ? [item.value] : [],
     );
-    yield* this.call({ type: 'delete', bucket, keys });
+    const isSilent = keys.length > 0 && this.#mayFlush?.() === true;
+    yield* this.call({ type: isSilent ? 'flush-keys' : 'delete', bucket, keys });
     return { type: 'ok' };
   }
 }

@@ -1,4 +1,8 @@
-/** Publishes the keyspace events of all shards to this node's subscribers. No event travels as a message between nodes. */
+/**
+ * Publishes keyspace events to this node's subscribers: those of all shards at the first port, and its own at the cluster port. No
+ * event travels as a message between nodes.
+ */
+
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import { sendsEvents, shownFlags } from '../../kv/events/event_flags.ts';
@@ -11,9 +15,10 @@ import type { Result } from '../../kv/requests/result.ts';
 import { databaseOfBucket } from '../../protocol/databases.ts';
 import { BACKLOG_BYTES, type PubSub } from '../pubsub/pubsub.ts';
 import type { Scope } from '../pubsub/question.ts';
-import type { Subscriber } from '../pubsub/subscriber.ts';
+import type { Port, Subscriber } from '../pubsub/subscriber.ts';
 import type { Shards } from '../shards/shards.ts';
 import { ChangeFollower } from './change_follower.ts';
+import { OwnEvents } from './own_events.ts';
 
 /** `named`: the subscription is for events. `matched`: it is a wider pattern, such as `*`, which needs no leader while events are off. */
 type Interest = 'named' | 'matched' | 'none';
@@ -27,7 +32,10 @@ export class Notifications {
   readonly #clock: Clock;
   readonly #pubsub: PubSub;
   readonly #follower: ChangeFollower;
-  /** The number of channels and patterns of each interest that have subscribers. */
+  readonly #own: OwnEvents;
+  /** The number of subscriptions at the cluster port that may match events. */
+  #clusterTopics = 0;
+  /** The number of subscriptions of each interest at the first port. */
   readonly #topics: Record<Interest, number> = { named: 0, matched: 0, none: 0 };
   #retry: Timer | null = null;
 
@@ -35,23 +43,40 @@ export class Notifications {
     this.#shards = shards;
     this.#clock = clock;
     this.#pubsub = pubsub;
+    const isBusy = (): boolean => pubsub.delivery.waitingBytes > BACKLOG_BYTES;
+    const close = (port: Port, why: string): void =>
+      pubsub.delivery.closeAll(why, (one) => one.port === port && hearsEvents(one));
+    this.#own = new OwnEvents({
+      shards,
+      clock,
+      isBusy,
+      onEvent: (event) => this.#publish(event, 'cluster'),
+      onGap: (why) => close('cluster', why),
+    });
     this.#follower = new ChangeFollower({
       of: 'events',
       shards,
       clock,
       isNeeded: () => this.#isNeeded,
       isIdle: () => this.#isIdle,
-      isBusy: () => pubsub.delivery.waitingBytes > BACKLOG_BYTES,
+      isBusy,
       onChanges: (events) => {
-        for (const event of events) this.#publish(event);
+        for (const event of events) this.#publish(event, 'first');
       },
       onGap: (why) => {
-        if (!this.#isIdle) pubsub.delivery.closeAll(why, hearsEvents);
+        if (!this.#isIdle) close('first', why);
       },
     });
-    pubsub.subscriptions.onTopic = (scope, name, change) => {
-      this.#topics[interestOf(scope, name)] += change;
-      this.#planRetry();
+    pubsub.subscriptions.onChange = ({ port }, scope, name, change) => {
+      const interest = interestOf(scope, name);
+      if (port === 'first') {
+        this.#topics[interest] += change;
+        this.#planRetry();
+      } else if (interest !== 'none') {
+        this.#clusterTopics += change;
+        if (change > 0) this.#own.start();
+        else if (this.#clusterTopics === 0) this.#own.stop();
+      }
     };
   }
 
@@ -74,6 +99,7 @@ export class Notifications {
 
   stop(): void {
     this.#follower.stop();
+    this.#own.stop();
     this.#retry?.cancel();
   }
 
@@ -108,12 +134,12 @@ export class Notifications {
   }
 
   /** The ids let a proxy, which subscribes at two nodes, drop the copies. */
-  #publish({ id, name, bucket, key, channels }: FollowedChange): void {
+  #publish({ id, name, bucket, key, channels }: FollowedChange, port: Port): void {
     const database = databaseOfBucket(bucket) ?? bucket;
     const send = (one: number, space: string, about: Uint8Array, payload: Uint8Array): void => {
       if ((channels & one) === 0) return;
       const channel = concatBytes([utf8(`${PREFIX}${space}@${database}__:`), about]);
-      this.#pubsub.delivery.add({ type: 'publish', scope: 'channel', channel, payload }, null, id, one);
+      this.#pubsub.delivery.add({ type: 'publish', scope: 'channel', channel, payload }, null, id, one, port);
     };
     send(Channels.Keyspace, 'space', key, utf8(name));
     send(Channels.Keyevent, 'event', utf8(name), key);

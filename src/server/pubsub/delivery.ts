@@ -18,7 +18,7 @@ import { writePushHead, writeReply } from '../../protocol/reply_writer.ts';
 import type { ClientMemory } from '../front/client_memory.ts';
 import type { Gaps } from './gaps.ts';
 import { bytesOfQuestion, type Question } from './question.ts';
-import { SHARED_BYTES, type Subscriber } from './subscriber.ts';
+import { type Port, SHARED_BYTES, type Subscriber } from './subscriber.ts';
 import type { Subscriptions } from './subscriptions.ts';
 
 /** A subscriber that leaves more than this unread is cut off. It is Redis' default, and holds the longest message. */
@@ -44,6 +44,8 @@ interface Job {
   /** The process that has published the message, and its number there. For a keyspace event, its id and its channel. */
   readonly sender: number | string;
   readonly number: number;
+  /** If set, only the subscribers at this port get the message. */
+  readonly port: Port | null;
 }
 
 export class Delivery {
@@ -70,8 +72,14 @@ export class Delivery {
   }
 
   /** Calls `done` in a later turn, and in the order of the questions. */
-  add(question: Question, done: Job['done'], sender: Job['sender'] = 0, number = 0): void {
-    this.#jobs.push({ question, done, sender, number });
+  add(
+    question: Question,
+    done: Job['done'],
+    sender: Job['sender'] = 0,
+    number = 0,
+    port: Job['port'] = null,
+  ): void {
+    this.#jobs.push({ question, done, sender, number, port });
     this.waitingBytes += bytesOfQuestion(question);
     if (!this.#isPlanned) this.#options.clock.later(this.#onTurn);
     this.#isPlanned = true;
@@ -150,7 +158,7 @@ export class Delivery {
     return result;
   }
 
-  *#deliver(message: Message, { sender, number }: Job): Work<Result> {
+  *#deliver(message: Message, { sender, number, port }: Job): Work<Result> {
     const { version } = this.#subscriptions;
     const topics = yield* this.#subscriptions.topicsOf(message);
     if (topics.length === 0) return { type: 'count', count: 0 };
@@ -163,6 +171,7 @@ export class Delivery {
       for (const [subscriber, since] of subscribers) {
         // Later subscriptions come last. Without this, one that is renewed during a pause would get the message twice.
         if (since > version) break;
+        if (port !== null && port !== subscriber.port) continue;
         if (subscriber.sink !== null) {
           count++;
           this.counts.delivered++;

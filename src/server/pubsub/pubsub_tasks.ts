@@ -23,7 +23,9 @@ const PREFIXES = { channel: '', pattern: 'p', shard: 's' };
 
 function subscribe(scope: Scope): TaskHandler {
   const add = addSubscriptions(scope);
-  return (names, client, door, done) =>
+  return (names, client, door, done) => {
+    // The cluster port's events come from this node alone, so it waits for no leader.
+    if (client.share !== null) return add(names, client, door, done);
     door.notifications.prepare(scope, names, (failure) => {
       // The user may have been changed meanwhile.
       const denial =
@@ -32,6 +34,7 @@ function subscribe(scope: Scope): TaskHandler {
       else if (denial === null) add(names, client, door, done);
       else done(denial === undefined ? NO_AUTH : codedReply('NOPERM', describeDenial(denial)));
     });
+  };
 }
 
 /** Subscribes to all names or to none. The reply is written in the same turn, so no message precedes it. */
@@ -40,7 +43,7 @@ function addSubscriptions(scope: Scope): TaskHandler {
   return (names, client, { clients, memory, pubsub }, done) => {
     const session = clients.get(client);
     if (session === undefined) return done(errorReply('the connection is closed'));
-    client.subscriber ??= new Subscriber(client, session);
+    client.subscriber ??= new Subscriber(client, session, client.share === null ? 'first' : 'cluster');
     const { subscriber } = client;
     let { bytes } = subscriber;
     for (const name of names)

@@ -28,9 +28,13 @@ export type RelayedChange =
   | { readonly scope: 'write'; readonly name: Uint8Array }
   | { readonly scope: 'flush' };
 
+/** Subscribers at the cluster port hear other keyspace events than those at the first. */
+export type Port = 'first' | 'cluster';
+
 export class Subscriber {
   readonly client: SubscribedClient;
   readonly holder: MemoryHolder;
+  readonly port: Port;
   /** The subscriptions, each under the `nameOf` its bytes. */
   readonly names: Readonly<Record<Scope, Map<string, Uint8Array>>> = {
     channel: new Map(),
@@ -50,7 +54,8 @@ export class Subscriber {
   /** When a write last found that the client had read all earlier output. */
   #caughtUpAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(client: SubscribedClient, holder: MemoryHolder) {
+  constructor(client: SubscribedClient, holder: MemoryHolder, port: Port = 'first') {
+    this.port = port;
     this.client = client;
     this.holder = holder;
   }

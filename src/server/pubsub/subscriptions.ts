@@ -47,8 +47,8 @@ export class Subscriptions {
   readonly all = new Set<Subscriber>();
   onFirstSubscriber: () => void = () => {};
   onNoSubscriber: () => void = () => {};
-  /** A channel or pattern has got its first subscriber, or lost its last. */
-  onTopic: (scope: Scope, name: Uint8Array, change: 1 | -1) => void = () => {};
+  /** A subscription has begun or ended. */
+  onChange: (subscriber: Subscriber, scope: Scope, name: Uint8Array, change: 1 | -1) => void = () => {};
   readonly #topics: Readonly<Record<Scope, Map<string, Topic>>> = {
     channel: new Map(),
     pattern: new Map(),
@@ -76,7 +76,7 @@ export class Subscriptions {
       glob: null,
     };
     topics.set(name, topic);
-    if (topic.subscribers.size === 0) this.onTopic(scope, bytes, 1);
+    this.onChange(subscriber, scope, bytes, 1);
     topic.subscribers.set(subscriber, ++this.version);
     if (!subscriber.isStandby) topic.counted++;
     if (this.all.size === 0) this.onFirstSubscriber();
@@ -89,10 +89,8 @@ export class Subscriptions {
     const topic = this.#topics[scope].get(name);
     if (topic === undefined || !topic.subscribers.delete(subscriber)) return;
     if (!subscriber.isStandby) topic.counted--;
-    if (topic.subscribers.size === 0) {
-      this.#topics[scope].delete(name);
-      this.onTopic(scope, topic.bytes, -1);
-    }
+    if (topic.subscribers.size === 0) this.#topics[scope].delete(name);
+    this.onChange(subscriber, scope, topic.bytes, -1);
     subscriber.names[scope].delete(name);
     subscriber.bytes -= bytesOfSubscription(scope, topic.bytes);
     if (subscriber.isSubscribed) return;

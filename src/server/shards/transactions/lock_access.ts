@@ -4,6 +4,7 @@
  */
 
 import { CorruptionError, DiskError, toError } from '../../../base/errors.ts';
+import { PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import type { RequestOf } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
@@ -111,7 +112,8 @@ function open(
 ): LockedShard | null {
   const isReadable = (): boolean =>
     !replica.isStopped && !replica.isInstalling && replica.maintenance.refusal === null;
-  return LockedShard.open({ stateMachine, isReadable }, txn, scriptLimits ?? DEFAULT_SCRIPT_LIMITS);
+  const mayFlush = (): boolean => replica.commonRevision >= PeerRevision.Corrections;
+  return LockedShard.open({ stateMachine, isReadable, mayFlush }, txn, scriptLimits ?? DEFAULT_SCRIPT_LIMITS);
 }
 
 /** A later attempt may find the damage repaired, or ask another replica. */
