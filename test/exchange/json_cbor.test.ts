@@ -75,3 +75,12 @@ it.each([
     ),
   ).toEqual([1, 'OK', '{"a":[1.5]}', type, 90]);
 });
+
+it('RESTORE takes a document with more values than it may read without a pause', () => {
+  const cbor = bytesOf(hex('d840 5a00032000'), Buffer.alloc(0x32000));
+  const payload = payloadOf(ValueType.module, moduleId('ReJSON-RL', 4), 5, string(cbor), 0);
+  expect(new ShardRig(1).client().pipeline(['RESTORE', 'k', '0', payload], 'STRLEN k')).toEqual([
+    'OK',
+    2 * 0x32000 + 1,
+  ]);
+});

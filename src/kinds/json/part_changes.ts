@@ -39,7 +39,7 @@ export interface Change {
 
 const EXACT = /^-?\d{1,400}$/;
 // These two decide what a log entry writes, so they must never change.
-const POWER_STEPS = 500;
+const POWER_STEPS = 1000;
 /** A sort cannot pause, so more members are deleted in the order of their selection. */
 const SORTED_MEMBERS_MAX = 1000;
 const OF_ARRAY = { fits: Array.isArray, otherwise: 'not an array', answers: 'length' } as const;

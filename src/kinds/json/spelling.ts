@@ -9,7 +9,7 @@ const MAY_CHANGE = /\\[u/]|\d[.eE]|-0|\d{19}/;
 const NUMBER = /[-\d.eE+]+/y;
 const ONLY_NUMBERS = /\[[-\d.eE+,]+\]/y;
 const CHUNK_CHARACTERS = 2048;
-const CHARACTERS_PER_COST = 8;
+const CHARACTERS_PER_COST = 4;
 
 /**
  * @param text Valid and compact.

@@ -4,6 +4,7 @@ import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { JSON_TYPE } from '../json/document_type.ts';
 import * as encode from './encode.ts';
 import { jsonOfCbor } from './json_cbor.ts';
+import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { type RdbInput, TOO_LONG } from './rdb_input.ts';
 
 export const JSON_VERSIONS = [2, 3, 4];
@@ -11,17 +12,31 @@ const CBOR_VERSION = 4;
 /** Later releases of RedisJSON read it too. */
 const WRITTEN_VERSION = 3n;
 const [STRING_ITEM, END] = [5, 0];
-const JOINED_PIECES = 1024;
+const VALUES_PER_PAUSE = 4096;
 
-/** May return `TOO_LONG`. @throws RdbError */
-export function textOfDocument(stored: Buffer, version: number, input: RdbInput): Buffer {
-  if (version !== CBOR_VERSION || stored === TOO_LONG) return stored;
+/** @throws RdbError */
+export function* readDocument(
+  stored: Buffer,
+  version: number,
+  input: RdbInput,
+  writes: KeyWrites,
+): KeyReading {
+  const text =
+    version === CBOR_VERSION && stored !== TOO_LONG ? yield* decode(stored, input, writes) : stored;
+  yield* writes.command('JSON.SET', writes.key, '$', text);
+}
+
+/** May return `TOO_LONG`. */
+function* decode(cbor: Buffer, input: RdbInput, writes: KeyWrites): KeyReading<Buffer> {
   const [chunks, pieces]: Buffer[][] = [[], []];
   let bytes = 0;
-  for (const piece of input.counted(jsonOfCbor(stored))) {
+  for (const piece of input.counted(jsonOfCbor(cbor))) {
     bytes += piece.length;
     if (bytes > VALUE_BYTES_MAX) return TOO_LONG;
-    if (pieces.push(piece) === JOINED_PIECES) chunks.push(Buffer.concat(pieces.splice(0)));
+    if (pieces.push(piece) < VALUES_PER_PAUSE) continue;
+    chunks.push(Buffer.concat(pieces.splice(0)));
+    // RESTORE can pause only between commands. This one changes nothing, since the key is deleted already.
+    yield* writes.command('DEL', writes.key);
   }
   return Buffer.concat(chunks.concat(pieces));
 }

@@ -5,7 +5,7 @@
 
 import { LINKS_MAX } from '../../vector/spec.ts';
 import { JSON_TYPE } from '../json/document_type.ts';
-import { JSON_VERSIONS, textOfDocument } from './json_value.ts';
+import { JSON_VERSIONS, readDocument } from './json_value.ts';
 import type { KeyReading, KeyWrites } from './key_writes.ts';
 import { RdbError, type RdbInput, type Reading, TOO_LONG } from './rdb_input.ts';
 
@@ -24,7 +24,7 @@ export function* readModuleValue(input: RdbInput, writes: KeyWrites): KeyReading
   const id = yield* input.exactLength();
   const [name, version] = [moduleName(id), Number(id & 1023n)];
   if (name === JSON_TYPE && JSON_VERSIONS.includes(version))
-    yield* writes.command('JSON.SET', writes.key, '$', textOfDocument(yield* string(input), version, input));
+    yield* readDocument(yield* string(input), version, input, writes);
   else if (name === 'vectorset' && version === 0) yield* readVectorSet(input, writes);
   else yield* writes.omit(`its type ${name} (version ${version}) is not supported`);
   yield* skipModuleItems(input);

@@ -32,6 +32,10 @@ it('with --answers redis, a key has one type', () => {
   client.pipeline('FLUSHALL', ...KEYS);
   expect(scan(client, 'rejson-rl')).toEqual(['doc', 'scalar']);
   expect(scan(client, 'string')).toEqual(['n', 'old', 'text']);
+  const script = "return {redis.call('TYPE', KEYS[1]), redis.call('TYPE', KEYS[2])}";
+  client.ask(`JSON.SET ${a} $ 1`);
+  for (const other of [`{${a}}2`, b])
+    expect(client.ask(['EVAL', script, '2', a, other])).toEqual(['ReJSON-RL', 'none']);
 });
 
 it.each<[string | string[], string, string]>([
