@@ -7,6 +7,7 @@ import { BatchReader, EditKind } from './write_batch.ts';
 /** These remove data, or lead to its removal: a key is given an expiry, and a consumer reads what it then acknowledges. */
 const FREEING: ReadonlySet<string> = new Set<PointWrite['type']>([
   'delete',
+  'flush-keys',
   'get-delete',
   'expire',
   'get-expire',
