@@ -5,7 +5,6 @@
  */
 
 import { maybe } from '../base/rare.ts';
-import type { Logger } from '../io/logger.ts';
 import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/transactions/evaluation.ts';
 import { cancel, finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
@@ -16,6 +15,11 @@ import { type LuaRunner, SAME_THREAD } from './lua_runner.ts';
 import type { Call, LostVariables } from './running_script.ts';
 import { ScriptCalls, type ScriptEnvironment } from './script_calls.ts';
 import { textOf } from './values.ts';
+
+/** What scripts use of the node's logger. */
+interface Logger {
+  log(level: 'warn', event: string, fields: Readonly<Record<string, string>>): void;
+}
 
 export interface InterpreterOptions extends ScriptEnvironment {
   readonly runner?: LuaRunner | undefined;
