@@ -154,6 +154,7 @@ export function interpreterOf({ options, peers, cursors, audienceOf }: SharedPar
       commonRevision: () => peers.commonRevision(),
     },
     runner: options.luaRunner,
+    logger: options.logger,
     cursors,
     audienceOf,
     drawSeed: () => options.random.below(2 ** 32),
