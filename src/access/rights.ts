@@ -19,7 +19,7 @@ import type { OfKey, Point, Request } from '../kv/requests/request.ts';
 import type { Denial } from '../kv/requests/result.ts';
 import { printable } from '../protocol/arguments.ts';
 import type { ClientCommand, FoundCommand } from '../protocol/command.ts';
-import { databaseOfBucket } from '../protocol/databases.ts';
+import { DATABASES_MAX, databaseOfBucket } from '../protocol/databases.ts';
 import { allows } from './command_rules.ts';
 import { DEFAULT_USER, rightsRules, type User } from './user.ts';
 
@@ -206,7 +206,7 @@ export class Rights {
 
 /** The command's first argument, if an ACL rule can refer to it, as in `+select|1` or `-command|docs`. */
 function namedArgument(command: ClientCommand): string | undefined {
-  if (command.verb === 'use') return databaseOfBucket(command.bucket)?.toString();
+  if (command.verb === 'use') return databaseOfBucket(command.bucket, DATABASES_MAX)?.toString();
   return command.verb === 'say' ? command.subcommand : undefined;
 }
 

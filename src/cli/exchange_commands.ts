@@ -43,6 +43,12 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
         'JSON lines, commands for redis-cli --pipe, or a file that Redis loads',
         'jsonl',
       ),
+      documents: choiceOption(
+        'WHICH',
+        ['marked', 'all', 'none'],
+        'The strings to write as JSON documents; all: also unmarked objects and arrays',
+        'marked',
+      ),
       prefix: textOption('PREFIX', 'Only keys that start with this'),
       ...LINK_FLAGS,
       bucket: textOption('NAME', 'The bucket (default; in an RDB file, those of all databases)'),
@@ -56,7 +62,7 @@ export const EXCHANGE_COMMANDS: readonly Subcommand[] = [
     positionals: [
       {
         name: 'FILE',
-        description: 'The file to read, whose format is detected; -: standard input',
+        description: 'The file or appendonlydir to read, whose format is detected; -: standard input',
         optional: true,
       },
     ],
@@ -81,9 +87,10 @@ async function runExport(values: Values, [file = '-']: readonly string[]): Promi
   const { exportBucket } = await import('../tools/exchange/transfer.ts');
   const options = optionsOf(values, file);
   const format = values.format === 'redis' || values.format === 'rdb' ? values.format : 'jsonl';
+  const documents = values.documents === 'all' || values.documents === 'none' ? values.documents : 'marked';
   const prefix = String(values.prefix);
   const keys = await withProgress('exporting', (onProgress) =>
-    exportBucket({ ...options, format, prefix, onProgress }),
+    exportBucket({ ...options, format, prefix, documents, onProgress }),
   );
   const from =
     format === 'rdb' && options.isBucketNamed !== true ? 'all databases' : `bucket ${options.bucket}`;

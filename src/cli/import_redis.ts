@@ -3,6 +3,7 @@
 import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { escapeBytes } from '../tools/console/escape.ts';
+import { checkSelectable } from '../tools/exchange/databases.ts';
 import { type FollowStatus, followRedis, RESUMABLE } from '../tools/exchange/follow/follow_redis.ts';
 import {
   INCOMPLETE,
@@ -96,6 +97,7 @@ export async function importRedis(values: Values, target: Target): Promise<void>
       say('If programs still write to Redis, stop them, empty the buckets and copy again.');
   }
   if (omissions > 0) say(`not everything was copied: see the ${counted(omissions, 'warning')} above`);
+  await checkSelectable(target, databases, options.warn);
   if (differences + omissions > 0) process.exitCode = NOT_ALL_COPIED;
   if (goal !== null) say('the move is finished: Redis is no longer followed');
 }

@@ -11,6 +11,7 @@ import { COMMAND_TABLE } from '../kinds/index.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { RESP_CODEC } from '../protocol/codecs.ts';
 import { DEFAULT_LIMITS, type ProtocolLimits } from '../protocol/command.ts';
+import { DATABASES_MAX } from '../protocol/databases.ts';
 import { errorReply } from '../protocol/reply.ts';
 import { ScriptCache } from '../script/script_cache.ts';
 import { clientLine } from '../server/front/client_line.ts';
@@ -58,7 +59,11 @@ export class RedisProxy implements ProxyParts {
     const { network, clock, logger, onFailure } = options;
     this.options = options;
     this.clock = clock;
-    this.limits = { ...(options.limits ?? DEFAULT_LIMITS), commonRevision: () => PEER_REVISION };
+    this.limits = {
+      ...(options.limits ?? DEFAULT_LIMITS),
+      databases: DATABASES_MAX,
+      commonRevision: () => PEER_REVISION,
+    };
     this.timeoutMs = options.timeoutMs ?? PROXY_TIMEOUT_MS;
     this.logins = new Logins(options, this.timeoutMs);
     const sessions = () => [...this.#sessions.values()].map(({ session }) => session);

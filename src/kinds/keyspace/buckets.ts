@@ -49,7 +49,7 @@ export const BUCKETS = [
     SELECT: {
       ...CHOOSES,
       help: ['n', 'Chooses the bucket by number'],
-      parse: ([index]) => use(parseDatabase(index)),
+      parse: ([index], { databases }) => use(parseDatabase(index, databases)),
     },
   }),
   define('count', {

@@ -41,7 +41,8 @@ function parse([key, word]: readonly Uint8Array[], context: CommandContext): Cli
   if (database === null) return NOT_AN_INTEGER;
   if (BigInt.asIntN(32, database) !== database)
     return invalid('value is out of range, value must between -2147483648 and 2147483647');
-  if (database < 0 || database >= DATABASES) return invalid('DB index is out of range');
+  if (database < 0 || database >= (context.databases ?? DATABASES))
+    return invalid('DB index is out of range');
   const [bucket, toBucket] = [context.bucket, bucketOfDatabase(Number(database))];
   if (toBucket === bucket) return invalid('source and destination objects are the same');
   return checkKeys([key], context) ?? ask({ type: 'move', bucket, key, toBucket });

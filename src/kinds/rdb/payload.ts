@@ -34,7 +34,7 @@ export function payloadOfLibraries(codes: readonly Uint8Array[]): Buffer {
 }
 
 /** @throws RdbError */
-export function librariesOfPayload(payload: Buffer, budget: ReadBudget): Buffer[] {
+export function librariesOfPayload(payload: Buffer, budget?: ReadBudget): Buffer[] {
   const { body } = openPayload(payload);
   const input = new RdbInput(budget);
   input.push(body);

@@ -44,7 +44,7 @@ type Restore = RequestOf<'restore-payload-v2'>;
 const BYTES_MAX = 4 * VALUE_BYTES_MAX;
 /** What a reader may go through without a pause. A stream's entry with the most fields is below it. */
 const STEP_ITEMS_MAX = 200_000;
-const TOO_LARGE = `a restored value expands to at most ${BYTES_MAX} bytes; use envelopedb import (max restored bytes)`;
+const TOO_LARGE = `a restored value expands to at most ${BYTES_MAX} bytes, and a document or node in it has at most ${STEP_ITEMS_MAX} items; use envelopedb import (max restored bytes)`;
 const MODULES = ['ReJSON-RL 2', 'ReJSON-RL 3', 'ReJSON-RL 4', 'vectorset 0'];
 const CHUNK_BYTES = 16 * 1024;
 /** Summing or expanding this many bytes takes about a microsecond, as does reading an item. */

@@ -24,8 +24,14 @@ const QUOTED = Array.from({ length: 256 }, (_none, byte) => {
 });
 
 /** Clients expect a number first, so the name of a bucket that has none goes before the address. */
-export function monitorLine(wallMs: number, bucket: string, remote: string, words: string): string {
-  const database = databaseOfBucket(bucket);
+export function monitorLine(
+  wallMs: number,
+  bucket: string,
+  remote: string,
+  words: string,
+  databases?: number,
+): string {
+  const database = databaseOfBucket(bucket, databases);
   const source = database === null ? `0 ${bucket}@${remote}` : `${database} ${remote}`;
   return `+${(wallMs / 1000).toFixed(6)} [${source}] ${words}\r\n`;
 }

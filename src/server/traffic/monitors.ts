@@ -10,7 +10,7 @@ import type { Clock } from '../../io/clock.ts';
 import type { Logger } from '../../io/logger.ts';
 import type { Request } from '../../kv/requests/request.ts';
 import { footprintOf } from '../../kv/shard/footprint.ts';
-import type { ClientCommand, FoundCommand, WordTap } from '../../protocol/command.ts';
+import type { ClientCommand, FoundCommand, ProtocolLimits, WordTap } from '../../protocol/command.ts';
 import { codedReply, errorReply, OK, type Reply } from '../../protocol/reply.ts';
 import type { MemoryHolder } from '../front/client_memory.ts';
 import type { ClientState } from '../front/client_state.ts';
@@ -25,6 +25,12 @@ interface Monitor {
   rights: Rights | null;
 }
 
+interface Seams {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly limits?: ProtocolLimits;
+}
+
 const UNREAD_BYTES_MAX = 8 * 1024 * 1024;
 const MONITOR: ClientCommand = { verb: 'task', name: 'monitor', args: [] };
 const ALL_CHANNELS = [utf8('*')];
@@ -34,11 +40,11 @@ export class Monitors implements WordTap {
   readonly #monitors = new Map<ClientState, Monitor>();
   /** The quoted words of each parsed command, under its own list of table rows. */
   readonly #words = new WeakMap<readonly FoundCommand[], string>();
-  readonly #seams: { readonly clock: Clock; readonly logger: Logger };
+  readonly #seams: Seams;
   readonly #onPushed: (outlet: Outlet) => void;
   #pending = '';
 
-  constructor(seams: { readonly clock: Clock; readonly logger: Logger }, onPushed: (outlet: Outlet) => void) {
+  constructor(seams: Seams, onPushed: (outlet: Outlet) => void) {
     this.#seams = seams;
     this.#onPushed = onPushed;
   }
@@ -68,11 +74,11 @@ export class Monitors implements WordTap {
     if (used.length === 0 || used.some(({ categories }) => categories.includes('admin'))) return;
     // A proxy repeats its client's settings with each call.
     if (client.isRelaying && (command.verb === 'errors' || command.verb === 'consistency')) return;
-    const { clock } = this.#seams;
+    const { clock, limits } = this.#seams;
     const bucket = ('request' in command ? bucketOf(command.request) : undefined) ?? current;
     const words = this.#words.get(used) ?? quoteOutline(command, used);
     if (this.#pending === '') clock.later(this.#flush);
-    this.#pending += monitorLine(clock.wallMs(), bucket, client.connection.remote, words);
+    this.#pending += monitorLine(clock.wallMs(), bucket, client.connection.remote, words, limits?.databases);
   }
 
   readonly #flush = (): void => {

@@ -86,7 +86,7 @@ export class Importer<Item extends Write = Write> {
     const lines = [`${place}${toError(error).message}`, `Imported: ${done}.`];
     const last = this.#inDoubt.at(-1);
     if (last !== undefined) {
-      const records = `records ${imported + 1} to ${imported + this.#inDoubt.length}`;
+      const records = `records ${imported + 1} to ${imported + recordsIn(this.#inDoubt)}`;
       lines.push(`Unknown, all or none: ${records} (lines ${this.#inDoubt[0].line} to ${last.line}).`);
     }
     return lines.join('\n');
@@ -99,15 +99,16 @@ export class Importer<Item extends Write = Write> {
       refusal = await this.#send(batch);
     }
     if (refusal === null || (await this.#isHarmless(batch[0], refusal))) {
-      this.imported += batch.length;
+      this.imported += recordsIn(batch);
       this.#lastLine = batch[batch.length - 1].line;
       return this.#hooks.onPassed?.(batch);
     }
-    if (batch.length === 1) {
+    if (recordsIn(batch) === 1) {
       await (this.#hooks.onRefused ?? stopAt)(batch[0], refusal.replace(REFUSAL_PREFIX, ''));
       return this.#hooks.onPassed?.(batch);
     }
-    const half = batch.length >> 1;
+    const ends = [...batch.keys()].filter((at) => batch[at].isPartial !== true);
+    const half = ends[(ends.length >> 1) - 1] + 1;
     await this.#apply(batch.slice(0, half));
     await this.#apply(batch.slice(half));
   }
@@ -179,6 +180,11 @@ interface Queued<Item> {
   readonly write?: Item;
 }
 
+/** The writes of one record are always in one batch. */
+function recordsIn(batch: readonly Write[]): number {
+  return batch.filter(({ isPartial }) => isPartial !== true).length;
+}
+
 function stopAt({ line }: Write, refusal: string): void {
   throw new RecordError(line, refusal);
 }
@@ -204,7 +210,10 @@ async function* inBatches<Item extends Write>(
       if (isAlone && batch.length > 0) yield batch.splice(0);
       batch.push(write);
       for (const word of write.words) bytes += word.length + WORD_BYTES;
-      if (!isAlone && batch.length < TRANSACTION_COMMANDS_MAX && bytes < BATCH_BYTES) continue;
+      if (write.isPartial === true) continue;
+      // The next record is probably a document too, with up to three writes.
+      const room = batch.at(-2)?.isPartial === true ? 3 : 1;
+      if (!isAlone && batch.length + room <= TRANSACTION_COMMANDS_MAX && bytes < BATCH_BYTES) continue;
       yield batch;
       batch = [];
       bytes = 0;

@@ -1,6 +1,7 @@
 /** Reads and loads the libraries of Redis' functions. They belong to the server, not to a database. */
 
-import { printable } from '../../protocol/arguments.ts';
+import { librariesOfPayload } from '../../kinds/rdb/payload.ts';
+import { isWord, printable } from '../../protocol/arguments.ts';
 import { itemsOf } from '../../protocol/kind_exchange.ts';
 import type { Link, Warn } from './export_run.ts';
 import { bulkOf } from './record.ts';
@@ -24,6 +25,31 @@ export async function readLibraries(link: Link, warn: Warn): Promise<Buffer[]> {
 export async function loadLibrary(link: Link, code: Buffer, warn: Warn): Promise<void> {
   const [reply] = await link.send([['FUNCTION', 'LOAD', 'REPLACE', code]]);
   if (reply.type !== 'error') return;
-  const name = /^#!.*?\bname=(\S+)/.exec(code.toString('latin1', 0, 1024))?.[1] ?? '';
-  warn(`not copied: the function library '${printable(Buffer.from(name, 'latin1'))}': ${reply.text}`);
+  warn(`not copied: the function library '${printable(Buffer.from(nameOf(code), 'latin1'))}': ${reply.text}`);
+}
+
+/** The libraries that a file leaves at its end. */
+export class Libraries {
+  readonly #codes = new Map<string, Buffer>();
+
+  add(code: Buffer): void {
+    this.#codes.set(nameOf(code), Buffer.from(code));
+  }
+
+  /** Takes a FUNCTION command that has succeeded in Redis. @throws RdbError */
+  apply(words: readonly Buffer[]): void {
+    const [, action, argument, policy] = words;
+    if (isWord(action, 'FLUSH') || (policy !== undefined && isWord(policy, 'FLUSH'))) this.#codes.clear();
+    if (isWord(action, 'LOAD')) this.add(words[words.length - 1]);
+    else if (isWord(action, 'DELETE')) this.#codes.delete(argument.toString('latin1'));
+    else if (isWord(action, 'RESTORE')) for (const code of librariesOfPayload(argument)) this.add(code);
+  }
+
+  async load(link: Link, warn: Warn): Promise<void> {
+    for (const code of this.#codes.values()) await loadLibrary(link, code, warn);
+  }
+}
+
+function nameOf(code: Buffer): string {
+  return /^#!.*?\bname=["']?(\w+)/i.exec(code.toString('latin1', 0, 1024))?.[1] ?? '';
 }

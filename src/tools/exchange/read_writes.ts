@@ -5,7 +5,7 @@ import { Input } from './input.ts';
 import { entryOf, importedObject } from './json_format.ts';
 import { jsonObjects } from './json_objects.ts';
 import { definitionExchanges, exchanges } from './read_kinds.ts';
-import { RecordError, setCommand, toBuffer, type Write } from './record.ts';
+import { commandsOfEntry, RecordError, toBuffer, type Write } from './record.ts';
 import { redisWrites } from './redis_format.ts';
 
 /** @param keyField The value of `--key`. @throws RecordError */
@@ -21,9 +21,12 @@ export async function* readWrites(
         keyField === null && object.fields.has(marker);
       const definitions = definitionExchanges().find(isMarked);
       const kind = definitions ?? exchanges().find(isMarked);
-      const words =
-        kind?.importCommand(importedObject(object)).map(toBuffer) ?? setCommand(entryOf(object, keyField));
-      yield { line: object.line, words, ...(definitions && { definitions }) };
+      const commands =
+        kind === undefined
+          ? commandsOfEntry(entryOf(object, keyField))
+          : [kind.importCommand(importedObject(object)).map(toBuffer)];
+      for (const words of commands.slice(0, -1)) yield { line: object.line, words, isPartial: true };
+      yield { line: object.line, words: commands[commands.length - 1], ...(definitions && { definitions }) };
     }
     return;
   }

@@ -5,8 +5,12 @@ import { constants } from 'node:os';
 import { pipeline } from 'node:stream/promises';
 import { EnvelopeError, toError } from '../../base/errors.ts';
 import { HEADER_BYTES, isRdb } from '../../kinds/rdb/read_rdb.ts';
+import { importAof } from './aof/import_aof.ts';
+import { appendOnlyFiles, isOnlyPart, isPartName } from './aof/manifest.ts';
 import { BucketLink, type LinkOptions } from './bucket_link.ts';
+import { checkSelectable } from './databases.ts';
 import { withWholeHead } from './decode_input.ts';
+import type { Documents } from './documents.ts';
 import { Importer } from './importer.ts';
 import { formatJson } from './json_format.ts';
 import { exportRdb } from './rdb/export_rdb.ts';
@@ -31,12 +35,15 @@ export interface TransferOptions extends LinkOptions {
 interface ExportOptions extends TransferOptions {
   readonly format: 'jsonl' | 'redis' | 'rdb';
   readonly prefix: string;
+  readonly documents?: Documents;
 }
 
 interface ImportOptions extends TransferOptions {
   readonly keyField: string | null;
 }
 
+const ONLY_A_PART =
+  'this is only one file of an appendonlydir, and lacks the writes in the others: import the directory';
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
 /** @returns the number of keys; null when the reader closed the pipe. @throws EnvelopeError */
@@ -46,7 +53,7 @@ export async function exportBucket(options: ExportOptions): Promise<number | nul
   const formatRecord = format === 'redis' ? formatRedis : formatJson;
   let keys = 0;
   async function* lines(): AsyncGenerator<Buffer> {
-    for await (const entries of readBucket(link, Buffer.from(prefix), warn)) {
+    for await (const entries of readBucket(link, Buffer.from(prefix), warn, options.documents)) {
       yield Buffer.concat(entries.map(formatRecord));
       keys += entries.filter((entry) => !('words' in entry) || entry.isFirst).length;
     }
@@ -80,6 +87,8 @@ export async function exportBucket(options: ExportOptions): Promise<number | nul
 /** @returns the number of records, or the databases of an RDB file. @throws EnvelopeError that says how many are imported */
 export async function importBucket(options: ImportOptions): Promise<number | ImportedDatabase[]> {
   const { path, keyField, onProgress } = options;
+  const appended = path === null ? null : await importAppendOnly(path, options);
+  if (appended !== null) return appended;
   const file = path === null ? null : await open(path);
   const total = (await file?.stat())?.size || null;
   const stream = file?.createReadStream() ?? process.stdin;
@@ -106,12 +115,16 @@ export async function importBucket(options: ImportOptions): Promise<number | Imp
     if (isRdb(head)) {
       if (keyField !== null) throw new Error('--key is for JSON, but this is an RDB file');
       describeStop = (error) => `${toError(error).message}\n${INCOMPLETE_RDB}`;
-      return await importRdb(
+      const isWhole = path !== null && (await isOnlyPart(path));
+      const databases = await importRdb(
         all(),
         link,
         options.isBucketNamed === true ? options.bucket : null,
         omitting(options),
+        () => isWhole || omitting(options)(ONLY_A_PART),
       );
+      await checkSelectable(options, databases, omitting(options));
+      return databases;
     }
     await importer.run(readWrites(all(), keyField));
     return importer.imported;
@@ -121,6 +134,27 @@ export async function importBucket(options: ImportOptions): Promise<number | Imp
     restoreSignals();
     stream.destroy();
     link.close();
+  }
+}
+
+/** Returns null if the path holds something else. */
+async function importAppendOnly(path: string, options: ImportOptions): Promise<ImportedDatabase[] | null> {
+  const omit = omitting(options);
+  let outcome = 'Imported: nothing.';
+  const restoreSignals = exitOnSignal(() => `${path}: interrupted\n${outcome}`);
+  try {
+    const files = await appendOnlyFiles(path);
+    if (files === null) return null;
+    if (options.keyField !== null) throw new Error("--key is for JSON, but this is Redis' append-only data");
+    if (isPartName(path) && !(await isOnlyPart(path))) throw new Error(ONLY_A_PART);
+    outcome = 'The import may be incomplete, with expiries far too late. Run the command again.';
+    const databases = await importAof(files, { ...options, warn: omit });
+    await checkSelectable(options, databases, omit);
+    return databases;
+  } catch (error) {
+    throw new EnvelopeError('IMPORT', `${path}: ${toError(error).message}\n${outcome}`);
+  } finally {
+    restoreSignals();
   }
 }
 

@@ -10,7 +10,7 @@ import type { CommandParts } from '../../../client/command_connection.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
-import { parseDatabase } from '../../../protocol/databases.ts';
+import { DATABASES_MAX, parseDatabase } from '../../../protocol/databases.ts';
 import { escapeText } from '../escape.ts';
 import { listen } from './listen.ts';
 
@@ -224,7 +224,7 @@ export class Session {
         break;
       case 'USE':
       case 'SELECT': {
-        const bucket = verb === 'USE' ? fromUtf8(args[0]) : parseDatabase(args[0]);
+        const bucket = verb === 'USE' ? fromUtf8(args[0]) : parseDatabase(args[0], DATABASES_MAX);
         if (typeof bucket === 'string') this.#bucket = bucket;
         break;
       }

@@ -8,6 +8,7 @@ import { EnvelopeError, toError } from '../../../base/errors.ts';
 import { bucketOfDatabase, DATABASES } from '../../../protocol/databases.ts';
 import { integerOf } from '../../../protocol/kind_exchange.ts';
 import { BucketLink } from '../bucket_link.ts';
+import { countDatabases, numbersBelow } from '../databases.ts';
 import type { Warn } from '../export_run.ts';
 import type { CopiedDatabase, RedisImportOptions } from '../from_redis/import_from_redis.ts';
 import { findMasters, isSameServer, type Master, slotsText, type Topology } from '../from_redis/masters.ts';
@@ -46,8 +47,9 @@ const QUIET_MS = 1000;
 const LULL_MS = 200;
 /** The operator is asked for the pause once a round takes no longer than this. */
 const SHORT_ROUND_MS = 500;
-/** Or once this many rounds in a row have left no fewer keys than an earlier one. A single one may be a burst of writes. */
+/** Or once this many rounds in a row were not a tenth shorter than all before. A single one may be a burst of writes. */
 const FUTILE_ROUNDS = 3;
+const SPOILED_NAMED = 3;
 const STATUS_MS = 1000;
 const CATCH_UP_MS = 25;
 const BETWEEN_ROUNDS_MS = 100;
@@ -56,11 +58,11 @@ const LOCATE_MS = 8000;
 /** Returns the databases that have keys, or null if another run has taken over. @throws EnvelopeError */
 export async function followRedis(options: FollowOptions): Promise<CopiedDatabase[] | null> {
   const source = new RedisSource(options.from, options.timeoutMs);
-  await source.survey().finally(() => source.close());
+  const used = await source.survey().finally(() => source.close());
   if (source.info === null) throw new EnvelopeError('IMPORT', 'Redis refuses INFO, which --follow needs');
   const move = new Move(options, source.topology);
   try {
-    return await move.run();
+    return await move.run(used);
   } catch (error) {
     if (error instanceof TakenOver) return null;
     if (error instanceof CannotBegin) throw new EnvelopeError('IMPORT', error.message);
@@ -79,7 +81,7 @@ export async function followRedis(options: FollowOptions): Promise<CopiedDatabas
 
 class Move {
   readonly #options: FollowOptions;
-  readonly #buckets: ReadonlyMap<number, string>;
+  readonly #buckets: Map<number, string>;
   readonly #stateBucket: string;
   readonly #state: MoveState;
   readonly #verifier: Verifier;
@@ -90,11 +92,13 @@ class Move {
   #failure: unknown = null;
   /** Whether the last question for the masters has failed. */
   #isUnanswered = false;
+  /** The pause that was last announced. */
+  #forecast = { seconds: 0, spoiled: 0 };
   #phase: 'following' | 'waiting' = 'following';
 
   constructor(options: FollowOptions, topology: Topology) {
     const { database } = options.from;
-    const numbers = database === null ? Array.from({ length: DATABASES }, (_none, at) => at) : [database];
+    const numbers = database === null ? numbersBelow(DATABASES) : [database];
     this.#options = options;
     this.#topology = topology;
     this.#buckets = new Map(numbers.map((number) => [number, options.bucket ?? bucketOfDatabase(number)]));
@@ -111,20 +115,24 @@ class Move {
     );
   }
 
-  async run(): Promise<CopiedDatabase[]> {
+  /** @param used The databases that have keys in Redis. */
+  async run(used: readonly number[]): Promise<CopiedDatabase[]> {
     const options = this.#options;
     const { from, note } = options;
     const { masters } = this.#topology;
-    const plan = { database: from.database, masters: masters.map(slotsText) };
-    let positions = await this.#state.takeOver(plan);
-    if (positions === null) {
-      const used = await this.#usedBucket();
-      if (used !== null)
-        throw new CannotBegin(
-          `the bucket ${used} has keys, and following would delete them: empty it, or name a database and --bucket`,
-        );
-      positions = await this.#state.begin(plan);
-    }
+    const plan = {
+      database: from.database,
+      masters: masters.map(slotsText),
+      higher: await this.#higherDatabases(used),
+    };
+    const earlier = await this.#state.takeOver(plan);
+    for (const number of (earlier ?? plan).higher) this.#buckets.set(number, bucketOfDatabase(number));
+    const taken = earlier === null ? await this.#usedBucket() : null;
+    if (taken !== null)
+      throw new CannotBegin(
+        `the bucket ${taken} has keys, and following would delete them: empty it, or name a database and --bucket`,
+      );
+    const positions = earlier?.positions ?? (await this.#state.begin(plan));
     note(
       'Redis and its Sentinels list this tool as a replica with port 0. It confirms no write, and cannot take over',
     );
@@ -133,7 +141,7 @@ class Move {
       note,
       onHazard: options.onHazard,
       state: this.#state,
-      written: () => this.#verifier.due,
+      verifier: this.#verifier,
       buckets: this.#buckets,
       target: { ...options, bucket: this.#stateBucket },
     };
@@ -181,7 +189,7 @@ class Move {
       const isDisturbed = (): boolean => this.#writtenAtMs() !== writtenAtMs;
       await this.#catchUp(isPaused() ? writtenAtMs + LULL_MS : performance.now() + BETWEEN_ROUNDS_MS);
       if (!isPaused() || isDisturbed()) {
-        if (this.#verifier.due.size > 0) await this.#compare(() => this.#verifier.check());
+        if (this.#verifier.due.size > 0) await this.#rehearse();
         continue;
       }
       onComparison();
@@ -196,21 +204,38 @@ class Move {
   /** Compares all keys, and then those written meanwhile, until little is left for the pause. */
   async #converge(): Promise<void> {
     const { isPaused, note } = this.#options;
-    for (let [fewest, futile] = [Number.POSITIVE_INFINITY, 0]; ; ) {
+    for (let [shortestMs, futile] = [Number.POSITIVE_INFINITY, 0]; ; ) {
       await this.#catchUp();
       const startMs = performance.now();
-      if ((await this.#compare(() => this.#verifier.check())) === null) continue;
+      if ((await this.#compare(() => this.#verifier.check('round'))) === null) continue;
       const [roundMs, left] = [performance.now() - startMs, this.#verifier.due.size];
       if (isPaused()) return;
       if (left === 0 || roundMs <= SHORT_ROUND_MS) break;
-      futile = left < fewest ? 0 : futile + 1;
-      fewest = Math.min(fewest, left);
-      if (futile === FUTILE_ROUNDS) {
-        note(`clients write as fast as keys are compared: expect a pause of ${Math.ceil(roundMs / 1000)} s`);
-        break;
-      }
+      futile = roundMs < 0.9 * shortestMs ? 0 : futile + 1;
+      shortestMs = Math.min(shortestMs, roundMs);
+      if (futile === FUTILE_ROUNDS) break;
     }
+    await this.#rehearse();
     note('all keys were compared: pause the writers now, and then press Enter');
+  }
+
+  /** Does the work of the last round while clients write, and announces the pause if it is far from the last forecast. */
+  async #rehearse(): Promise<void> {
+    const startMs = performance.now();
+    await this.#catchUp();
+    await this.#compare(() => this.#verifier.check('rehearsal'));
+    const { ms, spoiled } = this.#verifier.backlog;
+    // When the writers pause, such a round may just have begun.
+    const seconds = Math.ceil(Math.max(QUIET_MS, LULL_MS + 2 * (performance.now() - startMs) + ms) / 1000);
+    const last = this.#forecast;
+    if (seconds <= 2 * last.seconds && 2 * seconds >= last.seconds && spoiled.length === last.spoiled) return;
+    this.#forecast = { seconds, spoiled: spoiled.length };
+    const names = spoiled
+      .slice(0, SPOILED_NAMED)
+      .map((name) => `'${name}'`)
+      .join(', ');
+    const why = names === '' ? '' : `: large keys that differ are copied whole in it, such as ${names}`;
+    this.#options.note(`expect a pause of about ${seconds} s${why}`);
   }
 
   async #betweenBatches(work: () => Promise<void>): Promise<void> {
@@ -227,7 +252,7 @@ class Move {
     } catch (error) {
       await this.#catchUp();
       if (this.#followers.every(({ master }, at) => isSameServer(master, before[at]))) throw error;
-      this.#verifier.due.addAll();
+      this.#verifier.onAnyWrite();
       return null;
     }
   }
@@ -303,6 +328,14 @@ class Move {
     if (master === undefined)
       throw new Error('slots of the Redis Cluster have moved, so everything must be copied again');
     return master;
+  }
+
+  /** The databases above 15 that Redis uses, or that the nodes are set up for. */
+  async #higherDatabases(used: readonly number[]): Promise<number[]> {
+    if (this.#options.from.database !== null) return [];
+    const link = new BucketLink({ ...this.#options, bucket: this.#stateBucket });
+    const count = await countDatabases(link).finally(() => link.close());
+    return [...new Set([...numbersBelow(count), ...used])].filter((number) => number >= DATABASES);
   }
 
   async #usedBucket(): Promise<string | null> {

@@ -18,11 +18,11 @@ import type { RedisPlace } from '../from_redis/redis_url.ts';
 import { Importer, PAUSE } from '../importer.ts';
 import { notWhole, toBuffer, type Write } from '../record.ts';
 import { hazardsOf } from './hazards.ts';
-import type { KeySets } from './key_sets.ts';
 import type { MoveState, Position } from './move_state.ts';
 import { readCommand, readSnapshot, type StreamCommand } from './read_commands.ts';
 import { LinkBroken, ReplicaLink, type StreamPlace } from './replica_link.ts';
 import { translate, upper } from './translate.ts';
+import type { Verifier } from './verifier.ts';
 import { writtenDatabases, writtenKeys } from './written_keys.ts';
 
 export interface FollowerOptions {
@@ -36,8 +36,8 @@ export interface FollowerOptions {
   readonly index: number;
   /** Finds the master again after a broken link. @throws LinkBroken if it may work later */
   readonly locate: () => Promise<Master>;
-  /** Where to record the keys that Redis has written, for the comparison. */
-  readonly written: () => KeySets;
+  /** Learns which keys Redis has written. */
+  readonly verifier: Pick<Verifier, 'onWrite' | 'onAnyWrite'>;
   readonly note: Warn;
   readonly onHazard: Warn;
 }
@@ -99,11 +99,11 @@ export class Follower {
       checkpoint: (last) => state.checkpoint(index, last.position),
       inTurn: (apply) => this.inTurn(apply),
       onPassed: (batch) => this.#onPassed(batch),
-      onRefused: async ({ words }, refusal) => {
+      onRefused: async ({ words, changes }, refusal) => {
         await state.checkOwner(this.#target);
         if (words.length === 0 || isDenied(refusal) || refusal.startsWith('OOM '))
           throw new Error(`the node refuses a write: ${refusal}`);
-        this.#skip(words, refusal);
+        this.#report(changes, this.#skip(words, refusal));
       },
     });
   }
@@ -169,13 +169,15 @@ export class Follower {
 
   #onPassed(batch: readonly FollowedWrite[]): void {
     this.position = batch[batch.length - 1].position;
-    const written = this.#options.written();
-    for (const { changes } of batch) {
-      if (changes === undefined) continue;
-      if (changes.keys === null) written.addAll();
-      for (const database of changes.databases)
-        for (const key of changes.keys ?? []) written.add(database, key);
-    }
+    for (const { changes, words } of batch) this.#report(changes, words);
+  }
+
+  #report(changes: Changes | undefined, words: readonly Buffer[]): void {
+    if (changes === undefined) return;
+    const { verifier } = this.#options;
+    if (changes.keys === null) verifier.onAnyWrite();
+    for (const database of changes.databases)
+      for (const key of changes.keys ?? []) verifier.onWrite(database, key, words);
   }
 
   /** Ends only by throwing. */

@@ -7,6 +7,7 @@
 import {
   EXPIRY_FIELD,
   integerOf,
+  itemsOf,
   LATEST_EXPIRY_MS,
   type ReadReply,
   type Words,
@@ -16,10 +17,16 @@ import { readKeys } from '../from_redis/read_keys.ts';
 import { toBuffer } from '../record.ts';
 
 const SHIFT_MS = LATEST_EXPIRY_MS / 2;
+const TOO_FAR = Buffer.from(String(LATEST_EXPIRY_MS));
 
 /** An expiry after the year 3554 comes out wrong. The final comparison finds that, and copies the key again. */
 export function held(expiresAtMs: number): Buffer {
-  return Buffer.from(String(Math.min(Math.max(0, expiresAtMs) + SHIFT_MS, LATEST_EXPIRY_MS)));
+  return expiresAtMs > SHIFT_MS ? TOO_FAR : Buffer.from(String(Math.max(0, expiresAtMs) + SHIFT_MS));
+}
+
+/** Whether `held` has made this word of such an expiry. */
+export function isTooFarToHold(word: Buffer): boolean {
+  return word === TOO_FAR;
 }
 
 /** A link whose answers show held expiries as they will be. @param onHeld Gets each key that has any. */
@@ -69,6 +76,19 @@ async function* fieldReleases(link: Link, keys: readonly Buffer[]): AsyncGenerat
       }
     }
   }
+}
+
+/** Like `releases`, for some fields of one hash. */
+export async function* namedFieldReleases(
+  link: Link,
+  key: Buffer,
+  names: readonly Buffer[],
+): AsyncGenerator<Buffer[]> {
+  const [reply] = await link.send([['HPEXPIRETIME', key, 'FIELDS', String(names.length), ...names]]);
+  // The key may have another type by now.
+  const expiries = reply.type === 'array' ? itemsOf(reply) : [];
+  for (const [at, ms] of expiries.map(integerOf).entries())
+    if (ms >= SHIFT_MS) yield ['HPEXPIREAT', key, released(ms), 'FIELDS', '1', names[at]].map(toBuffer);
 }
 
 function released(heldMs: number): string {

@@ -56,7 +56,7 @@ export class KeySets {
     return !this.isAll && !this.#names.has(database) && !this.#spilled.has(database);
   }
 
-  /** Yields the keys that were added one by one. Call it only once for a database. */
+  /** Yields the keys that were added one by one, and forgets them. */
   *drain(database: number): Generator<Buffer[]> {
     let unfinished = '';
     for (const chunk of this.#spilled.get(database)?.drain() ?? []) {
@@ -65,6 +65,7 @@ export class KeySets {
       yield* inPages(lines);
     }
     yield* inPages([...(this.#names.get(database) ?? [])]);
+    this.#names.delete(database);
   }
 
   /** Also closes the files. */

@@ -22,6 +22,8 @@ export interface Position extends StreamPlace {
 export interface Plan {
   /** Null: all. */
   readonly database: number | null;
+  /** The databases above 15 that are moved. They are chosen when the move begins. */
+  readonly higher: readonly number[];
   /** The slots of each master. */
   readonly masters: readonly string[];
 }
@@ -42,7 +44,9 @@ export class MoveState {
   }
 
   /** Returns the positions, with null where a snapshot is needed; or null if no move has begun. @throws Error */
-  async takeOver(plan: Plan): Promise<(Position | null)[] | null> {
+  async takeOver(
+    plan: Plan,
+  ): Promise<(Pick<Plan, 'higher'> & { readonly positions: (Position | null)[] }) | null> {
     const earlier = await this.#keys();
     if (earlier.length === 0) return null;
     // A repeated RENAME fails although the first has worked, so the list decides.
@@ -54,7 +58,9 @@ export class MoveState {
       throw new CannotBegin(
         `an unfinished move has another database in its URL: use that, or drop the bucket ${this.#link.bucket}`,
       );
-    return stored.masters.join(' ') === plan.masters.join(' ') ? positions : await this.begin(plan);
+    const { higher = [] } = stored;
+    const isSame = stored.masters.join(' ') === plan.masters.join(' ');
+    return { higher, positions: isSame ? positions : await this.begin({ ...plan, higher }) };
   }
 
   async begin(plan: Plan): Promise<null[]> {

@@ -1,4 +1,4 @@
-/** Reads what Redis sends to a replica. */
+/** Reads what Redis sends to a replica, or appends to a file. */
 
 import { RdbError, type RdbInput, type Reading } from '../../../kinds/rdb/rdb_input.ts';
 import type { RdbPart } from '../../../kinds/rdb/read_rdb.ts';
@@ -25,7 +25,7 @@ export function* readLine(input: RdbInput): Reading<string> {
     if (byte === LF && line !== '') return line;
     if (byte !== LF && byte !== CR) line += String.fromCharCode(byte);
   }
-  throw new RdbError('Redis has sent a line without end');
+  throw new RdbError('a line has no end');
 }
 
 /** A snapshot follows its length, or lies between two random marks. */
@@ -40,13 +40,13 @@ export function* readSnapshot(input: RdbFileInput): Reading<void, RdbPart> {
   if (!isEnd) throw new RdbError('the snapshot does not end where Redis says');
 }
 
-export function* readCommand(input: RdbInput): Reading<StreamCommand> {
-  const count = yield* readCount(input, '*');
-  if (count === 0) throw new RdbError('Redis has sent an empty command');
+/** @param head Its first line, if that has been read. */
+export function* readCommand(input: RdbInput, head?: string): Reading<StreamCommand> {
+  const count = countIn(head ?? (yield* readLine(input)), '*');
   const words: Buffer[] = [];
   let [bytes, isWhole] = [0, true];
   for (let left = count; left > 0; left--) {
-    const length = yield* readCount(input, '$');
+    const length = countIn(yield* readLine(input), '$');
     bytes += length;
     isWhole &&=
       length <= DEFAULT_LIMITS.valueBytes &&
@@ -54,14 +54,15 @@ export function* readCommand(input: RdbInput): Reading<StreamCommand> {
       words.length < WORDS_MAX;
     if (isWhole) words.push(yield* input.bytes(length));
     else yield* input.skip(length);
-    yield* input.skip(2);
+    if ((yield* input.byte()) !== CR || (yield* input.byte()) !== LF)
+      throw new RdbError('a word has another length than it states');
   }
+  if (words.length === 0) throw new RdbError('a command has no name');
   return { words, isWhole };
 }
 
-function* readCount(input: RdbInput, marker: string): Reading<number> {
-  const line = yield* readLine(input);
+function countIn(line: string, marker: string): number {
   const count = Number(line.slice(1));
   if (line[0] === marker && Number.isSafeInteger(count) && count >= 0) return count;
-  throw new RdbError(`Redis has sent no command, but: ${JSON.stringify(line.slice(0, 40))}`);
+  throw new RdbError(`expected a command, found ${JSON.stringify(line.slice(0, 40))}`);
 }

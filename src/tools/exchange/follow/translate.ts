@@ -6,11 +6,12 @@
  */
 
 import { readPayload } from '../../../kinds/rdb/read_rdb.ts';
+import type { Warn } from '../export_run.ts';
 import { toBuffer } from '../record.ts';
 import { held } from './held_expiry.ts';
 
 type Command = readonly Buffer[];
-type Translate = (words: Command, nowMs: number) => Command[];
+type Translate = (words: Command, nowMs: number, omit: Warn) => Command[];
 
 const [SET, PXAT, PEXPIREAT, KEEPTTL] = ['SET', 'PXAT', 'PEXPIREAT', 'KEEPTTL'].map(toBuffer);
 const TIME_OPTIONS = ['EX', 'PX', 'EXAT', 'PXAT'];
@@ -48,10 +49,11 @@ const TRANSLATIONS: Readonly<Record<string, Translate>> = {
 /**
  * If there are several commands, repeating them from the first does no harm.
  * @param verb In upper case.
+ * @param omit Gets what RESTORE's value loses.
  * @throws RdbError if RESTORE has a value that cannot be read
  */
-export function translate(verb: string, words: Command, nowMs: number): Command[] {
-  return Object.hasOwn(TRANSLATIONS, verb) ? TRANSLATIONS[verb](words, nowMs) : [words];
+export function translate(verb: string, words: Command, nowMs: number, omit: Warn = () => {}): Command[] {
+  return Object.hasOwn(TRANSLATIONS, verb) ? TRANSLATIONS[verb](words, nowMs, omit) : [words];
 }
 
 export function upper(word: Buffer): string {
@@ -93,14 +95,16 @@ function withPlainTrimming(words: Command): Command[] {
   return [kept.concat(words.slice(at))];
 }
 
-function restore([, key, time, payload, ...options]: Command, nowMs: number): Command[] {
+function restore([, key, time, payload, ...options]: Command, nowMs: number, omit: Warn): Command[] {
   const ms = numberOf(time);
   const expiresAtMs = ms === 0 ? null : ms + (options.some((word) => upper(word) === 'ABSTTL') ? 0 : nowMs);
-  return [...readPayload(key, payload, { expiresAtMs, nowMs })].flatMap((part) =>
-    part.type === 'command' ? translate(upper(part.words[0]), part.words, nowMs) : [],
-  );
+  return [...readPayload(key, payload, { expiresAtMs, nowMs })].flatMap((part) => {
+    if (part.type === 'command') return translate(upper(part.words[0]), part.words, nowMs);
+    omit(part.why);
+    return [];
+  });
 }
 
-function numberOf(word: Buffer): number {
+export function numberOf(word: Buffer): number {
   return Number(word.toString('latin1'));
 }

@@ -3,7 +3,7 @@
  *
  * The first round reads all keys while clients write. Each later round reads only the keys that were written since the one before
  * began. A round also sets back the held expiries of its keys, and copies again those that differ although nobody has written them.
- * So the last round, in the pause, is left with the latest writes.
+ * So the last round, in the pause, is left with the latest writes. Of a large key, it reads only the parts that they changed.
  *
  * Between rounds, every key was equal at its last comparison, or is due, or is kept for the last round. A follower makes a key due
  * after it has applied a write to it. So a comparison that runs ahead of the follower, a repair that races with a write, and a key
@@ -19,26 +19,16 @@ import {
   copyLibraries,
   type RedisImportOptions,
 } from '../from_redis/import_from_redis.ts';
-import type { Topology } from '../from_redis/masters.ts';
 import { farExpiry, omissionsOfServer } from '../from_redis/omissions.ts';
 import { fitsHere, type KeyWarn } from '../from_redis/read_keys.ts';
 import { RedisSource } from '../from_redis/redis_source.ts';
 import type { Sides } from '../from_redis/small_keys.ts';
 import { Importer } from '../importer.ts';
 import { toBuffer, type Write } from '../record.ts';
+import type { Following } from './following.ts';
 import { asIfReleased, releases } from './held_expiry.ts';
 import { KeySets } from './key_sets.ts';
-
-/** What the comparison needs of the followers. */
-export interface Following {
-  readonly topology: () => Topology;
-  /** Whether any hash may have a held expiry. */
-  readonly hasFieldExpiry: () => boolean;
-  /** Waits until the copy has all writes that Redis has now. */
-  readonly catchUp: () => Promise<void>;
-  /** Runs the work while no follower writes. */
-  readonly betweenBatches: (work: () => Promise<void>) => Promise<void>;
-}
+import { LargeKeys } from './large_keys.ts';
 
 export interface VerifierOptions extends RedisImportOptions {
   readonly buckets: ReadonlyMap<number, string>;
@@ -70,15 +60,43 @@ export class Verifier {
   readonly #following: Following;
   /** The keys that cannot be carried over whole. The last round names them. */
   #forLastRound = new KeySets();
+  /** How long it took to find that out, which the last round repeats. */
+  #lastRoundMs = 0;
+  readonly #large: LargeKeys;
 
   constructor(options: VerifierOptions, following: Following) {
     this.#options = options;
     this.#following = following;
+    this.#large = new LargeKeys(following);
     this.due.addAll();
   }
 
-  /** A round while clients may write. It reports only its repairs. */
-  async check(): Promise<void> {
+  /** The time that the last round needs beyond that of a rehearsal, and the large keys that it must copy again. */
+  get backlog(): { readonly ms: number; readonly spoiled: readonly string[] } {
+    const { spoiled } = this.#large;
+    return {
+      ms: spoiled.reduce((sum, { repairMs }) => sum + repairMs, this.#lastRoundMs),
+      spoiled: spoiled.map(({ name }) => name),
+    };
+  }
+
+  /** @param words As they were applied; none if the write was skipped. */
+  onWrite(database: number, key: Buffer, words: readonly Buffer[]): void {
+    this.due.add(database, key);
+    this.#large.onWrite(database, key, words);
+  }
+
+  /** Any key may have changed. */
+  onAnyWrite(): void {
+    this.due.addAll();
+    this.#large.clear();
+  }
+
+  /**
+   * A round while clients may write. It reports only its repairs.
+   * @param kind A `rehearsal` also reads the keys that are due again already, so that it takes as long as the last round would.
+   */
+  async check(kind: 'round' | 'rehearsal'): Promise<void> {
     await this.#round(async (visit, pages) => {
       const { number } = visit.database;
       const keep = (key: Buffer): void => this.#forLastRound.add(number, key);
@@ -92,14 +110,18 @@ export class Verifier {
       const suspects = new KeySets();
       visit.source.onFarExpiry = (key) => keep(toBuffer(key));
       for await (const page of pages) {
-        const keys = page.filter((key) => !isNeedless(key));
+        const large = await this.#compareLarge(visit, page, repairing.warn);
+        for (const key of large.suspects) suspects.add(number, key);
+        const keys = large.others.filter((key) => kind === 'rehearsal' || !isNeedless(key));
         for (const { key } of await this.#compareAndRelease(visit, keys, repairing.warn))
           suspects.add(number, key);
       }
       if (suspects.size > 0) await this.#following.catchUp();
       for (const page of suspects.drain(number)) {
         const keys = page.filter((key) => !isNeedless(key));
+        const [startMs, kept] = [performance.now(), this.#forLastRound.size];
         await this.#compareAndRepair(visit, keys, repairing);
+        if (this.#forLastRound.size > kept) this.#lastRoundMs += performance.now() - startMs;
       }
     });
   }
@@ -187,6 +209,12 @@ export class Verifier {
     }
   }
 
+  #compareLarge(visit: Visit, keys: readonly Buffer[], warn: KeyWarn): ReturnType<LargeKeys['compare']> {
+    const { database } = visit;
+    const write = (commands: Pages) => this.#following.betweenBatches(() => this.#write(database, commands));
+    return this.#large.compare({ ...visit, database: database.number, warn, write }, keys);
+  }
+
   /** Sets back the expiries of the keys that are equal, and returns how the others differ. */
   async #compareAndRelease(visit: Visit, keys: readonly Buffer[], warn: KeyWarn): Promise<Difference[]> {
     const held = new Map<string, Buffer>();
@@ -199,10 +227,20 @@ export class Verifier {
 
   async #compareAndRepair(
     visit: Visit,
-    keys: readonly Buffer[],
+    page: readonly Buffer[],
     { isWritten, warn, onLeft }: Repairing,
   ): Promise<void> {
     const { database, source, target } = visit;
+    const { others: keys, suspects } = await this.#compareLarge(visit, page, warn);
+    if (suspects.length > 0) await this.#following.catchUp();
+    // A deletion may have been on its way. Only a large key that still differs is read whole.
+    const again = await this.#compareLarge(visit, suspects, warn);
+    if (again.suspects.length > 0) await this.#following.catchUp();
+    for (const key of [...again.others, ...again.suspects]) {
+      if (isWritten(key)) this.due.add(database.number, key);
+      else keys.push(key);
+    }
+    for (const key of keys) this.#large.forget(database.number, key);
     // This comes first, because a paused Redis hides an expired key without deleting it.
     await this.#release(visit, keys.filter(fitsHere));
     const found = await lastingDifferences(visit, keys, warn);

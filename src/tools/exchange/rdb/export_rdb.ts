@@ -3,6 +3,8 @@
 import { printable } from '../../../protocol/arguments.ts';
 import { bucketOfDatabase, DATABASES, databaseOfBucket } from '../../../protocol/databases.ts';
 import { BucketLink, type LinkOptions } from '../bucket_link.ts';
+import { higherDatabases, numbersBelow } from '../databases.ts';
+import type { Documents } from '../documents.ts';
 import { readLibraries } from '../libraries.ts';
 import { readBucket } from '../read_bucket.ts';
 import { readDefinitions } from '../read_kinds.ts';
@@ -12,22 +14,20 @@ import { type RdbContent, writeRdb } from './write_rdb.ts';
 export interface RdbExportOptions
   extends Omit<LinkOptions, 'bucket'>,
     Pick<RdbContent, 'warn' | 'note' | 'onKey'> {
-  /** Null: the buckets that SELECT chooses. Any other bucket becomes database 0. */
+  /** Null: the buckets of all databases. A named one other than `db1` to `db15` becomes database 0. */
   readonly bucket: string | null;
   readonly prefix: string;
+  readonly documents?: Documents;
 }
 
 export async function* exportRdb(options: RdbExportOptions): AsyncGenerator<Buffer> {
   const { warn } = options;
   const prefix = Buffer.from(options.prefix);
-  const buckets =
-    options.bucket === null
-      ? Array.from({ length: DATABASES }, (_none, at) => bucketOfDatabase(at))
-      : [options.bucket];
+  const buckets = options.bucket === null ? numbersBelow(DATABASES).map(bucketOfDatabase) : [options.bucket];
   async function* pages(bucket: string) {
     const link = new BucketLink({ ...options, bucket });
     try {
-      yield* readBucket(link, prefix, warn);
+      yield* readBucket(link, prefix, warn, options.documents);
       for await (const records of readDefinitions(link, bucket, prefix, warn))
         for (const { words } of records)
           warn(`the vector index '${printable(toBuffer(words[2]))}' is left out: Redis has no such thing`);
@@ -36,10 +36,19 @@ export async function* exportRdb(options: RdbExportOptions): AsyncGenerator<Buff
     }
   }
   const link = new BucketLink({ ...options, bucket: buckets[0] });
-  const libraries = await readLibraries(link, warn).finally(() => link.close());
-  const databases = buckets.map((bucket) => ({
-    number: databaseOfBucket(bucket) ?? 0,
-    pages: pages(bucket),
-  }));
+  let [libraries, higher]: [Buffer[], number[]] = [[], []];
+  try {
+    libraries = await readLibraries(link, warn);
+    if (options.bucket === null) higher = await higherDatabases(link, warn);
+  } finally {
+    link.close();
+  }
+  const highest = higher.at(-1);
+  if (highest !== undefined)
+    options.note(`the file has database ${highest}: start Redis with --databases ${highest + 1} or more`);
+  const databases = [
+    ...buckets.map((bucket) => ({ number: databaseOfBucket(bucket) ?? 0, pages: pages(bucket) })),
+    ...higher.map((number) => ({ number, pages: pages(bucketOfDatabase(number)) })),
+  ];
   yield* writeRdb({ ...options, libraries, databases });
 }

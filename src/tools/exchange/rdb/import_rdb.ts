@@ -23,6 +23,7 @@ export const INCOMPLETE_RDB = 'The import may be incomplete. It is safe to run t
 /**
  * @param bucket Null: the bucket that SELECT chooses for each database. Otherwise only the file's first database is imported.
  * @param warn Gets each thing that is not carried over.
+ * @param onBase Called if the file is the base of an `appendonlydir`.
  * @throws EnvelopeError
  */
 export async function importRdb(
@@ -30,6 +31,7 @@ export async function importRdb(
   link: BucketLink,
   bucket: string | null,
   warn: Warn,
+  onBase: () => void = () => {},
 ): Promise<ImportedDatabase[]> {
   const databases = new Map<number, ImportedDatabase>();
   const skipped = new Set<number>();
@@ -51,8 +53,9 @@ export async function importRdb(
       for (const part of parts) {
         if (part.type === 'key') database = enter(part.database);
         else if (part.type === 'library') libraries.push(Buffer.from(part.code));
-        else if (part.type === 'module-data')
-          warn(`not imported: what the module ${part.module} keeps outside of keys, such as indexes`);
+        else if (part.type === 'module-data') warn(moduleDataLeftOut(part.module));
+        else if (part.type === 'auxiliary' && part.name === 'aof-base' && String(part.value) === '1')
+          onBase();
         else if (part.type === 'auxiliary' || database === null) continue;
         else if (part.type === 'omission') warn(`bucket ${database.bucket}: ${notWhole(part.key, part.why)}`);
         else yield { line: 0, words: part.words, key: part.key, bucket: database.bucket };
@@ -65,18 +68,26 @@ export async function importRdb(
       warn(`bucket ${write.bucket}: ${message}`);
   const importer = new Importer(link, warn, {
     onRefused: (write, refusal) => leaveOutExcess(write, refusal, warnOf(write)),
-    // XCLAIM answers no id if the stream lacks the entry.
-    onEmptyReply: (write) => {
-      const [verb, key, group, , , id] = write.words;
-      if (String(verb) !== 'XCLAIM') return;
-      warnOf(write)(notWhole(key, `the pending id ${id} of the group '${printable(group)}' has no entry`));
-    },
+    onEmptyReply: (write) => warnOfLostPending(write, warnOf(write)),
   });
   await importer.run(writes());
   for (const code of libraries) await loadLibrary(link, code, warn);
   return [...databases.values()];
 }
 
+export function moduleDataLeftOut(module: string): string {
+  return `not imported: what the module ${module} keeps outside of keys, such as indexes`;
+}
+
+/** For a write that was answered an empty array. XCLAIM answers no id if the stream lacks the entry. */
+export function warnOfLostPending({ words: [verb, key, group, , , id] }: Write, warn: Warn): void {
+  if (String(verb) === 'XCLAIM')
+    warn(notWhole(key, `the pending id ${id} of the group '${printable(group)}' has no entry`));
+}
+
+/** Redis ends a snapshot that it streams with random digits. `redis-cli --rdb` cuts them off a file, but not off a pipe. */
+const END_MARK = /^[0-9a-f]{40}$/;
+const END_MARK_BYTES = 40;
 /** A page ends with its chunk, or at this length: a compressed chunk may hold far more than its size. */
 const PAGE_PARTS = 64;
 
@@ -86,6 +97,7 @@ export async function* rdbPages(chunks: AsyncIterable<Buffer>): AsyncGenerator<R
   const source = chunks[Symbol.asyncIterator]();
   const page: RdbPart[] = [];
   let received = 0;
+  let chunk: Buffer = Buffer.alloc(0);
   try {
     for (const part of input.parts()) {
       if (part !== MORE && page.push(part) < PAGE_PARTS) continue;
@@ -93,13 +105,20 @@ export async function* rdbPages(chunks: AsyncIterable<Buffer>): AsyncGenerator<R
       if (part !== MORE) continue;
       const next = await source.next();
       if (next.done === true) throw new RdbError('it ends too early');
-      input.push(next.value);
-      received += next.value.length;
+      chunk = next.value;
+      input.push(chunk);
+      received += chunk.length;
     }
     yield page;
-    if (received > input.offset || (await source.next()).done !== true)
+    let rest = chunk.toString('latin1', chunk.length - (received - input.offset));
+    while (rest.length <= END_MARK_BYTES) {
+      const next = await source.next();
+      if (next.done === true) break;
+      rest += next.value.toString('latin1');
+    }
+    if (rest !== '' && !END_MARK.test(rest))
       throw new RdbError(
-        'more data follows its end, as in an append-only file; import an RDB file from SAVE',
+        'more data follows its end; if it is an append-only file, import it by a name that ends in .aof',
       );
   } catch (error) {
     if (!(error instanceof RdbError)) throw error;
