@@ -92,6 +92,11 @@ export class SimNetwork implements LinkOwner {
     for (const link of [...this.#links]) if (link.joins(hostA, hostB)) link.reset();
   }
 
+  /** Like `resetConnections`, but the side that accepted a connection sees only that its input ends. */
+  hangUpConnections(hostA: string, hostB: string): void {
+    for (const link of this.#links) if (link.joins(hostA, hostB)) link.hangUp();
+  }
+
   /** The number of connections that have at least one open side. */
   get size(): number {
     return this.#links.size;

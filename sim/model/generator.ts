@@ -162,6 +162,12 @@ export class Generator {
     return { database, action: this.#action(random.chance(300) ? 'txn' : 'command', 'driver') };
   }
 
+  scriptOfDriver(): Request {
+    const database = this.#drawDatabase(this.#series.drivers.random);
+    this.#begin('drivers', { database });
+    return { database, action: this.#action('script', 'driver') };
+  }
+
   /**
    * In some cases, reads of what the last request is expected to change. A later write could hide a wrong effect. In some runs these
    * keys also get an expiry, so that later commands meet one.

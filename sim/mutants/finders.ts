@@ -80,7 +80,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     configuration-not-in-the-store earlier-ids-of-a-new-life leaving-members-unlisted newcomers-unheard
     no-links-to-new-members removal-told-while-joint`,
   'one-node profile': `
-    expired-field-is-read relay-outside-its-lane
+    expired-field-is-read relay-outside-its-lane round-forgets-its-lanes
     proxy-drops-watches round-keeps-a-stopped-script round-scans-locked-shards-only
     answered-prefix-resumed intent-kept-only-by-leader own-write-of-another-entry
     aborted-script-publishes aborted-transaction-publishes acknowledgement-unsaved

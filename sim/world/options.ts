@@ -51,6 +51,8 @@ export interface AuditOptions {
   readonly hasProxy?: boolean;
   /** The drivers also use collections, wait for elements and subscribe. */
   readonly hasDriverCollections?: boolean;
+  /** The drivers also send scripts whose repeats meet them. */
+  readonly hasRepeatedScripts?: boolean;
   readonly hasBackups?: boolean;
   readonly hasRepairs?: boolean;
   /** See `GeneratorOptions`. */

@@ -11,8 +11,8 @@ export class ProxyRig extends ShardRig {
   readonly process = new SimProcess('proxy', this.scheduler);
   readonly proxy: RedisProxy;
 
-  constructor(shards = 1, options: Partial<ProxyOptions> = {}) {
-    super(3);
+  constructor(shards = 1, options: Partial<ProxyOptions> = {}, nodes = 3) {
+    super(nodes);
     if (shards > 1) this.operate(`SHARD SPLIT INTO ${shards}`);
     this.proxy = new RedisProxy({
       nodes: [{ host: 'node1', port: 9000 }],

@@ -170,6 +170,12 @@ export class Endpoint implements Connection {
     this.#tellClosed();
   }
 
+  /** As `fail`, but the peer sees an orderly end. */
+  hangUp(): void {
+    if (this.#state === 'open' && !this.#hasSentEnd) this.#out.send(makeSignal('end'));
+    this.fail('ECONNRESET');
+  }
+
   /** As `fail`, after a send has timed out. */
   onStalled(): void {
     if (this.#state === 'closed') return;

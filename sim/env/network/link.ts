@@ -39,6 +39,8 @@ export interface LinkParts {
 
 /** Lost attempts to connect are repeated after this long. */
 const RETRY_US = 200_000;
+/** After a hang-up, the server's side lasts this long at most. */
+const HALF_CLOSED_US = 1_000_000;
 
 export class Link implements ChannelEnds, EndpointOwner {
   readonly client: Endpoint;
@@ -100,6 +102,19 @@ export class Link implements ChannelEnds, EndpointOwner {
       if (endpoint === null || endpoint.isClosed) continue;
       weather.scheduler.after(weather.drawLatencyUs(), () => endpoint.fail('ECONNRESET'));
     }
+  }
+
+  /**
+   * Ends the connection as a load balancer may. The client sees it break. The server gets what is in flight and then the end of its
+   * input, so it goes on with the requests, and its answers are lost.
+   */
+  hangUp(): void {
+    const { weather, fromHost, toHost, number } = this.#parts;
+    if (this.client.isConnecting || this.client.isClosed) return;
+    weather.event(`hang up ${fromHost}>${toHost}`, number, 0);
+    this.#backward.cut();
+    weather.scheduler.soon(() => this.client.hangUp());
+    weather.scheduler.after(HALF_CLOSED_US, () => this.#server?.fail('ECONNRESET'));
   }
 
   onEndpointClosed(): void {

@@ -38,6 +38,13 @@ export const FAILOVER_MUTANTS: readonly Mutant[] = [
     replace: '    if (!isKept) yield* store.keep();\n',
   },
   {
+    name: 'round-forgets-its-lanes',
+    what: 'a script and its repeat both run if they share a round',
+    file: 'src/server/shards/transactions/locked_shards.ts',
+    find: '    this.#lanes.set(laneName(once), { number: once.number, answer: result });\n',
+    replace: '',
+  },
+  {
     name: 'round-scans-locked-shards-only',
     what: 'a script scans only the shards that its round happens to hold',
     file: 'src/server/shards/transactions/locked_shards.ts',

@@ -17,6 +17,7 @@ import { Backups } from './backups.ts';
 import { callThrough } from './driver_caller.ts';
 import { startCollectionCallers } from './driver_collections.ts';
 import { startRepairs } from './repairs.ts';
+import { startRepeatedScripts } from './repeated_scripts.ts';
 import { startUpgrade } from './upgrade.ts';
 import { VectorIndexes } from './vector_indexes.ts';
 import { AuditedWorkload } from './workload.ts';
@@ -80,6 +81,7 @@ const HASTY_ANSWER_MS = 60;
 const TINY_COLLECTIONS = ['tree-node-bytes', 'plain-bitmap-bytes', 'bitmap-chunk-bytes'];
 const BACKUPS_PERMILLE = 150;
 const REPAIRS_PERMILLE = 300;
+const REPEATED_SCRIPTS_PERMILLE = 400;
 const UPGRADE_PERMILLE = 100;
 /** Drivers need revision 9, and collections 11. */
 const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15, 16, 16, 16, 16];
@@ -107,7 +109,13 @@ function auditOf(weights: Weights, random: SimRandom): AuditOptions {
     ...(weights.subjects ? { subjects: weights.subjects } : random.chance(UPGRADE_PERMILLE) && { upgrade }),
   };
   const hasCollections = random.fork('driver collections').chance(weights.driverCollectionsPermille);
-  return hasCollections && audit.upgrade === undefined ? { ...audit, hasDriverCollections: true } : audit;
+  const hasScripts = audit.isSplit && random.fork('repeated scripts').chance(REPEATED_SCRIPTS_PERMILLE);
+  if (audit.upgrade !== undefined) return audit;
+  return {
+    ...audit,
+    ...(hasCollections && { hasDriverCollections: true }),
+    ...(hasScripts && { hasRepeatedScripts: true }),
+  };
 }
 
 function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): WorldOptions {
@@ -189,6 +197,7 @@ export function startAudit(world: WorldState, options: AuditOptions): Actor {
     const thinkMsMax = driver.random.pick([20, 100]);
     for (let count = driver.random.between(2, 6); count > 0; count--)
       driver.loop(thinkMsMax, (next) => (audit.isQuiet() ? next() : callThrough(driver, audit, next)));
+    if (options.hasRepeatedScripts) startRepeatedScripts(driver, audit);
     if (!options.hasDriverCollections) return;
     startCollectionCallers(driver, audit);
     workload.messages.subscribeThrough(driver);

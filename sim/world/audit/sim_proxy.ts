@@ -8,7 +8,7 @@ import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { ErrorReply } from '../../model/reply.ts';
-import { cutOff, loseAnswers } from '../drivers/outages.ts';
+import { cutOff, hangUp, loseAnswers } from '../drivers/outages.ts';
 import { PORT } from '../members.ts';
 import type { Call } from '../oracle/call.ts';
 import type { WorldState } from '../state.ts';
@@ -89,7 +89,8 @@ export class SimProxy {
         loseAnswers(world, PROXY_HOST, random.pick(DEAF_MS), this.#planFault);
         return;
       }
-      if (random.chance(300)) cutOff(world, PROXY_HOST, 0);
+      if (random.chance(500)) hangUp(world, PROXY_HOST);
+      else if (random.chance(300)) cutOff(world, PROXY_HOST, 0);
       else world.network.resetConnections(PROXY_HOST, random.pick(world.machines).host);
       this.#planFault();
     });

@@ -11,6 +11,11 @@ export function cutOff({ network, machines, scheduler }: WorldState, name: strin
   }
 }
 
+/** Breaks the host's connections, while the nodes go on with its calls. So a call and its repeat run side by side. */
+export function hangUp({ network, machines }: WorldState, name: string): void {
+  for (const { host } of machines) network.hangUpConnections(name, host);
+}
+
 /** For that long the host's requests arrive, but no answer does. Then its connections break. */
 export function loseAnswers(
   { network, machines, scheduler }: WorldState,

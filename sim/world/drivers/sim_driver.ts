@@ -16,7 +16,7 @@ import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { WorldState } from '../state.ts';
-import { cutOff, loseAnswers } from './outages.ts';
+import { cutOff, hangUp, loseAnswers } from './outages.ts';
 
 export const TIMEOUT_MS_MAX = 8000;
 const TIMEOUTS_MS = [5, 300, 2000, ...Array<number>(9).fill(TIMEOUT_MS_MAX)];
@@ -198,6 +198,9 @@ export class SimDriver {
   }
 
   #breakConnections(): void {
-    if (!this.isCalm) this.cutOff(this.random.chance(100) ? this.random.pick(OUTAGES_MS) : 0);
+    if (this.isCalm) return;
+    const draw = this.random.below(1000);
+    if (draw >= 500) hangUp(this.world, this.name);
+    else this.cutOff(draw < 100 ? this.random.pick(OUTAGES_MS) : 0);
   }
 }

@@ -47,10 +47,13 @@ export function answerInLane(record: Uint8Array, number: number): Result | null 
   const reader = new VarintReader(record);
   const last = reader.read();
   if (number > last) return null;
-  if (number < last)
-    return errorResult('invalid', `write ${number} was given up: its lane has gone on to write ${last}`);
+  if (number < last) return givenUp(number, last);
   if (reader.read() === Tag.Count) return { type: 'count', count: reader.read() };
   return decodeResult(decoder.decode(record.slice(reader.offset)));
+}
+
+export function givenUp(number: number, last: number): Result {
+  return errorResult('invalid', `write ${number} was given up: its lane has gone on to write ${last}`);
 }
 
 /** The next call may overwrite the returned bytes. */

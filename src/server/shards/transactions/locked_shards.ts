@@ -17,8 +17,10 @@ import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import { itemsOf } from '../../../kv/shard/division.ts';
 import { footprintOf } from '../../../kv/shard/footprint.ts';
 import type { IntentWrite } from '../../../kv/shard/intents.ts';
-import type { Action } from '../../../kv/shard/locked_shard.ts';
+import { recordOfScript } from '../../../kv/shard/lane_writes.ts';
+import { type Action, NEW_SESSION } from '../../../kv/shard/locked_shard.ts';
 import type { CommandTarget } from '../../../kv/transactions/evaluation.ts';
+import { givenUp } from '../../../kv/transactions/lanes.ts';
 import type { Work } from '../../../kv/work.ts';
 import type { Shard } from '../shard.ts';
 import { isError } from '../shard_calls.ts';
@@ -56,6 +58,9 @@ export class LockedShards implements CommandTarget {
   readonly #written = new Set<Locked>();
   /** Those in which it has executed any command. */
   readonly #touched = new Set<Locked>();
+  /** The last record of each lane among `writes`. The shards show it only after the commit, and a repeat may be in this very round. */
+  readonly #lanes = new Map<string, { readonly number: number; readonly answer: Result }>();
+  readonly #inNewSession = new Set<ScriptLane>();
 
   /** @param all In slot order. */
   constructor(all: readonly Locked[], nowMs: number) {
@@ -73,9 +78,32 @@ export class LockedShards implements CommandTarget {
     return yield* this.#call(footprint.length === 0 ? this.#all[0] : this.#of(footprint[0].key), step);
   }
 
-  /** What the lane has stored in the shard of that slot, or null. */
+  /** What the lane answers in the shard of that slot, or null if the script is to run. */
   *answerInLane(once: ScriptLane, slot: number): Work<Result | null> {
-    return itemsOf(yield* resultOf(this.#ofSlot(slot), { action: 'lane', once }))[0] ?? null;
+    const earlier = this.#lanes.get(laneName(once));
+    if (earlier !== undefined && earlier.number >= once.number) {
+      sometimes('a script meets its repeat in one round');
+      return earlier.number > once.number ? givenUp(once.number, earlier.number) : earlier.answer;
+    }
+    const result = yield* resultOf(this.#ofSlot(slot), { action: 'lane', once });
+    if (result.type === NEW_SESSION.type) this.#inNewSession.add(once);
+    return itemsOf(result)[0] ?? null;
+  }
+
+  /** Keeps the answer of a script for which `answerInLane` had none, if a repeat needs it. */
+  record(
+    once: ScriptLane,
+    slot: number,
+    { result, hasWritten }: { result: Result; hasWritten: boolean },
+  ): void {
+    const record = recordOfScript(once, result, hasWritten);
+    if (record === null) return;
+    this.#lanes.set(laneName(once), { number: once.number, answer: result });
+    // The shard has accepted the proof. If it forgets other sessions before the commit, it must still take the record.
+    this.#add(
+      slot,
+      this.#inNewSession.has(once) ? { ...record, openIndex: Number.MAX_SAFE_INTEGER } : record,
+    );
   }
 
   /** Ends the current script, and returns whether it has written. */
@@ -84,7 +112,7 @@ export class LockedShards implements CommandTarget {
     for (const locked of this.#touched) {
       const outcome = yield* locked.access({ action: this.#written.has(locked) ? 'keep' : 'discard' });
       if (!('effects' in outcome) || outcome.effects === null) continue;
-      this.add(locked.shard.first, outcome.effects);
+      this.#add(locked.shard.first, outcome.effects);
       hasWritten = true;
     }
     this.#touched.clear();
@@ -98,7 +126,7 @@ export class LockedShards implements CommandTarget {
     yield* this.keep();
   }
 
-  add(slot: number, write: IntentWrite): void {
+  #add(slot: number, write: IntentWrite): void {
     addTo(this.writes, this.#ofSlot(slot).shard, write);
     this.bytes += bytesOfFields(write);
   }
@@ -166,6 +194,10 @@ export class LockedShards implements CommandTarget {
     }
     return finish(step, results[results.length - 1]);
   }
+}
+
+function laneName({ session, lane }: ScriptLane): string {
+  return `${session} ${lane}`;
 }
 
 function* resultOf({ access }: Locked, action: Action): Work<Result> {

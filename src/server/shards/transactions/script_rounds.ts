@@ -18,7 +18,6 @@ import type { Evaluated } from '../../../kv/requests/request.ts';
 import { isUnavailable } from '../../../kv/requests/request_batch.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { hasReason } from '../../../kv/shard/footprint.ts';
-import { recordOfScript } from '../../../kv/shard/lane_writes.ts';
 import { LockLost } from '../../../kv/shard/locked_shard.ts';
 import { Slices } from '../../../kv/slices.ts';
 import {
@@ -220,8 +219,8 @@ export class ScriptRounds {
     const isKept = !(ending instanceof NotLocked) && ending.end === 'returned';
     if (!isKept) yield* store.discard();
     if (ending instanceof NotLocked) return ending;
-    const record = recordOfScript(once, ending.result, isKept && (yield* store.keep()));
-    if (record !== null) store.add(slot, record);
+    const hasWritten = isKept && (yield* store.keep());
+    if (once !== undefined) store.record(once, slot, { result: ending.result, hasWritten });
     if (branch === 'success') store.executed.set(request, ending.result);
     return ending.result;
   }
