@@ -55,21 +55,23 @@ export class ClientInput {
     const rest = this.buffer.length - this.at;
     if (rest >= bytes) return true;
     if (rest + this.#waitingBytes < bytes) return false;
-    this.gather();
+    this.gather(bytes - rest);
     return true;
   }
 
-  /** Joins all unread chunks into one. Returns false if there was only one. */
-  gather(): boolean {
-    if (this.#waiting.length === 0) return false;
+  /**
+   * Joins the next chunks to the current one, until that has so many more bytes. It leaves the others, which may be hundreds of MiB
+   * of a pipeline. Returns false if there was no further chunk.
+   */
+  gather(bytes = 1): boolean {
+    let [count, added] = [0, 0];
+    while (added < bytes && count < this.#waiting.length) added += this.#waiting[count++].length;
+    if (count === 0) return false;
     const rest = this.buffer.subarray(this.at);
-    this.buffer =
-      rest.length === 0 && this.#waiting.length === 1
-        ? this.#waiting[0]
-        : concatBytes([rest, ...this.#waiting]);
+    const chunks = this.#waiting.splice(0, count);
+    this.buffer = rest.length === 0 && count === 1 ? chunks[0] : concatBytes([rest, ...chunks]);
     this.at = 0;
-    this.#waiting = [];
-    this.#waitingBytes = 0;
+    this.#waitingBytes -= added;
     return true;
   }
 }

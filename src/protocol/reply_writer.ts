@@ -12,7 +12,7 @@ import { bulkReply, inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from '
 export type Protocol = 2 | 3;
 
 const NO_BYTES = new Uint8Array(0);
-const CRLF = utf8('\r\n');
+export const CRLF = utf8('\r\n');
 const OK_BYTES = utf8('+OK\r\n');
 const PONG_BYTES = utf8('+PONG\r\n');
 const QUEUED_BYTES = utf8('+QUEUED\r\n');
@@ -60,6 +60,7 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     }
     case 'list-head': {
       const { form, length } = reply;
+      if (form === 'bytes') return utf8(`$${length}\r\n`);
       if (protocol === 2) return utf8(`*${length}\r\n`);
       return listHeader(form, form === 'pairs' ? length / 2 : length);
     }
@@ -90,7 +91,7 @@ function listHeader(type: string, length: number): Uint8Array {
 
 /** Some of the items after a `list-head`. */
 export function writeListItems(
-  form: ListShape['form'],
+  form: Exclude<ListShape['form'], 'bytes'>,
   items: readonly Reply[],
   protocol: Protocol,
 ): Uint8Array {

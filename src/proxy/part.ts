@@ -3,6 +3,7 @@
  * under its lane and number, so that it takes effect once whichever nodes fail (`server/driver/relay/relay.ts`).
  */
 
+import { create } from '@bufbuild/protobuf';
 import type { Outcome } from '../base/errors.ts';
 import { sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
@@ -14,7 +15,7 @@ import type { Fields } from '../client/driver/engine/requests.ts';
 import { joinInSlab } from '../codec/slab.ts';
 import type { Clock } from '../io/clock.ts';
 import { isBlocking } from '../server/session/command_class.ts';
-import { type Relayed, RelayStatus } from '../wire/envelopedb_pb.ts';
+import { type Relayed, RelayedSchema, RelayStatus } from '../wire/envelopedb_pb.ts';
 import type { Unit } from './unit.ts';
 
 /** A blocking command waits in calls of at most this length. Each renews the session that its lane belongs to. */
@@ -38,12 +39,24 @@ export interface PartOwner {
   onRelayed(units: readonly Unit[], answer: Relayed): void;
   /** A unit that went alone has got its reply. */
   onAnswered(unit: Unit, answer: Relayed): void;
+  /** Counts more or fewer bytes of an unfinished reply. Returns the reply that refuses it if memory is full. */
+  holdPieces(bytes: number): Uint8Array | null;
   /** Some units have their replies, and others not yet. Call `send` when there is room for more. */
   onProgress(part: Part): void;
   /** Called once. With an error, the first `sent` units without a reply were in the call that has failed. */
   onPartDone(
     failure: { readonly error: Error; readonly units: readonly Unit[]; readonly sent: number } | null,
   ): void;
+}
+
+/** The beginning of a reply that comes in pieces. */
+interface LongReply {
+  /** The call's attempt that the pieces belong to. Another one starts again. */
+  attempt: number;
+  pieces: Uint8Array[];
+  bytes: number;
+  /** The most bytes that any attempt has brought. */
+  furthestBytes: number;
 }
 
 export class Part {
@@ -56,6 +69,7 @@ export class Part {
   /** When the first unit stops waiting, if it waits. */
   #waitsUntilMs: number | null = null;
   #anchor: Uint8Array[] = [];
+  #long: LongReply | null = null;
 
   constructor(owner: PartOwner, units: readonly Unit[]) {
     this.#owner = owner;
@@ -92,6 +106,7 @@ export class Part {
       key: first.keys?.[0] ?? units.find(({ keys }) => keys?.length)?.keys?.[0] ?? ANY_KEY,
       onlyReads: !units.some(({ mayWrite, mayPublish }) => mayWrite || mayPublish),
       amend: (answer: Relayed) => this.#amended(value, units, answer),
+      pieces: this,
     };
     const call = owner.engine.call({ case: 'relay', value }, terms, (outcome) =>
       this.#onOutcome(units, outcome),
@@ -108,6 +123,35 @@ export class Part {
 
   cancel(): void {
     this.#call?.cancel();
+  }
+
+  /** Keeps the response if it is a piece of the first unit's reply. The client gets none before the last, so the call can be repeated. */
+  takePiece({ status, replies }: Relayed): boolean {
+    const call = this.#call;
+    if (status !== RelayStatus.PIECE || call === null) return false;
+    const [piece] = replies;
+    if (this.#long?.attempt !== call.attempts) {
+      const furthestBytes = this.#long?.furthestBytes ?? 0;
+      this.#dropPieces();
+      this.#long = { attempt: call.attempts, pieces: [], bytes: 0, furthestBytes };
+    }
+    const long = this.#long;
+    long.pieces.push(piece);
+    long.bytes += piece.length;
+    // Only progress earns more time, or an answer that always ends early would be repeated for ever.
+    if (long.bytes > long.furthestBytes) call.restartTimeout(this.#owner.timeoutMs);
+    long.furthestBytes = Math.max(long.furthestBytes, long.bytes);
+    const refusal = this.#owner.holdPieces(piece.length);
+    if (refusal === null) return true;
+    call.cancel();
+    this.#dropPieces();
+    this.#onOutcome([this.next], { ok: true, value: create(RelayedSchema, { replies: [refusal] }) });
+    return true;
+  }
+
+  #dropPieces(): void {
+    if (this.#long !== null) this.#owner.holdPieces(-this.#long.bytes);
+    this.#long = null;
   }
 
   #nextUnits(): readonly Unit[] {
@@ -141,6 +185,9 @@ export class Part {
 
   #onOutcome(units: readonly Unit[], outcome: Outcome<Relayed>): void {
     const owner = this.#owner;
+    if (outcome.ok && this.#long !== null && this.#long.attempt === this.#call?.attempts)
+      units[0].pieces = this.#long.pieces;
+    this.#dropPieces();
     this.#call = null;
     if (!outcome.ok || (outcome.value.status === RelayStatus.SINGLY && units.length === 1)) {
       this.#waitsUntilMs = null;
@@ -179,7 +226,7 @@ export class Part {
       // The proxy has told the client that these commands were queued. So EXEC says which one the node has refused.
       if (end - next > 1 && unit.reply[0] === MINUS)
         unit.reply = replies.slice(next, end).find(isError) ?? unit.reply;
-      if (!unit.mayWrite) longestRead = Math.max(longestRead, unit.reply.length);
+      if (!unit.mayWrite) longestRead = Math.max(longestRead, unit.replyBytes);
       next = end;
       count++;
     }

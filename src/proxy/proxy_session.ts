@@ -32,10 +32,12 @@ import type { ProxyParts } from './proxy_parts.ts';
 import { Round } from './round.ts';
 import { Unit } from './unit.ts';
 
-/** The session executes no more commands while the client leaves this many bytes of replies unread. */
+/** The session executes no more commands while the client leaves this many bytes of replies unread. It still reads them. */
 const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
 /** The session stops reading from the connection while this much input waits for earlier commands to finish. */
 const WAITING_BYTES_MAX = 64 * 1024;
+/** One turn of the event loop begins no further round after this much input. */
+const TURN_BYTES = 128 * 1024;
 const ARRAY = new Uint8Array([0x2a]);
 const SENT = new Uint8Array(0);
 const NO_MEMORY = failureReply('overloaded', MEMORY_FULL);
@@ -58,6 +60,10 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
   readonly #stalled = new Set<Part>();
   /** The replies of the round that wait for earlier ones. */
   #heldReplyBytes = 0;
+  /** The pieces of the long replies that are still arriving. */
+  #pieceBytes = 0;
+  /** The long replies written since the last drain. They do not count against a subscriber. */
+  #longReplyBytes = 0;
   /** The parts of the round that are not done, or 1 during a command of the proxy's own. */
   #busy = 0;
   /** What could not join the last round: a command that is not interpreted yet, or a unit. */
@@ -69,6 +75,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
   /** The connection has released its buffers. */
   #isDestroyed = false;
   #isProceeding = false;
+  #isYielding = false;
   #isPaused = false;
   #activeAtMs: number;
 
@@ -111,6 +118,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
       this.#input.heldBytes +
       this.#round.bytes +
       this.#heldReplyBytes +
+      this.#pieceBytes +
       this.#conversation.heldBytes +
       (this.client.tracker?.bytes ?? 0) +
       this.#connection.bufferedBytes
@@ -151,6 +159,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
   }
 
   onDrain(): void {
+    this.#longReplyBytes = 0;
     this.#activeAtMs = this.clock.monotonicMs();
     this.#resumeParts();
     this.#proceed();
@@ -170,7 +179,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
   }
 
   onMessage(push: Uint8Array): void {
-    if (this.#connection.bufferedBytes + push.length > UNREAD_MESSAGE_BYTES_MAX) {
+    if (this.#connection.bufferedBytes + push.length > UNREAD_MESSAGE_BYTES_MAX + this.#longReplyBytes) {
       this.#proxy.counts.closedSubscribers++;
       this.#proxy.options.logger.log('warn', 'subscriber-cut-off', {
         client: this.client.id,
@@ -199,6 +208,13 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     else if (this.#stalled.size > 0) this.#resumeParts();
   }
 
+  holdPieces(bytes: number): Uint8Array | null {
+    this.#pieceBytes += bytes;
+    this.#heldReplyBytes = this.#round.replyBytes;
+    this.#proxy.memory.update(this);
+    return this.#proxy.memory.isFull ? this.#encode(NO_MEMORY) : null;
+  }
+
   onProgress(part: Part): void {
     this.#stalled.add(part);
     this.#resumeParts();
@@ -210,6 +226,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     const round = this.#round;
     this.#sendReplies(round.takeAnswered());
     this.#heldReplyBytes = round.replyBytes;
+    this.#applyBackPressure();
     this.#proxy.memory.update(this);
     for (const part of [...this.#stalled]) {
       const heldBytes = part.next === round.units[0] ? 0 : this.#heldReplyBytes;
@@ -223,11 +240,13 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     if (this.#isProceeding) return;
     this.#isProceeding = true;
     try {
-      while (
-        this.#busy === 0 &&
-        this.#ending !== 'closed' &&
-        this.#connection.bufferedBytes < UNREAD_BYTES_MAX
-      ) {
+      const { parser } = this.client;
+      const restBytes = parser.unreadBytes - TURN_BYTES;
+      while (this.#busy === 0 && !this.#isYielding && this.#ending !== 'closed' && !this.#hasUnread) {
+        if (parser.unreadBytes < restBytes) {
+          this.#yieldTurn();
+          break;
+        }
         if (this.#ending === 'no') this.#collect();
         if (this.#round.units.length > 0) this.#execute();
         else if (this.#next !== null && !(this.#next instanceof Unit) && this.#ending === 'no')
@@ -245,11 +264,23 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     this.#isProceeding = false;
   };
 
+  #yieldTurn(): void {
+    this.#isYielding = true;
+    this.clock.later(() => {
+      this.#isYielding = false;
+      this.#proceed();
+    });
+  }
+
+  get #hasUnread(): boolean {
+    return this.#connection.bufferedBytes >= UNREAD_BYTES_MAX;
+  }
+
+  /** A client that leaves its replies unread is never paused: it may send its whole pipeline before it reads. */
   #applyBackPressure(): void {
-    const isFull =
-      this.#ending !== 'closed' &&
-      this.client.parser.unreadBytes > WAITING_BYTES_MAX &&
-      (this.#busy > 0 || this.#connection.bufferedBytes >= UNREAD_BYTES_MAX);
+    const hasBacklog = this.#ending !== 'closed' && this.client.parser.unreadBytes > WAITING_BYTES_MAX;
+    if (hasBacklog && this.#hasUnread) this.#proxy.memory.limitPipeline(this, this.client);
+    const isFull = hasBacklog && (this.#busy > 0 || this.#isYielding) && !this.#hasUnread;
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (isFull) this.#connection.pause();
@@ -369,6 +400,11 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     for (const unit of units) {
       assert(unit.reply !== null, 'a unit is answered before its turn');
       statistics.of(unit.last.found).durations.add(this.#activeAtMs - this.#startedAtMs);
+      // Joining the pieces would hold the event loop, and double their memory.
+      for (const piece of unit.takePieces()) {
+        this.#longReplyBytes += piece.length;
+        this.#write([...replies.splice(0), piece]);
+      }
       replies.push(unit.reply);
       // The round's parts still refer to the unit.
       unit.reply = SENT;

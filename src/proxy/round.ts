@@ -31,7 +31,7 @@ export class Round {
 
   /** The bytes of the replies that wait for an earlier one. */
   get replyBytes(): number {
-    return this.units.reduce((sum, { reply }) => sum + (reply?.length ?? 0), 0);
+    return this.units.reduce((sum, { replyBytes }) => sum + replyBytes, 0);
   }
 
   get isFull(): boolean {

@@ -28,6 +28,8 @@ export class Unit {
   mayPublish = false;
   /** Null until it is answered. */
   reply: Uint8Array | null = null;
+  /** What comes before `reply`, if that is only the end of a long one. */
+  pieces: readonly Uint8Array[] = NONE;
 
   constructor(
     commands: readonly Parsed[],
@@ -47,6 +49,16 @@ export class Unit {
 
   get last(): Parsed {
     return this.commands[this.commands.length - 1];
+  }
+
+  get replyBytes(): number {
+    return this.pieces.reduce((sum, { length }) => sum + length, this.reply?.length ?? 0);
+  }
+
+  takePieces(): readonly Uint8Array[] {
+    const { pieces } = this;
+    this.pieces = NONE;
+    return pieces;
   }
 
   #add(command: ClientCommand): void {

@@ -11,6 +11,7 @@ export const PREAMBLE: Uint8Array = Uint8Array.of(0xc1, 0x45, 0x44, 0x0a);
 export const Feature = {
   ShardMap: 'shard-map',
   Relay: 'relay',
+  RelayPieces: 'relay-pieces',
   Collections: 'collections',
   Subscriptions: 'subscriptions',
 } as const;

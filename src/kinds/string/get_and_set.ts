@@ -1,6 +1,7 @@
 /** GET, SET and their variants: commands that read or replace a whole value. */
 
-import { CHUNKED_TAG } from '../../kv/records/chunked_strings.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
+import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, WrongType } from '../../kv/records/live_keys.ts';
 import { NEVER, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
 import { NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
@@ -9,6 +10,7 @@ import * as field from '../../kv/requests/field_codecs.ts';
 import type { Condition, Expiry, RequestOf } from '../../kv/requests/request.ts';
 import { SYSTEM_BUCKET, TIME_MS_MAX } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
+import { isWork, type ResultOrWork } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import type { Invalid } from '../../protocol/arguments.ts';
 import {
@@ -30,10 +32,11 @@ import { ANY, define, fast, oneKey, valueLength } from '../../protocol/definitio
 import { takesArgument } from '../../protocol/text_phrases.ts';
 import { READS, WRITES } from './categories.ts';
 import { readWhole } from './chunks.ts';
+import { answerRange, isLongerThanAValue } from './long_ranges.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
-    get: OfKey;
+    get: OfKey & InPieces;
     /** Answers the revision and the value, or nothing if the key is missing. */
     'get-revision': OfKey;
   }
@@ -61,15 +64,10 @@ export const GET_AND_SET = [
       },
     },
     is: 'point-read',
-    fields: field.ofKey,
+    fields: { ...field.ofKey, ...IN_PIECES },
     answersValues: true,
-    run(keys, { bucket, key }) {
-      const found = keys.find(bucket, key);
-      if (found === null) return NO_VALUE;
-      if (found.tag === PLAIN.tag) return { type: 'value', value: found.copy() };
-      if (found.tag !== CHUNKED_TAG) throw new WrongType();
-      return getChunked(keys, found);
-    },
+    run: get,
+    list: getInPieces,
   }),
   // Outside a transaction, SET takes a fast path in `write_codec.ts` and `state_machine.ts` instead.
   define('set', {
@@ -365,6 +363,22 @@ function parseGetEx(args: readonly Uint8Array[], context: CommandContext): Clien
     expiry = next;
   }
   return checkKeys([key], context) ?? ask({ type: 'get-expire', bucket: context.bucket, key, expiry });
+}
+
+function get(keys: LiveKeys, { bucket, key }: RequestOf<'get'>): ResultOrWork {
+  const found = keys.find(bucket, key);
+  if (found === null) return NO_VALUE;
+  if (found.tag === PLAIN.tag) return { type: 'value', value: found.copy() };
+  if (found.tag !== CHUNKED_TAG) throw new WrongType();
+  return getChunked(keys, found);
+}
+
+function* getInPieces(keys: LiveKeys, read: RequestOf<'get'>): Work<Result> {
+  const found = keys.find(read.bucket, read.key);
+  if (found !== null && isLongerThanAValue(found))
+    return yield* answerRange(keys, read, 0, stringLength(found));
+  const started = get(keys, read);
+  return isWork(started) ? yield* started : started;
 }
 
 function* getChunked(keys: LiveKeys, found: StoredValue): Work<Result> {

@@ -7,7 +7,7 @@ import { NEVER, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts
 import { answerTooLong, NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
-import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import {
   countOf,
@@ -26,11 +26,17 @@ import { ANY, define, fast, onlyKeys } from '../../protocol/definition.ts';
 import { AnswerList } from '../collection/answer_list.ts';
 import { READS, WRITES } from './categories.ts';
 import { readWhole } from './chunks.ts';
+import { addBitmap, isLongerThanAValue } from './long_ranges.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** A key of another kind reads as missing. With `skipsLong`, so does a bitmap that is longer than a value. */
-    'get-many': OfKeys & InPieces & { readonly skipsLong?: boolean | undefined };
+    'get-many': OfKeys &
+      InPieces & {
+        readonly skipsLong?: boolean | undefined;
+        /** The sender takes such a bitmap in parts. Earlier versions take only whole items. */
+        readonly splitsLong?: boolean | undefined;
+      };
   }
   interface PointWrites {
     /** `keys[i]` gets `values[i]`. */
@@ -56,7 +62,12 @@ export const MANY_KEYS = [
     },
     is: 'point-read',
     // Earlier versions ignore `skipsLong`, and have no such bitmaps.
-    fields: { ...field.ofKeys, ...IN_PIECES, skipsLong: field.optional(field.flag) },
+    fields: {
+      ...field.ofKeys,
+      ...IN_PIECES,
+      skipsLong: field.optional(field.flag),
+      splitsLong: field.optional(field.flag),
+    },
     answersValues: true,
     divide: divideAndList,
     run: getMany,
@@ -85,7 +96,7 @@ function* getMany(keys: LiveKeys, { bucket, keys: names, skipsLong }: RequestOf<
   for (const key of names) {
     const before = keys.touchedBytes;
     const found = keys.find(bucket, key);
-    const isJoined = found?.tag === CHUNKED_TAG && !(skipsLong && stringLength(found) > VALUE_BYTES_MAX);
+    const isJoined = found?.tag === CHUNKED_TAG && !(skipsLong && isLongerThanAValue(found));
     const value = isJoined ? yield* readWhole(keys, found) : plainCopyOf(found);
     bytes += ITEM_BYTES + ((value ?? found)?.length ?? 0);
     if (bytes > ANSWER_BYTES_MAX) return answerTooLong();
@@ -95,11 +106,18 @@ function* getMany(keys: LiveKeys, { bucket, keys: names, skipsLong }: RequestOf<
   return { type: 'list', items };
 }
 
-function* getManyInPieces(keys: LiveKeys, { bucket, keys: names }: RequestOf<'get-many'>): Work<Result> {
+function* getManyInPieces(
+  keys: LiveKeys,
+  { bucket, keys: names, splitsLong }: RequestOf<'get-many'>,
+): Work<Result> {
   const answer = AnswerList.whole(keys, names.length);
   for (const key of names) {
     const before = keys.touchedBytes;
     const found = keys.find(bucket, key);
+    if (splitsLong && found !== null && isLongerThanAValue(found)) {
+      yield* addBitmap(answer, keys, { bucket, key }, stringLength(found));
+      continue;
+    }
     answer.add(found?.tag === CHUNKED_TAG ? yield* readWhole(keys, found) : plainCopyOf(found));
     yield recordCost(key.length, keys.touchedBytes - before);
   }

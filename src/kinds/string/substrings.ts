@@ -3,6 +3,7 @@
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
+import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
@@ -11,7 +12,7 @@ import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey, RequestOf } from '../../kv/requests/request.ts';
 import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
-import type { ResultOrWork } from '../../kv/slices.ts';
+import { isWork, type ResultOrWork } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue, invalid, NOT_AN_INTEGER, valueTooLong } from '../../protocol/arguments.ts';
 import type { ClientCommand, CommandContext } from '../../protocol/command.ts';
@@ -20,12 +21,13 @@ import { commandsOnly, define, fast, oneKey } from '../../protocol/definition.ts
 import { READS, WRITES } from './categories.ts';
 import { ChunkedString, knowsChunks } from './chunked_string.ts';
 import { findString, readRange, rewrittenBytes } from './chunks.ts';
+import { answerRange } from './long_ranges.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
     length: OfKey;
     /** Both ends are inclusive. A negative one counts from the end of the value. */
-    'get-range': OfKey & { readonly start: number; readonly end: number };
+    'get-range': OfKey & InPieces & { readonly start: number; readonly end: number };
   }
   interface PointWrites {
     append: OfKey & { readonly value: Uint8Array };
@@ -89,10 +91,14 @@ export const SUBSTRINGS = [
       },
     },
     is: 'point-read',
-    fields: { ...field.ofKey, start: field.number, end: field.number },
+    fields: { ...field.ofKey, start: field.number, end: field.number, ...IN_PIECES },
     peerRevision: 4,
     answersValues: true,
     run: getRange,
+    *list(keys, read) {
+      const started = getRange(keys, read);
+      return isWork(started) ? yield* started : started;
+    },
   }),
   define('set-range', {
     commands: {
@@ -151,7 +157,11 @@ function getRange(keys: LiveKeys, read: RequestOf<'get-range'>): ResultOrWork {
   if (found === null || (read.start < 0 && read.start > read.end)) return { type: 'value', value: EMPTY };
   const length = stringLength(found);
   const [first, last] = [read.start, read.end].map((at) => (at < 0 ? Math.max(0, length + at) : at));
-  if (found.tag === CHUNKED_TAG) return readChunks(keys, found, first, Math.min(length, last + 1));
+  const end = Math.min(length, last + 1);
+  if (found.tag === CHUNKED_TAG)
+    return keys.listing !== null && end - first > VALUE_BYTES_MAX
+      ? answerRange(keys, read, first, end)
+      : readChunks(keys, found, first, end);
   return { type: 'value', value: new Uint8Array(found.value.subarray(first, last + 1)) };
 }
 

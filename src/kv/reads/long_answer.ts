@@ -34,16 +34,17 @@ export interface Piece {
 }
 
 /** Marks a read whose sender can take the answer in pieces. */
-export function inPiecesIfLong<Some extends Request>(request: Some): Some {
-  // The most common request skips the lookup.
-  return request.type === 'get' || operationOf(request).list === null
-    ? request
-    : { inPieces: true, ...request };
+export function inPiecesIfLong(request: Request): Request {
+  // The most common request skips the lookup and the spread.
+  if (request.type === 'get' && request.terms === undefined)
+    return { type: 'get', bucket: request.bucket, key: request.key, inPieces: true };
+  if (request.type === 'get-many') return { inPieces: true, splitsLong: true, ...request };
+  return operationOf(request).list === null ? request : ({ inPieces: true, ...request } as Request);
 }
 
 /** For a read whose result is processed further. */
 export function inOnePiece<Some extends Request>(request: Some): Some {
-  return isInPieces(request) ? { ...request, inPieces: undefined } : request;
+  return isInPieces(request) ? { ...request, inPieces: undefined, splitsLong: undefined } : request;
 }
 
 export function isInPieces(request: Request): boolean {

@@ -8,8 +8,10 @@ export const NO_VALUE: Result = { type: 'value', value: null };
 export const ZERO: Result = { type: 'count', count: 0 };
 export const ONE: Result = { type: 'count', count: 1 };
 
+export const ANSWER_TOO_LONG = `the answer is longer than ${ANSWER_BYTES_MAX} bytes (max answer bytes)`;
+
 export function answerTooLong(): Result {
-  return errorResult('invalid', `the answer is longer than ${ANSWER_BYTES_MAX} bytes (max answer bytes)`);
+  return errorResult('invalid', ANSWER_TOO_LONG);
 }
 
 export function tooManyBytesRead(): Result {

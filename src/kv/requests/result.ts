@@ -25,9 +25,12 @@ export type Result =
   | { readonly type: 'script-error'; readonly message: string; readonly denial?: Denial }
   | { readonly type: 'error'; readonly code: ErrorCode; readonly message: string; readonly reason?: Reason };
 
-/** What the header of a list says. `length` counts its items as RESP2 shows them. */
+/**
+ * What the header of a list says. `length` counts its items as RESP2 shows them. The form `bytes` is one string of that length, whose
+ * parts come as items. Such a string may also be in a list: a `pieces` item without sources then comes before its parts.
+ */
 export interface ListShape {
-  readonly form: 'array' | 'map' | 'set' | 'pairs';
+  readonly form: 'array' | 'map' | 'set' | 'pairs' | 'bytes';
   readonly length: number;
 }
 

@@ -55,7 +55,7 @@ const result = union<Encoded<Result>>(
     flag: { value: flag },
     nothing: {},
     pieces: {
-      form: oneOf('array', 'map', 'set', 'pairs'),
+      form: oneOf('array', 'map', 'set', 'pairs', 'bytes'),
       length: number,
       sources: list(source),
       items: list(someResult),

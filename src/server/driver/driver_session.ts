@@ -26,6 +26,7 @@ import { type Problem, refusal } from './errors.ts';
 import { greet } from './greeting.ts';
 import { LockWaiters } from './lock_waiters.ts';
 import { Relay } from './relay/relay.ts';
+import { RelayPieces } from './relay/relay_pieces.ts';
 import { Relays } from './relay/relays.ts';
 import { sessionMeaning } from './session_handles.ts';
 import { readerOf, Stream, type StreamHost } from './streams.ts';
@@ -41,6 +42,8 @@ const STREAMS_MAX = 16_384;
 const CALL_OVERHEAD_BYTES = 800;
 /** The session starts nothing while the client leaves this many bytes of responses unread. */
 const UNREAD_BYTES_MAX = 16 * MIB;
+/** Long replies go on only below this, so that other responses do not wait behind them. */
+const PIECES_BYTES_MAX = MIB;
 /** The session stops reading from the connection while this much input waits. */
 const WAITING_BYTES_MAX = 64 * 1024;
 /** The most requests that one turn of the event loop reads. */
@@ -241,6 +244,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
         for (const call of this.#streamReads.splice(0)) this.#executor.submit(call);
       this.#executor.pump();
       this.#subscriptions?.pump();
+      if (this.#relays !== null && this.#outputBytes + this.#connection.bufferedBytes < PIECES_BYTES_MAX)
+        this.#relays.pieces?.pump();
       const isDone = this.#state === 'ending' && (this.#calls.size === 0 || !this.hasRoom);
       if (isDone) this.#close();
       this.#applyBackPressure();
@@ -397,7 +402,10 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
       }
       this.#state = 'open';
       this.#wantsMaps = hello.features.includes(Feature.ShardMap);
-      if (client.isRelaying) this.#relays = new Relays(client, this.#door, this.#executor.claims);
+      const pieces = hello.features.includes(Feature.RelayPieces)
+        ? new RelayPieces((to, body) => this.send(to, body))
+        : null;
+      if (client.isRelaying) this.#relays = new Relays(client, this.#door, this.#executor.claims, pieces);
       const value = {
         version: PROTOCOL_VERSION,
         features: Object.values(Feature).filter((feature) => hello.features.includes(feature)),

@@ -77,6 +77,25 @@ export class ClientMemory {
     if (this.isFull) this.#review();
   }
 
+  /**
+   * For a client that goes on sending while it leaves its replies unread. It may read nothing before it has sent all, so it
+   * cannot be made to wait. Closes it if memory is full.
+   */
+  limitPipeline(
+    holder: MemoryHolder,
+    client: { readonly id: number; readonly connection: Connection },
+  ): void {
+    this.#count(holder);
+    if (!this.isFull || this.recount() < FULL_SHARE * this.bytesMax) return;
+    this.#seams.logger.log('warn', 'pipeline-too-long', {
+      client: client.id,
+      remote: client.connection.remote,
+      bytes: holder.countedBytes,
+      why: 'the client sends commands without reading their replies, and the memory for clients is used up (memory-bytes)',
+    });
+    this.#evict(holder);
+  }
+
   /** While memory is full, replaces long results of reads by an error. A read changes nothing, so refusing it late is safe. */
   refuseLongReads(
     batch: RequestBatch,
@@ -116,9 +135,13 @@ export class ClientMemory {
     );
     for (const holder of candidates.sort((a, b) => b.countedBytes - a.countedBytes)) {
       if (!this.isFull) return;
-      holder.evict();
-      this.evicted++;
-      this.#count(holder);
+      this.#evict(holder);
     }
+  }
+
+  #evict(holder: MemoryHolder): void {
+    holder.evict();
+    this.evicted++;
+    this.#count(holder);
   }
 }

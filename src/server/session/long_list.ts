@@ -1,9 +1,13 @@
-/** Gathers the items of a long answer from its sources. KEYS has one in each shard, and their sorted items are merged. */
+/** Gathers the items of a long answer from its sources, and encodes them. KEYS has one in each shard, and their sorted items are merged. */
 
+import { joinInSlab } from '../../codec/slab.ts';
 import { PIECE_BYTES } from '../../kv/reads/long_answer.ts';
 import { ITEM_BYTES } from '../../kv/requests/request.ts';
-import type { PieceSource, PiecesResult, Result } from '../../kv/requests/result.ts';
+import type { ListShape, PieceSource, PiecesResult, Result } from '../../kv/requests/result.ts';
 import { compareValues } from '../../kv/shard/division.ts';
+import { plainAnswer } from '../../protocol/answer.ts';
+import type { Reply } from '../../protocol/reply.ts';
+import { CRLF, type Protocol, writeListItems } from '../../protocol/reply_writer.ts';
 import type { PieceExchange } from './piece_exchange.ts';
 
 /** Many sources share the bytes of a piece, but each gets at least this part. */
@@ -21,29 +25,35 @@ export class LongList {
   readonly #exchange: PieceExchange;
   readonly #inputs: Input[];
   readonly #pieceBytes: number;
+  readonly #form: Exclude<ListShape['form'], 'bytes'>;
+  readonly #protocol: Protocol;
   /** The items that are still to come. */
   #left: number;
+  /** The bytes that are still to come of a string that is sent in parts. */
+  #stringBytes: number;
 
-  constructor({ sources, items, length }: PiecesResult, exchange: PieceExchange) {
+  constructor({ sources, items, form, length }: PiecesResult, protocol: Protocol, exchange: PieceExchange) {
     this.#exchange = exchange;
     this.#inputs = sources.map((source) => ({ source, items: [], pieces: 0 }));
     if (items.length > 0) this.#inputs.push({ source: null, items: [...items], pieces: 0 });
     this.#pieceBytes = Math.ceil(PIECE_BYTES.value * Math.max(1 / sources.length, SOURCE_SHARE_MIN));
-    this.#left = length;
+    this.#form = form === 'bytes' ? 'array' : form;
+    this.#protocol = protocol;
+    [this.#left, this.#stringBytes] = form === 'bytes' ? [0, length] : [length, 0];
   }
 
   get isDone(): boolean {
-    return this.#left === 0;
+    return this.#left === 0 && this.#stringBytes === 0;
   }
 
-  /** Calls `done` with the next items, possibly before returning, or with null if a source has ended early. */
-  next(done: (items: Result[] | null) => void): void {
+  /** Calls `done` with the next bytes, possibly before returning, or with null if a source has ended early. */
+  next(done: (bytes: Uint8Array | null) => void): void {
     const empty = this.#inputs.find(({ source, items }) => source !== null && items.length === 0);
     if (empty === undefined || empty.source === null) {
       const items = this.#merge();
-      this.#left -= items.length;
+      const bytes = this.#encode(items);
       // The client was told the length. More or fewer items would shift all its later replies.
-      done(items.length === 0 || this.#left < 0 ? null : items);
+      done(items.length === 0 || this.#left < 0 || this.#stringBytes < 0 ? null : bytes);
       return;
     }
     const { source } = empty;
@@ -64,6 +74,28 @@ export class LongList {
 
   close(): void {
     for (const { source } of this.#inputs.splice(0)) if (source !== null) this.#exchange.close(source);
+  }
+
+  #encode(items: readonly Result[]): Uint8Array {
+    const output: Uint8Array[] = [];
+    const whole: Reply[] = [];
+    const writeWhole = (): void => {
+      this.#left -= whole.length;
+      if (whole.length > 0) output.push(writeListItems(this.#form, whole.splice(0), this.#protocol));
+    };
+    for (const item of items) {
+      if (this.#stringBytes > 0 && item.type === 'value' && item.value !== null) {
+        writeWhole();
+        output.push(item.value);
+        this.#stringBytes -= item.value.length;
+        if (this.#stringBytes === 0) output.push(CRLF);
+      } else {
+        whole.push(plainAnswer(item));
+        if (item.type === 'pieces') this.#stringBytes = item.length;
+      }
+    }
+    writeWhole();
+    return joinInSlab(output);
   }
 
   /** Takes items in order until an input runs out, since its next piece may come before the others' items. */

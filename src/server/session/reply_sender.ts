@@ -10,9 +10,8 @@ import { joinInSlab } from '../../codec/slab.ts';
 import type { Timer } from '../../io/clock.ts';
 import { PIECE_BYTES } from '../../kv/reads/long_answer.ts';
 import { answerBytes } from '../../kv/requests/request_batch.ts';
-import type { ListShape, PiecesResult, Result } from '../../kv/requests/result.ts';
-import { plainAnswer } from '../../protocol/answer.ts';
-import { type Protocol, writeListItems } from '../../protocol/reply_writer.ts';
+import type { PiecesResult } from '../../kv/requests/result.ts';
+import type { Protocol } from '../../protocol/reply_writer.ts';
 import { ANSWER_LAPSE_MS } from '../../replica/open_answers.ts';
 import type { MemoryHolder } from '../front/client_memory.ts';
 import type { ClientState } from '../front/client_state.ts';
@@ -28,8 +27,6 @@ const CLOSING_MS = 1000;
 /** The items of a list whose header is sent before it, and the replies after it. */
 interface LongReply {
   readonly list: LongList;
-  readonly form: ListShape['form'];
-  readonly protocol: Protocol;
   /** The bytes of the items that came with the result. */
   readonly knownBytes: number;
   readonly following: Uint8Array[];
@@ -83,10 +80,10 @@ export class ReplySender {
 
   /** Queues the items of a list, to be sent in a later turn. Returns the place for the replies after it. */
   add(pieces: PiecesResult, protocol: Protocol): Uint8Array[] {
-    const list = new LongList(pieces, this.#door.node.pieces);
+    const list = new LongList(pieces, protocol, this.#door.node.pieces);
     const knownBytes = answerBytes({ type: 'list', items: pieces.items });
     const following: Uint8Array[] = [];
-    this.#replies.push({ list, form: pieces.form, protocol, knownBytes, following });
+    this.#replies.push({ list, knownBytes, following });
     if (this.#isStopped) this.stop();
     else if (this.#replies.length === 1) {
       this.#awaitsDrain = false;
@@ -110,10 +107,10 @@ export class ReplySender {
     if (this.#awaitsDrain && (!this.#holdsInputBack() || this.#door.memory.isFull)) return;
     const [reply] = this.#replies;
     this.#isFetching = true;
-    reply.list.next((items) => {
+    reply.list.next((bytes) => {
       if (this.#isStopped) return;
-      if (items === null) this.#session.evict();
-      else this.#write(reply, items);
+      if (bytes === null) this.#session.evict();
+      else this.#write(reply, bytes);
     });
   }
 
@@ -133,11 +130,10 @@ export class ReplySender {
     for (const { list } of this.#replies.splice(0)) list.close();
   }
 
-  #write({ list, form, protocol, following }: LongReply, items: readonly Result[]): void {
+  #write({ list, following }: LongReply, bytes: Uint8Array): void {
     sometimes('an answer is sent in pieces');
     const { clock, counts } = this.#door;
     const { connection, group, wait } = this.#client;
-    const bytes = writeListItems(form, items.map(plainAnswer), protocol);
     counts.bytesOut += bytes.length;
     this.#awaitsDrain = !connection.write(list.isDone ? joinInSlab([bytes, ...following]) : bytes);
     if (list.isDone) this.#replies.shift()?.list.close();

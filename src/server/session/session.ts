@@ -6,6 +6,7 @@
  * next one. So a client always reads its own earlier writes, and its writes take effect in the order sent.
  *
  * Memory is bounded by the size of a batch, by a limit on unread replies, and across clients by `client_memory.ts`.
+ * At that limit the session still reads, since most clients send a whole pipeline before they read any of its replies.
  */
 
 import type { Rights } from '../../access/rights.ts';
@@ -44,6 +45,9 @@ import { Responder } from './responder.ts';
 const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
 /** The session stops reading from the connection while this much input waits for earlier commands to finish. */
 const WAITING_BYTES = size('session-waiting-bytes', 64 * 1024, 256);
+/** One turn of the event loop begins no further batch after this much input. */
+const TURN_BYTES = 128 * 1024;
+const LEAVING_BYTES_MAX = 1024 * 1024;
 
 const TASK_NOT_STARTED = failureReply('unavailable', 'the node is stopping');
 const TASK_INTERRUPTED = failureReply('unknown', 'unknown outcome: the node stops before this is done');
@@ -73,7 +77,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #confirmation: Result | null = null;
   #inFlight: 'nothing' | 'request' | 'task' = 'nothing';
   #isProceeding = false;
-  /** True while the session yields to the event loop, after a full batch that it answered locally (as inside MULTI). */
+  /** True while the session yields to the event loop, after much input that it answered at once (as inside MULTI). */
   #isYielding = false;
   #isPaused = false;
   #ending: 'no' | 'after-answers' | 'closed' = 'no';
@@ -163,6 +167,8 @@ export class Session implements ConnectionHandler, MemoryHolder {
   /** Called at shutdown, after the routers have stopped. Answers or refuses every command received, then closes. */
   leave(): void {
     this.#reader.input = 'cut';
+    // Refusing each command of a very long pipeline would hold up the stop.
+    if (this.#client.parser.unreadBytes > LEAVING_BYTES_MAX) this.#client.parser.abandon();
     if (this.#inFlight === 'task') this.#onTaskDone(TASK_INTERRUPTED);
     this.#proceed();
     this.#close();
@@ -227,7 +233,13 @@ export class Session implements ConnectionHandler, MemoryHolder {
     if (this.#isProceeding) return;
     this.#isProceeding = true;
     try {
+      const { parser } = this.#client;
+      const restBytes = parser.unreadBytes - TURN_BYTES;
       while (!this.#mustWait && this.#ending !== 'closed') {
+        if (parser.unreadBytes < restBytes && this.#reader.input !== 'cut') {
+          this.#yieldTurn();
+          break;
+        }
         if (this.#batch.slots.length === 0) this.#collect();
         if (this.#batch.slots.length > 0) this.#execute();
         else if (this.#blocked !== null && this.#ending === 'no') this.#prepare(this.#blocked);
@@ -248,7 +260,9 @@ export class Session implements ConnectionHandler, MemoryHolder {
 
   #applyBackPressure(): void {
     if (this.#ending === 'closed') return;
-    const isFull = this.#mustWait && this.#client.parser.unreadBytes > WAITING_BYTES.value;
+    const hasBacklog = this.#mustWait && this.#client.parser.unreadBytes > WAITING_BYTES.value;
+    const isFull = hasBacklog && !this.#hasUnread;
+    if (hasBacklog && !isFull) this.#door.memory.limitPipeline(this, this.#client);
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (!isFull) this.#client.wait.onResume();

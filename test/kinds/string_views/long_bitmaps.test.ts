@@ -158,11 +158,11 @@ describe('a string in chunks', () => {
     expect(client.pipeline(`SET k1 y IFEQ ${text}`, `SET k1 y IFEQ ${changed}`)).toEqual([null, 'OK']);
   });
 
-  it('is refused by them if it is longer than a value, but stops no scan or feed', () => {
+  it('is refused by those that cannot answer in pieces if it is longer than a value, but stops no scan or feed', () => {
     const client = new ShardRig(1).client();
     const [position] = client.ask('FEED $');
     client.pipeline(`SETBIT k1 ${128 * MIB} 1`, 'RPUSH list 1');
-    const reads = ['GET k1', 'MGET k1', 'GETDEL k1', 'SET k1 y GET', 'GETRANGE k1 0 -1', 'SORT list GET k*'];
+    const reads = ['GETREV k1', 'GETDEL k1', 'SET k1 y GET', 'SORT list GET k*'];
     expect(client.pipeline(...reads)).toEqual(reads.map(() => TOO_LONG));
     expect(client.ask('RANGE k l')).toEqual([null, ['k1', null]]);
     expect(client.ask(`FEED ${position}`)[1][0].slice(2)).toEqual(['k1', null]);

@@ -88,6 +88,18 @@ export async function buildOtherCounters() {
   for (const { build, counters } of present) if (counters) await build();
 }
 
+const PYTHON = present.find(({ programs }) => 'redis-py' in programs);
+
+/** Runs a program of this folder, and returns the JSON that it prints. Null without Python. */
+export const runWithRedisPy =
+  PYTHON === undefined
+    ? null
+    : async (file, ...args) => {
+        await PYTHON.build();
+        const [program, ...words] = python(REDIS_PY, `${HERE}${file}`, ...args.map(String));
+        return JSON.parse((await run(program, words)).stdout);
+      };
+
 const urlAt = (port, login) =>
   `${login ? `rediss://${login.username}:${login.password}@` : 'redis://'}127.0.0.1:${port}`;
 

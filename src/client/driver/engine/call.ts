@@ -50,6 +50,8 @@ export interface CallTerms<K extends Kind = never> {
   readonly onlyReads?: boolean;
   /** Returns a body that is sent in place of giving this answer, or null. It keeps the call's lane and number. */
   amend?(answer: Answer<K>): Body<K> | null;
+  /** Sees each response first, and returns true for one after which the attempt goes on. */
+  readonly pieces?: { takePiece(answer: Answer<K>): boolean };
 }
 
 /** Called once; for a stream, with each response and at last with an error. */
@@ -197,7 +199,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
       if (body.case !== 'published') this.onlyNodeId = 0;
       if (body.case === 'page' && body.value.next === undefined) this.#endAttempt();
       this.#done({ ok: true, value: body.value as Answer<K> });
-    } else {
+    } else if (this.#terms.pieces?.takePiece(body.value as Answer<K>) !== true) {
       this.#endAttempt();
       this.#onAnswer(body.value as Answer<K>);
     }

@@ -91,7 +91,7 @@ export class Channel {
     const { relays, ...credentials } = login;
     const features = [
       Feature.ShardMap,
-      ...(relays ? [Feature.Relay] : [Feature.Collections, Feature.Subscriptions]),
+      ...(relays ? [Feature.Relay, Feature.RelayPieces] : [Feature.Collections, Feature.Subscriptions]),
     ];
     this.lackedFeatures = features;
     const hello = { ...credentials, ...LIBRARY, version: PROTOCOL_VERSION, features };

@@ -9,9 +9,12 @@
 import { PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
-import { isPoint, isWrite } from '../../../kv/requests/operation.ts';
+import { READ_IN_PARTS } from '../../../kinds/string/chunks.ts';
+import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
+import { ANSWER_TOO_LONG } from '../../../kv/requests/answers.ts';
+import { isPoint, isWrite, operationOf } from '../../../kv/requests/operation.ts';
 import { DEFAULT_BUCKET, type Request } from '../../../kv/requests/request.ts';
-import type { Result } from '../../../kv/requests/result.ts';
+import type { PiecesResult, Result } from '../../../kv/requests/result.ts';
 import type { InLane } from '../../../kv/shard/lane_writes.ts';
 import type { Message } from '../../../kv/transactions/messages.ts';
 import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
@@ -20,6 +23,7 @@ import type { ClientParser } from '../../../protocol/client_parser.ts';
 import { RESP_CODEC } from '../../../protocol/codecs.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import { errorReply, OK, type Reply } from '../../../protocol/reply.ts';
+import type { Protocol } from '../../../protocol/reply_writer.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { ErrorCode, RelayStatus } from '../../../wire/envelopedb_pb.ts';
 import { ClientState } from '../../front/client_state.ts';
@@ -32,12 +36,14 @@ import type { MessageSink } from '../../pubsub/publisher.ts';
 import { isUnknown } from '../../routing/router_job.ts';
 import { isBlocking } from '../../session/command_class.ts';
 import { Conversation, isRequest, NO_FUNCTION } from '../../session/conversation.ts';
+import { LongList } from '../../session/long_list.ts';
 import { PendingBatch, type Slot } from '../../session/pending_batch.ts';
 import { Responder } from '../../session/responder.ts';
 import { type Body, errorBody } from '../call.ts';
 import { isRepeatable, NOT_REPEATABLE, type Problem, problemOfResult, refusal } from '../errors.ts';
 import { inLane, NO_SESSION, type SessionClaims } from '../session_claims.ts';
 import { bucketOf, guardOf, learnScripts, watchedOf } from './relay_input.ts';
+import type { RelayPieces } from './relay_pieces.ts';
 import { areSimpleReads, divided, merged } from './relay_plan.ts';
 import { RelayWait } from './relay_wait.ts';
 
@@ -49,6 +55,8 @@ export interface RelayHost {
   readonly claims: SessionClaims;
   /** Empty between calls. */
   readonly parser: ClientParser;
+  /** Null if the proxy takes only whole replies. */
+  readonly pieces: RelayPieces | null;
 }
 
 type Answer = Extract<Body, { case: 'relayed' }>['value'];
@@ -70,7 +78,7 @@ const NOT_UPGRADED: Problem = {
 const NOT_RELAYED = /^(hello|auth|monitor|backup\|.*)$/;
 /** A retry that is refused in these ways may have been allowed before. */
 const CHANGEABLE_REFUSAL = new RegExp(`^(NOPERM |NOAUTH |NOSCRIPT |ERR ${NO_FUNCTION})`);
-const NO_PIECES = { add: (): Uint8Array[] => [] };
+const ENDED_EARLY: Problem = { code: ErrorCode.UNAVAILABLE, message: 'a long answer has ended early' };
 
 export class Relay implements MessageSink {
   /** The reply waits for the messages, so that the node's death cannot lose them afterwards. */
@@ -86,6 +94,8 @@ export class Relay implements MessageSink {
   #batch = new PendingBatch();
   #bucket = '';
   #wait: RelayWait | null = null;
+  /** The rest of the reply, if that comes in pieces. */
+  #list: LongList | null = null;
   #isHurried = false;
   #messages = 0;
   /** The proxy has told its client that the commands up to EXEC are queued, so they must not run by themselves. */
@@ -139,6 +149,13 @@ export class Relay implements MessageSink {
   hurry(): void {
     this.#isHurried = true;
     this.#wait?.end();
+    if (this.#list !== null) this.#host.pieces?.end(this.#list, null);
+  }
+
+  /** Takes a long answer from the `Responder`. No reply follows it. */
+  add(pieces: PiecesResult, protocol: Protocol): Uint8Array[] {
+    this.#list = new LongList(pieces, protocol, this.#host.door.node.pieces);
+    return [];
   }
 
   publish(message: Message, done: ((count: number) => void) | null): void {
@@ -270,6 +287,8 @@ export class Relay implements MessageSink {
     this.#client.route(reads, (results) => {
       const failed = results.findIndex(isFailure);
       if (failed === 0) this.#failWith(results[0]);
+      else if (this.#host.pieces !== null && results.some((result, at) => needsPieces(reads[at], result)))
+        this.#readInPieces(reads[0]);
       else
         this.#reply(
           this.#host.door.memory.refuseLongReads(
@@ -279,6 +298,12 @@ export class Relay implements MessageSink {
           ),
         );
     });
+  }
+
+  /** A reply in pieces needs a call of its own. Most replies fit into a frame, so that is tried first. */
+  #readInPieces(read: Request): void {
+    if (this.#batch.slots.length > 1) this.#answer({ status: RelayStatus.SINGLY });
+    else this.#host.door.clock.later(() => this.#read([inPiecesIfLong(read)]));
   }
 
   #write(command: ClientCommand, write: Request): void {
@@ -411,16 +436,24 @@ export class Relay implements MessageSink {
     const ms = this.#wait === null ? door.clock.monotonicMs() - this.#startedAtMs : 0;
     // Other calls have used the parser meanwhile. A SELECT in a transaction takes effect now.
     parser.bucket = this.#bucket;
-    const responder = new Responder(RESP_CODEC, this.#client, conversation, door, NO_PIECES);
-    const answer: Answer = {
-      replies: this.#batch.slots.length === 0 ? [] : responder.answer(this.#batch, results, 'unsafe', ms),
-    };
+    const responder = new Responder(RESP_CODEC, this.#client, conversation, door, this);
+    const replies =
+      this.#batch.slots.length === 0 ? [] : responder.answer(this.#batch, results, 'unsafe', ms);
+    const answer: Answer = { replies };
     if (parser.bucket !== (this.#relay.bucket || DEFAULT_BUCKET)) answer.bucket = parser.bucket;
     if (this.#client.scriptKeys?.hasScripts) answer.touched = this.#client.scriptKeys.take();
     if (isWatch) answer.watched = conversation.watched.map(watchedOf);
     if (isTimedOut) answer.status = RelayStatus.TIMED_OUT;
     conversation.onClosed();
-    this.#answer(answer);
+    if (this.#list === null) this.#answer(answer);
+    else this.#sendPieces(replies[0], this.#list);
+  }
+
+  #sendPieces(head: Uint8Array, list: LongList): void {
+    this.#host.pieces?.start(this.#request.id, head, list, (last) =>
+      last === null ? this.#fail(ENDED_EARLY) : this.#answer({ replies: [last] }),
+    );
+    if (this.#isHurried) this.hurry();
   }
 
   #answer(value: Answer): void {
@@ -445,6 +478,12 @@ export class Relay implements MessageSink {
       }),
     );
   }
+}
+
+/** Whether the read was refused for a length that it may have in pieces. */
+function needsPieces(read: Request, result: Result): boolean {
+  if (result.type !== 'error' || isInPieces(read) || operationOf(read).list === null) return false;
+  return result.message === ANSWER_TOO_LONG || result.message.endsWith(READ_IN_PARTS);
 }
 
 /** A message's id contains the session. */

@@ -9,16 +9,19 @@ import { Subscriber } from '../../pubsub/subscriber.ts';
 import type { Body } from '../call.ts';
 import type { SessionClaims } from '../session_claims.ts';
 import type { RelayHost } from './relay.ts';
+import type { RelayPieces } from './relay_pieces.ts';
 
 export class Relays implements RelayHost {
   readonly door: FrontDoor;
   readonly client: ClientState;
   readonly claims: SessionClaims;
   readonly parser: ClientParser;
+  readonly pieces: RelayPieces | null;
   /** The id of the `Listen` request, or 0. */
   #listeningId = 0;
 
-  constructor(client: ClientState, door: FrontDoor, claims: SessionClaims) {
+  constructor(client: ClientState, door: FrontDoor, claims: SessionClaims, pieces: RelayPieces | null) {
+    this.pieces = pieces;
     this.door = door;
     this.client = client;
     this.claims = claims;
