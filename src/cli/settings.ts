@@ -10,7 +10,7 @@ import { CACHE_BYTES_DEFAULT } from '../log/log.ts';
 import { LIMITS } from '../lsm/option_limits.ts';
 import { type CompactionStrategy, DEFAULTS } from '../lsm/store_options.ts';
 import { type Answers, DEFAULT_LIMITS } from '../protocol/command.ts';
-import { DATABASES } from '../protocol/databases.ts';
+import { DATABASES, DATABASES_MAX } from '../protocol/databases.ts';
 import { DEFAULT_SENTINEL_NAMES } from '../protocol/sentinel_command.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
@@ -95,7 +95,7 @@ export const SETTINGS = {
     'The masters that SENTINEL MASTERS lists, separated by commas',
     DEFAULT_SENTINEL_NAMES.join(),
   ),
-  databases: count(DATABASES, DATABASES, 1_000_000, 'How many numbered databases SELECT can choose'),
+  databases: count(DATABASES, DATABASES, DATABASES_MAX, 'How many numbered databases SELECT can choose'),
   answers: choice(
     ['envelopedb', 'redis'],
     'Whose answers clients get where the two differ, as in the role of INFO',

@@ -1,6 +1,7 @@
-/** The setting `answers`, and the advice for missing commands. */
+/** The settings `answers` and `databases`, and the advice for missing commands. */
 import { expect, it } from 'vitest';
 import { reasonOf } from '../../src/client/error_reason.ts';
+import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { MISSING_COMMANDS } from '../../src/protocol/missing_commands.ts';
 import { ShardRig } from '../shards/rig.ts';
 
@@ -31,4 +32,13 @@ it('says what to use instead of a command that is missing on purpose', () => {
     expect.soft(client.ask(command)).toBe(`-ERR unknown ${unknown}: ${advice}`);
   }
   expect(client.ask('CONFIG SAVE')).toBe("-ERR unknown subcommand 'SAVE'");
+});
+
+it('lists the databases in INFO by number, up to the setting', () => {
+  const rig = new ShardRig(1, { limits: { ...DEFAULT_LIMITS, databases: 32 } });
+  const client = rig.client();
+  for (const bucket of ['db20', 'db3', 'db32']) client.pipeline(`USE ${bucket}`, 'SET k v');
+  client.ask('INFO keyspace');
+  rig.run(500);
+  expect(client.ask('INFO keyspace').match(/^db\d+/gm)).toEqual(['db3', 'db20']);
 });

@@ -1,7 +1,7 @@
 /** The INFO command: this node's own fields, then sections with Redis' field names for Redis tools. */
 import { BOUNDS_MS } from '../../base/histogram.ts';
 import { printable } from '../../protocol/arguments.ts';
-import { DATABASES, databaseOfBucket } from '../../protocol/databases.ts';
+import { databaseOfBucket } from '../../protocol/databases.ts';
 import { REDIS_VERSION } from '../../protocol/redis_version.ts';
 import type { ClientState } from '../front/client_state.ts';
 import type { FrontDoor, Handler } from '../front/front_door.ts';
@@ -166,8 +166,8 @@ function countedGroups({ share }: ClientState, { node }: FrontDoor): HostedGroup
 function keyspace({ keyCounts, limits }: FrontDoor, groups: readonly HostedGroup[]): Fields {
   const counts = keyCounts.sumOf(groups.map(({ replica }) => replica));
   const databases = [...counts].flatMap(([bucket, { keys, expiring }]) => {
-    const number = databaseOfBucket(bucket) ?? Number.POSITIVE_INFINITY;
-    return number < (limits.databases ?? DATABASES) ? { number, keys, expiring } : [];
+    const number = databaseOfBucket(bucket, limits.databases);
+    return number === null ? [] : { number, keys, expiring };
   });
   return Object.fromEntries(
     databases
