@@ -1,9 +1,11 @@
 /** A library's variables last for one call, so a call that changes one is reported. */
+
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { OK } from '../../src/protocol/reply.ts';
 import { scriptOfLibrary } from '../../src/script/library_source.ts';
 import { runLua } from '../../src/script/lua.ts';
+import { ShardRig } from '../shards/rig.ts';
 
 const libraryWith = (body: string): string => `#!lua name=lib
 local count, text, unset, flag, ratio = 0, 'a', nil, false, 0.5
@@ -36,4 +38,16 @@ it.each([
   const source = utf8(scriptOfLibrary(libraryWith(body)));
   const { end, lost } = runLua({ action: 'run', source, keys: [], args: [utf8('f')], seed: 0 }, () => OK);
   expect([end, lost?.names.join(' ')]).toEqual([body.includes('error') ? 'failed' : 'returned', names]);
+});
+
+it('the node warns once, and names the library and the variable', () => {
+  const warnings: unknown[] = [];
+  const rig = new ShardRig(1, {
+    logger: { log: (level, event, fields) => level === 'warn' && warnings.push({ event, ...fields }) },
+  });
+  const replies = rig
+    .client()
+    .pipeline(['FUNCTION', 'LOAD', libraryWith('bump() return count')], 'FCALL f 0', 'FCALL f 0');
+  expect(replies).toEqual(['lib', 1, 1]);
+  expect(warnings).toMatchObject([{ event: 'library-variable-lost', library: 'lib', variable: 'count' }]);
 });
