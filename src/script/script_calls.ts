@@ -58,7 +58,7 @@ export class ScriptCalls {
     this.#mode = mode;
     this.#rights = rules === undefined ? null : new Rights(applyRules('', rules));
     this.#takesMessages = script.takesMessages === true;
-    const { keyBytes, valueBytes, lineBytes, answers, commonRevision = () => 0 } = setting.limits;
+    const { keyBytes, valueBytes, lineBytes, answers, databases, commonRevision = () => 0 } = setting.limits;
     this.#context = {
       commands: setting.commands,
       bucket,
@@ -68,6 +68,7 @@ export class ScriptCalls {
       lineBytes,
       commonRevision,
       answers,
+      databases,
     };
   }
 

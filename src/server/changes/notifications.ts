@@ -31,6 +31,7 @@ export class Notifications {
   readonly #shards: Shards;
   readonly #clock: Clock;
   readonly #pubsub: PubSub;
+  readonly #databases: number | undefined;
   readonly #follower: ChangeFollower;
   readonly #own: OwnEvents;
   /** The number of subscriptions at the cluster port that may match events. */
@@ -39,7 +40,8 @@ export class Notifications {
   readonly #topics: Record<Interest, number> = { named: 0, matched: 0, none: 0 };
   #retry: Timer | null = null;
 
-  constructor(shards: Shards, clock: Clock, pubsub: PubSub) {
+  constructor(shards: Shards, clock: Clock, pubsub: PubSub, databases?: number) {
+    this.#databases = databases;
     this.#shards = shards;
     this.#clock = clock;
     this.#pubsub = pubsub;
@@ -135,7 +137,7 @@ export class Notifications {
 
   /** The ids let a proxy, which subscribes at two nodes, drop the copies. */
   #publish({ id, name, bucket, key, channels }: FollowedChange, port: Port): void {
-    const database = databaseOfBucket(bucket) ?? bucket;
+    const database = databaseOfBucket(bucket, this.#databases) ?? bucket;
     const send = (one: number, space: string, about: Uint8Array, payload: Uint8Array): void => {
       if ((channels & one) === 0) return;
       const channel = concatBytes([utf8(`${PREFIX}${space}@${database}__:`), about]);
