@@ -103,7 +103,8 @@ function decoded(payload: string): Value {
 }
 
 function lengthOf(length: number): string {
-  if (length >= 0x40 && length < 0x4000) return String.fromCharCode(0x40 | (length >> 8), length & 0xff);
+  if (length < 0x40) return String.fromCharCode(length);
+  if (length < 0x4000) return String.fromCharCode(0x40 | (length >> 8), length & 0xff);
   return textOf(Uint8Array.of(0x80, length >> 24, length >> 16, length >> 8, length));
 }
 
