@@ -334,7 +334,7 @@ function parseCopy([key, to, ...options]: readonly Uint8Array[], context: Comman
   for (let at = 0; at < options.length; at++) {
     if (isWord(options[at], 'REPLACE')) target = 'any';
     else if (isWord(options[at], 'DB') && at + 1 < options.length) {
-      const named = parseDatabase(options[++at]);
+      const named = parseDatabase(options[++at], context.databases);
       if (typeof named !== 'string') return named;
       toBucket = named;
     } else return syntaxError('COPY', options[at]);
