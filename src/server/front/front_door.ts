@@ -164,7 +164,7 @@ export class FrontDoor {
       onTraffic: () => this.users.keepFresh(),
     });
     this.sentinel = new Sentinel(node, this.pubsub.subscriptions);
-    this.notifications = new Notifications(node.shards, clock, this.pubsub);
+    this.notifications = new Notifications(node.shards, clock, this.pubsub, this.limits.databases);
     this.tracking = new Tracking(this);
     this.functions = new Functions(first.router);
     this.backups = new BackupSource(options, node.shards);
