@@ -137,6 +137,21 @@ describe('RESTORE', () => {
     ]);
   });
 
+  it('gives each replica a large payload that a transaction across shards restores', () => {
+    const rig = new ShardRig(3);
+    const client = rig.client();
+    rig.operate('SHARD SPLIT INTO 2');
+    expect(client.shards()).toHaveLength(2);
+    const large = payloadOf(ValueType.list, encode.length(2000), repeated(2000, string('e'.repeat(100))));
+    const replies = client.pipeline(
+      'MULTI',
+      ...['a', 'b'].map((key) => ['RESTORE', key, '0', large]),
+      'EXEC',
+    );
+    expect(replies.at(-1)).toEqual(['OK', 'OK']);
+    for (const id of [1, 2, 3]) expect(rig.client(id).pipeline('LLEN a', 'LLEN b')).toEqual([2000, 2000]);
+  });
+
   it('is taken once in a TXN', () => {
     const client = new ShardRig(1).client();
     const step = (key: string) => ['4', 'RESTORE', key, '0', LIST];
@@ -171,9 +186,10 @@ describe('RESTORE', () => {
       ['RESTORE', 'k', '1', LIST, 'ABSTTL'],
     );
     rig.run(100);
-    expect(range(6).map(() => subscriber.poll()?.[2])).toEqual([
+    expect(range(7).map(() => subscriber.poll()?.[2])).toEqual([
       'new',
       'restore',
+      'new',
       'restore',
       'append',
       'del',
