@@ -1,8 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { ROOT } from '../../sim/root.ts';
 import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
 import { describeScenario, encodeScenario, eventCount, parseScenario } from '../../sim/world/scenario.ts';
@@ -45,16 +47,33 @@ describe('scenarios that once failed', () => {
   }
 });
 
+function replay(file: string, bug: string) {
+  const args = ['--import', 'tsx', 'sim/main.ts', 'replay', file, '--mutant', bug];
+  return spawnSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });
+}
+
 describe('a saved scenario fails with its planted bug', () => {
   it.each([
     ['reads_of_a_follower_ask_the_leader', 'reads-of-a-follower-unasked', 'linearizability'],
     ['overtaken_writes_stay_refused', 'writes-behind-a-refused-one', 'wrong answer'],
     ['unknown_write_overtaken_by_its_connection', 'unknown-write-unfenced', 'wrong answer'],
   ])('%s with %s', (file, bug, check) => {
-    const args = ['--import', 'tsx', 'sim/main.ts', 'replay', `${SCENARIOS}/${file}.json`, '--mutant', bug];
-    const { status, stdout } = spawnSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });
+    const { status, stdout } = replay(`${SCENARIOS}/${file}.json`, bug);
     expect(stdout).toContain(`FAILED: ${check}`);
     expect(status).toBe(1);
+  });
+
+  // A scenario does not list the calls of drivers, so they change with the code. About two seeds in three find this bug.
+  it('script_meets_its_repeat with round-forgets-its-lanes', () => {
+    const scenario = parseScenario(readFileSync(`${SCENARIOS}/script_meets_its_repeat.json`, 'utf8'));
+    const folder = mkdtempSync(join(tmpdir(), 'envelopedb-scenario-'));
+    onTestFinished(() => rmSync(folder, { recursive: true }));
+    const isFound = (seed: string): boolean => {
+      const file = join(folder, `${seed}.json`);
+      writeFileSync(file, encodeScenario({ ...scenario, seed }));
+      return replay(file, 'round-forgets-its-lanes').stdout.includes('was executed twice');
+    };
+    expect([...'123456789'].some(isFound)).toBe(true);
   });
 });
 

@@ -135,6 +135,8 @@ export class Messages {
       const keepsEffects = 'script' in action && action.ending === 'error';
       if ((call.hasFailed && !keepsEffects) || ('script' in action && action.ending === 'raise'))
         this.#fail('was delivered, although its request has failed', call);
+      // A repeat goes over another connection, which knows nothing of the writes before the first attempt.
+      if (call.isRepeated) continue;
       // A write of unknown outcome holds a message back only until a leader has answered a later command.
       const reached = call.after.findLastIndex(
         ({ end, isStale, keys }) => end !== null && !isStale && keys?.length !== 0,
