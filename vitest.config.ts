@@ -41,7 +41,8 @@ const ISOLATED = [
 ];
 
 /** A long file that starts last leaves the other core idle. */
-const LONGEST = /test\/(package\/|drivers\/rust|sim\/(profiles|world|report\/recorder|trials\/trials)\.)/;
+const LONGEST =
+  /test\/(package\/|drivers\/rust|process\/held_upgrade|sim\/(profiles|world|report\/recorder|trials\/trials)\.)/;
 
 /** Keeps the projects together, since only consecutive files share a process. */
 class LongestFirst extends BaseSequencer {

@@ -15,6 +15,7 @@ import { type Count, runSteps, type Step } from './run_steps.ts';
 /** The parts of vitest's JSON report that are used. */
 interface Report {
   numPassedTests: number;
+  numPendingTests: number;
   numFailedTests: number;
   numFailedTestSuites: number;
   testResults: {
@@ -47,6 +48,7 @@ const quick: readonly Step[] = [
 ];
 const rest: readonly Step[] = [
   vitest('more tests', ['--project', 'more', '--project', 'isolated']),
+  program('earlier releases', [...process.execArgv, 'test/build_earlier.ts']),
   vitest('slow tests', ['--project', 'slow', '--project', 'slow-shared']),
   vitest('tests of timing', ['--project', 'timed']),
   // About 200 seeds reach every mark.
@@ -61,6 +63,7 @@ const steps = [
   ...(otherNode === undefined ? [] : [comparisonWith(otherNode)]),
 ];
 
+console.log(`Node ${process.version}`);
 const isPassed = await runSteps(steps, { directory: ROOT, out: process.stdout });
 rmSync(scratch, { recursive: true, force: true });
 process.exitCode = isPassed ? 0 : 1;
@@ -113,9 +116,8 @@ function one(isPassed: boolean): Count {
 
 function vitestCount(): Count {
   try {
-    const { numPassedTests, numFailedTests, numFailedTestSuites, testResults }: Report = JSON.parse(
-      readFileSync(report, 'utf8'),
-    );
+    const { numPassedTests, numPendingTests, numFailedTests, numFailedTestSuites, testResults }: Report =
+      JSON.parse(readFileSync(report, 'utf8'));
     rmSync(report);
     const failures = testResults
       .filter(({ status }) => status === 'failed')
@@ -130,6 +132,7 @@ function vitestCount(): Count {
     // A file that fails to load has no failed tests, but counts as a failure.
     return {
       passed: numPassedTests,
+      skipped: numPendingTests,
       failed: numFailedTests > 0 ? numFailedTests : numFailedTestSuites,
       failures,
     };

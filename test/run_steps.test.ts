@@ -34,7 +34,7 @@ it('a run that passes ends with a few lines, and says what was left out', async 
       '     left out: Go',
       '',
       'All steps passed in N s',
-      '7 passed, 0 failed',
+      '7 passed, 0 failed, 0 skipped',
       '',
     ],
   ]);
@@ -56,9 +56,16 @@ it('a run that fails shows the output of the failed step only, and names it agai
   expect(lines.slice(6)).toEqual([
     "FAILED in the step 'broken'",
     'The run FAILED in N s',
-    '9 passed, 1 failed',
+    '9 passed, 1 failed, 0 skipped',
     '',
   ]);
+});
+
+it('counts the skipped tests of all steps', async () => {
+  const partial: Step = { name: 'partial', check: async () => ({ passed: 1, failed: 0, skipped: 2 }) };
+  const [, lines] = await linesOf([partial, partial]);
+  expect(lines[0]).toBe('ok   [1/2] partial: 1 passed, 2 skipped in N s');
+  expect(lines.at(-2)).toBe('2 passed, 0 failed, 4 skipped');
 });
 
 it.each([false, true])('shows progress, on one line if the output is a terminal: %s', async (isTTY) => {

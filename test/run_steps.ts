@@ -8,6 +8,7 @@ import { stripVTControlCharacters } from 'node:util';
 export interface Count {
   passed: number;
   failed: number;
+  skipped?: number;
   /** The name and the first line of the error of each failed test. */
   failures?: readonly string[];
 }
@@ -35,14 +36,14 @@ export interface StepOptions {
 export const PROGRESS = 'progress: ';
 /** A step's line that begins with this is shown at once. */
 export const FAILING = 'failing: ';
-const LEFT_OUT = /^left out: .*|^.* are left out$/gm;
+const LEFT_OUT = /^left out: .*|^.* are left out$|^.* is not tested, because .*/gm;
 const CLEAR_LINE = '\r\x1b[K';
 
-/** Returns whether all steps have passed. The last line is `N passed, N failed`. */
+/** Returns whether all steps have passed. The last line is `N passed, N failed, N skipped`. */
 export async function runSteps(steps: readonly Step[], options: StepOptions): Promise<boolean> {
   const { out, progressMs = out.isTTY === true ? 200 : 15_000 } = options;
   const print = (line: string): unknown => out.write(`${out.isTTY === true ? CLEAR_LINE : ''}${line}\n`);
-  const total: Count = { passed: 0, failed: 0 };
+  const total = { passed: 0, failed: 0, skipped: 0 };
   /** Repeated at the end, because a CI service may keep only the end of the output. */
   const failures: string[] = [];
   const startedAt = performance.now();
@@ -71,11 +72,12 @@ export async function runSteps(steps: readonly Step[], options: StepOptions): Pr
     const failed = Math.max(count.failed, Number(hasError));
     total.passed += count.passed;
     total.failed += failed;
+    total.skipped += count.skipped ?? 0;
     if (failed > 0) {
       print(output.trimEnd());
       failures.push(...(count.failures ?? []), `in the step '${step.name}'`);
     }
-    const counts = `${count.passed} passed${failed > 0 ? `, ${failed} failed` : ''}`;
+    const counts = `${count.passed} passed${failed > 0 ? `, ${failed} failed` : ''}${count.skipped ? `, ${count.skipped} skipped` : ''}`;
     print(`${failed > 0 ? 'FAIL' : 'ok  '} ${title}: ${counts} in ${secondsSince(stepStartedAt)} s`);
     for (const line of new Set(output.match(LEFT_OUT))) print(`     ${line}`);
   }
@@ -83,7 +85,7 @@ export async function runSteps(steps: readonly Step[], options: StepOptions): Pr
   print('');
   for (const failure of failures) print(`FAILED ${failure}`);
   print(`${isPassed ? 'All steps passed' : 'The run FAILED'} in ${secondsSince(startedAt)} s`);
-  print(`${total.passed} passed, ${total.failed} failed`);
+  print(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
   return isPassed;
 }
 

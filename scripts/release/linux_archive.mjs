@@ -4,6 +4,8 @@ import { basename, dirname, join, relative } from 'node:path';
 import { create, extract } from 'tar';
 import { ROOT, readManifest, run } from './tools.mjs';
 
+/** The major version in the archive, as in deploy/Dockerfile. Writes are cheaper on it than on the oldest that we support. */
+export const SHIPPED_NODE = 24;
 /** Where Node's own archives and packages of them keep the license, from the binary's folder. */
 const LICENSES = ['../LICENSE', '../share/doc/node/LICENSE', '../share/doc/nodejs/LICENSE'];
 const DESCRIBE = `JSON.stringify({ version: process.version, target: process.platform + '-' + process.arch,
@@ -15,12 +17,15 @@ exec "$root/runtime/node" "$root/dist/src/cli/main.js" "$@"
 `;
 
 /** Checks that a Node binary can go into the archive. @throws Error that says why not. */
-export function inspectRuntime(path) {
+export function inspectRuntime(named) {
+  const path = named ?? process.execPath;
   if (process.platform !== 'linux') throw new Error('it can only be built on Linux');
   if (!existsSync(path)) throw new Error(`${path} does not exist`);
   const binary = realpathSync(path);
   const { version, target, isShared } = JSON.parse(run(binary, ['--print', DESCRIBE]));
   const advice = "name bin/node of one of Node's own archives with --runtime";
+  if (named === undefined && !version.startsWith(`v${SHIPPED_NODE}.`))
+    throw new Error(`the archive ships Node ${SHIPPED_NODE}, and this is ${version}: ${advice}`);
   const oldest = readManifest(ROOT).engines.node.replace('>=', 'v');
   if (version.localeCompare(oldest, 'en', { numeric: true }) < 0)
     throw new Error(`${binary} is ${version}, older than ${oldest}: ${advice}`);

@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { stageClient } from './client_package.mjs';
-import { buildLinuxArchive, inspectRuntime } from './linux_archive.mjs';
+import { buildLinuxArchive, inspectRuntime, SHIPPED_NODE } from './linux_archive.mjs';
 import { canRun, ROOT, readManifest, run } from './tools.mjs';
 
 const { version } = readManifest(ROOT);
@@ -63,7 +63,7 @@ const PARTS = {
 const USAGE = `Usage: npm run release -- [options]
   --out DIR       A new or empty folder (default release)
   --only LIST     Some of ${Object.keys(PARTS)} (default all)
-  --runtime FILE  The Node binary for the Linux archive (default the running one)
+  --runtime FILE  The Node binary for the Linux archive (default the running one, if it is Node ${SHIPPED_NODE})
 `;
 
 function need(...command) {
@@ -107,11 +107,7 @@ function checksumsOf(folder) {
     .join('');
 }
 
-function release({
-  out: destination = 'release',
-  only = Object.keys(PARTS).join(),
-  runtime = process.execPath,
-}) {
+function release({ out: destination = 'release', only = Object.keys(PARTS).join(), runtime }) {
   const names = [...new Set(only.split(','))];
   const unknown = names.find((name) => !Object.hasOwn(PARTS, name));
   if (unknown !== undefined) throw new Error(`--only takes some of ${Object.keys(PARTS)}, not '${unknown}'`);

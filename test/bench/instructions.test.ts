@@ -36,9 +36,8 @@ const COUNTS: Record<string, [leader: number, follower: number]> = {
   'a BullMQ job': [3_191_651, 838_520],
   'a BullMQ job at a follower': [3_250_670, 993_354],
 };
-const ALLOWED = 1.03;
-/** A count takes most of a minute, so only `test:long` makes the others. */
-const ALWAYS = ['SET', 'half SET, half GET', 'ZADD', "a rate limiter's script", 'a BullMQ job'];
+/** V8's choices alone move a count by 2 to 4 % between builds. */
+const ALLOWED = 1.1;
 const BUILT = join(ROOT, 'node_modules/.cache/counted');
 
 const canCount =
@@ -57,27 +56,29 @@ it("a function's count leaves out its callees, and the collector has none", () =
   ]);
 });
 
-describe.skipIf(!canCount)(`the instructions of an operation (needs valgrind and Node ${PLATFORM})`, () => {
-  beforeAll(() => {
-    const dist = join(BUILT, 'dist');
-    const node = (...args: string[]) => execFileSync(process.execPath, args, { cwd: ROOT });
-    rmSync(BUILT, { recursive: true, force: true });
-    cpSync(join(ROOT, 'package.json'), join(BUILT, 'package.json'));
-    const quick = ['--noCheck', '--declaration', 'false'];
-    node('node_modules/typescript/bin/tsc', '--project', 'tsconfig.build.json', '--outDir', dist, ...quick);
-    node('scripts/strip_marks.mjs', dist);
-  });
+// A count takes most of a minute.
+describe.runIf(IS_LONG && canCount)(
+  `the instructions of an operation (needs valgrind and Node ${PLATFORM})`,
+  () => {
+    beforeAll(() => {
+      const dist = join(BUILT, 'dist');
+      const node = (...args: string[]) => execFileSync(process.execPath, args, { cwd: ROOT });
+      rmSync(BUILT, { recursive: true, force: true });
+      cpSync(join(ROOT, 'package.json'), join(BUILT, 'package.json'));
+      const quick = ['--noCheck', '--declaration', 'false'];
+      node('node_modules/typescript/bin/tsc', '--project', 'tsconfig.build.json', '--outDir', dist, ...quick);
+      node('scripts/strip_marks.mjs', dist);
+    });
 
-  it.each(
-    WORKLOADS.filter(({ name }) => IS_LONG || ALWAYS.includes(name)),
-  )('stay within their budget: $name', async (workload) => {
-    const index = pathToFileURL(join(BUILT, 'dist/src/index.js')).href;
-    const { leader, follower } = await countInstructions(index, workload);
-    const counted = COUNTS[workload.name];
-    for (const [at, count] of [leader, follower].entries()) {
-      expect.soft(count).toBeLessThanOrEqual(ALLOWED * counted[at]);
-      // A count far below its budget is a gain to keep, or a workload that no longer does its work.
-      expect.soft(count).toBeGreaterThan(0.9 * counted[at]);
-    }
-  });
-});
+    it.each(WORKLOADS)('stay within their budget: $name', async (workload) => {
+      const index = pathToFileURL(join(BUILT, 'dist/src/index.js')).href;
+      const { leader, follower } = await countInstructions(index, workload);
+      const counted = COUNTS[workload.name];
+      for (const [at, count] of [leader, follower].entries()) {
+        expect.soft(count).toBeLessThanOrEqual(ALLOWED * counted[at]);
+        // A count far below its budget is a gain to keep, or a workload that no longer does its work.
+        expect.soft(count).toBeGreaterThan(0.9 * counted[at]);
+      }
+    });
+  },
+);

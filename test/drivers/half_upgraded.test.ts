@@ -1,23 +1,17 @@
-/** Waits and subscriptions while the leader is a node of the last release, which is built in ENVELOPEDB_EARLIER. */
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+/** Waits and subscriptions while the leader is a node of version 0.1.0. */
+
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { FIRST_RELEASE } from '../earlier.ts';
 import { eventually, ProcessCluster } from '../process/cluster.ts';
 import { Agent, selectedAgents } from './support/agent.ts';
 import { hostsOf } from './support/stage.ts';
 
-const EARLIER = process.env.ENVELOPEDB_EARLIER;
-
-/** Beside an early build of 0.1.0, even an upgraded node refuses a pop that waits. */
-const knowsTrials = (): boolean =>
-  readFileSync(join(EARLIER ?? '', 'src/kv/shard/lane_writes.ts'), 'utf8').includes('isTrial');
-
-describe.skipIf(EARLIER === undefined)('with one upgraded node of three', () => {
+describe.skipIf(!FIRST_RELEASE.isBuilt)('with one upgraded node of three', () => {
   let cluster: ProcessCluster;
 
   beforeAll(async () => {
     cluster = await ProcessCluster.prepare(['--election-timeout-ms', '2000']);
-    for (const port of cluster.ports) cluster.start(port, [join(EARLIER ?? '', 'dist/src/cli/main.js')]);
+    for (const port of cluster.ports) cluster.start(port, FIRST_RELEASE.program);
     await cluster.leader();
   });
 
@@ -55,8 +49,9 @@ describe.skipIf(EARLIER === undefined)('with one upgraded node of three', () => 
     const refused = {
       error: { code: 'INVALID', message: expect.stringContaining('upgrade all nodes first') },
     };
-    const left = knowsTrials() ? ['b'] : ['a', 'b'];
-    expect(await pops).toMatchObject(all(knowsTrials() ? { result: 'a' } : refused));
+    // Beside that version, even an upgraded node refuses a pop that waits.
+    const left = ['a', 'b'];
+    expect(await pops).toMatchObject(all(refused));
     expect(await onList('range', [0, -1])).toEqual(all({ result: left }));
 
     const next = () => each(() => ({ op: 'messageNext', subscription: 's' }));

@@ -56,6 +56,7 @@ let repository = '';
 const IS_LINUX = process.platform === 'linux';
 /** The drivers' tests build the wheel and the crate, so only the long run builds all files at once. */
 const BUILDS_ALL = IS_LONG && IS_LINUX && [python, rust].every(({ missing }) => missing() === null);
+const RUNTIME = process.env.ENVELOPEDB_RUNTIME ?? process.execPath;
 const released = (name: string): string => join(root, 'files', name);
 
 function run(directory: string, command: string, ...args: string[]): string {
@@ -175,7 +176,9 @@ describe('the package with install scripts blocked', () => {
     const parts = IS_LINUX ? 'server,client,linux' : 'server,client';
     const filter = (path: string): boolean => !/\/(target|\.venv)$/.test(path);
     if (BUILDS_ALL) cpSync(join(ROOT, 'clients'), join(repository, 'clients'), { recursive: true, filter });
-    await buildRelease(released(''), BUILDS_ALL ? [] : ['--only', parts], { cwd: repository });
+    await buildRelease(released(''), ['--runtime', RUNTIME, ...(BUILDS_ALL ? [] : ['--only', parts])], {
+      cwd: repository,
+    });
     expect(readFileSync(join(repository, 'package.json'), 'utf8')).toBe(manifest);
     const project = install('release', released(`envelopedb-${version()}.tgz`));
     expect(run(project, 'node', 'program.js')).toBe('100 1\n');
@@ -266,6 +269,7 @@ it.skipIf(!IS_LINUX)("the archive for Linux runs its README's example with no No
   const options = { cwd, env: { PATH: bin }, encoding: 'utf8' } as const;
   const shell = (line: string): string => spawnSync('/bin/sh', ['-c', line], options).stdout;
   expect(shell('envelopedb --version')).toBe(`${version()}\n`);
+  expect(shell('runtime/node --version')).toBe(run(root, RUNTIME, '--version'));
   expect(shell(`runtime/node --print "require('koffi').version"`)).toMatch(/^\d/);
   expect(readFileSync(join(cwd, 'runtime/LICENSE'), 'utf8')).toMatch(/^Node\.js is licensed/);
 
@@ -291,6 +295,9 @@ describe('the release command', () => {
     await refusal(['--only', 'client,linux', '--runtime', out]).toThrow(
       /cannot build linux: .*\n.*add --only client\n/,
     );
+    const node22 = "--import=data:text/javascript,Object.defineProperty(process,'version',{value:'v22.9.0'})";
+    if (IS_LINUX)
+      await refusal(['--only', 'linux'], { ...process.env, NODE_OPTIONS: node22 }).toThrow('ships Node 24');
     await refusal(['--only', 'jar']).toThrow("not 'jar'");
     await refusal(['--out', repository]).toThrow('is not empty');
     expect(readdirSync(root)).not.toContain('refused');

@@ -1,16 +1,12 @@
-/**
- * While a node of the last release is a member, the upgraded nodes propose nothing that it cannot apply, and answer as it does. It needs
- * a built checkout of that release in ENVELOPEDB_EARLIER.
- */
+/** While a node of version 0.1.0 is a member, the upgraded nodes propose nothing that it cannot apply, and answer as it does. */
 
-import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { FIRST_RELEASE } from '../earlier.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { ProxyProcess } from './proxy_process.ts';
 
-const EARLIER = process.env.ENVELOPEDB_EARLIER;
-const EARLIER_PROGRAM = [join(EARLIER ?? '', 'dist/src/cli/main.js')];
+const EARLIER_PROGRAM = FIRST_RELEASE.program;
 /** On four shards, `a` and `b` lie apart. */
 const ACROSS_SHARDS = `redis.call('INCR', KEYS[1]) return redis.call('INCR', 'b')`;
 
@@ -20,7 +16,7 @@ function connect(port: number): Redis {
   return client;
 }
 
-describe.skipIf(EARLIER === undefined)('a cluster with one node of the last release', () => {
+describe.skipIf(!FIRST_RELEASE.isBuilt)('a cluster with one node of version 0.1.0', () => {
   let cluster: ProcessCluster;
   const start = (port: number) =>
     cluster.start(port, port === cluster.ports[0] ? EARLIER_PROGRAM : undefined);
@@ -104,9 +100,16 @@ describe.skipIf(EARLIER === undefined)('a cluster with one node of the last rele
     cluster.start(cluster.ports[0]);
     await cluster.leader();
     await eventually('the proxy is served', 60_000, () => application.ping().catch(() => null));
-    const script = () => application.eval(ACROSS_SHARDS, 1, 'a').catch(() => null);
-    expect(await eventually('a script across shards', 60_000, script)).toBe(1);
-    expect(await application.mget('a', 'b')).toEqual(['1', '1']);
+    // The proxy's short timeout could leave an outcome unknown, so only reads go through it.
+    for (const port of cluster.ports)
+      await eventually(
+        'the upgrade',
+        60_000,
+        async () => (await cluster.info(port))?.get('upgrade') === 'complete' || null,
+      );
+    expect(await connect(cluster.ports[0]).eval(ACROSS_SHARDS, 1, 'a')).toBe(1);
+    const read = () => application.mget('a', 'b').catch(() => null);
+    expect(await eventually('a read through the proxy', 60_000, read)).toEqual(['1', '1']);
     expect(cluster.log).not.toContain('state-diverged');
   });
 });

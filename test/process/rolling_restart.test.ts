@@ -1,6 +1,5 @@
 /** A rolling upgrade under load: each node in turn is shut down cleanly and restarted. */
 
-import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { version } from '../../src/cli/version.ts';
 import { type Client, ClientError } from '../../src/client/client.ts';
@@ -8,19 +7,8 @@ import { reasonOf } from '../../src/client/error_reason.ts';
 import { connect } from '../../src/client/index.ts';
 import { PEER_REVISION } from '../../src/server/peers/peer_protocol.ts';
 import { itemsOf } from '../../src/tools/console/replies.ts';
+import { EARLIER, FIRST_RELEASE } from '../earlier.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
-
-/** A built checkout of the earlier version from which the cluster is upgraded. */
-const EARLIER = process.env.ENVELOPEDB_EARLIER;
-const UPGRADES: [string, readonly string[]][] =
-  EARLIER === undefined
-    ? []
-    : [
-        [
-          'fails none when it brings in this version after an earlier one',
-          [join(EARLIER, 'dist/src/cli/main.js')],
-        ],
-      ];
 
 let cluster: ProcessCluster | null = null;
 
@@ -156,93 +144,93 @@ describe('a rolling restart', () => {
     expect(told).toBeGreaterThan(3);
   });
 
-  it.each([
-    ['fails no operation of a client that goes on to the next node', ProcessCluster.program],
-    ...UPGRADES,
-  ])(
-    '%s',
-    async (_name, before) => {
-      const running = await ProcessCluster.prepare();
-      cluster = running;
-      for (const port of running.ports) running.start(port, before);
-      await running.leader();
-      const writers = running.ports.map((port) => new Writer(running, `w${port}`, port));
-      const first = await running.connect(running.ports[0]);
-      const knowsVectors = (await first.command('VCARD', 'recent')).type !== 'error';
-      const knowsShards = (await first.command('SHARD', 'LIST')).type !== 'error';
-      first.close();
-      /** Returns the error's message if the write fails. */
-      const writeByDriver = async (port: number): Promise<string> => {
-        try {
-          const db = await connect(`envelopedb://127.0.0.1:${port}`);
-          return await db
-            .bucket()
-            .increment('by-driver')
-            .then(() => 'written')
-            .finally(() => db.close());
-        } catch (error) {
-          return String(error);
-        }
-      };
-      const knowsDrivers = (await writeByDriver(running.ports[0])) === 'written';
-      const split = (port: number) =>
-        running.run('shard', 'split', 'into', '4', '--node', `127.0.0.1:${port}`);
-      const done = writers.map((writer) => writer.run());
-      for (const port of running.ports) {
-        expect(await running.end(port, 'SIGTERM')).toBe(0);
-        running.start(port);
-        await eventually('the node that was restarted has caught up', 20_000, async () => {
-          const there = Number((await running.info(await running.leader()))?.get('commit_index'));
-          const here = Number((await running.info(port))?.get('applied_index'));
-          return here > 0 && here + 500 >= there ? true : null;
-        });
-        // Nodes of an earlier version cannot apply the VADD below.
-        const isMixed = !knowsVectors && port !== running.ports[2];
-        const prober = await running.connect(port);
-        const reply = await prober.command('VADD', 'recent', 'VALUES', '1', '0.5', 'a');
-        // A node of an earlier version would crash on an erasing entry, which it cannot apply.
-        expect(await prober.command('DROP', 'BUCKET', 'other')).toMatchObject({ text: 'OK' });
-        prober.close();
-        expect(reply).toMatchObject(
-          isMixed ? { text: expect.stringContaining('upgrade all nodes first') } : { type: 'integer' },
-        );
-        expect(await writeByDriver(port)).toMatch(
-          knowsDrivers || port === running.ports[2] ? 'written' : 'upgrade all nodes first',
-        );
-        if (!knowsShards && port !== running.ports[2]) {
-          // The reason is another until this node has heard the versions of both peers.
-          await expect
-            .poll(() => split(port), { timeout: 20_000 })
-            .toMatch(/node \d runs an earlier version that has no shards/);
-          expect(await split(running.ports[2])).toContain('upgrade all nodes first');
-        }
+  it.for([
+    [
+      'fails no operation of a client that goes on to the next node',
+      { program: ProcessCluster.program, isBuilt: true },
+    ],
+    ['fails none when it brings in this version after an earlier one', EARLIER],
+    ['fails none when it brings in this version after 0.1.0', FIRST_RELEASE],
+  ] as const)('%s', async ([_name, { program: before, isBuilt }], { skip }) => {
+    skip(!isBuilt);
+    const running = await ProcessCluster.prepare();
+    cluster = running;
+    for (const port of running.ports) running.start(port, before);
+    await running.leader();
+    const writers = running.ports.map((port) => new Writer(running, `w${port}`, port));
+    const first = await running.connect(running.ports[0]);
+    const knowsVectors = (await first.command('VCARD', 'recent')).type !== 'error';
+    const knowsShards = (await first.command('SHARD', 'LIST')).type !== 'error';
+    first.close();
+    /** Returns the error's message if the write fails. */
+    const writeByDriver = async (port: number): Promise<string> => {
+      try {
+        const db = await connect(`envelopedb://127.0.0.1:${port}`);
+        return await db
+          .bucket()
+          .increment('by-driver')
+          .then(() => 'written')
+          .finally(() => db.close());
+      } catch (error) {
+        return String(error);
       }
-      if (!knowsShards) {
-        await running.allConnected();
-        for (const writer of writers) writer.acceptsRefusals = true;
-        const before = writers.map((writer) => writer.acknowledged);
-        expect(await split(running.ports[0])).toContain('4 shards, settled');
-        for (const [at, writer] of writers.entries()) expect(writer.acknowledged).toBeGreaterThan(before[at]);
+    };
+    const knowsDrivers = (await writeByDriver(running.ports[0])) === 'written';
+    const split = (port: number) => running.run('shard', 'split', 'into', '4', '--node', `127.0.0.1:${port}`);
+    const done = writers.map((writer) => writer.run());
+    for (const port of running.ports) {
+      expect(await running.end(port, 'SIGTERM')).toBe(0);
+      running.start(port);
+      await eventually('the node that was restarted has caught up', 20_000, async () => {
+        const there = Number((await running.info(await running.leader()))?.get('commit_index'));
+        const here = Number((await running.info(port))?.get('applied_index'));
+        return here > 0 && here + 500 >= there ? true : null;
+      });
+      // Nodes of an earlier version cannot apply the VADD below.
+      const isMixed = !knowsVectors && port !== running.ports[2];
+      const prober = await running.connect(port);
+      const reply = await prober.command('VADD', 'recent', 'VALUES', '1', '0.5', 'a');
+      // A node of an earlier version would crash on an erasing entry, which it cannot apply.
+      expect(await prober.command('DROP', 'BUCKET', 'other')).toMatchObject({ text: 'OK' });
+      prober.close();
+      expect(reply).toMatchObject(
+        isMixed ? { text: expect.stringContaining('upgrade all nodes first') } : { type: 'integer' },
+      );
+      expect(await writeByDriver(port)).toMatch(
+        knowsDrivers || port === running.ports[2] ? 'written' : 'upgrade all nodes first',
+      );
+      if (!knowsShards && port !== running.ports[2]) {
+        // The reason is another until this node has heard the versions of both peers.
+        await expect
+          .poll(() => split(port), { timeout: 20_000 })
+          .toMatch(/node \d runs an earlier version that has no shards/);
+        expect(await split(running.ports[2])).toContain('upgrade all nodes first');
       }
-      const rows = `(\\d \\S+ ${version()} ${PEER_REVISION} voter( leader)?\n){3}`;
-      await expect
-        .poll(() => running.member(running.ports[0], 'list', '--versions'), { timeout: 20_000 })
-        .toMatch(new RegExp(`^NODE ADDRESS VERSION REVISION ROLE\n${rows}upgrade: complete\n$`));
-      for (const writer of writers) writer.stop();
-      await Promise.all(done);
-      expect(writers.flatMap((writer) => writer.failures)).toEqual([]);
-      // Each writer must have had writes acknowledged, or the restarts happened without load.
-      for (const writer of writers) expect(writer.acknowledged).toBeGreaterThan(10);
+    }
+    if (!knowsShards) {
+      await running.allConnected();
+      for (const writer of writers) writer.acceptsRefusals = true;
+      const before = writers.map((writer) => writer.acknowledged);
+      expect(await split(running.ports[0])).toContain('4 shards, settled');
+      for (const [at, writer] of writers.entries()) expect(writer.acknowledged).toBeGreaterThan(before[at]);
+    }
+    const rows = `(\\d \\S+ ${version()} ${PEER_REVISION} voter( leader)?\n){3}`;
+    await expect
+      .poll(() => running.member(running.ports[0], 'list', '--versions'), { timeout: 20_000 })
+      .toMatch(new RegExp(`^NODE ADDRESS VERSION REVISION ROLE\n${rows}upgrade: complete\n$`));
+    for (const writer of writers) writer.stop();
+    await Promise.all(done);
+    expect(writers.flatMap((writer) => writer.failures)).toEqual([]);
+    // Each writer must have had writes acknowledged, or the restarts happened without load.
+    for (const writer of writers) expect(writer.acknowledged).toBeGreaterThan(10);
 
-      const client = await running.connect(running.ports[0] ?? 0);
-      for (const [at, writer] of writers.entries()) {
-        const last = writer.acknowledged - 1;
-        expect(itemsOf(await client.command('KEYS', `w${running.ports[at]}:*`))).toHaveLength(last + 1);
-        const value = await client.get(`w${running.ports[at]}:${last}`);
-        expect(value === null ? null : new TextDecoder().decode(value)).toBe(String(last));
-      }
-      client.close();
-    },
-    180_000,
-  );
+    const client = await running.connect(running.ports[0] ?? 0);
+    for (const [at, writer] of writers.entries()) {
+      const last = writer.acknowledged - 1;
+      expect(itemsOf(await client.command('KEYS', `w${running.ports[at]}:*`))).toHaveLength(last + 1);
+      const value = await client.get(`w${running.ports[at]}:${last}`);
+      expect(value === null ? null : new TextDecoder().decode(value)).toBe(String(last));
+    }
+    client.close();
+  });
 });

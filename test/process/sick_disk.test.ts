@@ -1,4 +1,5 @@
 /** Real nodes with default settings, whose system calls `sick_disk.c` blocks or slows down. */
+
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import type { Client } from '../../src/client/client.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
+import { EARLIER } from '../earlier.ts';
 import { LOADER } from '../loader.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { freePorts } from './ports.ts';
@@ -14,8 +16,6 @@ import { freePorts } from './ports.ts';
 const canPreload = process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0;
 if (!canPreload) process.stderr.write('left out: disks that hang or crawl; needs Linux and cc\n');
 
-/** The built command of an earlier version. */
-const EARLIER = process.env.ENVELOPEDB_EARLIER;
 const HANGS = -1;
 const RESUME_MS = 3000;
 const soon = (check: () => unknown) => vi.waitFor(check, { timeout: 30_000, interval: 100 });
@@ -34,7 +34,7 @@ async function start(nodes: number, flags: readonly string[] = [], earlier = 0):
     cluster.options = ['--admin-port', `${free[at]}`, ...flags];
     vi.stubEnv('LD_PRELOAD', `${library}/sick_disk.so`);
     vi.stubEnv('SICK_DISK', `${cluster.directory}/${port}.sick`);
-    cluster.start(port, at < nodes - earlier ? undefined : [`${EARLIER}/dist/src/cli/main.js`]);
+    cluster.start(port, at < nodes - earlier ? undefined : EARLIER.program);
     vi.unstubAllEnvs();
   }
   for (const port of cluster.ports)
@@ -159,7 +159,7 @@ describe.runIf(canPreload)('a hung or slow disk', () => {
     await soon(async () => expect(await get(leader, '/readyz')).toMatch(/^503 disk (slow|hung)/));
   });
 
-  it.runIf(EARLIER !== undefined)(
+  it.runIf(EARLIER.isBuilt)(
     'makes the leader transfer leadership to nodes of an earlier version',
     async () => {
       await start(3, [], 2);

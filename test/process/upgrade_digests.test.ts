@@ -1,11 +1,10 @@
-/** Replicas of two versions must compute the same digests. It needs a built checkout of an earlier version in ENVELOPEDB_EARLIER. */
+/** Replicas of two versions must compute the same digests. */
 
-import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { expect, it } from 'vitest';
+import { EARLIER } from '../earlier.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
-const EARLIER = process.env.ENVELOPEDB_EARLIER;
 const FALSIFY = new URL('falsify.mjs', import.meta.url).href;
 const SCRIPT = `redis.call('HINCRBY', KEYS[1], ARGV[1], 1) return redis.call('XADD', KEYS[2], 'MAXLEN', 500, '*', 'n', ARGV[1])`;
 
@@ -50,7 +49,7 @@ async function plantDivergence(cluster: ProcessCluster, node: number): Promise<v
   cluster.log = '';
 }
 
-it.skipIf(EARLIER === undefined)(
+it.skipIf(!EARLIER.isBuilt)(
   'an upgrade under load raises no false alarm, and a planted divergence is caught',
   async () => {
     const cluster = await ProcessCluster.prepare();
@@ -64,7 +63,7 @@ it.skipIf(EARLIER === undefined)(
         );
     };
     try {
-      const program = join(EARLIER ?? '', 'dist/src/cli/main.js');
+      const [program] = EARLIER.program;
       for (const [at, port] of cluster.ports.entries())
         cluster.start(port, at === 2 ? ['--import', FALSIFY, program] : [program]);
       await cluster.allAnswer();

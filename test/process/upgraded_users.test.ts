@@ -1,10 +1,10 @@
-/** Users in a cluster of which one node runs an earlier version: see ENVELOPEDB_EARLIER in docs/development.md. */
-import { join } from 'node:path';
+/** Users in a cluster of which one node runs version 0.1.0, whose categories differ. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { Client } from '../../src/client/client.ts';
+import { FIRST_RELEASE } from '../earlier.ts';
 import { ProcessCluster } from './cluster.ts';
 
-const EARLIER = process.env.ENVELOPEDB_EARLIER;
 const LINES = [
   'SET a 1',
   'MGET a',
@@ -13,13 +13,13 @@ const LINES = [
   "EVAL redis.call('mget','a') 0",
 ];
 
-it.skipIf(EARLIER === undefined)(
+it.skipIf(!FIRST_RELEASE.isBuilt)(
   'both versions give a user the same rights, whichever version created or changed the user',
   async () => {
     const cluster = await ProcessCluster.prepare([], 2);
     onTestFinished(() => cluster.stop());
     const [earlier, present] = cluster.ports;
-    cluster.start(earlier, [join(String(EARLIER), 'dist/src/cli/main.js')]);
+    cluster.start(earlier, FIRST_RELEASE.program);
     cluster.start(present);
     await cluster.leader();
     const send = async (port: number, user: string, lines: readonly string[]): Promise<string[]> => {
