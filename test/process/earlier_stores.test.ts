@@ -1,5 +1,7 @@
 /** Stores written by earlier versions open with all their data. `test/fixtures/make_*.ts` shows how they were made. */
 
+import { HELD as FIRST_RULES } from '../fixtures/with_first_rules.ts';
+import { HELD as CORRECTIONS } from '../fixtures/with_corrections.ts';
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -114,6 +116,8 @@ it.each([
   ['with-origins', 'b5c2dc8', ORIGINS],
   ['with-spanning-scripts', 'b5c2dc8', SPANNING_SCRIPTS],
   ['with-later-types', '799ecc1', LATER_TYPES],
+  ['with-first-rules', 'fe50d9d5', FIRST_RULES],
+  ['with-corrections', '5adacd4a', CORRECTIONS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
