@@ -41,6 +41,7 @@ function applied(entries: number, touchedBytes: number): number[] {
     outbox: { isHoldingBack: false },
     snapshots: { isInstalling: false },
     proposals: { holds: () => false, onApplied: () => {} },
+    ownEntries: { onApplied: () => {} },
     executed: { find: () => null },
     planTurn: () => {
       isPlanned = true;
