@@ -62,6 +62,8 @@ export interface Connection {
   handler: ConnectionHandler;
   /** Bytes accepted by `write` but not sent yet. */
   readonly bufferedBytes: number;
+  /** The bytes that have left the send buffer so far, if the connection knows. It also grows during one long write. */
+  readonly sentBytes?: number;
   /**
    * Queues bytes, which must not change afterwards. Returns false above the high-water mark, and the caller should then wait
    * for `onDrain`. Ignored after `close`.

@@ -276,11 +276,13 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     return this.#connection.bufferedBytes >= UNREAD_BYTES_MAX;
   }
 
-  /** A client that leaves its replies unread is never paused: it may send its whole pipeline before it reads. */
   #applyBackPressure(): void {
     const hasBacklog = this.#ending !== 'closed' && this.client.parser.unreadBytes > WAITING_BYTES_MAX;
-    if (hasBacklog && this.#hasUnread) this.#proxy.memory.limitPipeline(this, this.client);
-    const isFull = hasBacklog && (this.#busy > 0 || this.#isYielding) && !this.#hasUnread;
+    const isFull =
+      hasBacklog &&
+      (this.#hasUnread
+        ? this.#proxy.memory.limitPipeline(this, this.client, this.#proceed) === 'pause'
+        : this.#busy > 0 || this.#isYielding);
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (isFull) this.#connection.pause();

@@ -99,6 +99,12 @@ export class NodeConnection implements Connection {
     return this.#socket.writableLength;
   }
 
+  /** Node joins all queued writes into one. Only its handle shows their progress, which its own timeouts read there too. */
+  get sentBytes(): number {
+    const { _handle } = this.#socket as { _handle?: { bytesWritten?: number; writeQueueSize?: number } };
+    return (_handle?.bytesWritten ?? 0) - (_handle?.writeQueueSize ?? 0);
+  }
+
   write(bytes: Uint8Array): boolean {
     if (this.#state !== 'open' || bytes.length === 0) return true;
     // Copy a small view that has to queue. It would keep its whole buffer alive, and `bufferedBytes` would not count that

@@ -28,6 +28,9 @@ export const MEMORY_FULL =
   'overloaded: the memory for clients is used up, so long commands and answers are refused (memory-bytes)';
 const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
 const FULL_SHARE = 0.75;
+/** Below this share, a node reads the rest of a pipeline without waiting to see whether the client reads its replies. */
+const SPARE_SHARE = 0.25;
+const PROGRESS_MS = 2000;
 const REVIEW_MS = 100;
 const STALLED_MS = 10_000;
 const LOG_PAUSE_MS = 60_000;
@@ -39,6 +42,8 @@ export class ClientMemory {
   #bytes = 0;
   #reviewAtMs = 0;
   #logAtMs = 0;
+  /** For each long pipeline, its connection's `sentBytes` when the last pause began. */
+  readonly #pauses = new WeakMap<MemoryHolder, { readonly sentBytes: number; isOver: boolean }>();
   readonly #budget: { readonly clientBytesMax: number };
   readonly #holders: () => Iterable<MemoryHolder>;
   readonly #seams: { readonly clock: Clock; readonly logger: Logger };
@@ -79,14 +84,28 @@ export class ClientMemory {
 
   /**
    * For a client that goes on sending while it leaves its replies unread. It may read nothing before it has sent all, so it
-   * cannot be made to wait. Closes it if memory is full.
+   * waits only as long as it is seen to read. Otherwise it is closed once memory is full.
+   * @param askAgain Called when a pause is over.
    */
   limitPipeline(
     holder: MemoryHolder,
     client: { readonly id: number; readonly connection: Connection },
-  ): void {
+    askAgain: () => void,
+  ): 'read' | 'pause' {
     this.#count(holder);
-    if (!this.isFull || this.recount() < FULL_SHARE * this.bytesMax) return;
+    if (this.#bytes < SPARE_SHARE * this.bytesMax) return 'read';
+    const [last, { sentBytes = 0 }] = [this.#pauses.get(holder), client.connection];
+    if (last?.isOver === false) return 'pause';
+    if (last?.sentBytes !== sentBytes) {
+      const pause = { sentBytes, isOver: false };
+      this.#pauses.set(holder, pause);
+      this.#seams.clock.after(PROGRESS_MS, () => {
+        pause.isOver = true;
+        askAgain();
+      });
+      return 'pause';
+    }
+    if (!this.isFull || this.recount() < FULL_SHARE * this.bytesMax) return 'read';
     this.#seams.logger.log('warn', 'pipeline-too-long', {
       client: client.id,
       remote: client.connection.remote,
@@ -94,6 +113,7 @@ export class ClientMemory {
       why: 'the client sends commands without reading their replies, and the memory for clients is used up (memory-bytes)',
     });
     this.#evict(holder);
+    return 'read';
   }
 
   /** While memory is full, replaces long results of reads by an error. A read changes nothing, so refusing it late is safe. */

@@ -261,8 +261,9 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #applyBackPressure(): void {
     if (this.#ending === 'closed') return;
     const hasBacklog = this.#mustWait && this.#client.parser.unreadBytes > WAITING_BYTES.value;
-    const isFull = hasBacklog && !this.#hasUnread;
-    if (hasBacklog && !isFull) this.#door.memory.limitPipeline(this, this.#client);
+    const isFull =
+      hasBacklog &&
+      (!this.#hasUnread || this.#door.memory.limitPipeline(this, this.#client, this.#proceed) === 'pause');
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (!isFull) this.#client.wait.onResume();
