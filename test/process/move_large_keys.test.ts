@@ -87,6 +87,18 @@ describe.skipIf(!HAS_REDIS_8)('the finish of a move with large keys', () => {
     expect(await contentOf(linkTo(node().ports))).toEqual(await contentOf(redis.link));
   });
 
+  it('compares all of a string whose copy may have expired just before Redis prolonged it', async () => {
+    const redis = await RealRedis.start();
+    await redis.link.ask(commands('SETBIT bits 0 1; SETBIT bits 1048575 0; EXPIRE bits 300'));
+    const finisher = startFollower(flagsFor(redis), '--finish');
+    await until(() => expect(finisher.errors).toContain('pause the writers now'));
+    await linkTo(node().ports).ask(commands('DEL bits'));
+    await redis.link.ask(commands(`SETBIT bits 1048576 1; PEXPIREAT bits ${EXPIRY}`));
+    finisher.send('');
+    expect(await finisher.exitCode).toBe(0);
+    expect(await linkTo(node().ports).ask(commands('BITCOUNT bits'))).toMatchObject([{ value: 2 }]);
+  });
+
   it('compares the parts that were written last, and keys that were replaced', async () => {
     const redis = await startFilled(500);
     const finisher = startFollower(flagsFor(redis), '--finish');

@@ -51,6 +51,8 @@ const NAME_OVERHEAD_BYTES = 64;
 const REPAIR_COMPARISONS = 6;
 /** A list that differs further from its ends than this many pages has not merely moved. */
 const BUSY_PAGES = 8;
+/** By how much the cluster's time may be ahead of this machine's. */
+const CLOCK_MARGIN_MS = 600_000;
 const NO_ENTRIES: ReadReply = { type: 'array', items: [] };
 
 export class LargeKeys {
@@ -139,6 +141,8 @@ class LargeKey {
   #differing = new Set<string>();
   /** In Redis, at the last comparison. Null before the first. */
   #size: number | null = null;
+  /** The earliest expiry that a comparison has seen in the copy. */
+  #expiresAtMs = Number.POSITIVE_INFINITY;
   #hasSkippedWrite = false;
   #hasLastingDifference = false;
 
@@ -157,6 +161,8 @@ class LargeKey {
   onWrite(words: readonly Buffer[]): boolean {
     this.#hasSkippedWrite ||= words.length === 0;
     if (words.length === 0) return true;
+    // If the copy has expired before Redis prolonged the key, SETRANGE recreates it at its full size, filled with zeros.
+    if (this.#type === 'string' && Date.now() + CLOCK_MARGIN_MS >= this.#expiresAtMs) return false;
     const verb = upper(words[0]);
     if (verb === 'PEXPIREAT' || verb === 'PERSIST') return true;
     // These only read their other keys.
@@ -240,6 +246,7 @@ class LargeKey {
       isHeld = true;
     });
     const [[theirs], [ours]] = await this.#askBoth({ ...visit, target }, [['PEXPIRETIME', key]]);
+    if (integerOf(ours) > 0) this.#expiresAtMs = Math.min(this.#expiresAtMs, integerOf(ours));
     if (Math.abs(integerOf(theirs) - integerOf(ours)) > visit.toleranceMs) return false;
     if (isHeld) await visit.write(releases(visit.target, [key], 'keys'));
     if (this.#type !== 'stream') return true;
