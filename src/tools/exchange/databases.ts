@@ -18,11 +18,11 @@ export async function countDatabases(link: Link): Promise<number> {
 }
 
 /** The numbers above 15 whose buckets have keys, whatever the node's setting. */
-export async function higherDatabases(link: Link, warn: Warn): Promise<number[]> {
+export async function higherDatabases(link: Link, note: Warn): Promise<number[]> {
   const [reply] = await link.send([['LIST', 'BUCKETS']]);
   if (reply.type === 'error') {
-    warn(`left out: databases above ${DATABASES - 1}, if there are any: ${reply.text}`);
-    return [];
+    note(`databases beyond the node's setting are left out, if there are any: ${reply.text}`);
+    return numbersBelow(await countDatabases(link)).slice(DATABASES);
   }
   return itemsOf(reply)
     .map((name) => databaseOfBucket(String(bulkOf(name)), DATABASES_MAX) ?? 0)

@@ -39,7 +39,7 @@ export async function* exportRdb(options: RdbExportOptions): AsyncGenerator<Buff
   let [libraries, higher]: [Buffer[], number[]] = [[], []];
   try {
     libraries = await readLibraries(link, warn);
-    if (options.bucket === null) higher = await higherDatabases(link, warn);
+    if (options.bucket === null) higher = await higherDatabases(link, options.note);
   } finally {
     link.close();
   }
