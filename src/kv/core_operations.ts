@@ -205,7 +205,8 @@ export const CORE_OPERATIONS: readonly Operation[] = [
       step: field.optional(nested(isStep, 'a locked shard')),
       once,
     },
-    peerRevision: PeerRevision.SpanningScripts,
+    peerRevision: ({ step }) =>
+      Math.max(PeerRevision.SpanningScripts, step === undefined ? 0 : peerRevisionNeeded(step)),
   }),
   operation('member-list', { is: 'administration', fields: {} }),
   operation('member-add', {

@@ -9,7 +9,7 @@ import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import { isPoint, isPointWrite, keysOf, runPoint } from '../../kv/requests/operation.ts';
+import { isPoint, isPointWrite, keysOf, peerRevisionNeeded, runPoint } from '../../kv/requests/operation.ts';
 import type { OfKey, Point } from '../../kv/requests/request.ts';
 import { nested } from '../../kv/requests/request_codec.ts';
 import type { Result } from '../../kv/requests/result.ts';
@@ -47,7 +47,7 @@ const WITH_COPIES = {
     dumps: field.list(field.bytesOrNull),
     point: nested(isPoint, 'a command with copies'),
   },
-  peerRevision,
+  peerRevision: ({ point }: { readonly point: Point }) => Math.max(peerRevision, peerRevisionNeeded(point)),
   answersValues: true,
   run: runWithCopies,
 } as const;

@@ -5,7 +5,7 @@ import { utf8 } from '../../codec/bytes.ts';
 import { EVENTS_SETTING, shownFlags } from '../../kv/events/event_flags.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import { isPointWrite, operationOf } from '../../kv/requests/operation.ts';
+import { isPointWrite, operationOf, peerRevisionNeeded } from '../../kv/requests/operation.ts';
 import { nested } from '../../kv/requests/request_codec.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { define } from '../../protocol/definition.ts';
@@ -56,7 +56,7 @@ export const NOTIFICATIONS = [
   define('named-write', {
     is: 'point-write',
     fields: { ...field.ofKey, event: field.text, write: nested(isPointWrite, 'a named write') },
-    peerRevision,
+    peerRevision: ({ write }) => Math.max(peerRevision, peerRevisionNeeded(write)),
     run: (keys, { write }) => operationOf(write).run(keys, write),
   }),
   define('flush-keys', {

@@ -15,7 +15,7 @@ import { type OfKey, type PointWrite, SYSTEM_BUCKET } from '../requests/request.
 import type { Result } from '../requests/result.ts';
 import { isWork, type ResultOrWork, recordCost } from '../slices.ts';
 import type { Work } from '../work.ts';
-import { type KeyEvent, mannerOf, ruleOf } from './event_names.ts';
+import { type KeyEvent, type Manner, mannerOf, ruleOf } from './event_names.ts';
 
 export const Channels = { Keyspace: 1, Keyevent: 2 } as const;
 /**
@@ -23,6 +23,9 @@ export const Channels = { Keyspace: 1, Keyevent: 2 } as const;
  * ids at all nodes of a half-upgraded cluster. A proxy would otherwise pass some on twice.
  */
 export const ADDED = 4;
+/** Those nodes send a target's `EARLY` events after its source's `OVERTAKEN` ones, so the ids keep that order. */
+export const EARLY = 8;
+export const OVERTAKEN = 16;
 
 type Presence = 'live' | 'expired' | 'missing';
 
@@ -81,7 +84,7 @@ export function* runWithEvents(
   const manner = mannerOf(write);
   const hasSucceeded = result.type !== 'error' && result.type !== 'script-error';
   const announced = new Set<string>();
-  const afterNew: [KeyEvent, Uint8Array][] = [];
+  const afterNew: [KeyEvent, Uint8Array, mark: number][] = [];
   for (let turn = 0; turn < watched.length; turn++) {
     const at = manner === 'target-first' ? watched.length - 1 - turn : turn;
     const { bucket, key, before } = watched[at];
@@ -96,20 +99,33 @@ export function* runWithEvents(
       continue;
     }
     announced.add(name);
+    const mark = orderOf(manner, at, watched);
     // The sweep will not find the record any more.
-    if (before === 'expired') notify(keys, ['x', 'expired'], key);
+    if (before === 'expired') notify(keys, ['x', 'expired'], key, mark);
     const isGone = presenceOf(keys, bucket, key) !== 'live';
     if (before !== 'live' && isGone) continue;
-    if (before !== 'live') notify(keys, ['n', 'new'], key);
+    if (before !== 'live') notify(keys, ['n', 'new'], key, mark);
     else if (manner === 'recreates' && !isGone) notify(keys, ['n', 'new'], key, ADDED);
     const [events, side] = [eventsOf(isGone), sideEvents.get(name)];
     for (const event of events)
-      if (manner === 'recreates') afterNew.push([event, key]);
-      else notify(keys, event, key);
+      if (manner === 'recreates') afterNew.push([event, key, mark & OVERTAKEN]);
+      else notify(keys, event, key, mark);
     if (side !== undefined && side[1] !== events[0]?.[1]) notify(keys, side, key, ADDED);
   }
-  for (const [event, key] of afterNew) notify(keys, event, key);
+  for (const [event, key, mark] of afterNew) notify(keys, event, key, mark);
   return result;
+}
+
+function orderOf(
+  manner: Manner | undefined,
+  at: number,
+  watched: readonly { readonly before: Presence }[],
+): number {
+  const overtakes =
+    manner === 'target-first' ||
+    (manner === 'recreates' && watched.length > 1 && watched[1].before !== 'live');
+  if (!overtakes) return 0;
+  return at === 0 ? OVERTAKEN : EARLY;
 }
 
 function presenceOf(keys: LiveKeys, bucket: string, key: Uint8Array): Presence {

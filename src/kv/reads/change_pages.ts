@@ -5,7 +5,7 @@
 
 import { hasKey, SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
-import { ADDED, decodeEvent } from '../events/key_events.ts';
+import { ADDED, decodeEvent, EARLY, OVERTAKEN } from '../events/key_events.ts';
 import { type Change, ChangeKind, type Journal } from '../journal.ts';
 import { userKeyOf } from '../records/key_space.ts';
 import { type RequestOf, SYSTEM_BUCKET } from '../requests/request.ts';
@@ -40,6 +40,16 @@ export function readChangePage(
   /** How many changes of the current entry each slot has had. */
   const counts = new Map<number, number>();
   let [last, through, bytes] = [since, appliedIndex, 0];
+  /** The `EARLY` events that still lack their ids. */
+  const unnumbered: { readonly id: { word: string }; readonly slot: number }[] = [];
+  let hasOvertaken = false;
+  const nextId = (slot: number): string => {
+    counts.set(slot, (counts.get(slot) ?? 0) + 1);
+    return `${last}.${slot}.${counts.get(slot)}`;
+  };
+  const numberEarly = (): void => {
+    for (const { id, slot } of unnumbered.splice(0)) id.word = nextId(slot);
+  };
   const visit = (change: Change): 'more' | 'end' => {
     const { revision } = change;
     if (revision > appliedIndex) return 'end';
@@ -47,32 +57,41 @@ export function readChangePage(
       through = last;
       return 'end';
     }
-    if (revision > last) counts.clear();
+    if (revision > last) {
+      numberEarly();
+      counts.clear();
+    }
     last = revision;
     const isDrop = change.kind === ChangeKind.Drop;
     const event =
       of === 'events'
         ? decodeEvent(change.key)
         : { name: isDrop ? 'flush' : 'write', channels: 0, key: change.key };
+    const order = event.channels & (EARLY | OVERTAKEN);
+    if ((event.channels & ADDED) === 0) {
+      if (order === 0 || (order === EARLY && hasOvertaken)) numberEarly();
+      hasOvertaken = order === OVERTAKEN;
+    }
     const { bucket, key } = userKeyOf(event.key);
     if (!isDrop && (bucket === SYSTEM_BUCKET || !hasKey(shard, key))) return 'more';
     const slot = slotOf(key) + (event.channels & ADDED ? SLOTS : 0);
-    counts.set(slot, (counts.get(slot) ?? 0) + 1);
+    const id = { type: 'word' as const, word: order === EARLY ? '' : nextId(slot) };
+    if (order === EARLY) unnumbered.push({ id, slot });
     bytes += key.length;
-    const words = [`${revision}.${slot}.${counts.get(slot)}`, event.name, bucket].map(
-      (word): Result => ({ type: 'word', word }),
-    );
+    const words = [event.name, bucket].map((word): Result => ({ type: 'word', word }));
     items.push({
       type: 'list',
       items: [
+        id,
         ...words,
         { type: 'value', value: key.slice() },
-        { type: 'count', count: event.channels & ~ADDED },
+        { type: 'count', count: event.channels & ~(ADDED | order) },
       ],
     });
     return 'more';
   };
   if (since < appliedIndex) journal.since(since, visit);
+  numberEarly();
   return {
     type: 'list',
     items: [

@@ -9,7 +9,14 @@ import { PeerRevision } from '../../base/peer_revision.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
 import { OK } from '../requests/answers.ts';
 import * as field from '../requests/field_codecs.ts';
-import { answersValues, isOnceWrite, type Operation, operation, runWrite } from '../requests/operation.ts';
+import {
+  answersValues,
+  isOnceWrite,
+  type Operation,
+  operation,
+  peerRevisionNeeded,
+  runWrite,
+} from '../requests/operation.ts';
 import { nested } from '../requests/request_codec.ts';
 import { failure, type Result } from '../requests/result.ts';
 import {
@@ -55,7 +62,7 @@ export const SHARD_SESSION_OPERATIONS: readonly Operation[] = [
       openIndex: field.number,
       write: nested(isOnceWrite, 'a session'),
     },
-    peerRevision: PeerRevision.Shards,
+    peerRevision: ({ write }) => Math.max(PeerRevision.Shards, peerRevisionNeeded(write)),
     answersValues: ({ write }) => answersValues(write),
     apply: (applying, once) => writeOnceInShard(applying.keys, once, () => runWrite(applying, once.write)),
   }),

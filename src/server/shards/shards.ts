@@ -90,7 +90,14 @@ export class Shards implements ShardContext {
     this.sessions = new SessionProofs(this.first, options.clock);
     this.transactions = new CrossShard(options, this.map, this.calls);
     const { map, calls, transactions } = this;
-    this.scripts = new ScriptRounds({ options, map, calls, transactions, interpret: interpreterOf(shared) });
+    this.scripts = new ScriptRounds({
+      earliestMember: () => this.peers.earliestMember(),
+      options,
+      map,
+      calls,
+      transactions,
+      interpret: interpreterOf(shared),
+    });
     this.reads = new ShardReads(this.map);
     this.gossip = new ShardGossip(this);
     this.stopCheck = new StopCheck(this, groups);

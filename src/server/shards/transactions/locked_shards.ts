@@ -22,6 +22,7 @@ import { type Action, NEW_SESSION } from '../../../kv/shard/locked_shard.ts';
 import type { CommandTarget } from '../../../kv/transactions/evaluation.ts';
 import { givenUp } from '../../../kv/transactions/lanes.ts';
 import type { Work } from '../../../kv/work.ts';
+import { type OutdatedMember, upgradeRefusal } from '../../routing/batch_frames.ts';
 import type { Shard } from '../shard.ts';
 import { isError } from '../shard_calls.ts';
 import type { LockAccess } from './lock_access.ts';
@@ -54,6 +55,7 @@ export class LockedShards implements CommandTarget {
   /** The requests that have run on it, in order. */
   readonly executed = new Map<Evaluated, Result>();
   readonly #all: readonly Locked[];
+  readonly #earliestMember: () => OutdatedMember | null;
   /** Those in which the current script has written. */
   readonly #written = new Set<Locked>();
   /** Those in which it has executed any command. */
@@ -63,13 +65,17 @@ export class LockedShards implements CommandTarget {
   readonly #inNewSession = new Set<ScriptLane>();
 
   /** @param all In slot order. */
-  constructor(all: readonly Locked[], nowMs: number) {
+  constructor(all: readonly Locked[], nowMs: number, earliestMember: () => OutdatedMember | null) {
+    this.#earliestMember = earliestMember;
     this.#all = all;
     this.nowMs = nowMs;
   }
 
   /** @throws NotLocked, LockLost, TooLarge */
   *call(step: Command): Work<Result> {
+    // A refusal at the commit would fail all scripts of the round.
+    const refusal = upgradeRefusal(step, this.#earliestMember());
+    if (refusal !== null) return refusal;
     const footprint = footprintOf(step);
     if (footprint === 'all') return yield* this.#callAll(step);
     const missing = footprint.map(({ key }) => slotOf(key)).filter((slot) => this.#find(slot) === undefined);

@@ -32,6 +32,7 @@ import { DEFAULT_SCRIPT_LIMITS, TooLarge } from '../../../kv/transactions/script
 import { cancel, type Work } from '../../../kv/work.ts';
 import { CALLER_GONE } from '../../../replica/refusal.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from '../../node_options.ts';
+import type { OutdatedMember } from '../../routing/batch_frames.ts';
 import { type Done, isUnknown, type Requester, STOPPING } from '../../routing/router_job.ts';
 import type { Shard } from '../shard.ts';
 import { Alarm, isError, type ShardCalls, type Task } from '../shard_calls.ts';
@@ -59,6 +60,7 @@ export interface ScriptRoundsParts {
   readonly calls: ShardCalls;
   readonly transactions: CrossShard;
   readonly interpret: Interpreter;
+  readonly earliestMember: () => OutdatedMember | null;
 }
 
 /** The results that a round has for the first requests of each queue. They hold once it commits. */
@@ -150,6 +152,7 @@ export class ScriptRounds {
     return new LockedShards(
       locked,
       times.length > 0 ? Math.max(...times) : Math.floor(options.clock.wallMs()),
+      this.#parts.earliestMember,
     );
   }
 
