@@ -28,9 +28,12 @@ const SLOW_SHARED = [
   'test/{kinds/collection/{limits,what_fits,long_answers},kv/long_payloads,lsm/every_operation,redis/scripts,vector/recall}.test.ts',
 ];
 
-/** Like the quick tests, but `npm test` has no time for them in its five minutes. */
+/** Like the quick tests, but `npm test` has no time for them in its three minutes. */
 const MORE = [
-  'test/{exchange,inspect,level,playground,proxy,server/driver,shards,sim/check,vector}/**/*.test.ts',
+  'test/{backup,exchange,inspect,level,playground,proxy,script,shards,sim,vector}/**/*.test.ts',
+  'test/server/{driver/*,!(session|exactly_once|failover|snapshot)}.test.ts',
+  'test/lsm/{block_lookup,damage,large_values,metamorphic,range_repair}.test.ts',
+  'test/kinds/{changes,collection}/*.test.ts',
 ];
 
 /** Tests that change modules or globals, or need the TypeScript sources. */

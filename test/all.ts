@@ -30,8 +30,8 @@ const isLong = process.argv.includes('--long');
 // Child processes inherit this.
 if (isLong) process.env.ENVELOPEDB_LONG_TESTS = '1';
 /** A seed takes several seconds of a core. */
-const QUICK_SEEDS = 2;
-const MORE_SEEDS = isLong ? 1000 : 4;
+const QUICK_SEEDS = 1;
+const MORE_SEEDS = isLong ? 1001 : 5;
 const OTHER_NODE_SEEDS = 20;
 const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-test-'));
 const report = join(scratch, 'vitest.json');
