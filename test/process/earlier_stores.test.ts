@@ -1,7 +1,5 @@
 /** Stores written by earlier versions open with all their data. `test/fixtures/make_*.ts` shows how they were made. */
 
-import { HELD as FIRST_RULES } from '../fixtures/with_first_rules.ts';
-import { HELD as CORRECTIONS } from '../fixtures/with_corrections.ts';
 import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,8 +16,10 @@ import { HELD as BUNDLES } from '../fixtures/with_bundles.ts';
 import { HELD as CHECKSUMS } from '../fixtures/with_checksums.ts';
 import { HELD as COLLECTIONS } from '../fixtures/with_collections.ts';
 import { HELD as COPIES } from '../fixtures/with_copies.ts';
+import { HELD as CORRECTIONS } from '../fixtures/with_corrections.ts';
 import { HELD as ERASED } from '../fixtures/with_erased.ts';
 import { HELD as EVERYTHING, USERS } from '../fixtures/with_everything.ts';
+import { HELD as FIRST_RULES } from '../fixtures/with_first_rules.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
 import { HELD as LATER_TYPES } from '../fixtures/with_later_types.ts';

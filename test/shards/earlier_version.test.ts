@@ -1,6 +1,7 @@
 /** A version without shards would serve an empty first group. It knows only version 1 of the vote files, and refuses others. */
-import { UNMARKED_REVISION } from '../../src/base/peer_revision.ts';
+
 import { expect, it } from 'vitest';
+import { UNMARKED_REVISION } from '../../src/base/peer_revision.ts';
 import { Target } from '../../src/embedded/backup/target.ts';
 import { readWhole } from '../../src/tools/inspect/read_around.ts';
 import { repairStore } from '../../src/tools/inspect/repair.ts';
