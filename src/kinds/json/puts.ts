@@ -62,7 +62,10 @@ export const JSON_PUTS = [
       },
       'JSON.MERGE': {
         ...WRITES,
-        help: ['key path json', 'Applies a merge patch to the selected parts of a JSON value'],
+        help: [
+          'key path json [FORMAT JSON|STRING]',
+          'Applies a merge patch to the selected parts of a JSON value',
+        ],
         args: [3, 5],
         parse: keyAndTexts((key, words) => requestOfPut(key, words, 'merge')),
       },
