@@ -25,6 +25,18 @@ const BUDGETS: Record<string, { leader: number[]; follower: number[] }> = {
   },
 };
 
+/** Those allocations hold on Node 20. The same code allocates more on Node 24, so it has its own budgets, by the same rule. */
+const LATER_ALLOCATIONS: Record<string, { leader: number; follower: number }> = {
+  SET: { leader: 35_500, follower: 18_700 },
+  GET: { leader: 23_000, follower: 6750 },
+  'SET, pipeline of 16': { leader: 4200, follower: 1820 },
+  'SET and GET, pipeline of 16': { leader: 5450, follower: 1370 },
+};
+if (!process.version.startsWith('v20.'))
+  for (const [name, budgets] of Object.entries(LATER_ALLOCATIONS))
+    for (const role of ['leader', 'follower'] as const)
+      BUDGETS[name][role][Object.keys(COUNT_TITLES).indexOf('allocatedBytes')] = budgets[role];
+
 it.skipIf(!CAN_COUNT)('keeps each operation within its budgets', async () => {
   const rows = await countOperations();
   expect(rows.map(({ name }) => name)).toEqual(Object.keys(BUDGETS));

@@ -35,3 +35,6 @@ DELAYED(int, fsync, "sync", (int fd), (fd))
 DELAYED(int, fdatasync, "sync", (int fd), (fd))
 DELAYED(ssize_t, pread64, "read", (int fd, void *to, size_t count, off64_t at), (fd, to, count, at))
 DELAYED(ssize_t, pwrite64, "write", (int fd, const void *from, size_t count, off64_t at), (fd, from, count, at))
+// A Node that uses a shared libuv may call these names instead.
+DELAYED(ssize_t, pread, "read", (int fd, void *to, size_t count, off_t at), (fd, to, count, at))
+DELAYED(ssize_t, pwrite, "write", (int fd, const void *from, size_t count, off_t at), (fd, from, count, at))
