@@ -203,7 +203,7 @@ export interface ProtocolLimits {
   readonly tap?: WordTap;
 }
 
-/** Whose answer a client gets where Redis' differs from the one that programs written for EnvelopeDB rely on. */
+/** Selects Redis' answer or ours where they differ. Programs written for EnvelopeDB rely on ours. */
 export type Answers = 'envelopedb' | 'redis';
 
 /** Gets the words of each command while it is on, for MONITOR. */

@@ -30,7 +30,7 @@ function restart(rig: ServerRig, ids: number[], options: Partial<NodeOptions>): 
   rig.run(1500);
 }
 
-/** Only node 1 is told of the hold. */
+/** Only node 1 starts with the hold. */
 function heldCluster(nodes = 3): ServerRig {
   const rig = new ServerRig(nodes, OLD);
   rig.leader();

@@ -40,7 +40,7 @@ declare module '../../kv/requests/request.ts' {
 
 type Restore = RequestOf<'restore-payload-v2'>;
 
-/** Of the commands' arguments. It leaves room for all that DUMP writes, and for Redis' compression. */
+/** The most bytes in the arguments of a payload's commands. It leaves room for all that DUMP writes, and for Redis' compression. */
 const BYTES_MAX = 4 * VALUE_BYTES_MAX;
 /** What a reader may go through without a pause. A stream's entry with the most fields is below it. */
 const STEP_ITEMS_MAX = 200_000;

@@ -37,7 +37,7 @@ function* addBytes(
   to: number,
 ): Work<void> {
   for (let at = from; at < to; at += PIECE_BYTES.value) {
-    // What was found is a view of the store's memory, and does not outlast a pause.
+    // The value is a view of the store's memory, and does not outlast a pause.
     const found = keys.find(bucket, key);
     assert(found !== null, 'a pinned state keeps its keys');
     answer.add(yield* readRange(keys, found, at, Math.min(to, at + PIECE_BYTES.value)));

@@ -43,7 +43,7 @@ const PAGE_BYTES = 1024 * 1024;
 const PAGE_PARTS_MAX = 2000;
 /** No member of a node is longer. */
 const NAME_BYTES_MAX = 1024 * 1024;
-/** Of the due names of all keys. Beyond it, a written key is due as a whole. */
+/** The most memory for the due names of all keys. Beyond it, a written key is due as a whole. */
 const DUE_BYTES_MAX = 256 * 1024 * 1024;
 /** About what a short string takes in a Set. */
 const NAME_OVERHEAD_BYTES = 64;
@@ -131,7 +131,7 @@ class LargeKey {
   readonly key: Buffer;
   /** How long the first comparison took. */
   wholeMs = 0;
-  /** Of the names that writes have made due since the last comparison began. */
+  /** The size of the names that writes have made due since the last comparison began. */
   dueBytes = 0;
   readonly #type: string;
   readonly #following: Following;
