@@ -367,9 +367,24 @@ export class Raft {
       sometimes('a node with a live leader ignores a vote request');
       return false;
     }
+    if (this.#isDeposedByLearner(from, message)) {
+      rarely('a leader campaigns in the term of a learner');
+      this.#campaign('vote', 'transfer');
+      return false;
+    }
     core.enterTerm(message.term);
     this.#becomeFollower(isFromLeader(message) ? from : null);
     return true;
+  }
+
+  /**
+   * A shard that returns to a node starts there as a fenced learner, one term ahead. Nobody leads that term, so the leader
+   * transfers leadership to itself. Otherwise this planned change would cost an election timeout.
+   */
+  #isDeposedByLearner(from: NodeId, { type, term }: Message): boolean {
+    const core = this.#core;
+    if (this.#role.role !== 'leader' || this.#role.isTransferring || !core.mayCampaign) return false;
+    return type === 'heartbeat-reply' && term === core.term + 1 && core.configuration.learners.includes(from);
   }
 
   /**

@@ -1,5 +1,6 @@
-/** A split on slow disks makes clients wait, and gives them no error. */
+/** Splits and moves make clients wait briefly, and give them no error. */
 import { expect, it } from 'vitest';
+import { DEFAULT_TIMING } from '../../src/raft/core.ts';
 import { keyIn, ShardRig } from './rig.ts';
 
 const [A, B] = [keyIn(1, 8, 'a'), keyIn(6, 8, 'b')];
@@ -34,5 +35,29 @@ it.each([60, 130])('answers all commands while shards split, with syncs %i times
     }
   }
   expect([...errors]).toEqual([]);
+  rig.expectNoFailure();
+});
+
+it('needs no election timeout when a shard returns to a node that had it', () => {
+  const rig = new ShardRig(4);
+  rig.operate('SHARD SET REPLICAS 3', 'SHARD SPLIT INTO 2');
+  const writer = rig.client();
+  const [{ leader, voters }] = writer.shards();
+  const [one] = voters.filter((id) => id !== leader);
+  const [other] = [1, 2, 3, 4].filter((id) => !voters.includes(id));
+  rig.operate(`SHARD MOVE 0 ${one} ${other}`);
+  rig.run(3000);
+  expect(rig.shardsOf(one).map.all[0].hosted).toBeNull();
+
+  expect(writer.ask(`SHARD MOVE 0 ${other} ${one}`)).toBe('OK');
+  const { clock } = rig.shardsOf(leader).options;
+  let longestMs = 0;
+  for (let count = 1; !rig.shardsOf(one).map.all[0].isCurrent; count++) {
+    expect(count).toBeLessThan(10_000);
+    const startMs = clock.monotonicMs();
+    expect(writer.ask(`INCR ${A}`)).toBe(count);
+    longestMs = Math.max(longestMs, clock.monotonicMs() - startMs);
+  }
+  expect(longestMs).toBeLessThan(DEFAULT_TIMING.electionTimeoutMs / 4);
   rig.expectNoFailure();
 });
