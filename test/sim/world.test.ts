@@ -41,7 +41,7 @@ describe('the simulated world', () => {
 function hunt(name: string, trials: 'all' | 'none'): Promise<Hunt> {
   const mutant = MUTANTS.find((one) => one.name === name);
   if (mutant === undefined) throw new Error(`no mutant ${name}`);
-  return huntMutant(mutant, { seeds: 60, seconds: 100, stormMs: 20_000, trials, shrinkSeconds: null });
+  return huntMutant(mutant, { seeds: 60, seconds: Infinity, stormMs: 20_000, trials, shrinkSeconds: null });
 }
 
 describe('planted bugs', () => {

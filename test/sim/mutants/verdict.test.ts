@@ -22,7 +22,8 @@ async function judgeAlone(mutant: GeneratedMutant, limits: HuntLimits): Promise<
   return verdictOf(mutant, await hunter.hunt(mutant, limits));
 }
 
-const LIMITS = { seeds: 1, seconds: 20, stormMs: 500, trials: 'none', shrinkSeconds: null } as const;
+/** Only the seeds limit a hunt, so that a busy machine gives the same verdicts. */
+const LIMITS = { seeds: 1, seconds: Infinity, stormMs: 500, trials: 'none', shrinkSeconds: null } as const;
 
 describe('a generated bug', () => {
   it('is found by the simulator', async () => {
