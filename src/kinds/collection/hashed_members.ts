@@ -28,6 +28,9 @@ const PAGE_BYTES = 1024 * 1024;
 /** Matching one member cannot pause, and takes time in proportion to both lengths. */
 const MATCHED_PRODUCT_MAX = 2 ** 27;
 const PATTERN_TOO_LONG = `the lengths of the pattern and of a member have a product above ${MATCHED_PRODUCT_MAX}: use a shorter pattern`;
+const FNV_BASIS = 0x811c9dc5;
+const FNV_PRIME = 0x01000193;
+const SHORT_BYTES_MAX = 4096;
 
 export function hashedKey(member: Uint8Array): Uint8Array {
   const key = slabBytes(HASH_BYTES + member.length);
@@ -42,8 +45,18 @@ export function memberOf(hashed: Uint8Array): Uint8Array {
 
 /** FNV-1a, then MurmurHash3's final mix. It is part of the stored format. Collisions only lengthen a scan's page. */
 function hashOf(bytes: Uint8Array): number {
-  let hash = 0x811c9dc5;
-  for (let at = 0; at < bytes.length; at++) hash = Math.imul(hash ^ bytes[at], 0x01000193);
+  const { length } = bytes;
+  if (length > SHORT_BYTES_MAX) return hashOfLong(bytes);
+  let hash = FNV_BASIS;
+  for (let at = 0; at < length; at++) hash = Math.imul(hash ^ bytes[at], FNV_PRIME);
+  return mix(hash);
+}
+
+/** The same hash. V8 inlines `hashOf` and then cannot optimise its running loop, which takes a second for 16 MiB on Node 24. */
+function hashOfLong(bytes: Uint8Array): number {
+  const { length } = bytes;
+  let hash = FNV_BASIS;
+  for (let at = 0; at < length; at++) hash = Math.imul(hash ^ bytes[at], FNV_PRIME);
   return mix(hash);
 }
 
