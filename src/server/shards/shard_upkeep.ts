@@ -14,7 +14,7 @@ import type { HostedGroup } from '../hosted_group.ts';
 import type { Shard } from './shard.ts';
 import { call, type Task } from './shard_calls.ts';
 import type { ShardContext } from './shard_context.ts';
-import { repeatDecision } from './transactions/cross_shard.ts';
+import { coordinatorOf, repeatDecision } from './transactions/cross_shard.ts';
 
 /** Each pulse checks at most this many sessions, of one shard. */
 const SESSIONS_MAX = 256;
@@ -110,15 +110,21 @@ export class ShardUpkeep {
     known: ReadonlyMap<string, number>,
     nowMs: number,
   ): void {
-    const { map, calls, options } = this.#shards;
+    const { map, calls, options, peers } = this.#shards;
     const whenDue = (txn: string, afterMs: number, task: () => Task<void>): void => {
       const name = `${shard.first} ${txn}`;
-      const dueAtMs = known.get(name) ?? nowMs + afterMs;
+      // The wait may have become shorter since the last review.
+      const planned = known.get(name) ?? Number.MAX_VALUE;
+      const dueAtMs = planned === Number.POSITIVE_INFINITY ? planned : Math.min(planned, nowMs + afterMs);
       this.#dueAtMs.set(name, nowMs < dueAtMs ? dueAtMs : Number.POSITIVE_INFINITY);
       if (nowMs >= dueAtMs) calls.start(task(), () => this.#dueAtMs.set(name, 0));
     };
-    for (const [txn, { home, epoch, patienceMs }] of intents)
-      whenDue(txn, patienceMs, () => inquire(shard, map.learn(home), txn, epoch));
+    for (const [txn, { home, epoch, patienceMs }] of intents) {
+      const coordinator = coordinatorOf(txn);
+      // A contended transaction asks for seconds of patience, which only a live coordinator can use.
+      const isLost = coordinator !== null && coordinator !== options.id && !peers.isUp(coordinator);
+      whenDue(txn, isLost ? 0 : patienceMs, () => inquire(shard, map.learn(home), txn, epoch));
+    }
     const decisionMs = DECISION_TIMEOUTS * (options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
     for (const [txn, others] of decisions)
       whenDue(txn, decisionMs, () =>

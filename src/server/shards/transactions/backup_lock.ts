@@ -10,7 +10,7 @@ import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { Shard } from '../shard.ts';
 import { type Call, call, type Task } from '../shard_calls.ts';
 import type { ShardContext } from '../shard_context.ts';
-import { finish } from './cross_shard.ts';
+import { BACKUP_PREFIX, finish } from './cross_shard.ts';
 
 export interface BackupLock {
   readonly txn: string;
@@ -77,5 +77,5 @@ function homeOf({ shards }: BackupLock): Shard {
 }
 
 function drawName(random: Random): string {
-  return ['backup', ...[0, 1, 2].map(() => random.below(2 ** 32).toString(36))].join('.');
+  return [BACKUP_PREFIX, ...[0, 1, 2].map(() => random.below(2 ** 32).toString(36))].join('.');
 }

@@ -31,6 +31,7 @@ import { type Footprint, footprintOf, hasReason } from '../../../kv/shard/footpr
 import type { Once } from '../../../kv/shard/shard_sessions.ts';
 import { aborted } from '../../../kv/transactions/transaction.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
+import type { NodeId } from '../../../raft/message.ts';
 import { CALLER_GONE } from '../../../replica/refusal.ts';
 import { priorityMark } from '../../blocking/priority.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from '../../node_options.ts';
@@ -76,6 +77,7 @@ export const AGAIN = errorResult(
   'unavailable',
   'a transaction over several shards could not get its locks in time',
 );
+export const BACKUP_PREFIX = 'backup';
 const PATIENCE_DOUBLINGS_MAX = 4;
 /** Each round executes the earlier rounds' writes again, so the cost grows with the square of their number. */
 const ROUNDS_MAX = 128;
@@ -314,6 +316,11 @@ export class CrossShard {
     }
     return all;
   }
+}
+
+/** A transaction's id begins with that of its coordinator. Null for a backup's lock, whose id names no node. */
+export function coordinatorOf(txn: string): NodeId | null {
+  return txn.startsWith(`${BACKUP_PREFIX}.`) ? null : Number.parseInt(txn, 36);
 }
 
 type Round = Map<Shard, Extract<Result, { type: 'transaction' }>>;
