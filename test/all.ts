@@ -29,14 +29,16 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const isLong = process.argv.includes('--long');
 // Child processes inherit this.
 if (isLong) process.env.ENVELOPEDB_LONG_TESTS = '1';
-/** A seed takes several seconds of a core. */
-const QUICK_SEEDS = 1;
+/** Seed 1 draws the dearest profiles, and takes several times as long. */
+const QUICK_SEED = 2;
 const MORE_SEEDS = isLong ? 1001 : 5;
 const OTHER_NODE_SEEDS = 20;
 const scratch = mkdtempSync(join(tmpdir(), 'envelopedb-test-'));
 const report = join(scratch, 'vitest.json');
 const built = join(ROOT, 'node_modules/.cache/built');
 process.env.ENVELOPEDB_BUILT = join(built, 'dist/src/cli/bundled.js');
+// From Node 22 on, this saves each of the tests' programs a quarter of its start.
+process.env.NODE_COMPILE_CACHE = join(scratch, 'compiled');
 
 const TSC = 'node_modules/typescript/bin/tsc';
 const build = program('build', [...process.execArgv, 'test/build.ts', built]);
@@ -44,7 +46,7 @@ const quick: readonly Step[] = [
   program('lint', ['node_modules/@biomejs/biome/bin/biome', 'check', '.']),
   program('types', [TSC, '--noEmit']),
   vitest('quick tests', ['--project', 'quick']),
-  simulation(1, QUICK_SEEDS),
+  simulation(QUICK_SEED, 1),
 ];
 const rest: readonly Step[] = [
   vitest('more tests', ['--project', 'more', '--project', 'isolated']),
@@ -52,7 +54,7 @@ const rest: readonly Step[] = [
   vitest('slow tests', ['--project', 'slow', '--project', 'slow-shared']),
   vitest('tests of timing', ['--project', 'timed']),
   // About 200 seeds reach every mark.
-  simulation(QUICK_SEEDS + 1, MORE_SEEDS, isLong ? ['--require-marks'] : []),
+  simulation(QUICK_SEED + 1, MORE_SEEDS, isLong ? ['--require-marks'] : []),
 ];
 /** Another Node's executable: the same seeds must produce the same events there. */
 const otherNode = process.env.ENVELOPEDB_OTHER_NODE;

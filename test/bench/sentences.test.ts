@@ -13,6 +13,7 @@ import { type Answers, recallOf } from '../../bench/vectors/truth.ts';
 import { open } from '../../src/index.ts';
 import { missingPython, virtualEnvironment } from '../drivers/python.ts';
 import { canRun } from '../drivers/toolchain.ts';
+import { IS_LONG } from '../long.ts';
 
 const REQUIREMENTS = fileURLToPath(new URL('../../bench/vectors/requirements.txt', import.meta.url));
 const SIZE = 5000;
@@ -20,7 +21,7 @@ const QUERIES = 200;
 const METRICS = ['cosine', 'l2', 'ip'] as const;
 const COUNTS = [10, 100];
 
-describe.skipIf(!canRun('recall on real sentences', missingPython(11)))(
+describe.skipIf(!IS_LONG || !canRun('recall on real sentences', missingPython(11)))(
   'a set of sentence embeddings',
   () => {
     let data: DataSet;

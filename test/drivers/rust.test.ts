@@ -14,6 +14,7 @@ import { homedir, tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { IS_LONG } from '../long.ts';
 import { buildRelease } from '../package/release.ts';
 import { ProcessCluster } from '../process/cluster.ts';
 import { build, CRATE, run, toolchain } from './rust.ts';
@@ -87,7 +88,7 @@ describe.skipIf(!isUsable(toolchain))('the Rust driver', { timeout: 900_000 }, (
       await tryOut('from-package', [add, ...ADDS.slice(1)], EXAMPLES, 'package');
     });
 
-    it("installs from a git URL, and runs the README's first example", async () => {
+    it.runIf(IS_LONG)("installs from a git URL, and runs the README's first example", async () => {
       const repository = join(directory, basename(directory));
       mkdirSync(repository);
       const filter = (path: string): boolean => path !== join(CRATE, 'target');

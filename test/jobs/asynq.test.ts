@@ -3,7 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { run as runGo, toolchain } from '../drivers/go.ts';
 import { canRun } from '../drivers/toolchain.ts';
-import { expectEachJobOnce, SHARD_COUNTS, urlOf, useCluster } from './failover_run.ts';
+import { BOUNDED_SHARD_COUNTS, expectEachJobOnce, urlOf, useCluster } from './failover_run.ts';
 
 const SOURCE = fileURLToPath(new URL('asynq', import.meta.url));
 const PROGRAM = fileURLToPath(new URL('../../node_modules/.cache/jobs/asynq', import.meta.url));
@@ -18,7 +18,7 @@ describe.skipIf(!canRun('asynq', toolchain.missing()))('asynq', () => {
     await runGo('go', ['vet'], SOURCE);
   });
 
-  describe.each(SHARD_COUNTS)('with %i shards', (shards) => {
+  describe.each(BOUNDED_SHARD_COUNTS)('with %i shards', (shards) => {
     const cluster = useCluster(shards);
 
     it('has its features', async () => {

@@ -17,6 +17,8 @@ export interface Size {
 }
 
 export const SHARD_COUNTS = [1, 4];
+/** For libraries whose unsplit run only `test:long` has time for. */
+export const BOUNDED_SHARD_COUNTS = IS_LONG ? SHARD_COUNTS : [4];
 const FULL_SIZE: Size = { jobs: 10_000, kills: 10 };
 const PROBE_EVERY_MS = 10;
 
@@ -66,7 +68,7 @@ export async function expectEachJobOnce(
   await until(() => expect(run.undone()).toEqual([]));
   const summary = run.summary();
   console.info(`${name}: ${summary}, longest pause ${await endProbe()} ms`);
-  expect(summary).toContain(
+  expect(summary, run.errors).toContain(
     `${size.jobs} jobs acknowledged, 0 not, 0 of the acknowledged not run, 0 runs repeated, 0 workers exited`,
   );
   // Celery warns when it runs as root.

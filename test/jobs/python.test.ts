@@ -4,7 +4,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { missingPython, PROJECT, virtualEnvironment } from '../drivers/python.ts';
 import { canRun } from '../drivers/toolchain.ts';
 import { IS_LONG } from '../long.ts';
-import { expectEachJobOnce, SHARD_COUNTS, urlOf, useCluster } from './failover_run.ts';
+import { BOUNDED_SHARD_COUNTS, expectEachJobOnce, urlOf, useCluster } from './failover_run.ts';
 import { type Command, Program } from './program.ts';
 
 const SOURCE = fileURLToPath(new URL('python', import.meta.url));
@@ -43,7 +43,7 @@ describe.skipIf(!canRun('Celery and RQ', missingPython(10)))('in Python', () => 
     await linesOf({ words: [python, '-m', 'ruff', 'check', ...options] });
   });
 
-  describe.each(SHARD_COUNTS)('with %i shards', (shards) => {
+  describe.each(BOUNDED_SHARD_COUNTS)('with %i shards', (shards) => {
     const cluster = useCluster(shards);
     /** Bucket 1 keeps the features' jobs away from the other tests. */
     const nodeUrl = (node: number) => `${urlOf(cluster().ports[node])}/1`;

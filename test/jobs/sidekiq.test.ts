@@ -3,7 +3,14 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { canRun } from '../drivers/toolchain.ts';
-import { expectEachJobOnce, FailoverRun, SHARD_COUNTS, until, urlOf, useCluster } from './failover_run.ts';
+import {
+  BOUNDED_SHARD_COUNTS,
+  expectEachJobOnce,
+  FailoverRun,
+  until,
+  urlOf,
+  useCluster,
+} from './failover_run.ts';
 
 const PROGRAM = fileURLToPath(new URL('ruby/sidekiq_program.rb', import.meta.url));
 const missing = ['ruby -rsidekiq -e 0', 'rubocop -v'].find(
@@ -23,7 +30,7 @@ describe.skipIf(!canRun('Sidekiq', missing ? 'Sidekiq or RuboCop' : null))('Side
     expect(status, String(stdout)).toBe(0);
   });
 
-  describe.each(SHARD_COUNTS)('with %i shards', (shards) => {
+  describe.each(BOUNDED_SHARD_COUNTS)('with %i shards', (shards) => {
     const cluster = useCluster(shards);
 
     it('runs each job once through the proxy, while nodes are killed', async () => {

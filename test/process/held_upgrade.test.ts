@@ -1,13 +1,14 @@
 /** The manual's upgrade from the last release, and the way back, while that release's drivers and proxy keep writing. */
 import { execFile, spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.ts';
+import { TARGET as RUST_TARGET } from '../drivers/rust.ts';
 import { Agent } from '../drivers/support/agent.ts';
 import { hostsOf } from '../drivers/support/stage.ts';
 import type { Program } from '../drivers/toolchain.ts';
@@ -24,7 +25,16 @@ const UNKNOWN_RECORD = 'unknown kind of record 4';
 const node = (...args: string[]) => promisify(execFile)(process.execPath, args);
 const oldModule = (path: string) => JSON.stringify(pathToFileURL(join(LAST_RELEASE.directory, path)));
 
+/** Lets the release's Rust driver reuse the compiled dependencies. Its own profile keeps Cargo from taking today's driver for it. */
+function shareRustDependencies(): void {
+  const directory = join(LAST_RELEASE.directory, '.cargo');
+  const config = `build.build-dir = ${JSON.stringify(RUST_TARGET)}\nprofile.dev.package.envelopedb.codegen-units = 17\n`;
+  mkdirSync(directory, { recursive: true });
+  writeFileSync(join(directory, 'config.toml'), config);
+}
+
 async function oldAgents(): Promise<Agent[]> {
+  shareRustDependencies();
   const build = `import(${oldModule('test/drivers/support/agent.ts')}).then((m) => m.selectedAgents()).then(JSON.stringify).then(console.log)`;
   const programs: [string, Program][] = JSON.parse((await node('--import', LOADER, '-e', build)).stdout);
   const agents = programs.map(([name, program]) => new Agent(name, program));

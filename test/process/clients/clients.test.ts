@@ -1,5 +1,6 @@
 /** Redis' clients, unmodified, against three real nodes. All talk to the leader or a proxy, and the leader is killed in the middle. */
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { IS_LONG } from '../../long.ts';
 import { makeAuthority } from '../certificates.ts';
 import { ProcessCluster } from '../cluster.ts';
 import { ProxyProcess } from '../proxy_process.ts';
@@ -15,7 +16,10 @@ const LOGIN = { username: 'app', password: 'for-a-test' };
 
 beforeAll(buildOtherClients, 600_000);
 
-describe.each(['plain', 'TLS and a password', 'four shards', 'through the proxy'])('%s', (mode) => {
+/** The first mode is a plain cluster too, apart from its login. */
+const MODES = ['TLS and a password', 'four shards', 'through the proxy', ...(IS_LONG ? ['plain'] : [])];
+
+describe.each(MODES)('%s', (mode) => {
   const isProxied = mode === 'through the proxy';
   const NAMES = Object.keys(CLIENTS).filter(
     (name) => !isProxied || !/cluster|sentinel|MasterReplica/.test(name),
