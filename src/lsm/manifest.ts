@@ -135,6 +135,8 @@ export class ManifestWriter {
  */
 export function readManifest(bytes: Uint8Array, path: string, number: number): ManifestState {
   const tables = new Map<number, TableEntry>();
+  /** Version 1.0.0 could remove a table twice, by a merge and by a repair. */
+  const removed = new Set<number>();
   let flushedIndex: Index = 0;
   let nextFile = 1;
   let mark = 0;
@@ -154,7 +156,8 @@ export function readManifest(bytes: Uint8Array, path: string, number: number): M
       mark = Math.max(mark, edit.mark ?? 0);
       assertKnownMark(path, mark);
       for (const table of edit.removed) {
-        if (!tables.delete(table))
+        if (tables.delete(table)) removed.add(table);
+        else if (!removed.has(table))
           throw new CorruptionError(path, at, `table ${table} is removed but was not there`);
       }
       for (const table of edit.added) tables.set(table.number, table);

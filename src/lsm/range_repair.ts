@@ -38,7 +38,8 @@ export class RangeRepair {
   #isBegun = false;
   #begun = 0;
   #build: Build | null = null;
-  #isCommitted = false;
+  /** New runs that are not durable yet. A cancelled repair's may still wait when the next one is built. */
+  #pendingRuns = 0;
 
   constructor(settings: StoreSettings, tables: TableSet, host: RangeRepairHost) {
     this.#settings = settings;
@@ -48,12 +49,12 @@ export class RangeRepair {
 
   /** True while a repair runs. Compaction must stay paused. */
   get isActive(): boolean {
-    return this.#isBegun || this.#isCommitted;
+    return this.#isBegun || this.isCommitted;
   }
 
   /** True while the new run is being written to the manifest. */
   get isCommitted(): boolean {
-    return this.#isCommitted;
+    return this.#pendingRuns > 0;
   }
 
   /** @param index The last applied entry. The caller has paused compactions. */
@@ -105,7 +106,7 @@ export class RangeRepair {
         (table) => table.number < run && isWithin(table.damagedKeys, low, end),
       );
       const removed = repaired.filter((table) => isWithin(table, low, end));
-      this.#isCommitted = true;
+      this.#pendingRuns++;
       this.#tables.change({
         flushedIndex: null,
         built: outcome.value,
@@ -114,7 +115,7 @@ export class RangeRepair {
         removed,
         moved: [],
         onDurable: () => {
-          this.#isCommitted = false;
+          this.#pendingRuns--;
           for (const table of repaired) if (!removed.includes(table)) table.onDamagedValuesDead();
           done(null);
           this.#host.resumeCompactions();

@@ -115,12 +115,14 @@ export class TableSet {
       ...built.map((reader) => entryOf(reader, level, run)),
       ...moved.map(({ number, low, end }) => ({ number, level, run, low, end })),
     ];
+    // A repair may replace a table that an earlier pending change has removed by now.
+    const current = new Set(removed.length === 0 ? [] : this.#version.placed().map(({ table }) => table));
     const edit = {
       mark,
       flushedIndex: flushedIndex ?? this.#flushedIndex,
       nextFile: this.#nextFile,
       added,
-      removed: removed.map(({ number }) => number),
+      removed: removed.filter((table) => current.has(table)).map(({ number }) => number),
     };
     this.#manifest.append(edit, this.#onAppended);
   }

@@ -55,6 +55,11 @@ describe('a manifest', () => {
     expect(Buffer.from(bytes).toString('hex')).toBe(shown);
   });
 
+  it('may remove a table twice, as a repair of version 1.0.0 could', () => {
+    const again = { flushedIndex: 400, nextFile: 8, added: [entry(7)], removed: [4] };
+    expect(readManifest(write([...EDITS, again]).bytes, PATH, 3).tables).toEqual([entry(6), entry(7)]);
+  });
+
   it('gives the state after its last edit', () => {
     for (let count = 1; count <= EDITS.length; count++) {
       expect(readManifest(write(EDITS.slice(0, count)).bytes, PATH, 3)).toEqual(STATES[count - 1]);

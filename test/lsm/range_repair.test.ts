@@ -1,10 +1,12 @@
 /** Replaces a key range with another replica's records, while the store keeps taking writes. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import type { Contents } from '../../sim/trials/storage/ordered_model.ts';
 import { ModelCursor } from '../../sim/trials/storage/store_repair.ts';
 import { tryRepairs } from '../../sim/trials/storage/store_trial.ts';
+import { CorruptionError } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { ManifestWriter } from '../../src/lsm/manifest.ts';
 import type { Store, StoreOptions } from '../../src/lsm/store.ts';
 import type { KeySpan } from '../../src/lsm/table.ts';
 import { contents, put, Rig } from './rig.ts';
@@ -202,5 +204,80 @@ describe('a rolled-back entry', () => {
       store.close();
       rig.settle();
     }
+  });
+});
+
+describe('a repair beside a slow edit of the manifest', () => {
+  /** A store with two tables, whose further edits end only when the test lets them. */
+  function begin() {
+    const rig = new Rig('slow edits');
+    const store = rig.open({ damagedTables: 'quarantine' });
+    const writer = new Writer(new SimRandom('slow edits'));
+    for (let tables = 0; tables < 2; tables++) {
+      writer.write(store, 12);
+      store.flush(() => {});
+      rig.settle();
+    }
+    const [{ path, low, end }] = store.tableReaders().values();
+    const { append } = ManifestWriter.prototype;
+    const held: (() => void)[] = [];
+    const edits = vi.spyOn(ManifestWriter.prototype, 'append');
+    edits.mockImplementation(function (this: ManifestWriter, edit, done) {
+      held.push(() => append.call(this, edit, done));
+    });
+    onTestFinished(() => edits.mockRestore());
+    const repair = (): void => {
+      store.noteDamage(new CorruptionError(path, 0, 'a block is damaged'));
+      store.beginRepair((outcome) => {
+        if (!outcome.ok) throw outcome.error;
+        store.replaceRange(
+          { low, end },
+          outcome.value,
+          new ModelCursor(writer.model, { low, end }),
+          () => {},
+        );
+      });
+      rig.settle();
+      store.endRepair();
+    };
+    const endEdit = (): void => {
+      held.shift()?.();
+      rig.settle();
+    };
+    const expectSound = (): void => {
+      while (held.length > 0) endEdit();
+      const removed = edits.mock.calls.flatMap(([edit]) => edit.removed);
+      expect(removed).toEqual([...new Set(removed)]);
+      edits.mockRestore();
+      rig.crash();
+      expect(contents(rig.open())).toEqual(writer.sorted);
+    };
+    return { rig, store, repair, endEdit, expectSound };
+  }
+
+  it('does not remove a table that a merge is removing', () => {
+    const { rig, store, repair, expectSound } = begin();
+    store.merge(() => {});
+    rig.settle();
+    repair();
+    expectSound();
+  });
+
+  it('does not remove a table that a cancelled repair is removing', () => {
+    const { repair, expectSound } = begin();
+    repair();
+    repair();
+    expectSound();
+  });
+
+  it('keeps compactions paused until the last cancelled repair is durable', () => {
+    const { store, repair, endEdit } = begin();
+    repair();
+    repair();
+    store.merge(() => {});
+    endEdit();
+    expect(store.compaction).toBeNull();
+    endEdit();
+    expect(store.compaction).not.toBeNull();
   });
 });
