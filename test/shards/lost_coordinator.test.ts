@@ -1,5 +1,5 @@
 /** The locks of a dead coordinator go as soon as the shards' leaders have lost it, however long they were to last. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { DEFAULT_TIMING } from '../../src/raft/core.ts';
 import { keyIn, ShardRig } from './rig.ts';
 
@@ -29,4 +29,30 @@ it.each([
   expect(first).toBe(second);
   expect(clock.monotonicMs() - startMs).toBeLessThan(2 * DEFAULT_TIMING.electionTimeoutMs);
   rig.expectNoFailure();
+});
+
+it('keeps the locks of a coordinator that still sends, though a firewall refuses connections to it', () => {
+  const rig = new ShardRig(3);
+  rig.operate('SHARD SPLIT INTO 2');
+  const [{ leader }] = rig.client().shards();
+  const coordinator = (leader % 3) + 1;
+  const { map, peers } = rig.shardsOf(leader);
+  const [shard] = map.all;
+  const { network } = rig;
+  const acceptor = network.acceptor.bind(network);
+  vi.spyOn(network, 'acceptor').mockImplementation((host, port) =>
+    host === `node${coordinator}` ? null : acceptor(host, port),
+  );
+  network.resetConnections(`node${leader}`, `node${coordinator}`);
+  rig.run(2000);
+  expect(peers.isUp(coordinator)).toBe(false);
+
+  const { first: home, end, epoch } = shard;
+  const lock = { txn: `${coordinator}.1`, home, end, epoch, locks: null, guards: [], points: [] };
+  shard.router.route([{ type: 'txn-prepare', ...lock, patienceMs: 5000, waits: false }], () => {});
+  rig.run(2000);
+  expect(shard.state?.intents.size).toBe(1);
+  rig.kill(coordinator);
+  rig.run(2 * DEFAULT_TIMING.electionTimeoutMs);
+  expect(shard.state?.intents.size).toBe(0);
 });

@@ -21,6 +21,8 @@ interface Peer {
   inboundAtMs: number;
   /** The peer answers on this node's outbound link. */
   isAnswering: boolean;
+  /** When `isAnswering` last became false. */
+  failedAtMs: number;
 }
 
 export interface PeerWatchOptions extends OngoingProblemsOptions {
@@ -47,7 +49,13 @@ export class PeerWatch {
 
   add(peer: NodeId, address: string): void {
     const heardAtMs = Number.NEGATIVE_INFINITY;
-    this.#peers.set(peer, { address, heardAtMs, inboundAtMs: heardAtMs, isAnswering: false });
+    this.#peers.set(peer, {
+      address,
+      heardAtMs,
+      inboundAtMs: heardAtMs,
+      isAnswering: false,
+      failedAtMs: heardAtMs,
+    });
   }
 
   remove(peer: NodeId): void {
@@ -70,6 +78,18 @@ export class PeerWatch {
 
   inboundAtMs(peer: NodeId): number {
     return this.#peers.get(peer)?.inboundAtMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /**
+   * Whether the peer has sent data on its own connection within this time. Data that arrives as soon after the failure of this
+   * node's link does not count, since a dead peer may have sent it.
+   */
+  isSending(peer: NodeId, withinMs: number): boolean {
+    const known = this.#peers.get(peer);
+    return (
+      known !== undefined &&
+      known.inboundAtMs > Math.max(known.failedAtMs + withinMs, this.#clock.monotonicMs() - withinMs)
+    );
   }
 
   /** Time since data last arrived from the peer. */
@@ -167,6 +187,7 @@ export class PeerWatch {
     const known = this.#peers.get(peer);
     if (known === undefined || known.isAnswering === isAnswering) return;
     known.isAnswering = isAnswering;
+    if (!isAnswering) known.failedAtMs = this.#clock.monotonicMs();
     this.#reviewInbound(peer);
   }
 

@@ -111,6 +111,7 @@ export class ShardUpkeep {
     nowMs: number,
   ): void {
     const { map, calls, options, peers } = this.#shards;
+    const { electionTimeoutMs } = options.timing ?? DEFAULT_TIMING;
     const whenDue = (txn: string, afterMs: number, task: () => Task<void>): void => {
       const name = `${shard.first} ${txn}`;
       // The wait may have become shorter since the last review.
@@ -121,11 +122,16 @@ export class ShardUpkeep {
     };
     for (const [txn, { home, epoch, patienceMs }] of intents) {
       const coordinator = coordinatorOf(txn);
-      // A contended transaction asks for seconds of patience, which only a live coordinator can use.
-      const isLost = coordinator !== null && coordinator !== options.id && !peers.isUp(coordinator);
+      // A contended transaction asks for seconds of patience, which only a live coordinator can use. One that this node
+      // cannot reach may still work over its own connection.
+      const isLost =
+        coordinator !== null &&
+        coordinator !== options.id &&
+        !peers.isUp(coordinator) &&
+        !peers.watch.isSending(coordinator, electionTimeoutMs);
       whenDue(txn, isLost ? 0 : patienceMs, () => inquire(shard, map.learn(home), txn, epoch));
     }
-    const decisionMs = DECISION_TIMEOUTS * (options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
+    const decisionMs = DECISION_TIMEOUTS * electionTimeoutMs;
     for (const [txn, others] of decisions)
       whenDue(txn, decisionMs, () =>
         repeatDecision(
