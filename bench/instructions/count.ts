@@ -48,12 +48,16 @@ const HEAP = [
 const NAMING = ['--perf-basic-prof', '--no-logfile-per-isolate'];
 
 /** @param index The URL of a built package's index. */
-export async function countInstructions(index: string, { name, operations }: Workload): Promise<Count> {
+export async function countInstructions(
+  index: string,
+  { name, operations }: Workload,
+  node = process.execPath,
+): Promise<Count> {
   const directory = mkdtempSync(join(tmpdir(), 'envelopedb-instructions-'));
   const [outfile, counts] = [join(directory, 'child.mjs'), join(directory, 'counts')];
   buildSync({ entryPoints: [CHILD], outfile, bundle: true, platform: 'node', format: 'esm' });
   const command = [
-    process.execPath,
+    node,
     ...NODE,
     ...COLLECTING,
     ...HEAP,

@@ -8,9 +8,10 @@ import { countInstructions, ownCosts } from '../../bench/instructions/count.ts';
 import { WORKLOADS } from '../../bench/instructions/workloads.ts';
 import { ROOT } from '../../sim/root.ts';
 import { IS_LONG } from '../long.ts';
+import { HAS_NODE_RELEASES, nodeRelease } from '../node_release.ts';
 
 /** Another V8 or processor gives other counts. */
-const PLATFORM = 'v20.20.2 x64';
+const [NODE, ARCHITECTURE] = ['20.20.2', 'x64'];
 /** Instructions per operation of the leader and of a follower, as counted. */
 const COUNTS: Record<string, [leader: number, follower: number]> = {
   SET: [40_614, 19_052],
@@ -41,7 +42,7 @@ const ALLOWED = 1.1;
 const BUILT = join(ROOT, 'node_modules/.cache/counted');
 
 const canCount =
-  `${process.version} ${process.arch}` === PLATFORM && spawnSync('valgrind', ['--version']).status === 0;
+  HAS_NODE_RELEASES && process.arch === ARCHITECTURE && spawnSync('valgrind', ['--version']).status === 0;
 
 it('every workload has a budget', () => {
   expect(WORKLOADS.map(({ name }) => name)).toEqual(Object.keys(COUNTS));
@@ -58,9 +59,12 @@ it("a function's count leaves out its callees, and the collector has none", () =
 
 // A count takes most of a minute.
 describe.runIf(IS_LONG && canCount)(
-  `the instructions of an operation (needs valgrind and Node ${PLATFORM})`,
+  `the instructions of an operation on Node ${NODE} (needs valgrind and Linux on ${ARCHITECTURE})`,
   () => {
-    beforeAll(() => {
+    let countedNode: string;
+
+    beforeAll(async () => {
+      countedNode = await nodeRelease(NODE);
       const dist = join(BUILT, 'dist');
       const node = (...args: string[]) => execFileSync(process.execPath, args, { cwd: ROOT });
       rmSync(BUILT, { recursive: true, force: true });
@@ -72,7 +76,7 @@ describe.runIf(IS_LONG && canCount)(
 
     it.each(WORKLOADS)('stay within their budget: $name', async (workload) => {
       const index = pathToFileURL(join(BUILT, 'dist/src/index.js')).href;
-      const { leader, follower } = await countInstructions(index, workload);
+      const { leader, follower } = await countInstructions(index, workload, countedNode);
       const counted = COUNTS[workload.name];
       for (const [at, count] of [leader, follower].entries()) {
         expect.soft(count).toBeLessThanOrEqual(ALLOWED * counted[at]);

@@ -1,10 +1,11 @@
-/** Early releases of a later line of Node lack features that were brought back to Node 20. ENVELOPEDB_OTHER_NODE adds a real one. */
+/** Early releases of a later line of Node lack features that were brought back to Node 20. ENVELOPEDB_OTHER_NODE adds any other. */
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { UNBUNDLED_PROGRAM } from '../loader.ts';
+import { HAS_NODE_RELEASES, nodeRelease } from '../node_release.ts';
 import { ProcessCluster } from './cluster.ts';
 
 const run = promisify(execFile);
@@ -13,18 +14,27 @@ const programAfter = (code: string): string[] => [
   `data:text/javascript,${code}`,
   ...UNBUNDLED_PROGRAM,
 ];
-const WITHOUT_CRC32 = `import zlib from 'node:zlib'; import { syncBuiltinESMExports } from 'node:module';
-  delete zlib.crc32; syncBuiltinESMExports();`;
 const OTHER = process.env.ENVELOPEDB_OTHER_NODE;
 
-it.each([
-  { name: 'a Node without zlib.crc32', node: process.execPath, program: programAfter(WITHOUT_CRC32) },
-  ...(OTHER === undefined ? [] : [{ name: 'the other Node', node: OTHER, program: UNBUNDLED_PROGRAM }]),
-])('$name serves, and writes files that this one reads', async ({ node, program }) => {
+it.runIf(HAS_NODE_RELEASES).each([
+  // The oldest that `engines` allows.
+  '20.15.0',
+  // It lacks `zlib.crc32`.
+  '22.1.0',
+])('Node %s serves, and writes files that this one reads', async (version) => {
+  await expectToServe(await nodeRelease(version));
+});
+
+if (OTHER !== undefined)
+  it('the other Node serves, and writes files that this one reads', () => expectToServe(OTHER));
+
+async function expectToServe(node: string): Promise<void> {
   const cluster = await ProcessCluster.prepare([], 1);
   const [port] = cluster.ports;
   const flags = ['--port', `${port}`, '--data', `${cluster.directory}/data`, '--log-level', 'error'];
-  const server = spawn(node, [...program, 'server', ...flags], { stdio: ['ignore', 'ignore', 'inherit'] });
+  const server = spawn(node, [...UNBUNDLED_PROGRAM, 'server', ...flags], {
+    stdio: ['ignore', 'ignore', 'inherit'],
+  });
   const ended = once(server, 'exit');
   onTestFinished(async () => {
     server.kill('SIGKILL');
@@ -43,11 +53,11 @@ it.each([
     expect(await client.command(...words)).not.toMatchObject({ type: 'error' });
   client.close();
   const archive = `${cluster.directory}/backup.tar.gz`;
-  await run(node, [...program, 'backup', '--node', `127.0.0.1:${port}`, archive]);
+  await run(node, [...UNBUNDLED_PROGRAM, 'backup', '--node', `127.0.0.1:${port}`, archive]);
   expect(await cluster.run('verify', archive)).toContain('every checksum holds');
   server.kill('SIGTERM');
   expect(await ended).toEqual([0, null]);
-});
+}
 
 it('refuses a Node that `engines` excludes', async () => {
   const { engines } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8'));
