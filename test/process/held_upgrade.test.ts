@@ -89,9 +89,12 @@ async function expectUpgrade(cluster: ProcessCluster, stage: string): Promise<vo
       .toBe(stage);
 }
 
+/** A node takes its lock, and draws an identity if it has none, before it opens the data. */
+const NO_DATA = /^(LOCK|founder\.json)/;
+
 function digestsOf(directory: string): string[] {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    .filter((name) => !name.startsWith('LOCK') && statSync(join(directory, name)).isFile())
+    .filter((name) => !NO_DATA.test(name) && statSync(join(directory, name)).isFile())
     .map(
       (name) =>
         `${name} ${createHash('sha1')
@@ -213,7 +216,7 @@ describe.skipIf(!LAST_RELEASE.isBuilt)('the last release', () => {
     await node(...NEW, 'repair', own, '--as', 'server', '--to', path(`repaired/node-${port}`));
     for (const data of ['', 'restored', 'repaired'].map(path)) {
       const start = [...OLD, 'node', `${port}`, '--data', data, '--peers', address];
-      await expectRefusal(`${data}/node-${port}/log`, 'format version 3 is not known', ...start);
+      await expectRefusal(`${data}/node-${port}`, 'format version 3 is not known', ...start);
     }
     await expectRefusal(own, UNKNOWN_RECORD, ...OLD, 'repair', own, '--as', 'server');
 

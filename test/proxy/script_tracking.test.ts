@@ -153,6 +153,20 @@ it.each([
   expect(sent).toEqual([name === 'flush' ? null : [key]]);
 });
 
+it('a script that writes 80,000 other keys closes no tracking client', () => {
+  const rig = new ShardRig(1);
+  const [client, writer] = [rig.client(), rig.client()];
+  client.pipeline('HELLO 3', 'CLIENT TRACKING ON', 'GET k');
+  expect(writer.ask(script("for i = 1, 80000 do redis.call('SET', 'other:' .. i, i) end return 1"))).toBe(1);
+  writer.ask('SET k 1');
+  rig.run(1000);
+  expect(client.next()).toBeOneOf([
+    ['invalidate', null],
+    ['invalidate', ['k']],
+  ]);
+  expect(client.ask('GET k')).toBe('1');
+});
+
 it('a script that holds up the feed for seconds flushes the cache, and closes no client', () => {
   const rig = new ShardRig(1);
   const [client, writer] = [rig.client(), rig.client()];
