@@ -5,12 +5,15 @@
  * - `npm run test:all` (`--all`): also the slow tests listed in `vitest.config.ts`, and more seeds. `--rest` leaves out what `npm test`
  *   ran.
  * - `npm run test:long` (`--all --long`): all of it with more runs and seeds, see `long.ts`.
+ *
+ * `--steps 7,9` runs only those steps, so that a run of hours can be continued, or spread over machines.
  */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type Count, runSteps, type Step } from './run_steps.ts';
+import { parseArgs } from 'node:util';
+import { type Count, runSteps, type Step, stepNumbers } from './run_steps.ts';
 
 /** The parts of vitest's JSON report that are used. */
 interface Report {
@@ -26,7 +29,12 @@ interface Report {
 }
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-const isLong = process.argv.includes('--long');
+const FLAG = { type: 'boolean' } as const;
+const { values: flags } = parseArgs({
+  options: { all: FLAG, rest: FLAG, long: FLAG, steps: { type: 'string' } },
+  strict: false,
+});
+const isLong = flags.long === true;
 // Child processes inherit this.
 if (isLong) process.env.ENVELOPEDB_LONG_TESTS = '1';
 /** Seed 1 draws the dearest profiles, and takes several times as long. */
@@ -41,7 +49,7 @@ process.env.ENVELOPEDB_BUILT = join(built, 'dist/src/cli/bundled.js');
 process.env.NODE_COMPILE_CACHE = join(scratch, 'compiled');
 
 const TSC = 'node_modules/typescript/bin/tsc';
-const build = program('build', [...process.execArgv, 'test/build.ts', built]);
+const build = preparation('build', ['test/build.ts', built]);
 const quick: readonly Step[] = [
   program('lint', ['node_modules/@biomejs/biome/bin/biome', 'check', '.']),
   program('types', [TSC, '--noEmit']),
@@ -50,8 +58,13 @@ const quick: readonly Step[] = [
 ];
 const rest: readonly Step[] = [
   vitest('more tests', ['--project', 'more', '--project', 'isolated']),
-  program('earlier releases', [...process.execArgv, 'test/build_earlier.ts']),
-  vitest('slow tests', ['--project', 'slow', '--project', 'slow-shared']),
+  preparation('earlier releases', ['test/build_earlier.ts']),
+  ...(isLong
+    ? [
+        vitest('slow tests of programs', ['--project', 'slow']),
+        vitest('slow tests that compute', ['--project', 'slow-shared']),
+      ]
+    : [vitest('slow tests', ['--project', 'slow', '--project', 'slow-shared'])]),
   vitest('tests of timing', ['--project', 'timed']),
   // About 200 seeds reach every mark.
   simulation(QUICK_SEED + 1, MORE_SEEDS, isLong ? ['--require-marks'] : []),
@@ -60,15 +73,25 @@ const rest: readonly Step[] = [
 const otherNode = process.env.ENVELOPEDB_OTHER_NODE;
 const steps = [
   build,
-  ...(process.argv.includes('--rest') ? [] : quick),
-  ...(process.argv.includes('--all') ? rest : []),
+  ...(flags.rest ? [] : quick),
+  ...(flags.all ? rest : []),
   ...(otherNode === undefined ? [] : [comparisonWith(otherNode)]),
 ];
 
-console.log(`Node ${process.version}`);
-const isPassed = await runSteps(steps, { directory: ROOT, out: process.stdout });
+const chosen = flags.steps === undefined ? undefined : stepNumbers(String(flags.steps), steps);
+if (chosen === null) {
+  console.error('--steps takes some of these numbers, with commas between them:');
+  for (const [at, { name }] of steps.entries()) console.error(`${String(at + 1).padStart(4)} ${name}`);
+  process.exitCode = 2;
+} else {
+  console.log(`Node ${process.version}`);
+  process.exitCode = (await runSteps(steps, { directory: ROOT, out: process.stdout, chosen })) ? 0 : 1;
+}
 rmSync(scratch, { recursive: true, force: true });
-process.exitCode = isPassed ? 0 : 1;
+
+function preparation(name: string, args: readonly string[]): Step {
+  return { ...program(name, [...process.execArgv, ...args]), isPreparation: true };
+}
 
 function program(name: string, args: readonly string[]): Step {
   return { name, check: async (run) => one((await run(args)).code === 0) };

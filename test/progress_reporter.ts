@@ -19,9 +19,11 @@ export default class ProgressReporter extends DefaultReporter {
 
   override onTestCaseResult(test: TestCase): void {
     super.onTestCaseResult(test);
-    const { state } = test.result();
+    const { state, errors } = test.result();
     if (state === 'passed') this.#passed++;
-    if (state === 'failed') this.log(`${FAILING}${test.module.relativeModuleId}: ${test.name}`);
+    if (state !== 'failed') return;
+    const why = errors[0]?.message.split('\n')[0];
+    this.log(`${FAILING}${test.module.relativeModuleId}: ${test.name}: ${why}`);
   }
 
   override onTestModuleEnd(): void {

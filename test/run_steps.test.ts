@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { runSteps, type Step } from './run_steps.ts';
+import { runSteps, type Step, stepNumbers } from './run_steps.ts';
 
 function step(name: string, program: string, passed: number): Step {
   return {
@@ -11,12 +11,17 @@ function step(name: string, program: string, passed: number): Step {
   };
 }
 
-async function linesOf(steps: Step[], isTTY = false, progressMs = 60_000): Promise<[boolean, string[]]> {
+async function linesOf(
+  steps: Step[],
+  isTTY = false,
+  progressMs = 60_000,
+  chosen?: number[],
+): Promise<[boolean, string[]]> {
   let text = '';
   const write = (more: string) => {
     text += more;
   };
-  const isPassed = await runSteps(steps, { directory: '.', out: { isTTY, write }, progressMs });
+  const isPassed = await runSteps(steps, { directory: '.', out: { isTTY, write }, progressMs, chosen });
   return [isPassed, text.replace(/\d+ s\b/g, 'N s').split('\n')];
 }
 
@@ -82,4 +87,31 @@ it.each([false, true])('shows progress, on one line if the output is a terminal:
   expect(lines.join('\n')).toContain('[1/1] slow: 1 of 2 files, N s');
   expect(lines.length === 5).toBe(isTTY);
   expect(lines.join().includes('\r')).toBe(isTTY);
+});
+
+it('runs the chosen steps after their preparations, and names the others', async () => {
+  const plain = step('plain', '', 1);
+  const build = { ...step('build', '', 1), isPreparation: true };
+  const [, lines] = await linesOf([build, plain, plain, build, plain], false, 60_000, [3]);
+  expect(lines).toEqual([
+    'ok   [1/5] build: 1 passed in N s',
+    'ok   [3/5] plain: 1 passed in N s',
+    '',
+    'Not run: --steps 2,4,5',
+    'The chosen steps passed in N s',
+    '2 passed, 0 failed, 0 skipped',
+    '',
+  ]);
+});
+
+it('takes only the numbers of steps as a choice', () => {
+  expect(stepNumbers('2, 1', [NOISY, NOISY])).toEqual([2, 1]);
+  for (const list of ['', '0', '3', '1.5', '1,', 'lint'])
+    expect(stepNumbers(list, [NOISY, NOISY])).toBeNull();
+});
+
+it("names a campaign's failing seed at once, and keeps its progress out of the output", async () => {
+  const program = "console.error('1/9 seeds, 0 failed\\nseed 2 FAILED: panic'); process.exitCode = 1";
+  const [, lines] = await linesOf([step('seeds', program, 8)]);
+  expect(lines.slice(0, 2)).toEqual(['     seed 2 FAILED: panic', 'seed 2 FAILED: panic']);
 });

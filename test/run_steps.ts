@@ -15,6 +15,8 @@ export interface Count {
 
 export interface Step {
   readonly name: string;
+  /** Later steps need its files, so it runs whenever one of them does. */
+  readonly isPreparation?: boolean;
   /** Counts passes and failures. @param run Runs Node, or another Node's executable. */
   check(run: (args: readonly string[], node?: string) => Promise<Ended>): Promise<Count>;
 }
@@ -30,24 +32,34 @@ export interface StepOptions {
   readonly out: { readonly isTTY?: boolean; readonly columns?: number; write(text: string): unknown };
   /** How often the progress is shown. */
   readonly progressMs?: number;
+  /** The numbers of the steps to run, from 1. By default all run. */
+  readonly chosen?: readonly number[] | undefined;
 }
 
 /** A step's line that begins with this replaces its progress. */
 export const PROGRESS = 'progress: ';
 /** A step's line that begins with this is shown at once. */
 export const FAILING = 'failing: ';
+/** The same two, as a campaign of the simulator prints them. */
+const SEEDS_DONE = /^\d+\/\d+ seeds, /;
+const SEED_FAILED = /^seed \S+ FAILED: /;
 const LEFT_OUT = /^left out: .*|^.* are left out$|^.* is not tested, because .*/gm;
 const CLEAR_LINE = '\r\x1b[K';
 
 /** Returns whether all steps have passed. The last line is `N passed, N failed, N skipped`. */
 export async function runSteps(steps: readonly Step[], options: StepOptions): Promise<boolean> {
-  const { out, progressMs = out.isTTY === true ? 200 : 15_000 } = options;
+  const { out, chosen, progressMs = out.isTTY === true ? 200 : 15_000 } = options;
   const print = (line: string): unknown => out.write(`${out.isTTY === true ? CLEAR_LINE : ''}${line}\n`);
   const total = { passed: 0, failed: 0, skipped: 0 };
   /** Repeated at the end, because a CI service may keep only the end of the output. */
   const failures: string[] = [];
   const startedAt = performance.now();
+  const notRun: number[] = [];
   for (const [at, step] of steps.entries()) {
+    if (chosen?.some((number) => (step.isPreparation ? number > at : number === at + 1)) === false) {
+      notRun.push(at + 1);
+      continue;
+    }
     const title = `[${at + 1}/${steps.length}] ${step.name}`;
     const stepStartedAt = performance.now();
     let [progress, output, hasError] = ['running', '', false];
@@ -58,7 +70,9 @@ export async function runSteps(steps: readonly Step[], options: StepOptions): Pr
     }, progressMs);
     const count = await step.check(async (args, node = process.execPath) => {
       const ended = await run(node, args, options.directory, (line) => {
+        if (SEED_FAILED.test(line)) print(`     ${line}`);
         if (line.startsWith(PROGRESS)) progress = line.slice(PROGRESS.length);
+        else if (SEEDS_DONE.test(line)) progress = line;
         else if (line.startsWith(FAILING)) print(`     ${line}`);
         else return 'kept';
         return 'taken';
@@ -84,9 +98,17 @@ export async function runSteps(steps: readonly Step[], options: StepOptions): Pr
   const isPassed = total.failed === 0 && total.passed > 0;
   print('');
   for (const failure of failures) print(`FAILED ${failure}`);
-  print(`${isPassed ? 'All steps passed' : 'The run FAILED'} in ${secondsSince(startedAt)} s`);
+  if (notRun.length > 0) print(`Not run: --steps ${notRun}`);
+  const success = notRun.length > 0 ? 'The chosen steps passed' : 'All steps passed';
+  print(`${isPassed ? success : 'The run FAILED'} in ${secondsSince(startedAt)} s`);
   print(`${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
   return isPassed;
+}
+
+/** Reads a list such as `2,5`. Returns null unless each item is the number of a step. */
+export function stepNumbers(list: string, steps: readonly Step[]): number[] | null {
+  const numbers = list.split(',').map(Number);
+  return numbers.every((number) => steps[number - 1] !== undefined) ? numbers : null;
 }
 
 function secondsSince(ms: number): number {
