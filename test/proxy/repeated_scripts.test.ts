@@ -86,3 +86,27 @@ describe('the lane of a script across shards', () => {
     expect(counters()).toEqual(['1', '1']);
   });
 });
+
+describe.each([1, 2])('with %i shards, a script that only publishes', (shards) => {
+  const source = `local n = redis.call('EXISTS', '${A}', '${B}') redis.call('PUBLISH', 'news', n) return n`;
+  const publish = ['EVAL', source, '2', A, B];
+
+  it.each<[string, (string | string[])[]]>([
+    ['alone', [publish]],
+    ['in a transaction', ['MULTI', publish, 'EXEC']],
+  ])('answers its repeat as the run whose message was delivered: %s', (_name, commands) => {
+    const rig = new ProxyRig(shards, {}, 1);
+    const [client, subscriber] = [rig.application(), rig.client()];
+    client.ask('SET other 1');
+    subscriber.ask('SUBSCRIBE news');
+    rig.network.block('node1', 'proxy');
+    client.send(...commands);
+    expect(subscriber.next()).toEqual(['message', 'news', '0']);
+    rig.client().ask(`SET ${A} 1`);
+    rig.network.resetConnections('proxy', 'node1');
+    rig.network.healAll();
+    expect(commands.flatMap(() => client.next()).at(-1)).toBe(0);
+    rig.run(1000);
+    expect(subscriber.poll()).toBeUndefined();
+  });
+});

@@ -19,6 +19,7 @@ import { nested } from '../requests/request_codec.ts';
 import { errorResult, failure, type Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 import { addLane, answerInLane, isPlainPut, lendLaneRecord } from '../transactions/lanes.ts';
+import { hasMessages } from '../transactions/messages.ts';
 import type { PackedWrites } from '../transactions/packed_writes.ts';
 import { isEmptyAnswer } from '../transactions/readiness.ts';
 import { NO_EFFECTS } from '../transactions/script_effects.ts';
@@ -100,15 +101,15 @@ export function* writeInLane(
 }
 
 /**
- * The write that keeps a script's answer in its lane, or null if none is needed. A script that writes nothing needs one only if it
- * is repeated: an earlier attempt might otherwise arrive later, find another state, and write.
+ * The write that keeps a script's answer in its lane, or null if none is needed. A script that neither writes nor publishes
+ * needs one only if it is repeated: an earlier attempt might otherwise arrive later, find another state, and write.
  */
 export function recordOfScript(
   once: ScriptLane | undefined,
   result: Result,
   hasWritten: boolean,
 ): LaneWrite | null {
-  if (once === undefined || !(hasWritten || once.isRepeated)) return null;
+  if (once === undefined || !(hasWritten || once.isRepeated || hasMessages(result))) return null;
   const { session, number, lane, openIndex } = once;
   const answer = answerBytes(result) <= KEPT_ANSWER_BYTES_MAX ? result : NOT_KEPT;
   return { type: 'lane-write', session, number, write: NO_EFFECTS, lane, openIndex, answer };

@@ -18,7 +18,7 @@ export interface Message {
 /** Limits the messages of a script, or of all scripts of a transaction. With the longest answer they still fit a peer frame. */
 export const SCRIPT_MESSAGE_BYTES_MAX = 8 * 1024 * 1024;
 const MESSAGE_OVERHEAD_BYTES = 128;
-const MARK: Result = { type: 'word', word: 'published' };
+const MARK = { type: 'word', word: 'published' } as const;
 
 export function bytesOfMessage({ channel, payload }: Message): number {
   return MESSAGE_OVERHEAD_BYTES + channel.length + payload.length;
@@ -33,6 +33,12 @@ export function withMessages(result: Result, messages: readonly Message[]): Resu
     items.push({ type: 'word', word: scope }, { type: 'list', items: parts });
   }
   return { type: 'map', items };
+}
+
+/** Whether the result of a script, or of a transaction with scripts, carries messages. */
+export function hasMessages(result: Result): boolean {
+  if (result.type === 'transaction') return result.results.some(hasMessages);
+  return result.type === 'map' && result.items[0]?.type === 'word' && result.items[0].word === MARK.word;
 }
 
 /** Passes on the messages that came with the result of a script, and returns the result without them. */
