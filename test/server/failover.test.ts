@@ -1,5 +1,5 @@
 /** A client of a surviving node gets the true answer to every command, and each takes effect once. */
-import { describe, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { ShardRig } from '../shards/rig.ts';
 import { CASES, failOver, kill, leaderOf } from './failover_cases.ts';
 
@@ -40,4 +40,24 @@ it('answers at a node that has no replica of the shard', () => {
     return rig.client(outsider);
   };
   failOver(rig, 'a mixed pipeline', connect, () => kill(rig, leader));
+});
+
+it('writes once over a new link to a leader that dies before it has announced its revision', () => {
+  const rig = new ShardRig(3);
+  const leader = rig.leader();
+  const follower = (leader % 3) + 1;
+  const [client, { peers }] = [rig.client(follower), rig.shardsOf(follower)];
+  client.ask('SET n 0');
+  const { process } = rig.machine(leader);
+  // The system of a paused leader accepts the connection.
+  process.pause();
+  rig.network.resetConnections(`node${leader}`, `node${follower}`);
+  rig.run(200);
+  expect(peers.peerRevisionOf(leader)).toBe(0);
+  rig.network.block(`node${leader}`, `node${follower}`);
+  process.resume();
+  client.send('INCR n');
+  rig.run(60);
+  rig.kill(leader);
+  expect([client.next(), client.ask('GET n')]).toEqual([1, '1']);
 });

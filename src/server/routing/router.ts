@@ -270,6 +270,12 @@ export class Router {
       return refused !== null;
     }
     this.#beginAttempt(job, null);
+    // An entry without its origin would be recalled as not executed, and sent again.
+    if (job.origin !== null && peerRevisionOf(leader) < PeerRevision.Origins) {
+      // A new link learns the leader's revision after a round trip.
+      if (peerRevisionOf(leader) === 0) return false;
+      job.settle();
+    }
     if (!this.#forwarded.send(job, batch, leader)) return false;
     this.#planSweep();
     return true;
