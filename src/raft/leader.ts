@@ -30,6 +30,9 @@ import { Uncommitted } from './uncommitted.ts';
 /** Why a proposal is refused. */
 export type Refusal = 'not-leader' | 'handing-over' | 'overloaded' | 'refetching';
 
+/** An `urgent` proposal is never refused for overload. The caller keeps those few and small. */
+export type Priority = 'normal' | 'urgent';
+
 /** The leader's immediate answer to a membership change. */
 export type ChangeAnswer =
   /** The change completes when a non-joint configuration of this term commits at or after `index`. */
@@ -97,7 +100,7 @@ export class Leader {
     return this.#hasLeft;
   }
 
-  propose(payload: Uint8Array): Index | Refusal {
+  propose(payload: Uint8Array, priority: Priority = 'normal'): Index | Refusal {
     // New proposals would keep the successor from catching up.
     if (this.#transfer !== null || this.#isLeaving) return 'handing-over';
     if (this.#core.log.damage.damagedCount > 0) {
@@ -105,7 +108,7 @@ export class Leader {
       return 'refetching';
     }
     const { bytes } = this.#uncommitted;
-    if (bytes > 0 && bytes + payload.length > this.#core.flow.uncommittedBytesMax) {
+    if (priority === 'normal' && bytes > 0 && bytes + payload.length > this.#core.flow.uncommittedBytesMax) {
       sometimes('a proposal is refused because too much is not committed');
       return 'overloaded';
     }

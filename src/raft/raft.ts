@@ -19,7 +19,7 @@ import { Candidate, type Occasion } from './candidate.ts';
 import type { Configuration } from './configuration.ts';
 import { Core, type CoreOptions, type DiskAdvice } from './core.ts';
 import { Follower } from './follower.ts';
-import { type ChangeAnswer, Leader, type Refusal } from './leader.ts';
+import { type ChangeAnswer, Leader, type Priority, type Refusal } from './leader.ts';
 import type { MembershipChange } from './membership_change.ts';
 import type { Message, NodeId, ReadBasis } from './message.ts';
 import type { HardState, Output } from './output.ts';
@@ -173,8 +173,8 @@ export class Raft {
    * Appends a command to the leader's log.
    * @returns its index, or the reason for refusing it. Another leader may overwrite that index, so check the term on commit.
    */
-  propose(payload: Uint8Array): Index | Refusal {
-    return this.#role.role === 'leader' ? this.#role.propose(payload) : 'not-leader';
+  propose(payload: Uint8Array, priority?: Priority): Index | Refusal {
+    return this.#role.role === 'leader' ? this.#role.propose(payload, priority) : 'not-leader';
   }
 
   /** Begins a membership change. Only a leader accepts it. */

@@ -132,7 +132,7 @@ export class ReplicaWrites {
         origin,
       );
       refusal = this.#hasSpaceFor(write, payload.length)
-        ? this.#append(payload, proposals.bytes + bytes)
+        ? this.#append(write, payload, proposals.bytes + bytes)
         : DISK_FULL;
       if (refusal !== null) break;
       this.#admission.onProposed(write, log.lastIndex);
@@ -208,10 +208,15 @@ export class ReplicaWrites {
   }
 
   /** Returns null on success, otherwise the refusal. */
-  #append(payload: Uint8Array, pendingBytes: number): Result | null {
+  #append({ type }: Write, payload: Uint8Array, pendingBytes: number): Result | null {
     if (maybe('spurious-refusal')) return NOT_LEADER;
-    const isFull = pendingBytes > 0 && pendingBytes + payload.length > this.#options.proposalBytesMax;
-    const index = isFull ? 'overloaded' : this.#parts.raft.propose(payload);
+    // These free locks. After a refusal, the keys would stay locked until the transaction's patience ends.
+    const priority = type === 'txn-finish' || type === 'txn-inquire' ? 'urgent' : 'normal';
+    const isFull =
+      priority === 'normal' &&
+      pendingBytes > 0 &&
+      pendingBytes + payload.length > this.#options.proposalBytesMax;
+    const index = isFull ? 'overloaded' : this.#parts.raft.propose(payload, priority);
     if (typeof index === 'number') return null;
     if (index === 'handing-over') sometimes('a write is refused while leadership is handed over');
     return refusalResult(index, this.#options);

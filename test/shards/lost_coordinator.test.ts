@@ -1,6 +1,7 @@
 /** The locks of a dead coordinator go as soon as the shards' leaders have lost it, however long they were to last. */
 import { expect, it, vi } from 'vitest';
 import { DEFAULT_TIMING } from '../../src/raft/core.ts';
+import { DEFAULT_FLOW } from '../../src/raft/flow.ts';
 import { keyIn, ShardRig } from './rig.ts';
 
 const KEYS = [keyIn(0, 2, 'a'), keyIn(1, 2, 'b')];
@@ -55,4 +56,23 @@ it('keeps the locks of a coordinator that still sends, though a firewall refuses
   rig.kill(coordinator);
   rig.run(2 * DEFAULT_TIMING.electionTimeoutMs);
   expect(shard.state?.intents.size).toBe(0);
+});
+
+it('an overloaded leader takes the entries that free locks', () => {
+  const rig = new ShardRig(3, { flow: { ...DEFAULT_FLOW, uncommittedBytesMax: 1 } });
+  rig.operate('SHARD SPLIT INTO 2');
+  const [{ router, epoch }] = rig.shardsOf(rig.client().shards()[0].leader).map.all;
+  const requests = [
+    { type: 'tick' },
+    { type: 'tick' },
+    { type: 'txn-finish', txn: '1.1', commits: false },
+    { type: 'txn-inquire', txn: '1.2', epoch },
+  ] as const;
+  const types: string[] = [];
+  for (const [at, request] of requests.entries())
+    router.route([request], ([result]) => {
+      types[at] = result.type === 'error' ? result.code : result.type;
+    });
+  rig.run(200);
+  expect(types).toEqual(['ok', 'overloaded', 'ok', 'flag']);
 });
