@@ -81,8 +81,8 @@ export class PeerWatch {
   }
 
   /**
-   * Whether the peer has sent data on its own connection within this time. Data that arrives as soon after the failure of this
-   * node's link does not count, since a dead peer may have sent it.
+   * Whether data has arrived on the peer's own connection in the last `withinMs`. The first `withinMs` after this node's link
+   * has failed do not count, since a dead peer's last data may still be in flight.
    */
   isSending(peer: NodeId, withinMs: number): boolean {
     const known = this.#peers.get(peer);

@@ -274,6 +274,7 @@ export class Router {
     if (job.origin !== null && peerRevisionOf(leader) < PeerRevision.Origins) {
       // A new link learns the leader's revision after a round trip.
       if (peerRevisionOf(leader) === 0) return false;
+      // An older leader logs no origins. Without one, a lost answer is reported as unknown.
       job.settle();
     }
     if (!this.#forwarded.send(job, batch, leader)) return false;
