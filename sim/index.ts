@@ -52,4 +52,4 @@ export { playLab } from './lab/play.ts';
 export { type LabOptions, type LabResult, runLab } from './lab/run_lab.ts';
 export { type LabTestOptions, testLab } from './lab/test_lab.ts';
 export type { RunResult } from './world/result.ts';
-export { runScenario, runSeed } from './world/world.ts';
+export { runScenario, runSeed } from './world/run.ts';

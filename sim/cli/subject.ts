@@ -13,9 +13,9 @@ import { type RecordOptions, recordRun } from '../report/record_run.ts';
 import { IS_BUILT } from '../root.ts';
 import type { ShrinkOptions, Shrunk } from '../world/reducer.ts';
 import type { RunResult } from '../world/result.ts';
+import { recordSeed, runScenario, runSeed } from '../world/run.ts';
 import * as worldScenario from '../world/scenario.ts';
 import { shrinkScenario } from '../world/shrink.ts';
-import { recordSeed, runScenario, runSeed } from '../world/world.ts';
 import { quoted, readInput, UsageError } from './arguments.ts';
 
 type OnLine = ((line: string) => void) | null;

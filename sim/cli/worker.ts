@@ -4,7 +4,7 @@ import type { LabSource } from '../lab/lab.ts';
 import { loadLab } from '../lab/load.ts';
 import { play } from '../lab/play.ts';
 import type { RunOptions, RunResult } from '../world/result.ts';
-import { runSeed } from '../world/world.ts';
+import { runSeed } from '../world/run.ts';
 
 export interface SeedOrder {
   readonly seed: string;

@@ -1,9 +1,9 @@
 /** The worker thread of a bug hunt. It runs parts of seeds with some bugs switched on, and shrinks failing worlds. */
 import { parentPort } from 'node:worker_threads';
 import { runPart } from '../world/parts.ts';
+import { recordSeed } from '../world/run.ts';
 import { eventCount } from '../world/scenario.ts';
 import { shrinkScenario } from '../world/shrink.ts';
-import { recordSeed } from '../world/world.ts';
 
 export interface HuntOrder {
   readonly seed: string;

@@ -4,6 +4,7 @@
  */
 import type { Operation } from '../check/history.ts';
 import { type Failure, isTrialOrProfileFailure, type RunOptions, type RunResult } from '../world/result.ts';
+import { runWorld } from '../world/run.ts';
 import type { Scenario } from '../world/scenario.ts';
 import { World } from '../world/world.ts';
 import type { RunRecord } from './record.ts';
@@ -36,7 +37,7 @@ export function recordRun(subject: string | Scenario, options: RecordOptions): R
     recorder = new Recorder(topology);
     return recorder;
   });
-  const result = world.run(script?.stormMs ?? options.stormMs, options.trials);
+  const result = runWorld(world, script?.stormMs ?? options.stormMs, options.trials);
   const { events, operations, entries, elections, faults, crashes } = result;
   const record = (recorder as Recorder | null)?.finish({
     seed,

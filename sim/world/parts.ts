@@ -2,7 +2,7 @@
 import { SimRandom } from '../env/random.ts';
 import { runTrials, TRIALS } from '../trials/all.ts';
 import { drawProfiles } from './profiles/all.ts';
-import { runSeed } from './world.ts';
+import { runSeed } from './run.ts';
 
 export const GENERAL_WORLD = 'world';
 const PROFILE = ' profile';

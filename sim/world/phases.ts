@@ -1,5 +1,5 @@
 /**
- * The phases after the storm, in the order of `world.ts`:
+ * The phases after the storm, in the order of `run.ts`:
  * - calm: faults heal, and the cluster must recover;
  * - blackout: all machines lose power, so only durable data survives;
  * - steady: in some runs, links are cut permanently and leadership must stay stable;
@@ -59,6 +59,14 @@ export class Phases {
   /** Heals all faults. The cluster must serve every client again within the time bound. */
   calm(): void {
     this.#world.note('calm');
+    this.heal();
+    if (this.#mustServe) this.#serve();
+    if (!this.#world.failed) this.#readAll('calm');
+    this.#toRestart.clear();
+  }
+
+  /** Ends all faults, and starts the nodes that are down. It sends no request. */
+  heal(): void {
     const isHealthy = ({ id }: Machine): boolean =>
       !this.#world.atlas.isDamaged(id) && !this.#world.atlas.isDownForGood(id);
     this.#mustServe = this.#world.members.isMajority((id) => isHealthy(this.#world.machine(id)));
@@ -90,9 +98,6 @@ export class Phases {
       if (!process.alive) this.#world.lifecycle.boot(machine);
       this.#toRestart.add(machine);
     }
-    if (this.#mustServe) this.#serve();
-    if (!this.#world.failed) this.#readAll('calm');
-    this.#toRestart.clear();
   }
 
   /** Runs the service check, which keeps writing. */

@@ -12,8 +12,8 @@ import {
 import { isDirected } from './profiles/all.ts';
 import { Reducer, type ShrinkOptions, type Shrunk } from './reducer.ts';
 import type { RunResult } from './result.ts';
+import { runScenario } from './run.ts';
 import { eventCount, type Scenario } from './scenario.ts';
-import { runScenario } from './world.ts';
 
 type Search = Reducer<Scenario>;
 

@@ -1,53 +1,42 @@
 /**
- * A simulated world: nodes that run the production code, clients, a nemesis that injects faults, and the checks.
- * It is drawn from a seed or replays a scenario. A run starts with the storm; `phases.ts` has the later phases.
+ * A simulated world: machines that run the production code, their network, clients, and the checks after each event.
+ * It is drawn from a seed or replays a scenario. `run.ts` takes it through its phases.
  */
 
-import { toError } from '../../src/base/errors.ts';
 import { type RareProbe, setRareProbe } from '../../src/base/rare.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
 import { setWitness } from '../../src/base/witness.ts';
-import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Address, Network } from '../../src/io/network.ts';
 import { History, type Operation } from '../check/history.ts';
-import { SimClock } from '../env/clock.ts';
 import { SimNetwork } from '../env/network.ts';
 import { SimProcess } from '../env/process.ts';
 import { SimRandom } from '../env/random.ts';
 import { Scheduler } from '../env/scheduler.ts';
 import { Trace } from '../env/trace.ts';
 import type { Probe } from '../report/probe.ts';
-import { runTrials } from '../trials/all.ts';
-import { startAudit } from './audit/profiles.ts';
 import { FinalCheck } from './checks/final_check.ts';
 import { HistoryWatch } from './checks/history_watch.ts';
 import { Invariants } from './checks/invariants.ts';
 import { PowerCutWatch } from './checks/power_cut_watch.ts';
-import { checkIdleActivity } from './checks/rest.ts';
 import type { SimClient } from './clients/client.ts';
-import { replayExplorers } from './clients/explorer_replay.ts';
 import type { Batch } from './clients/workload.ts';
-import { DirectedRun } from './directed/directed_run.ts';
 import { drawOptions } from './draw_options.ts';
 import { Atlas } from './faults/atlas.ts';
 import { describeFault, type FaultAction, hostOf, isFault, type TimedFault } from './faults/faults.ts';
 import { applyFault } from './faults/inject.ts';
-import { Nemesis } from './faults/nemesis.ts';
-import { featuresOf } from './features.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { type Machine, makeMachine } from './machine.ts';
 import { makeClients } from './make_clients.ts';
 import { Members, PORT } from './members.ts';
+import { Operator } from './operator.ts';
 import type { WorldOptions } from './options.ts';
 import { Phases } from './phases.ts';
-import { drawProfiles, isDirected, PROFILES, profileOfSeed } from './profiles/all.ts';
-import type { Profile } from './profiles/profile.ts';
-import type { Failure, RunOptions, RunResult } from './result.ts';
+import { isDirected, profileOfSeed } from './profiles/all.ts';
+import type { Failure, RunResult } from './result.ts';
 import { type ClientRequest, SCENARIO_FORMAT, type Scenario } from './scenario.ts';
 import type { WorldState } from './state.ts';
 
 const US_PER_MS = 1000;
-const COMMAND_PATIENCE_MS = 2000;
 /** Longer storms discard their history once it is checked. */
 const KEPT_STORM_MS = 60_000;
 /** These marks follow large changes on disk, so they may trigger a power-cut check. */
@@ -77,10 +66,10 @@ export class World implements WorldState {
   onMark: (node: number, name: string) => void = () => {};
   onBoot: (node: number) => void = () => {};
   onVote: (node: number) => void = () => {};
-  readonly #seed: string;
-  readonly #script: Scenario | null;
+  readonly seed: string;
+  readonly script: Scenario | null;
   readonly clients: readonly SimClient[];
-  readonly #operator: { readonly process: SimProcess; readonly network: Network; readonly clock: SimClock };
+  readonly #operator: Operator;
   readonly members: Members;
   readonly lifecycle: Lifecycle;
   readonly addresses: readonly Address[];
@@ -89,20 +78,20 @@ export class World implements WorldState {
   readonly #batches: Batch<ClientRequest>[] = [];
   /** If true, client requests are recorded for `scenario`. */
   isRecorded = true;
-  readonly #marks = new Set<string>();
+  readonly marks = new Set<string>();
   readonly #maybeRandom: SimRandom;
   readonly #powerCuts: PowerCutWatch;
-  readonly #phases = new Phases(this);
-  readonly #finalCheck = new FinalCheck(this);
+  readonly phases = new Phases(this);
+  readonly finalCheck = new FinalCheck(this);
   readonly rareProbe: RareProbe = {
     sometimes: (name) => this.#reachMark(name),
-    maybe: (name) => this.#isStorm && this.#maybeRandom.chance(this.options.maybes[name] ?? 0),
+    maybe: (name) => this.isStorm && this.#maybeRandom.chance(this.options.maybes[name] ?? 0),
   };
-  #isStorm = true;
-  #stormMs = 0;
+  isStorm = true;
+  stormMs = 0;
   /** The operations that the oracle and the seed's profiles have checked. */
-  #otherOperations = 0;
-  readonly #features: (readonly string[])[] = [];
+  otherOperations = 0;
+  readonly features: (readonly string[])[] = [];
   #failure: Failure | null = null;
   crashes = 0;
   flushedAtUs = -1;
@@ -117,8 +106,8 @@ export class World implements WorldState {
     onLine: ((line: string) => void) | null,
     makeProbe: ((topology: WorldTopology) => Probe) | null = null,
   ) {
-    this.#seed = seed;
-    this.#script = script;
+    this.seed = seed;
+    this.script = script;
     this.trace.onLine = onLine;
     const noise = script?.noise ?? 0;
     this.random = new SimRandom(noise === 0 ? seed : `${seed}#${noise}`);
@@ -177,25 +166,20 @@ export class World implements WorldState {
     for (let id = 1; id <= nodes + spares; id++) this.machines.push(this.#makeMachine(id));
     // A spare stays off until the operator starts it.
     for (const { process } of this.machines.slice(nodes)) process.crash();
-    const operator = new SimProcess('operator', this.scheduler);
-    this.#operator = {
-      process: operator,
-      network: this.network.attach(operator, 'operator'),
-      clock: new SimClock(this.scheduler, operator, { offsetMs: 0, driftPpm: 0 }),
-    };
+    this.#operator = new Operator(this);
     this.clients = makeClients(this, {
       script,
       historyWatch: this.historyWatch,
-      stormMs: () => this.#stormMs,
+      stormMs: () => this.stormMs,
     });
     this.scheduler.afterEach = () => {
       this.#checkInvariants();
-      this.#finalCheck.look();
+      this.finalCheck.look();
     };
   }
 
   get isScripted(): boolean {
-    return this.#script !== null;
+    return this.script !== null;
   }
 
   get failed(): boolean {
@@ -244,7 +228,7 @@ export class World implements WorldState {
   }
 
   batchesOf<Request extends ClientRequest>(client: number): Batch<Request>[] | null {
-    const batches = this.#script?.batches.filter((batch) => batch.client === client);
+    const batches = this.script?.batches.filter((batch) => batch.client === client);
     return (batches as Batch<Request>[] | undefined) ?? null;
   }
 
@@ -252,66 +236,44 @@ export class World implements WorldState {
     return this.network.attach(new SimProcess(name, this.scheduler), name);
   }
 
-  operate(node: number, text: string, onAnswer = this.#expectSimple(text)): void {
-    const { network, clock } = this.#operator;
-    let answer = '';
-    const connection = network.connect(this.addresses[node - 1], {
-      onOpen: () => {
-        connection.write(utf8(`${text}\r\n`));
-      },
-      onData: (bytes) => {
-        answer += fromUtf8(bytes);
-        if (!isCompleteReply(answer)) return;
-        connection.destroy();
-        onAnswer(answer);
-      },
-      onClose: () => {},
-    });
-    clock.after(COMMAND_PATIENCE_MS, () => connection.destroy());
+  operate(node: number, text: string, onAnswer?: (answer: string) => void): void {
+    this.#operator.send(node, text, onAnswer);
   }
 
-  #expectSimple(text: string): (answer: string) => void {
-    return (answer) => {
-      if (!(text.includes('PROMOTE') ? /^[:-]/ : /^[+-]/).test(answer))
-        this.fail('wrong answer', `${text} was answered ${JSON.stringify(answer)}`);
-    };
-  }
-
-  /** @param stormMs Ignored for profiles and scenarios, which have their own length. */
-  run(stormMs: number, trials: RunOptions['trials'] = 'all'): RunResult {
-    const profile = PROFILES.find(({ name }) => name === this.options.profile);
-    this.#stormMs = this.#script?.stormMs ?? profile?.stormMs ?? stormMs;
-    this.history.isKept = this.#probe !== null || this.#stormMs <= KEPT_STORM_MS;
+  /** Runs the task while the product's marks, rare paths and sizes are those of this world. */
+  enter(task: () => void): void {
+    this.history.isKept = this.#probe !== null || this.stormMs <= KEPT_STORM_MS;
     setRareProbe(this.rareProbe);
     setTinySizes(this.options.tinySizes);
     try {
-      if (profile?.direct === undefined) this.#runPhases(profile);
-      else this.#runDirected(profile);
+      task();
     } finally {
       setRareProbe(null);
       setWitness(null);
       setTinySizes([]);
     }
-    if (trials === 'all' && this.#script === null && profile === undefined) this.#runExtras();
+  }
+
+  result(): RunResult {
     return {
-      seed: this.#seed,
+      seed: this.seed,
       failure: this.#failure,
       simulatedSeconds: this.scheduler.nowUs / 1e6,
       events: this.trace.count,
-      operations: this.history.count + this.#otherOperations,
+      operations: this.history.count + this.otherOperations,
       operationsHeldMax: this.historyWatch.peak,
-      wholeChecks: this.#finalCheck.wholeChecks,
-      undecided: !this.failed && this.#finalCheck.isUndecided ? 1 : 0,
+      wholeChecks: this.finalCheck.wholeChecks,
+      undecided: !this.failed && this.finalCheck.isUndecided ? 1 : 0,
       faults: this.#faults.filter(isFault).length,
       crashes: this.crashes,
       elections: this.invariants.elections,
       entries: this.invariants.commitIndex,
-      marks: [...this.#marks].sort(),
+      marks: [...this.marks].sort(),
       injuries: this.machines.reduce((sum, { id }) => sum + this.atlas.injuries(id).length, 0),
       machinesLost: this.machines.filter(({ id }) => this.atlas.isDownForGood(id)).length,
-      waited: this.#phases.waited ? 1 : 0,
+      waited: this.phases.waited ? 1 : 0,
       hash: this.trace.hash(),
-      features: this.#features,
+      features: this.features,
     };
   }
 
@@ -319,85 +281,13 @@ export class World implements WorldState {
   scenario(stormMs: number): Scenario {
     return {
       format: SCENARIO_FORMAT,
-      seed: this.#seed,
-      noise: this.#script?.noise ?? 0,
+      seed: this.seed,
+      noise: this.script?.noise ?? 0,
       options: this.options,
-      stormMs: isDirected(this.options) ? 0 : this.#stormMs || stormMs,
+      stormMs: isDirected(this.options) ? 0 : this.stormMs || stormMs,
       strokes: isDirected(this.options) ? [] : this.#faults,
       batches: this.#batches,
     };
-  }
-
-  #runPhases(profile: Profile | undefined): void {
-    const { audit } = this.options;
-    const actor = profile === undefined ? audit && startAudit(this, audit) : profile.start?.(this);
-    this.#storm(this.#stormMs);
-    actor?.onCalm();
-    if (!this.failed) this.#phases.calm();
-    if (!this.failed && this.#phases.mustServe) actor?.finish?.();
-    if (!this.failed) this.#phases.blackout();
-    if (!this.failed && this.#phases.mustServe) actor?.afterBlackout?.();
-    this.#otherOperations += actor?.operations ?? 0;
-    this.#features.push(featuresOf(this.options, actor?.features ?? []));
-    if (!this.failed && profile === undefined) this.#phases.steady();
-    if (!this.failed) this.#finalCheck.run(this.#phases.mustServe);
-    if (!this.failed && profile === undefined && this.#phases.mustServe) checkIdleActivity(this);
-    if (!this.failed) this.#phases.shutDown();
-    if (!this.failed) this.#phases.checkFiles();
-  }
-
-  #runDirected(profile: Profile): void {
-    const run = new DirectedRun(this);
-    // It takes only its own steps, so it meets no other feature.
-    this.#features.push([`the ${profile.name} profile`]);
-    try {
-      profile.direct?.(run);
-      this.#isStorm = false;
-      if (!this.failed) this.#phases.shutDown();
-      if (!this.failed) run.afterShutdown();
-    } catch (error) {
-      this.fail(profile.name, toError(error).stack ?? String(error));
-    }
-  }
-
-  /** Runs the seed's profiles and trials, until one fails. */
-  #runExtras(): void {
-    const mark = (name: string): void => {
-      this.#marks.add(name);
-    };
-    for (const { name, stormMs } of drawProfiles(this.random)) {
-      if (this.failed) return;
-      const seed = `${this.#seed}/${name}`;
-      const { failure, marks, operations, features = [] } = runSeed(seed, { stormMs });
-      this.#otherOperations += operations;
-      this.#features.push(...features);
-      marks.forEach(mark);
-      if (failure === null) continue;
-      this.fail(
-        `${name} profile`,
-        `${failure.check}: ${failure.message}\nto replay, draw or shrink it, use the seed ${seed}`,
-      );
-    }
-    const failure = this.failed ? null : runTrials(this.random, mark);
-    if (failure !== null) this.fail(failure.name, failure.problem);
-  }
-
-  #storm(stormMs: number): void {
-    for (const machine of this.machines) if (this.members.isWanted(machine.id)) this.lifecycle.boot(machine);
-    for (const client of this.clients) client.start();
-    const explorers = replayExplorers(this);
-    const nemesis = this.#script === null ? new Nemesis(this) : null;
-    nemesis?.start();
-    for (const { atUs, ...action } of this.#script?.strokes ?? []) {
-      // Shrinking may have shortened the run, so skip faults that are scheduled after its end.
-      if (atUs < stormMs * US_PER_MS) this.scheduler.at(atUs, () => this.inject(action as FaultAction));
-    }
-    this.advance(stormMs);
-    nemesis?.stop();
-    explorers.stop();
-    // Heal every disk, even on machines that the calm skips. A node cannot stop while its disk hangs.
-    for (const { disk } of this.machines) disk.setSickness(null);
-    this.#isStorm = false;
   }
 
   advance(ms: number): void {
@@ -460,8 +350,8 @@ export class World implements WorldState {
   }
 
   #reachMark(name: string): void {
-    this.#marks.add(name);
-    if (!this.#isStorm) return;
+    this.marks.add(name);
+    if (!this.isStorm) return;
     for (const machine of this.machines) {
       if (!machine.process.isRunning) continue;
       if (name === 'a damaged table is put aside') this.lifecycle.checkTables(machine);
@@ -495,34 +385,4 @@ function drawWorld(seed: string, random: SimRandom): WorldOptions {
   return profile === undefined
     ? general
     : { ...profile.options(general, random.fork('profile')), profile: profile.name };
-}
-
-/** True if the reply is complete. A bulk string states its length; every other reply is one line. */
-function isCompleteReply(answer: string): boolean {
-  const [, length] = /^\$(\d+)\r\n/.exec(answer) ?? [];
-  return length === undefined
-    ? answer.endsWith('\n')
-    : answer.length >= `$${length}\r\n\r\n`.length + Number(length);
-}
-
-export function runSeed(seed: string, options: RunOptions): RunResult {
-  const world = new World(seed, null, options.onLine ?? null);
-  world.isRecorded = false;
-  return world.run(options.stormMs, options.trials);
-}
-
-/** Plays a scenario. */
-export function runScenario(scenario: Scenario, onLine: ((line: string) => void) | null = null): RunResult {
-  return new World(scenario.seed, scenario, onLine).run(scenario.stormMs);
-}
-
-/** Like `runSeed`, but also returns the run as a scenario. */
-export function recordSeed(
-  seed: string,
-  stormMs: number,
-  trials: RunOptions['trials'] = 'all',
-): { readonly result: RunResult; readonly scenario: Scenario } {
-  const world = new World(seed, null, null);
-  const result = world.run(stormMs, trials);
-  return { result, scenario: world.scenario(stormMs) };
 }

@@ -6,7 +6,7 @@ import { ProgressLine } from '../../sim/cli/progress_line.ts';
 import { describeRun } from '../../sim/cli/run.ts';
 import { formatSummary } from '../../sim/cli/summary.ts';
 import type { RunResult } from '../../sim/world/result.ts';
-import { runSeed } from '../../sim/world/world.ts';
+import { runSeed } from '../../sim/world/run.ts';
 
 const OPTIONS = {
   first: 1,

@@ -4,8 +4,9 @@ import type { DiskFaultAction } from '../../sim/world/faults/disk_faults.ts';
 import type { FaultAction } from '../../sim/world/faults/faults.ts';
 import type { Machine } from '../../sim/world/machine.ts';
 import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/world/options.ts';
+import { recordSeed, runWorld } from '../../sim/world/run.ts';
 import type { Scenario } from '../../sim/world/scenario.ts';
-import { recordSeed, World } from '../../sim/world/world.ts';
+import { World } from '../../sim/world/world.ts';
 
 const STORM_MS = 3000;
 const plain: Scenario = withoutFaults(recordSeed('strokes', STORM_MS, 'none').scenario);
@@ -55,7 +56,7 @@ class Storm {
   }
 
   run(): void {
-    expect(this.world.run(STORM_MS, 'none').failure).toBeNull();
+    expect(runWorld(this.world, STORM_MS, 'none').failure).toBeNull();
   }
 
   notes(label: string): string[] {

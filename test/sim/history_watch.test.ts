@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { History } from '../../sim/check/history.ts';
 import { HistoryWatch } from '../../sim/world/checks/history_watch.ts';
 import { Invariants } from '../../sim/world/checks/invariants.ts';
+import { runWorld } from '../../sim/world/run.ts';
 import { World } from '../../sim/world/world.ts';
 
 const { workload } = new World('3', null, null).options;
@@ -24,7 +25,7 @@ function run(seed: string, stormMs: number): Held {
     afterEach?.();
     if (++events % 1000 === 0) objectsMax = Math.max(objectsMax, world.history.operations().length);
   };
-  const result = world.run(stormMs, 'none');
+  const result = runWorld(world, stormMs, 'none');
   expect(result.failure).toBeNull();
   return { operations: result.operations, heldMax: result.operationsHeldMax, objectsMax };
 }

@@ -4,9 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { drawOptions } from '../../sim/world/draw_options.ts';
 import { Atlas } from '../../sim/world/faults/atlas.ts';
+import { recordSeed, runScenario } from '../../sim/world/run.ts';
 import { encodeScenario, parseScenario, type Scenario } from '../../sim/world/scenario.ts';
 import { withoutNode } from '../../sim/world/shrink.ts';
-import { recordSeed, runScenario } from '../../sim/world/world.ts';
 import { runs } from '../long.ts';
 
 const STORM_MS = 6000;

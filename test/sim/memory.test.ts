@@ -2,6 +2,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it, vi } from 'vitest';
+import { runWorld } from '../../sim/world/run.ts';
 import { World } from '../../sim/world/world.ts';
 
 const STORM_MS = 500;
@@ -14,7 +15,7 @@ function collector(): () => void {
 
 function runAndForget(seed: string): WeakRef<World> {
   const world = new World(seed, null, null);
-  world.run(STORM_MS, 'none');
+  runWorld(world, STORM_MS, 'none');
   return new WeakRef(world);
 }
 

@@ -11,6 +11,7 @@ import {
   PLAIN_TUNING,
   type WorldOptions,
 } from '../../sim/world/options.ts';
+import { runWorld } from '../../sim/world/run.ts';
 import { World } from '../../sim/world/world.ts';
 
 const STORM_MS = 8000;
@@ -44,7 +45,7 @@ function storm(faults: Partial<FaultMix>, seed = SEED): readonly TimedFault[] {
     faults: { ...NO_FAULTS, ...faults },
   };
   (world as { options: WorldOptions }).options = quiet;
-  expect(world.run(STORM_MS, 'none').failure).toBeNull();
+  expect(runWorld(world, STORM_MS, 'none').failure).toBeNull();
   return world.scenario(STORM_MS).strokes;
 }
 

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { PROFILES } from '../../sim/world/profiles/all.ts';
+import { recordSeed, runScenario, runSeed } from '../../sim/world/run.ts';
 import { encodeScenario, parseScenario } from '../../sim/world/scenario.ts';
-import { recordSeed, runScenario, runSeed } from '../../sim/world/world.ts';
 import { IS_LONG } from '../long.ts';
 
 /** The coverage marks that each profile exists to reach. */

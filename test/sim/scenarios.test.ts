@@ -7,9 +7,10 @@ import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ROOT } from '../../sim/root.ts';
 import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
+import { recordSeed, runScenario, runWorld } from '../../sim/world/run.ts';
 import { describeScenario, encodeScenario, eventCount, parseScenario } from '../../sim/world/scenario.ts';
 import { withoutNode } from '../../sim/world/shrink.ts';
-import { recordSeed, runScenario, World } from '../../sim/world/world.ts';
+import { World } from '../../sim/world/world.ts';
 import { EnvelopeError } from '../../src/base/errors.ts';
 import { runs } from '../long.ts';
 
@@ -194,6 +195,6 @@ it('a scenario of an earlier version still sends the commands of its explorers',
       answer = text;
     }),
   );
-  expect(world.run(plain.stormMs).failure).toBeNull();
+  expect(runWorld(world, plain.stormMs).failure).toBeNull();
   expect(answer).toContain('e1.main');
 });

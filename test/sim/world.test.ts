@@ -3,7 +3,7 @@ import { transformSync } from 'esbuild';
 import { describe, expect, it } from 'vitest';
 import { MUTANTS } from '../../sim/mutants/index.ts';
 import { type Hunt, huntMutant } from '../../sim/mutants/runner.ts';
-import { runSeed } from '../../sim/world/world.ts';
+import { runSeed } from '../../sim/world/run.ts';
 import { IS_LONG } from '../long.ts';
 
 const STORM_MS = 5000;

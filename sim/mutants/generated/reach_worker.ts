@@ -1,6 +1,6 @@
 /** The entry point of an instrumented bundle: runs some seeds and reports their coverage. */
 import { parentPort } from 'node:worker_threads';
-import { runSeed } from '../../world/world.ts';
+import { runSeed } from '../../world/run.ts';
 import { COUNTS, type Counts } from './regions.ts';
 
 const SEEDS = ['1', '2', '3', '4'];

@@ -3,7 +3,7 @@ import type { RunRecord } from '../../../sim/report/record.ts';
 import { type RecordedRun, recordRun } from '../../../sim/report/record_run.ts';
 import { formatTranscript } from '../../../sim/report/transcript.ts';
 import type { WorldOptions } from '../../../sim/world/options.ts';
-import { recordSeed, runScenario, runSeed } from '../../../sim/world/world.ts';
+import { recordSeed, runScenario, runSeed } from '../../../sim/world/run.ts';
 
 const STORM_MS = 4000;
 const SEEDS = ['1', '7', '12', 'a talk'];

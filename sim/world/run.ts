@@ -1,0 +1,122 @@
+/** Runs a seed or a scenario: the storm, the later phases (`phases.ts`), and then the seed's profiles and trials. */
+import { toError } from '../../src/base/errors.ts';
+import { runTrials } from '../trials/all.ts';
+import { startAudit } from './audit/profiles.ts';
+import { checkIdleActivity } from './checks/rest.ts';
+import { replayExplorers } from './clients/explorer_replay.ts';
+import { DirectedRun } from './directed/directed_run.ts';
+import type { FaultAction } from './faults/faults.ts';
+import { Nemesis } from './faults/nemesis.ts';
+import { featuresOf } from './features.ts';
+import { drawProfiles, PROFILES } from './profiles/all.ts';
+import type { Profile } from './profiles/profile.ts';
+import type { RunOptions, RunResult } from './result.ts';
+import type { Scenario } from './scenario.ts';
+import { World } from './world.ts';
+
+const US_PER_MS = 1000;
+
+export function runSeed(seed: string, options: RunOptions): RunResult {
+  const world = new World(seed, null, options.onLine ?? null);
+  world.isRecorded = false;
+  return runWorld(world, options.stormMs, options.trials);
+}
+
+/** Plays a scenario. */
+export function runScenario(scenario: Scenario, onLine: ((line: string) => void) | null = null): RunResult {
+  return runWorld(new World(scenario.seed, scenario, onLine), scenario.stormMs);
+}
+
+/** Like `runSeed`, but also returns the run as a scenario. */
+export function recordSeed(
+  seed: string,
+  stormMs: number,
+  trials: RunOptions['trials'] = 'all',
+): { readonly result: RunResult; readonly scenario: Scenario } {
+  const world = new World(seed, null, null);
+  const result = runWorld(world, stormMs, trials);
+  return { result, scenario: world.scenario(stormMs) };
+}
+
+/** @param stormMs Ignored for profiles and scenarios, which have their own length. */
+export function runWorld(world: World, stormMs: number, trials: RunOptions['trials'] = 'all'): RunResult {
+  const profile = PROFILES.find(({ name }) => name === world.options.profile);
+  world.stormMs = world.script?.stormMs ?? profile?.stormMs ?? stormMs;
+  world.enter(() =>
+    profile?.direct === undefined ? runPhases(world, profile) : runDirected(world, profile),
+  );
+  if (trials === 'all' && world.script === null && profile === undefined) runExtras(world);
+  return world.result();
+}
+
+function runPhases(world: World, profile: Profile | undefined): void {
+  const { audit } = world.options;
+  const actor = profile === undefined ? audit && startAudit(world, audit) : profile.start?.(world);
+  storm(world, world.stormMs);
+  actor?.onCalm();
+  if (!world.failed) world.phases.calm();
+  if (!world.failed && world.phases.mustServe) actor?.finish?.();
+  if (!world.failed) world.phases.blackout();
+  if (!world.failed && world.phases.mustServe) actor?.afterBlackout?.();
+  world.otherOperations += actor?.operations ?? 0;
+  world.features.push(featuresOf(world.options, actor?.features ?? []));
+  if (!world.failed && profile === undefined) world.phases.steady();
+  if (!world.failed) world.finalCheck.run(world.phases.mustServe);
+  if (!world.failed && profile === undefined && world.phases.mustServe) checkIdleActivity(world);
+  if (!world.failed) world.phases.shutDown();
+  if (!world.failed) world.phases.checkFiles();
+}
+
+function runDirected(world: World, profile: Profile): void {
+  const run = new DirectedRun(world);
+  // It takes only its own steps, so it meets no other feature.
+  world.features.push([`the ${profile.name} profile`]);
+  try {
+    profile.direct?.(run);
+    world.isStorm = false;
+    if (!world.failed) world.phases.shutDown();
+    if (!world.failed) run.afterShutdown();
+  } catch (error) {
+    world.fail(profile.name, toError(error).stack ?? String(error));
+  }
+}
+
+/** Runs the seed's profiles and trials, until one fails. */
+function runExtras(world: World): void {
+  const mark = (name: string): void => {
+    world.marks.add(name);
+  };
+  for (const { name, stormMs } of drawProfiles(world.random)) {
+    if (world.failed) return;
+    const seed = `${world.seed}/${name}`;
+    const { failure, marks, operations, features = [] } = runSeed(seed, { stormMs });
+    world.otherOperations += operations;
+    world.features.push(...features);
+    marks.forEach(mark);
+    if (failure === null) continue;
+    world.fail(
+      `${name} profile`,
+      `${failure.check}: ${failure.message}\nto replay, draw or shrink it, use the seed ${seed}`,
+    );
+  }
+  const failure = world.failed ? null : runTrials(world.random, mark);
+  if (failure !== null) world.fail(failure.name, failure.problem);
+}
+
+function storm(world: World, stormMs: number): void {
+  for (const machine of world.machines) if (world.members.isWanted(machine.id)) world.lifecycle.boot(machine);
+  for (const client of world.clients) client.start();
+  const explorers = replayExplorers(world);
+  const nemesis = world.script === null ? new Nemesis(world) : null;
+  nemesis?.start();
+  for (const { atUs, ...action } of world.script?.strokes ?? []) {
+    // Shrinking may have shortened the run, so skip faults that are scheduled after its end.
+    if (atUs < stormMs * US_PER_MS) world.scheduler.at(atUs, () => world.inject(action as FaultAction));
+  }
+  world.advance(stormMs);
+  nemesis?.stop();
+  explorers.stop();
+  // Heal every disk, even on machines that the calm skips. A node cannot stop while its disk hangs.
+  for (const { disk } of world.machines) disk.setSickness(null);
+  world.isStorm = false;
+}
