@@ -60,7 +60,7 @@ function plain(dialect: Dialect, result: Result): Reply {
         ? { type: 'simple', text: result.names.join(' ') }
         : { type: 'array', items: result.names.map((name) => bulkReply(utf8(name))) };
     case 'list':
-      return list(dialect, result.items);
+      return { type: 'array', items: result.items.map((item) => part(dialect, item)) };
     case 'map':
       return map(dialect, result.items);
     case 'double':
@@ -84,9 +84,16 @@ function plain(dialect: Dialect, result: Result): Reply {
 
 function map(dialect: Dialect, items: readonly Result[]): Reply {
   const [first, inResp2, , inResp3] = items;
-  if (first?.type !== 'names') return { type: 'flat-map', items: items.map((item) => plain(dialect, item)) };
+  if (first?.type !== 'names') return { type: 'flat-map', items: items.map((item) => part(dialect, item)) };
   if (first.names[0] !== BY_PROTOCOL) return replyInForm(first.names, plain(dialect, inResp2));
   return { type: 'by-protocol', 2: plain(dialect, inResp2), 3: plain(dialect, inResp3) };
+}
+
+/** RESP2 inlines the arrays only of a map that is a whole answer, as that of VSIM. Those of a JSON object must stay apart. */
+function part(dialect: Dialect, result: Result): Reply {
+  if (result.type === 'value') return bulkReply(result.value);
+  const reply = plain(dialect, result);
+  return reply.type === 'flat-map' ? { type: 'map', items: reply.items } : reply;
 }
 
 function failed({ code, message }: Extract<Result, { type: 'error' }>): Reply {

@@ -121,6 +121,12 @@ describe('an option of RedisJSON', () => {
   it('FORMAT EXPAND1 answers a list of texts for each path', () =>
     expect(outcome(corrected, '[[1],"a"]', 'GET k FORMAT EXPAND1 $.* .x')).toEqual([[['[1]', '"a"'], []]]));
 
+  it.each([
+    ['GET k FORMAT EXPAND $[0]', [[[['a', [1, 2], 'b', ['c', []]]]]]],
+    ['ARRPOP k FORMAT EXPAND $', [[['a', [1, 2], 'b', ['c', []]]], '[]']],
+  ])("%s keeps an object's arrays nested in RESP2", (command, expected) =>
+    expect(outcome(corrected, '[{"a":[1,2],"b":{"c":[]}}]', command)).toEqual(expected));
+
   it("FORMAT EXPAND answers in RESP3's types", () => {
     const client = rig.client();
     client.pipeline('HELLO 3', 'JSON.SET k $ {"a":[true,1.5,null]} FORMAT JSON');
