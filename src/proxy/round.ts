@@ -46,13 +46,15 @@ export class Round {
 
   /** Returns false if the unit must wait for the next round. */
   add(unit: Unit, map: Engine['map']): boolean {
+    // It may block, and the replies before it must not wait for that.
+    if (!unit.isPlain && this.units.length > 0) return false;
     const [first] = this.parts.keys();
     const part = partOf(unit, map) ?? first ?? 0;
     // Messages leave after the writes before them, and in order. A unit over several shards may touch any of them.
     const isOrdered = this.#isOrdered || unit.mayPublish || part === SEVERAL;
     if (first !== undefined) {
       const isApart = isOrdered && (this.parts.size > 1 || part !== first);
-      if (!unit.isPlain || isApart || this.bytes + unit.bytes > ROUND_BYTES) return false;
+      if (isApart || this.bytes + unit.bytes > ROUND_BYTES) return false;
     }
     this.units.push(unit);
     addTo(this.parts, part, unit);

@@ -1,5 +1,6 @@
 /** The proxy answers as a node does. */
 import { expect, it } from 'vitest';
+import { encode } from '../../sim/world/audit/wire.ts';
 import { keyIn } from '../shards/rig.ts';
 import { ProxyRig } from './rig.ts';
 
@@ -224,4 +225,28 @@ it('answers the commands in flight when it stops, and then holds nothing', () =>
   rig.run(1500);
   expect(isStopped).toBe(true);
   expect(rig.process.holdings).toMatchObject({ timers: 0, connections: 0 });
+});
+
+it.each([
+  [['PING'], ['PONG']],
+  [
+    ['ECHO hi', 'GET'],
+    ['hi', expect.stringMatching(/^-ERR wrong number/)],
+  ],
+  [
+    ['SELECT 1', 'PING'],
+    ['OK', 'PONG'],
+  ],
+  [
+    ['INCR n', 'PING'],
+    [1, 'PONG'],
+  ],
+])('answers %j while the next command blocks', (before, replies) => {
+  const rig = new ProxyRig();
+  for (const blocking of ['BLPOP jobs 0', 'XREAD BLOCK 0 STREAMS log $']) {
+    const client = rig.application();
+    client.ask('DEL n');
+    client.raw.send(encode([...before, blocking].map((command) => command.split(' '))));
+    expect(before.map(() => client.next())).toEqual(replies);
+  }
 });
