@@ -622,3 +622,19 @@ describe('while a member runs an earlier version', () => {
     expect([bench.takeSent(2), bench.answers]).toEqual([[], [[1, 'invalid']]]);
   });
 });
+
+it.each([
+  ['read', READ],
+  ['write', write(1)],
+])('a %s ends, although the leader holds and refuses it again and again', (_name, request) => {
+  const bench = new Bench();
+  bench.ask(request);
+  for (let attempt = 0; attempt < 5; attempt++)
+    for (const id of bench.takeSent(2)) {
+      bench.run(4000);
+      bench.reply(2, id, { results: [], refusal: null }, 'more');
+      bench.answer(2, id, errorResult('unavailable', 'no leader has vouched for the read in time'));
+      bench.run(100);
+    }
+  expect(bench.answers).toEqual([[1, 'unavailable']]);
+});

@@ -375,7 +375,8 @@ export class Router {
     job.peer = null;
     const { replica, clock, timeouts } = this.#options;
     const nowMs = clock.monotonicMs();
-    const isInTime = !this.#stopped && nowMs < job.answerDeadlineMs;
+    const isInTime =
+      !this.#stopped && nowMs < job.answerDeadlineMs && job.dispatchedAtMs < job.retryDeadlineMs;
     // The batch's wait has passed in a frozen process, this one or the leader's. It must still get to the next leader.
     if (isInTime && job.refusal === NO_LEADER && nowMs >= job.dispatchedAtMs + timeouts.noLeaderMs / 2)
       job.leaderDeadlineMs = Math.max(

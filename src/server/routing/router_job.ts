@@ -87,6 +87,8 @@ export class Job implements Caller {
   leaderDeadlineMs: number;
   /** The results must arrive by this time. It moves later while the leader reports that it holds the batch. */
   answerDeadlineMs: number;
+  /** An attempt that begins later is the last, however long the leader has held the others. */
+  readonly retryDeadlineMs: number;
   /** The deadline for `peer`'s response. It moves earlier when that peer is deposed or disconnected. */
   peerDeadlineMs = 0;
   /** The peer that the job's requests were forwarded to. Null while they wait or execute on this node. */
@@ -122,6 +124,7 @@ export class Job implements Caller {
     this.#requester = requester;
     this.leaderDeadlineMs = leaderDeadlineMs;
     this.answerDeadlineMs = answerDeadlineMs;
+    this.retryDeadlineMs = answerDeadlineMs;
   }
 
   /** The current attempt has ended. */
