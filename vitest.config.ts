@@ -11,7 +11,7 @@ const TIMED = [
 const SLOW = [
   'test/{process,package,deploy,bench,threads,drivers,jobs}/**/*.test.ts',
   'test/sim/{mutants,model_check}/**/*.test.ts',
-  'test/sim/{commands,memory,comparison,compile}.test.ts',
+  'test/sim/{commands,memory,comparison,compile,explore/command}.test.ts',
   'test/{embedded/vectors,embedded/database,embedded/idle_space,level/suite,io/tls}.test.ts',
   'test/playground/{browser,build}.test.ts',
   'test/web/{browser,calls}.test.ts',
@@ -20,7 +20,7 @@ const SLOW = [
 /** Slow tests that only compute. They share their processes, because V8 takes many seconds to optimise a simulated cluster. */
 const SLOW_SHARED = [
   'test/sim/trials/**/*.test.ts',
-  'test/sim/{world,campaign,shrink,scenarios,nemesis,profiles,history_watch,faults,disk_crash,members}.test.ts',
+  'test/sim/{world,campaign,shrink,scenarios,nemesis,profiles,history_watch,faults,disk_crash,members,explore/short_run}.test.ts',
   'test/{sim/lab/run_lab,sim/report/recorder,playground/storms,backup/live_copy,embedded/disk_reserve}.test.ts',
   'test/{script/long_scripts,script/large_scripts,script/limits,inspect/repair,cli/backup,cli/repair,lsm/every_failure}.test.ts',
   'test/server/{disk_reserve,table_repair,divergence,sick_disk,log_damage,vector_load,upgrade}.test.ts',

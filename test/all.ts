@@ -2,8 +2,8 @@
  * Runs the project's checks in turn (`run_steps.ts`), and prints their total count last.
  *
  * - `npm test`: lint, types, build, the quick tests and a few seeds. It needs Node alone.
- * - `npm run test:all` (`--all`): also the slow tests listed in `vitest.config.ts`, and more seeds. `--rest` leaves out what `npm test`
- *   ran.
+ * - `npm run test:all` (`--all`): also the slow tests listed in `vitest.config.ts`, more seeds, and the corpus with its gate.
+ *   `--rest` leaves out what `npm test` ran.
  * - `npm run test:long` (`--all --long`): all of it with more runs and seeds, see `long.ts`.
  *
  * `--steps 7,9` runs only those steps, so that a run of hours can be continued, or spread over machines.
@@ -68,6 +68,7 @@ const rest: readonly Step[] = [
   vitest('tests of timing', ['--project', 'timed']),
   // About 200 seeds reach every mark.
   simulation(QUICK_SEED + 1, MORE_SEEDS, isLong ? ['--require-marks'] : []),
+  corpusReplay(),
 ];
 /** Another Node's executable: the same seeds must produce the same events there. */
 const otherNode = process.env.ENVELOPEDB_OTHER_NODE;
@@ -120,6 +121,21 @@ function simulation(first: number, seeds: number, options: readonly string[] = [
   };
 }
 
+/** Counts each scenario, and the gate of reached branches as one more. */
+function corpusReplay(): Step {
+  return {
+    name: 'corpus of short scenarios',
+    check: async (run) => {
+      const { code, output } = await run([...process.execArgv, 'sim/main.ts', 'explore', '--minutes', '0']);
+      const { passed } = seedCount(output);
+      const failures = output.match(/^FAILED: .*/gm) ?? [];
+      return code === 0
+        ? { passed: passed + 1, failed: 0 }
+        : { passed, failed: failures.length || 1, failures };
+    },
+  };
+}
+
 function comparisonWith(node: string): Step {
   const args = [...process.execArgv, 'sim/main.ts', '--seeds', String(OTHER_NODE_SEEDS)];
   return {
@@ -167,7 +183,7 @@ function vitestCount(): Count {
 }
 
 function seedCount(output: string): Count {
-  const match = /^(\d+) seeds: (\d+) held, (\d+) failed$/m.exec(output);
+  const match = /^(\d+) (?:seeds|scenarios): (\d+) held, (\d+) failed$/m.exec(output);
   if (match === null) return one(false);
   return {
     passed: Number(match[2]),

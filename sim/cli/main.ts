@@ -44,6 +44,11 @@ const COMMANDS: Readonly<Record<string, Entry>> = {
     needsClone: true,
     load: async () => (await import('./model.ts')).modelCommand,
   },
+  explore: {
+    what: 'search for code that no scenario has tried, and grow the corpus',
+    needsClone: true,
+    load: async () => (await import('./explore.ts')).exploreCommand,
+  },
   mutants: {
     what: 'plant known bugs and count the seeds that find them',
     needsClone: true,

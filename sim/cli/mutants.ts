@@ -1,19 +1,21 @@
 /** `npm run mutants`: plants known bugs, one at a time, and counts how long the simulator takes to find each. */
+
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
+import { drawFunctions } from '../mutants/blind_draw.ts';
 import { findMutant, readMutants } from '../mutants/find.ts';
 import { finderOf } from '../mutants/finders.ts';
 import { fileOfName } from '../mutants/generated/generate.ts';
 import { runInParallel } from '../mutants/in_parallel.ts';
 import { MUTANTS } from '../mutants/index.ts';
 import type { Mutant } from '../mutants/mutant.ts';
-import { type Hunt, Hunter, type HuntLimits } from '../mutants/runner.ts';
+import { type Hunt, Hunter, type HuntLimits, MutantDoesNotRun } from '../mutants/runner.ts';
 import { count, refuse, UsageError } from './arguments.ts';
 import { generatedCommand } from './generated.ts';
 
 const HELP = `Usage: npm run mutants -- [NAME ...] [options]
 
-Plants known bugs, one at a time, and runs seeds until one fails. Without names: all of them.
+Plants known bugs, one at a time, and runs the corpus and then seeds until one fails. Without names: all of them.
 The part that is known to find a bug goes first (sim/mutants/finders.ts), and all parts then get the same limits again.
 
   --list           print the names, one a line
@@ -21,10 +23,15 @@ The part that is known to find a bug goes first (sim/mutants/finders.ts), and al
   --seeds N        seeds per bug, at most                  (default 500)
   --seconds S      time per bug, at most                   (default 60)
   --storm-ms MS    as in a run                             (default 20000)
-  --no-trials      only the general world, without profiles and trials
+  --no-trials      only the general world, without short scenarios, profiles and trials
   --jobs J         bugs hunted at a time                   (default: cores)
   --shrink S       make the schedule of each run that failed small, for S seconds  (default: do not)
   --json           the scoreboard as JSON
+
+To measure the simulator with bugs that it was not built for:
+
+  --functions N    print so many random functions for a reviewer to write bugs into; --draw says which
+  --blind          give each bug exactly the runs that take --seconds without a bug
 
 With --generated, bugs that nobody thought of: small changes drawn from the sources. What the simulator does not find is
 left to the tests that reach the place, for the same time again. In the simulator they run together and pool their time.
@@ -46,6 +53,8 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
     options: {
       list: { type: 'boolean' },
       file: { type: 'string' },
+      functions: { type: 'string' },
+      blind: { type: 'boolean' },
       seeds: { type: 'string' },
       seconds: { type: 'string' },
       'storm-ms': { type: 'string' },
@@ -68,7 +77,16 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
     process.stdout.write(`${MUTANTS.map(({ name }) => name).join('\n')}\n`);
     return 0;
   }
+  if (values.functions !== undefined) {
+    process.stdout.write(
+      `${drawFunctions(count(values.functions, 'functions', 0, 1), values.draw ?? '1').join('\n')}\n`,
+    );
+    return 0;
+  }
   const limits = {
+    // Only the general world's runs are shrunk.
+    hasShortScenarios: values.shrink === undefined,
+    isBlind: values.blind === true,
     seeds: count(values.seeds, 'seeds', 500, 1),
     seconds: count(values.seconds, 'seconds', 60),
     stormMs: count(values['storm-ms'], 'storm-ms', 20_000),
@@ -97,11 +115,15 @@ export async function mutantsCommand(args: readonly string[]): Promise<number> {
   const startedAt = performance.now();
   const hunts: Hunt[] = [];
   const width = Math.max(...chosen.map(({ name }) => name.length));
-  await runInParallel(chosen, jobs, async (mutant) => {
-    const hunt = await huntOne(hunter, mutant, limits);
+  const onEnd = (hunt: Hunt | MutantDoesNotRun): void => {
+    if (hunt instanceof MutantDoesNotRun) throw hunt;
     hunts.push(hunt);
     if (values.json !== true) process.stdout.write(`${formatHunt(hunt, width)}\n`);
-  }).finally(() => hunter.end());
+  };
+  const hunting = limits.isBlind
+    ? hunter.huntTogether(chosen, { ...limits, jobs }, (_mutant, end) => onEnd(end))
+    : runInParallel(chosen, jobs, async (mutant) => onEnd(await huntOne(hunter, mutant, limits)));
+  await hunting.finally(() => hunter.end());
   if (values.json === true) process.stdout.write(`${JSON.stringify(hunts, null, 2)}\n`);
   else process.stdout.write(summarize(hunts, (performance.now() - startedAt) / 1000));
   return hunts.every(({ found }) => found) ? 0 : 1;

@@ -1,7 +1,12 @@
-/** What the commands run: EnvelopeDB's own world, or a user's lab. */
+/** What the commands run: EnvelopeDB's own world, a short scenario, or a user's lab. */
+
 import { dirname, relative, resolve } from 'node:path';
 import { formatHistory } from '../check/history_file.ts';
 import { toCalls } from '../check/linearizability.ts';
+import { playShortScenario, SHORT_SEED, scriptOf } from '../explore/run/short_run.ts';
+import { encodeShortScenario, isShortScenario, parseShortScenario } from '../explore/scenario_file.ts';
+import { eventCountOf, shrinkShortScenario } from '../explore/search/smaller.ts';
+import { describeShortScenario, type ShortScenario } from '../explore/short_scenario.ts';
 import { loadLab } from '../lab/load.ts';
 import { play } from '../lab/play.ts';
 import { recordLab } from '../lab/record_lab.ts';
@@ -16,6 +21,7 @@ import type { RunResult } from '../world/result.ts';
 import { recordSeed, runScenario, runSeed } from '../world/run.ts';
 import * as worldScenario from '../world/scenario.ts';
 import { shrinkScenario } from '../world/shrink.ts';
+import { World } from '../world/world.ts';
 import { quoted, readInput, UsageError } from './arguments.ts';
 
 type OnLine = ((line: string) => void) | null;
@@ -70,7 +76,9 @@ export async function openScenario(
   const text = readInput(file);
   const named = labScenario.labOfScenario(text);
   const lab = chosen.lab ?? (named === null ? undefined : relative('.', resolve(dirname(file), named)));
-  const subject = await subjectOf({ ...chosen, lab });
+  const general = await subjectOf({ ...chosen, lab });
+  const subject =
+    lab === undefined && isShortScenario(text) ? (shortSubject(general.flags) as Subject) : general;
   return { subject, scenario: subject.parse(text, file) };
 }
 
@@ -94,6 +102,32 @@ function worldSubject(flags: string): Subject<worldScenario.Scenario> {
     describe: worldScenario.describeScenario,
     eventCount: worldScenario.eventCount,
     hostsOf: ({ options }) => counted(options.nodes, 'node'),
+  };
+}
+
+/** It has no seeds, so only a file leads here. */
+function shortSubject(flags: string): Subject<ShortScenario> {
+  return {
+    flags,
+    replayFlags: flags,
+    stormMs: 0,
+    play: async (scenario: ShortScenario, _stormMs, onLine) =>
+      playShortScenario(scenario, new World(SHORT_SEED, scriptOf(scenario), onLine)).result,
+    async record(scenario: ShortScenario, options) {
+      const run = recordRun(
+        scriptOf(scenario),
+        options,
+        (world) => playShortScenario(scenario, world).result,
+      );
+      return { ...run, history: () => formatHistory([]) };
+    },
+    scenarioOf: () => Promise.reject(new UsageError('a short scenario has no seed')),
+    shrink: shrinkShortScenario,
+    parse: parseShortScenario,
+    encode: encodeShortScenario,
+    describe: describeShortScenario,
+    eventCount: eventCountOf,
+    hostsOf: ({ setup }) => counted(setup.nodes, 'node'),
   };
 }
 

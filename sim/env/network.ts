@@ -36,6 +36,8 @@ export interface SimNetworkOptions {
 const FREE_PORT_MIN = 49_152;
 
 export class SimNetwork implements LinkOwner {
+  /** Called just before a packet with data arrives, so that a fault can hit exactly that one. */
+  onPacket: LinkOwner['onPacket'] = null;
   readonly #weather: Weather;
   /** By `host:port`. */
   readonly #listeners = new Map<string, SimListener>();

@@ -48,6 +48,10 @@ interface Candidate {
   readonly changes: Draft['changes'];
 }
 
+/** A family's name and a slot. */
+const TAKES_ANY_BYTES =
+  /^(.* anyMember|string text|.*hash content|list element|stream (field|value)|vector member)$/;
+const EDGE_PERMILLE = 200;
 const CANDIDATES_MAX = 3;
 const FOREIGN_KEY_PERMILLE = 40;
 const REDRAW_PERMILLE = 750;
@@ -96,6 +100,13 @@ export class CommandDraws implements Draws, WordSource {
 
   word(slot: string): string {
     if (KEY_SLOTS.has(slot)) return this.#drawKey(slot);
+    const { edgeWords } = this.#series.mix;
+    if (
+      edgeWords.length > 0 &&
+      TAKES_ANY_BYTES.test(`${this.#family.name} ${slot}`) &&
+      this.random.chance(EDGE_PERMILLE)
+    )
+      return this.random.pick(edgeWords);
     const draw = this.#family.slots[slot] ?? COMMON_SLOTS[slot];
     if (draw !== undefined) return draw(this);
     assert(slot === 'value', 'a slot can be drawn', { slot, family: this.#family.name });

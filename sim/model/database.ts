@@ -75,7 +75,21 @@ export function visibleAt(stored: Stored, timeMs: number): Stored {
   return content === stored.content ? stored : ({ ...stored, content } as Stored);
 }
 
+export interface KeyEvent {
+  readonly database: number;
+  readonly key: string;
+  readonly name: string;
+  /** The flag of `notify-keyspace-events` that turns it on. */
+  readonly flag: string;
+  /** Its command has changed nothing, so a script need not replicate it. */
+  readonly isIdle: boolean;
+}
+
 export class Draft {
+  /** Null unless somebody listens. */
+  events: KeyEvent[] | null = null;
+  /** The nodes run with `--answers redis`. */
+  answersAsRedis = false;
   /** Undefined: deleted. */
   changes = new Map<string, Stored | undefined>();
   /** Those of the request's user. */
@@ -90,12 +104,13 @@ export class Draft {
 
   /** Runs the task, and takes its changes back if it is refused. */
   attempt<T>(task: () => T): T | Refusal {
-    const before = new Map(this.changes);
+    const [before, events] = [new Map(this.changes), this.events?.length ?? 0];
     try {
       return task();
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
       this.changes = before;
+      this.events?.splice(events);
       return error;
     }
   }

@@ -1,5 +1,7 @@
 /** Executes a request on the model: a command, a transaction or a script. */
+
 import { Database, type Draft } from './database.ts';
+import { runWithEvents } from './events.ts';
 import { ErrorReply, type Expected, Matcher, Refusal } from './reply.ts';
 import { type Action, commandsIn, isWords, type Request, SCRIPT_ERROR, type Script } from './request.ts';
 import { Rights } from './rights.ts';
@@ -18,6 +20,7 @@ export const ANY_ERROR = new Refusal('');
 export function execute(request: Request, draft: Draft, shards: 'one' | 'several'): Expected {
   const { database, action, rules, isText } = request;
   draft.rights = Rights.of(rules);
+  draft.answersAsRedis = request.answersAsRedis === true;
   const answer = draft.attempt(() => run(action, new Database(draft, database)));
   if (isText && isWords(action) && /^(DEL|UNLINK)$/.test(action[0])) return 'OK';
   const isAborted = answer instanceof Refusal && answer.phrase.includes(ABORTED);
@@ -38,7 +41,9 @@ export function isAllowed(action: Action, rights: Rights): boolean {
 function run(action: Action, db: Database): Expected {
   if (isWords(action)) {
     const { row, args } = parse(action);
-    return row.run(args, db);
+    return db.draft.events === null || row.access === 'read'
+      ? row.run(args, db)
+      : runWithEvents(parse(action), db);
   }
   if ('watch' in action) return 'OK';
   if ('inert' in action) return action.answer ?? ANY_ERROR;

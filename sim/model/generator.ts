@@ -2,6 +2,7 @@
  * Draws requests from the model's table: every command and option, alone or in a transaction or script, on a few keys that
  * all clients share. Each run draws its `Mix`, and which forms dominate.
  */
+
 import type { SimRandom } from '../env/random.ts';
 import { DATABASES, type Family, type Trait } from './command.ts';
 import { CommandDraws, Series, type Terms } from './command_draws.ts';
@@ -24,6 +25,7 @@ import {
 } from './request.ts';
 import { drawRules, Rights } from './rights.ts';
 import type { Words } from './syntax.ts';
+import { KEY_SLOTS } from './syntax.ts';
 import { dumpOf, FAMILIES, parse, type Row, TABLE } from './table.ts';
 
 type Form = 'command' | 'multi' | 'txn' | 'script' | 'watch' | 'inert';
@@ -41,6 +43,8 @@ export interface GeneratorOptions {
   readonly families?: readonly Family[];
   /** If given, exactly the families of these names take part, and get large collections. */
   readonly subjects?: readonly string[] | undefined;
+  /** If given, these families take part, with those that have no keys of their own. */
+  readonly chosen?: readonly Family[];
 }
 
 const FORMS: readonly Form[] = ['multi', 'txn', 'script', 'watch'];
@@ -83,8 +87,8 @@ export class Generator {
   #draws: CommandDraws;
   #rules: Words | undefined;
 
-  constructor({ random, latest, without, families = FAMILIES, subjects = [] }: GeneratorOptions) {
-    const mix = drawMix(families, subjects, without, random);
+  constructor({ random, latest, without, families = FAMILIES, subjects = [], chosen }: GeneratorOptions) {
+    const mix = drawMix(families, subjects, without, random, chosen);
     this.#mix = mix;
     this.#families = families;
     this.#series = {
@@ -219,6 +223,13 @@ export class Generator {
       action: draws.commandOn(key, rows, []).words,
       ...draws.random.pick(this.#readManners),
     };
+  }
+
+  /** A command of the row on some of these keys, whatever the families of the run. */
+  commandOf(row: Row, keys: readonly string[]): Words {
+    const draws = this.#begin('clients', { database: DATABASES[0] });
+    const { list } = parse(draws.commandOn(keys[0], [row], []).words).args;
+    return list.map(({ slot, word }) => (KEY_SLOTS.has(slot) ? draws.random.pick(keys) : word));
   }
 
   /** A write after which the blocked request has an answer, or null. */

@@ -2,15 +2,18 @@
  * Which families, keys and commands a run uses, and how often (swarm testing). So a pair of commands that is rare overall is common
  * in some runs.
  */
+
 import type { SimRandom } from '../env/random.ts';
 import type { Family, Trait } from './command.ts';
 import { STRINGS } from './commands/strings.ts';
+import { drawEdgeWord, oddKeysOf } from './edges.ts';
 import { type Row, TABLE } from './table.ts';
 
 /** Keys with this tag share a slot, so that a script may use them together. */
 export const TAG = '{t}';
 /** Strings have the most commands over several keys, and so test transactions across shards best. */
 const STRINGS_PERMILLE = 700;
+const EDGES_PERMILLE = 400;
 const LARGE_PERMILLE = 250;
 const EPISODE_REQUESTS = [0, 60, 150, 150];
 const AIMED_EPISODE_REQUESTS = 25;
@@ -33,6 +36,8 @@ export interface Mix {
   readonly paddings: readonly number[];
   /** The share of requests that fill or drain a collection. */
   readonly bulkPermille: number;
+  /** They stand for some of the members and values. */
+  readonly edgeWords: readonly string[];
 }
 
 export function drawMix(
@@ -40,20 +45,37 @@ export function drawMix(
   subjects: readonly string[],
   without: readonly Trait[],
   random: SimRandom,
+  chosen?: readonly Family[],
 ): Mix {
   const isAimed = subjects.length > 0;
   const used = isAimed
     ? families.filter(({ name }) => subjects.includes(name))
-    : drawFamilies(families, random);
+    : chosen === undefined
+      ? drawFamilies(families, random)
+      : withKeyless(families, chosen);
   const isLarge = isAimed || random.chance(LARGE_PERMILLE);
   const membersMax = isLarge ? 150 : random.pick([3, 12, 12]);
+  const hasEdges = chosen !== undefined && random.chance(EDGES_PERMILLE);
   return {
+    edgeWords: Array.from({ length: hasEdges ? 6 : 0 }, () => drawEdgeWord(random)),
     membersMax,
     repeatsMax: isLarge ? 40 : random.pick([2, 4, membersMax]),
     paddings: random.pick([[0], [0], [0, 0, 40], [0, 0, 0, 250, 700]]),
     bulkPermille: isLarge ? random.pick([10, isAimed ? 80 : 30]) : 0,
     keys: new Map(
-      used.flatMap((family) => (family.type === null ? [] : [[family, drawKeys(family, random)]])),
+      used.flatMap((family) =>
+        family.type === null
+          ? []
+          : [
+              [
+                family,
+                [
+                  ...keysOfFamily(family, random.pick([2, 3, 3, 6])),
+                  ...oddKeysOf(family.name).filter(() => hasEdges && random.chance(200)),
+                ],
+              ],
+            ],
+      ),
     ),
     rows: weighted(
       TABLE.filter((row) => used.includes(row.family) && !hasAny(row, without)),
@@ -129,8 +151,13 @@ function drawFamilies(families: readonly Family[], random: SimRandom): Family[] 
   );
 }
 
-function drawKeys({ name }: Family, random: SimRandom): string[] {
-  const length = random.pick([2, 3, 3, 6]);
+/** The families without keys need one that is not isolated. */
+function withKeyless(families: readonly Family[], chosen: readonly Family[]): Family[] {
+  const own = chosen.every(({ isIsolated }) => isIsolated) ? [...chosen, STRINGS] : chosen;
+  return families.filter((family) => family.type === null || own.includes(family));
+}
+
+export function keysOfFamily({ name }: Family, length: number): string[] {
   return Array.from({ length }, (_none, at) => `${at % 3 === 0 || at === 4 ? TAG : ''}${name}${at}`);
 }
 

@@ -3,7 +3,7 @@ import type { SimRandom } from '../env/random.ts';
 import { globOf } from './glob.ts';
 import { type Arguments, KEY_SLOTS, type Words } from './syntax.ts';
 
-const PATTERNS = ['*', '{t}*', '*[0-2]', '*[^1]', '*s*', '?t?*[03]'];
+const PATTERNS = ['*', '{t}*', '*[0-2]', '*[^1]', '*s*', '?t?*[03]', 's*', 'st*', '{t}s*', '[h-z]*', 'j*'];
 /** They write, and answer no content. */
 const BLIND =
   /^(P?SETEX|MSET|H(M?SET|SETNX|SETEX|DEL|P?EXPIRE(AT)?|PERSIST)|GEOADD|[LR]PUSHX?|L(SET|INSERT|REM|TRIM)|S(ADD|REM)|Z(ADD|REM.*)|X(ADD|TRIM|DEL|SETID|ACK|GROUP)|PFADD)$/;

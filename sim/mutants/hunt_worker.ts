@@ -1,5 +1,7 @@
 /** The worker thread of a bug hunt. It runs parts of seeds with some bugs switched on, and shrinks failing worlds. */
+
 import { parentPort } from 'node:worker_threads';
+import { isShortPart, runShortPart } from '../explore/hunt_parts.ts';
 import { runPart } from '../world/parts.ts';
 import { recordSeed } from '../world/run.ts';
 import { eventCount } from '../world/scenario.ts';
@@ -42,13 +44,19 @@ const { $bugs = new Uint8Array(), $entered = new Uint8Array() } = globalThis as 
 const enteredAtLoad = takeEntered();
 
 parentPort?.on('message', async (order: HuntOrder) => {
-  const { seed, stormMs, bugs, part, shrinkSeconds } = order;
+  const { seed, stormMs, bugs, shrinkSeconds } = order;
   $bugs.fill(0);
   for (const bug of bugs) $bugs[bug] = 1;
-  const check = shrinkSeconds === null ? runPart(seed, part, stormMs) : '';
+  const check = shrinkSeconds === null ? checkOf(order) : '';
   const shrunk = shrinkSeconds === null ? null : await shrink(seed, stormMs, shrinkSeconds);
   parentPort?.postMessage({ check, shrunk, entered: takeEntered(), enteredAtLoad } satisfies HuntAnswer);
 });
+
+function checkOf({ seed, part, stormMs }: HuntOrder): string {
+  if (!isShortPart(part)) return runPart(seed, part, stormMs);
+  const failure = runShortPart(seed, part)?.result.failure;
+  return failure ? `${failure.check} in ${part}` : '';
+}
 
 function takeEntered(): number[] {
   const entered = [...$entered.keys()].filter((bug) => $entered[bug] === 1);

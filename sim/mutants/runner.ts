@@ -8,8 +8,10 @@
  * Bugs that have survived a few parts mostly survive the next, so they run together (group testing). A group that fails is
  * halved, and a bug counts as found only when it fails alone. One bug may mask another, which can only lower the score.
  */
+
 import { toError } from '../../src/base/errors.ts';
 import { bundle, readSource, type SourceChange } from '../cli/compile.ts';
+import { isShortPart, shortPartsOf } from '../explore/hunt_parts.ts';
 import { plantIn } from '../model_check/planting.ts';
 import { GENERAL_WORLD, partsOf } from '../world/parts.ts';
 import { isTrialOrProfileFailure } from '../world/result.ts';
@@ -34,6 +36,10 @@ export interface HuntLimits {
   readonly stormMs: number;
   /** `none` runs only each seed's general cluster simulation, without its profiles and component trials. */
   readonly trials: 'all' | 'none';
+  /** Replays the corpus first, and adds short scenarios to each seed. */
+  readonly hasShortScenarios?: boolean;
+  /** Ends after the parts that take `seconds` without a bug. So skipping those that miss a bug's function gains it no time. */
+  readonly isBlind?: boolean;
   /** Runs only this part of each seed that has it, such as `core trial`. */
   readonly part?: string;
   /** Time for shrinking the failing run. Null skips shrinking. */
@@ -120,6 +126,7 @@ export class Hunter {
     const seconds = (): number => (performance.now() - startedAt) / 1000;
     await this.#program();
     const left = new Set(this.#suspects(mutants));
+    let blindMs = limits.isBlind ? 1000 * limits.seconds : Number.POSITIVE_INFINITY;
     for (let seed = 1; left.size > 0; seed++) {
       const end = (suspect: Suspect, failure: Failure): void => {
         if (!left.delete(suspect)) return;
@@ -128,6 +135,8 @@ export class Hunter {
         onEnd(mutant, 'check' in failure ? { ...hunt, ...failure, found: failure.check !== '' } : failure);
       };
       await runInParallel(await this.#partsOf(seed, limits), limits.jobs, async (part) => {
+        blindMs -= part.ms;
+        if (blindMs < 0) return;
         const groups = groupsOf(
           [...left].filter(({ bug }) => bug === null || part.entered?.has(bug) !== false),
         );
@@ -139,7 +148,8 @@ export class Hunter {
           else groups.push(group.splice(group.length >> 1), group);
         }
       });
-      if (seed >= limits.seeds || seconds() * limits.jobs > limits.seconds * left.size)
+      const isLate = limits.isBlind ? blindMs < 0 : seconds() * limits.jobs > limits.seconds * left.size;
+      if (seed >= limits.seeds || isLate)
         for (const suspect of [...left]) end(suspect, { check: '', shrunk: null });
     }
   }
@@ -200,12 +210,15 @@ export class Hunter {
   }
 
   async #partsOf(seed: number, limits: HuntLimits): Promise<Part[]> {
-    const names = limits.trials === 'none' ? [GENERAL_WORLD] : partsOf(String(seed));
-    if (limits.part !== undefined || this.#mutants.length < SURVEYED_BUGS_MIN)
+    const names =
+      limits.trials === 'none'
+        ? [GENERAL_WORLD]
+        : [...(limits.hasShortScenarios ? shortPartsOf(seed) : []), ...partsOf(String(seed))];
+    if (limits.part !== undefined || (this.#mutants.length < SURVEYED_BUGS_MIN && !limits.isBlind))
       return names
         .filter((name) => name === (limits.part ?? name))
         .map((name) => ({ name, ms: 0, entered: null }));
-    const key = `${seed} ${limits.stormMs} ${limits.trials}`;
+    const key = `${seed} ${limits.stormMs} ${limits.trials} ${limits.hasShortScenarios}`;
     const survey = this.#surveys.get(key) ?? this.#survey(seed, names, limits);
     this.#surveys.set(key, survey);
     return await survey;
@@ -227,7 +240,10 @@ export class Hunter {
       parts.push({ name, ms: performance.now() - startedAt, entered });
     }
     // Only the general world can be shrunk, so it gets the first chance then.
-    return limits.shrinkSeconds === null ? parts.sort((a, b) => a.ms - b.ms) : parts;
+    if (limits.shrinkSeconds !== null) return parts;
+    // Who hunts an unknown bug cannot know which parts are cheap.
+    if (!limits.isBlind) parts.sort((a, b) => a.ms - b.ms);
+    return parts.sort((a, b) => Number(isShortPart(b.name)) - Number(isShortPart(a.name)));
   }
 
   /** Lends an idle thread, or a new one. Without planted bugs it runs the program with switches. */

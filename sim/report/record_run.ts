@@ -29,7 +29,11 @@ export interface RecordedRun {
 }
 
 /** @param subject A seed, or a scenario to be played. */
-export function recordRun(subject: string | Scenario, options: RecordOptions): RecordedRun {
+export function recordRun(
+  subject: string | Scenario,
+  options: RecordOptions,
+  run = (world: World): RunResult => runWorld(world, options.stormMs, options.trials),
+): RecordedRun {
   const script = typeof subject === 'string' ? null : subject;
   const seed = typeof subject === 'string' ? subject : subject.seed;
   let recorder: Recorder | null = null;
@@ -37,7 +41,7 @@ export function recordRun(subject: string | Scenario, options: RecordOptions): R
     recorder = new Recorder(topology);
     return recorder;
   });
-  const result = runWorld(world, script?.stormMs ?? options.stormMs, options.trials);
+  const result = run(world);
   const { events, operations, entries, elections, faults, crashes } = result;
   const record = (recorder as Recorder | null)?.finish({
     seed,

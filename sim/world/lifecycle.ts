@@ -218,6 +218,8 @@ export class Lifecycle implements NodeControl {
     return {
       log: (level: LogLevel, event: string, fields: LogFields = {}) => {
         this.hooks.onLog(this.#world.machine(id), event, fields);
+        if (level === 'warn' || level === 'error')
+          this.hooks.onWarning?.(this.#world.machine(id), event, fields);
         probe?.onLog(id, level, event, fields);
         onLine?.(
           `${(this.#world.scheduler.nowUs / 1000).toFixed(3)} node${id} ${level} ${event} ${JSON.stringify(fields)}`,

@@ -319,7 +319,7 @@ export class Phases {
     for (let waitedMs = 0; waitedMs < boundMs && !this.#world.failed; waitedMs += 100) {
       if (waitedMs < LAST_ERRORS_MS) this.#restart();
       const { isSettled } = this.#world.members;
-      if (unfinished === 0 && isSettled && this.#replicasAgree() && this.#areWhole()) {
+      if (unfinished === 0 && isSettled && this.#replicasAgree() && this.areTablesWhole()) {
         this.#compare();
         return;
       }
@@ -343,7 +343,7 @@ export class Phases {
   }
 
   /** True if all tables are readable. Reports any damage to its node, as a read would, to start the repair. */
-  #areWhole(): boolean {
+  areTablesWhole(): boolean {
     let whole = true;
     for (const { node, process } of this.#world.inService()) {
       if (node === null || node.isStopped) continue;

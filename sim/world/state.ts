@@ -24,6 +24,8 @@ export interface NodeHooks {
   onOpen: (machine: Machine, node: Node) => void;
   /** By default, a report of diverged replicas fails the run. */
   onLog: (machine: Machine, event: string, fields: LogFields) => void;
+  /** Gets the events of the levels `warn` and `error`. */
+  onWarning?: NodeHooks['onLog'] | undefined;
   /** A node has stopped with an error, or failed to start. By default, the run fails unless a disk fault explains it. */
   onStop?: ((machine: Machine, error: Error) => void) | undefined;
 }

@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { playShortScenario } from '../../sim/explore/run/short_run.ts';
+import { isShortScenario, parseShortScenario } from '../../sim/explore/scenario_file.ts';
 import { ROOT } from '../../sim/root.ts';
 import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
 import { recordSeed, runScenario, runWorld } from '../../sim/world/run.ts';
@@ -42,8 +44,11 @@ const SCENARIOS = fileURLToPath(new URL('scenarios', import.meta.url));
 describe('scenarios that once failed', () => {
   for (const file of readdirSync(SCENARIOS).sort()) {
     it(`pass: ${file}`, () => {
-      const scenario = parseScenario(readFileSync(`${SCENARIOS}/${file}`, 'utf8'));
-      expect(runScenario(scenario).failure).toBeNull();
+      const text = readFileSync(`${SCENARIOS}/${file}`, 'utf8');
+      const { failure } = isShortScenario(text)
+        ? playShortScenario(parseShortScenario(text, file)).result
+        : runScenario(parseScenario(text));
+      expect(failure).toBeNull();
     });
   }
 });

@@ -34,6 +34,8 @@ export class Piece {
 
 /** The callbacks of the connection that owns a channel. */
 export interface ChannelEnds {
+  /** Called just before a packet with data arrives. It may break or delay the channel. */
+  onDue(channel: Channel): void;
   /** Called when a packet arrives. */
   onArrive(channel: Channel, piece: Piece): void;
   /** The channel has been blocked for so long that the sender times out. */
@@ -142,6 +144,7 @@ export class Channel {
 
   readonly #arrive = (): void => {
     this.#isPlanned = false;
+    if (!this.#isBlocked && this.#pieces.first?.kind === 'data') this.#ends.onDue(this);
     if (this.#isBlocked) return;
     const piece = this.#pieces.shift();
     if (piece === null) return;

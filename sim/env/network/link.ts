@@ -22,6 +22,7 @@ export interface LinkOwner {
   isBlocked(from: string, to: string): BlockedState;
   acceptor(host: string, port: number): Acceptor | null;
   onLinkGone(link: Link): void;
+  readonly onPacket: ((link: Link, channel: Channel) => void) | null;
 }
 
 export interface LinkParts {
@@ -130,6 +131,10 @@ export class Link implements ChannelEnds, EndpointOwner {
   onProcessCrash(process: SimProcess): void {
     if (this.client.process === process) this.client.onProcessCrash();
     if (this.#server?.process === process) this.#server.onProcessCrash();
+  }
+
+  onDue(channel: Channel): void {
+    this.#parts.owner.onPacket?.(this, channel);
   }
 
   onArrive(channel: Channel, piece: Piece): void {

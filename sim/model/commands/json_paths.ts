@@ -1,306 +1,346 @@
-/**
- * The `JSON.*` commands, on parsed values. Its documents have one spelling each: integers, plain strings and no white space. Its paths
- * have names, indexes, wildcards and three filters. test/kinds/json has the rest of JSONPath.
- */
-import { type Command, type Draws, type Family, read, write } from '../command.ts';
+/** The `JSON.*` commands, on parsed values. A **legacy** path does not begin with `$`, and its command answers for one value. */
+
+import { type Command, type Family, read, write } from '../command.ts';
 import type { Database } from '../database.ts';
 import { describe, type Expected, Matcher, matches, Refusal } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
+import {
+  depthOf,
+  drawPath,
+  type Place,
+  segmentsOf,
+  select,
+  staticStepOf,
+  valueAt,
+} from './json_selection.ts';
+import {
+  areEqual,
+  type Container,
+  drawJson,
+  isNumeric,
+  type Json,
+  type Layout,
+  NAMES,
+  parseJson,
+  printJson,
+  Real,
+  stepsIn,
+  typeOfJson,
+} from './json_values.ts';
 import { TRANSFERS } from './keys.ts';
 
-type Json = null | boolean | number | string | Json[] | { [name: string]: Json };
-type Container = Record<string | number, Json>;
-
-interface Place {
-  readonly parent: Container;
-  readonly step: string | number;
-  readonly value: Json;
-}
-
-const NAMES = ['a', 'b', 'c'];
-const isPositive = (value: Json): boolean => typeof value === 'number' && value > 0;
-const FILTERS: Readonly<Record<string, (value: Json) => boolean>> = {
-  '[?(@>0)]': isPositive,
-  '[?(@.*>0)]': (value) => itemsIn(value).some(isPositive),
-  '[?(@.*!=1)]': (value) => !itemsIn(value).includes(1),
-};
-const STEP = /\.\w|\.\*|\[[^\]]+\]/g;
 const CHARACTERS_MAX = 2000;
 const NO_KEY = new Refusal("key that doesn't exist");
 const NO_PATH = new Refusal('does not exist');
+/** Its text depends on `--answers`. */
+const NO_VALUE = new Refusal('');
+const SPACED: Layout = { indent: '\t', newline: '\r\n', space: ' ' };
+const FORMAT = 'FORMAT (EXPAND|EXPAND1)';
 
 export const JSON_PATHS: Family = {
   name: 'json-path',
   type: 'string',
   isIsolated: true,
   slots: {
-    document: (draws) => JSON.stringify(Object.fromEntries(NAMES.map((name) => [name, drawValue(draws, 2)]))),
+    document: (draws) => printJson(Object.fromEntries(NAMES.map((name) => [name, drawJson(draws, 2)]))),
     json: (draws) =>
-      JSON.stringify(drawValue(draws, `${draws.stored?.content}`.length > CHARACTERS_MAX ? 0 : 2)),
+      printJson(
+        drawJson(draws, `${draws.stored?.content}`.length > CHARACTERS_MAX ? 0 : 2),
+        draws.random.chance(100) ? SPACED : undefined,
+      ),
     text: (draws) => `"${draws.word('value')}"`,
     root: ({ random }) => random.pick(['$', '.']),
-    path: drawPath,
-    legacyPath: (draws) => drawPath(draws, 0).slice(1) || '.',
+    query: (draws) => drawPath(draws, 300),
+    path: (draws) =>
+      draws.random.chance(750)
+        ? draws.word('query')
+        : drawPath(draws, 0).replace(draws.random.pick([/^\$/, /^\$\.?/]), '') || '.',
     integer: ({ random }) => `${random.between(-3, 3)}`,
+    number: (draws) => draws.random.pick([draws.word('integer'), draws.word('integer'), '0.5', '-2.0']),
     bit: ({ random }) => random.pick(['0', '1']),
-    sign: ({ random }) => random.pick(['1', '-1']),
+    sign: ({ random }) => random.pick(['1', '-1', '1.0', '0']),
+    blank: ({ random }) => random.pick(['', ' ', '\n', '--']),
   },
   commands: [
-    write('JSON.SET key path json [NX|XX]', set),
+    write('JSON.SET key path json [NX|XX] [FORMAT JSON]', set),
     write('JSON.SET key path:root json:document', set),
     write('JSON.MSET (key path:root json:document)...', (args, db) => {
       for (const [at, key] of args.all('key').entries())
-        db.put(key, { type: 'string', isDocument: true, content: args.all('json')[at] });
+        new Document(db, key, operandOf(db, args.all('json')[at])).save();
       return 'OK';
     }),
     write('JSON.MERGE key path json', set),
-    read('JSON.GET key (path|path:legacyPath)', (args, db) => {
-      const text = selectedText(db, args.one('key'), args.one('path'));
-      if (text === undefined) throw NO_PATH;
-      return text;
+    read(`JSON.GET key ${FORMAT} path...`, (args, db) => {
+      const document = open(db, args.one('key'));
+      return (
+        document &&
+        args.all('path').map((path) => document.values(path).map((value) => expanded(value, args)))
+      );
     }),
-    read('JSON.MGET key... path', (args, db) =>
-      args.all('key').map((key) => selectedText(db, key, args.one('path')) ?? null),
+    read(
+      'JSON.GET key [INDENT indent:blank] [NEWLINE newline:blank] [SPACE space:blank] [NOESCAPE] (path|[path...])',
+      get,
     ),
-    write('(JSON.DEL|JSON.FORGET) key path', remove),
+    read('JSON.MGET key... path', (args, db) =>
+      args.all('key').map((key) => {
+        const values = open(db, key)?.values(args.one('path'));
+        const value = isLegacy(args) ? values?.[0] : values;
+        return value === undefined ? null : printJson(value);
+      }),
+    ),
+    write('(JSON.DEL|JSON.FORGET) key (path|path|path|[path])', remove),
     write('JSON.CLEAR key path', (args, db) => {
       const isFull = (value: Json): boolean =>
-        typeof value === 'number' ? value !== 0 : stepsIn(value).length > 0;
+        isNumeric(value) ? Number(value) !== 0 : stepsIn(value).length > 0;
       return change(args, db, isFull, (value) => [
-        typeof value === 'number' ? 0 : Array.isArray(value) ? [] : {},
+        isNumeric(value) ? 0 : Array.isArray(value) ? [] : {},
         1,
       ]).filter(Boolean).length;
     }),
-    arithmetic('JSON.NUMINCRBY key path integer', (value, args) => value + args.number('integer')),
-    arithmetic('JSON.NUMMULTBY key path integer:sign', (value, args) => value * args.number('integer') + 0),
-    arithmetic('JSON.NUMPOWBY key path integer:bit', (value, args) => value ** args.number('integer')),
-    changes('JSON.TOGGLE key path', 'boolean', (value: boolean) => [!value, Number(!value)]),
-    changes('JSON.STRAPPEND key path text', 'string', (value: string, args) =>
+    arithmetic('JSON.NUMINCRBY key path number', (value, by) => value + by),
+    arithmetic('JSON.NUMMULTBY key path number:sign', (value, by) => value * by),
+    arithmetic('JSON.NUMPOWBY key path number:bit', (value, by) => value ** by),
+    changes('JSON.TOGGLE key path', 'boolean', (value: boolean, args) => [
+      !value,
+      isLegacy(args) ? `${!value}` : Number(!value),
+    ]),
+    changes('JSON.STRAPPEND key (path|[path]) text', 'string', (value: string, args) =>
       withLength(value + JSON.parse(args.one('text'))),
     ),
-    changes('JSON.ARRAPPEND key path json...', 'array', (array: Json[], args) =>
-      withLength([...array, ...operandsOf(args)]),
+    changes('JSON.ARRAPPEND key path json...', 'array', (array: Json[], args, db) =>
+      withLength([...array, ...operandsOf(args, db)]),
     ),
-    changes('JSON.ARRINSERT key path integer json...', 'array', (array: Json[], args) => {
+    changes('JSON.ARRINSERT key path integer json...', 'array', (array: Json[], args, db) => {
       if (Math.abs(args.number('integer')) > array.length) throw new Refusal('out of bounds');
-      return withLength(array.toSpliced(args.number('integer'), 0, ...operandsOf(args)));
+      return withLength(array.toSpliced(args.number('integer'), 0, ...operandsOf(args, db)));
     }),
     changes('JSON.ARRTRIM key path start:integer stop:integer', 'array', (array: Json[], args) => {
       const [start, stop] = ['start', 'stop'].map((name) => clamped(args.number(name), array));
       return withLength(args.number('start') >= array.length ? [] : array.slice(start, stop + 1));
     }),
-    write('JSON.ARRPOP key path [integer]', (args, db) =>
-      change(
-        args,
-        db,
-        (value) => Array.isArray(value) && value.length > 0,
-        (array: Json[]) => {
-          const at = clamped(args.number('integer', -1), array);
-          return [array.toSpliced(at, 1), JSON.stringify(array[at])];
-        },
-      ),
-    ),
-    inspects('JSON.STRLEN key path', 'string', (value: string) => value.length),
-    inspects('JSON.ARRLEN key path', 'array', (array: Json[]) => array.length),
-    inspects('JSON.OBJLEN key path', 'object', (object) => stepsIn(object).length),
-    inspects('JSON.OBJKEYS key path', 'object', stepsIn),
-    inspects('JSON.ARRINDEX key path integer', 'array', (array: Json[], args) =>
-      array.indexOf(args.number('integer')),
-    ),
-    read('JSON.TYPE key path', (args, db) => {
-      const types =
-        open(db, args.one('key'))
-          ?.select(args.one('path'))
-          .map(({ value }) => typeOf(value)) ?? null;
-      return inEitherProtocol(types, [types]);
+    changes(`JSON.ARRPOP key (path|path|${FORMAT} path:query) [integer]`, 'array', (array: Json[], args) => {
+      if (array.length === 0) return [undefined, null];
+      const at = clamped(args.number('integer', -1), array);
+      return [array.toSpliced(at, 1), args.has('FORMAT') ? expanded(array[at], args) : printJson(array[at])];
     }),
-    read(
-      'JSON.RESP key path',
-      (args, db) =>
-        open(db, args.one('key'))
-          ?.select(args.one('path'))
-          .map(({ value }) => respOf(value)) ?? null,
+    inspects('JSON.STRLEN key (path|[path])', 'string', (value: string) => value.length),
+    inspects('JSON.ARRLEN key (path|[path])', 'array', (array: Json[]) => array.length),
+    inspects('JSON.OBJLEN key (path|[path])', 'object', (object) => stepsIn(object).length),
+    inspects('JSON.OBJKEYS key (path|[path])', 'object', stepsIn),
+    inspects(
+      'JSON.ARRINDEX key path (json:integer|json) [start:integer [stop:integer]]',
+      'array',
+      (array: Json[], args) => {
+        const [start, wanted] = [clamped(args.number('start', 0), array), parseJson(args.one('json'))];
+        return array
+          .slice(0, args.number('stop', 0) || undefined)
+          .findIndex((item, at) => at >= start && areEqual(item, wanted, 'by type'));
+      },
     ),
-    read(
-      'JSON.DEBUG MEMORY key path',
-      (args, db) =>
-        open(db, args.one('key'))
-          ?.select(args.one('path'))
-          .map(({ value }) => JSON.stringify(value).length) ?? [],
-    ),
+    read('JSON.TYPE key (path|[path])', (args, db) => {
+      const types = open(db, args.one('key'))?.values(pathOf(args)).map(typeOfJson);
+      const answer = (isLegacy(args) ? types?.[0] : types) ?? null;
+      return inEitherProtocol(answer, [answer]);
+    }),
+    read('JSON.RESP key path', (args, db) => {
+      const document = open(db, args.one('key'));
+      return document && answerOf(args, document.values(pathOf(args)).map(respOf));
+    }),
+    read('JSON.DEBUG MEMORY key path', (args, db) => {
+      const values = open(db, args.one('key'))?.values(pathOf(args));
+      return answerOf(args, values?.map((value) => printJson(value).length) ?? (isLegacy(args) ? [0] : []));
+    }),
     read('JSON.DEBUG TYPE key', (args, db) => (db.find(args.one('key')) ? 'ReJSON-RL' : 'none')),
     ...TRANSFERS,
   ],
 };
 
 class Document {
-  readonly #holder: Container;
+  readonly root: Place;
   readonly save: () => void;
 
-  constructor(db: Database, key: string, text: string) {
-    this.#holder = { root: JSON.parse(text) };
+  constructor(db: Database, key: string, value: Json) {
+    this.root = { parent: { value }, step: 'value', above: null };
     this.save = () =>
-      db.put(key, { type: 'string', isDocument: true, content: JSON.stringify(this.#holder.root) });
+      db.put(key, { type: 'string', isDocument: true, content: printJson(valueAt(this.root)) });
   }
 
-  select(path: string): Place[] {
-    return stepsOf(path).reduce<Place[]>(
-      (places, step) => places.flatMap((place) => placesAfter(place, step)),
-      [placeOf(this.#holder, 'root')],
-    );
+  values(path: string): Json[] {
+    return select(this.root, path).map(valueAt);
   }
 }
 
-function open(db: Database, key: string): Document | undefined {
+function open(db: Database, key: string): Document | null {
   const text = db.get(key, 'string');
-  return text === undefined ? undefined : new Document(db, key, text);
+  return text === undefined ? null : new Document(db, key, parseJson(text));
 }
 
-function placeOf(parent: Container, step: string | number): Place {
-  return { parent, step, value: parent[step] };
+function pathOf(args: Arguments): string {
+  return args.optional('path') ?? '.';
 }
 
-function itemsIn(value: Json): Json[] {
-  return stepsIn(value).map((step) => (value as Container)[step]);
+function isLegacy(args: Arguments): boolean {
+  return args.all('path').every((path) => !path.startsWith('$'));
 }
 
-function placesAfter({ value }: Place, step: string): Place[] {
-  return stepsIn(value, step).map((one) => placeOf(value as Container, one));
+/** @param answers Undefined for a value of another type. */
+function answerOf<Answer>(
+  args: Arguments,
+  answers: readonly (Answer | undefined)[],
+): Answer | (Answer | null)[] {
+  if (!isLegacy(args)) return answers.map((answer) => answer ?? null);
+  if (answers[0] === undefined) throw answers.length === 0 ? NO_PATH : NO_VALUE;
+  return answers[0];
 }
 
-function stepsOf(path: string): string[] {
-  return path.match(STEP) ?? [];
-}
-
-/** The names or indexes in the value that a step of a path selects. */
-function stepsIn(value: Json, step: unknown = '.*'): (string | number)[] {
-  const all = Array.isArray(value)
-    ? [...value.keys()]
-    : typeOf(value) === 'object'
-      ? Object.keys(value as object)
-      : [];
-  if (step === '.*' || typeof step !== 'string') return all;
-  if (step in FILTERS) return all.filter((one) => FILTERS[step]((value as Container)[one]));
-  if (step.startsWith('.')) return all.filter((one) => one === step.slice(1));
-  const at = Array.isArray(value) ? all.at(Math.max(-all.length, Number(step.slice(1, -1)))) : undefined;
-  return at === undefined ? [] : [at];
-}
-
-function typeOf(value: Json): string {
-  if (value === null) return 'null';
-  return Array.isArray(value) ? 'array' : typeof value === 'number' ? 'integer' : typeof value;
-}
-
-/** Undefined if a legacy path selects nothing. */
-function selectedText(db: Database, key: string, path: string): string | null | undefined {
-  const values = open(db, key)
-    ?.select(path)
-    .map(({ value }) => value);
-  return values === undefined ? null : JSON.stringify(path.startsWith('$') ? values : values[0]);
+function get(args: Arguments, db: Database): Expected {
+  const document = open(db, args.one('key'));
+  if (document === null) return null;
+  const [indent, newline, space] = ['indent', 'newline', 'space'].map((name) => args.optional(name) ?? '');
+  const selected = (path: string): Json => answerOf(args, document.values(path));
+  const paths = args.all('path');
+  const value =
+    paths.length > 1
+      ? Object.fromEntries(paths.map((path) => [path, selected(path)]))
+      : selected(pathOf(args));
+  return printJson(value, { indent, newline, space });
 }
 
 function set(args: Arguments, db: Database): Expected {
-  const [key, path, [operand]] = [args.one('key'), args.one('path'), operandsOf(args)];
-  const steps = stepsOf(path);
+  const [key, path] = [args.one('key'), args.one('path')];
+  const operand = (): Json => operandOf(db, args.one('json'));
+  const segments = segmentsOf(path);
   const found = open(db, key);
-  if (found === undefined) {
+  if (found === null) {
     if (args.has('XX')) return null;
-    if (steps.length > 0) throw new Refusal('must be created at the root');
-    db.put(key, { type: 'string', isDocument: true, content: args.one('json') });
+    if (segments.length > 0) throw new Refusal('must be created at the root');
+    new Document(db, key, operand()).save();
     return 'OK';
   }
-  const places = found.select(path);
-  if (args.has('NX')) requireStatic(steps);
+  const places = select(found.root, path);
+  if (args.has('NX')) requireStatic(segments);
   if (args.has(places.length > 0 ? 'NX' : 'XX')) return null;
-  if (places.length === 0) places.push(...newMember(found, steps));
+  const merges = args.has('JSON.MERGE') && places.length > 0;
+  if (places.length === 0) places.push(...newMember(found, segments));
   if (places.length === 0) return null;
-  for (const { parent, step, value } of places)
-    parent[step] = args.has('JSON.SET') || value === undefined ? operand : merged(value, operand);
+  for (const { parent, step } of places)
+    parent[step] = merges ? merged(db, parent[step], operand()) : operand();
   found.save();
   return 'OK';
 }
 
-function requireStatic(steps: readonly string[]): void {
-  if (steps.some((step) => step === '.*' || step in FILTERS)) throw new Refusal('wrong static path');
+function requireStatic(segments: readonly string[]): void {
+  if (segments.map(staticStepOf).includes(null)) throw new Refusal('wrong static path');
 }
 
-function newMember(document: Document, steps: readonly string[]): Place[] {
-  const last = steps[steps.length - 1];
-  requireStatic(steps);
-  if (last.startsWith('[')) throw new Refusal('out of range');
-  const parents = document
-    .select(steps.slice(0, -1).join(''))
-    .filter(({ value }) => typeOf(value) === 'object');
-  return parents.map(({ value }) => placeOf(value as Container, last.slice(1)));
+function newMember({ root }: Document, segments: readonly string[]): Place[] {
+  const step = staticStepOf(segments[segments.length - 1]);
+  requireStatic(segments);
+  if (typeof step !== 'string') throw new Refusal('out of range');
+  return select(root, segments.slice(0, -1).join(''))
+    .filter((above) => typeOfJson(valueAt(above)) === 'object')
+    .map((above) => ({ parent: valueAt(above) as Container, step, above }));
 }
 
 /** RFC 7396. */
-function merged(target: Json | undefined, patch: Json): Json {
-  if (typeOf(patch) !== 'object') return patch;
-  const object = typeOf(target ?? null) === 'object' ? (target as Container) : {};
+function merged(db: Database, target: Json | undefined, patch: Json): Json {
+  if (typeOfJson(patch) !== 'object') return patch;
+  const object = typeOfJson(target ?? null) === 'object' ? (target as Container) : {};
   for (const [name, value] of Object.entries(patch as Container))
-    if (value === null) delete object[name];
-    else object[name] = merged(object[name], value);
+    if (value === null) deleteMember(db, object, name);
+    else object[name] = merged(db, object[name], value);
   return object;
 }
 
+/** In RedisJSON, the last member takes the place of the deleted one. */
+function deleteMember({ draft }: Database, object: Container, name: string): void {
+  const members = Object.entries(object);
+  const at = members.findIndex(([own]) => own === name);
+  delete object[name];
+  for (const [moved, value] of draft.answersAsRedis && at >= 0 ? members.slice(at + 1, -1) : []) {
+    delete object[moved];
+    object[moved] = value;
+  }
+}
+
 function remove(args: Arguments, db: Database): number {
-  if (args.one('path') === '$') return Number(db.delete(args.one('key')));
   const document = open(db, args.one('key'));
-  const places = document?.select(args.one('path')) ?? [];
-  for (const { parent, step } of places.toReversed())
+  if (document === null || segmentsOf(pathOf(args)).length === 0) return Number(db.delete(args.one('key')));
+  const all = select(document.root, pathOf(args));
+  const twinOf = ({ parent, step }: Place): Place | undefined =>
+    all.find((one) => one.parent === parent && one.step === step);
+  const isInside = ({ above }: Place): boolean =>
+    above !== null && (twinOf(above) !== undefined || isInside(above));
+  const places = all.filter((place) => twinOf(place) === place && !isInside(place));
+  // Indexes go from the last, and names from the first.
+  const rankOf = ({ step }: Place): number => (typeof step === 'number' ? -step : step.charCodeAt(0));
+  for (const { parent, step } of places.sort((one, other) => rankOf(one) - rankOf(other)))
     if (Array.isArray(parent)) parent.splice(Number(step), 1);
-    else delete parent[step];
+    else deleteMember(db, parent, `${step}`);
   if (places.length === 0) return 0;
-  if (document?.select('$.*').length === 0) db.delete(args.one('key'));
-  else document?.save();
+  if (document.values('$.*').length === 0) db.delete(args.one('key'));
+  else document.save();
   return places.length;
 }
 
-type Changed = readonly [value: Json, answer: Expected];
+/** The value is undefined if it stays. */
+type Changed<Answer = Expected> = readonly [value: Json | undefined, answer: Answer];
 
-/** Answers null for each selected value that does not fit. */
-function change<Some extends Json>(
+/** Changes the deepest places first. Answers undefined for each selected value that does not fit. */
+function change<Some extends Json, Answer>(
   args: Arguments,
   db: Database,
   fits: (value: Json) => boolean,
-  apply: (value: Some) => Changed,
-): Expected[] {
+  apply: (value: Some) => Changed<Answer>,
+): (Answer | undefined)[] {
   const document = open(db, args.one('key'));
-  if (document === undefined) throw NO_KEY;
-  const answers = document.select(args.one('path')).map(({ parent, step, value }) => {
-    if (!fits(value)) return null;
-    const [after, answer] = apply(value as Some);
-    parent[step] = after;
-    return answer;
-  });
-  if (answers.some((answer) => answer !== null)) document.save();
-  return answers;
+  if (document === null) throw NO_KEY;
+  const places = select(document.root, pathOf(args));
+  const changed = new Map<Place, Changed<Answer>>();
+  for (const place of places.toSorted((one, other) => depthOf(other) - depthOf(one))) {
+    if (!fits(valueAt(place))) continue;
+    const outcome = apply(valueAt(place) as Some);
+    changed.set(place, outcome);
+    if (outcome[0] !== undefined) place.parent[place.step] = outcome[0];
+  }
+  if ([...changed.values()].some(([value]) => value !== undefined)) document.save();
+  return places.map((place) => changed.get(place)?.[1]);
 }
 
 function changes<Some extends Json>(
   syntax: string,
   type: string,
-  apply: (value: Some, args: Arguments) => Changed,
+  apply: (value: Some, args: Arguments, db: Database) => Changed,
 ): Command {
   return write(syntax, (args, db) =>
-    change(
+    answerOf(
       args,
-      db,
-      (value) => typeOf(value) === type,
-      (value: Some) => apply(value, args),
+      change(
+        args,
+        db,
+        (value) => typeOfJson(value) === type,
+        (value: Some) => apply(value, args, db),
+      ),
     ),
   );
 }
 
-function arithmetic(syntax: string, compute: (value: number, args: Arguments) => number): Command {
-  const { run } = changes(syntax, 'integer', (value: number, args) => [
-    compute(value, args),
-    compute(value, args),
-  ]);
+function arithmetic(syntax: string, compute: (value: number, by: number) => number): Command {
   return write(syntax, (args, db) => {
-    const numbers = run(args, db);
-    return inEitherProtocol(JSON.stringify(numbers), numbers);
+    const by = parseJson(args.one('number'));
+    const numbers = change(args, db, isNumeric, (value): Changed<Json> => {
+      const result = compute(Number(value), Number(by));
+      // Adding 0 turns -0 into 0.
+      const after =
+        value instanceof Real || by instanceof Real
+          ? Real.of(db.draft.answersAsRedis ? result : result + 0)
+          : result + 0;
+      return [after, after];
+    });
+    return inEitherProtocol(
+      printJson(answerOf(args, numbers)),
+      numbers.map((number) => respOf(number ?? null)),
+    );
   });
 }
 
@@ -310,11 +350,17 @@ function inspects<Some extends Json>(
   about: (value: Some, args: Arguments) => Expected,
 ): Command {
   return read(syntax, (args, db) => {
-    const document = open(db, args.one('key'));
-    if (document === undefined) throw NO_KEY;
-    return document
-      .select(args.one('path'))
-      .map(({ value }) => (typeOf(value) === type ? about(value as Some, args) : null));
+    const values = open(db, args.one('key'))?.values(pathOf(args));
+    if (
+      isLegacy(args) &&
+      (values === undefined ? !args.has('json') : values.length === 0 && type === 'object')
+    )
+      return null;
+    if (values === undefined) throw db.draft.answersAsRedis ? new Refusal('t exist') : NO_KEY;
+    return answerOf(
+      args,
+      values.map((value) => (typeOfJson(value) === type ? about(value as Some, args) : undefined)),
+    );
   });
 }
 
@@ -327,13 +373,32 @@ function inEitherProtocol(resp2: Expected, resp3: Expected): Matcher {
 
 function respOf(value: Json): Expected {
   if (typeof value === 'boolean') return `${value}`;
+  if (value instanceof Real)
+    return new Matcher(
+      () => value.text,
+      (reply) => typeof reply === 'string' && Number(reply) === Number(value),
+    );
   if (value === null || typeof value !== 'object') return value;
   if (Array.isArray(value)) return ['[', ...value.map(respOf)];
   return ['{', ...Object.entries(value).flatMap(([name, item]) => [name, respOf(item)])];
 }
 
-function operandsOf(args: Arguments): Json[] {
-  return args.all('json').map((text) => JSON.parse(text));
+/** With the option FORMAT. EXPAND1 leaves strings, arrays and objects as text. */
+function expanded(value: Json, args: Arguments): Expected {
+  if (typeof value === 'boolean') return Number(value);
+  if (value === null || isNumeric(value)) return respOf(value);
+  if (args.has('EXPAND1')) return printJson(value);
+  if (typeof value === 'string') return value;
+  if (Array.isArray(value)) return value.map((item) => expanded(item, args));
+  return Object.entries(value).flatMap(([name, item]) => [name, expanded(item, args)]);
+}
+
+function operandOf({ draft }: Database, text: string): Json {
+  return parseJson(text, draft.answersAsRedis ? 'redis' : 'kept');
+}
+
+function operandsOf(args: Arguments, db: Database): Json[] {
+  return args.all('json').map((text) => operandOf(db, text));
 }
 
 function withLength(value: string | Json[]): Changed {
@@ -342,31 +407,4 @@ function withLength(value: string | Json[]): Changed {
 
 function clamped(index: number, { length }: readonly Json[]): number {
   return Math.max(0, Math.min(index < 0 ? index + length : index, length - 1));
-}
-
-function drawValue(draws: Draws, depth: number): Json {
-  const { random } = draws;
-  if (depth === 0 || random.chance(400))
-    return random.pick([random.between(-3, 3), random.between(1, 3), true, false, null, draws.word('value')]);
-  const items = NAMES.filter(() => random.chance(700)).map(
-    (name) => [name, drawValue(draws, depth - 1)] as const,
-  );
-  return random.chance(500) ? items.map(([, item]) => item) : Object.fromEntries(items);
-}
-
-/** Mostly of a part that exists. */
-function drawPath({ random, stored }: Draws, widePermille = 250): string {
-  let value: Json = stored?.type === 'string' ? JSON.parse(stored.content) : null;
-  let path = '$';
-  while (stepsIn(value).length > 0 && random.chance(path === '$' ? 930 : 600)) {
-    const step: string | number = random.pick(stepsIn(value));
-    const index = Number(step) - random.pick([0, stepsIn(value).length]);
-    path += random.chance(widePermille)
-      ? random.pick(['.*', '.*', '.*', ...Object.keys(FILTERS)])
-      : typeof step === 'string'
-        ? `.${step}`
-        : `[${index}]`;
-    value = (value as Container)[step];
-  }
-  return random.chance(120) ? path + random.pick(['.a', '.c', '[1]']) : path;
 }

@@ -51,9 +51,15 @@ export const MEMBER_SLOTS: Slots = {
   pattern: ({ random }) => random.pick(Object.keys(PATTERNS)),
 };
 
+/** By the number of items. A fork costs more than drawing a whole command. */
+const PICKS = new WeakMap<object, number[]>();
+
 /** Picks the same item each time in one run. */
 export function pickForRun<T>({ random }: Draws, items: readonly T[]): T {
-  return random.fork(`one of ${items.length}`).pick(items);
+  const picks = PICKS.get(random) ?? [];
+  PICKS.set(random, picks);
+  picks[items.length] ??= random.fork(`one of ${items.length}`).below(items.length);
+  return items[picks[items.length]];
 }
 
 /** Like `part...`, but draws enough to fill a large collection. */

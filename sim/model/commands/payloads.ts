@@ -102,17 +102,17 @@ function decoded(payload: string): Value {
   return { type, content: new Map(entries) };
 }
 
-function lengthOf(length: number): string {
+export function lengthOf(length: number): string {
   if (length < 0x40) return String.fromCharCode(length);
   if (length < 0x4000) return String.fromCharCode(0x40 | (length >> 8), length & 0xff);
   return textOf(Uint8Array.of(0x80, length >> 24, length >> 16, length >> 8, length));
 }
 
-function stringOf(text: string): string {
+export function stringOf(text: string): string {
   return lengthOf(text.length) + text;
 }
 
-function sealed(text: string): string {
+export function sealed(text: string): string {
   let sum = 0n;
   for (const byte of bytesOf(text)) sum = REMAINDERS[Number(sum & 0xffn) ^ byte] ^ (sum >> 8n);
   return text + textOf(new Uint8Array(BigUint64Array.of(sum).buffer));

@@ -1,13 +1,14 @@
 /** Sends one read at a time to the first audited database, each over a new connection to any node, perhaps as a user with limited rights. */
+
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { DATABASES } from '../../model/command.ts';
-import { ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
+import { bytesOf, ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
 import { drawRules, loginOf, Rights } from '../../model/rights.ts';
 import type { Words } from '../../model/syntax.ts';
 import { LineClient } from '../clients/line_client.ts';
 import type { WorldState } from '../state.ts';
-import type { Audit } from './audited_client.ts';
+import type { Audited } from './audited.ts';
 import { outcomeOfError } from './outcome.ts';
 import { encode, knownMachines } from './wire.ts';
 
@@ -20,16 +21,20 @@ export class Asker {
   readonly #preamble: readonly Words[];
   readonly #world: WorldState;
   readonly #network: Network;
+  readonly #otherHosts: readonly string[];
   #line: LineClient | null = null;
   #askedAtUs = 0;
 
-  constructor({ world, options }: Audit, name: string) {
+  constructor({ world, options, otherHosts = [] }: Audited, name: string) {
     this.#world = world;
+
     this.random = world.random.fork(name);
     const rules = this.random.chance(options.userPermille) ? drawRules(this.random, []) : undefined;
     this.rights = Rights.of(rules);
     this.#preamble = [['ERRORS', 'CODES'], ['SELECT', `${DATABASE}`], ...(rules ? loginOf(rules) : [])];
     this.#network = world.attachOutside(name);
+    // A proxy may check a login at a node that lacks the new user.
+    this.#otherHosts = rules ? [] : otherHosts;
   }
 
   get isWaiting(): boolean {
@@ -39,8 +44,9 @@ export class Asker {
   /** `onReply` is not called if the read is refused or gets no answer. */
   ask(words: Words, onReply: (reply: Reply) => void): void {
     const world = this.#world;
-    const commands = encode([...this.#preamble, words]);
-    const line = new LineClient(this.#network, this.random.pick(knownMachines(world)).host, commands);
+    const commands = bytesOf(encode([...this.#preamble, words]));
+    const hosts = [...knownMachines(world).map(({ host }) => host), ...this.#otherHosts];
+    const line = new LineClient(this.#network, this.random.pick(hosts), commands);
     line.onData = () => {
       if (line.answers.length <= this.#preamble.length) return;
       const replies = line.answers.map(replyOf);

@@ -6,6 +6,7 @@
  * A **chaser** reads keys that were just written. That catches a replica or shard that answers before it has the write. It
  * also wakes blocked clients, just as their time ends.
  */
+
 import type { Network } from '../../../src/io/network.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { DATABASES } from '../../model/command.ts';
@@ -18,8 +19,7 @@ import { LineClient } from '../clients/line_client.ts';
 import type { Batch } from '../clients/workload.ts';
 import type { AuditOptions } from '../options.ts';
 import { type Call, Connection } from '../oracle/call.ts';
-import type { Oracle } from '../oracle/oracle.ts';
-import type { WorldState } from '../state.ts';
+import type { Audited } from './audited.ts';
 import { outcomeOf } from './outcome.ts';
 import { PROXY_HOST, type SimProxy } from './sim_proxy.ts';
 import type { UnknownOutcomes } from './unknown_outcomes.ts';
@@ -42,9 +42,7 @@ const PROXY_PERMILLE = 500;
 /** A session keeps the answers of this many writes. */
 const SESSION_WINDOW = 64;
 
-export interface Audit {
-  readonly world: WorldState;
-  readonly oracle: Oracle;
+export interface Audit extends Audited {
   readonly generator: Generator;
   readonly proxy: SimProxy | null;
   readonly unknownOutcomes: UnknownOutcomes;

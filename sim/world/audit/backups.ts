@@ -28,7 +28,7 @@ import { bytesOf } from '../../model/reply.ts';
 import { PORT } from '../members.ts';
 import type { State } from '../oracle/timeline.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
-import type { Audit } from './audited_client.ts';
+import type { Audited } from './audited.ts';
 import { advanceUntil, knownMachines } from './wire.ts';
 
 const EVERY_MS = 700;
@@ -52,7 +52,7 @@ interface Held {
 
 export class Backups implements Actor {
   readonly features = [NAME];
-  readonly #audit: Audit;
+  readonly #audit: Audited;
   readonly #random: SimRandom;
   readonly #process: SimProcess;
   readonly #disk: SimDisk;
@@ -64,7 +64,7 @@ export class Backups implements Actor {
   #isRunning = false;
   #error: Error | null = null;
 
-  constructor(audit: Audit) {
+  constructor(audit: Audited) {
     const { scheduler, trace, random } = audit.world;
     const process = new SimProcess(NAME, scheduler);
     process.onPanic = (error) => audit.world.fail('backup', error.stack ?? error.message);
@@ -140,14 +140,14 @@ export class Backups implements Actor {
       disk.link(`${directory}/tables/${name}`, `${copy}/${name}`);
     Store.open({ disk, clock, logger: silentLogger, directory: copy }, (opened) => {
       if (!opened.ok) throw opened.error;
-      const held = heldBy(opened.value, this.#audit.generator.keys);
+      const held = heldBy(opened.value, this.#audit.keys);
       opened.value.close();
       this.#read(others, [...before, ...held], done);
     });
   }
 
   #check(held: readonly Held[], start: number): void {
-    const { world, oracle, generator } = this.#audit;
+    const { world, oracle, keys } = this.#audit;
     const revisionIn = ({ records }: State, { name, nowMs }: Held): number => {
       const stored = records.get(name);
       return isLive(stored, nowMs) ? stored.revision : 0;
@@ -156,12 +156,12 @@ export class Backups implements Actor {
       held.every((key) => key.revision === null || revisionIn(state, key) === key.revision);
     this.#isRunning = false;
     sometimes('a backup of the audited world is checked');
-    if (held.length !== DATABASES.length * generator.keys.length)
+    if (held.length !== DATABASES.length * keys.length)
       world.fail('backup', `its shards do not cover each key once: ${held.map(({ name }) => name)}`);
     if (start < oracle.timeline.oldest || oracle.timeline.someSince(start, isState)) return;
     const first = oracle.timeline.at(start);
-    const keys = held.map((key) => `${key.name}: ${key.revision} (${revisionIn(first, key)})`);
-    world.fail('backup', `no state has the backup's revisions (those at its start): ${keys.join(', ')}`);
+    const revisions = held.map((key) => `${key.name}: ${key.revision} (${revisionIn(first, key)})`);
+    world.fail('backup', `no state has the backup's revisions (those at its start): ${revisions.join(', ')}`);
   }
 }
 

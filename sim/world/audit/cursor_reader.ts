@@ -7,7 +7,7 @@ import { ErrorReply, type Reply } from '../../model/reply.ts';
 import { liveIn, type State, type Timeline, timeIn } from '../oracle/timeline.ts';
 import type { WorldState } from '../state.ts';
 import { Asker, DATABASE } from './asker.ts';
-import type { Audit } from './audited_client.ts';
+import type { Audited } from './audited.ts';
 
 const VERBS: Readonly<Record<string, string>> = { hash: 'HSCAN', set: 'SSCAN', zset: 'ZSCAN' };
 
@@ -25,7 +25,7 @@ export class CursorReader {
   readonly #asker: Asker;
   #scan: Scan | null = null;
 
-  constructor(audit: Audit) {
+  constructor(audit: Audited) {
     this.#world = audit.world;
     this.#timeline = audit.oracle.timeline;
     this.#asker = new Asker(audit, 'cursor reader');

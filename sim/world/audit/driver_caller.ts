@@ -1,4 +1,5 @@
 /** A caller of a driver that sends the generator's requests as typed calls or generic commands. The oracle checks their answers. */
+
 import type { Outcome } from '../../../src/base/errors.ts';
 import { DriverError } from '../../../src/client/driver/driver_error.ts';
 import type { Answer, Kind } from '../../../src/client/driver/engine/requests.ts';
@@ -8,6 +9,7 @@ import { bytesOf, ErrorReply, type Reply, textOf } from '../../model/reply.ts';
 import { asResp2, hasScript, hasTrait, isWords, type Request, wireOf } from '../../model/request.ts';
 import { type Ending, isNumbered, type SimDriver } from '../drivers/sim_driver.ts';
 import type { Call } from '../oracle/call.ts';
+import type { Audited } from './audited.ts';
 import type { Audit } from './audited_client.ts';
 import { outcomeOf } from './outcome.ts';
 import { TYPED_ROWS, type TypedCall, typedCallOf } from './typed_calls.ts';
@@ -32,11 +34,11 @@ export function callThrough(driver: SimDriver, audit: Audit, done: () => void): 
 /** @param done Gets the answer, if there is one. */
 export function sendThrough(
   driver: SimDriver,
-  audit: Audit,
+  audit: Audited,
   request: Request,
   sent: TypedCall,
   done: (reply?: Reply) => void,
-): void {
+): Call {
   const { oracle } = audit;
   const number = isNumbered(sent) ? driver.writes + 1 : 0;
   // A pop that waits has an entry for each of its trials.
@@ -64,6 +66,7 @@ export function sendThrough(
     else if (ending !== 'unknown') oracle.onAnswer(call, ending.reply);
     done(typeof ending === 'object' ? ending.reply : undefined);
   });
+  return call;
 }
 
 export function genericCallOf(request: Request, waitMs = 0): TypedCall {

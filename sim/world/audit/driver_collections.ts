@@ -13,13 +13,13 @@ import type { Audit } from './audited_client.ts';
 import { genericCallOf, sendThrough } from './driver_caller.ts';
 import { editingCallOf } from './typed_calls.ts';
 
-const VERBS = new Set(
+export const COLLECTION_VERBS = new Set(
   `HGET HMGET HGETALL HEXISTS HKEYS HLEN HSET HSETNX HINCRBY HDEL LINDEX LRANGE LLEN LPUSH RPUSH LPOP RPOP LSET LREM LTRIM
   LMOVE SISMEMBER SMEMBERS SCARD SADD SREM ZSCORE ZRANK ZRANGE ZCOUNT ZCARD ZADD ZINCRBY ZREM ZREMRANGEBYSCORE ZPOPMIN
   ZPOPMAX XRANGE XREVRANGE XLEN XADD XDEL XTRIM XGROUP XACK DEL`.split(/\s+/),
 );
 /** `DEL` belongs to no type, so every run has a row to draw. */
-const ROWS = TABLE.filter(({ grammar }) => VERBS.has([...grammar.literals][0]));
+const ROWS = TABLE.filter(({ grammar }) => COLLECTION_VERBS.has([...grammar.literals][0]));
 const WRITE_ROWS = ROWS.filter(({ access }) => access === 'write');
 
 /** `ITEM` stands for a new element, and `ID` for the last entry that this driver has added. */

@@ -7,7 +7,7 @@ import { describe, ErrorReply, type Reply } from '../../model/reply.ts';
 import { liveIn, type State, type Timeline } from '../oracle/timeline.ts';
 import type { WorldState } from '../state.ts';
 import { Asker, DATABASE } from './asker.ts';
-import type { Audit } from './audited_client.ts';
+import type { Audited } from './audited.ts';
 
 type Change = readonly [
   revision: number,
@@ -36,12 +36,12 @@ export class FeedReader {
   /** Where the next feed begins: now, or at the oldest revision that a node has offered. */
   #first = '$';
 
-  constructor(audit: Audit) {
+  constructor(audit: Audited) {
     this.#world = audit.world;
     this.#timeline = audit.oracle.timeline;
     this.#asker = new Asker(audit, 'feed reader');
     const { random } = this.#asker;
-    this.#prefix = random.pick(audit.generator.keys).slice(0, random.pick([0, 0, 0, 1, 2, 100]));
+    this.#prefix = random.pick(audit.keys).slice(0, random.pick([0, 0, 0, 1, 2, 100]));
   }
 
   step(): void {

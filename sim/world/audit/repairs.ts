@@ -27,14 +27,14 @@ import { RecoveryMachine, type Settings, unobserved } from '../checks/power_cut.
 import { DATA } from '../lifecycle.ts';
 import { PORT } from '../members.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
-import type { Audit } from './audited_client.ts';
+import type { Audited } from './audited.ts';
 import { problemOfRecords } from './records.ts';
 
 const EVERY_MS = 1300;
 const REPAIRED = '/repaired';
 const LISTEN = { host: 'repaired', port: PORT };
 
-export function startRepairs({ world, generator }: Audit): Actor {
+export function startRepairs({ world, keys }: Audited): Actor {
   const random = world.random.fork('repairs');
   const onCalm = repeat(world, EVERY_MS, () => {
     const { id, node, disk } = random.pick(world.machines);
@@ -51,8 +51,7 @@ export function startRepairs({ world, generator }: Audit): Actor {
         if (repaired !== null) {
           const server = startServer(machine, world.lifecycle.settings(id), repaired);
           // Damage to the last records of a log looks like a torn tail.
-          if (repaired.losses.length === 0 && !damaged?.endsWith('.log'))
-            compare(node, server, generator.keys);
+          if (repaired.losses.length === 0 && !damaged?.endsWith('.log')) compare(node, server, keys);
         }
       } catch (error) {
         world.fail('repair', `a copy of the disk of node ${id}: ${(error as Error).stack}`);

@@ -2,8 +2,10 @@
  * A simulated process that runs the proxy, for audited clients and subscribers. It breaks its own connections and loses answers,
  * so that calls are repeated. A client may get `unknown outcome` only when its time is up. A stopped proxy must hold nothing.
  */
+
 import { silentLogger } from '../../../src/io/logger.ts';
 import { RedisProxy } from '../../../src/proxy/proxy.ts';
+import type { ProxyOptions } from '../../../src/proxy/proxy_options.ts';
 import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -31,7 +33,7 @@ export class SimProxy {
   readonly #faultEveryMs: number;
   #isCalm = false;
 
-  constructor(world: WorldState) {
+  constructor(world: WorldState, options: Partial<ProxyOptions> = {}) {
     const { scheduler, network, addresses } = world;
     const onFailure = (error: Error): void => world.fail('proxy', error.stack ?? error.message);
     this.#world = world;
@@ -48,12 +50,18 @@ export class SimProxy {
       logger: silentLogger,
       timeoutMs: this.#random.pick(TIMEOUTS_MS),
       onFailure,
+      ...options,
     });
     this.#planFault();
   }
 
   onCalm(): void {
     this.#isCalm = true;
+  }
+
+  /** Asks what `/readyz` asks. */
+  probe(done: (problem: string | null) => void): void {
+    this.#process.run(() => this.#proxy.probe(done));
   }
 
   checkError(call: Call, { text }: ErrorReply): void {

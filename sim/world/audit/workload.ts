@@ -2,16 +2,16 @@
  * The audited workload: clients that send the generator's requests, and the oracle that checks their answers. After the faults,
  * and again after the blackout, every key is read whole, and those answers are checked like any other.
  */
+
 import { setWitness } from '../../../src/base/witness.ts';
 import { DATABASES, type Trait } from '../../model/command.ts';
-import { searchOf } from '../../model/commands/documents.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
-import { CATALOGUE } from '../../model/database.ts';
 import { Generator } from '../../model/generator.ts';
 import type { Request } from '../../model/request.ts';
-import { dumpOf, FAMILIES } from '../../model/table.ts';
+import { FAMILIES } from '../../model/table.ts';
 import type { AuditOptions, WorldOptions } from '../options.ts';
 import { Oracle } from '../oracle/oracle.ts';
+import { readsOfAll } from '../oracle/reads_of_all.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
 import { type Audit, AuditedClient } from './audited_client.ts';
@@ -34,14 +34,13 @@ const IDLE_SPELL_PERMILLE = 300;
 const LISTENERS_PERMILLE = 250;
 const BUSY_EVENTS_MAX = 25_000;
 /** Before these peer revisions, some commands of a family are refused, or mean something else than in the model. */
-const MODELLED_FROM: Readonly<Record<string, number>> = {
+export const MODELLED_FROM: Readonly<Record<string, number>> = {
   vector: 10,
   stream: 12,
   'json-path': 17,
   'timed-hash': 16,
   geo: 16,
 };
-const STALE_MS = 1000;
 const ATTEMPTS_MAX = 20;
 const PATIENCE_MS = 20_000;
 
@@ -87,6 +86,7 @@ export class AuditedWorkload implements Actor {
       world,
       oracle,
       generator,
+      keys: generator.keys,
       // A proxy needs all nodes upgraded.
       proxy: audited.hasProxy && upgrade === undefined ? new SimProxy(world) : null,
       unknownOutcomes: new UnknownOutcomes(world),
@@ -168,20 +168,7 @@ export class AuditedWorkload implements Actor {
   }
 
   #readAll(): void {
-    const reads = this.audit.oracle
-      .latest()
-      .all()
-      .flatMap((stored) => {
-        return [['PEXPIRETIME', stored.key], ...dumpOf(stored)].map((action) => ({
-          database: stored.database,
-          action,
-        }));
-      });
-    const lists = DATABASES.map((database) => ({ database, action: ['KEYS', '*'] }));
-    const searches = [...this.audit.oracle.timeline.latest.records.values()]
-      .filter(({ database }) => database === CATALOGUE)
-      .map(({ key }) => ({ database: DATABASES[0], action: searchOf(key) }));
-    this.#askUntilAnswered([...lists, ...reads, ...searches, { ...lists[0], level: STALE_MS }]);
+    this.#askUntilAnswered(readsOfAll(this.audit.oracle));
   }
 
   #askUntilAnswered(requests: readonly Request[]): void {

@@ -15,7 +15,7 @@ export class LineClient {
   onData = (): void => {};
   readonly #connection: Connection;
 
-  constructor(network: Network, host: string, text: string) {
+  constructor(network: Network, host: string, data: string | Uint8Array) {
     const reader = new ReplyReader();
     const close = (): void => {
       this.isClosed = true;
@@ -31,7 +31,7 @@ export class LineClient {
       onEnd: close,
       onClose: close,
     });
-    this.send(text);
+    this.send(data);
   }
 
   send(data: string | Uint8Array): void {

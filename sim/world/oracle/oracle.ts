@@ -32,6 +32,8 @@ export class Oracle implements EntryListener {
   /** Before peer revision 12, WATCH misses a key that is created and deleted again. */
   isBeforeUpgrade = false;
   onBegin: (call: Call) => void = () => {};
+  /** Gets the draft of each executed call, with its keyspace events. */
+  onEvents: ((call: Call, draft: Draft) => void) | null = null;
   readonly #options: OracleOptions;
   /** The latest calls that have written, for failure messages. */
   #writers: Call[] = [];
@@ -66,7 +68,9 @@ export class Oracle implements EntryListener {
     const { timeline } = this;
     if (call.isOnce && call.executed !== null) return;
     const draft = new Draft(timeline.latest.records, moment);
+    if (this.onEvents !== null) draft.events = [];
     const answer = executeAt(call, timeline, draft);
+    this.onEvents?.(call, draft);
     const hasChanged = draft.changes.size > 0;
     const changedKey = changedWatch(call, timeline, { position: timeline.position, moment });
     if (refusalOf(call) !== null) this.#fail(call, 'was executed, although it must be refused');

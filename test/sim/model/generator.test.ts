@@ -10,15 +10,15 @@ import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
 
 /** The commands that the generator does not draw, by the start of their verb. The first reason that matches counts. */
 const EXCUSED: Readonly<Record<string, RegExp>> = {
-  'no seed sends it: it is a fixed text': / HELP$|^(COMMAND|MODULE LIST|ACL (CAT|GENPASS))$/,
-  'no seed sends it: it only reports, and the tests of the server have it':
+  'a talk sends it: it is a fixed text': / HELP$|^(COMMAND|MODULE LIST|ACL (CAT|GENPASS))$/,
+  'a talk sends it: it only reports':
     /^(CONFIG GET|SLOWLOG LEN|MONITOR|(TRAFFIC|LATENCY) .*|OBJECT FREQ|CLIENT INFO|CLUSTER (SHARDS|MYSHARDID|REPLICAS)|ACL (GETUSER|USERS|DRYRUN)|SHARD (LIST|STATUS)|SENTINEL|PUBSUB .*)$/,
-  'no seed sends it: it changes nothing that is stored, and the tests of the server have it':
+  'a talk sends it: it changes nothing that is stored':
     /^(SLOWLOG RESET|CLIENT (NO-EVICT|NO-TOUCH|UNBLOCK)|[PS]?UNSUBSCRIBE)$/,
   'the audited clients send it themselves': /^(ERRORS|HELLO|SESSION|CLIENT SETNAME|USE|CONSISTENCY|AUTH)$/,
   'the feed reader and the subscribers send it': /^(FEED|[PS]?SUBSCRIBE)$/,
   'the listeners of changes send it': /^(FCALL|FUNCTION LOAD)$/,
-  'no seed sends it: it shares its path with those, and test/script has it': /^(FCALL_RO|FUNCTION )/,
+  'a talk sends it: it is about functions': /^(FCALL_RO|FUNCTION )/,
   'the operator sends it': /^(SHARD|MEMBER|MERGE|FLUSH$)/,
   'a directed profile sends it':
     /^(ACL|BACKUP|SCRIPT|RESET|QUIT|INFO|ROLE|SLOWLOG|CLIENT|CLUSTER|CONFIG|WAIT|GROUP|TIME|COMMAND )/,

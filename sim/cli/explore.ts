@@ -1,0 +1,210 @@
+/** `npm run sim -- explore`: replays the corpus of short scenarios, grows it, and reports the branches that it does not reach. */
+
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { availableParallelism, tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { CORPUS_FILE, linesOfCorpus } from '../explore/corpus_file.ts';
+import { parseShortScenario } from '../explore/scenario_file.ts';
+import { CORPUS_BYTES_MAX } from '../explore/search/corpus.ts';
+import { instrumentSources } from '../explore/search/counting_program.ts';
+import type { Explored, ExploreOrder } from '../explore/search/explore_worker.ts';
+import { Explorer, type Play } from '../explore/search/explorer.ts';
+import type { Place } from '../explore/search/instrument.ts';
+import { describePlaces, describeShares, isGated, type Reach, reachOf } from '../explore/search/reach.ts';
+import { HuntThread, ThreadFailure } from '../mutants/hunt_thread.ts';
+import { SIM } from '../root.ts';
+import type { Failure } from '../world/result.ts';
+import { count, expectWritable, quoted, readInput } from './arguments.ts';
+import { bundle } from './compile.ts';
+import { ProgressLine } from './progress_line.ts';
+
+const WORKER = 'sim/explore/search/explore_worker.ts';
+const GATE_PERCENT = 85;
+const SAVE_EVERY_MS = 60_000;
+/** A bug fails many scenarios in the same way. */
+const SAVED_FAILURES_MAX = 100;
+/** When the corpus is full, a gated branch is worth so many other places. */
+const GATED_WORTH = 5;
+
+const HELP = `Usage: ${SIM} explore [options]
+
+Replays the corpus of short scenarios, then makes new ones and keeps those that reach new branches of src.
+
+  --minutes M      how long to explore; 0 only replays, and changes no file   (default 10)
+  --corpus FILE    another corpus; a missing file is an empty one             (default sim/explore/corpus.jsonl)
+  --failures DIR   where failing scenarios are saved                          (default failures)
+  --gate P         the percent of each folder's branches that must be reached (default ${GATE_PERCENT})
+  --unreached FILE write the places that the corpus does not reach
+  --seed S         any text                                                   (default: the time)
+  --jobs J         threads                                                    (default: cores)
+
+Exit code: 0 when every check and gate held, 1 when one did not, 2 for wrong usage.
+`;
+
+const TEXT = { type: 'string' } as const;
+const OPTIONS = {
+  minutes: TEXT,
+  corpus: TEXT,
+  failures: TEXT,
+  gate: TEXT,
+  unreached: TEXT,
+  seed: TEXT,
+  jobs: TEXT,
+  help: { type: 'boolean' },
+} as const;
+
+export async function exploreCommand(args: readonly string[]): Promise<number> {
+  const { values } = parseArgs({ args: [...args], options: OPTIONS });
+  if (values.help === true) {
+    process.stdout.write(HELP);
+    return 0;
+  }
+  const { corpus: file = CORPUS_FILE, failures = 'failures', seed = `${Date.now()}` } = values;
+  const [minutes, gate] = [count(values.minutes, 'minutes', 10), count(values.gate, 'gate', GATE_PERCENT)];
+  const jobs = count(values.jobs, 'jobs', availableParallelism(), 1);
+  const lines = minutes === 0 || existsSync(file) ? linesOfCorpus(readInput(file)) : [];
+  for (const [at, line] of lines.entries()) parseShortScenario(line, `line ${at + 1} of ${file}`);
+  if (minutes > 0) expectWritable(file);
+  expectWritable(values.unreached);
+
+  const { places, counting } = instrumentSources();
+  const run = new Exploration(places, await bundle(WORKER, counting), { seed, jobs, failures });
+  try {
+    await run.replay(lines);
+    // Saving would drop the very scenarios that have found a bug.
+    if (minutes > 0 && run.failed === 0) await run.explore(minutes, file);
+  } finally {
+    run.end();
+  }
+
+  const reach = run.reach();
+  const low = reach.filter(({ percent }) => percent < gate);
+  if (values.unreached !== undefined)
+    writeFileSync(values.unreached, describePlaces(reach.flatMap(({ unreached }) => unreached)));
+  for (const one of low)
+    process.stdout.write(
+      `${describePlaces(one.unreached)}FAILED: ${describeShares([one])} is below the gate of ${gate} %; the unreached places are above\n`,
+    );
+  process.stdout.write(run.summary());
+  return run.failed === 0 && low.length === 0 ? 0 : 1;
+}
+
+class Exploration {
+  failed = 0;
+  readonly #places: readonly Place[];
+  readonly #program: string;
+  readonly #explorer: Explorer;
+  readonly #threads: HuntThread<ExploreOrder, Explored>[];
+  readonly #progress = new ProgressLine();
+
+  constructor(
+    places: readonly Place[],
+    program: string,
+    { seed, jobs, failures }: { seed: string; jobs: number; failures: string },
+  ) {
+    this.#places = places;
+    this.#program = program;
+    this.#explorer = new Explorer(places.length, seed, (text, failure) =>
+      this.#onFailure(failures, text, failure),
+    );
+    this.#threads = Array.from({ length: jobs }, () => new HuntThread(program));
+  }
+
+  replay(lines: readonly string[]): Promise<unknown> {
+    let next = 0;
+    return this.#inThreads(async (play) => {
+      while (next < lines.length) {
+        await this.#explorer.replay(lines[next++], play);
+        this.#progress.show(() => `replayed ${next} of ${lines.length}: ${describeShares(this.reach())}`);
+      }
+    });
+  }
+
+  /** Saves the corpus every minute, so that little is lost if the user stops it. */
+  async explore(minutes: number, file: string): Promise<void> {
+    const explorer = this.#explorer;
+    const endMs = performance.now() + 60_000 * minutes;
+    let savedAtMs = performance.now();
+    await this.#inThreads(async (play) => {
+      while (performance.now() < endMs) {
+        await explorer.step(play);
+        const left = Math.ceil((endMs - performance.now()) / 60_000);
+        this.#progress.show(() => `${left} min left, ${explorer.runs} runs: ${describeShares(this.reach())}`);
+        if (performance.now() < savedAtMs + SAVE_EVERY_MS) continue;
+        savedAtMs = performance.now();
+        // One that is too large may yet be trimmed.
+        if (explorer.corpus.bytes <= CORPUS_BYTES_MAX) this.#save(file);
+      }
+    });
+    this.#save(file);
+  }
+
+  reach(): Reach[] {
+    return reachOf(this.#places, this.#explorer.corpus.reaches);
+  }
+
+  summary(): string {
+    const { corpus, runs, operations, fastOperations, spentMs } = this.#explorer;
+    const speed =
+      spentMs.fast > 0
+        ? `, ${Math.round((60_000 * fastOperations) / spentMs.fast)} a minute and thread at the fast speed`
+        : '';
+    return `${operations} answers checked${speed}
+corpus of ${corpus.kept.size} scenarios, ${Math.ceil(corpus.bytes / 1000)} kB: ${describeShares(this.reach())}
+${runs} scenarios: ${runs - this.failed} held, ${this.failed} failed
+`;
+  }
+
+  end(): void {
+    this.#progress.end();
+    for (const thread of this.#threads) thread.end();
+  }
+
+  #inThreads(work: (play: Play) => Promise<void>): Promise<unknown> {
+    return Promise.all(this.#threads.map((_thread, at) => work((order) => this.#play(at, order))));
+  }
+
+  /** A thread that hangs cannot tell its steps. So its order runs again, and saves each step before it takes it. */
+  async #play(at: number, order: ExploreOrder): Promise<Explored> {
+    try {
+      return await this.#threads[at].run(order);
+    } catch (error) {
+      if (!(error instanceof ThreadFailure)) throw error;
+      this.#threads[at] = new HuntThread(this.#program);
+      if (order.stepsFile === undefined) {
+        const folder = mkdtempSync(join(tmpdir(), 'envelopedb-hang-'));
+        return this.#play(at, { ...order, stepsFile: join(folder, 'steps.json') }).finally(() =>
+          rmSync(folder, { recursive: true }),
+        );
+      }
+      return {
+        text: readInput(order.stepsFile),
+        hits: new Uint32Array(),
+        events: 0,
+        operations: 0,
+        points: [],
+        failure: { check: 'thread', message: error.message },
+      };
+    }
+  }
+
+  #save(file: string): void {
+    const { corpus } = this.#explorer;
+    corpus.limit(CORPUS_BYTES_MAX, (place) => (isGated(this.#places[place]) ? GATED_WORTH : 1));
+    writeFileSync(`${file}.new`, Array.from(corpus.kept, ({ text }) => text).join(''));
+    renameSync(`${file}.new`, file);
+  }
+
+  #onFailure(folder: string, text: string, { check, message }: Failure): void {
+    if (++this.failed > SAVED_FAILURES_MAX) return;
+    const file = join(folder, `${createHash('sha1').update(text).digest('hex').slice(0, 8)}.json`);
+    mkdirSync(folder, { recursive: true });
+    writeFileSync(file, text);
+    this.#progress.end();
+    process.stdout.write(
+      `FAILED: ${check}: ${message.split('\n')[0].slice(0, 200)}\n  ${SIM} shrink ${quoted(file)}\n`,
+    );
+  }
+}

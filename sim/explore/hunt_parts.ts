@@ -1,0 +1,56 @@
+/** Short scenarios as parts of a bug hunt: first the corpus, and with each seed some new ones. They get no feedback from the bug's place. */
+
+import { SimRandom } from '../env/random.ts';
+import { linesOfCorpus } from './corpus_file.ts';
+import { type Played, playShortScenario } from './run/short_run.ts';
+import { decodeShortScenario } from './scenario_file.ts';
+import { playMutation, playNew } from './search/mutate.ts';
+import type { ShortScenario } from './short_scenario.ts';
+
+/** Small parts let a hunt skip more of those that never enter the bug's function. */
+const REPLAYED_AT_ONCE = 8;
+const PARTS_OF_A_SEED = 16;
+const PART = /^(corpus|short scenarios) (\d+)$/;
+
+let lines: readonly string[] | undefined;
+
+function corpus(): readonly string[] {
+  lines ??= linesOfCorpus();
+  return lines;
+}
+
+export function shortPartsOf(seed: number): string[] {
+  const named = (name: string, length: number): string[] =>
+    Array.from({ length }, (_none, at) => `${name} ${at + 1}`);
+  return [
+    ...named('corpus', seed === 1 ? Math.ceil(corpus().length / REPLAYED_AT_ONCE) : 0),
+    ...named('short scenarios', PARTS_OF_A_SEED),
+  ];
+}
+
+export function isShortPart(part: string): boolean {
+  return PART.test(part);
+}
+
+/** Returns the first run that fails, or null. */
+export function runShortPart(seed: string, part: string): Played | null {
+  for (const played of runsOf(seed, part)) if (played.result.failure !== null) return played;
+  return null;
+}
+
+function* runsOf(seed: string, part: string): Iterable<Played> {
+  const [, name, number] = PART.exec(part) ?? [];
+  if (name === 'corpus') {
+    const end = Number(number) * REPLAYED_AT_ONCE;
+    for (const line of corpus().slice(end - REPLAYED_AT_ONCE, end))
+      yield playShortScenario(decodeShortScenario(line));
+    return;
+  }
+  for (const [at, way] of (
+    ['fast', 'fast', 'fast', 'fast', 'fast', 'full', 'mutate', 'mutate', 'mutate', 'mutate'] as const
+  ).entries()) {
+    const random = new SimRandom(`${seed}/${part}/${at}`);
+    const any = (): ShortScenario => decodeShortScenario(random.pick(corpus()));
+    yield way === 'mutate' ? playMutation(any(), any(), random) : playNew(random, way);
+  }
+}

@@ -1,0 +1,67 @@
+/** All talks. */
+
+import { Refusal } from '../../model/reply.ts';
+import { type Arguments, Syntax, type Words } from '../../model/syntax.ts';
+import type { Harness } from '../run/harness.ts';
+import { entranceOf } from '../short_scenario.ts';
+import { CLUSTER_REPORTS } from './cluster_reports.ts';
+import { CONNECTIONS } from './connections.ts';
+import { COPIES } from './copies.ts';
+import { FOLLOWERS } from './followers.ts';
+import { FUNCTIONS } from './functions.ts';
+import { NODE_REPORTS } from './node_reports.ts';
+import { OWN_KEYS } from './own_keys.ts';
+import { SUBSCRIPTIONS } from './subscriptions.ts';
+import { INTERRUPTED, Talk, type Topic } from './talk.ts';
+import { TRACKING } from './tracking.ts';
+import { USERS } from './users.ts';
+
+export const TOPICS: readonly Topic[] = [
+  CONNECTIONS,
+  SUBSCRIPTIONS,
+  TRACKING,
+  USERS,
+  FUNCTIONS,
+  NODE_REPORTS,
+  CLUSTER_REPORTS,
+  FOLLOWERS,
+  COPIES,
+  OWN_KEYS,
+];
+
+export const TALKS = TOPICS.flatMap((topic) =>
+  topic.rows.map((row) => ({ ...row, topic, grammar: new Syntax(row.syntax) })),
+);
+
+const WHILE_LISTENING = /^([PS]?(UN)?SUBSCRIBE|PING|QUIT|RESET)$/;
+
+const doubtedTopics = (): Set<Topic> => new Set();
+
+/** @throws Error if no row has these words. */
+export function parseTalk(words: Words): { readonly row: (typeof TALKS)[number]; readonly args: Arguments } {
+  for (const row of TALKS) {
+    const args = row.grammar.literals.has(words[0]) ? row.grammar.parse(words) : null;
+    if (args !== null) return { row, args };
+  }
+  throw new Error(`there is no talk ${JSON.stringify(words)}`);
+}
+
+/** Does nothing while the client waits for an answer, or has a user with drawn rights. */
+export function say(harness: Harness, client: string, words: Words): void {
+  const { row, args } = parseTalk(words);
+  const doubted = harness.once(doubtedTopics);
+  if (!row.ways.includes(entranceOf(client).way) || doubted.has(row.topic)) return;
+  const line = harness.lineOf(client);
+  if (line.pending.length > 0 || line.isStalled || line.rules !== undefined) return;
+  const talk = new Talk(harness, line, words, args);
+  try {
+    if (line.isListening && !WHILE_LISTENING.test(words[0]))
+      talk.expect(new Refusal('allowed in this context'), ['ROLE']);
+    else row.check(talk);
+  } catch (error) {
+    if (error !== INTERRUPTED) throw error;
+    if (row.topic.isShared) doubted.add(row.topic);
+  }
+  for (const { cache } of harness.lines)
+    if (cache?.tracking.target.hearsInvalidations === false) cache.invalidate(null);
+}

@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { playShortScenario } from '../../../sim/explore/run/short_run.ts';
+import { encodeShortScenario, parseShortScenario } from '../../../sim/explore/scenario_file.ts';
+import { everyMishap, playMutation, playNew } from '../../../sim/explore/search/mutate.ts';
+import { MISHAPS } from '../../../sim/explore/short_scenario.ts';
+import { scenarioOf, send } from './steps.ts';
+
+it.each([
+  'fast',
+  'full',
+] as const)('a %s scenario and its mutation hold, and their files replay the same runs', (speed) => {
+  const random = new SimRandom(speed);
+  const drawn = playNew(random, speed);
+  for (const { scenario, result } of [drawn, playMutation(drawn.scenario, drawn.scenario, random)]) {
+    const again = playShortScenario(parseShortScenario(encodeShortScenario(scenario), 'f'));
+    expect(again.result).toMatchObject({ failure: null, hash: result.hash, operations: result.operations });
+    expect(result.operations).toBeGreaterThan(0);
+  }
+});
+
+it('a write through a follower survives each mishap at each of its packets and syncs', () => {
+  const played = playShortScenario(scenarioOf({ nodes: 3 }, send('a@2', 'INCR n'), send('a@2', 'INCR n')));
+  const results = Array.from(everyMishap(played, 1), (one) => playShortScenario(one).result);
+  // Client to follower to leader to a majority, two syncs, and back.
+  expect(played.points[1]).toBeGreaterThanOrEqual(8);
+  expect(results.map(({ failure }) => failure)).toEqual(Array(played.points[1] * MISHAPS.length).fill(null));
+  expect(new Set(results.map(({ hash }) => hash)).size).toBeGreaterThan(results.length / 2);
+});
