@@ -10,7 +10,7 @@ import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
 
 /** The commands that the generator does not draw, by the start of their verb. The first reason that matches counts. */
 const EXCUSED: Readonly<Record<string, RegExp>> = {
-  'a talk sends it: it is a fixed text': / HELP$|^(COMMAND|MODULE LIST|ACL (CAT|GENPASS))$/,
+  'it is a fixed text': / HELP$|^(COMMAND|MODULE LIST|ACL (CAT|GENPASS))$/,
   'a talk sends it: it only reports':
     /^(CONFIG GET|SLOWLOG LEN|MONITOR|(TRAFFIC|LATENCY) .*|OBJECT FREQ|CLIENT INFO|CLUSTER (SHARDS|MYSHARDID|REPLICAS)|ACL (GETUSER|USERS|DRYRUN)|SHARD (LIST|STATUS)|SENTINEL|PUBSUB .*)$/,
   'a talk sends it: it changes nothing that is stored':
