@@ -8,6 +8,7 @@
 
 import { assert } from '../base/assert.ts';
 import { toError } from '../base/errors.ts';
+import { size } from '../base/sizes.ts';
 import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
 import { joinInSlab } from '../codec/slab.ts';
@@ -37,7 +38,7 @@ const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
 /** The session stops reading from the connection while this much input waits for earlier commands to finish. */
 const WAITING_BYTES_MAX = 64 * 1024;
 /** One turn of the event loop begins no further round after this much input. */
-const TURN_BYTES = 128 * 1024;
+const TURN_BYTES = size('proxy-turn-bytes', 128 * 1024, 64);
 const ARRAY = new Uint8Array([0x2a]);
 const SENT = new Uint8Array(0);
 const NO_MEMORY = failureReply('overloaded', MEMORY_FULL);
@@ -241,7 +242,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     this.#isProceeding = true;
     try {
       const { parser } = this.client;
-      const restBytes = parser.unreadBytes - TURN_BYTES;
+      const restBytes = parser.unreadBytes - TURN_BYTES.value;
       while (this.#busy === 0 && !this.#isYielding && this.#ending !== 'closed' && !this.#hasUnread) {
         if (parser.unreadBytes < restBytes) {
           this.#yieldTurn();

@@ -9,7 +9,7 @@ import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Unit } from './unit.ts';
 
 const ROUND_COMMANDS = size('proxy-round-commands', 1024, 3);
-const ROUND_BYTES = 1024 * 1024;
+const ROUND_BYTES = size('proxy-round-bytes', 1024 * 1024, 512);
 /** The part of the units that may need several shards. */
 const SEVERAL = -1;
 
@@ -35,7 +35,7 @@ export class Round {
   }
 
   get isFull(): boolean {
-    return this.#isClosed || this.#commands >= ROUND_COMMANDS.value || this.bytes >= ROUND_BYTES;
+    return this.#isClosed || this.#commands >= ROUND_COMMANDS.value || this.bytes >= ROUND_BYTES.value;
   }
 
   addAnswered(unit: Unit): void {
@@ -54,7 +54,7 @@ export class Round {
     const isOrdered = this.#isOrdered || unit.mayPublish || part === SEVERAL;
     if (first !== undefined) {
       const isApart = isOrdered && (this.parts.size > 1 || part !== first);
-      if (isApart || this.bytes + unit.bytes > ROUND_BYTES) return false;
+      if (isApart || this.bytes + unit.bytes > ROUND_BYTES.value) return false;
     }
     this.units.push(unit);
     addTo(this.parts, part, unit);

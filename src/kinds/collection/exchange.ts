@@ -9,6 +9,7 @@
  */
 
 import { EnvelopeError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
 import type {
   Exporting,
@@ -48,7 +49,7 @@ export const MISSING = -2;
 /** A range has all the members that were asked for, however long they are. A scan limits its page itself. */
 const FIRST_RANGE_MEMBERS = 8;
 const FIRST_SCAN_MEMBERS = 64;
-const PAGE_MEMBERS_MAX = 1024;
+const PAGE_MEMBERS_MAX = size('export-page-members', 1024, 2);
 const PAGE_BYTES = 1024 * 1024;
 
 export function collectionExchange<Name extends string>(format: CollectionFormat<Name>): KindExchange {
@@ -131,7 +132,7 @@ export class Pager {
       const [reply] = yield { send: [command(count)] };
       if (reply.type !== 'error') {
         const fitting = Math.ceil((count * PAGE_BYTES) / (1 + bytesIn(reply)));
-        this.#count = Math.min(fitting, 4 * count, PAGE_MEMBERS_MAX);
+        this.#count = Math.min(fitting, 4 * count, PAGE_MEMBERS_MAX.value);
         this.wasShort = itemsOf(reply).length < count;
         return itemsOf(reply);
       }

@@ -1,5 +1,6 @@
 /** One page of the search for big keys. A node asks only its own replicas for it, so it has no command and no peer revision. */
 
+import { size } from '../../base/sizes.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import { type KeyCollector, Walk } from '../../kv/reads/long_reads.ts';
 import { Visibility } from '../../kv/reads/visibility.ts';
@@ -22,7 +23,7 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-const PAGE_KEYS = 2048;
+const PAGE_KEYS = size('key-sizes-page-keys', 2048, 2);
 const PAGE_KEY_BYTES = 256 * 1024;
 
 export const KEY_SIZES = define('key-sizes', {
@@ -57,7 +58,7 @@ class SizePage implements KeyCollector {
   }
 
   take(name: Uint8Array, found: StoredValue): 'more' | 'end' {
-    if (this.#count++ === PAGE_KEYS || this.#keyBytes >= PAGE_KEY_BYTES) {
+    if (this.#count++ === PAGE_KEYS.value || this.#keyBytes >= PAGE_KEY_BYTES) {
       this.#next = new Uint8Array(name);
       return 'end';
     }

@@ -2,6 +2,7 @@
 
 import { EnvelopeError } from '../../base/errors.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { size } from '../../base/sizes.ts';
 import { concatBytes, utf8 } from '../../codec/bytes.ts';
 import { kindOfValue } from '../../kv/records/kind.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
@@ -34,7 +35,7 @@ export type Installed = () => { readonly kinds: readonly Kind[]; readonly comman
 
 /** The first version of the format that has the type; 9, of Redis 5, for the others. Redis refuses a later version than its own. */
 const VERSIONS: Readonly<Record<number, number>> = { [ValueType.stream2]: 10, [ValueType.expiringHash]: 12 };
-const SLICE_BYTES = 16 * 1024;
+const SLICE_BYTES = size('payload-slice-bytes', 16 * 1024, 64);
 const CHECKSUM_BYTES_PER_STEP = 64;
 const CANNOT_READ = 'DUMP cannot read this value; use envelopedb export';
 const TOO_LARGE = `a dumped value has at most ${VALUE_BYTES_MAX} bytes; use envelopedb export (max value bytes)`;
@@ -83,8 +84,8 @@ function* dump(keys: LiveKeys, read: OfKey, { kinds, commands }: ReturnType<Inst
   const [type, ...chunks] = value;
   const body = concatBytes([Uint8Array.of(type), ...chunks, Uint8Array.of(VERSIONS[type] ?? 9, 0)]);
   const checksum = new Checksum();
-  for (let at = 0; at < body.length; at += SLICE_BYTES) {
-    const slice = body.subarray(at, at + SLICE_BYTES);
+  for (let at = 0; at < body.length; at += SLICE_BYTES.value) {
+    const slice = body.subarray(at, at + SLICE_BYTES.value);
     checksum.add(slice);
     yield slice.length / CHECKSUM_BYTES_PER_STEP;
   }

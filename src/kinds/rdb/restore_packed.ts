@@ -8,6 +8,7 @@
 
 import { toError } from '../../base/errors.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { size } from '../../base/sizes.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import { isPointWrite, runPoint } from '../../kv/requests/operation.ts';
@@ -46,7 +47,7 @@ const BYTES_MAX = 4 * VALUE_BYTES_MAX;
 const STEP_ITEMS_MAX = 200_000;
 const TOO_LARGE = `a restored value expands to at most ${BYTES_MAX} bytes, and a document or node in it has at most ${STEP_ITEMS_MAX} items; use envelopedb import (max restored bytes)`;
 const MODULES = ['ReJSON-RL 2', 'ReJSON-RL 3', 'ReJSON-RL 4', 'vectorset 0'];
-const CHUNK_BYTES = 16 * 1024;
+const CHUNK_BYTES = size('payload-chunk-bytes', 16 * 1024, 7);
 /** Summing or expanding this many bytes takes about a microsecond, as does reading an item. */
 const BYTES_PER_STEP = 128;
 const COMMAND_STEPS = 10;
@@ -148,5 +149,6 @@ function* partsOf(key: Buffer, payload: Buffer): Generator<KeyPart | number> {
 }
 
 function* chunksOf(bytes: Buffer): Generator<Buffer, void> {
-  for (let at = 0; at < bytes.length; at += CHUNK_BYTES) yield bytes.subarray(at, at + CHUNK_BYTES);
+  for (let at = 0; at < bytes.length; at += CHUNK_BYTES.value)
+    yield bytes.subarray(at, at + CHUNK_BYTES.value);
 }

@@ -3,6 +3,7 @@
  * only after its last record, so the members wait in a queue.
  */
 
+import { size } from '../../base/sizes.ts';
 import { EXPIRY_FIELD, type ExportRecord } from '../../protocol/kind_exchange.ts';
 import * as encode from './encode.ts';
 import { ValueType } from './layout.ts';
@@ -52,7 +53,8 @@ export const VALUE_WRITERS: Readonly<Record<string, (writing: Writing) => ValueW
   bitmap: (writing) => new LongStringWriter(writing),
 };
 
-const BLOCK_BYTES = 64 * 1024;
+const BLOCK_BYTES = size('payload-block-bytes', 64 * 1024, 32);
+const ZERO_BYTES = 64 * 1024;
 const NODE_ENTRIES = 100;
 const NODE_BYTES = 4096;
 const UNKNOWN_COUNT = 2n ** 64n - 1n;
@@ -73,7 +75,7 @@ class Members {
     this.count++;
     for (const piece of pieces) this.#blockBytes += piece.length;
     this.#block.push(...pieces);
-    if (this.#blockBytes < BLOCK_BYTES) return;
+    if (this.#blockBytes < BLOCK_BYTES.value) return;
     this.#queue.push(Buffer.concat(this.#block.splice(0)));
     this.#blockBytes = 0;
   }
@@ -181,7 +183,7 @@ class LongStringWriter implements ValueWriter {
 
   *#chunks(): Generator<Buffer> {
     yield encode.length(this.#length);
-    const zeros = Buffer.alloc(BLOCK_BYTES);
+    const zeros = Buffer.alloc(ZERO_BYTES);
     const queued = this.#queue.drain()[Symbol.iterator]();
     let chunk: Buffer = Buffer.alloc(0);
     let at = 0;

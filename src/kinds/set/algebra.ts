@@ -3,6 +3,7 @@
  * Members stay in their hashed form, which is the same in every set.
  */
 
+import { size } from '../../base/sizes.ts';
 import { compareBytes, equalBytes } from '../../codec/bytes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import type { OfKeys } from '../../kv/requests/request.ts';
@@ -17,7 +18,7 @@ export type Combination = 'union' | 'intersection' | 'difference';
 export type Take = (key: Uint8Array) => number;
 
 /** An intersection checks candidates in batches, which spreads the cost of opening the other sets. */
-const BATCH_MEMBERS = 256;
+const BATCH_MEMBERS = size('combined-members', 256, 2);
 const BATCH_BYTES = 1024 * 1024;
 const MERGED_SETS_MAX = 16;
 
@@ -101,7 +102,7 @@ export function* intersect(
 
 function* nextBatch(tree: Tree, at: Cursor): Work<Uint8Array[]> {
   const batch: Uint8Array[] = [];
-  for (let bytes = 0; batch.length < BATCH_MEMBERS && bytes < BATCH_BYTES && at.next(); ) {
+  for (let bytes = 0; batch.length < BATCH_MEMBERS.value && bytes < BATCH_BYTES && at.next(); ) {
     const key = at.key();
     batch.push(key);
     bytes += key.length;

@@ -6,6 +6,7 @@
  * difference takes a batch of members from the first input, and passes it through each of the others.
  */
 
+import { size } from '../../base/sizes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import { recordCost } from '../../kv/slices.ts';
@@ -35,7 +36,7 @@ interface Candidate {
   score: number;
 }
 
-const BATCH_MEMBERS = 1024;
+const BATCH_MEMBERS = size('combined-scored-members', 1024, 2);
 const BATCH_BYTES = 1024 * 1024;
 const PLAIN_INTERSECTION: Combination = { operator: 'intersection', weights: [], aggregate: 'sum' };
 
@@ -53,7 +54,7 @@ export function* combine(
     return;
   }
   for (let rank = 0; rank < inputs[0].size; ) {
-    const batch = yield* readBatch(keys, inputs[0], rank, BATCH_MEMBERS);
+    const batch = yield* readBatch(keys, inputs[0], rank, BATCH_MEMBERS.value);
     rank += batch.length;
     for (const { hashed, score } of yield* filter(keys, inputs, batch, combination))
       yield builder.put(hashed, score);
@@ -72,7 +73,7 @@ export function* countIntersection(
   let count = 0;
   for (let rank = 0; rank < inputs[0].size && count < wanted; ) {
     // Batches grow with the members passed, so that a low limit costs little if it is reached early.
-    const batch = yield* readBatch(keys, inputs[0], rank, Math.min(wanted + rank, BATCH_MEMBERS));
+    const batch = yield* readBatch(keys, inputs[0], rank, Math.min(wanted + rank, BATCH_MEMBERS.value));
     rank += batch.length;
     count += (yield* filter(keys, inputs, batch, PLAIN_INTERSECTION)).length;
   }

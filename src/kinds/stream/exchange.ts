@@ -6,6 +6,7 @@
  */
 
 import { EnvelopeError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { printable } from '../../protocol/arguments.ts';
 import { type Exporting, integerOf, itemsOf, type ReadReply } from '../../protocol/kind_exchange.ts';
@@ -62,7 +63,7 @@ type Make = MakeRecord<keyof typeof PARTS>;
 type Info = Readonly<Record<string, ReadReply>>;
 
 /** Each pending entry of a page is read, to see whether it still exists. */
-const PENDING_PAGE = 64;
+const PENDING_PAGE = size('export-pending-entries', 64, 2);
 const SEQUENCE_MAX = 2n ** 64n - 1n;
 /** The errors for a stream or group that was deleted meanwhile. */
 const GONE = /^(NOGROUP |ERR no such key)/;
@@ -136,7 +137,7 @@ function* exportGroup(key: Uint8Array, info: Info, lastId: string, record: Make)
 function* exportPending(key: Uint8Array, group: Uint8Array, lastId: string, record: Make): Exporting<number> {
   let dropped = 0;
   for (let from = '-'; ; ) {
-    const [page] = yield { send: [['XPENDING', key, group, from, lastId, String(PENDING_PAGE)]] };
+    const [page] = yield { send: [['XPENDING', key, group, from, lastId, String(PENDING_PAGE.value)]] };
     const pending = itemsUnlessGone(page)
       .map(itemsOf)
       .map(([id, consumer, idleMs, deliveries]) => ({
@@ -157,7 +158,7 @@ function* exportPending(key: Uint8Array, group: Uint8Array, lastId: string, reco
       })),
     };
     const reached = pending[pending.length - 1].id;
-    if (pending.length < PENDING_PAGE || reached === lastId) return dropped;
+    if (pending.length < PENDING_PAGE.value || reached === lastId) return dropped;
     from = idAfter(reached);
   }
 }

@@ -1,5 +1,7 @@
 /** Exports a vector set page by page. */
+
 import { EnvelopeError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
 import { concatBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { printable } from '../../protocol/arguments.ts';
 import type { Exporting, ReadReply } from '../../protocol/kind_exchange.ts';
@@ -9,7 +11,7 @@ import { recordOf } from './exchange_records.ts';
 
 type Info = Readonly<Record<string, string>>;
 
-const PAGE_ELEMENTS = 128;
+const PAGE_ELEMENTS = size('export-page-vectors', 128, 2);
 const PAGE_COMPONENTS = 128 * 1024;
 
 /** @throws EnvelopeError when another set takes the key meanwhile: the two must not be mixed. */
@@ -23,7 +25,7 @@ export function* exportSet(key: Uint8Array): Exporting {
   const info = infoOf(described);
   if (info === null) return;
   const { 'vector-dim': dimensions, 'projection-input-dim': inputDimensions } = info;
-  const count = String(Math.min(PAGE_ELEMENTS, Math.ceil(PAGE_COMPONENTS / Number(dimensions))));
+  const count = String(Math.min(PAGE_ELEMENTS.value, Math.ceil(PAGE_COMPONENTS / Number(dimensions))));
   yield { records: [recordOf({ part: 'begin', key })] };
   for (let from = utf8('-'); ; ) {
     const [page, latest] = yield {

@@ -2,7 +2,9 @@
  * Follows one feed of all shards while clients of this node need it (`kv/reads/change_pages.ts`). It continues from its position at
  * whichever node leads, so it passes on each committed change once, also through a failover or a split.
  */
+
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import { changeOf, type FollowedChange } from '../../kv/reads/change_pages.ts';
 import { isFeedExpired } from '../../kv/reads/feed.ts';
@@ -32,7 +34,7 @@ export interface FollowerOptions {
   readonly silenceMs?: number;
 }
 
-const PAGE_CHANGES = 1000;
+const PAGE_CHANGES = size('followed-page-changes', 1000, 3);
 /** Each read asks all shards, so the pause between two grows with their number. */
 const PAUSE_MS = { least: 10, perShard: 2, most: 250 };
 const IDLE_REREAD_MS = 1000;
@@ -84,7 +86,7 @@ export class ChangeFollower {
       type: 'feed',
       bucket: DEFAULT_BUCKET,
       prefix: new Uint8Array(0),
-      limit: PAGE_CHANGES,
+      limit: PAGE_CHANGES.value,
       withTypes: false,
       of,
     } as const;
@@ -120,7 +122,7 @@ export class ChangeFollower {
     if (changes.length > 0) this.#options.onChanges(changes.map(changeOf));
     // A page may have ended early.
     if (changes.length > 0 || result.type === 'error') this.#progress = -1;
-    if (changes.length >= PAGE_CHANGES && !this.#isStopped && !this.#options.isBusy()) this.#read();
+    if (changes.length >= PAGE_CHANGES.value && !this.#isStopped && !this.#options.isBusy()) this.#read();
   }
 
   #plan(): void {

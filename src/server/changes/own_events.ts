@@ -2,7 +2,9 @@
  * Follows the keyspace events for this node's cluster port. A cluster client subscribes at every master, so each must name only its
  * own events (`replica/own_entries.ts`). They are in the journals of this node's replicas, so no other node is asked.
  */
+
 import { Queue } from '../../base/queue.ts';
+import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import { sendsEvents } from '../../kv/events/event_flags.ts';
 import { decodeEvent } from '../../kv/events/key_events.ts';
@@ -23,7 +25,7 @@ export interface OwnEventsOptions {
 }
 
 const PAUSE_MS = 10;
-const TURN_EVENTS = 1000;
+const TURN_EVENTS = size('turn-events', 1000, 2);
 
 export class OwnEvents {
   readonly #options: OwnEventsOptions;
@@ -62,7 +64,7 @@ export class OwnEvents {
   readonly #look = (): void => {
     const { clock, isBusy, onEvent, onGap } = this.#options;
     const isWhole = this.#waiting.size > 0 || this.#read();
-    for (let left = TURN_EVENTS; left > 0 && !isBusy(); left--) {
+    for (let left = TURN_EVENTS.value; left > 0 && !isBusy(); left--) {
       const encoded = this.#waiting.shift();
       if (encoded === null) break;
       const { name, channels, key: stored } = decodeEvent(encoded);

@@ -18,7 +18,7 @@ import type { Shards } from '../shards/shards.ts';
 import type { Call } from './call.ts';
 
 const BATCH_CALLS = size('driver-run-calls', 1024, 3);
-const BATCH_BYTES = 1024 * 1024;
+const BATCH_BYTES = size('driver-run-bytes', 1024 * 1024, 256);
 /** The most batches that one queue has in flight. */
 const BATCHES_MAX = size('driver-runs', 32, 2);
 /** The answer to a write cannot be refused. So a queue of long writes expects at most this much, going by its recent answers. */
@@ -139,7 +139,7 @@ export class CallQueues {
     let bytes = 0;
     for (let call = waiting.first; call !== null && calls.length < callsMax; call = waiting.first) {
       bytes += call.bytes;
-      if (calls.length > 0 && bytes > BATCH_BYTES) break;
+      if (calls.length > 0 && bytes > BATCH_BYTES.value) break;
       if (calls.length > 0 && kind !== 'write' && !sameTerms(termsOf(calls[0]), termsOf(call))) break;
       waiting.shift();
       if (this.#listener.mayStart(call, nowMs)) calls.push(call);

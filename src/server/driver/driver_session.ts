@@ -47,7 +47,7 @@ const PIECES_BYTES_MAX = MIB;
 /** The session stops reading from the connection while this much input waits. */
 const WAITING_BYTES_MAX = 64 * 1024;
 /** The most requests that one turn of the event loop reads. */
-const TURN_REQUESTS = 1024;
+const TURN_REQUESTS = size('driver-turn-requests', 1024, 2);
 /** A client whose pings cannot be read hears from the node this often. */
 const PONG_MS = 500;
 const PONG: Body = { case: 'pong', value: {} };
@@ -273,7 +273,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   #readRequests(): void {
     this.#hasBacklog = false;
     for (let count = 0; this.#mayRead; count++) {
-      if (count === TURN_REQUESTS) {
+      if (count === TURN_REQUESTS.value) {
         this.#hasBacklog = true;
         this.wake();
         return;

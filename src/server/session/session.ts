@@ -46,7 +46,7 @@ const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
 /** The session stops reading from the connection while this much input waits for earlier commands to finish. */
 const WAITING_BYTES = size('session-waiting-bytes', 64 * 1024, 256);
 /** One turn of the event loop begins no further batch after this much input. */
-const TURN_BYTES = 128 * 1024;
+const TURN_BYTES = size('session-turn-bytes', 128 * 1024, 64);
 const LEAVING_BYTES_MAX = 1024 * 1024;
 
 const TASK_NOT_STARTED = failureReply('unavailable', 'the node is stopping');
@@ -234,7 +234,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#isProceeding = true;
     try {
       const { parser } = this.#client;
-      const restBytes = parser.unreadBytes - TURN_BYTES;
+      const restBytes = parser.unreadBytes - TURN_BYTES.value;
       while (!this.#mustWait && this.#ending !== 'closed') {
         if (parser.unreadBytes < restBytes && this.#reader.input !== 'cut') {
           this.#yieldTurn();

@@ -9,6 +9,7 @@
 
 import { addTo } from '../../../base/add_to.ts';
 import { maybe, sometimes } from '../../../base/rare.ts';
+import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
 import { slotOf } from '../../../codec/slots.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
@@ -90,7 +91,7 @@ const TOO_LARGE = errorResult(
   `a command over several shards sends one of them more than ${TRANSACTION_VALUE_BYTES_MAX} bytes of keys, locks and values`,
 );
 /** A request that answers values is prepared in this many shards at once, which bounds the memory of their answers. */
-const READS_PARALLEL_MAX = 16;
+const READS_PARALLEL_MAX = size('shards-prepared-at-once', 16, 2);
 
 export class CrossShard {
   readonly #options: NodeOptions;
@@ -301,7 +302,7 @@ export class CrossShard {
       return { target: shard, batch: [prepare], requester: number === 0 || at === 0 ? requester : null };
     });
     const all: Round = new Map();
-    const parallel = number > 0 ? 1 : answersValues ? READS_PARALLEL_MAX : calls.length;
+    const parallel = number > 0 ? 1 : answersValues ? READS_PARALLEL_MAX.value : calls.length;
     for (let from = 0, bytes = 0; from < calls.length; from += parallel) {
       // The answer may be shorter than the shards' results: COPY reads a value and answers a number.
       if (bytes > ANSWER_BYTES_MAX + VALUE_BYTES_MAX) return answerTooLong();

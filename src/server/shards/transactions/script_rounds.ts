@@ -46,7 +46,7 @@ import { SpanningScripts } from './spanning_scripts.ts';
 /** A round starts no further script after this many, or this time, or these bytes of writes. Others wait for its locks. */
 const ROUND_SCRIPTS = size('round-scripts', 256, 2);
 const ROUND_MS = 50;
-const ROUND_BYTES = 1024 * 1024;
+const ROUND_BYTES = size('round-bytes', 1024 * 1024, 256);
 /** A round that has lost its locks while its scripts ran asks for this many times as long. */
 const PATIENCE_FACTOR = 4;
 /** The pause after a failed round, during which the map may learn of a split. */
@@ -192,7 +192,8 @@ export class ScriptRounds {
       const own: Result[] = [];
       results.set(queue, own);
       for (const request of queue.requests) {
-        const isFull = count >= ROUND_SCRIPTS.value || store.bytes >= ROUND_BYTES || this.#nowMs >= untilMs;
+        const isFull =
+          count >= ROUND_SCRIPTS.value || store.bytes >= ROUND_BYTES.value || this.#nowMs >= untilMs;
         if ((isFull && count > 0) || queue.requester.hasGivenUp) break;
         count++;
         const result = yield* this.#runOnce(request, store, branch);
