@@ -69,7 +69,13 @@ end
 if ARGV[2] == 'raise' then error('${SCRIPT_ERROR}') end
 if ARGV[2] == 'error' then return redis.error_reply('${SCRIPT_ERROR}') end
 return replies`;
-const DIGEST = createHash('sha1').update(SOURCE).digest('hex');
+/** Two sources, so that running one in place of the other shows. */
+const EDITIONS = { call: editionOf('call'), pcall: editionOf('pcall') };
+
+function editionOf(through: Script['through']): { readonly source: string; readonly digest: string } {
+  const source = `assert(ARGV[1] == '${through}', 'another script has run') ${SOURCE}`;
+  return { source, digest: createHash('sha1').update(source).digest('hex') };
+}
 
 export function isWords(action: Action): action is Words {
   return Array.isArray(action);
@@ -146,7 +152,7 @@ function wordsOf(action: Exclude<Action, Multi | Inert>): Words {
   if ('watch' in action) return ['WATCH', ...action.watch];
   if ('script' in action) {
     const { verb, through, ending, script } = action;
-    const source = verb.startsWith('EVALSHA') ? DIGEST : SOURCE;
+    const source = EDITIONS[through][verb.startsWith('EVALSHA') ? 'digest' : 'source'];
     return [verb, source, ...counted([declaredKeysIn(action)]), through, ending, ...counted(script)];
   }
   const { guards, success, failure } = action;

@@ -50,3 +50,10 @@ export function leftoverOf({ world, hasTrueClocks, pastFaults }: RunState): Fail
   }
   return null;
 }
+
+/** A node that counts memory for vector indexes. */
+export function vectorHolderOf({ world }: RunState): number | undefined {
+  return world
+    .inService()
+    .find(({ node }) => node !== null && node.internals.door.node.vectorMemory.bytes !== 0)?.id;
+}

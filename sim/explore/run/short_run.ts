@@ -8,6 +8,7 @@
 
 import { toError } from '../../../src/base/errors.ts';
 import { setWitness } from '../../../src/base/witness.ts';
+import { DATABASES } from '../../model/command.ts';
 import type { Words } from '../../model/syntax.ts';
 import { checkRecords } from '../../world/audit/records.ts';
 import { readsOfAll } from '../../world/oracle/reads_of_all.ts';
@@ -16,7 +17,7 @@ import type { RunResult } from '../../world/result.ts';
 import { SCENARIO_FORMAT, type Scenario } from '../../world/scenario.ts';
 import { ShardSafety } from '../../world/shards/shard_checks.ts';
 import { World } from '../../world/world.ts';
-import { leftoverOf } from '../checks/at_rest.ts';
+import { leftoverOf, vectorHolderOf } from '../checks/at_rest.ts';
 import { KeyEvents } from '../checks/key_events.ts';
 import { blocks } from '../checks/waiting_calls.ts';
 import { type CLIENT_ACTS, entranceOf, type ShortScenario, type Step } from '../short_scenario.ts';
@@ -157,6 +158,7 @@ class ShortRun {
       () => this.#control.awaitRest(),
       () => this.#state.settle(RECOVERY_MS, () => leftoverOf(this.#state)),
       () => checkRecords(world),
+      () => this.#freeVectors(),
       this.#stopLooking,
       () => this.#state.onFault('stop'),
       () => world.phases.shutDown(),
@@ -252,6 +254,27 @@ class ShortRun {
       )
         world.fail('waiting', `no timeout has ended ${call}`);
     }
+  }
+
+  /** Deleting all data must free the memory that is counted for it. */
+  #freeVectors(): void {
+    const state = this.#state;
+    const holder = vectorHolderOf(state);
+    if (holder === undefined) return;
+    this.#send({ client: `flusher@${holder}`, send: [{ database: DATABASES[0], action: ['FLUSHALL'] }] });
+    const line = this.harness.lineOf(`flusher@${holder}`);
+    const [flush] = line.order.pipeline;
+    line.leave();
+    if (flush?.hasTakenEffect && state.oracle.latest().all().length === 0)
+      state.settle(RECOVERY_MS, () =>
+        vectorHolderOf(state) === undefined
+          ? null
+          : {
+              check: 'leftover',
+              message: `the empty node ${vectorHolderOf(state)} counts memory for vectors`,
+            },
+      );
+    this.#control.awaitRest();
   }
 
   #readAll(): void {

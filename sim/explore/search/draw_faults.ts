@@ -146,7 +146,10 @@ export function drawOutage({ world }: RunState, random: SimRandom): [leaving: St
       [filling, ...random.pick([[], flushed(world)]), rot],
       [crash, ...back],
     ],
-    [[{ client: `f@${random.between(2, 3)}`, say: ['DIVERGE'] }], random.pick([[], [crash, ...back]])],
+    [
+      [{ client: `f@${random.between(2, 3)}`, say: ['DIVERGE', ...random.pick([[], ['LEAD']])] }],
+      random.pick([[], [crash, ...back]]),
+    ],
   ]);
 }
 

@@ -92,6 +92,7 @@ export class StepDraws {
       [150, () => this.#publish()],
       [100, () => this.#err()],
       [400, () => this.#wait()],
+      [150, () => this.#retry()],
       [150, () => [{ client: random.pick(this.#clients), act: random.pick(CLIENT_ACTS) }]],
       [faultPermille, () => drawFault(state, random)],
       [faultPermille / 3, () => this.#outage()],
@@ -114,6 +115,7 @@ export class StepDraws {
     const { setup } = this.#harness.state;
     if (setup.events !== undefined)
       yield { client: drawClient('e', setup, this.#random), say: ['PSUBSCRIBE', '__key*'] };
+    if (this.#random.chance(50)) yield { client: 'z@1', say: ['AGE', '254'] };
     for (const client of this.#clients) if (this.#random.chance(250)) yield { client, say: ['HELLO', '3'] };
   }
 
@@ -181,6 +183,19 @@ export class StepDraws {
       isWatching = false;
     }
     yield this.#sending(client, requests);
+  }
+
+  /** A request or an answer of the proxy or a driver is lost or late, so they repeat it. That needs no election. */
+  *#retry(): Iterable<Step> {
+    const random = this.#random;
+    const client = random.pick(['r@proxy', 'r@driver']);
+    for (let left = random.between(2, 4); left > 0; left--) {
+      yield {
+        mishap: random.pick(['fin', 'reset', 'reset', 'late'] as const),
+        after: random.between(1, random.pick([3, 3, 12])),
+      };
+      yield* this.#send(client);
+    }
   }
 
   /** Blocks one more client, often like an earlier one, or wakes one. */

@@ -11,6 +11,7 @@ import { FOLLOWERS } from './followers.ts';
 import { FUNCTIONS } from './functions.ts';
 import { NODE_REPORTS } from './node_reports.ts';
 import { OWN_KEYS } from './own_keys.ts';
+import { PROMISES } from './promises.ts';
 import { SUBSCRIPTIONS } from './subscriptions.ts';
 import { INTERRUPTED, Talk, type Topic } from './talk.ts';
 import { TRACKING } from './tracking.ts';
@@ -27,6 +28,7 @@ export const TOPICS: readonly Topic[] = [
   FOLLOWERS,
   COPIES,
   OWN_KEYS,
+  PROMISES,
 ];
 
 export const TALKS = TOPICS.flatMap((topic) =>

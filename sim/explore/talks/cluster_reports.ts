@@ -144,7 +144,14 @@ export const CLUSTER_REPORTS: Topic = {
       AT_NODES,
     ),
     talk('MEMBER FINISHUPGRADE', (t) => t.state.isDisturbed || t.expect('OK')),
-    talk('SERVE', serve, ['node']),
+    talk(
+      'SERVE',
+      (t) => {
+        serve(t);
+        serveIfReady(t);
+      },
+      ['node'],
+    ),
     talk('READY', (t) =>
       t.expectSoon(
         () => 'ok',
@@ -159,7 +166,7 @@ export function runningNodes({ state }: Talk): number[] {
   return state.world.inService().flatMap(({ id, node }) => (node?.isStopped === false ? id : []));
 }
 
-function shardsOf({ state }: Talk): Led[] {
+export function shardsOf({ state }: Talk): Led[] {
   const led = state.world.inService().flatMap(({ id: leader, node }) =>
     [...(node?.groups.values() ?? [])].flatMap(({ group, replica, stateMachine: { shard } }) => {
       const first = shardOfGroup(group);
@@ -325,6 +332,31 @@ function serve(t: Talk): void {
       return;
     if (t.state.nowUs > endUs) t.fail(`no node serves: ${world.members.describe()}`);
     world.advance(200);
+  }
+}
+
+/** While nodes are down or cut off, each running one must in the end either answer reads or say that it is not ready. */
+function serveIfReady(t: Talk): void {
+  const { world, openFaults, pastFaults, setup } = t.state;
+  if (
+    setup.splits !== undefined ||
+    openFaults.size === 0 ||
+    [...pastFaults].some((kind) => !/^(crash|kill|stop|boot|cut)$/.test(kind)) ||
+    t.state.isArmed
+  )
+    return;
+  for (const id of runningNodes(t)) {
+    const endUs = t.state.nowUs + SERVICE_US;
+    const isReady = (): boolean =>
+      runningNodes(t).includes(id) && world.machine(id).node?.readiness().text.startsWith('ok') === true;
+    while (
+      !world.failed &&
+      isReady() &&
+      !matches([0], t.harness.lineOf(`served@${id}`).ask([['EXISTS', 'nothing']]))
+    ) {
+      if (t.state.nowUs > endUs) t.fail(`node ${id} says that it is ready, but answers no read`);
+      world.advance(200);
+    }
   }
 }
 

@@ -101,6 +101,22 @@ export const FUNCTIONS: Topic = {
       t.expect([0, Number(isKept)], ['SCRIPT', 'EXISTS', 'other', digest.toUpperCase()]);
       t.expect(isKept ? 5 : new Refusal('NOSCRIPT'), ['EVALSHA', digest, '0']);
     }),
+    // A proxy brings its scripts to whichever node executes them.
+    talk(
+      'EVALSHA key [MULTI]',
+      (t) => {
+        const { nowUs } = t.state;
+        const call = [
+          'EVALSHA_RO',
+          `${t.ask(['SCRIPT', 'LOAD', `return ${nowUs}`])}`,
+          '1',
+          t.args.one('key'),
+        ];
+        if (!t.args.has('MULTI')) t.expect(nowUs, call);
+        else t.compare(t.aside().askAll([['MULTI'], call, ['EXEC']]), ['OK', 'QUEUED', [nowUs]]);
+      },
+      ['proxy'],
+    ),
     talk('(SCRIPT|FUNCTION) KILL', (t) => t.harness.isIdle && t.expect(new Refusal('NOTBUSY'))),
   ],
 };

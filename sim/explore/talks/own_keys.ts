@@ -128,9 +128,20 @@ export const OWN_KEYS: Topic = {
     }),
     talk('LIMIT limited', meetLimit),
     talk('JSON.GET RESTORED integer', restoreNumber),
+    // The numbers of the next collections need another byte.
+    talk('AGE (126|254)', (t) =>
+      t
+        .aside()
+        .expect(null, [
+          'EVAL',
+          `for i = 1, ${t.words[1]} do redis.call('VADD', KEYS[1], 'VALUES', 1, 1, 'e') redis.call('DEL', KEYS[1]) end`,
+          '1',
+          'aged',
+        ]),
+    ),
     talk('FILL segments', (t) => {
       for (let left = t.args.number('segments'); left > 0; left--)
-        t.aside().expect('OK', ['SET', `fill${left}`, `${left}.`.repeat(800)]);
+        t.aside().expect('OK', ['SET', `fill${left}`.padEnd((left % 3) * 150, '_'), `${left}.`.repeat(800)]);
     }),
     talk('READ (GET|MGET|EXISTS|KEYS) REV', (first) => {
       const [t, verb] = [first.aside(), first.words[1]];
@@ -145,7 +156,7 @@ export const OWN_KEYS: Topic = {
         [between(Number(revision), 2 ** 53), answer, answer],
       );
     }),
-    talk('DIVERGE', diverge, ['node']),
+    talk('DIVERGE [LEAD]', diverge, ['node']),
   ],
 };
 
@@ -210,7 +221,10 @@ function combineBitmaps(first: Talk): void {
   );
 }
 
-/** The client's node misreads one entry. The others must find that out, and the end of the run needs equal replicas. */
+/** Enough for a follower to apply an entry, or to take over. */
+const LEAD_MS = 100;
+
+/** The client's node misreads one entry, and may then become the leader. The others must find that out, and the end of the run needs equal replicas. */
 function diverge(first: Talk): void {
   const { world, setup, isDisturbed, isArmed } = first.state;
   const victim = world.machine(first.line.entrance.node);
@@ -243,6 +257,11 @@ function diverge(first: Talk): void {
   const t = first.as(`writer@${world.leader()}`);
   first.state.onFault('setup');
   t.ask(['SET', 'misread', 'v']);
+  if (first.args.has('LEAD')) {
+    world.advance(LEAD_MS);
+    world.operate(victim.id, `MEMBER TRANSFER ${victim.id}`);
+    world.advance(LEAD_MS);
+  }
   for (let left = 60; left > 0 && !isDetected; left--)
     t.ask(['INCR', 'written']) && first.state.runUntil(10, () => isDetected);
   groupLog.entries = entries;

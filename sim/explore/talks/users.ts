@@ -20,7 +20,7 @@ interface User {
 const OWN_CHANNELS = [...CHANNELS, SHARD_CHANNEL];
 const WRONG = new Refusal('WRONGPASS');
 /** A change reaches the other nodes within a heartbeat. */
-const SPREAD_MS = 200;
+export const SPREAD_MS = 200;
 
 const usersOfRun = (): Map<string, User> => new Map();
 

@@ -1,0 +1,102 @@
+/** Talks that begin something, let an operator change the cluster under it, and then see whether it has kept its promise. */
+
+import { ErrorReply, type Reply } from '../../model/reply.ts';
+import { shardsOf } from './cluster_reports.ts';
+import { AT_NODES, SCRATCH, type Talk, type Topic, talk } from './talk.ts';
+import { SPREAD_MS } from './users.ts';
+
+const STOP_MS = 10_000;
+const REJOIN_MS = 1200;
+const MOVE_MS = 30_000;
+
+export const PROMISES: Topic = {
+  name: 'promises',
+  slots: { count: ['1', '2', '5'], node: ['1', '2', '3'], revocation: ['resetkeys', '-@all', 'off'] },
+  rows: [
+    talk('ROLL count', roll),
+    talk('REVOKE revocation', revoke),
+    talk('EVACUATE node', evacuate, AT_NODES),
+  ],
+};
+
+/** Cursors survive when the nodes restart one by one. */
+function roll(first: Talk): void {
+  const { state, args } = first;
+  const { world, setup } = state;
+  if (state.isDisturbed || state.isArmed || setup.nodes < 3) return;
+  const keys = Array.from({ length: args.number('count') + 1 }, (_none, at) => `rolled key ${at}`);
+  const scan = (cursor: Reply, count: number) =>
+    first.aside(SCRATCH + 2).ask(['SCAN', `${cursor}`, 'COUNT', `${count}`]);
+  first.aside(SCRATCH + 2).expect('OK', ['MSET', ...keys.flatMap((key) => [key, 'v'])]);
+  const pages = keys.slice(1).map((_key, at) => scan(0, at + 1) as readonly [string, string[]]);
+  for (const machine of world.inService()) {
+    state.onFault('stop', [machine.id]);
+    world.inject({ kind: 'stop', node: machine.id });
+    state.runUntil(STOP_MS, () => !machine.process.alive);
+    world.inject({ kind: 'boot', node: machine.id });
+    world.advance(REJOIN_MS);
+  }
+  for (const [cursor, page] of pages) {
+    const rest = scan(cursor, 1000);
+    first.compare(rest, ['0', keys.slice(page.length)]);
+  }
+}
+
+/** A client that loses a right while it is blocked takes nothing afterwards. */
+function revoke(first: Talk): void {
+  const { state, harness, args } = first;
+  if (!state.isCalm || state.isArmed) return;
+  const t = first.aside();
+  t.askAll([
+    ['DEL', 'revoked'],
+    ['ACL', 'SETUSER', 'carl', 'on', 'nopass', '~*', '+@all'],
+  ]);
+  state.world.advance(SPREAD_MS);
+  const waiter = harness.lineOf(`carl@${t.line.entrance.node || 'proxy'}`);
+  try {
+    t.compare(
+      waiter.ask([
+        ['AUTH', 'carl', 'any'],
+        ['SELECT', `${SCRATCH}`],
+      ]),
+      ['OK', 'OK'],
+    );
+    waiter.mayClose = true;
+    waiter.add({
+      commands: [['BLPOP', 'revoked', '0']],
+      onReplies: ([reply]) =>
+        reply instanceof ErrorReply ||
+        state.world.fail('talk', `after ${first.words.join(' ')}, BLPOP has answered ${reply}`),
+    });
+    waiter.flush();
+    state.world.advance(SPREAD_MS);
+    t.expect('OK', ['ACL', 'SETUSER', 'carl', args.one('revocation')]);
+    state.world.advance(SPREAD_MS);
+    t.expect(1, ['RPUSH', 'revoked', 'v']);
+    state.world.advance(SPREAD_MS);
+    t.expect(1, ['LLEN', 'revoked']);
+  } finally {
+    waiter.leave();
+  }
+}
+
+/** Moves each replica of the node elsewhere. Every move that is acknowledged must happen. */
+function evacuate(t: Talk): void {
+  const { state, args } = t;
+  const from = args.number('node');
+  if (state.isDisturbed || state.isArmed || state.setup.nodes < 4) return;
+  if (!`${t.ask(['SHARD', 'STATUS'])}`.includes('settled:yes')) return;
+  state.isRearranged = true;
+  let moves = shardsOf(t).flatMap(({ first, voters }) => {
+    const to = state.world.inService().find(({ id }) => !voters.includes(id))?.id ?? from;
+    return t.ask(['SHARD', 'MOVE', `${first}`, `${from}`, `${to}`]) === 'OK' ? { first, to } : [];
+  });
+  state.settle(MOVE_MS, () => {
+    moves = moves.filter(
+      ({ first, to }) => !shardsOf(t).some((shard) => shard.first === first && shard.voters.includes(to)),
+    );
+    return moves.length === 0
+      ? null
+      : { check: 'talk', message: `shard ${moves[0].first} has not moved to node ${moves[0].to}` };
+  });
+}
