@@ -241,7 +241,7 @@ export class Hunter {
     }
     // Only the general world can be shrunk, so it gets the first chance then.
     if (limits.shrinkSeconds !== null) return parts;
-    // Who hunts an unknown bug cannot know which parts are cheap.
+    // The hunt of an unknown bug cannot know which parts are cheap.
     if (!limits.isBlind) parts.sort((a, b) => a.ms - b.ms);
     return parts.sort((a, b) => Number(isShortPart(b.name)) - Number(isShortPart(a.name)));
   }

@@ -54,7 +54,7 @@ export class DriverClient {
     return () => calls.find((call) => driverCalls.has(call));
   }
 
-  /** Of the commands about a connection, a driver has only subscriptions. After a gap, those begin anew. */
+  /** A driver's only talks are subscriptions. They begin anew after a gap. */
   say([verb, ...given]: Words): void {
     const { state, deliveries } = this.#harness;
     if (verb.endsWith('UNSUBSCRIBE')) this.#unsubscribe();

@@ -21,7 +21,7 @@ import type { RunState } from './state.ts';
 export interface Sendable {
   /** What the model executes. */
   readonly request: Request;
-  /** What is sent. */
+  /** The request as it is sent. */
   readonly wire: Request;
 }
 

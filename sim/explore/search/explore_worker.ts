@@ -26,7 +26,7 @@ export interface Explored extends Kept {
 }
 
 const { $hits } = globalThis as unknown as { $hits: Uint8Array };
-/** What has run while the program loaded counts for every scenario. */
+/** The places that ran while the program loaded count for every scenario. */
 const atLoad = $hits.slice();
 
 function counted(play: () => Played): Explored {

@@ -25,7 +25,7 @@ export class Explorer {
   readonly corpus: Corpus;
   runs = 0;
   operations = 0;
-  /** Of the runs at the fast speed. */
+  /** The operations of the runs at the fast speed. */
   fastOperations = 0;
   readonly spentMs: Record<Way, number> = { fast: 0, full: 0, mutate: 0, trim: 0, sweep: 0 };
   readonly #random: SimRandom;
