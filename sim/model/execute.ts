@@ -2,7 +2,7 @@
 
 import { Database, type Draft } from './database.ts';
 import { runWithEvents } from './events.ts';
-import { ErrorReply, type Expected, Matcher, Refusal } from './reply.ts';
+import { ErrorReply, EXPANDED_OBJECTS, type Expected, Matcher, Refusal } from './reply.ts';
 import { type Action, commandsIn, isWords, type Request, SCRIPT_ERROR, type Script } from './request.ts';
 import { Rights } from './rights.ts';
 import type { Words } from './syntax.ts';
@@ -77,7 +77,10 @@ function runScript({ script, through, ending }: Script, first: Database): Expect
 
 /** Lua's numbers are doubles, and do not hold large integers. */
 function throughLua(answer: Expected): Expected {
-  if (Array.isArray(answer)) return answer.map(throughLua);
+  if (Array.isArray(answer))
+    return answer.flatMap((item) =>
+      EXPANDED_OBJECTS.has(answer) && !EXPANDED_OBJECTS.has(item) ? throughLua(item) : [throughLua(item)],
+    );
   if (typeof answer !== 'bigint' || Number.isSafeInteger(Number(answer))) return answer;
   return new Matcher(
     () => `${answer}, rounded`,

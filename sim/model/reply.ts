@@ -43,6 +43,9 @@ export type Expected = string | number | bigint | null | Matcher | Refusal | rea
 /** Stands for the reply of a command that has succeeded, where the protocol does not carry it. */
 export const UNREPORTED = '<not reported>';
 
+/** The answers that are expanded JSON objects. A script gets their arrays inlined. */
+export const EXPANDED_OBJECTS = new WeakSet<readonly Expected[]>();
+
 export function matches(expected: Expected, reply: Reply): boolean {
   if (reply === UNREPORTED) return !(expected instanceof Refusal);
   if (expected instanceof Matcher) return expected.test(reply);

@@ -93,7 +93,7 @@ function map(dialect: Dialect, items: readonly Result[]): Reply {
 function part(dialect: Dialect, result: Result): Reply {
   if (result.type === 'value') return bulkReply(result.value);
   const reply = plain(dialect, result);
-  return reply.type === 'flat-map' ? { type: 'map', items: reply.items } : reply;
+  return reply.type === 'flat-map' ? { type: 'map', items: reply.items, isFlatInScripts: true } : reply;
 }
 
 function failed({ code, message }: Extract<Result, { type: 'error' }>): Reply {

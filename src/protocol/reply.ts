@@ -10,7 +10,7 @@ export type Reply =
   | { readonly type: 'bulk'; readonly value: Uint8Array | null }
   | { readonly type: 'array'; readonly items: readonly Reply[] }
   /** RESP2 sends both as arrays. The items of a map are names and values, alternating. */
-  | { readonly type: 'map' | 'set'; readonly items: readonly Reply[] }
+  | { readonly type: 'map' | 'set'; readonly items: readonly Reply[]; readonly isFlatInScripts?: true }
   /** A map that RESP2 sends as one flat array, with the items of any array value inlined. */
   | { readonly type: 'flat-map'; readonly items: readonly Reply[] }
   /** The items as RESP2 sends them. `inResp3` has the difference. */
@@ -92,6 +92,11 @@ export function replyOf(plain: Plain): Reply {
 
 export function itemsInResp2({ type, items }: Extract<Reply, { items: unknown }>): readonly Reply[] {
   return type === 'flat-map' ? items.flatMap((item) => (item.type === 'array' ? item.items : item)) : items;
+}
+
+/** A logged script must compute the same on every node, and earlier nodes inline the arrays of nested maps too. */
+export function itemsInScript(reply: Extract<Reply, { items: unknown }>): readonly Reply[] {
+  return itemsInResp2('isFlatInScripts' in reply ? { type: 'flat-map', items: reply.items } : reply);
 }
 
 /** RESP3 groups the items of `pairs` by two, and sends the pairs of a `pair-map` as a map. */

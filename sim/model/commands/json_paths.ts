@@ -2,7 +2,7 @@
 
 import { type Command, type Family, read, write } from '../command.ts';
 import type { Database } from '../database.ts';
-import { describe, type Expected, Matcher, matches, Refusal } from '../reply.ts';
+import { describe, EXPANDED_OBJECTS, type Expected, Matcher, matches, Refusal } from '../reply.ts';
 import type { Arguments } from '../syntax.ts';
 import {
   depthOf,
@@ -390,7 +390,9 @@ function expanded(value: Json, args: Arguments): Expected {
   if (args.has('EXPAND1')) return printJson(value);
   if (typeof value === 'string') return value;
   if (Array.isArray(value)) return value.map((item) => expanded(item, args));
-  return Object.entries(value).flatMap(([name, item]) => [name, expanded(item, args)]);
+  const items = Object.entries(value).flatMap(([name, item]) => [name, expanded(item, args)]);
+  EXPANDED_OBJECTS.add(items);
+  return items;
 }
 
 function operandOf({ draft }: Database, text: string): Json {

@@ -135,3 +135,9 @@ describe('an option of RedisJSON', () => {
     expect(client.raw.take().replaceAll('\r\n', ' ')).toBe('*1 *1 %1 $1 a *3 #t ,1.5 _ ');
   });
 });
+
+it('a script sees an expanded object as it does on earlier nodes of revision 17', () => {
+  corrected.ask(['SET', 'k', '{"a":[1,2],"b":{"c":[]}}']);
+  const source = "return redis.call('JSON.GET', KEYS[1], 'FORMAT', 'EXPAND', '$')";
+  expect(corrected.ask(['EVAL', source, '1', 'k'])).toEqual([[['a', 1, 2, 'b', ['c']]]]);
+});
