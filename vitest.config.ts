@@ -47,7 +47,7 @@ const ISOLATED = [
 
 /** A long file that starts last leaves the other core idle. */
 const LONGEST =
-  /test\/(package\/|drivers\/rust|process\/held_upgrade|sim\/(profiles|world|report\/recorder|trials\/trials)\.)/;
+  /test\/(package\/|drivers\/rust|process\/held_upgrade|sim\/(mutants\/small_draw|profiles|world|report\/recorder|trials\/trials)\.)/;
 
 /** Keeps the projects together, since only consecutive files share a process. */
 class LongestFirst extends BaseSequencer {

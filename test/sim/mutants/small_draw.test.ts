@@ -4,6 +4,7 @@ import { drawFromSources } from '../../../sim/mutants/generated/candidates.ts';
 import { verdictOf } from '../../../sim/mutants/generated/verdict.ts';
 import { Hunter } from '../../../sim/mutants/runner.ts';
 import { IS_LONG } from '../../long.ts';
+import { PROGRESS } from '../../run_steps.ts';
 
 const BUGS = 400;
 /** Five seeds find about half, and a draw varies by a few percent. */
@@ -16,6 +17,8 @@ const LIMITS = {
   shrinkSeconds: null,
   jobs: 1,
 } as const;
+/** Only catches a hang: the hunt may spend its seconds on each bug that survives. */
+const TIMEOUT_MS = (BUGS - FOUND_MIN) * LIMITS.seconds * 1000;
 
 it.runIf(IS_LONG)(
   'the simulator finds many generated bugs with five seeds',
@@ -24,11 +27,15 @@ it.runIf(IS_LONG)(
     const hunter = new Hunter(mutants);
     onTestFinished(() => hunter.end());
     const left: string[] = [];
+    let found = 0;
     await hunter.huntTogether(mutants, LIMITS, (mutant, end) => {
       if (verdictOf(mutant, end).killedBy === null) left.push(mutant.name);
+      else found++;
+      const seed = 'seeds' in end ? ` by seed ${end.seeds}` : '';
+      process.stderr.write(`${PROGRESS}${found} of ${BUGS} generated bugs found${seed}\n`);
     });
     expect(mutants.length).toBe(BUGS);
-    expect(BUGS - left.length, `not found: ${left.join(', ')}`).toBeGreaterThanOrEqual(FOUND_MIN);
+    expect(found, `not found: ${left.join(', ')}`).toBeGreaterThanOrEqual(FOUND_MIN);
   },
-  3_000_000,
+  TIMEOUT_MS,
 );
