@@ -62,6 +62,10 @@ export class Tracking {
     });
   }
 
+  get clients(): number {
+    return this.#trackers.size;
+  }
+
   /** Changes the options if the client tracks already. */
   turnOn(
     client: ClientState,

@@ -66,7 +66,7 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       connected_clients: door.listedClients.length,
       maxclients: node.connections.limit,
       blocked_clients: door.blocked.count,
-      tracking_clients: 0,
+      tracking_clients: door.tracking.clients,
       pubsub_clients: subscriptions.subscribers,
     },
     Memory: {

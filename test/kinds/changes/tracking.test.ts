@@ -162,3 +162,11 @@ it('the oldest keys are invalidated when a client tracks too many', () => {
   expect(oldest).toContain(0);
   expect(Math.max(...oldest)).toBeLessThan(30);
 });
+
+it('INFO counts the clients that track', () => {
+  const rig = new ShardRig(1);
+  const [client] = [tracking(rig), tracking(rig, 'BCAST')];
+  expect(client.ask('INFO clients')).toContain('tracking_clients:2');
+  client.ask('CLIENT TRACKING OFF');
+  expect(client.ask('INFO clients')).toContain('tracking_clients:1');
+});
