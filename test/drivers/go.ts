@@ -4,8 +4,11 @@ import { randomUUID } from 'node:crypto';
 import { mkdirSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { IS_LONG } from '../long.ts';
 import { cacheOf, type Program, type Toolchain } from './toolchain.ts';
 
+/** At full size, one script of a job queue may take minutes. */
+const HANG_MS = IS_LONG ? 1_200_000 : 280_000;
 export const MODULE_DIRECTORY = fileURLToPath(new URL('../../clients/go', import.meta.url));
 
 /** With `-trimpath`, the installs that have their own module cache reuse the compiled packages. */
@@ -23,7 +26,7 @@ export function run(
   cwd = MODULE_DIRECTORY,
   env: NodeJS.ProcessEnv = {},
 ): Promise<string> {
-  const options = { cwd, env: { ...process.env, GOWORK: 'off', GOFLAGS, ...env }, timeout: 280_000 };
+  const options = { cwd, env: { ...process.env, GOWORK: 'off', GOFLAGS, ...env }, timeout: HANG_MS };
   return new Promise((resolve, reject) => {
     execFile(command, args, options, (error, stdout) => {
       if (error === null) resolve(stdout);
