@@ -1,10 +1,11 @@
 /**
  * A client's subscriptions. They are kept at two nodes, and the first copy of each message goes to the client. So it misses nothing
- * when one node dies, and another takes that one's place. If both are lost at once, the client is closed, as a node would do.
+ * when one node dies, and another takes that one's place. If the other is lost before that is done, the client is closed, as a node would do.
  */
 
 import { sometimes } from '../base/rare.ts';
 import { RecentMap } from '../base/recent_map.ts';
+import { size } from '../base/sizes.ts';
 import { encodeCommand } from '../client/command_connection.ts';
 import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
@@ -25,8 +26,9 @@ const HOLD_MS = 500;
 /** A leg that lags by more has been dropped for its silence, or by its node. */
 const COPY_WITHIN_MS = 10_000;
 const COPIES_MAX = 250_000;
-const NAMES_PER_COMMAND = 1000;
+const NAMES_PER_COMMAND = size('proxy-subscribed-names', 1000, 2);
 const PREFIXES: Readonly<Record<Scope, string>> = { channel: '', pattern: 'p', shard: 's' };
+const PING = { input: encodeCommand(['ping']) };
 const SCOPES = ['channel', 'pattern', 'shard'] as const;
 
 export interface SubscriptionsOptions {
@@ -57,6 +59,8 @@ interface Leg {
   readonly line: SubscriptionLeg;
   /** It has had all the subscriptions that the client was told of. */
   isReady: boolean;
+  /** The client has got the messages from before this leg was ready. So it misses none if the other leg is lost. */
+  isEnough: boolean;
   held: Published[] | null;
   timer: Timer | null;
 }
@@ -130,14 +134,20 @@ export class Subscriptions {
       onIdle: () => this.#onIdle(leg),
       onLost: () => this.#onLost(leg),
     });
-    const leg: Leg = { line, isReady: !this.isSubscribed, held: this.isSubscribed ? [] : null, timer: null };
+    const leg: Leg = {
+      line,
+      isReady: !this.isSubscribed,
+      isEnough: false,
+      held: this.isSubscribed ? [] : null,
+      timer: null,
+    };
     this.#legs.add(leg);
     for (const scope of SCOPES) {
       const names = [...this.names[scope].values()];
-      for (let at = 0; at < names.length; at += NAMES_PER_COMMAND) {
+      for (let at = 0; at < names.length; at += NAMES_PER_COMMAND.value) {
         const input = encodeCommand([
           `${PREFIXES[scope]}subscribe`,
-          ...names.slice(at, at + NAMES_PER_COMMAND),
+          ...names.slice(at, at + NAMES_PER_COMMAND.value),
         ]);
         line.add({ input }, (reply) => isError(reply) && onGap('a node has refused a subscription'));
       }
@@ -153,20 +163,21 @@ export class Subscriptions {
   }
 
   #onIdle(leg: Leg): void {
-    if (!leg.isReady) leg.timer = this.#options.clock.after(HOLD_MS, () => this.#release(leg));
+    if (!leg.isReady) leg.timer = this.#options.clock.after(HOLD_MS, () => this.#endHold(leg));
     leg.isReady = true;
+    leg.isEnough ||= !this.isSubscribed;
     this.#finishChange();
   }
 
   #onLost(leg: Leg): void {
     const { clock, onGap } = this.#options;
-    this.#release(leg);
     this.#drop(leg);
     const ready = [...this.#legs].filter(({ isReady }) => isReady);
-    if (ready.length === 0 && this.isSubscribed) onGap('the nodes that it subscribed at were all lost');
+    if (this.isSubscribed && !ready.some(({ isEnough }) => isEnough))
+      onGap('the nodes that it subscribed at were all lost');
     if (this.#isClosed) return;
     if (leg.isReady && this.isSubscribed) sometimes('a subscriber at a proxy outlives one of its nodes');
-    for (const other of ready) this.#release(other);
+
     // A leg that starts later has no subscription from before the confirmation.
     if (ready.length === 0 && this.#change !== null) this.#change.reply = null;
     this.#pause ??= clock.after(REPLACE_MS, () => {
@@ -182,10 +193,15 @@ export class Subscriptions {
     leg.timer?.cancel();
   }
 
-  #release(leg: Leg): void {
+  /** The other leg has had time for the earlier messages. Its answer shows that it has not died silently before. */
+  #endHold(leg: Leg): void {
     const held = leg.held ?? [];
     leg.held = null;
     for (const message of held) this.#take(message);
+    const other = [...this.#legs].find((one) => one !== leg && one.isEnough);
+    other?.line.add(PING, () => {
+      leg.isEnough = true;
+    });
   }
 
   /** Confirms the command once every leg that counts has executed it. */

@@ -234,3 +234,24 @@ it('reports an unknown outcome when no majority returns in time, and then closes
   expect(client.raw.isClosed).toBe(true);
   expect(rig.application().ask('GET n')).toMatch(/^-ERR no answer within 2000 ms/);
 });
+
+it('never lets a subscriber miss a message unawares when one of its nodes is lost and the other is silent', () => {
+  const outcomes = [
+    [1, 2, 3],
+    [2, 3, 1],
+    [3, 1, 2],
+  ].map(([lost, silent, from]) => {
+    const rig = new ProxyRig();
+    const subscriber = rig.application();
+    subscriber.ask('SUBSCRIBE news');
+    rig.run(100);
+    for (const id of [lost, silent]) rig.network.block(`node${id}`, 'proxy');
+    rig.client(from).ask('PUBLISH news hello');
+    rig.network.resetConnections('proxy', `node${lost}`);
+    rig.network.unblock(`node${lost}`, 'proxy');
+    rig.run(10_000);
+    return subscriber.raw.isClosed ? 'closed' : subscriber.poll()?.[2];
+  });
+  // The subscriber is at just one of these pairs of nodes.
+  expect(outcomes.sort()).toEqual(['closed', 'hello', 'hello']);
+});
