@@ -21,7 +21,7 @@ import type { Unit } from './unit.ts';
 /** A blocking command waits in calls of at most this length. Each renews the session that its lane belongs to. */
 const WAIT_MS_MAX = size('proxy-wait-ms', 60_000, 300);
 /** A lane keeps the replies to the reads among its writes. Beyond this many bytes of them, reads get calls of their own. */
-const KEPT_READ_BYTES_MAX = 256 * 1024;
+const KEPT_READ_BYTES_MAX = size('proxy-kept-read-bytes', 256 * 1024, 40);
 const ANY_KEY = new Uint8Array(0);
 const MINUS = 0x2d;
 
@@ -159,7 +159,7 @@ export class Part {
     if (units.length === 1) return units;
     if (this.#singles > 0) return [units[0]];
     const reads = units.reduce((count, { mayWrite }) => count + Number(!mayWrite), 0);
-    if (reads * this.#owner.readBytes <= KEPT_READ_BYTES_MAX) return units;
+    if (reads * this.#owner.readBytes <= KEPT_READ_BYTES_MAX.value) return units;
     const end = units.findIndex(({ mayWrite }) => mayWrite !== units[0].mayWrite);
     return end < 0 ? units : units.slice(0, end);
   }

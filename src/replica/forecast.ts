@@ -36,7 +36,7 @@ const KEPT_ENTRIES = size('forecast-kept-entries', 256, 1);
  * The largest entry that is applied to the fork. If an entry is larger, or too slow to apply without pausing, scripts wait
  * until the store has applied it.
  */
-const ENTRY_BYTES_MAX = 256 * 1024;
+const ENTRY_BYTES_MAX = size('forecast-entry-bytes', 256 * 1024, 300);
 /** Limits of one log read. */
 const READ_ENTRIES = size('forecast-read-entries', 128, 2);
 const READ_BYTES = size('forecast-read-bytes', 256 * 1024, 64);
@@ -270,7 +270,7 @@ function applyToFork(
   let steps = 0;
   for (const entry of entries) {
     const { kind, index, payload } = entry;
-    if (fork.bytes > FORK_BYTES.value || payload.length > ENTRY_BYTES_MAX) return 'left-to-store';
+    if (fork.bytes > FORK_BYTES.value || payload.length > ENTRY_BYTES_MAX.value) return 'left-to-store';
     const known = executed.find(entry);
     const started =
       kind === EntryKind.Command

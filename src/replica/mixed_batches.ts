@@ -100,7 +100,7 @@ interface RunningEvaluation {
 
 /** Batches yield to the event loop after this time or a fixed amount of work. In the simulator only the work counts. */
 const SLICE_MS = 10;
-const SLICE_STEPS = 20_000;
+const SLICE_STEPS = size('mixed-slice-steps', 20_000, 30);
 /** The cost of a read or a write, not counting its bytes. */
 const REQUEST_STEPS = 10;
 const WAIT_MS = 1;
@@ -245,7 +245,7 @@ export class MixedBatches {
   #isSliceOver(): boolean {
     const { clock } = this.#options;
     return (
-      this.#sliceSteps >= SLICE_STEPS ||
+      this.#sliceSteps >= SLICE_STEPS.value ||
       clock.monotonicMs() >= this.#sliceStartMs + SLICE_MS ||
       maybe('slow-script')
     );

@@ -50,7 +50,7 @@ export const MISSING = -2;
 const FIRST_RANGE_MEMBERS = 8;
 const FIRST_SCAN_MEMBERS = 64;
 const PAGE_MEMBERS_MAX = size('export-page-members', 1024, 2);
-const PAGE_BYTES = 1024 * 1024;
+const PAGE_BYTES = size('export-page-bytes', 1024 * 1024, 64);
 
 export function collectionExchange<Name extends string>(format: CollectionFormat<Name>): KindExchange {
   const { marker, sizeVerb, exportMembers } = format;
@@ -131,7 +131,7 @@ export class Pager {
       const count = this.#count;
       const [reply] = yield { send: [command(count)] };
       if (reply.type !== 'error') {
-        const fitting = Math.ceil((count * PAGE_BYTES) / (1 + bytesIn(reply)));
+        const fitting = Math.ceil((count * PAGE_BYTES.value) / (1 + bytesIn(reply)));
         this.#count = Math.min(fitting, 4 * count, PAGE_MEMBERS_MAX.value);
         this.wasShort = itemsOf(reply).length < count;
         return itemsOf(reply);

@@ -8,6 +8,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VarintReader } from '../../codec/varint.ts';
 import {
@@ -28,7 +29,7 @@ import type { Work } from '../../kv/work.ts';
 import { BUILT_BYTES_MAX, isCollectionTag, LAYOUTS, storedBytes } from './stored_collection.ts';
 
 /** The iterator passes at most this many tombstones between two yields. */
-const STEP_RECORDS = 16;
+const STEP_RECORDS = size('collection-step-records', 16, 2);
 
 /** @param encodings What OBJECT ENCODING answers while the collection fits into its key's record, and afterwards. */
 export function collectionKind(name: keyof typeof LAYOUTS, encodings: readonly [string, string]): ValueKind {
@@ -85,7 +86,7 @@ function hasExpiredMembers({ state }: LiveKeys, found: StoredValue): boolean {
 function* swept(keys: LiveKeys, key: OfKey): Work<LiveKeys> {
   const drafted = new LiveKeys(new Draft(keys.cells), { ...keys.state });
   for (let found = existing(drafted, key); hasExpiredMembers(drafted, found); found = existing(drafted, key))
-    yield 8 * (kindOfValue(found).sweepMembers?.(drafted, key, found, STEP_RECORDS) ?? 0);
+    yield 8 * (kindOfValue(found).sweepMembers?.(drafted, key, found, STEP_RECORDS.value) ?? 0);
   return drafted;
 }
 
@@ -111,9 +112,9 @@ function* packRecords({ cells }: LiveKeys, id: number): Work<Uint8Array[]> {
   const iterator = cells.iterator(range);
   try {
     for (
-      let state = iterator.nextWithin(STEP_RECORDS);
+      let state = iterator.nextWithin(STEP_RECORDS.value);
       state !== 'end';
-      state = iterator.nextWithin(STEP_RECORDS)
+      state = iterator.nextWithin(STEP_RECORDS.value)
     ) {
       let bytes = 0;
       if (state === 'key') {
@@ -121,7 +122,7 @@ function* packRecords({ cells }: LiveKeys, id: number): Work<Uint8Array[]> {
         packed.push(pack([name.length, value.length], name, value));
         bytes = value.length;
       }
-      yield STEP_RECORDS + recordCost(0, 2 * bytes);
+      yield STEP_RECORDS.value + recordCost(0, 2 * bytes);
     }
   } finally {
     iterator.close();

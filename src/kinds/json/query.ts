@@ -1,6 +1,7 @@
 /** Finds the places that a path selects in an opened document, in the order of the document. */
 
 import type { RE2JS } from 're2js';
+import { size } from '../../base/sizes.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import {
@@ -28,7 +29,7 @@ import type { Rules } from './rules.ts';
 /** One match cannot pause, and takes time in proportion to both lengths. */
 const MATCHED_PRODUCT_MAX = 2 ** 21;
 const FILTERED_PLACE_STEPS = 12;
-const PLACES_PER_YIELD = 256;
+const PLACES_PER_YIELD = size('json-step-places', 256, 32);
 const ALL: Selector = { is: 'all' };
 const BOOLEANS: readonly Json[] = ['false', 'true'];
 
@@ -75,7 +76,7 @@ export function* positionsByDepth(places: readonly Place[]): Work<number[][]> {
     const level = levels[places[at].depth] ?? [];
     levels[places[at].depth] = level;
     level.push(at);
-    if (at % PLACES_PER_YIELD === 0) yield PLACES_PER_YIELD / 32;
+    if (at % PLACES_PER_YIELD.value === 0) yield PLACES_PER_YIELD.value / 32;
   }
   return levels.filter((level) => level !== undefined);
 }

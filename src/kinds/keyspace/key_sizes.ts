@@ -24,7 +24,7 @@ declare module '../../kv/requests/request.ts' {
 }
 
 const PAGE_KEYS = size('key-sizes-page-keys', 2048, 2);
-const PAGE_KEY_BYTES = 256 * 1024;
+const PAGE_KEY_BYTES = size('key-sizes-page-bytes', 256 * 1024, 20);
 
 export const KEY_SIZES = define('key-sizes', {
   is: 'key-scan',
@@ -58,7 +58,7 @@ class SizePage implements KeyCollector {
   }
 
   take(name: Uint8Array, found: StoredValue): 'more' | 'end' {
-    if (this.#count++ === PAGE_KEYS.value || this.#keyBytes >= PAGE_KEY_BYTES) {
+    if (this.#count++ === PAGE_KEYS.value || this.#keyBytes >= PAGE_KEY_BYTES.value) {
       this.#next = new Uint8Array(name);
       return 'end';
     }

@@ -1,5 +1,6 @@
 /** A value of RedisJSON begins with one string: the document's text in versions 2 and 3, and its CBOR in version 4. */
 
+import { size } from '../../base/sizes.ts';
 import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { JSON_TYPE } from '../json/document_type.ts';
 import * as encode from './encode.ts';
@@ -12,7 +13,7 @@ const CBOR_VERSION = 4;
 /** Later releases of RedisJSON read it too. */
 const WRITTEN_VERSION = 3n;
 const [STRING_ITEM, END] = [5, 0];
-const VALUES_PER_PAUSE = 4096;
+const VALUES_PER_PAUSE = size('payload-step-values', 4096, 2);
 
 /** @throws RdbError */
 export function* readDocument(
@@ -33,7 +34,7 @@ function* decode(cbor: Buffer, input: RdbInput, writes: KeyWrites): KeyReading<B
   for (const piece of input.counted(jsonOfCbor(cbor))) {
     bytes += piece.length;
     if (bytes > VALUE_BYTES_MAX) return TOO_LONG;
-    if (pieces.push(piece) < VALUES_PER_PAUSE) continue;
+    if (pieces.push(piece) < VALUES_PER_PAUSE.value) continue;
     chunks.push(Buffer.concat(pieces.splice(0)));
     // RESTORE can pause only between commands. This one changes nothing, since the key is deleted already.
     yield* writes.command('DEL', writes.key);

@@ -56,7 +56,7 @@ export const VALUE_WRITERS: Readonly<Record<string, (writing: Writing) => ValueW
 const BLOCK_BYTES = size('payload-block-bytes', 64 * 1024, 32);
 const ZERO_BYTES = 64 * 1024;
 const NODE_ENTRIES = 100;
-const NODE_BYTES = 4096;
+const NODE_BYTES = size('payload-node-bytes', 4096, 30);
 const UNKNOWN_COUNT = 2n ** 64n - 1n;
 const LASTING = encode.length(0);
 
@@ -269,7 +269,7 @@ class StreamWriter implements ValueWriter {
       this.#isDisputed ||= encode.isDisputed(field);
     }
     node.items.push(fields.length + 4);
-    if (++node.entries === NODE_ENTRIES || node.bytes >= NODE_BYTES) this.#endNode();
+    if (++node.entries === NODE_ENTRIES || node.bytes >= NODE_BYTES.value) this.#endNode();
   }
 
   #endNode(): void {

@@ -19,7 +19,7 @@ export type Take = (key: Uint8Array) => number;
 
 /** An intersection checks candidates in batches, which spreads the cost of opening the other sets. */
 const BATCH_MEMBERS = size('combined-members', 256, 2);
-const BATCH_BYTES = 1024 * 1024;
+const BATCH_BYTES = size('combined-bytes', 1024 * 1024, 20);
 const MERGED_SETS_MAX = 16;
 
 /** @throws WrongType if any key holds no set, even if the result does not depend on it. */
@@ -102,7 +102,7 @@ export function* intersect(
 
 function* nextBatch(tree: Tree, at: Cursor): Work<Uint8Array[]> {
   const batch: Uint8Array[] = [];
-  for (let bytes = 0; batch.length < BATCH_MEMBERS.value && bytes < BATCH_BYTES && at.next(); ) {
+  for (let bytes = 0; batch.length < BATCH_MEMBERS.value && bytes < BATCH_BYTES.value && at.next(); ) {
     const key = at.key();
     batch.push(key);
     bytes += key.length;

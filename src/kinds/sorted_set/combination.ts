@@ -37,7 +37,7 @@ interface Candidate {
 }
 
 const BATCH_MEMBERS = size('combined-scored-members', 1024, 2);
-const BATCH_BYTES = 1024 * 1024;
+const BATCH_BYTES = size('combined-scored-bytes', 1024 * 1024, 20);
 const PLAIN_INTERSECTION: Combination = { operator: 'intersection', weights: [], aggregate: 'sum' };
 
 /** Puts the resulting members into the builder. @throws WrongType, Refused */
@@ -127,7 +127,10 @@ function* unite(
 function* readBatch(keys: LiveKeys, input: Input, rank: number, most: number): Work<Candidate[]> {
   const members = openInput(keys, input);
   const batch: Candidate[] = [];
-  for (let at = members.cursor(rank), bytes = 0; batch.length < most && bytes < BATCH_BYTES && at.next(); ) {
+  for (
+    let at = members.cursor(rank), bytes = 0;
+    batch.length < most && bytes < BATCH_BYTES.value && at.next();
+  ) {
     const hashed = at.key();
     batch.push({ hashed, score: zeroIfNaN(input.weight * scoreIn(at.value())) });
     bytes += hashed.length;

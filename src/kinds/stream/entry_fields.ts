@@ -1,6 +1,7 @@
 /** The value of a stream's entry: its fields and their values in the client's order, each as a varint length and the bytes. */
 
 import { CorruptionError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
 import { copyRange } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
 import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
@@ -13,7 +14,7 @@ import { type Id, idResult } from './stream_id.ts';
 /** The cost of turning an id, and a field or its value, into a part of an answer. */
 export const ID_COST = 1;
 const WORD_COST = 0.25;
-const STEP_WORDS = 1024;
+const STEP_WORDS = size('stream-step-words', 1024, 4);
 
 /** Packs the words from `first` on. */
 export function packFields(words: readonly Uint8Array[], first: number): Uint8Array {
@@ -37,9 +38,9 @@ export function* entryResult(id: Id, packed: Uint8Array): Work<Result> {
     if (length < 0 || reader.offset > packed.length)
       throw new CorruptionError('an entry of a stream', start, 'a field passes its end');
     words.push(valueResult(packed.subarray(start, reader.offset)));
-    if (words.length % STEP_WORDS === 0) yield STEP_WORDS * WORD_COST;
+    if (words.length % STEP_WORDS.value === 0) yield STEP_WORDS.value * WORD_COST;
   }
-  yield ID_COST + (words.length % STEP_WORDS) * WORD_COST;
+  yield ID_COST + (words.length % STEP_WORDS.value) * WORD_COST;
   return listResult([idResult(id), listResult(words)]);
 }
 

@@ -1,6 +1,7 @@
 /** BITFIELD: reads and changes integers of up to 64 bits, at any bit offset of a string. Their highest bit comes first. */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { size } from '../../base/sizes.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
@@ -75,7 +76,7 @@ const BAD_TYPE = invalid(
 const [SIGNED, UNSIGNED, IN_UNITS] = ['i', 'u', '#'].map((letter) => letter.charCodeAt(0));
 const ACCESS_COST = 3;
 /** So few reads need no pause, and therefore no copy of the value. */
-const UNPAUSED_READS_MAX = 64;
+const UNPAUSED_READS_MAX = size('bitmap-unpaused-reads', 64, 1);
 
 const placeFields = { isSigned: field.flag, bits: field.number, offset: field.number };
 const changeFields = { ...placeFields, operand: field.bigInteger, overflow: field.oneOf(...OVERFLOWS) };
@@ -187,7 +188,7 @@ function lengthNeeded(accesses: readonly Access[]): number {
 function* getIntegers(keys: LiveKeys, read: RequestOf<'bit-fields-get'>): Work<Result> {
   const found = findString(keys, read);
   if (found?.tag === CHUNKED_TAG) return yield* accessChunks(keys, read, found);
-  const pauses = read.accesses.length > UNPAUSED_READS_MAX;
+  const pauses = read.accesses.length > UNPAUSED_READS_MAX.value;
   const view = found?.value ?? EMPTY;
   const value = pauses ? new Uint8Array(view) : view;
   const items: Result[] = [];

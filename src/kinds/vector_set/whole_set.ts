@@ -4,6 +4,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { size } from '../../base/sizes.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import type { Head } from '../../kv/records/stored_value.ts';
 import { type OfKey, TRANSACTION_VALUE_BYTES_MAX, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
@@ -27,7 +28,7 @@ const TOO_LARGE = errorResult(
 const SAMPLES_MAX = 1000;
 const SAMPLED_BYTES_MAX = VALUE_BYTES_MAX;
 /** The iterator passes at most this many records of removed elements between two yields. */
-const STEP_RECORDS = 16;
+const STEP_RECORDS = size('vector-step-records', 16, 2);
 /** Adding an element costs about as much as writing this many records. */
 const RECORDS_PER_ELEMENT = 6;
 
@@ -94,7 +95,7 @@ function* eachElement(
   const iterator = keys.cells.iterator(liveRange(id, 0));
   try {
     for (let next = stride; ; ) {
-      const state = iterator.nextWithin(STEP_RECORDS);
+      const state = iterator.nextWithin(STEP_RECORDS.value);
       if (state === 'end') return;
       let bytes = 0;
       if (state === 'key') {
@@ -105,7 +106,7 @@ function* eachElement(
         next += stride;
         if (next > lastNumberOf(iterator.key()) + 1) iterator.seek(liveKey(id, next));
       }
-      yield STEP_RECORDS + recordCost(0, 2 * bytes);
+      yield STEP_RECORDS.value + recordCost(0, 2 * bytes);
     }
   } finally {
     iterator.close();

@@ -6,6 +6,7 @@
  */
 
 import { sometimes } from '../../base/rare.ts';
+import { size } from '../../base/sizes.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import type { AnyValue } from '../../lsm/large_value.ts';
 import { keyAfter, keysIn } from '../records/collections.ts';
@@ -16,8 +17,8 @@ import { memberTimesOf, TIMED_TAG } from '../records/member_times.ts';
 import { decodeStored } from '../records/stored_value.ts';
 
 /** One log entry examines at most this many index entries, and this many bytes of their values. */
-const PRUNED_ENTRIES_MAX = 1024;
-const PRUNED_BYTES_MAX = 4 * 1024 * 1024;
+const PRUNED_ENTRIES_MAX = size('pruned-entries', 1024, 3);
+const PRUNED_BYTES_MAX = size('pruned-bytes', 4 * 1024 * 1024, 100);
 /** With more sessions than this, the index is pruned instead of cleared. */
 const SESSIONS_MAX = 2048;
 const SAMPLES = 64;
@@ -40,19 +41,19 @@ export function clearExpiryIndex(store: KeyValueStore, keys: LiveKeys): void {
 /** Deletes some stale entries from `from` on. Returns where to continue; null at the end of the index. */
 export function pruneExpiryIndex(store: KeyValueStore, keys: LiveKeys, from: Uint8Array): Uint8Array | null {
   const gte = compareBytes(from, expiryRange.gte) > 0 ? from : expiryRange.gte;
-  const entries = keysIn(store, { gte, lt: expiryRange.lt }, PRUNED_ENTRIES_MAX);
+  const entries = keysIn(store, { gte, lt: expiryRange.lt }, PRUNED_ENTRIES_MAX.value);
   if (entries.length === 0) return null;
   sometimes('the expiry index is pruned');
   const stale: Uint8Array[] = [];
   let seen = 0;
-  for (let bytes = 0; seen < entries.length && bytes < PRUNED_BYTES_MAX; seen++) {
+  for (let bytes = 0; seen < entries.length && bytes < PRUNED_BYTES_MAX.value; seen++) {
     const value = store.peek(parseExpiryKey(entries[seen]).key);
     bytes += value?.length ?? 0;
     keys.touchedBytes += value?.length ?? 0;
     if (isStale(entries[seen], value, keys.state.nowMs)) stale.push(entries[seen]);
   }
   const next = keyAfter(entries[seen - 1]);
-  if (stale.length === PRUNED_ENTRIES_MAX) store.deleteRange(gte, next);
+  if (stale.length === PRUNED_ENTRIES_MAX.value) store.deleteRange(gte, next);
   else for (const entry of stale) store.delete(entry);
   return next;
 }

@@ -12,6 +12,7 @@ import { decode, encode } from '@msgpack/msgpack';
 import { assert } from '../../base/assert.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
+import { size } from '../../base/sizes.ts';
 import { guardsField, pointsField } from '../core_operations.ts';
 import { Owner } from '../records/key_space.ts';
 import { LiveKeys } from '../records/live_keys.ts';
@@ -89,7 +90,7 @@ declare module '../requests/request.ts' {
 }
 
 const NOTHING: Result = { type: 'nothing' };
-const NAMES_PER_STEP = 256;
+const NAMES_PER_STEP = size('intent-step-names', 256, 2);
 const txn = field.text;
 const OWN = { is: 'other-write', peerRevision: PeerRevision.Shards } as const;
 const onceWrite = nested(isOnceWrite, 'an intent');
@@ -245,7 +246,7 @@ function* namesOf(locks: readonly OfKey[]): Work<Set<string>> {
   const names = new Set<string>();
   for (const [at, lock] of locks.entries()) {
     names.add(lockName(lock));
-    if (at % NAMES_PER_STEP === NAMES_PER_STEP - 1) yield NAMES_PER_STEP;
+    if (at % NAMES_PER_STEP.value === NAMES_PER_STEP.value - 1) yield NAMES_PER_STEP.value;
   }
   return names;
 }

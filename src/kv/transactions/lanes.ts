@@ -5,7 +5,9 @@
  *
  * The node that sends a write checks the session's owner and renews the session: see `server/shards/transactions/session_proofs.ts`.
  */
+
 import { Decoder, Encoder } from '@msgpack/msgpack';
+import { size } from '../../base/sizes.ts';
 import { concatBytes } from '../../codec/bytes.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
 import { laneKey } from '../records/key_space.ts';
@@ -18,7 +20,7 @@ export const LANES_MAX = 2 ** 20;
 /** The record under this lane number holds how many lanes the session may have used. */
 const COUNT_LANE = LANES_MAX;
 /** More lanes than this are deleted by a range tombstone, which costs later reads a little. */
-const SINGLE_DELETES_MAX = 64;
+const SINGLE_DELETES_MAX = size('lane-single-deletes', 64, 1);
 const Tag = { Count: 0, Other: 1 } as const;
 
 const encoder = new Encoder();
@@ -76,7 +78,7 @@ export function addLane(cells: Cells, session: number, lane: number): void {
 export function forgetLanes(cells: Cells, session: number): void {
   const count = laneCount(cells, session);
   if (count === 0) return;
-  if (count > SINGLE_DELETES_MAX) cells.deleteRange(laneKey(session, 0), laneKey(session, count));
+  if (count > SINGLE_DELETES_MAX.value) cells.deleteRange(laneKey(session, 0), laneKey(session, count));
   else for (let lane = 0; lane < count; lane++) cells.delete(laneKey(session, lane));
   cells.delete(laneKey(session, COUNT_LANE));
 }

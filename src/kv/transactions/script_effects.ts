@@ -35,7 +35,7 @@ const PACKED_BYTES_MAX = 24 * MIB;
 /** From this many writes on, a script is large. */
 const LARGE_WRITES = size('large-script-writes', 1024, 2);
 /** Deletes are merged up to this many keys, because one command is decoded without a pause. */
-const MERGED_KEYS_MAX = 1024;
+const MERGED_KEYS_MAX = size('script-merged-deletes', 1024, 2);
 
 export class ScriptEffects {
   readonly #mayPack: () => boolean;
@@ -90,7 +90,7 @@ export class ScriptEffects {
     // Deletes in a row become one, which makes the transaction of a clean-up script much smaller.
     const last = this.#writes.at(-1);
     const isInRow = write.type === 'delete' && last?.type === 'delete' && last.bucket === write.bucket;
-    if (isInRow && this.#deletedKeys.length + write.keys.length <= MERGED_KEYS_MAX) {
+    if (isInRow && this.#deletedKeys.length + write.keys.length <= MERGED_KEYS_MAX.value) {
       this.#deletedKeys.push(...write.keys);
       return;
     }

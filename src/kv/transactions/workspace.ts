@@ -3,6 +3,7 @@
  * It collects their writes for the log (`script_effects.ts`). Dropping it undoes them.
  */
 
+import { size } from '../../base/sizes.ts';
 import { SLOTS, type SlotRange, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
 import { isLongRead, isPointWrite, operationOf } from '../requests/operation.ts';
@@ -49,7 +50,7 @@ export interface Attempt extends ForkWrites {
 /** Scans that cannot pause, such as vector searches, stop here whatever the setting says. */
 const SCANNED_WITHOUT_PAUSE_MAX = 200_000;
 /** Far below the limits of a transaction, which counts its commands together where an evaluation counts each alone. */
-const ADOPTED_BYTES_MAX = 256 * 1024;
+const ADOPTED_BYTES_MAX = size('script-adopted-bytes', 256 * 1024, 300);
 /** Smaller costs are reported together with the next one: each yield passes through all generators above. */
 const UNREPORTED_STEPS_MAX = 100;
 /** A scan is charged for this many records at a time. It yields more often, since each record may hold a large value. */
@@ -121,7 +122,7 @@ export class Workspace {
   toAttempt(): Attempt | undefined {
     const { draft, state } = this.#writes;
     const bytes = this.#touchedBytes + this.#effects.bytes + draft.heldBytes;
-    const isAdoptable = bytes <= ADOPTED_BYTES_MAX && !this.#hasFailedWrite && !draft.hasLargeValue;
+    const isAdoptable = bytes <= ADOPTED_BYTES_MAX.value && !this.#hasFailedWrite && !draft.hasLargeValue;
     return isAdoptable ? { draft, state, bytes } : undefined;
   }
 

@@ -1,4 +1,5 @@
 /** Wakes the sleeping streams of a node when it has applied an entry that they may show. One timer serves them all. */
+import { size } from '../../base/sizes.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { Shards } from '../shards/shards.ts';
 
@@ -8,7 +9,7 @@ const REREAD_MS = 1000;
 /** The same while some shard has no replica on this node. */
 const REMOTE_REREAD_MS = 100;
 /** The most sleepers that one poll wakes, which bounds the share of the processor that waiting can take. */
-const WAKES_MAX = 256;
+const WAKES_MAX = size('driver-wakes', 256, 1);
 
 export interface Sleeper {
   /** The key whose shard it watches; null for all shards. */
@@ -63,7 +64,7 @@ export class ProgressWatch {
       if (nowMs < restsUntilMs) continue;
       if (readAtMs > dueAtMs && progress === (key === null ? ofAll : this.of(key))) continue;
       this.#sleepers.delete(sleeper);
-      if (due.push(sleeper) >= WAKES_MAX) break;
+      if (due.push(sleeper) >= WAKES_MAX.value) break;
     }
     this.#timer = this.#sleepers.size > 0 ? options.clock.after(POLL_MS, this.#poll) : null;
     for (const sleeper of due) sleeper.wake();

@@ -15,7 +15,7 @@ import type { Translator } from './translator.ts';
 export const FIRST_CREDIT = 2;
 const PAGE_ENTRIES = size('driver-page-entries', 1000, 2);
 /** The first pages are shorter, since many callers leave a scan early. */
-const FIRST_PAGE_ENTRIES = 100;
+const FIRST_PAGE_ENTRIES = size('driver-first-page-entries', 100, 1);
 const AWAIT_MS_MAX = 10_000;
 /** An idle feed reports its position this often, if that has moved. */
 const POSITION_MS = 1000;
@@ -167,7 +167,7 @@ function scanReader(scan: wire.Scan, consistency: wire.Consistency | undefined, 
   return {
     key: null,
     read() {
-      const limit = Math.min(left, PAGE_ENTRIES.value, Math.max(FIRST_PAGE_ENTRIES, 4 * taken));
+      const limit = Math.min(left, PAGE_ENTRIES.value, Math.max(FIRST_PAGE_ENTRIES.value, 4 * taken));
       return host.translator.read(
         // A bound may be one byte longer than a key: the least key above the longest one.
         { verb: 'RANGE', bucket, keys: [prefix, from.subarray(1), to?.subarray(1) ?? prefix] },

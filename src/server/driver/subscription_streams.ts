@@ -5,6 +5,7 @@
 
 import type { Rights } from '../../access/rights.ts';
 import { Queue } from '../../base/queue.ts';
+import { size } from '../../base/sizes.ts';
 import type { Message } from '../../kv/transactions/messages.ts';
 import { plainAnswer } from '../../protocol/answer.ts';
 import { failureReply, OK, type Reply } from '../../protocol/reply.ts';
@@ -23,7 +24,7 @@ import { type Problem, problemOfReply, refusal } from './errors.ts';
 import { FIRST_CREDIT, type StreamHost } from './streams.ts';
 
 /** A response is full at this size. Each message counts as `MESSAGE_BYTES` beside its own. */
-const RESPONSE_BYTES = 256 * 1024;
+const RESPONSE_BYTES = size('driver-message-bytes', 256 * 1024, 300);
 const MESSAGE_BYTES = 256;
 /** The memory of a subscription beside its channels. */
 const OVERHEAD_BYTES = 2048;
@@ -209,7 +210,7 @@ export class SubscriptionStreams {
   #send(one: Subscription): void {
     const messages: Kept[] = [];
     let bytes = 0;
-    while (bytes < RESPONSE_BYTES) {
+    while (bytes < RESPONSE_BYTES.value) {
       const message = one.messages.shift();
       if (message === null) break;
       messages.push(message);

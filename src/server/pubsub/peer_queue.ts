@@ -3,12 +3,14 @@
  * an append never waits behind more than that and one message. The rest waits here, up to a limit. Nothing is sent twice:
  * the peer learns from the messages' numbers that it has missed some (`gaps.ts`).
  */
+
 import { Queue } from '../../base/queue.ts';
+import { size } from '../../base/sizes.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { bytesOfQuestion, type Question } from './question.ts';
 
-const WINDOW_BYTES = 512 * 1024;
-const FRAME_BYTES = 64 * 1024;
+const WINDOW_BYTES = size('messages-window-bytes', 512 * 1024, 600);
+const FRAME_BYTES = size('messages-frame-bytes', 64 * 1024, 200);
 export const QUEUED_BYTES_MAX = 32 * 1024 * 1024;
 
 /** Takes the peer's answer, or null if there will be none. */
@@ -61,16 +63,16 @@ export class PeerQueue {
 
   /** The next frame, which then counts as sent. Null if no question waits, or the window is full. */
   takeFrame(id: number, nowMs: number): { readonly questions: Question[]; readonly last: number } | null {
-    if (this.#waiting.size === 0 || this.#sentBytes >= WINDOW_BYTES) return null;
+    if (this.#waiting.size === 0 || this.#sentBytes >= WINDOW_BYTES.value) return null;
     const items: Item[] = [];
     let bytes = 0;
-    while (bytes < FRAME_BYTES) {
+    while (bytes < FRAME_BYTES.value) {
       const item = this.#waiting.shift();
       if (item === null) break;
       const own = bytesOfQuestion(item.question);
       this.waitingBytes -= own;
       // The answer to a listing may be long, so it fills the window.
-      bytes += item.question.type === 'list' ? WINDOW_BYTES : own;
+      bytes += item.question.type === 'list' ? WINDOW_BYTES.value : own;
       items.push(item);
     }
     this.#sent.push({ id, dones: items.map(({ done }) => done), bytes, atMs: nowMs });

@@ -7,8 +7,10 @@
  * has room for more. Results that other shards have given beyond it are kept for then. `write_order.ts` keeps the order after a
  * write of unknown outcome.
  */
+
 import { addTo } from '../../base/add_to.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { size } from '../../base/sizes.ts';
 import { isOnceWrite, isPoint, isWrite } from '../../kv/requests/operation.ts';
 import { type Evaluated, isEvaluated, type Request } from '../../kv/requests/request.ts';
 import { type RequestBatch, valueBytes } from '../../kv/requests/request_batch.ts';
@@ -29,7 +31,7 @@ import { WriteOrder } from './write_order.ts';
 /** The pause before a request is sent again whose shard this node does not know yet. */
 const RETRY_MS = 5;
 /** While the kept results have more bytes than this, only the shard of the first request goes on. */
-const KEPT_BYTES_MAX = 8 * 1024 * 1024;
+const KEPT_BYTES_MAX = size('pipeline-kept-bytes', 8 * 1024 * 1024, 40);
 const NO_BATCH: RequestBatch = [];
 
 export class Pipeline {
@@ -207,7 +209,8 @@ export class Pipeline {
       // A script that declares no key may well need other shards, so none of their requests may pass it.
       isAlone ||= isEvaluated(request) && hasScriptWithoutKeys(request);
       if (isAlone && parts.size > Number(parts.has(target))) break;
-      if (keptBytes <= KEPT_BYTES_MAX || at === 0 || parts.has(target)) addTo(parts, target, { at, request });
+      if (keptBytes <= KEPT_BYTES_MAX.value || at === 0 || parts.has(target))
+        addTo(parts, target, { at, request });
     }
     return parts;
   }

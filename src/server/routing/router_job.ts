@@ -87,7 +87,7 @@ export class Job implements Caller {
   leaderDeadlineMs: number;
   /** The results must arrive by this time. It moves later while the leader reports that it holds the batch. */
   answerDeadlineMs: number;
-  /** An attempt that begins later is the last, however long the leader has held the others. */
+  /** An attempt that begins later no longer extends the wait for a leader. */
   readonly retryDeadlineMs: number;
   /** The deadline for `peer`'s response. It moves earlier when that peer is deposed or disconnected. */
   peerDeadlineMs = 0;

@@ -7,6 +7,7 @@
  */
 
 import { DiskError, toError } from '../../base/errors.ts';
+import { size } from '../../base/sizes.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { AppendFile, Disk } from '../../io/disk.ts';
 import type { HeldTables } from '../../lsm/store.ts';
@@ -31,7 +32,7 @@ export interface TableSource {
 }
 
 const NO_TABLES: TableSource = { directory: '', held: { flushedIndex: 0, nextFile: 1, tables: [] } };
-const COPIED_BYTES = 1024 * 1024;
+const COPIED_BYTES = size('shard-copied-bytes', 1024 * 1024, 500);
 
 /** The first slots of the shards that have a directory in a node's, with or without a replica. */
 export function shardsIn(disk: Disk, directory: string): number[] {
@@ -138,7 +139,7 @@ function copyFile({ disk, clock }: ShardDisk, from: string, to: string, done: Do
     const step = (): void =>
       attempt(end, () => {
         target ??= disk.create(to);
-        const bytes = Math.min(COPIED_BYTES, source.size - target.position);
+        const bytes = Math.min(COPIED_BYTES.value, source.size - target.position);
         if (bytes === 0) return target.sync(end);
         target.append(source.view(target.position, bytes));
         clock.later(step);

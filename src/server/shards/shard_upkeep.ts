@@ -5,6 +5,7 @@
 
 import { CorruptionError, DiskError } from '../../base/errors.ts';
 import { sometimes } from '../../base/rare.ts';
+import { size } from '../../base/sizes.ts';
 import { keyAfter, keysIn } from '../../kv/records/collections.ts';
 import { sessionOfKey, sessionRange } from '../../kv/records/key_space.ts';
 import type { ShardState } from '../../kv/shard/shard_state.ts';
@@ -17,7 +18,7 @@ import type { ShardContext } from './shard_context.ts';
 import { coordinatorOf, repeatDecision } from './transactions/cross_shard.ts';
 
 /** Each pulse checks at most this many sessions, of one shard. */
-const SESSIONS_MAX = 256;
+const SESSIONS_MAX = size('shard-checked-sessions', 256, 2);
 /** A sleeping replica gets a turn once in this many reviews, for work that nothing announces. */
 const SLEEP_REVIEWS = 200;
 /** Its tables are checked for reported damage once in this many reviews. */
@@ -150,7 +151,7 @@ export class ShardUpkeep {
       keys = keysIn(
         store,
         { ...sessionRange, gte: this.#sessionCursors.get(shard) ?? sessionRange.gte },
-        SESSIONS_MAX,
+        SESSIONS_MAX.value,
       );
     } catch (error) {
       if (error instanceof CorruptionError) store.noteDamage(error);
@@ -159,7 +160,7 @@ export class ShardUpkeep {
     }
     this.#sessionCursors.set(
       shard,
-      keys.length < SESSIONS_MAX ? sessionRange.gte : keyAfter(keys[keys.length - 1]),
+      keys.length < SESSIONS_MAX.value ? sessionRange.gte : keyAfter(keys[keys.length - 1]),
     );
     const ended = keys
       .flatMap((key) => sessionOfKey(key) ?? [])
