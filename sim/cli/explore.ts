@@ -1,22 +1,22 @@
 /** `npm run sim -- explore`: replays the corpus of short scenarios, grows it, and reports the branches that it does not reach. */
 
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { CORPUS_FILE, linesOfCorpus } from '../explore/corpus_file.ts';
+import { gunzipSync } from 'node:zlib';
+import { CORPUS_FILE, isCompressed, linesOfCorpus, writeCorpus } from '../explore/corpus_file.ts';
 import { parseShortScenario } from '../explore/scenario_file.ts';
-import { CORPUS_BYTES_MAX } from '../explore/search/corpus.ts';
 import { instrumentSources } from '../explore/search/counting_program.ts';
 import type { Explored, ExploreOrder } from '../explore/search/explore_worker.ts';
 import { Explorer, type Play } from '../explore/search/explorer.ts';
-import type { Place } from '../explore/search/instrument.ts';
-import { describePlaces, describeShares, isGated, type Reach, reachOf } from '../explore/search/reach.ts';
+import { CASES_OF_A_PLACE, type Place } from '../explore/search/instrument.ts';
+import { describePlaces, describeShares, type Reach, reachOf, worthsOf } from '../explore/search/reach.ts';
 import { HuntThread, ThreadFailure } from '../mutants/hunt_thread.ts';
 import { SIM } from '../root.ts';
 import type { Failure } from '../world/result.ts';
-import { count, expectWritable, quoted, readInput } from './arguments.ts';
+import { count, expectWritable, quoted, readBytes, readInput, UsageError } from './arguments.ts';
 import { bundle } from './compile.ts';
 import { ProgressLine } from './progress_line.ts';
 
@@ -25,15 +25,15 @@ const GATE_PERCENT = 85;
 const SAVE_EVERY_MS = 60_000;
 /** A bug fails many scenarios in the same way. */
 const SAVED_FAILURES_MAX = 100;
-/** When the corpus is full, a gated branch is worth so many other places. */
-const GATED_WORTH = 5;
+/** Thousands of function calls. It bounds the time of a replay. */
+const CORPUS_COST_MAX = 400_000;
 
 const HELP = `Usage: ${SIM} explore [options]
 
-Replays the corpus of short scenarios, then makes new ones and keeps those that reach new branches of src.
+Replays the corpus of short scenarios, then makes new ones and keeps those that reach new branches and cases of src.
 
   --minutes M      how long to explore; 0 only replays, and changes no file   (default 10)
-  --corpus FILE    another corpus; a missing file is an empty one             (default sim/explore/corpus.jsonl)
+  --corpus FILE    another corpus; a missing file is an empty one             (default sim/explore/corpus.jsonl.gz)
   --failures DIR   where failing scenarios are saved                          (default failures)
   --gate P         the percent of each folder's branches that must be reached (default ${GATE_PERCENT})
   --unreached FILE write the places that the corpus does not reach
@@ -64,7 +64,7 @@ export async function exploreCommand(args: readonly string[]): Promise<number> {
   const { corpus: file = CORPUS_FILE, failures = 'failures', seed = `${Date.now()}` } = values;
   const [minutes, gate] = [count(values.minutes, 'minutes', 10), count(values.gate, 'gate', GATE_PERCENT)];
   const jobs = count(values.jobs, 'jobs', availableParallelism(), 1);
-  const lines = minutes === 0 || existsSync(file) ? linesOfCorpus(readInput(file)) : [];
+  const lines = minutes === 0 || existsSync(file) ? linesOfCorpus(readCorpus(file)) : [];
   for (const [at, line] of lines.entries()) parseShortScenario(line, `line ${at + 1} of ${file}`);
   if (minutes > 0) expectWritable(file);
   expectWritable(values.unreached);
@@ -91,6 +91,16 @@ export async function exploreCommand(args: readonly string[]): Promise<number> {
   return run.failed === 0 && low.length === 0 ? 0 : 1;
 }
 
+function readCorpus(file: string): string {
+  if (!isCompressed(file)) return readInput(file);
+  const bytes = readBytes(file);
+  try {
+    return gunzipSync(bytes).toString();
+  } catch {
+    throw new UsageError(`${file} is damaged, or not compressed with gzip`);
+  }
+}
+
 class Exploration {
   failed = 0;
   readonly #places: readonly Place[];
@@ -106,7 +116,7 @@ class Exploration {
   ) {
     this.#places = places;
     this.#program = program;
-    this.#explorer = new Explorer(places.length, seed, (text, failure) =>
+    this.#explorer = new Explorer(worthsOf(places), seed, (text, failure) =>
       this.#onFailure(failures, text, failure),
     );
     this.#threads = Array.from({ length: jobs }, () => new HuntThread(program));
@@ -131,18 +141,20 @@ class Exploration {
       while (performance.now() < endMs) {
         await explorer.step(play);
         const left = Math.ceil((endMs - performance.now()) / 60_000);
-        this.#progress.show(() => `${left} min left, ${explorer.runs} runs: ${describeShares(this.reach())}`);
+        this.#progress.show(
+          () =>
+            `${left} min left, ${explorer.runs} runs, ${explorer.corpus.cases} cases: ${describeShares(this.reach())}`,
+        );
         if (performance.now() < savedAtMs + SAVE_EVERY_MS) continue;
         savedAtMs = performance.now();
-        // One that is too large may yet be trimmed.
-        if (explorer.corpus.bytes <= CORPUS_BYTES_MAX) this.#save(file);
+        this.#save(file);
       }
     });
     this.#save(file);
   }
 
   reach(): Reach[] {
-    return reachOf(this.#places, this.#explorer.corpus.reaches);
+    return reachOf(this.#places, (place) => this.#explorer.corpus.reaches(CASES_OF_A_PLACE * place));
   }
 
   summary(): string {
@@ -152,7 +164,7 @@ class Exploration {
         ? `, ${Math.round((60_000 * fastOperations) / spentMs.fast)} a minute and thread at the fast speed`
         : '';
     return `${operations} answers checked${speed}
-corpus of ${corpus.kept.size} scenarios, ${Math.ceil(corpus.bytes / 1000)} kB: ${describeShares(this.reach())}
+corpus of ${corpus.kept.length} scenarios, ${corpus.cases} cases, ${Math.ceil(corpus.cost / 1000)} million function calls: ${describeShares(this.reach())}
 ${runs} scenarios: ${runs - this.failed} held, ${this.failed} failed
 `;
   }
@@ -182,7 +194,8 @@ ${runs} scenarios: ${runs - this.failed} held, ${this.failed} failed
       return {
         text: readInput(order.stepsFile),
         hits: new Uint32Array(),
-        events: 0,
+        cost: 0,
+        readings: [],
         operations: 0,
         points: [],
         failure: { check: 'thread', message: error.message },
@@ -192,9 +205,11 @@ ${runs} scenarios: ${runs - this.failed} held, ${this.failed} failed
 
   #save(file: string): void {
     const { corpus } = this.#explorer;
-    corpus.limit(CORPUS_BYTES_MAX, (place) => (isGated(this.#places[place]) ? GATED_WORTH : 1));
-    writeFileSync(`${file}.new`, Array.from(corpus.kept, ({ text }) => text).join(''));
-    renameSync(`${file}.new`, file);
+    corpus.limit(CORPUS_COST_MAX);
+    writeCorpus(
+      file,
+      corpus.ranked().map(({ text }) => text),
+    );
   }
 
   #onFailure(folder: string, text: string, { check, message }: Failure): void {

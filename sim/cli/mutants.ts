@@ -31,7 +31,7 @@ The part that is known to find a bug goes first (sim/mutants/finders.ts), and al
 To measure the simulator with bugs that it was not built for:
 
   --functions N    print so many random functions for a reviewer to write bugs into; --draw says which
-  --blind          give each bug exactly the runs that take --seconds without a bug
+  --blind          give each bug exactly the runs that take --seconds of processor time without a bug
 
 With --generated, bugs that nobody thought of: small changes drawn from the sources. What the simulator does not find is
 left to the tests that reach the place, for the same time again. In the simulator they run together and pool their time.

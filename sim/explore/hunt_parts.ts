@@ -1,6 +1,7 @@
 /** Short scenarios as parts of a bug hunt: first the corpus, and with each seed some new ones. They get no feedback from the bug's place. */
 
 import { SimRandom } from '../env/random.ts';
+import { DIRECTED_PARTS, partsOf } from '../world/parts.ts';
 import { linesOfCorpus } from './corpus_file.ts';
 import { type Played, playShortScenario } from './run/short_run.ts';
 import { decodeShortScenario } from './scenario_file.ts';
@@ -19,12 +20,15 @@ function corpus(): readonly string[] {
   return lines;
 }
 
-export function shortPartsOf(seed: number): string[] {
+/** All parts of a seed, in the order of a blind hunt. Directed profiles and trials find more in their time than the corpus's last third. */
+export function partsWithShortOnes(seed: number): string[] {
   const named = (name: string, length: number): string[] =>
     Array.from({ length }, (_none, at) => `${name} ${at + 1}`);
+  const own = [...named('short scenarios', PARTS_OF_A_SEED), ...partsOf(String(seed))];
+  if (seed > 1) return own;
+  const replayed = named('corpus', Math.ceil(corpus().length / REPLAYED_AT_ONCE));
   return [
-    ...named('corpus', seed === 1 ? Math.ceil(corpus().length / REPLAYED_AT_ONCE) : 0),
-    ...named('short scenarios', PARTS_OF_A_SEED),
+    ...new Set([...replayed.slice(0, (2 * replayed.length) / 3), ...DIRECTED_PARTS, ...replayed, ...own]),
   ];
 }
 

@@ -125,6 +125,7 @@ function checkStep(step: Step): void {
   } else if ('mishap' in step) {
     expect(MISHAPS.includes(step.mishap), `\`mishap\` is not one of ${MISHAPS.join(', ')}`);
     expect(isCount(step.after), '`after` is not a whole number');
+    expect((step.among ?? 'calls') === 'calls', '`among` is not "calls"');
   } else expect('heal' in step, 'it has none of send, say, act, waitMs, fault, mishap and heal');
 }
 

@@ -55,8 +55,8 @@ export type Step =
   | { readonly client: string; readonly act: (typeof CLIENT_ACTS)[number] }
   | { readonly waitMs: number }
   | { readonly fault: FaultAction }
-  /** Lets so many packets and syncs pass, and hits the next. */
-  | { readonly mishap: Mishap; readonly after: number }
+  /** Lets so many packets and syncs pass, and hits the next. `calls` are the packets between nodes and the proxy or a driver. */
+  | { readonly mishap: Mishap; readonly after: number; readonly among?: 'calls' }
   /** Ends all faults, and waits until the cluster has recovered. */
   | { readonly heal: true };
 
@@ -82,7 +82,9 @@ export function describeStep(step: Step): string {
   if ('act' in step) return `${step.client}: ${step.act}`;
   if ('waitMs' in step) return `${step.waitMs} ms pass`;
   if ('fault' in step) return describeFault(step.fault);
-  return 'mishap' in step ? `after ${step.after} packets and syncs: ${step.mishap}` : 'all faults heal';
+  return 'mishap' in step
+    ? `after ${step.after} packets ${step.among ? 'of calls' : 'and syncs'}: ${step.mishap}`
+    : 'all faults heal';
 }
 
 export function describeShortScenario({ setup, steps }: ShortScenario): string {

@@ -21,6 +21,8 @@ export class Series {
   readonly episodes: Episodes;
   /** How often each row has had each shape of answer. */
   readonly shapes = new Map<Row, Map<string, number>>();
+  /** By family and slot. */
+  readonly lastWords = new Map<string, string>();
   /** The last unique number. One series has the even ones, and the other the odd ones. */
   count: number;
 
@@ -52,6 +54,7 @@ interface Candidate {
 const TAKES_ANY_BYTES =
   /^(.* anyMember|string text|.*hash content|list element|stream (field|value)|vector member)$/;
 const EDGE_PERMILLE = 200;
+const ECHO_PERMILLE = 120;
 const CANDIDATES_MAX = 3;
 const FOREIGN_KEY_PERMILLE = 40;
 const REDRAW_PERMILLE = 750;
@@ -107,6 +110,15 @@ export class CommandDraws implements Draws, WordSource {
       this.random.chance(EDGE_PERMILLE)
     )
       return this.random.pick(edgeWords);
+    if (edgeWords.length === 0) return this.#usualWord(slot);
+    // Equal bounds, a value that is there already, or a member that one command names twice.
+    const [{ lastWords }, name] = [this.#series, `${this.#family.name} ${slot}`];
+    const word = (this.random.chance(ECHO_PERMILLE) && lastWords.get(name)) || this.#usualWord(slot);
+    lastWords.set(name, word);
+    return word;
+  }
+
+  #usualWord(slot: string): string {
     const draw = this.#family.slots[slot] ?? COMMON_SLOTS[slot];
     if (draw !== undefined) return draw(this);
     assert(slot === 'value', 'a slot can be drawn', { slot, family: this.#family.name });

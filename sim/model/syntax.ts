@@ -84,16 +84,36 @@ export class Syntax {
     return this.#parts.flatMap((part) => drawPart(part, source));
   }
 
-  /** Null if the words do not have this syntax. */
-  parse(words: Words): Arguments | null {
+  /** Where each option, such as `COUNT 3`, begins and ends. Adjacent options share a list. */
+  optionsIn(words: Words): [from: number, to: number][][] {
+    const starts: number[] = [];
+    const lists: [number, number][][] = [[]];
+    this.parse(words, starts);
+    for (const [at, part] of this.#parts.entries()) {
+      const [from, to] = [starts[at], starts[at + 1]];
+      if (from === to) continue;
+      const isOptional = part.is === 'choice' && part.alternatives.some(({ length }) => length === 0);
+      if (isOptional && /^[A-Z]/.test(words[from]) && this.literals.has(words[from]))
+        lists[lists.length - 1].push([from, to]);
+      else lists.push([]);
+    }
+    return lists;
+  }
+
+  /** Null if the words do not have this syntax. @param starts Gets the position of each part, and the end. */
+  parse(words: Words, starts: number[] = []): Arguments | null {
     const list: Argument[] = [];
     type Next = (at: number) => boolean;
     const take = (at: number, name: string, slot: string | null, next: Next): boolean => {
       list[at] = { name, slot, word: words[at] };
       return at < words.length && next(at + 1);
     };
-    const sequence = (parts: readonly Part[], from: number, at: number, next: Next): boolean =>
-      from === parts.length ? next(at) : one(parts[from], at, (end) => sequence(parts, from + 1, end, next));
+    const sequence = (parts: readonly Part[], from: number, at: number, next: Next): boolean => {
+      if (parts === this.#parts) starts[from] = at;
+      return from === parts.length
+        ? next(at)
+        : one(parts[from], at, (end) => sequence(parts, from + 1, end, next));
+    };
     const one = (part: Part, at: number, next: Next): boolean => {
       switch (part.is) {
         case 'word':

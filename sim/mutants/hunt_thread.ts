@@ -74,7 +74,7 @@ export class HuntThread<Order = HuntOrder, Answer = HuntAnswer> {
   }
 }
 
-function processorMs(): number {
+export function processorMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }

@@ -10,12 +10,12 @@
  */
 
 import { toError } from '../../src/base/errors.ts';
-import { bundle, readSource, type SourceChange } from '../cli/compile.ts';
-import { isShortPart, shortPartsOf } from '../explore/hunt_parts.ts';
+import { bundle, planting, readSource, type SourceChange } from '../cli/compile.ts';
+import { isShortPart, partsWithShortOnes } from '../explore/hunt_parts.ts';
 import { plantIn } from '../model_check/planting.ts';
 import { GENERAL_WORLD, partsOf } from '../world/parts.ts';
 import { isTrialOrProfileFailure } from '../world/result.ts';
-import { HuntThread, ThreadFailure } from './hunt_thread.ts';
+import { HuntThread, processorMs, ThreadFailure } from './hunt_thread.ts';
 import type { HuntAnswer, HuntOrder, Shrunk } from './hunt_worker.ts';
 import { runInParallel } from './in_parallel.ts';
 import type { Mutant } from './mutant.ts';
@@ -38,7 +38,7 @@ export interface HuntLimits {
   readonly trials: 'all' | 'none';
   /** Replays the corpus first, and adds short scenarios to each seed. */
   readonly hasShortScenarios?: boolean;
-  /** Ends after the parts that take `seconds` without a bug. So skipping those that miss a bug's function gains it no time. */
+  /** Ends after the parts that take `seconds` of processor time without a bug. So skipping those that miss a bug's function gains it no time. */
   readonly isBlind?: boolean;
   /** Runs only this part of each seed that has it, such as `core trial`. */
   readonly part?: string;
@@ -116,10 +116,10 @@ export class Hunter {
     return ends[0];
   }
 
-  /** For bugs of which many will survive. `onEnd` is called once for each. */
+  /** For bugs of which many will survive. `onEnd` is called once for each, unless `signal` ends the hunt. */
   async huntTogether(
     mutants: readonly Mutant[],
-    limits: HuntLimits & { readonly jobs: number },
+    limits: HuntLimits & { readonly jobs: number; readonly signal?: AbortSignal },
     onEnd: (mutant: Mutant, end: Hunt | MutantDoesNotRun) => void,
   ): Promise<void> {
     const startedAt = performance.now();
@@ -133,6 +133,7 @@ export class Hunter {
         const { mutant } = suspect;
         const hunt = { mutant: mutant.name, seeds: seed, seconds: seconds() };
         onEnd(mutant, 'check' in failure ? { ...hunt, ...failure, found: failure.check !== '' } : failure);
+        if (limits.signal?.aborted) left.clear();
       };
       await runInParallel(await this.#partsOf(seed, limits), limits.jobs, async (part) => {
         blindMs -= part.ms;
@@ -175,7 +176,7 @@ export class Hunter {
 
   #switching(): SourceChange {
     return {
-      filter: /\.ts$/,
+      filter: filterOf(this.#mutants),
       before: switchGlobals(this.#mutants.length),
       change: (file, text) => {
         const mutants = inFile(this.#mutants, file);
@@ -213,12 +214,14 @@ export class Hunter {
     const names =
       limits.trials === 'none'
         ? [GENERAL_WORLD]
-        : [...(limits.hasShortScenarios ? shortPartsOf(seed) : []), ...partsOf(String(seed))];
+        : limits.hasShortScenarios
+          ? partsWithShortOnes(seed)
+          : partsOf(String(seed));
     if (limits.part !== undefined || (this.#mutants.length < SURVEYED_BUGS_MIN && !limits.isBlind))
       return names
         .filter((name) => name === (limits.part ?? name))
         .map((name) => ({ name, ms: 0, entered: null }));
-    const key = `${seed} ${limits.stormMs} ${limits.trials} ${limits.hasShortScenarios}`;
+    const key = `${seed} ${limits.stormMs} ${limits.trials} ${limits.hasShortScenarios} ${limits.isBlind && limits.seconds}`;
     const survey = this.#surveys.get(key) ?? this.#survey(seed, names, limits);
     this.#surveys.set(key, survey);
     return await survey;
@@ -228,7 +231,7 @@ export class Hunter {
     const parts: Part[] = [];
     for (const name of names) {
       const order = orderOf(seed, name, [], limits);
-      const startedAt = performance.now();
+      const startedAt = processorMs();
       let answer = await this.#inThread([], (thread) => runOrEnd(thread, order));
       if (answer.check !== '') {
         // Only a new thread proves that no earlier bug is to blame.
@@ -237,13 +240,14 @@ export class Hunter {
       }
       if (answer.check !== '') throw new Error(`seed ${seed} fails without a planted bug: ${answer.check}`);
       const entered = new Set([...answer.entered, ...answer.enteredAtLoad]);
-      parts.push({ name, ms: performance.now() - startedAt, entered });
+      parts.push({ name, ms: processorMs() - startedAt, entered });
+      if (limits.isBlind && parts.reduce((sum, { ms }) => sum + ms, 0) > 1000 * limits.seconds) break;
     }
     // Only the general world can be shrunk, so it gets the first chance then.
     if (limits.shrinkSeconds !== null) return parts;
     // The hunt of an unknown bug cannot know which parts are cheap.
-    if (!limits.isBlind) parts.sort((a, b) => a.ms - b.ms);
-    return parts.sort((a, b) => Number(isShortPart(b.name)) - Number(isShortPart(a.name)));
+    if (limits.isBlind) return parts;
+    return parts.sort((a, b) => Number(isShortPart(b.name)) - Number(isShortPart(a.name)) || a.ms - b.ms);
   }
 
   /** Lends an idle thread, or a new one. Without planted bugs it runs the program with switches. */
@@ -255,7 +259,7 @@ export class Hunter {
       at >= 0
         ? this.#idle.splice(at, 1)[0].thread
         : new HuntThread(
-            await (planted === '' ? this.#program() : bundle(WORKER, { filter: /\.ts$/, change })),
+            await (planted === '' ? this.#program() : bundle(WORKER, { filter: filterOf(mutants), change })),
           );
     try {
       return await work(thread);
@@ -266,6 +270,11 @@ export class Hunter {
         this.#idle.splice(this.#idle.indexOf(cold[0]), 1)[0].thread.end();
     }
   }
+}
+
+/** The compiler reads all other files by itself, which is faster. */
+function filterOf(mutants: readonly Mutant[]): RegExp {
+  return new RegExp([...new Set(mutants.map((mutant) => planting(mutant).filter.source))].join('|'));
 }
 
 function inFile(mutants: readonly Mutant[], path: string): Mutant[] {

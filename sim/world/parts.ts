@@ -1,11 +1,17 @@
 /** A seed consists of independent parts: its general world, its profiles and the trials. A bug hunt runs them one by one. */
+
 import { SimRandom } from '../env/random.ts';
 import { runTrials, TRIALS } from '../trials/all.ts';
+import { DIRECTED_PROFILES } from './directed/all.ts';
 import { drawProfiles } from './profiles/all.ts';
 import { runSeed } from './run.ts';
 
 export const GENERAL_WORLD = 'world';
 const PROFILE = ' profile';
+export const DIRECTED_PARTS = [
+  ...DIRECTED_PROFILES.map(({ name }) => name + PROFILE),
+  ...TRIALS.map(({ name }) => name),
+];
 
 /** The names of the parts, such as `world`, `backup profile` and `log trial`. */
 export function partsOf(seed: string): string[] {

@@ -1,4 +1,5 @@
 /** A healed cluster whose clients have left holds nothing for them, and reports no problem. Without a fault it never warns of one. */
+import type { Endpoint } from '../../env/network/endpoint.ts';
 import type { Failure } from '../../world/result.ts';
 import { CLIENT_LINK, type RunState } from '../run/state.ts';
 
@@ -11,6 +12,7 @@ const HEALTHY: Readonly<Record<string, string | number>> = {
   odd_one_out: 'none',
   damaged_entries: 0,
 };
+const SCOPES = ['channel', 'pattern', 'shard'] as const;
 /** What clients cause by their own commands. */
 const CAUSED_BY_CLIENTS = /^(access-denied|http-refused|login-|vector-value-skipped)/;
 
@@ -31,7 +33,9 @@ export function leftoverOf({ world, hasTrueClocks, pastFaults }: RunState): Fail
     !pastFaults.has('member') && world.inService().length === world.members.committed.members.length;
   for (const { id, node } of world.inService()) {
     if (node === null) continue;
-    const { blocked, pubsub, monitors } = node.internals.door;
+    const { door } = node.internals;
+    const { blocked, pubsub, monitors, tracking, memory, clients } = door;
+    const groups = [...node.groups.values()];
     const status = node.status();
     const wrong =
       isWhole && hasTrueClocks ? Object.keys(HEALTHY).filter((name) => status[name] !== HEALTHY[name]) : [];
@@ -39,9 +43,27 @@ export function leftoverOf({ world, hasTrueClocks, pastFaults }: RunState): Fail
       'blocked clients': blocked.count,
       subscribers: pubsub.subscriptions.subscribers,
       monitors: Number(monitors.isOn),
+      trackers: tracking.clients,
+      channels: SCOPES.reduce((sum, scope) => sum + pubsub.subscriptions.sizeOf(scope), 0),
+      'bytes of waiting messages': pubsub.delivery.waitingBytes,
+      snapshots: groups.reduce((sum, { store }) => sum + store.statistics().snapshots, 0),
+      'open answers': door.node.pieces.answers.size,
+      'clients without a connection': [...clients.keys()].filter(
+        ({ connection }) => (connection as Endpoint).isClosed,
+      ).length,
+      'bytes of no client': [...clients.values()].reduce(
+        (rest, { countedBytes }) => rest - countedBytes,
+        memory.bytes,
+      ),
+      'groups with unanswered requests': groups.filter(
+        ({ replica, router }) => !replica.isIdle || !router.isIdle,
+      ).length,
     };
     // A node cannot know that a client has left over a broken connection.
-    const left = pastFaults.has(CLIENT_LINK) ? [] : Object.entries(held).filter(([, count]) => count > 0);
+    const mayNotKnow =
+      pastFaults.has(CLIENT_LINK) &&
+      [...clients.keys()].some(({ connection }) => isHalfOpen(connection as Endpoint));
+    const left = mayNotKnow ? [] : Object.entries(held).filter(([, count]) => count !== 0);
     const all = [
       ...wrong.map((name) => `${name} ${status[name]} ${status.problem_1 ?? ''}`),
       ...left.map(([name, count]) => `${count} ${name}`),
@@ -49,6 +71,10 @@ export function leftoverOf({ world, hasTrueClocks, pastFaults }: RunState): Fail
     if (all.length > 0) return { check: 'leftover', message: `node ${id} has ${all.join(', ')}` };
   }
   return null;
+}
+
+function isHalfOpen({ isClosed, peer }: Endpoint): boolean {
+  return !isClosed && peer?.isClosed !== false;
 }
 
 /** A node that counts memory for vector indexes. */

@@ -118,7 +118,7 @@ export class ClusterControl {
       this.awaitRest();
       for (const line of this.#harness.lines)
         if (line.pending.length > 0 || line.endpoint.peer?.isClosed) line.leave();
-      state.isCalm = this.#harness.driverCalls.size === 0;
+      if (this.#harness.driverCalls.size === 0) state.onRecovered();
     }
     world.isStorm = true;
   }

@@ -29,9 +29,12 @@ export class DriverClient {
 
   constructor(harness: Harness, name: string) {
     this.#harness = harness;
-    this.#driver = new SimDriver(harness.state.world, name, () => {
+    // A call that outlasts its session begins again, with its whole wait. So short sessions need a setup in which calls may be late.
+    const { world, pastFaults } = harness.state;
+    const onConnected = (): void => {
       this.#isConnected = true;
-    });
+    };
+    this.#driver = new SimDriver(world, name, onConnected, [pastFaults.has('setup') ? 1000 : 0, 0, 0]);
     // Only the steps inject faults.
     this.#driver.isCalm = true;
   }
@@ -45,6 +48,13 @@ export class DriverClient {
       if (sent === null) return [];
       const call = sendThrough(this.#driver, state, request, sent, (reply) => {
         driverCalls.delete(call);
+        if (
+          reply === undefined &&
+          state.isServing &&
+          !hasTrait(request.action, 'blocks') &&
+          state.nowUs >= call.startUs + 1000 * TIMEOUT_MS_MAX
+        )
+          state.world.fail('service', `the cluster could serve, but the time was up for ${call}`);
         if (reply === undefined && !call.hasFailed && state.isCalm)
           state.world.fail('service', `no fault explains that ${call} has no answer`);
       });
@@ -105,7 +115,7 @@ export class DriverClient {
   act(act: (typeof CLIENT_ACTS)[number]): void {
     const { state } = this.#harness;
     if (act !== 'leave' && act !== 'half-close') return;
-    state.onFault(CLIENT_LINK);
+    state.onFault(CLIENT_LINK, [], 'reset');
     if (act === 'leave') this.#driver.cutOff(0);
     else hangUp(state.world, this.#driver.name);
   }

@@ -3,13 +3,14 @@
 import type { Channel } from '../../env/network/channel.ts';
 import type { Link } from '../../env/network/link.ts';
 import { nodeOf } from '../../world/faults/faults.ts';
-import type { Mishap } from '../short_scenario.ts';
+import type { Mishap, Step } from '../short_scenario.ts';
 import type { RunState } from './state.ts';
 import { CLIENT_LINK } from './state.ts';
 
 /** Long enough for an election. */
 const LATE_US = 900_000;
 const RESTART_US = 2000;
+const CALL_ROUTE = /(proxy|driver)>node|^node\d>.*(proxy|driver)/;
 const SYNC = /^(node\d) sync(-directory)?$/;
 
 export class Mishaps {
@@ -17,13 +18,20 @@ export class Mishaps {
   points = 0;
   readonly #state: RunState;
   readonly #armed = new Map<number, Mishap>();
+  /** The packets so far between nodes and the proxy or a driver. */
+  #calls = 0;
+  readonly #armedCalls = new Map<number, Mishap>();
   readonly #silenced: Link[] = [];
 
   constructor(state: RunState) {
     const { network, trace } = state.world;
     const { probe } = trace;
     this.#state = state;
-    network.onPacket = (link, channel) => this.#onPoint((mishap) => this.#hitPacket(mishap, link, channel));
+    network.onPacket = (link, channel) => {
+      const aimed = CALL_ROUTE.test(channel.route) ? this.#armedCalls.get(this.#calls++) : undefined;
+      if (aimed === undefined) this.#onPoint((mishap) => this.#hitPacket(mishap, link, channel));
+      else this.#hitPacket(aimed, link, channel);
+    };
     trace.probe = {
       onEvent: (label, name, a, b) => {
         probe?.onEvent(label, name, a, b);
@@ -33,15 +41,17 @@ export class Mishaps {
     };
   }
 
-  arm(mishap: Mishap, after: number): void {
+  arm({ mishap, after, among }: Extract<Step, { mishap: Mishap }>): void {
     this.#state.isArmed = true;
-    this.#armed.set(this.points + after, mishap);
+    if (among === 'calls') this.#armedCalls.set(this.#calls + after, mishap);
+    else this.#armed.set(this.points + after, mishap);
   }
 
   /** The ends of a silent connection give up now, as TCP does in the end. */
   heal(): void {
     this.#state.isArmed = false;
     this.#armed.clear();
+    this.#armedCalls.clear();
     for (const link of this.#silenced.splice(0)) link.reset();
   }
 
@@ -55,7 +65,7 @@ export class Mishaps {
     const host = mishap === 'sender crashes' ? from : to;
     if (from.startsWith('node') && to.startsWith('node'))
       this.#state.onFault(mishap, (mishap.includes(' ') ? [host] : [from, to]).map(nodeOf));
-    else this.#state.onFault(CLIENT_LINK);
+    else this.#state.onFault(CLIENT_LINK, [], mishap);
     if (mishap === 'fin') link.hangUp();
     else if (mishap === 'late') {
       channel.block();

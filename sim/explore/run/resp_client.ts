@@ -1,8 +1,9 @@
 /** A Redis client that sends the requests of its steps, and reports each answer to the checks. It connects again when it must. */
 
-import type { SimRandom } from '../../env/random.ts';
+import { SimRandom } from '../../env/random.ts';
 import { describe, ErrorReply, matches, Refusal, type Reply } from '../../model/reply.ts';
-import { asResp2, declaredKeysIn, hasTrait, isWords, wireOf } from '../../model/request.ts';
+import { asResp2, commandsIn, declaredKeysIn, hasTrait, isWords, wireOf } from '../../model/request.ts';
+import { reworded } from '../../model/reworded.ts';
 import { loginOf } from '../../model/rights.ts';
 import type { Words } from '../../model/syntax.ts';
 import { parse } from '../../model/table.ts';
@@ -26,6 +27,7 @@ const ESCAPES: Readonly<Record<string, string | undefined>> = {
 };
 /** Well within the proxy's timeout, even if an earlier command of the pipeline has used some of it. */
 const PROXY_PATIENCE_MS = 200;
+const CANNOT_BE_REPEATED = /NOSCRIPT|CROSSSLOT|may have taken effect/;
 const MONITORED_BYTES_MAX = 1000;
 
 export class RespClient {
@@ -130,7 +132,13 @@ export class RespClient {
       ...(level === undefined && line.level !== undefined && { level: line.level }),
     };
     const call = this.#harness.state.oracle.begin(`${this.#name}.${++this.#calls}`, asked, line.order);
-    const commands = wireOf(wire, call.minimum === null ? [] : ['MINREV', `${call.minimum.revision}`]);
+    const own = commandsIn(wire.action);
+    const commands = wireOf(wire, call.minimum === null ? [] : ['MINREV', `${call.minimum.revision}`]).map(
+      (words) =>
+        own.includes(words) && !request.isText
+          ? reworded(words, new SimRandom(words.slice(-4).join().slice(-40)))
+          : words,
+    );
     if (isOnce) {
       commands.push(['SESSION', 'DO', `${this.#session}`, `${++this.#writes}`, ...(commands.pop() ?? [])]);
       this.#open.set(call, { commands, line });
@@ -195,6 +203,16 @@ export class RespClient {
       state.world.fail('service', `no fault explains '${reply.text}' to ${call}`);
     if ('inert' in call.request.action && call.request.action.answer === null) return 'answered';
     if (!state.hasTrueClocks || line.isStalled) return outcome;
+    if (
+      line.entrance.way === 'proxy' &&
+      outcome !== 'answered' &&
+      state.isServing &&
+      !CANNOT_BE_REPEATED.test(reply.text)
+    )
+      state.world.fail(
+        'service',
+        `the cluster could serve, but the proxy answered '${reply.text}' to ${call}`,
+      );
     const isEarly =
       state.nowUs - call.startUs < 1000 * PROXY_PATIENCE_MS &&
       !state.pastFaults.has('setup') &&

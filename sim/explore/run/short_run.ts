@@ -127,7 +127,7 @@ class ShortRun {
     const before = mishaps.points;
     if ('waitMs' in step) this.#state.world.advance(step.waitMs);
     else if ('fault' in step) this.#control.inject(step.fault);
-    else if ('mishap' in step) mishaps.arm(step.mishap, step.after);
+    else if ('mishap' in step) mishaps.arm(step);
     else if ('heal' in step) this.#control.recover();
     else if (!this.harness.admits(step.client)) return 0;
     else if ('send' in step) this.#send(step);

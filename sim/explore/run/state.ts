@@ -20,6 +20,12 @@ const CLIENTS_HOST = 'clients';
 /** The kind of a fault that hits a connection from outside the cluster. */
 export const CLIENT_LINK = 'client link';
 
+/** These end by themselves within a second. */
+const BRIEF_FAULTS = /^(late|fin|reset|receiver restarts|receiver pauses)$/;
+/** Each fault may cost a call a second or two. */
+const FAULTS_OF_A_CALL_MAX = 3;
+const CALL_US = 12_000_000;
+
 export class RunState implements Audited {
   readonly world: World;
   readonly setup: Setup;
@@ -44,6 +50,11 @@ export class RunState implements Audited {
   readonly openFaults = new Set<string>();
   /** For each open fault, the nodes of which any one alone could be its cause. */
   readonly culprits: (readonly number[])[] = [];
+
+  /** A fault has happened that need not end by itself. */
+  #hasLastingFault = false;
+  /** When each fault happened that delays calls. */
+  readonly #delaysAtUs: number[] = [];
 
   constructor(world: World, setup: Setup) {
     const hasTrueClocks = (): boolean => this.hasTrueClocks;
@@ -85,12 +96,26 @@ export class RunState implements Audited {
     return this.setup.splits !== undefined && this.world.machines.length > 1;
   }
 
-  onFault(kind: string, culprits: readonly number[] = []): void {
+  /** All faults were brief and few, so the proxy and drivers must hide them. */
+  get isServing(): boolean {
+    const recent = this.#delaysAtUs.filter((us) => us > this.nowUs - CALL_US);
+    return !this.#hasLastingFault && recent.length <= FAULTS_OF_A_CALL_MAX;
+  }
+
+  /** @param effect What a fault of a client's link does to it. */
+  onFault(kind: string, culprits: readonly number[] = [], effect = kind): void {
+    this.#hasLastingFault ||= !BRIEF_FAULTS.test(effect);
+    if (kind !== CLIENT_LINK || (effect !== 'fin' && effect !== 'reset')) this.#delaysAtUs.push(this.nowUs);
     this.culprits.push(culprits);
     this.faults++;
     this.isCalm = false;
     this.pastFaults.add(kind);
     this.openFaults.add(kind);
+  }
+
+  onRecovered(): void {
+    this.isCalm = true;
+    this.#hasLastingFault = false;
   }
 
   /** Stops at the very event that makes the condition true. Returns false if there is none in time. */

@@ -1,100 +1,124 @@
-/** The short scenarios that are worth keeping: each is the only one to reach some place of `src`. */
+/**
+ * The short scenarios that are worth their time. A hunt has little of it, so each case has a worth, in the unit of a run's cost.
+ * A scenario's **profit** is the worth of the cases that no other reaches, less its cost. One without a profit goes.
+ */
 import type { SimRandom } from '../../env/random.ts';
 
-export const CORPUS_BYTES_MAX = 1_900_000;
-
-export interface Kept {
-  /** Its line in the file. */
-  readonly text: string;
-  /** The places that it reaches. */
+export interface Run {
+  /** The numbers of the cases that it reaches, see `instrument.ts`. */
   readonly hits: Uint32Array;
-  /** The events of its run, as a measure of its time that is the same on every machine. */
-  readonly events: number;
+  /** Thousands of function calls. */
+  readonly cost: number;
 }
 
-/** What starting a cluster costs, and an event, in bytes of the file. */
-const [START_COST, EVENT_COST] = [1500, 4];
-
-export function costOf({ text, events }: Kept): number {
-  return START_COST + text.length + EVENT_COST * events;
+interface Account {
+  readonly id: number;
+  ownWorth: number;
 }
 
-export class Corpus {
-  /** In the order in which they were added. */
-  readonly kept = new Set<Kept>();
-  /** For each place, how many of the kept scenarios reach it, and how many runs have. */
+export class Corpus<Kept extends Run = Run> {
+  /** The number of cases that it reaches. */
+  cases = 0;
+  cost = 0;
+  readonly #worths: Uint16Array;
+  readonly #kept = new Map<Kept, Account>();
+  readonly #accounts: Account[] = [];
+  /** For each case, how many of the kept scenarios reach it, and the XOR of their ids. That is the id of a sole holder. */
   readonly #holders: Uint32Array;
-  readonly #runs: Uint32Array;
+  readonly #ids: Uint32Array;
 
-  constructor(places: number) {
-    this.#holders = new Uint32Array(places);
-    this.#runs = new Uint32Array(places);
+  /** @param worths By the number of each case. */
+  constructor(worths: Uint16Array) {
+    this.#worths = worths;
+    this.#holders = new Uint32Array(worths.length);
+    this.#ids = new Uint32Array(worths.length);
   }
 
-  get bytes(): number {
-    return [...this.kept].reduce((sum, { text }) => sum + Buffer.byteLength(text), 0);
+  get kept(): Kept[] {
+    return [...this.#kept.keys()];
   }
 
-  readonly reaches = (place: number): boolean => this.#holders[place] > 0;
-
-  /** Keeps the scenario if it reaches a new place, or if it is cheaper than its parent and can replace it. */
-  offer(run: Kept, parent?: Kept): boolean {
-    let isNew = false;
-    for (const place of run.hits) {
-      this.#runs[place]++;
-      isNew ||= this.#holders[place] === 0;
-    }
-    const replaces =
-      parent !== undefined &&
-      this.kept.has(parent) &&
-      costOf(run) < costOf(parent) &&
-      this.ownPlacesOf(parent).every((place) => run.hits.includes(place));
-    if (!isNew && !replaces) return false;
-    this.kept.add(run);
-    for (const place of run.hits) this.#holders[place]++;
-    if (replaces) this.#remove(parent);
-    return true;
+  reaches(hit: number): boolean {
+    return this.#holders[hit] > 0;
   }
 
-  /** The places that no other reaches. */
-  ownPlacesOf({ hits }: Kept): number[] {
-    const own: number[] = [];
-    for (const place of hits) if (this.#holders[place] === 1) own.push(place);
-    return own;
-  }
-
-  /** Drops those that add nothing, the dearest first. */
-  prune(): void {
-    for (const one of [...this.kept].sort((a, b) => costOf(b) - costOf(a)))
-      if (this.ownPlacesOf(one).length === 0) this.#remove(one);
-  }
-
-  /** Drops those that add the least for their length, until the rest fit. */
-  limit(bytesMax: number, worthOf: (place: number) => number): void {
-    const yieldOf = (one: Kept): number =>
-      this.ownPlacesOf(one).reduce((sum, place) => sum + worthOf(place), 0) / one.text.length;
-    this.prune();
-    while (this.bytes > bytesMax) {
-      const rated = Array.from(this.kept, (one) => ({ one, rate: yieldOf(one) }));
-      this.#remove(rated.reduce((worst, other) => (other.rate < worst.rate ? other : worst)).one);
+  add(run: Kept): void {
+    const account = { id: this.#accounts.length, ownWorth: 0 };
+    this.#accounts.push(account);
+    this.#kept.set(run, account);
+    this.cost += run.cost;
+    for (const hit of run.hits) {
+      const others = this.#holders[hit]++;
+      if (others === 1) this.#accounts[this.#ids[hit]].ownWorth -= this.#worths[hit];
+      else if (others === 0) {
+        account.ownWorth += this.#worths[hit];
+        this.cases++;
+      }
+      this.#ids[hit] ^= account.id;
     }
   }
 
-  /** Favours cheap scenarios with places that few runs reach, since the code beside those is the least tried. */
+  /** Adds the scenario, and drops those without a profit, the worst first. Returns whether it has stayed. */
+  offer(run: Kept): boolean {
+    this.add(run);
+    while (this.#kept.size > 0) {
+      const worst = this.#worstBy((worth, cost) => worth - cost);
+      if (this.#ownWorthOf(worst) > worst.cost) break;
+      this.#remove(worst);
+    }
+    return this.#kept.has(run);
+  }
+
+  /** Drops those that add the least for their cost, until the rest fit. */
+  limit(costMax: number): void {
+    while (this.cost > costMax) this.#remove(this.#worstBy((worth, cost) => worth / cost));
+  }
+
+  /** The worth of those of a kept scenario's cases that no other reaches. */
+  ownWorthAmong(hits: Uint32Array): number {
+    let worth = 0;
+    for (const hit of hits) if (this.#holders[hit] === 1) worth += this.#worths[hit];
+    return worth;
+  }
+
+  /** Best first, so that a hunt that is cut short loses the least. */
+  ranked(): Kept[] {
+    const ranked: Kept[] = [];
+    while (this.#kept.size > 0) {
+      ranked.unshift(this.#worstBy((worth, cost) => worth / cost));
+      this.#remove(ranked[0]);
+    }
+    for (const run of ranked) this.add(run);
+    return ranked;
+  }
+
+  /** Favours cheap scenarios with many cases of their own, since the code beside those is the least tried. */
   pick(random: SimRandom): Kept {
-    const all = [...this.kept];
-    const rated = Array.from({ length: 3 }, () => {
-      const one = random.pick(all);
-      return {
-        one,
-        rate: this.ownPlacesOf(one).reduce((sum, place) => sum + 1 / this.#runs[place], 0) / costOf(one),
-      };
-    });
-    return rated.reduce((best, other) => (other.rate > best.rate ? other : best)).one;
+    const { kept } = this;
+    const [one, other] = [random.pick(kept), random.pick(kept)];
+    return this.#ownWorthOf(one) / one.cost > this.#ownWorthOf(other) / other.cost ? one : other;
   }
 
-  #remove(one: Kept): void {
-    this.kept.delete(one);
-    for (const place of one.hits) this.#holders[place]--;
+  #ownWorthOf(run: Kept): number {
+    return this.#kept.get(run)?.ownWorth ?? 0;
+  }
+
+  /** Of equals, the newest. */
+  #worstBy(rate: (ownWorth: number, cost: number) => number): Kept {
+    const { kept } = this;
+    const rates = kept.map((run) => rate(this.#ownWorthOf(run), run.cost));
+    return kept[rates.lastIndexOf(Math.min(...rates))];
+  }
+
+  #remove(run: Kept): void {
+    const id = this.#kept.get(run)?.id ?? 0;
+    this.#kept.delete(run);
+    this.cost -= run.cost;
+    for (const hit of run.hits) {
+      const others = --this.#holders[hit];
+      this.#ids[hit] ^= id;
+      if (others === 1) this.#accounts[this.#ids[hit]].ownWorth += this.#worths[hit];
+      else if (others === 0) this.cases--;
+    }
   }
 }

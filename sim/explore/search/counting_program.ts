@@ -12,8 +12,13 @@ const OTHER_FOLDERS = ['access', 'client', 'log', 'lsm', 'protocol', 'raft', 'sc
 /** The places include those of files that the simulator never imports. */
 export function instrumentSources(): { readonly places: Place[]; readonly counting: SourceChange } {
   const places: Place[] = [];
-  const files = [...GATED_FOLDERS, ...OTHER_FOLDERS].flatMap(sourcesIn);
-  const texts = new Map(files.map((file) => [file, instrument(file, readSource(file), places)]));
+  const texts = new Map<string, string>();
+  for (const [folders, detail] of [
+    [GATED_FOLDERS, 'cases'],
+    [OTHER_FOLDERS, 'branches'],
+  ] as const)
+    for (const file of folders.flatMap(sourcesIn))
+      texts.set(file, instrument(file, readSource(file), places, detail));
   const change = (file: string, text: string): string => texts.get(file) ?? text;
   return { places, counting: { filter: /\.ts$/, change, before: hitGlobals(places.length) } };
 }

@@ -121,6 +121,12 @@ export function drawFault({ world }: RunState, random: SimRandom): Step[] {
   return stepsOf(random.pick(FAULTS), world, random);
 }
 
+/** Mostly, the next request of the proxy or a driver arrives, and its answer does not. */
+export function drawLostCall(random: SimRandom): Step {
+  const mishap = random.pick(['fin', 'fin', 'reset', 'reset', 'reset', 'late'] as const);
+  return { mishap, after: random.pick([0, 1, 1, 1, 2, 3, 5]), among: 'calls' };
+}
+
 /** The steps before a node goes away, and those that bring it back with something to fetch. */
 export function drawOutage({ world }: RunState, random: SimRandom): [leaving: Step[], returning: Step[]] {
   const node = victimIn(world);

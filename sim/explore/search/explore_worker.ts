@@ -1,4 +1,4 @@
-/** The explorer's worker thread. It runs in a program with instrumented sources, and reports the places that each run reaches. */
+/** The explorer's worker thread. It runs in a program with instrumented sources, and reports the cases that each run reaches. */
 
 import { writeFileSync } from 'node:fs';
 import { parentPort } from 'node:worker_threads';
@@ -6,67 +6,72 @@ import { SimRandom } from '../../env/random.ts';
 import type { Failure } from '../../world/result.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import { decodeShortScenario, encodeShortScenario } from '../scenario_file.ts';
-import type { ShortScenario, Step } from '../short_scenario.ts';
-import type { Kept } from './corpus.ts';
+import type { Step } from '../short_scenario.ts';
+import type { Run } from './corpus.ts';
 import type { Speed } from './draw_setup.ts';
+import { CASES_OF_A_PLACE } from './instrument.ts';
 import { playMutation, playNew } from './mutate.ts';
-import { trim } from './smaller.ts';
 
 export type ExploreOrder = { readonly stepsFile?: string } & (
   | { readonly replay: string }
   | { readonly draw: Speed; readonly seed: string }
-  | { readonly mutate: string; readonly other: string; readonly seed: string }
-  | { readonly trim: string; readonly places: readonly number[] }
+  | { readonly mutate: string; readonly focus: number; readonly other: string; readonly seed: string }
 );
 
-export interface Explored extends Kept {
+export interface Explored extends Run {
+  /** Its line in the corpus. */
+  readonly text: string;
   readonly failure: Failure | null;
   readonly operations: number;
   readonly points: Played['points'];
+  /** Before each step and after the last: how many of `hits` it had reached, and its cost so far. */
+  readonly readings: readonly { readonly hits: number; readonly cost: number }[];
 }
 
-const { $hits } = globalThis as unknown as { $hits: Uint8Array };
-/** The places that ran while the program loaded count for every scenario. */
+const { $hits, $calls } = globalThis as unknown as { $hits: Int32Array; $calls: Uint32Array };
+/** The cases that ran while the program loaded count for every scenario. */
 const atLoad = $hits.slice();
 
-function counted(play: () => Played): Explored {
-  $hits.set(atLoad);
-  const { scenario, result, points } = play();
+function explore(order: ExploreOrder): Explored {
+  const play = order.stepsFile === undefined ? playSteps : savingIn(order.stepsFile);
+  const seen = new Int32Array($hits.length);
   const hits: number[] = [];
-  for (let place = 0; place < $hits.length; place++) if ($hits[place] === 1) hits.push(place);
-  const { failure, operations, events } = result;
+  const read = () => {
+    collect(seen, hits);
+    return { hits: hits.length, cost: Math.ceil($calls[0] / 1000) };
+  };
+  const readings: Explored['readings'][number][] = [];
+  $hits.set(atLoad);
+  $calls[0] = 0;
+  const { scenario, result, points } = obey(order, (start, source) =>
+    play(start, function* (harness) {
+      readings.push(read());
+      for (const step of source(harness)) {
+        yield step;
+        readings.push(read());
+      }
+    }),
+  );
+  const [{ cost }, { failure, operations }] = [read(), result];
   return {
     text: encodeShortScenario(scenario),
     hits: Uint32Array.from(hits),
-    events,
+    cost,
     failure,
     operations,
     points,
+    readings,
   };
 }
 
-function trimmed(scenario: ShortScenario, places: readonly number[], play: Player): Explored {
-  const missing = (): number => places.filter((place) => $hits[place] === 0).length;
-  const needed = new Set<number>();
-  let best = counted(() =>
-    play(scenario, function* () {
-      for (const [at, step] of scenario.steps.entries()) {
-        const before = missing();
-        yield step;
-        if (missing() < before) needed.add(at);
-      }
-      if (missing() > 0) needed.add(scenario.steps.length - 1);
-    }),
-  );
-  // A module's cache makes some places run only once in a thread.
-  const unrepeatable = missing();
-  trim(scenario, needed, (smaller) => {
-    if (best.failure !== null) return false;
-    const run = counted(() => play(smaller, () => smaller.steps));
-    if (run.failure !== null || missing() <= unrepeatable) best = run;
-    return best === run;
-  });
-  return best;
+/** Appends the cases that are not in `seen` yet. */
+function collect(seen: Int32Array, hits: number[]): void {
+  for (let place = 0; place < seen.length; place++) {
+    if ($hits[place] === seen[place]) continue;
+    for (let bits = $hits[place] & ~seen[place]; bits !== 0; bits &= bits - 1)
+      hits.push(CASES_OF_A_PLACE * place + 31 - Math.clz32(bits & -bits));
+    seen[place] = $hits[place];
+  }
 }
 
 function savingIn(file: string): Player {
@@ -84,18 +89,15 @@ function savingIn(file: string): Player {
   };
 }
 
-function explore(order: ExploreOrder): Explored {
-  const play = order.stepsFile === undefined ? playSteps : savingIn(order.stepsFile);
-  if ('trim' in order) return trimmed(decodeShortScenario(order.trim), order.places, play);
-  return counted(() => {
-    if ('replay' in order) {
-      const scenario = decodeShortScenario(order.replay);
-      return play(scenario, () => scenario.steps);
-    }
-    const random = new SimRandom(order.seed);
-    if ('draw' in order) return playNew(random, order.draw, play);
-    return playMutation(decodeShortScenario(order.mutate), decodeShortScenario(order.other), random, play);
-  });
+function obey(order: ExploreOrder, play: Player): Played {
+  if ('replay' in order) {
+    const scenario = decodeShortScenario(order.replay);
+    return play(scenario, () => scenario.steps);
+  }
+  const random = new SimRandom(order.seed);
+  if ('draw' in order) return playNew(random, order.draw, play);
+  const parent = { ...decodeShortScenario(order.mutate), focus: order.focus };
+  return playMutation(parent, decodeShortScenario(order.other), random, play);
 }
 
 parentPort?.on('message', (order: ExploreOrder) => parentPort?.postMessage(explore(order)));

@@ -1,5 +1,5 @@
 /**
- * Searches for the code that no short scenario has tried, as AFL does: it keeps each scenario that reaches a new place, and makes
+ * Searches for the code that no short scenario has tried, as AFL does: it keeps each scenario that reaches new cases, and makes
  * further ones from those. Each way of making them gets a fixed share of the time.
  */
 
@@ -7,22 +7,22 @@ import { SimRandom } from '../../env/random.ts';
 import type { Failure } from '../../world/result.ts';
 import { decodeShortScenario, encodeShortScenario } from '../scenario_file.ts';
 import type { ShortScenario } from '../short_scenario.ts';
-import { Corpus, type Kept } from './corpus.ts';
+import { Corpus } from './corpus.ts';
 import type { Explored, ExploreOrder } from './explore_worker.ts';
 import { everyMishap } from './mutate.ts';
+import { trimmed } from './smaller.ts';
 
-const SHARES = { fast: 20, full: 15, mutate: 40, trim: 15, sweep: 10 };
+const SHARES = { fast: 35, full: 17, mutate: 30, trim: 13, sweep: 5 };
 type Way = keyof typeof SHARES;
 
 /** A sweep replays its scenario for each mishap at each point, so that must be short. */
-const SWEPT_EVENTS_MAX = 1500;
+const SWEPT_COST_MAX = 600;
 const SWEPT_POINTS_MAX = 40;
-const PRUNE_EVERY_RUNS = 200;
 
 export type Play = (order: ExploreOrder) => Promise<Explored>;
 
 export class Explorer {
-  readonly corpus: Corpus;
+  readonly corpus: Corpus<Explored>;
   runs = 0;
   operations = 0;
   /** The operations of the runs at the fast speed. */
@@ -30,18 +30,20 @@ export class Explorer {
   readonly spentMs: Record<Way, number> = { fast: 0, full: 0, mutate: 0, trim: 0, sweep: 0 };
   readonly #random: SimRandom;
   readonly #onFailure: (text: string, failure: Failure) => void;
-  readonly #trimmed = new WeakSet<Kept>();
+  /** How often each has been trimmed in vain. */
+  readonly #trims = new WeakMap<Explored, number>();
   #sweep: Iterator<ShortScenario> = [].values();
   #orders = 0;
 
-  constructor(places: number, seed: string, onFailure: (text: string, failure: Failure) => void) {
-    this.corpus = new Corpus(places);
+  constructor(worths: Uint16Array, seed: string, onFailure: (text: string, failure: Failure) => void) {
+    this.corpus = new Corpus(worths);
     this.#random = new SimRandom(seed);
     this.#onFailure = onFailure;
   }
 
   async replay(text: string, play: Play): Promise<void> {
-    this.#take(await play({ replay: text }));
+    const run = await play({ replay: text });
+    if (this.#holds(run)) this.corpus.add(run);
   }
 
   /** Makes and runs one scenario. Several threads may each be in a step. */
@@ -49,54 +51,62 @@ export class Explorer {
     const { corpus, spentMs } = this;
     const usedOf = (way: Way): number => spentMs[way] / SHARES[way];
     const way =
-      corpus.kept.size === 0
+      corpus.cases === 0
         ? 'fast'
         : (Object.keys(SHARES) as Way[]).reduce((one, other) => (usedOf(other) < usedOf(one) ? other : one));
     const startedAt = performance.now();
-    const [order, parent] = this.#orderOf(way);
-    const run = await play(order);
+    const run = await play(this.#orderOf(way));
     spentMs[way] += performance.now() - startedAt;
     if (way === 'fast') this.fastOperations += run.operations;
-    // One that has shrunk much may shrink further.
-    if ('trim' in order && 3 * run.text.length > 2 * order.trim.length) this.#trimmed.add(run);
-    this.#take(run, parent);
-    if (this.runs % PRUNE_EVERY_RUNS === 0) corpus.prune();
+    if (this.#holds(run)) corpus.offer(run);
   }
 
-  #orderOf(way: Way): [order: ExploreOrder, parent?: Kept] {
+  #orderOf(way: Way): ExploreOrder {
     const [corpus, random] = [this.corpus, this.#random];
     const seed = `${random.seed}/${++this.#orders}`;
-    if (way === 'fast' || way === 'full') return [{ draw: way, seed }];
+    if (way === 'fast' || way === 'full') return { draw: way, seed };
     const swept = way === 'sweep' ? this.#nextSwept() : undefined;
-    if (swept !== undefined) return [{ replay: encodeShortScenario(swept) }];
-    const [longest] =
-      way === 'trim'
-        ? [...corpus.kept]
-            .filter((one) => !this.#trimmed.has(one))
-            .sort((a, b) => b.text.length - a.text.length)
-        : [];
-    if (longest !== undefined) {
-      this.#trimmed.add(longest);
-      return [{ trim: longest.text, places: corpus.ownPlacesOf(longest) }, longest];
-    }
+    if (swept !== undefined) return { replay: encodeShortScenario(swept) };
+    if (way === 'trim') return { replay: encodeShortScenario(this.#nextTrimmed()) };
     const parent = corpus.pick(random);
-    return [{ mutate: parent.text, other: corpus.pick(random).text, seed }, parent];
+    return { mutate: parent.text, focus: this.#focusOf(parent), other: corpus.pick(random).text, seed };
+  }
+
+  /** For each step, the worth of the scenario's own cases that it reaches first, less its cost. */
+  #profitsOf({ hits, readings }: Explored): number[] {
+    return readings.slice(1).map((after, at) => {
+      const before = readings[at];
+      return this.corpus.ownWorthAmong(hits.subarray(before.hits, after.hits)) - (after.cost - before.cost);
+    });
+  }
+
+  /** One of the steps for which the scenario is kept. */
+  #focusOf(run: Explored): number {
+    const useful = this.#profitsOf(run).flatMap((profit, at) => (profit > 0 ? at : []));
+    return useful.length > 0 ? this.#random.pick(useful) : Math.max(0, run.points.length - 1);
+  }
+
+  #nextTrimmed(): ShortScenario {
+    const hopeOf = (run: Explored): number => run.cost / 3 ** (this.#trims.get(run) ?? 0);
+    const dearest = this.corpus.kept.reduce((one, other) => (hopeOf(other) > hopeOf(one) ? other : one));
+    this.#trims.set(dearest, (this.#trims.get(dearest) ?? 0) + 1);
+    return trimmed(decodeShortScenario(dearest.text), this.#profitsOf(dearest), this.#random);
   }
 
   #nextSwept(): ShortScenario | undefined {
     const next = this.#sweep.next();
     if (next.done !== true) return next.value;
-    const { text, events, points } = this.corpus.pick(this.#random) as Explored;
-    const steps = [...points.keys()].filter((at) => points[at] > 0 && points[at] <= SWEPT_POINTS_MAX);
-    if (events <= SWEPT_EVENTS_MAX && steps.length > 0)
-      this.#sweep = everyMishap({ scenario: decodeShortScenario(text), points }, this.#random.pick(steps));
+    const run = this.corpus.pick(this.#random);
+    const [{ text, cost, points }, step] = [run, this.#focusOf(run)];
+    if (cost <= SWEPT_COST_MAX && points[step] <= SWEPT_POINTS_MAX)
+      this.#sweep = everyMishap({ scenario: decodeShortScenario(text), points }, step);
     return undefined;
   }
 
-  #take(run: Explored, parent?: Kept): void {
+  #holds(run: Explored): boolean {
     this.runs++;
     this.operations += run.operations;
-    if (run.failure === null) this.corpus.offer(run, parent);
-    else this.#onFailure(run.text, run.failure);
+    if (run.failure !== null) this.#onFailure(run.text, run.failure);
+    return run.failure === null;
   }
 }

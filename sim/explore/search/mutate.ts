@@ -3,17 +3,32 @@
 import type { SimRandom } from '../../env/random.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import { MISHAPS, type Setup, type ShortScenario, type Step } from '../short_scenario.ts';
+import { drawLostCall } from './draw_faults.ts';
 import { drawSetup, type Speed } from './draw_setup.ts';
 import { rewrapped } from './rewrap.ts';
 import { drawClient, StepDraws } from './step_draws.ts';
 
-const STEPS_MAX = 60;
+const STEPS_MAX = 150;
 
-/** A number stands for so many activities, which are drawn when the run gets there. */
-type Plan = { readonly setup: Setup; readonly steps: readonly (Step | number)[] };
+/** Steps that are drawn when the run gets there. */
+type Drawn = (draws: StepDraws) => Iterable<Step>;
+
+interface Plan {
+  readonly setup: Setup;
+  readonly steps: readonly (Step | Drawn)[];
+  /** A step that reaches rare code. Most changes are made beside it. */
+  readonly focus?: number;
+}
+
 type Mutation = (plan: Plan, random: SimRandom, other: ShortScenario) => Plan;
 
-const placeIn = ({ steps }: Plan, random: SimRandom): number => random.between(0, steps.length);
+const placeIn = ({ steps, focus }: Plan, random: SimRandom): number =>
+  focus !== undefined && random.chance(700) ? focus + random.below(2) : random.between(0, steps.length);
+
+const activities =
+  (count: number): Drawn =>
+  (draws) =>
+    draws.steps(count);
 
 const inserting =
   (what: (random: SimRandom, plan: Plan, other: ShortScenario) => Plan['steps']): Mutation =>
@@ -35,7 +50,14 @@ const changingSends =
     ),
   });
 
-const drawMore = inserting((random) => [random.pick([1, 3, 8])]);
+const drawMore = inserting((random) => [activities(random.pick([1, 3, 8]))]);
+const drawAlike: Mutation = (plan, random) => {
+  const at = plan.focus ?? placeIn(plan, random);
+  const step = plan.steps.at(at);
+  return typeof step === 'object'
+    ? { ...plan, steps: plan.steps.toSpliced(at + 1, 0, (draws) => draws.alike(step)) }
+    : plan;
+};
 const aimMishap = inserting((random) => [
   { mishap: random.pick(MISHAPS), after: random.below(random.pick([8, 30])) },
 ]);
@@ -43,12 +65,17 @@ const aimMishap = inserting((random) => [
 const MUTATIONS: readonly Mutation[] = [
   drawMore,
   drawMore,
-  (plan, random) => ({ ...plan, steps: [...plan.steps, random.pick([3, 10])] }),
-  (plan, random) => ({ ...plan, steps: [...plan.steps.slice(0, placeIn(plan, random)), 6] }),
+  drawAlike,
+  drawAlike,
+  drawAlike,
+  (plan, random) => ({ ...plan, steps: [...plan.steps, activities(random.pick([10, 25]))] }),
+  (plan, random) => ({ ...plan, steps: [...plan.steps.slice(0, placeIn(plan, random)), activities(10)] }),
   (plan, random) => ({ ...plan, steps: plan.steps.toSpliced(placeIn(plan, random), random.between(1, 4)) }),
   inserting((random, _plan, other) => partOf(other, random)),
   inserting((random, plan) => partOf(plan, random)),
   aimMishap,
+  aimMishap,
+  inserting((random) => [drawLostCall(random)]),
   changingSends(({ client, send, overlapUs }, random) => ({
     client,
     send,
@@ -92,7 +119,7 @@ export function playNew(random: SimRandom, speed: Speed, play: Player = playStep
 
 /** @param other May give some of its steps. */
 export function playMutation(
-  parent: ShortScenario,
+  parent: ShortScenario & Pick<Plan, 'focus'>,
   other: ShortScenario,
   random: SimRandom,
   play: Player = playSteps,
@@ -104,8 +131,7 @@ export function playMutation(
   return play({ noise: parent.noise, setup }, function* (harness) {
     for (const step of steps.slice(-STEPS_MAX))
       if (typeof step === 'object') yield step;
-      else
-        yield* new StepDraws(harness, random, setup.nodes === 1 ? 'fast' : 'full', parent.steps).steps(step);
+      else yield* step(new StepDraws(harness, random, setup.nodes === 1 ? 'fast' : 'full', parent.steps));
   });
 }
 

@@ -1,6 +1,6 @@
 /** The share of each folder's branches that has run, and the places that have not. */
 import { addTo } from '../../../src/base/add_to.ts';
-import type { Place } from './instrument.ts';
+import { CASES_OF_A_PLACE, isBranch, type Place } from './instrument.ts';
 
 export const GATED_FOLDERS = ['kv', 'kinds', 'replica', 'proxy', 'server'] as const;
 
@@ -11,14 +11,24 @@ export interface Reach {
   readonly unreached: readonly Place[];
 }
 
-export function isGated({ file, kind }: Place): boolean {
-  return kind !== 'border' && GATED_FOLDERS.some((folder) => file.startsWith(`src/${folder}/`));
+/** What the corpus may spend on a case, in thousands of function calls. */
+const WORTH = { gatedBranch: 2000, border: 60, otherBranch: 60, other: 20 };
+
+/** By the number of each case. */
+export function worthsOf(places: readonly Place[]): Uint16Array {
+  const worths = new Uint16Array(CASES_OF_A_PLACE * places.length).fill(WORTH.other);
+  for (const [at, place] of places.entries()) {
+    const isGated = GATED_FOLDERS.some((folder) => place.file.startsWith(`src/${folder}/`));
+    if (isBranch(place)) worths[CASES_OF_A_PLACE * at] = isGated ? WORTH.gatedBranch : WORTH.otherBranch;
+    else if (isGated && place.kind === 'border') worths[CASES_OF_A_PLACE * at] = WORTH.border;
+  }
+  return worths;
 }
 
 export function reachOf(places: readonly Place[], hasRun: (place: number) => boolean): Reach[] {
   return GATED_FOLDERS.map((folder) => {
     const own = [...places.entries()].filter(
-      ([, { file, kind }]) => kind !== 'border' && file.startsWith(`src/${folder}/`),
+      ([, place]) => isBranch(place) && place.file.startsWith(`src/${folder}/`),
     );
     const unreached = own.flatMap(([at, place]) => (hasRun(at) ? [] : place));
     return { folder, branches: own.length, percent: 100 - (100 * unreached.length) / own.length, unreached };

@@ -14,7 +14,7 @@ export function rewrapped(request: Request, random: SimRandom): Request {
   const script: Script = {
     script: commands,
     verb: random.pick(['EVAL', 'EVALSHA']),
-    ...(random.chance(400) && { declares: 0 }),
+    ...(random.chance(400) && { declares: random.below(2) }),
     through: random.pick(['call', 'pcall']),
     ending: random.pick(['return', 'return', 'raise']),
   };

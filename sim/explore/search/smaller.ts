@@ -1,10 +1,10 @@
 /** Makes a short scenario smaller: one that fails, or one of the corpus. */
 
-import { commandsIn, type Request } from '../../model/request.ts';
-import { parse } from '../../model/table.ts';
+import type { SimRandom } from '../../env/random.ts';
 import { Reducer, type ShrinkOptions, type Shrunk } from '../../world/reducer.ts';
+import { SETTINGS } from '../run/settings.ts';
 import { playShortScenario } from '../run/short_run.ts';
-import type { ShortScenario, Step } from '../short_scenario.ts';
+import type { ShortScenario } from '../short_scenario.ts';
 
 const OPTIONAL = ['settings', 'tiny', 'maybes', 'events', 'revision', 'spares', 'splits'] as const;
 
@@ -47,51 +47,39 @@ export function shrinkShortScenario(
 }
 
 /**
- * Drops steps, and then requests, in a few tries. The longest go first, unless they are known to matter.
- * @param needed The steps in which the scenario reaches its own places.
+ * A guess at a cheaper scenario that reaches as much. Later steps may need any earlier one, so only a run can tell.
+ * @param profits For each step, the worth of the scenario's own cases that it reaches first, less its cost.
  */
-export function trim(
+export function trimmed(
   scenario: ShortScenario,
-  needed: ReadonlySet<number>,
-  isEnough: (smaller: ShortScenario) => boolean,
-): void {
-  const core = scenario.steps.filter((_step, at) => needed.has(at));
-  let steps = scenario.steps;
-  let triesLeft = TRIM_TRIES;
-  const attempt = (fewer: readonly Step[]): boolean => {
-    const works =
-      fewer.length < steps.length ||
-      eventCountOf({ ...scenario, steps: fewer }) < eventCountOf({ ...scenario, steps })
-        ? triesLeft-- > 0 && isEnough({ ...scenario, steps: fewer })
-        : false;
-    if (works) steps = fewer;
-    return works;
-  };
-  const keeping = (keeps: (request: Request, step: Step) => boolean): Step[] =>
-    steps.flatMap((step) => {
-      if (!('send' in step)) return step;
-      const send = step.send.filter((request) => keeps(request, step));
-      return send.length === step.send.length ? step : send.length > 0 ? { ...step, send } : [];
-    });
-  const writes = ({ action }: Request): boolean =>
-    commandsIn(action).some((words) => parse(words).row.access === 'write');
-
-  attempt(steps.slice(0, Math.max(...needed) + 1));
-  if (!attempt(core) && !attempt(keeping((_request, step) => core.includes(step))))
-    attempt(keeping((request, step) => core.includes(step) || writes(request)));
-  const requests = steps.flatMap((step) => ('send' in step ? step.send : []));
-  const bytesOf = (part: readonly Request[]): number => JSON.stringify(part).length;
-  for (
-    const parts = [requests];
-    triesLeft > 0 && parts.length > 0 && bytesOf(parts[0]) > TRIMMED_BYTES_MIN;
-    parts.sort((a, b) => bytesOf(b) - bytesOf(a))
-  ) {
-    const part = parts.shift() ?? [];
-    const isDropped = part !== requests && attempt(keeping((request) => !part.includes(request)));
-    if (!isDropped && part.length > 1)
-      parts.push(part.slice(0, part.length >> 1), part.slice(part.length >> 1));
+  profits: readonly number[],
+  random: SimRandom,
+): ShortScenario {
+  const { setup, steps } = scenario;
+  if (random.chance(200)) {
+    // A blackout checks more than its cases show.
+    const settings =
+      setup.settings?.filter(
+        (name) => name === 'blackout' || (!SETTINGS[name].isDear && random.chance(600)),
+      ) ?? [];
+    const simpler = random.pick([
+      { settings },
+      { nodes: setup.nodes > 3 ? 3 : 1, spares: 0 },
+      { tiny: [], maybes: {} },
+    ]);
+    return { ...scenario, setup: { ...setup, ...simpler } };
   }
+  const last = profits.findLastIndex((profit) => profit > 0);
+  const lossMin = Math.min(0, ...profits) / random.pick([1, 3, 10, 1000]);
+  const keepsState = random.chance(700);
+  return {
+    ...scenario,
+    steps: steps.flatMap((step, at) => {
+      // The step after the last useful one may be what shows a wrong effect.
+      if (at > last + 1 && last >= 0) return [];
+      if (profits[at] > lossMin || (keepsState && ('send' in step || 'fault' in step)) || 'mishap' in step)
+        return step;
+      return 'waitMs' in step && step.waitMs > 100 ? { waitMs: step.waitMs >> 2 } : [];
+    }),
+  };
 }
-
-const TRIM_TRIES = 9;
-const TRIMMED_BYTES_MIN = 600;

@@ -10,7 +10,7 @@ import { VECTORS } from '../../model/commands/vectors.ts';
 import { Database, TimedFields } from '../../model/database.ts';
 import { Generator } from '../../model/generator.ts';
 import { drawMistake, withLongKey } from '../../model/mistakes.ts';
-import { keysOfFamily } from '../../model/mix.ts';
+import { hasAny, keysOfFamily } from '../../model/mix.ts';
 import { commandsIn, hasTrait, keysIn, type Request, type Script } from '../../model/request.ts';
 import type { Words } from '../../model/syntax.ts';
 import { FAMILIES, parse, TABLE } from '../../model/table.ts';
@@ -28,7 +28,7 @@ import { NODE_REPORTS } from '../talks/node_reports.ts';
 import { SUBSCRIPTIONS } from '../talks/subscriptions.ts';
 import type { Topic } from '../talks/talk.ts';
 import { TRACKING } from '../talks/tracking.ts';
-import { drawFault, drawOperation, drawOutage } from './draw_faults.ts';
+import { drawFault, drawLostCall, drawOperation, drawOutage } from './draw_faults.ts';
 import type { Speed } from './draw_setup.ts';
 import { rewrapped } from './rewrap.ts';
 
@@ -82,7 +82,7 @@ export class StepDraws {
       named.length > 0 && random.chance(750) ? random.pick(named) : drawClient(name, state.setup, random),
     );
     this.#overlapPermille = random.pick([0, 0, 300, 800]);
-    this.#pipelineMax = random.pick([1, 4, speed === 'fast' ? 12 : 6]);
+    this.#pipelineMax = random.pick(speed === 'fast' ? [2, 6, 12] : [1, 4, 6]);
     this.#rules = random.chance(120) ? this.#generator.user() : undefined;
     const topics = earlier.flatMap((step) => ('say' in step ? parseTalk(step.say).row.topic : []));
     const faultPermille = speed === 'fast' ? 0 : 700;
@@ -93,6 +93,7 @@ export class StepDraws {
       [100, () => this.#err()],
       [400, () => this.#wait()],
       [150, () => this.#retry()],
+      [state.setup.splits ? 500 : 150, () => this.#crowd()],
       [150, () => [{ client: random.pick(this.#clients), act: random.pick(CLIENT_ACTS) }]],
       [faultPermille, () => drawFault(state, random)],
       [faultPermille / 3, () => this.#outage()],
@@ -133,6 +134,25 @@ export class StepDraws {
 
   *steps(activities: number): Iterable<Step> {
     for (let left = activities; left > 0; left--) yield* this.#random.pick(this.#activities)();
+  }
+
+  /** Steps like this one, with other arguments or from other clients. */
+  *alike(step: Step): Iterable<Step> {
+    const [random, generator] = [this.#random, this.#generator];
+    if ('say' in step) yield* this.#converse(parseTalk(step.say).row.topic);
+    if (!('send' in step)) return;
+    const commands = step.send
+      .flatMap(({ action }) => commandsIn(action))
+      .map(parse)
+      .filter(({ row, keys }) => keys.length > 0 && !hasAny(row, ['blocks', 'only-in-script']));
+    for (let left = commands.length === 0 ? 0 : random.pick([2, 6]); left > 0; left--) {
+      const requests = Array.from({ length: 6 }, () => {
+        const { row, keys } = random.pick(commands);
+        const request = { database: DATABASE, action: generator.commandOf(row, keys) };
+        return [random.chance(200) ? rewrapped(request, random) : request, ...generator.inspection()];
+      });
+      yield this.#sending(random.chance(700) ? step.client : this.#freeClient(), requests.flat());
+    }
   }
 
   /** Some get a command before them that the node answers by itself, and that must not wait for them. */
@@ -188,13 +208,26 @@ export class StepDraws {
   /** A request or an answer of the proxy or a driver is lost or late, so they repeat it. That needs no election. */
   *#retry(): Iterable<Step> {
     const random = this.#random;
-    const client = random.pick(['r@proxy', 'r@driver']);
-    for (let left = random.between(2, 4); left > 0; left--) {
-      yield {
-        mishap: random.pick(['fin', 'reset', 'reset', 'late'] as const),
-        after: random.between(1, random.pick([3, 3, 12])),
-      };
+    const client = random.pick(['r@proxy', 'r@proxy', 'r@driver']);
+    for (let left = random.between(2, 6); left > 0; left--) {
+      yield drawLostCall(random);
       yield* this.#send(client);
+    }
+  }
+
+  /** Several clients send at once, so that their requests meet in batches, rounds and queues for locks. */
+  *#crowd(): Iterable<Step> {
+    const random = this.#random;
+    const [, way] = random.pick(this.#clients).split('@');
+    const wrappedPermille = random.pick([0, 500, 1000]);
+    for (let left = random.between(3, 6); left > 0; left--) {
+      const client = random.chance(700)
+        ? `m${left}@${way}`
+        : drawClient(`m${left}`, this.#harness.state.setup, random);
+      const send = Array.from({ length: random.between(1, 3) }, () => this.#generator.request('driver')).map(
+        (request) => (random.chance(wrappedPermille) ? rewrapped(request, random) : request),
+      );
+      yield { client, send, ...(left > 1 && { overlapUs: random.below(random.pick([1, 1, 1500])) }) };
     }
   }
 

@@ -13,7 +13,7 @@ import { NODE_REPORTS } from './node_reports.ts';
 import { OWN_KEYS } from './own_keys.ts';
 import { PROMISES } from './promises.ts';
 import { SUBSCRIPTIONS } from './subscriptions.ts';
-import { INTERRUPTED, Talk, type Topic } from './talk.ts';
+import { doubtedTopics, INTERRUPTED, Talk, type Topic } from './talk.ts';
 import { TRACKING } from './tracking.ts';
 import { USERS } from './users.ts';
 
@@ -36,8 +36,6 @@ export const TALKS = TOPICS.flatMap((topic) =>
 );
 
 const WHILE_LISTENING = /^([PS]?(UN)?SUBSCRIBE|PING|QUIT|RESET)$/;
-
-const doubtedTopics = (): Set<Topic> => new Set();
 
 /** @throws Error if no row has these words. */
 export function parseTalk(words: Words): { readonly row: (typeof TALKS)[number]; readonly args: Arguments } {

@@ -4,6 +4,7 @@ import { isLive, type Stored } from '../../model/database.ts';
 import { ANY_ERROR } from '../../model/execute.ts';
 import { describe, inAnyOrder, Refusal, type Reply } from '../../model/reply.ts';
 import { slotOfKey } from '../../world/oracle/timeline.ts';
+import type { Line } from '../run/line.ts';
 import { PORTS, settingsOf, VALUE_BYTES } from '../run/settings.ts';
 import { leaderOfKey, runningNodes } from './cluster_reports.ts';
 import {
@@ -48,6 +49,7 @@ export const NODE_REPORTS: Topic = {
   },
   rows: [
     talk('INFO [ALL|SERVER|REPLICATION|MEMORY|ENVELOPEDB]', info, ANYWHERE),
+    talk('INFO CLIENTS', clientCounts, AT_NODES),
     talk('INFO KEYSPACE', keyspace, AT_NODES),
     talk('INFO STATS hits:count misses:count', statistics, ['node']),
     talk(
@@ -135,6 +137,18 @@ function info(t: Talk): void {
         }),
       }),
     );
+}
+
+function clientCounts(t: Talk): void {
+  if (!isAlone(t) || t.harness.deliveries.subscriptions.some(({ owner }) => owner.endsWith('driver'))) return;
+  const count = (holds: (line: Line) => boolean): number =>
+    t.harness.lines.filter((line) => line.entrance.node === t.line.entrance.node && holds(line)).length;
+  t.expectSoon(() =>
+    withFields({
+      tracking_clients: count(({ cache }) => cache !== null),
+      pubsub_clients: count(({ subscriptions }) => subscriptions.length > 0),
+    }),
+  );
 }
 
 /** The model's live records, if this node has replicas of all and none is about to expire. */

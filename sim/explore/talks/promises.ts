@@ -1,12 +1,18 @@
 /** Talks that begin something, let an operator change the cluster under it, and then see whether it has kept its promise. */
 
-import { ErrorReply, type Reply } from '../../model/reply.ts';
+import { DENIED } from '../../model/execute.ts';
+import { ErrorReply, matches, type Reply } from '../../model/reply.ts';
+import type { Words } from '../../model/syntax.ts';
+import type { Route } from '../../world/faults/faults.ts';
 import { shardsOf } from './cluster_reports.ts';
-import { AT_NODES, SCRATCH, type Talk, type Topic, talk } from './talk.ts';
+import { FUNCTIONS } from './functions.ts';
+import { AT_NODES, doubtedTopics, SCRATCH, type Talk, type Topic, talk } from './talk.ts';
 import { SPREAD_MS } from './users.ts';
 
 const STOP_MS = 10_000;
 const REJOIN_MS = 1200;
+/** Longer than a node trusts its copy of the users. */
+const UNTRUSTED_MS = 5200;
 const MOVE_MS = 30_000;
 
 export const PROMISES: Topic = {
@@ -15,6 +21,7 @@ export const PROMISES: Topic = {
   rows: [
     talk('ROLL count', roll),
     talk('REVOKE revocation', revoke),
+    talk('OUTDATE (USER|FUNCTION) [LONG]', outdate, ['node']),
     talk('EVACUATE node', evacuate, AT_NODES),
   ],
 };
@@ -78,6 +85,59 @@ function revoke(first: Talk): void {
   } finally {
     waiter.leave();
   }
+}
+
+/** The client's node misses a change, and must not act on its old copy: neither while it is cut off, nor when it returns. */
+function outdate(first: Talk): void {
+  const { state, args, harness } = first;
+  const { world, setup } = state;
+  const { node } = first.line.entrance;
+  if (state.isDisturbed || state.isArmed || setup.nodes < 3 || node === world.leader()) return;
+  const admin = first.as(`admin@${world.leader()}`);
+  const version = (answer: string): Words =>
+    args.has('USER')
+      ? ['ACL', 'SETUSER', 'dora', 'on', 'nopass', '~*', answer === 'old' ? '+@all' : '-@all']
+      : [
+          'FUNCTION',
+          'LOAD',
+          'REPLACE',
+          `#!lua name=dated\nredis.register_function('dated', function() return '${answer}' end)`,
+        ];
+  const use = args.has('USER')
+    ? [
+        ['AUTH', 'dora', 'any'],
+        ['EVAL', "return 'old'", '0'],
+      ]
+    : [['FCALL', 'dated', '0']];
+  const ask = (): Reply => {
+    const line = harness.lineOf(`dora@${node}`);
+    const replies = line.ask(use) ?? [];
+    line.leave();
+    return replies.find((reply) => reply instanceof ErrorReply) ?? replies.at(-1) ?? null;
+  };
+  if (args.has('FUNCTION')) harness.once(doubtedTopics).add(FUNCTIONS);
+  admin.ask(version('old'));
+  world.advance(SPREAD_MS);
+  first.compare(ask(), 'old');
+  const routes = world.machines.flatMap(({ id }): Route[] =>
+    id === node
+      ? []
+      : [
+          [id, node],
+          [node, id],
+        ],
+  );
+  state.onFault('cut', [node]);
+  world.inject({ kind: 'cut', routes });
+  admin.expect(args.has('USER') ? 'OK' : 'dated', version('new'));
+  if (args.has('USER') || args.has('LONG')) world.advance(UNTRUSTED_MS);
+  const answers = [ask()];
+  world.inject({ kind: 'join', routes });
+  if ([...answers, ask(), ask()].includes('old')) first.fail(`node ${node} has acted on its old copy`);
+  const isNew = (): boolean => matches(args.has('USER') ? DENIED : 'new', ask());
+  state.settle(MOVE_MS, () =>
+    isNew() ? null : { check: 'talk', message: `node ${node} has not learnt of the change` },
+  );
 }
 
 /** Moves each replica of the node elsewhere. Every move that is acknowledged must happen. */

@@ -47,6 +47,9 @@ export function talk(
   return { syntax, check, ways };
 }
 
+/** For `Harness.once`: the topics whose shared state is no longer known. */
+export const doubtedTopics = (): Set<Topic> => new Set();
+
 /** A talk throws it when it cannot go on. */
 export const INTERRUPTED = new Error('a talk was interrupted');
 

@@ -87,6 +87,9 @@ export class SimProxy {
     world.advance(1);
     const { timers } = this.#process.holdings;
     if (!isStopped || timers > 0) world.fail('proxy', `it has not stopped, and holds ${timers} timers`);
+    const { memory, connections } = this.#proxy;
+    if (connections === 0 && memory.bytes !== 0)
+      world.fail('proxy', `it counts ${memory.bytes} bytes without a client`);
   }
 
   readonly #planFault = (): void => {

@@ -79,6 +79,9 @@ const OPERATIONS: readonly Operation[] = [
   ],
 ];
 const GRAMMARS = OPERATIONS.map(([syntax]) => new Syntax(syntax));
+const SEARCH = new Syntax(
+  'VSIM key FP32 blob [COUNT count] WITHSCORES WITHATTRIBS [FILTER filter] [TRUTH] [EF effort]',
+);
 const COMPARISONS: Readonly<Record<string, Comparison>> = {
   '!=': Comparison.NOT_EQUAL,
   '<': Comparison.LESS,
@@ -86,11 +89,13 @@ const COMPARISONS: Readonly<Record<string, Comparison>> = {
 };
 
 /** The rows from which the generator draws commands that have a typed call. */
-export const TYPED_ROWS: readonly Row[] = [...GRAMMARS, new Syntax('MGET key...')].flatMap((grammar) => {
-  const [verb] = grammar.literals;
-  const row = TABLE.find((one) => one.grammar.literals.has(verb));
-  return row === undefined ? [] : Array<Row>(verb === 'SET' ? 4 : 1).fill({ ...row, grammar });
-});
+export const TYPED_ROWS: readonly Row[] = [...GRAMMARS, SEARCH, new Syntax('MGET key...')].flatMap(
+  (grammar) => {
+    const [verb] = grammar.literals;
+    const row = TABLE.find((one) => one.grammar.literals.has(verb));
+    return row === undefined ? [] : Array<Row>(verb === 'SET' ? 4 : 1).fill({ ...row, grammar });
+  },
+);
 
 /** Null if a command of the request has no typed call. */
 export function typedCallOf({ database, action }: Request): TypedCall | null {
@@ -101,6 +106,8 @@ export function typedCallOf({ database, action }: Request): TypedCall | null {
         { case: 'getMany', value: { bucket, keys: action.slice(1).map(bytesOf) } },
         ({ entries }) => entries.map(({ value }) => (value === undefined ? null : textOf(value))),
       );
+    const search = SEARCH.parse(action);
+    if (search !== null) return searchOf(bucket, search);
     // The oracle does not learn at what time a typed read is evaluated.
     const [step] = action[0] === 'PTTL' ? [] : stepOf(bucket, action);
     return step ? typed<'operation'>({ case: 'operation', value: step.operation }, step.replyOf) : null;
@@ -144,6 +151,21 @@ function transactionOf(
     Number(succeeded),
     results.map((result, at) => (succeeded ? success : failure)[at]?.replyOf(result)),
   ]);
+}
+
+function searchOf(bucket: string, args: Arguments): TypedCall {
+  const value = {
+    bucket,
+    source: { case: 'key', value: bytesOf(args.one('key')) } as const,
+    vector: [...vectorIn(args)],
+    count: args.number('count', 0),
+    filter: args.optional('filter') ?? '',
+    effort: args.number('effort', 0),
+    exact: args.has('TRUTH'),
+  };
+  return typed<'vectorSearch'>({ case: 'vectorSearch', value }, ({ hits }) =>
+    hits.flatMap((hit) => [textOf(hit.name), `${hit.score}`, textOf(hit.value) || null]),
+  );
 }
 
 function typed<K extends Kind>(body: Body<K>, replyOf: (answer: Answer<K>) => Reply): TypedCall {

@@ -1,9 +1,11 @@
 /** `sim explore`, and `replay` and `shrink` with short scenarios. */
+
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
+import { writeCorpus } from '../../../sim/explore/corpus_file.ts';
 import { encodeShortScenario, parseShortScenario } from '../../../sim/explore/scenario_file.ts';
 import { say, scenarioOf, send } from './steps.ts';
 
@@ -36,6 +38,17 @@ it('a corpus with a bad line is refused, with its number', () => {
   const { status, stderr } = sim('explore', '--corpus', bad);
   expect(stderr).toContain(`line 2 of ${bad} is not a short scenario`);
   expect(status).toBe(2);
+});
+
+it('a compressed corpus is read, and a damaged one is refused', () => {
+  const packed = join(folder, 'packed.jsonl.gz');
+  writeCorpus(packed, [TEXT, '{}']);
+  expect(sim('explore', '--corpus', packed).stderr).toContain('line 2 of');
+  writeFileSync(packed, readFileSync(packed).subarray(0, -5));
+  expect(sim('explore', '--corpus', packed)).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('is damaged'),
+  });
 });
 
 it('a failure shrinks to the steps that it needs, and is drawn', () => {

@@ -28,9 +28,11 @@ it.runIf(IS_LONG)(
     onTestFinished(() => hunter.end());
     const left: string[] = [];
     let found = 0;
-    await hunter.huntTogether(mutants, LIMITS, (mutant, end) => {
+    // Hunting the rest would take hours, and could not change the verdict.
+    const enough = new AbortController();
+    await hunter.huntTogether(mutants, { ...LIMITS, signal: enough.signal }, (mutant, end) => {
       if (verdictOf(mutant, end).killedBy === null) left.push(mutant.name);
-      else found++;
+      else if (++found >= FOUND_MIN) enough.abort();
       const seed = 'seeds' in end ? ` by seed ${end.seeds}` : '';
       process.stderr.write(`${PROGRESS}${found} of ${BUGS} generated bugs found${seed}\n`);
     });
