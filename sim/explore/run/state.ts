@@ -24,6 +24,7 @@ export const CLIENT_LINK = 'client link';
 const BRIEF_FAULTS = /^(late|fin|reset|receiver restarts|receiver pauses)$/;
 /** Each fault may cost a call a second or two. */
 const FAULTS_OF_A_CALL_MAX = 3;
+/** Longer than the timeouts of the proxy and a driver, so an older fault cannot have delayed a call that ends now. */
 const CALL_US = 12_000_000;
 
 export class RunState implements Audited {
