@@ -8,6 +8,7 @@ package envelopedb
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"envelopedb.example/envelopedb/internal/pb"
 )
@@ -133,6 +134,7 @@ func (c *Client) try(b budget, request *pb.Request, key []byte, tries *retries) 
 	if tries.conn, err = c.pool.pickFor(b, request, key, tries.conn); err != nil {
 		return nil, err
 	}
+	tries.shortenWait(request.GetCommand())
 	response, err := tries.conn.exchange(b, request)
 	if err != nil {
 		return nil, err
@@ -142,9 +144,22 @@ func (c *Client) try(b budget, request *pb.Request, key []byte, tries *retries) 
 
 // retries is what a call remembers of its failed attempts.
 type retries struct {
-	conn   *conn // of the last attempt
-	last   *Error
-	pauses int
+	conn    *conn // of the last attempt
+	last    *Error
+	pauses  int
+	waitEnd time.Time // of a blocking command, once it was sent
+}
+
+// shortenWait leaves a repeated blocking command only the rest of its wait.
+func (r *retries) shortenWait(command *pb.Command) {
+	if command.GetWaitMs() == 0 {
+		return
+	}
+	if r.waitEnd.IsZero() {
+		r.waitEnd = time.Now().Add(time.Duration(command.WaitMs) * time.Millisecond)
+	} else {
+		command.WaitMs = milliseconds32(time.Until(r.waitEnd))
+	}
 }
 
 // pauseAfter returns nil when it is time for the next attempt, or else the error that ends the call.

@@ -32,11 +32,19 @@ pub struct Retry {
     last: Option<Error>,
     /// An attempt is unanswered, or was answered with `may_have_applied`.
     in_doubt: bool,
+    /// When the wait of a blocking command ends, once it was sent.
+    wait_end: Option<Instant>,
 }
 
 impl Retry {
     pub fn new(slot: Option<u16>) -> Self {
-        Self { route: Route { slot, avoid: None }, backoff: Backoff::RETRY, last: None, in_doubt: false }
+        Self {
+            route: Route { slot, avoid: None },
+            backoff: Backoff::RETRY,
+            last: None,
+            in_doubt: false,
+            wait_end: None,
+        }
     }
 
     /// Returns the connection for the next attempt, to a node with the feature. An earlier node's refusal would end a
@@ -135,6 +143,7 @@ impl Caller {
             if request.timeout_ms == 0 {
                 return Err(retry.timeout(&self.pool));
             }
+            shorten_wait(request, &mut retry.wait_end);
             let (node, repeated) = (connection.node, retry.in_doubt);
             request.once = lane.as_mut().map(|lane| lane.attempt(repeated));
             let (sender, receiver) = oneshot::channel();
@@ -206,5 +215,15 @@ fn can_write(body: &request::Body) -> bool {
         ),
         request::Body::Transaction(_) | request::Body::Command(_) => true,
         _ => false,
+    }
+}
+
+/// Leaves a repeated blocking command only the rest of its wait. The first attempt sets `end`.
+fn shorten_wait(request: &mut Request, end: &mut Option<Instant>) {
+    let Some(request::Body::Command(command)) = &mut request.body else { return };
+    if command.wait_ms > 0 {
+        let now = Instant::now();
+        let end = end.get_or_insert(now + Duration::from_millis(command.wait_ms.into()));
+        command.wait_ms = millis(end.saturating_duration_since(now)).max(1);
     }
 }

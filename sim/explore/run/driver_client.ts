@@ -29,12 +29,9 @@ export class DriverClient {
 
   constructor(harness: Harness, name: string) {
     this.#harness = harness;
-    // A call that outlasts its session begins again, with its whole wait. So short sessions need a setup in which calls may be late.
-    const { world, pastFaults } = harness.state;
-    const onConnected = (): void => {
+    this.#driver = new SimDriver(harness.state.world, name, () => {
       this.#isConnected = true;
-    };
-    this.#driver = new SimDriver(world, name, onConnected, [pastFaults.has('setup') ? 1000 : 0, 0, 0]);
+    });
     // Only the steps inject faults.
     this.#driver.isCalm = true;
   }

@@ -58,23 +58,13 @@ export class SimDriver {
   readonly #process: SimProcess;
   readonly #seams: DriverSeams;
   readonly #breakPermille: number;
-  readonly #sessionIdlesMs: readonly number[];
   #engine: Engine;
 
-  /**
-   * @param onConnected Starts the callers.
-   * @param sessionIdlesMs It draws its session's idle time from these. 0 is the default.
-   */
-  constructor(
-    world: WorldState,
-    name: string,
-    onConnected: (driver: SimDriver) => void,
-    sessionIdlesMs: readonly number[] = [1000, 0, 0],
-  ) {
+  /** @param onConnected Starts the callers. */
+  constructor(world: WorldState, name: string, onConnected: (driver: SimDriver) => void) {
     const { scheduler, network, addresses, options } = world;
     this.name = name;
     this.world = world;
-    this.#sessionIdlesMs = sessionIdlesMs;
     this.random = world.random.fork(name);
     this.#process = new SimProcess(name, scheduler);
     this.#process.onPanic = (error) => world.fail('client panic', error.stack ?? error.message);
@@ -184,7 +174,7 @@ export class SimDriver {
   }
 
   #connect(addresses: readonly Address[], onConnected: (driver: SimDriver) => void): Engine {
-    const sessionIdleMs = this.random.pick(this.#sessionIdlesMs);
+    const sessionIdleMs = this.random.pick([1000, 0, 0]);
     const login = { user: '', password: undefined, clientName: this.name };
     const engine = new Engine({ addresses, login, sessionIdleMs }, this.#seams);
     engine.connect((error) => {

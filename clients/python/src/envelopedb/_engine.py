@@ -158,6 +158,7 @@ class Call(Wait):
     _is_repeated = False  # An earlier attempt may have taken effect.
     _failures = 0
     _failed_node = -1
+    _sent_at: float | None = None  # The time of the last attempt.
     _last_failure = ""
     _pause: asyncio.TimerHandle | None = None
 
@@ -193,7 +194,8 @@ class Call(Wait):
 
     def send(self, connection: Connection | None = None) -> None:
         engine, request = self.engine, self.request
-        remaining = self.deadline - monotonic()
+        now = monotonic()
+        remaining = self.deadline - now
         if remaining <= 0:
             return self.time_out()
         connection = connection or engine.pool.pick(self._key, self._failed_node)
@@ -207,6 +209,10 @@ class Call(Wait):
             if connection is None:
                 message = f"no connected node has the feature '{feature}': upgrade the nodes"
                 return self._retry(error_of("PROTOCOL", message))
+        # A repeated blocking command gets only the rest of its wait.
+        if self._sent_at is not None and request.command.wait_ms:
+            request.command.wait_ms = max(1, request.command.wait_ms - int((now - self._sent_at) * 1000))
+        self._sent_at = now
         if remaining < _TIMEOUT_SECONDS_MAX:
             request.timeout_ms = int(remaining * 1000) + 1
         if self._writes:

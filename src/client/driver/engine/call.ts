@@ -70,6 +70,8 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   readonly #done: Done<K>;
   #timeoutMs: number;
   #deadlineMs = 0;
+  /** When the wait of a blocking command ends, once it was sent. */
+  #waitEndMs: number | null = null;
   /** Exists only shortly before the deadline. Until then the engine's tick watches it. */
   #deadlineTimer: Timer | null = null;
   #pause: Timer | null = null;
@@ -259,7 +261,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
         : { session: this.#sessionId, lane: this.#lane, number: this.#number, repeated: this.#isInDoubt };
     const id = channel.nextId();
     const failure = channel.send(
-      { id, timeoutMs, once, consistency: this.#terms.consistency, body: this.body },
+      { id, timeoutMs, once, consistency: this.#terms.consistency, body: this.#withRestOfWait(this.body) },
       this,
     );
     if (failure !== null) {
@@ -270,6 +272,15 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
     this.#id = id;
     this.nodeId = channel.nodeId;
     this.attempts++;
+  }
+
+  /** A repeat that waited anew would keep its caller beyond the time that it has asked for. */
+  #withRestOfWait(body: Body<Kind>): Body<Kind> {
+    if (body.case !== 'command' || !body.value.waitMs) return body;
+    const nowMs = this.#context.seams.clock.monotonicMs();
+    this.#waitEndMs ??= nowMs + body.value.waitMs;
+    const waitMs = Math.max(1, Math.round(this.#waitEndMs - nowMs));
+    return { case: 'command', value: { ...body.value, waitMs } };
   }
 
   #endAttempt(): void {
