@@ -1,5 +1,6 @@
 /** RedisJSON keeps values and not their text, so `1e2` comes back as `100.0`. This rewrites a text as RedisJSON would print it. */
 
+import { size } from '../../base/sizes.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import { type FloatType, printFloat, roundTo } from './floats.ts';
@@ -8,7 +9,7 @@ import { endOfString } from './json_scan.ts';
 const MAY_CHANGE = /\\[u/]|\d[.eE]|-0|\d{19}/;
 const NUMBER = /[-\d.eE+]+/y;
 const ONLY_NUMBERS = /\[[-\d.eE+,]+\]/y;
-const CHUNK_CHARACTERS = 2048;
+const CHUNK_CHARACTERS = size('json-spelled-characters', 2048, 3);
 const CHARACTERS_PER_COST = 4;
 
 /**
@@ -22,7 +23,7 @@ export function* respell(text: string, floats?: FloatType): Work<string> {
   for (let at = 0; at < text.length; ) {
     const pieces: string[] = [];
     const start = at;
-    while (at < Math.min(text.length, start + CHUNK_CHARACTERS)) {
+    while (at < Math.min(text.length, start + CHUNK_CHARACTERS.value)) {
       const token = tokenAt(text, at);
       if (token === '[' && floats !== undefined) floatsEnd = endOf(ONLY_NUMBERS, text, at);
       pieces.push(respellToken(token, at < floatsEnd ? floats : undefined));
