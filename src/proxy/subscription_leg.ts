@@ -1,6 +1,7 @@
 /** A client's subscriptions at one node. A leg never moves or recovers: if anything fails, it ends, and another takes its place. */
 
 import { Queue } from '../base/queue.ts';
+import { hasCode } from '../client/driver/driver_error.ts';
 import type { Call } from '../client/driver/engine/call.ts';
 import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
@@ -22,6 +23,11 @@ interface Command {
   readonly relay: Fields<'relay'>;
   readonly done: (reply: Uint8Array) => void;
 }
+
+/** A relay without commands, which has no reply. */
+const FLUSH = { input: new Uint8Array(0) };
+/** An election may take longer than a node waits for a leader. */
+const FLUSH_ATTEMPTS = 3;
 
 export class SubscriptionLeg {
   readonly nodeId: number;
@@ -68,27 +74,35 @@ export class SubscriptionLeg {
     if (this.#state === 'open' && this.#commands.size === 1) this.#sendNext();
   }
 
+  /** Calls `done` after the keyspace events that are committed by now. */
+  flush(done: () => void = () => {}): void {
+    this.add(FLUSH, done);
+  }
+
   end(): void {
     this.#state = 'ended';
     this.#stream?.cancel();
     this.#call?.cancel();
   }
 
-  #sendNext(): void {
+  #sendNext(attempt = 1): void {
     const { engine, nodeId, timeoutMs, onIdle } = this.#options;
     const command = this.#commands.first;
     if (command === null) {
       onIdle();
       return;
     }
+    const isFlush = command.relay === FLUSH;
     this.#call = engine.call(
       { case: 'relay', value: command.relay },
-      { timeoutMs, onlyReads: true },
+      // A node that lags must be given up before the client's command is.
+      { timeoutMs: isFlush ? timeoutMs / 2 : timeoutMs, onlyReads: true },
       (outcome) => {
-        const reply = outcome.ok ? outcome.value.replies.at(0) : undefined;
-        if (reply === undefined) this.#lose();
+        if (!outcome.ok && isFlush && hasCode(outcome.error, 'UNAVAILABLE') && attempt < FLUSH_ATTEMPTS)
+          this.#sendNext(attempt + 1);
+        else if (!outcome.ok || (outcome.value.replies.length === 0 && !isFlush)) this.#lose();
         else {
-          command.done(reply);
+          command.done(outcome.value.replies[0]);
           this.#commands.shift();
           if (this.#state === 'open') this.#sendNext();
         }

@@ -1,6 +1,9 @@
 /**
  * A client's subscriptions. They are kept at two nodes, and the first copy of each message goes to the client. So it misses nothing
  * when one node dies, and another takes that one's place. If the other is lost before that is done, the client is closed, as a node would do.
+ *
+ * First copies are in order only if both nodes begin at the same point, and a node may lag behind the keyspace events. So the legs are
+ * flushed after subscribing to events, and the events until then are dropped. A replacement is held until the other leg is flushed.
  */
 
 import { sometimes } from '../base/rare.ts';
@@ -12,6 +15,7 @@ import type { Fields } from '../client/driver/engine/requests.ts';
 import type { Clock, Timer } from '../io/clock.ts';
 import type { Random } from '../io/random.ts';
 import { nameOf } from '../kv/records/key_name.ts';
+import { interestOf, isEventId } from '../server/changes/event_names.ts';
 import type { Scope } from '../server/pubsub/question.ts';
 import type { Published } from '../wire/envelopedb_pb.ts';
 import { isError } from './part.ts';
@@ -21,7 +25,7 @@ import { SubscriptionLeg } from './subscription_leg.ts';
 const LEGS = 2;
 /** The pause before another node is tried. */
 const REPLACE_MS = 50;
-/** A new leg's messages wait this long. They might overtake earlier ones that only the other leg gets. */
+/** The time for messages from before a new leg to reach the other leg's node. */
 const HOLD_MS = 500;
 /** A leg that lags by more has been dropped for its silence, or by its node. */
 const COPY_WITHIN_MS = 10_000;
@@ -45,12 +49,15 @@ export interface SubscriptionsOptions {
 
 /** A SUBSCRIBE, an UNSUBSCRIBE or one of their variants. */
 interface Change {
-  readonly name: string;
+  readonly scope: Scope;
+  readonly isSubscribe: boolean;
   readonly args: readonly Uint8Array[];
   readonly relay: Fields<'relay'>;
   readonly done: (reply: Uint8Array) => void;
   readonly timer: Timer;
   reply: Uint8Array | null;
+  /** It subscribes to events, and the legs are yet to be flushed. */
+  needsFlush: boolean;
   /** The messages that have come meanwhile. Those of new subscriptions must follow the confirmation. */
   readonly held: Published[];
 }
@@ -61,7 +68,8 @@ interface Leg {
   isReady: boolean;
   /** The client has got the messages from before this leg was ready. So it misses none if the other leg is lost. */
   isEnough: boolean;
-  held: Published[] | null;
+  /** By `copyOf`: its messages that the client lacks. They might overtake earlier ones that only the other leg gets. */
+  held: Map<string, Published> | null;
   timer: Timer | null;
 }
 
@@ -98,7 +106,19 @@ export class Subscriptions {
   change(name: string, args: readonly Uint8Array[], relay: Fields<'relay'>, done: Change['done']): void {
     const { clock, timeoutMs, onGap } = this.#options;
     const timer = clock.after(timeoutMs, () => onGap('no node has confirmed a subscription in time'));
-    const change: Change = { name, args, relay, done, timer, reply: null, held: [] };
+    const scope = /^p(un)?s/.test(name) ? 'pattern' : /^s(un|s)/.test(name) ? 'shard' : 'channel';
+    const isSubscribe = !name.includes('unsubscribe');
+    const change: Change = {
+      scope,
+      isSubscribe,
+      args,
+      relay,
+      done,
+      timer,
+      reply: null,
+      needsFlush: false,
+      held: [],
+    };
     this.#change = change;
     for (const leg of [...this.#legs]) this.#send(leg, change);
   }
@@ -108,6 +128,10 @@ export class Subscriptions {
     this.#pause?.cancel();
     this.#change?.timer.cancel();
     for (const leg of this.#legs) this.#drop(leg);
+  }
+
+  get #hearsEvents(): boolean {
+    return SCOPES.some((scope) => matchEvents(scope, [...this.names[scope].values()]));
   }
 
   #addLegs(): void {
@@ -129,7 +153,7 @@ export class Subscriptions {
       onMessage: (message) => {
         if (seen.numberOf(message.id, clock.monotonicMs()) <= seenBefore) return;
         if (leg.held === null) this.#take(message);
-        else leg.held.push(message);
+        else if (!this.#single.delete(copyOf(message))) leg.held.set(copyOf(message), message);
       },
       onIdle: () => this.#onIdle(leg),
       onLost: () => this.#onLost(leg),
@@ -138,7 +162,7 @@ export class Subscriptions {
       line,
       isReady: !this.isSubscribed,
       isEnough: false,
-      held: this.isSubscribed ? [] : null,
+      held: this.isSubscribed ? new Map() : null,
       timer: null,
     };
     this.#legs.add(leg);
@@ -153,19 +177,26 @@ export class Subscriptions {
       }
     }
     if (this.#change !== null) this.#send(leg, this.#change);
+    if (this.#hearsEvents) line.flush();
     line.start();
   }
 
-  #send({ line }: Leg, change: Change): void {
-    line.add(change.relay, (reply) => {
+  #send(leg: Leg, change: Change): void {
+    leg.line.add(change.relay, (reply) => {
       change.reply ??= reply;
+      change.needsFlush = change.isSubscribe && matchEvents(change.scope, change.args);
+      // Its subscriptions now differ from the client's, perhaps because its node's memory is full.
+      if (isError(reply) !== isError(change.reply)) this.#onLost(leg);
     });
   }
 
   #onIdle(leg: Leg): void {
-    if (!leg.isReady) leg.timer = this.#options.clock.after(HOLD_MS, () => this.#endHold(leg));
+    if (!leg.isReady) {
+      leg.timer = this.#options.clock.after(HOLD_MS, () => this.#flushOther(leg));
+      dropHeld(leg, ({ id }) => isEventId(id));
+    }
     leg.isReady = true;
-    leg.isEnough ||= !this.isSubscribed;
+    if (!this.isSubscribed) this.#endHold(leg);
     this.#finishChange();
   }
 
@@ -189,19 +220,24 @@ export class Subscriptions {
 
   #drop(leg: Leg): void {
     this.#legs.delete(leg);
+    leg.held = null;
     leg.line.end();
     leg.timer?.cancel();
   }
 
-  /** The other leg has had time for the earlier messages. Its answer shows that it has not died silently before. */
+  /** Only its answer shows that the other leg's node neither lags nor has died silently. */
+  #flushOther(leg: Leg): void {
+    const other = [...this.#legs].find(({ isEnough }) => isEnough);
+    if (leg.isEnough) return;
+    if (this.#hearsEvents) other?.line.flush(() => this.#endHold(leg));
+    else other?.line.add(PING, () => this.#endHold(leg));
+  }
+
   #endHold(leg: Leg): void {
-    const held = leg.held ?? [];
+    const held = leg.held?.values() ?? [];
     leg.held = null;
+    leg.isEnough = true;
     for (const message of held) this.#take(message);
-    const other = [...this.#legs].find((one) => one !== leg && one.isEnough);
-    other?.line.add(PING, () => {
-      leg.isEnough = true;
-    });
   }
 
   /** Confirms the command once every leg that counts has executed it. */
@@ -209,26 +245,36 @@ export class Subscriptions {
     const change = this.#change;
     const ready = [...this.#legs].filter(({ isReady }) => isReady);
     if (change?.reply == null || ready.length === 0 || !ready.every(({ line }) => line.isIdle)) return;
-    const { name, args, reply, timer, held, done } = change;
+    if (change.needsFlush && !isError(change.reply)) {
+      change.needsFlush = false;
+      for (const { line } of [...this.#legs]) line.flush();
+    } else this.#confirm(change, change.reply);
+  }
+
+  #confirm({ scope, isSubscribe, args, timer, held, done }: Change, reply: Uint8Array): void {
     this.#change = null;
     timer.cancel();
-    const names = this.names[/^p(un)?s/.test(name) ? 'pattern' : /^s(un|s)/.test(name) ? 'shard' : 'channel'];
-    if (!isError(reply) && !name.includes('unsubscribe'))
-      for (const one of args) names.set(nameOf(one), one.slice());
+    const names = this.names[scope];
+    const isNew = (message: Published): boolean =>
+      message.scope === scope && !names.has(nameOf(message.name));
+    for (const leg of this.#legs) dropHeld(leg, isNew);
+    const due = held.filter((message) => !(isNew(message) && isEventId(message.id)));
+    if (!isError(reply) && isSubscribe) for (const one of args) names.set(nameOf(one), one.slice());
     else if (!isError(reply)) {
-      for (const message of held.splice(0)) this.#deliver(message);
+      for (const message of due.splice(0)) this.#deliver(message);
       if (args.length === 0) names.clear();
       for (const one of args) names.delete(nameOf(one));
     }
     done(reply);
-    for (const message of held) this.#deliver(message);
+    for (const message of due) this.#deliver(message);
   }
 
   #take(message: Published): void {
-    const { id, scope, name } = message;
-    const copy = scope === 'pattern' ? `${id} ${nameOf(name)}` : id;
+    const copy = copyOf(message);
     if (this.#isClosed || this.#single.delete(copy)) return;
-    this.#single.set(copy, true, this.#options.clock.monotonicMs());
+    let isPaired = false;
+    for (const { held } of this.#legs) isPaired ||= held?.delete(copy) === true;
+    if (!isPaired) this.#single.set(copy, true, this.#options.clock.monotonicMs());
     if (this.#change === null) this.#deliver(message);
     else this.#change.held.push(message);
   }
@@ -236,4 +282,18 @@ export class Subscriptions {
   #deliver({ scope, name, push }: Published): void {
     if (!this.#isClosed && this.names[scope as Scope]?.has(nameOf(name))) this.#options.onMessage(push);
   }
+}
+
+/** The same for a message's copies at both legs. */
+function copyOf({ id, scope, name }: Published): string {
+  return scope === 'pattern' ? `${id} ${nameOf(name)}` : id;
+}
+
+/** The other leg delivers those of them that the client must get. */
+function dropHeld({ held }: Leg, isDropped: (message: Published) => boolean): void {
+  for (const [copy, message] of held ?? []) if (isDropped(message)) held?.delete(copy);
+}
+
+function matchEvents(scope: Scope, names: readonly Uint8Array[]): boolean {
+  return names.some((name) => interestOf(scope, name) !== 'none');
 }

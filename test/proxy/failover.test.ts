@@ -1,7 +1,7 @@
 /** A client of the proxy keeps its connection and its state whichever node fails, and each command takes effect once. */
 import { describe, expect, it } from 'vitest';
 import { CASES, failOver, kill, leaderOf } from '../server/failover_cases.ts';
-import { keyIn } from '../shards/rig.ts';
+import { keyIn, type ShardClient } from '../shards/rig.ts';
 import { ProxyRig } from './rig.ts';
 
 describe.each(Object.keys(CASES))('%s', (name) => {
@@ -254,4 +254,111 @@ it('never lets a subscriber miss a message unawares when one of its nodes is los
   });
   // The subscriber is at just one of these pairs of nodes.
   expect(outcomes.sort()).toEqual(['closed', 'hello', 'hello']);
+});
+
+describe('keyspace events reach a subscriber in order', () => {
+  interface Scene {
+    rig: ProxyRig;
+    writer: ShardClient;
+    subscriber: ShardClient;
+    lagging: number;
+    lagWhile(work: () => void): void;
+  }
+  const CHANNEL = '__keyspace@0__:k';
+  const heardBy = (subscriber: ShardClient) => {
+    const heard = [];
+    for (let push = subscriber.poll(); push !== undefined; push = subscriber.poll())
+      if (push[0] === 'message') heard.push(push[2]);
+    return heard;
+  };
+  /** The subscriber's nodes are unknown, so each node lags in turn. */
+  const withEachLagging = (play: (scene: Scene) => string[]) => {
+    for (const [lagging, other] of [
+      [1, 2],
+      [2, 3],
+      [3, 1],
+    ]) {
+      const rig = new ProxyRig();
+      if (rig.leader() !== other) expect(rig.client().ask(`MEMBER TRANSFER ${other}`)).toBe('OK');
+      rig.run(500);
+      const writer = rig.client(other);
+      writer.ask('CONFIG SET notify-keyspace-events KA');
+      const subscriber = rig.application();
+      const lagWhile = (work: () => void) => {
+        rig.network.block(`node${other}`, `node${lagging}`);
+        work();
+        rig.network.healAll();
+        rig.run(3000);
+      };
+      const expected = play({ rig, writer, subscriber, lagging, lagWhile });
+      expect([heardBy(subscriber), subscriber.raw.isClosed], `node ${lagging} lags`).toEqual([
+        expected,
+        false,
+      ]);
+    }
+  };
+
+  it('when one of its nodes is replaced while the other lags', () =>
+    withEachLagging(({ rig, writer, subscriber, lagging, lagWhile }) => {
+      subscriber.ask(`SUBSCRIBE ${CHANNEL}`);
+      lagWhile(() => {
+        rig.network.resetConnections('proxy', `node${(lagging % 3) + 1}`);
+        writer.ask('SET k v');
+        rig.run(400);
+        writer.ask('DEL k');
+        rig.run(800);
+      });
+      return ['set', 'del'];
+    }));
+
+  it('when it subscribes to a key that changes all the time', () => {
+    const rig = new ProxyRig();
+    const writer = rig.client(rig.leader());
+    writer.ask('CONFIG SET notify-keyspace-events KA');
+    const subscribers = Array.from({ length: 30 }, () => rig.application());
+    const writes = {
+      set: 'SET k 1',
+      incrby: 'INCR k',
+      append: 'APPEND k 1',
+      expire: 'EXPIRE k 99',
+      del: 'DEL k',
+    };
+    for (const subscriber of subscribers) {
+      subscriber.send(`SUBSCRIBE ${CHANNEL}`);
+      for (const write of Object.values(writes)) writer.ask(write);
+    }
+    rig.run(1000);
+    const all = subscribers.flatMap(() => Object.keys(writes));
+    const heard = subscribers.map(heardBy);
+    expect(heard[0].length).toBeGreaterThan(100);
+    expect(heard).toEqual(heard.map(({ length }) => all.slice(all.length - length)));
+  });
+
+  it('when it subscribes to more during a long election', () => {
+    const rig = new ProxyRig();
+    const subscriber = rig.application();
+    subscriber.pipeline('CONFIG SET notify-keyspace-events KA', 'SUBSCRIBE __keyspace@0__:other');
+    for (const from of [1, 2, 3]) for (const to of [1, 2, 3]) rig.network.block(`node${from}`, `node${to}`);
+    subscriber.send(`SUBSCRIBE ${CHANNEL}`);
+    rig.run(2200);
+    rig.network.healAll();
+    expect(subscriber.next()).toEqual(['subscribe', CHANNEL, 2]);
+    rig.client().ask('SET k v');
+    expect(subscriber.next()).toEqual(['message', CHANNEL, 'set']);
+  });
+
+  it('when it subscribes at a node that still lacks an earlier one', () =>
+    withEachLagging(({ rig, writer, subscriber, lagWhile }) => {
+      for (const id of [1, 2, 3]) rig.client(id).ask(`SUBSCRIBE ${CHANNEL}`);
+      subscriber.ask('SUBSCRIBE news');
+      lagWhile(() => {
+        writer.ask('SET k v');
+        rig.run(100);
+        subscriber.send(`SUBSCRIBE ${CHANNEL}`);
+        rig.run(100);
+      });
+      writer.ask('DEL k');
+      rig.run(100);
+      return ['del'];
+    }));
 });

@@ -3,6 +3,7 @@
  * only the journal, so they need no moment without locks.
  */
 
+import { size } from '../../base/sizes.ts';
 import { hasKey, SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
 import { ADDED, decodeEvent, EARLY, OVERTAKEN } from '../events/key_events.ts';
@@ -26,7 +27,7 @@ export interface FollowedChange {
 }
 
 /** A page may exceed this by the changes of one entry, which the journal bounds. */
-const PAGE_BYTES = 1024 * 1024;
+const PAGE_BYTES = size('followed-page-bytes', 1024 * 1024, 16);
 
 /** Answers the revision up to which the page is complete, and the changes. A page has all changes of an entry or none. */
 export function readChangePage(
@@ -53,7 +54,7 @@ export function readChangePage(
   const visit = (change: Change): 'more' | 'end' => {
     const { revision } = change;
     if (revision > appliedIndex) return 'end';
-    if (revision > last && (items.length >= limit || bytes >= PAGE_BYTES)) {
+    if (revision > last && (items.length >= limit || bytes >= PAGE_BYTES.value)) {
       through = last;
       return 'end';
     }
@@ -99,6 +100,12 @@ export function readChangePage(
       { type: 'list', items },
     ],
   };
+}
+
+/** Whether a page of any number of shards has surely reached the end of each journal. */
+export function isLastPage(changes: readonly FollowedChange[], limit: number): boolean {
+  const bytes = changes.reduce((sum, { key }) => sum + key.length, 0);
+  return changes.length < limit && bytes < PAGE_BYTES.value;
 }
 
 export function changeOf(item: Result): FollowedChange {

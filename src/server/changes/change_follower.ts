@@ -6,7 +6,7 @@
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
-import { changeOf, type FollowedChange } from '../../kv/reads/change_pages.ts';
+import { changeOf, type FollowedChange, isLastPage } from '../../kv/reads/change_pages.ts';
 import { isFeedExpired } from '../../kv/reads/feed.ts';
 import { DEFAULT_BUCKET, type RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
@@ -34,6 +34,8 @@ export interface FollowerOptions {
   readonly silenceMs?: number;
 }
 
+type Done = (failure: Result | null) => void;
+
 const PAGE_CHANGES = size('followed-page-changes', 1000, 3);
 /** Each read asks all shards, so the pause between two grows with their number. */
 const PAUSE_MS = { least: 10, perShard: 2, most: 250 };
@@ -48,7 +50,9 @@ export class ChangeFollower {
   readonly #options: FollowerOptions;
   /** Null until the first read has answered. `NOW` while it skips changes that the journals have dropped. */
   #place: FeedPlace | typeof NOW | null = null;
-  #joining: ((failure: Result | null) => void)[] = [];
+  #joining: Done[] = [];
+  /** The callers of `catchUp`, oldest first. Empty while there is no place. */
+  readonly #catchingUp: Done[] = [];
   #timer: Timer | null = null;
   #isReading = false;
   #isStopped = false;
@@ -65,7 +69,7 @@ export class ChangeFollower {
   }
 
   /** After `done(null)`, which may come at once, every change that is committed later is passed on. */
-  join(done: (failure: Result | null) => void): void {
+  join(done: Done): void {
     if (this.#place !== null) done(null);
     else if (!this.isPossible) done(NOT_UPGRADED);
     else {
@@ -74,9 +78,22 @@ export class ChangeFollower {
     }
   }
 
+  /** Joins, and calls `done(null)` once no change from before this call is still to come. */
+  catchUp(done: Done): void {
+    this.join((failure) => {
+      if (failure !== null) return done(failure);
+      this.#catchingUp.push(done);
+      this.#readIfFree();
+    });
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+  }
+
+  #readIfFree(): void {
+    if (!this.#isReading && !this.#isStopped && !this.#options.isBusy()) this.#read();
   }
 
   #read(): void {
@@ -90,6 +107,7 @@ export class ChangeFollower {
       withTypes: false,
       of,
     } as const;
+    const earlierCallers = this.#catchingUp.length;
     this.#isReading = true;
     this.#plan();
     routeAside(shards, shards.first, { ...read, ...(asked ?? NOW) }, (result) =>
@@ -102,12 +120,13 @@ export class ChangeFollower {
         }
         if (result.type !== 'error')
           [this.#readAtMs, this.#progress] = [Math.max(this.#readAtMs, atMs), progress];
-        this.#onPage(result);
+        this.#onPage(result, earlierCallers);
       }),
     );
   }
 
-  #onPage(result: Result): void {
+  /** @param earlierCallers How many were catching up when the read began. */
+  #onPage(result: Result, earlierCallers: number): void {
     if (isFeedExpired(result)) {
       if (this.#options.onUnknownChanges === undefined) this.#fail('this node has fallen behind the changes');
       else [this.#place, this.#progress] = [NOW, -1];
@@ -117,12 +136,15 @@ export class ChangeFollower {
     if (this.#place === NOW && result.type !== 'error') this.#options.onUnknownChanges?.();
     if (this.#place === null) this.#readAtMs = this.#options.clock.monotonicMs();
     this.#place = placeAfter(result) ?? this.#place;
-    for (const done of this.#joining.splice(0)) done(result.type === 'error' ? result : null);
-    const changes = result.type === 'error' ? [] : itemsOf(itemsOf(result)[1]);
-    if (changes.length > 0) this.#options.onChanges(changes.map(changeOf));
+    const failure = result.type === 'error' ? result : null;
+    for (const done of this.#joining.splice(0)) done(failure);
+    const changes = result.type === 'error' ? [] : itemsOf(itemsOf(result)[1]).map(changeOf);
+    if (changes.length > 0) this.#options.onChanges(changes);
     // A page may have ended early.
     if (changes.length > 0 || result.type === 'error') this.#progress = -1;
-    if (changes.length >= PAGE_CHANGES.value && !this.#isStopped && !this.#options.isBusy()) this.#read();
+    const isLast = isLastPage(changes, PAGE_CHANGES.value);
+    if (isLast) for (const done of this.#catchingUp.splice(0, earlierCallers)) done(failure);
+    if (!isLast || this.#catchingUp.length > 0) this.#readIfFree();
   }
 
   #plan(): void {
@@ -141,9 +163,10 @@ export class ChangeFollower {
     this.#timer = null;
     if (this.#place === null) {
       if (this.#isReading) this.#plan();
-    } else if (!isNeeded()) this.#place = null;
+    } else if (!isNeeded() && this.#catchingUp.length === 0) this.#place = null;
     else if (ageMs > silenceMs) this.#onSilence();
     else if (this.#isReading || this.#options.isBusy()) this.#plan();
+    else if (this.#catchingUp.length > 0) this.#read();
     else if (ageMs < IDLE_REREAD_MS && this.#options.isIdle?.()) this.#plan();
     else if (ageMs >= rereadMsOf(shards.map) || progressOf(shards.map, shards.first) !== this.#progress)
       this.#read();
@@ -166,5 +189,6 @@ export class ChangeFollower {
   #fail(why: string): void {
     this.#place = null;
     this.#options.onGap(why);
+    for (const done of this.#catchingUp.splice(0)) done(errorResult('unavailable', why));
   }
 }

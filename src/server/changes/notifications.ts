@@ -8,8 +8,6 @@ import type { Clock, Timer } from '../../io/clock.ts';
 import { sendsEvents, shownFlags } from '../../kv/events/event_flags.ts';
 import { Channels } from '../../kv/events/key_events.ts';
 import type { FollowedChange } from '../../kv/reads/change_pages.ts';
-import { splitGlob } from '../../kv/reads/glob.ts';
-import { nameOf } from '../../kv/records/key_name.ts';
 import type { MachineState } from '../../kv/records/live_keys.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { databaseOfBucket } from '../../protocol/databases.ts';
@@ -18,12 +16,9 @@ import type { Scope } from '../pubsub/question.ts';
 import type { Port, Subscriber } from '../pubsub/subscriber.ts';
 import type { Shards } from '../shards/shards.ts';
 import { ChangeFollower } from './change_follower.ts';
+import { EVENT_PREFIX, type Interest, interestOf } from './event_names.ts';
 import { OwnEvents } from './own_events.ts';
 
-/** `named`: the subscription is for events. `matched`: it is a wider pattern, such as `*`, which needs no leader while events are off. */
-type Interest = 'named' | 'matched' | 'none';
-
-const PREFIX = '__key';
 /** How often subscriptions that could not follow the events try again. */
 const RETRY_MS = 250;
 
@@ -99,6 +94,12 @@ export class Notifications {
     }
   }
 
+  /** Calls `done` once the subscribers were sent all events that are committed by now. */
+  flush(done: (failure: Result | null) => void): void {
+    if (this.#isIdle || !this.#isNeeded || !this.#follower.isPossible) done(null);
+    else this.#follower.catchUp((failure) => this.#pubsub.delivery.afterWaiting(() => done(failure)));
+  }
+
   stop(): void {
     this.#follower.stop();
     this.#own.stop();
@@ -140,19 +141,12 @@ export class Notifications {
     const database = databaseOfBucket(bucket, this.#databases) ?? bucket;
     const send = (one: number, space: string, about: Uint8Array, payload: Uint8Array): void => {
       if ((channels & one) === 0) return;
-      const channel = concatBytes([utf8(`${PREFIX}${space}@${database}__:`), about]);
+      const channel = concatBytes([utf8(`${EVENT_PREFIX}${space}@${database}__:`), about]);
       this.#pubsub.delivery.add({ type: 'publish', scope: 'channel', channel, payload }, null, id, one, port);
     };
     send(Channels.Keyspace, 'space', key, utf8(name));
     send(Channels.Keyevent, 'event', utf8(name), key);
   }
-}
-
-function interestOf(scope: Scope, name: Uint8Array): Interest {
-  if (scope === 'shard') return 'none';
-  const literal = nameOf((scope === 'pattern' ? splitGlob(name).prefix : name).subarray(0, PREFIX.length));
-  if (literal === PREFIX) return 'named';
-  return scope === 'pattern' && PREFIX.startsWith(literal) ? 'matched' : 'none';
 }
 
 function hearsEvents({ names }: Subscriber): boolean {

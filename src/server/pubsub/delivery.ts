@@ -85,6 +85,11 @@ export class Delivery {
     this.#isPlanned = true;
   }
 
+  /** Calls `done` once the messages that wait now are written. */
+  afterWaiting(done: () => void): void {
+    this.add({ type: 'count', scope: 'channel', names: [] }, done);
+  }
+
   /** Closes the subscribers that may have missed a message. */
   closeAll(why: string, isAffected = (_subscriber: Subscriber): boolean => true): void {
     const { logger, memory } = this.#options;

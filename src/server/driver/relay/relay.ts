@@ -127,9 +127,11 @@ export class Relay implements MessageSink {
   }
 
   start(): void {
-    const { door } = this.#host;
+    const { door, client } = this.#host;
     if (door.node.commonRevision() < PeerRevision.SpanningScripts) this.#fail(NOT_UPGRADED);
     else if (!door.pubsub.mayPublish) this.#fail(STOPPING);
+    else if (this.#relay.input.length === 0 && client.subscriber !== null)
+      door.notifications.flush((failure) => (failure === null ? this.#answer({}) : this.#failWith(failure)));
     else {
       const taken = this.#takeCommands();
       if (taken === 'taken') this.#execute();
