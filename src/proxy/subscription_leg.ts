@@ -25,9 +25,9 @@ interface Command {
 }
 
 /** A relay without commands, which has no reply. */
-const FLUSH = { input: new Uint8Array(0) };
+const CATCH_UP = { input: new Uint8Array(0) };
 /** An election may take longer than a node waits for a leader. */
-const FLUSH_ATTEMPTS = 3;
+const CATCH_UP_ATTEMPTS = 3;
 
 export class SubscriptionLeg {
   readonly nodeId: number;
@@ -75,8 +75,8 @@ export class SubscriptionLeg {
   }
 
   /** Calls `done` after the keyspace events that are committed by now. */
-  flush(done: () => void = () => {}): void {
-    this.add(FLUSH, done);
+  catchUp(done: () => void = () => {}): void {
+    this.add(CATCH_UP, done);
   }
 
   end(): void {
@@ -92,15 +92,15 @@ export class SubscriptionLeg {
       onIdle();
       return;
     }
-    const isFlush = command.relay === FLUSH;
+    const isCatchUp = command.relay === CATCH_UP;
     this.#call = engine.call(
       { case: 'relay', value: command.relay },
       // A node that lags must be given up before the client's command is.
-      { timeoutMs: isFlush ? timeoutMs / 2 : timeoutMs, onlyReads: true },
+      { timeoutMs: isCatchUp ? timeoutMs / 2 : timeoutMs, onlyReads: true },
       (outcome) => {
-        if (!outcome.ok && isFlush && hasCode(outcome.error, 'UNAVAILABLE') && attempt < FLUSH_ATTEMPTS)
+        if (!outcome.ok && isCatchUp && hasCode(outcome.error, 'UNAVAILABLE') && attempt < CATCH_UP_ATTEMPTS)
           this.#sendNext(attempt + 1);
-        else if (!outcome.ok || (outcome.value.replies.length === 0 && !isFlush)) this.#lose();
+        else if (!outcome.ok || (outcome.value.replies.length === 0 && !isCatchUp)) this.#lose();
         else {
           command.done(outcome.value.replies[0]);
           this.#commands.shift();

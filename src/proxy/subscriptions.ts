@@ -2,8 +2,8 @@
  * A client's subscriptions. They are kept at two nodes, and the first copy of each message goes to the client. So it misses nothing
  * when one node dies, and another takes that one's place. If the other is lost before that is done, the client is closed, as a node would do.
  *
- * First copies are in order only if both nodes begin at the same point, and a node may lag behind the keyspace events. So the legs are
- * flushed after subscribing to events, and the events until then are dropped. A replacement is held until the other leg is flushed.
+ * First copies are in order only if both nodes begin at the same point, and a node may lag behind the keyspace events. So the legs
+ * catch up after subscribing to events, and the events until then are dropped. A replacement is held until the other leg has caught up.
  */
 
 import { sometimes } from '../base/rare.ts';
@@ -56,8 +56,8 @@ interface Change {
   readonly done: (reply: Uint8Array) => void;
   readonly timer: Timer;
   reply: Uint8Array | null;
-  /** It subscribes to events, and the legs are yet to be flushed. */
-  needsFlush: boolean;
+  /** It subscribes to events, and the legs have yet to catch up. */
+  needsCatchUp: boolean;
   /** The messages that have come meanwhile. Those of new subscriptions must follow the confirmation. */
   readonly held: Published[];
 }
@@ -116,7 +116,7 @@ export class Subscriptions {
       done,
       timer,
       reply: null,
-      needsFlush: false,
+      needsCatchUp: false,
       held: [],
     };
     this.#change = change;
@@ -131,7 +131,7 @@ export class Subscriptions {
   }
 
   get #hearsEvents(): boolean {
-    return SCOPES.some((scope) => matchEvents(scope, [...this.names[scope].values()]));
+    return SCOPES.some((scope) => mayMatchEvents(scope, [...this.names[scope].values()]));
   }
 
   #addLegs(): void {
@@ -177,14 +177,14 @@ export class Subscriptions {
       }
     }
     if (this.#change !== null) this.#send(leg, this.#change);
-    if (this.#hearsEvents) line.flush();
+    if (this.#hearsEvents) line.catchUp();
     line.start();
   }
 
   #send(leg: Leg, change: Change): void {
     leg.line.add(change.relay, (reply) => {
       change.reply ??= reply;
-      change.needsFlush = change.isSubscribe && matchEvents(change.scope, change.args);
+      change.needsCatchUp = change.isSubscribe && mayMatchEvents(change.scope, change.args);
       // Its subscriptions now differ from the client's, perhaps because its node's memory is full.
       if (isError(reply) !== isError(change.reply)) this.#onLost(leg);
     });
@@ -192,7 +192,7 @@ export class Subscriptions {
 
   #onIdle(leg: Leg): void {
     if (!leg.isReady) {
-      leg.timer = this.#options.clock.after(HOLD_MS, () => this.#flushOther(leg));
+      leg.timer = this.#options.clock.after(HOLD_MS, () => this.#awaitOtherLeg(leg));
       dropHeld(leg, ({ id }) => isEventId(id));
     }
     leg.isReady = true;
@@ -226,10 +226,10 @@ export class Subscriptions {
   }
 
   /** Only its answer shows that the other leg's node neither lags nor has died silently. */
-  #flushOther(leg: Leg): void {
+  #awaitOtherLeg(leg: Leg): void {
     const other = [...this.#legs].find(({ isEnough }) => isEnough);
     if (leg.isEnough) return;
-    if (this.#hearsEvents) other?.line.flush(() => this.#endHold(leg));
+    if (this.#hearsEvents) other?.line.catchUp(() => this.#endHold(leg));
     else other?.line.add(PING, () => this.#endHold(leg));
   }
 
@@ -245,9 +245,9 @@ export class Subscriptions {
     const change = this.#change;
     const ready = [...this.#legs].filter(({ isReady }) => isReady);
     if (change?.reply == null || ready.length === 0 || !ready.every(({ line }) => line.isIdle)) return;
-    if (change.needsFlush && !isError(change.reply)) {
-      change.needsFlush = false;
-      for (const { line } of [...this.#legs]) line.flush();
+    if (change.needsCatchUp && !isError(change.reply)) {
+      change.needsCatchUp = false;
+      for (const { line } of [...this.#legs]) line.catchUp();
     } else this.#confirm(change, change.reply);
   }
 
@@ -294,6 +294,6 @@ function dropHeld({ held }: Leg, isDropped: (message: Published) => boolean): vo
   for (const [copy, message] of held ?? []) if (isDropped(message)) held?.delete(copy);
 }
 
-function matchEvents(scope: Scope, names: readonly Uint8Array[]): boolean {
+function mayMatchEvents(scope: Scope, names: readonly Uint8Array[]): boolean {
   return names.some((name) => interestOf(scope, name) !== 'none');
 }

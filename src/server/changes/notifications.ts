@@ -95,7 +95,7 @@ export class Notifications {
   }
 
   /** Calls `done` once the subscribers were sent all events that are committed by now. */
-  flush(done: (failure: Result | null) => void): void {
+  catchUp(done: (failure: Result | null) => void): void {
     if (this.#isIdle || !this.#isNeeded || !this.#follower.isPossible) done(null);
     else this.#follower.catchUp((failure) => this.#pubsub.delivery.afterWaiting(() => done(failure)));
   }

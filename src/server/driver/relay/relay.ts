@@ -130,8 +130,11 @@ export class Relay implements MessageSink {
     const { door, client } = this.#host;
     if (door.node.commonRevision() < PeerRevision.SpanningScripts) this.#fail(NOT_UPGRADED);
     else if (!door.pubsub.mayPublish) this.#fail(STOPPING);
+    // A relay without commands asks for the events that this node still owes the proxy.
     else if (this.#relay.input.length === 0 && client.subscriber !== null)
-      door.notifications.flush((failure) => (failure === null ? this.#answer({}) : this.#failWith(failure)));
+      door.notifications.catchUp((failure) =>
+        failure === null ? this.#answer({}) : this.#failWith(failure),
+      );
     else {
       const taken = this.#takeCommands();
       if (taken === 'taken') this.#execute();
