@@ -5,7 +5,7 @@ import { hasCode } from '../client/driver/driver_error.ts';
 import type { Call } from '../client/driver/engine/call.ts';
 import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
-import type { Published } from '../wire/envelopedb_pb.ts';
+import type { Published, Relayed } from '../wire/envelopedb_pb.ts';
 
 export interface LegOptions {
   readonly engine: Engine;
@@ -21,11 +21,11 @@ export interface LegOptions {
 
 interface Command {
   readonly relay: Fields<'relay'>;
-  readonly done: (reply: Uint8Array) => void;
+  readonly done: (answer: Relayed) => void;
 }
 
-/** A relay without commands, which has no reply. */
-const CATCH_UP = { input: new Uint8Array(0) };
+/** A relay without commands makes the node catch up, and has no reply. */
+const NO_COMMANDS = new Uint8Array(0);
 /** An election may take longer than a node waits for a leader. */
 const CATCH_UP_ATTEMPTS = 3;
 
@@ -69,20 +69,27 @@ export class SubscriptionLeg {
   }
 
   /** The commands are executed one after the other. */
-  add(relay: Fields<'relay'>, done: Command['done']): void {
-    this.#commands.push({ relay, done });
-    if (this.#state === 'open' && this.#commands.size === 1) this.#sendNext();
+  add(relay: Fields<'relay'>, done: (reply: Uint8Array) => void): void {
+    this.#push({ relay, done: ({ replies }) => done(replies[0]) });
   }
 
-  /** Calls `done` after the keyspace events that are committed by now. */
-  catchUp(done: () => void = () => {}): void {
-    this.add(CATCH_UP, done);
+  /**
+   * Waits for the keyspace events that are committed by now, and for the messages up to an anchor. The answer has the status
+   * `TIMED_OUT`, or a new anchor, which names the last message of each node that this one reaches.
+   */
+  catchUp(anchor: readonly Uint8Array[] = [], done: Command['done'] = () => {}): void {
+    this.#push({ relay: { input: NO_COMMANDS, anchor: anchor.map((item) => item.slice()) }, done });
   }
 
   end(): void {
     this.#state = 'ended';
     this.#stream?.cancel();
     this.#call?.cancel();
+  }
+
+  #push(command: Command): void {
+    this.#commands.push(command);
+    if (this.#state === 'open' && this.#commands.size === 1) this.#sendNext();
   }
 
   #sendNext(attempt = 1): void {
@@ -92,7 +99,7 @@ export class SubscriptionLeg {
       onIdle();
       return;
     }
-    const isCatchUp = command.relay === CATCH_UP;
+    const isCatchUp = command.relay.input === NO_COMMANDS;
     this.#call = engine.call(
       { case: 'relay', value: command.relay },
       // A node that lags must be given up before the client's command is.
@@ -102,7 +109,7 @@ export class SubscriptionLeg {
           this.#sendNext(attempt + 1);
         else if (!outcome.ok || (outcome.value.replies.length === 0 && !isCatchUp)) this.#lose();
         else {
-          command.done(outcome.value.replies[0]);
+          command.done(outcome.value);
           this.#commands.shift();
           if (this.#state === 'open') this.#sendNext();
         }

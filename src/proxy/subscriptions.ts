@@ -3,7 +3,8 @@
  * when one node dies, and another takes that one's place. If the other is lost before that is done, the client is closed, as a node would do.
  *
  * First copies are in order only if both nodes begin at the same point, and a node may lag behind the keyspace events. So the legs
- * catch up after subscribing to events, and the events until then are dropped. A replacement is held until the other leg has caught up.
+ * catch up after subscribing to events, and the events until then are dropped. A replacement is held until the other leg has caught up
+ * with the events, and with the messages of all nodes that the replacement's node reaches.
  */
 
 import { sometimes } from '../base/rare.ts';
@@ -17,7 +18,7 @@ import type { Random } from '../io/random.ts';
 import { nameOf } from '../kv/records/key_name.ts';
 import { interestOf, isEventId } from '../server/changes/event_names.ts';
 import type { Scope } from '../server/pubsub/question.ts';
-import type { Published } from '../wire/envelopedb_pb.ts';
+import { type Published, RelayStatus } from '../wire/envelopedb_pb.ts';
 import { isError } from './part.ts';
 import type { SeenMessages } from './seen_messages.ts';
 import { SubscriptionLeg } from './subscription_leg.ts';
@@ -25,14 +26,13 @@ import { SubscriptionLeg } from './subscription_leg.ts';
 const LEGS = 2;
 /** The pause before another node is tried. */
 const REPLACE_MS = 50;
-/** The time for messages from before a new leg to reach the other leg's node. */
+/** The time for messages from before a new leg to reach the other leg's node. Earlier versions do not wait for an anchor. */
 const HOLD_MS = 500;
 /** A leg that lags by more has been dropped for its silence, or by its node. */
 const COPY_WITHIN_MS = 10_000;
 const COPIES_MAX = 250_000;
 const NAMES_PER_COMMAND = size('proxy-subscribed-names', 1000, 2);
 const PREFIXES: Readonly<Record<Scope, string>> = { channel: '', pattern: 'p', shard: 's' };
-const PING = { input: encodeCommand(['ping']) };
 const SCOPES = ['channel', 'pattern', 'shard'] as const;
 
 export interface SubscriptionsOptions {
@@ -192,7 +192,7 @@ export class Subscriptions {
 
   #onIdle(leg: Leg): void {
     if (!leg.isReady) {
-      leg.timer = this.#options.clock.after(HOLD_MS, () => this.#awaitOtherLeg(leg));
+      this.#hold(leg);
       dropHeld(leg, ({ id }) => isEventId(id));
     }
     leg.isReady = true;
@@ -225,12 +225,19 @@ export class Subscriptions {
     leg.timer?.cancel();
   }
 
+  #hold(leg: Leg): void {
+    if (leg.held !== null) leg.timer = this.#options.clock.after(HOLD_MS, () => this.#awaitOtherLeg(leg));
+  }
+
   /** Only its answer shows that the other leg's node neither lags nor has died silently. */
   #awaitOtherLeg(leg: Leg): void {
-    const other = [...this.#legs].find(({ isEnough }) => isEnough);
     if (leg.isEnough) return;
-    if (this.#hearsEvents) other?.line.catchUp(() => this.#endHold(leg));
-    else other?.line.add(PING, () => this.#endHold(leg));
+    leg.line.catchUp([], ({ anchor }) => {
+      const other = [...this.#legs].find(({ isEnough }) => isEnough);
+      other?.line.catchUp(anchor, ({ status }) =>
+        status === RelayStatus.TIMED_OUT ? this.#hold(leg) : this.#endHold(leg),
+      );
+    });
   }
 
   #endHold(leg: Leg): void {

@@ -256,6 +256,65 @@ it('never lets a subscriber miss a message unawares when one of its nodes is los
   expect(outcomes.sort()).toEqual(['closed', 'hello', 'hello']);
 });
 
+describe('a subscriber loses one node while its other node is cut off from a publisher', () => {
+  /** The subscriber's nodes are unknown, so each pair is tried. `end` takes the node that is cut off. */
+  const outcomesOf = (end: (rig: ProxyRig, cut: number) => void) =>
+    [
+      [1, 2, 3],
+      [2, 3, 1],
+      [3, 1, 2],
+    ]
+      .map(([lost, cut, from]) => {
+        const rig = new ProxyRig();
+        const [subscriber, publisher] = [rig.application(), rig.client(from)];
+        subscriber.ask('SUBSCRIBE news');
+        rig.run(100);
+        rig.network.block(`node${from}`, `node${cut}`);
+        rig.network.resetConnections('proxy', `node${lost}`);
+        for (const message of ['first', 'second']) publisher.ask(`PUBLISH news ${message}`);
+        rig.run(500);
+        end(rig, cut);
+        rig.run(10_000);
+        const heard = [subscriber.poll(), subscriber.poll()].flatMap((push) => push?.[2] ?? []);
+        return [...heard, ...(subscriber.raw.isClosed ? ['closed'] : [])].join(' ');
+      })
+      .sort();
+
+  it('gets the messages in order if the link returns', () => {
+    expect(outcomesOf((rig) => rig.network.healAll())).toEqual(Array(3).fill('first second'));
+  });
+
+  it.each([
+    ['the link stays down', () => {}],
+    ['the other node dies', (rig: ProxyRig, cut: number) => rig.kill(cut)],
+  ])('is closed if %s', (_what, end) => {
+    expect(outcomesOf(end)).toEqual(['closed', 'first second', 'first second']);
+  });
+});
+
+it.each([
+  [1, 2],
+  [1, 3],
+  [2, 1],
+  [2, 3],
+  [3, 1],
+  [3, 2],
+])('keeps a subscriber when node %i dies before its last message has reached node %i', (from, cut) => {
+  const rig = new ProxyRig();
+  const [subscriber, publisher] = [rig.application(), rig.client(from)];
+  subscriber.ask('SUBSCRIBE news');
+  rig.run(100);
+  rig.network.block(`node${from}`, `node${cut}`);
+  publisher.send('PUBLISH other unacknowledged');
+  rig.run(20);
+  rig.network.resetConnections(`node${from}`, `node${cut}`);
+  rig.kill(from);
+  rig.network.healAll();
+  rig.run(10_000);
+  rig.client(cut).ask('PUBLISH news hello');
+  expect(subscriber.next()).toEqual(['message', 'news', 'hello']);
+});
+
 describe('keyspace events reach a subscriber in order', () => {
   interface Scene {
     rig: ProxyRig;

@@ -94,10 +94,11 @@ export class Notifications {
     }
   }
 
-  /** Calls `done` once the subscribers were sent all events that are committed by now. */
-  catchUp(done: (failure: Result | null) => void): void {
-    if (this.#isIdle || !this.#isNeeded || !this.#follower.isPossible) done(null);
-    else this.#follower.catchUp((failure) => this.#pubsub.delivery.afterWaiting(() => done(failure)));
+  /** Calls `done` once the subscriber was sent the messages that wait now, and all its events that are committed by now. */
+  catchUp(subscriber: Subscriber, done: (failure: Result | null) => void): void {
+    const finish = (failure: Result | null): void => this.#pubsub.delivery.afterWaiting(() => done(failure));
+    if (this.#isIdle || !this.#follower.isPossible || !hearsEvents(subscriber)) finish(null);
+    else this.#follower.catchUp(finish);
   }
 
   stop(): void {

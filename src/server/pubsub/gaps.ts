@@ -8,6 +8,7 @@
  * - Otherwise it asks the others for the last message that they have from each silent peer. A dead peer publishes no more, so
  *   only one that still runs, or a message that it sent to some nodes only, shows as a gap.
  */
+import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { countOf, itemsOf } from '../../kv/shard/division.ts';
@@ -74,6 +75,14 @@ export class Gaps {
     return { type: 'list', items: fields.map((count) => ({ type: 'count', count })) };
   }
 
+  /** Whether the messages up to an anchor have arrived, or were reported as a gap. */
+  hasReached(anchor: readonly Uint8Array[]): boolean {
+    return anchor.every((item) => {
+      const [sender, last] = fromUtf8(item).split(' ').map(Number);
+      return (this.#numbers.get(sender) ?? 0) >= last;
+    });
+  }
+
   /** It does not wait for pending input, so a process that was frozen counts as cut off. */
   readonly #check = (): void => {
     const { id, clock, peers, voters, heardAtMs, askAbout, onGap } = this.#options;
@@ -106,6 +115,14 @@ export class Gaps {
     this.#numbers.set(sender, last);
     onGap(missed(last - known, peer));
   }
+}
+
+/** Takes answers of `lastMessageOf`. */
+export function anchorOf(answers: readonly Result[]): Uint8Array[] {
+  return answers.flatMap((answer) => {
+    const [sender, last] = itemsOf(answer).map(countOf);
+    return last === undefined ? [] : [utf8(`${sender} ${last}`)];
+  });
 }
 
 function missed(count: number, node: NodeId): string {

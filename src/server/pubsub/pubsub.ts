@@ -18,7 +18,7 @@ import type { Answer } from '../peers/peer_acceptor.ts';
 import type { PeerFrame, Tally } from '../peers/peer_protocol.ts';
 import type { Peers } from '../peers/peers.ts';
 import { Delivery, type DeliveryOptions } from './delivery.ts';
-import { Gaps } from './gaps.ts';
+import { anchorOf, Gaps } from './gaps.ts';
 import { PeerQueue } from './peer_queue.ts';
 import { QUESTION_CODEC, type Question } from './question.ts';
 import { Subscriptions } from './subscriptions.ts';
@@ -52,10 +52,10 @@ interface Poll {
 export class PubSub {
   readonly subscriptions = new Subscriptions();
   readonly delivery: Delivery;
+  readonly gaps: Gaps;
   /** Totals since the node started. A message is dropped once for each peer whose queue was full or abandoned. */
   readonly counts = { published: 0, dropped: 0 };
   readonly #options: PubSubOptions;
-  readonly #gaps: Gaps;
   readonly #queues = new Map<NodeId, PeerQueue>();
   /** Oldest first. */
   readonly #polls = new Queue<Poll>();
@@ -81,7 +81,7 @@ export class PubSub {
       askAbout: (node, done) => this.ask({ type: 'last', node }, done),
       onGap: (why) => this.delivery.closeAll(why),
     });
-    this.#gaps = gaps;
+    this.gaps = gaps;
     this.delivery = new Delivery(this.subscriptions, gaps, options);
     this.subscriptions.onFirstSubscriber = () => {
       if (!this.#isStopped) gaps.start();
@@ -111,8 +111,20 @@ export class PubSub {
     this.ask(message, done && ((answers) => done(answers.reduce((sum, one) => sum + countOf(one), 0))));
   }
 
-  /** Calls `done` with the answers of the nodes that answered in time. It does so in a later turn, unless the node has stopped. */
-  ask(question: Question, done: Poll['done']): void {
+  /**
+   * Asks each node for its own last message. A dead one is thus left out: it may have sent its last messages to some nodes only,
+   * and the others would wait for them in vain.
+   */
+  askForAnchor(done: (anchor: Uint8Array[]) => void): void {
+    const lastOf = (node: NodeId): Question => ({ type: 'last', node });
+    this.ask(lastOf(this.#options.id), (answers) => done(anchorOf(answers)), lastOf);
+  }
+
+  /**
+   * Calls `done` with the answers of the nodes that answered in time. It does so in a later turn, unless the node has stopped.
+   * @param variantFor Gives a peer another question of the same type.
+   */
+  ask(question: Question, done: Poll['done'], variantFor?: (peer: NodeId) => Question): void {
     if (this.#isStopped) {
       done?.([]);
       return;
@@ -120,7 +132,7 @@ export class PubSub {
     const { id, peers, clock } = this.#options;
     const nowMs = clock.monotonicMs();
     const { published } = this.counts;
-    if (question.type === 'publish') this.#gaps.onMessages(id, this.#sender, published, 1, nowMs);
+    if (question.type === 'publish') this.gaps.onMessages(id, this.#sender, published, 1, nowMs);
     const revision = question.type === 'last' ? PeerRevision.NumberedMessages : PeerRevision.PubSub;
     const poll: Poll | null = done && {
       answers: [],
@@ -139,7 +151,8 @@ export class PubSub {
       if (!peers.isUp(peer) || peers.peerRevisionOf(peer) < revision) continue;
       const queue = this.#queueOf(peer);
       const waiting = queue.isSilentSince(nowMs - WAIT_MS) ? null : poll;
-      if (!queue.add(question, published, waiting && ((answer) => this.#onPeerAnswer(waiting, answer)))) {
+      const asked = variantFor?.(peer) ?? question;
+      if (!queue.add(asked, published, waiting && ((answer) => this.#onPeerAnswer(waiting, answer)))) {
         if (question.type === 'publish') this.#onDropped(peer, 1);
       } else if (waiting !== null) waiting.peersLeft++;
       this.#planSend();
@@ -159,7 +172,7 @@ export class PubSub {
     this.#received.set(from, { sender, id });
     const count = questions.reduce((sum, { type }) => sum + Number(type === 'publish'), 0);
     if (frame.last !== undefined)
-      this.#gaps.onMessages(from, sender, frame.last, count, this.#options.clock.monotonicMs());
+      this.gaps.onMessages(from, sender, frame.last, count, this.#options.clock.monotonicMs());
     if (this.subscriptions.subscribers > 0) this.#options.onTraffic();
     const answers: unknown[][] = [];
     const onAnswer = (result: Result): void => {
@@ -195,7 +208,7 @@ export class PubSub {
     this.#send();
     this.#isStopped = true;
     this.#timer?.cancel();
-    this.#gaps.stop();
+    this.gaps.stop();
     this.delivery.stop();
     for (let poll = this.#polls.shift(); poll !== null; poll = this.#polls.shift()) this.#end(poll);
   }

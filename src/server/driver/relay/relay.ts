@@ -9,6 +9,7 @@
 import { PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
+import type { Timer } from '../../../io/clock.ts';
 import { READ_IN_PARTS } from '../../../kinds/string/chunks.ts';
 import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
 import { ANSWER_TOO_LONG } from '../../../kv/requests/answers.ts';
@@ -33,6 +34,7 @@ import { isFailure, LeaderWait } from '../../front/leader_wait.ts';
 import { TASKS } from '../../handlers/handlers.ts';
 import { DEFAULT_TIMEOUTS } from '../../node_options.ts';
 import type { MessageSink } from '../../pubsub/publisher.ts';
+import type { Subscriber } from '../../pubsub/subscriber.ts';
 import { isUnknown } from '../../routing/router_job.ts';
 import { isBlocking } from '../../session/command_class.ts';
 import { Conversation, isRequest, NO_FUNCTION } from '../../session/conversation.ts';
@@ -63,6 +65,9 @@ type Answer = Extract<Body, { case: 'relayed' }>['value'];
 
 /** A call has no more commands than a batch, or than one transaction. */
 const UNITS_MAX = 4096;
+/** A publisher may die with the messages of an anchor, so the proxy must get a new one after this time. */
+const ANCHOR_WAIT_MS = 500;
+const ANCHOR_LOOK_MS = 50;
 const MALFORMED: Problem = {
   code: ErrorCode.INVALID,
   message: 'a relay has whole commands, and the state that a node has given',
@@ -96,6 +101,8 @@ export class Relay implements MessageSink {
   #wait: RelayWait | null = null;
   /** The rest of the reply, if that comes in pieces. */
   #list: LongList | null = null;
+  /** Set while the node waits for the messages up to the anchor. */
+  #pause: Timer | null = null;
   #isHurried = false;
   #messages = 0;
   /** The proxy has told its client that the commands up to EXEC are queued, so they must not run by themselves. */
@@ -130,11 +137,7 @@ export class Relay implements MessageSink {
     const { door, client } = this.#host;
     if (door.node.commonRevision() < PeerRevision.SpanningScripts) this.#fail(NOT_UPGRADED);
     else if (!door.pubsub.mayPublish) this.#fail(STOPPING);
-    // A relay without commands asks for the events that this node still owes the proxy.
-    else if (this.#relay.input.length === 0 && client.subscriber !== null)
-      door.notifications.catchUp((failure) =>
-        failure === null ? this.#answer({}) : this.#failWith(failure),
-      );
+    else if (this.#relay.input.length === 0 && client.subscriber !== null) this.#catchUp(client.subscriber);
     else {
       const taken = this.#takeCommands();
       if (taken === 'taken') this.#execute();
@@ -155,6 +158,10 @@ export class Relay implements MessageSink {
     this.#isHurried = true;
     this.#wait?.end();
     if (this.#list !== null) this.#host.pieces?.end(this.#list, null);
+    if (this.#pause === null) return;
+    this.#pause.cancel();
+    this.#pause = null;
+    this.#fail(STOPPING);
   }
 
   /** Takes a long answer from the `Responder`. No reply follows it. */
@@ -171,6 +178,22 @@ export class Relay implements MessageSink {
 
   get #isRepeated(): boolean {
     return this.#request.once?.repeated === true;
+  }
+
+  /** A relay without commands asks for the events that this node still owes the proxy, and for the messages up to its anchor. */
+  #catchUp(subscriber: Subscriber): void {
+    const { clock, notifications, pubsub } = this.#host.door;
+    this.#pause = null;
+    if (pubsub.gaps.hasReached(this.#relay.anchor))
+      notifications.catchUp(subscriber, (failure) =>
+        failure === null
+          ? pubsub.askForAnchor((anchor) => this.#answer({ anchor }))
+          : this.#failWith(failure),
+      );
+    else if (clock.monotonicMs() >= this.#startedAtMs + ANCHOR_WAIT_MS)
+      this.#answer({ status: RelayStatus.TIMED_OUT });
+    else this.#pause = clock.after(ANCHOR_LOOK_MS, () => this.#catchUp(subscriber));
+    if (this.#isHurried) this.hurry();
   }
 
   /** Parses and interprets the commands. Returns a command that needs something from other nodes first. */
