@@ -10,11 +10,11 @@ import type { Step } from '../short_scenario.ts';
 import type { Run } from './corpus.ts';
 import type { Speed } from './draw_setup.ts';
 import { CASES_OF_A_PLACE } from './instrument.ts';
-import { playMutation, playNew } from './mutate.ts';
+import { playMutation, playNew, playTalks } from './mutate.ts';
 
 export type ExploreOrder = { readonly stepsFile?: string } & (
   | { readonly replay: string }
-  | { readonly draw: Speed; readonly seed: string }
+  | { readonly draw: Speed | 'talks'; readonly seed: string }
   | { readonly mutate: string; readonly focus: number; readonly other: string; readonly seed: string }
 );
 
@@ -95,7 +95,8 @@ function obey(order: ExploreOrder, play: Player): Played {
     return play(scenario, () => scenario.steps);
   }
   const random = new SimRandom(order.seed);
-  if ('draw' in order) return playNew(random, order.draw, play);
+  if ('draw' in order)
+    return order.draw === 'talks' ? playTalks(random, play) : playNew(random, order.draw, play);
   const parent = { ...decodeShortScenario(order.mutate), focus: order.focus };
   return playMutation(parent, decodeShortScenario(order.other), random, play);
 }

@@ -3,6 +3,7 @@
 import type { SimRandom } from '../../env/random.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import { MISHAPS, type Setup, type ShortScenario, type Step } from '../short_scenario.ts';
+import { TALKS } from '../talks/all.ts';
 import { drawLostCall } from './draw_faults.ts';
 import { drawSetup, type Speed } from './draw_setup.ts';
 import { rewrapped } from './rewrap.ts';
@@ -114,6 +115,20 @@ export function playNew(random: SimRandom, speed: Speed, play: Player = playStep
     yield* draws.opening();
     yield* draws.steps(random.pick(speed === 'fast' ? [15, 30, 50] : [6, 15, 30]));
     yield* draws.closing();
+  });
+}
+
+/** Says one talk, and others that prefer the same cluster, before any fault can excuse a wrong answer. */
+export function playTalks(random: SimRandom, play: Player = playSteps, rows = TALKS): Played {
+  const first = random.pick(rows);
+  const alike = rows.filter(({ topic, prefers }) => topic === first.topic && prefers === first.prefers);
+  const setup = { ...drawSetup(random, 'fast'), ...(random.chance(200) && { nodes: 3 }), ...first.prefers };
+  return play({ noise: random.below(1000), setup }, function* (harness) {
+    const draws = new StepDraws(harness, random, 'fast');
+    yield* draws.steps(random.pick([0, 0, 3, 8]));
+    yield* draws.saying(first);
+    for (let left = random.pick([3, 12]); left > 0 && !harness.state.isDisturbed; left--)
+      yield* draws.saying(random.pick(alike));
   });
 }
 

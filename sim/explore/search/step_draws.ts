@@ -21,7 +21,7 @@ import type { Line } from '../run/line.ts';
 import { readsFromNow } from '../run/sendable.ts';
 import { hasSetting } from '../run/settings.ts';
 import { CLIENT_ACTS, entranceOf, type Setup, type Step } from '../short_scenario.ts';
-import { parseTalk, TALKS, TOPICS } from '../talks/all.ts';
+import { type ListedTalk, parseTalk, TALKS, TOPICS } from '../talks/all.ts';
 import { CLUSTER_REPORTS } from '../talks/cluster_reports.ts';
 import { COPIES } from '../talks/copies.ts';
 import { NODE_REPORTS } from '../talks/node_reports.ts';
@@ -378,8 +378,11 @@ export class StepDraws {
 
   /** @param rows Only so many of the topic's first rows are drawn. */
   *#say(topic: Topic, given?: string, rows = topic.rows.length): Iterable<Step> {
+    yield* this.saying(this.#random.pick(TALKS.filter((row) => row.topic === topic).slice(0, rows)), given);
+  }
+
+  *saying({ grammar, ways, topic }: ListedTalk, given?: string): Iterable<Step> {
     const [random, { lines, state }] = [this.#random, this.#harness];
-    const { grammar, ways } = random.pick(TALKS.filter((row) => row.topic === topic).slice(0, rows));
     const connected = lines.flatMap(({ label }) => /^(\w\d*@.*)-\d+$/.exec(label)?.[1] ?? []);
     let client = given ?? random.pick([...this.#clients, ...connected]);
     if (given === undefined && (!ways.includes(entranceOf(client).way) || random.chance(250))) {

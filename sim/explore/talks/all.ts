@@ -35,10 +35,12 @@ export const TALKS = TOPICS.flatMap((topic) =>
   topic.rows.map((row) => ({ ...row, topic, grammar: new Syntax(row.syntax) })),
 );
 
+export type ListedTalk = (typeof TALKS)[number];
+
 const WHILE_LISTENING = /^([PS]?(UN)?SUBSCRIBE|PING|QUIT|RESET)$/;
 
 /** @throws Error if no row has these words. */
-export function parseTalk(words: Words): { readonly row: (typeof TALKS)[number]; readonly args: Arguments } {
+export function parseTalk(words: Words): { readonly row: ListedTalk; readonly args: Arguments } {
   for (const row of TALKS) {
     const args = row.grammar.literals.has(words[0]) ? row.grammar.parse(words) : null;
     if (args !== null) return { row, args };

@@ -6,7 +6,7 @@ import type { Words } from '../../model/syntax.ts';
 import type { Route } from '../../world/faults/faults.ts';
 import { shardsOf } from './cluster_reports.ts';
 import { FUNCTIONS } from './functions.ts';
-import { AT_NODES, doubtedTopics, SCRATCH, type Talk, type Topic, talk } from './talk.ts';
+import { AT_NODES, doubtedTopics, preferring, SCRATCH, type Talk, type Topic, talk } from './talk.ts';
 import { SPREAD_MS } from './users.ts';
 
 const STOP_MS = 10_000;
@@ -19,10 +19,13 @@ export const PROMISES: Topic = {
   name: 'promises',
   slots: { count: ['1', '2', '5'], node: ['1', '2', '3'], revocation: ['resetkeys', '-@all', 'off'] },
   rows: [
-    talk('ROLL count', roll),
     talk('REVOKE revocation', revoke),
-    talk('OUTDATE (USER|FUNCTION) [LONG]', outdate, ['node']),
-    talk('EVACUATE node', evacuate, AT_NODES),
+    ...preferring(
+      { nodes: 3 },
+      talk('ROLL count', roll),
+      talk('OUTDATE (USER|FUNCTION) [LONG]', outdate, ['node']),
+    ),
+    ...preferring({ nodes: 4, splits: [8000] }, talk('EVACUATE node', evacuate, AT_NODES)),
   ],
 };
 

@@ -18,13 +18,15 @@ import { outcomeOfError } from '../../world/audit/outcome.ts';
 import type { Harness } from '../run/harness.ts';
 import type { Line } from '../run/line.ts';
 import type { RunState } from '../run/state.ts';
-import { type Entrance, entranceOf } from '../short_scenario.ts';
+import { type Entrance, entranceOf, type Setup } from '../short_scenario.ts';
 
 export interface TalkRow {
   /** See `sim/model/syntax.ts`. */
   readonly syntax: string;
   readonly check: (talk: Talk) => void;
   readonly ways: readonly Entrance['way'][];
+  /** The cluster in which it can check the most. The explorer draws such ones for it, but it must pass in any other too. */
+  readonly prefers?: Partial<Setup>;
 }
 
 export interface Topic {
@@ -45,6 +47,10 @@ export function talk(
   ways: TalkRow['ways'] = [...AT_NODES, 'proxy'],
 ): TalkRow {
   return { syntax, check, ways };
+}
+
+export function preferring(prefers: Partial<Setup>, ...rows: readonly TalkRow[]): TalkRow[] {
+  return rows.map((row) => ({ ...row, prefers }));
 }
 
 /** For `Harness.once`: the topics whose shared state is no longer known. */
