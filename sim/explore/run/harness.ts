@@ -1,4 +1,5 @@
 /** The connections of a short scenario, the proxy, and the checks that all clients report to. */
+import type { Words } from '../../model/syntax.ts';
 import { PROXY_HOST, SimProxy } from '../../world/audit/sim_proxy.ts';
 import { UnknownOutcomes } from '../../world/audit/unknown_outcomes.ts';
 import type { Call } from '../../world/oracle/call.ts';
@@ -22,6 +23,8 @@ export class Harness {
   readonly driverCalls = new Set<Call>();
   /** It starts with its first client. */
   proxy: SimProxy | null = null;
+  /** Takes a talk that began before any fault, needed the cluster, and ran to its end. */
+  onTalked: (words: Words) => void = () => {};
   readonly #lines = new Map<string, Line>();
   readonly #memos = new Map<unknown, unknown>();
   readonly #all: Line[] = [];

@@ -2,14 +2,19 @@
 
 import { writeFileSync } from 'node:fs';
 import { parentPort } from 'node:worker_threads';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { crc32 } from '../../../src/codec/crc32.ts';
 import { SimRandom } from '../../env/random.ts';
+import { isWords } from '../../model/request.ts';
 import type { Failure } from '../../world/result.ts';
+import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import { decodeShortScenario, encodeShortScenario } from '../scenario_file.ts';
 import type { Step } from '../short_scenario.ts';
 import type { Run } from './corpus.ts';
 import type { Speed } from './draw_setup.ts';
-import { CASES_OF_A_PLACE } from './instrument.ts';
+import { formsOfCommand, formsOfTalk } from './forms.ts';
+import { CASES_OF_A_PLACE, FORM_PLACES } from './instrument.ts';
 import { playMutation, playNew, playTalks } from './mutate.ts';
 
 export type ExploreOrder = { readonly stepsFile?: string } & (
@@ -45,6 +50,7 @@ function explore(order: ExploreOrder): Explored {
   $calls[0] = 0;
   const { scenario, result, points } = obey(order, (start, source) =>
     play(start, function* (harness) {
+      watchForms(harness);
       readings.push(read());
       for (const step of source(harness)) {
         yield step;
@@ -62,6 +68,20 @@ function explore(order: ExploreOrder): Explored {
     points,
     readings,
   };
+}
+
+function watchForms(harness: Harness): void {
+  harness.onTalked = (words) => noteForms(formsOfTalk(words), $hits.length - FORM_PLACES);
+  harness.state.oracle.onChecked = ({ request: { action } }, reply) => {
+    if (isWords(action)) noteForms(formsOfCommand(action, reply), $hits.length - 2 * FORM_PLACES);
+  };
+}
+
+function noteForms(forms: readonly string[], firstPlace: number): void {
+  for (const form of forms) {
+    const hash = crc32(utf8(form)) % (FORM_PLACES * CASES_OF_A_PLACE);
+    $hits[firstPlace + Math.floor(hash / CASES_OF_A_PLACE)] |= 1 << (hash % CASES_OF_A_PLACE);
+  }
 }
 
 /** Appends the cases that are not in `seen` yet. */

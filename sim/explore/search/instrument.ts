@@ -21,6 +21,9 @@ export interface Place {
 /** The number of a case is that of its place times this, plus its bit. Bit 0 of a branch says that it ran. */
 export const CASES_OF_A_PLACE = 32;
 
+/** Two hash tables of this many places follow those of the sources: for the forms of commands, and of talks (`forms.ts`). */
+export const FORM_PLACES = 2048;
+
 const ORDERINGS = new Set(['<', '<=', '>', '>=']);
 /** Such an expression seldom has a second case. */
 const CONSTANT = /Literal|Function|Class|New|Object|This/;

@@ -1,6 +1,6 @@
 /** The share of each folder's branches that has run, and the places that have not. */
 import { addTo } from '../../../src/base/add_to.ts';
-import { CASES_OF_A_PLACE, isBranch, type Place } from './instrument.ts';
+import { CASES_OF_A_PLACE, FORM_PLACES, isBranch, type Place } from './instrument.ts';
 
 export const GATED_FOLDERS = ['kv', 'kinds', 'replica', 'proxy', 'server'] as const;
 
@@ -12,14 +12,27 @@ export interface Reach {
 }
 
 /** What the corpus may spend on a case, in thousands of function calls. */
-const WORTH = { gatedBranch: 2000, border: 60, otherBranch: 60, other: 20 };
+const WORTH = {
+  gatedBranch: 2000,
+  border: 60,
+  otherBranch: 60,
+  checkBranch: 200,
+  commandForm: 30,
+  talkForm: 300,
+  other: 12,
+};
 
 /** By the number of each case. */
 export function worthsOf(places: readonly Place[]): Uint16Array {
-  const worths = new Uint16Array(CASES_OF_A_PLACE * places.length).fill(WORTH.other);
+  const caseAt = (table: number): number => CASES_OF_A_PLACE * (places.length + table * FORM_PLACES);
+  const worths = new Uint16Array(caseAt(2))
+    .fill(WORTH.other)
+    .fill(WORTH.commandForm, caseAt(0))
+    .fill(WORTH.talkForm, caseAt(1));
   for (const [at, place] of places.entries()) {
     const isGated = GATED_FOLDERS.some((folder) => place.file.startsWith(`src/${folder}/`));
-    if (isBranch(place)) worths[CASES_OF_A_PLACE * at] = isGated ? WORTH.gatedBranch : WORTH.otherBranch;
+    if (place.file.startsWith('sim/') && isBranch(place)) worths[CASES_OF_A_PLACE * at] = WORTH.checkBranch;
+    else if (isBranch(place)) worths[CASES_OF_A_PLACE * at] = isGated ? WORTH.gatedBranch : WORTH.otherBranch;
     else if (isGated && place.kind === 'border') worths[CASES_OF_A_PLACE * at] = WORTH.border;
   }
   return worths;

@@ -59,7 +59,11 @@ export function say(harness: Harness, client: string, words: Words): void {
   try {
     if (line.isListening && !WHILE_LISTENING.test(words[0]))
       talk.expect(new Refusal('allowed in this context'), ['ROLE']);
-    else row.check(talk);
+    else {
+      const { isDisturbed, nowUs } = harness.state;
+      row.check(talk);
+      if (!isDisturbed && harness.state.nowUs > nowUs) harness.onTalked(words);
+    }
   } catch (error) {
     if (error !== INTERRUPTED) throw error;
     if (row.topic.isShared) doubted.add(row.topic);

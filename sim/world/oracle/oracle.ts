@@ -32,6 +32,7 @@ export class Oracle implements EntryListener {
   /** Before peer revision 12, WATCH misses a key that is created and deleted again. */
   isBeforeUpgrade = false;
   onBegin: (call: Call) => void = () => {};
+  onChecked: (call: Call, reply: Reply) => void = () => {};
   /** Gets the draft of each executed call, with its keyspace events. */
   onEvents: ((call: Call, draft: Draft) => void) | null = null;
   readonly #options: OracleOptions;
@@ -140,6 +141,7 @@ export class Oracle implements EntryListener {
   #positionOf(call: Call, reply: Reply, floors: ReadonlyMap<number, number>): number {
     const { executed } = call;
     this.checked++;
+    this.onChecked(call, reply);
     if (reply === null && 'multi' in call.request.action) {
       if (call.hasTakenEffect) this.#fail(call, 'took effect, but EXEC answered null');
       else if (!mayAbort(call, this.timeline))
