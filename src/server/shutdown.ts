@@ -15,8 +15,10 @@ import type { HostedGroup } from './hosted_group.ts';
 import type { Listeners } from './listening/listeners.ts';
 import type { Router } from './routing/router.ts';
 
+type Group = Pick<HostedGroup, 'replica'>;
+
 export interface ShutdownOptions {
-  readonly groups: readonly Pick<HostedGroup, 'replica'>[];
+  readonly groups: readonly Group[];
   readonly routers: ReadonlyMap<GroupId, Router>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -35,19 +37,22 @@ const DRAIN_MS_MAX = 1000;
 
 export class Shutdown {
   readonly #options: ShutdownOptions;
+  /**
+   * The term in which this node led each group when it began to stop, or 0. A group leaves when it is handed back, or nodes that stop
+   * together would pass it round.
+   */
+  readonly #ledTerms = new Map<Group, number>();
   #timer: Timer | null = null;
 
   constructor(options: ShutdownOptions) {
     this.#options = options;
+    for (const group of options.groups)
+      this.#ledTerms.set(group, group.replica.isLeader ? group.replica.raft.term : 0);
   }
 
   start(): void {
-    const { groups, logger, handOverMs } = this.#options;
-    const leaving = groups.filter(({ replica }) => {
-      const successor = replica.transferLeadership(null);
-      if (successor !== null) logger.log('info', 'leadership-handed-over', { to: successor });
-      return successor !== null;
-    });
+    const { groups, handOverMs } = this.#options;
+    const leaving = groups.filter((group) => this.#handOver(group));
     if (leaving.length === 0) this.#refuse();
     else
       this.#await({ msMax: handOverMs, until: () => leaving.every(isSettled), next: () => this.#refuse() });
@@ -56,6 +61,20 @@ export class Shutdown {
   cancel(): void {
     this.#timer?.cancel();
     this.#timer = null;
+  }
+
+  #handOver({ replica }: Group): boolean {
+    const successor = replica.transferLeadership(null);
+    if (successor !== null) this.#options.logger.log('info', 'leadership-handed-over', { to: successor });
+    return successor !== null;
+  }
+
+  /** The balancer or an election may make this node a leader while it refuses all requests. */
+  #handBack(): void {
+    for (const [group, ledTerm] of this.#ledTerms) {
+      const { isLeader, raft } = group.replica;
+      if (isLeader && raft.term > ledTerm && this.#handOver(group)) this.#ledTerms.delete(group);
+    }
   }
 
   #refuse(): void {
@@ -87,6 +106,7 @@ export class Shutdown {
     const deadlineMs = clock.monotonicMs() + phase.msMax;
     const check = (): void => {
       if (this.#timer === null) return;
+      this.#handBack();
       if (phase.until() || clock.monotonicMs() >= deadlineMs) phase.next();
       else poll();
     };
@@ -99,7 +119,7 @@ export class Shutdown {
 }
 
 /** The successor is known, or the transfer was abandoned, as happens when the whole cluster stops. */
-function isSettled({ replica }: Pick<HostedGroup, 'replica'>): boolean {
+function isSettled({ replica }: Group): boolean {
   if (replica.isLeader) return !replica.raft.isTransferring;
   if (replica.leader !== null) sometimes('a leader that stops has handed over');
   return replica.leader !== null;
