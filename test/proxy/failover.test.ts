@@ -421,3 +421,18 @@ describe('keyspace events reach a subscriber in order', () => {
       return ['del'];
     }));
 });
+
+it('stops logging in as a user that was deleted, until a client asks for it again', () => {
+  const rig = new ProxyRig();
+  const [admin, client] = [rig.client(), rig.application()];
+  admin.ask('ACL SETUSER app on >secret ~* +@all');
+  expect(client.pipeline('AUTH app secret', 'QUIT')).toEqual(['OK', 'OK']);
+  admin.ask('ACL DELUSER app');
+  rig.run(2000);
+  admin.ask('ACL LOG RESET');
+  rig.run(5000);
+  expect(admin.ask('ACL LOG')).toEqual([]);
+  admin.ask('ACL SETUSER app on >secret ~* +@all');
+  rig.run(100);
+  expect(rig.application().pipeline('AUTH app secret', 'INCR n')).toEqual(['OK', 1]);
+});

@@ -82,6 +82,8 @@ export const USERS: Topic = {
       'ACL LOG',
       (t) => {
         if (!t.harness.isIdle || t.state.isDisturbed) return;
+        // A proxy tries to log in again when its user is deleted.
+        if (t.harness.proxy !== null) return;
         t.expect('OK', ['ACL', 'LOG', 'RESET']);
         for (const name of ['other', 'nobody', 'nobody']) t.expect(WRONG, ['AUTH', name, 'wrong']);
         t.expect([withFields({ count: 2, reason: 'auth', username: 'nobody' })], ['ACL', 'LOG', '1']);

@@ -99,7 +99,7 @@ export class Engine {
     const { pool, running, seams } = this.#context;
     this.#tick = seams.clock.after(TICK_MS, this.#onTick);
     pool.onTick();
-    if (this.#isEager) pool.dialAll();
+    if (this.#isEager && !pool.isLoginRefused) pool.dialAll();
     const nowMs = seams.clock.monotonicMs();
     for (const call of running) call.onTick(nowMs);
   };

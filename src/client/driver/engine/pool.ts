@@ -133,6 +133,14 @@ export class Pool {
     return leader !== nodeId && this.#open.has(leader);
   }
 
+  /** No connection is open, and a node has refused the login. It logs each further attempt. */
+  get isLoginRefused(): boolean {
+    return (
+      this.#open.size === 0 &&
+      [...this.#endpoints.values()].some(({ failure }) => failure?.code === 'UNAUTHENTICATED')
+    );
+  }
+
   get isSplit(): boolean {
     return this.#shards.length > 1;
   }
