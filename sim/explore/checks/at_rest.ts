@@ -1,5 +1,6 @@
 /** A healed cluster whose clients have left holds nothing for them, and reports no problem. Without a fault it never warns of one. */
 import type { Endpoint } from '../../env/network/endpoint.ts';
+import { WORKER_FAILURE } from '../../world/audit/sim_workers.ts';
 import type { Failure } from '../../world/result.ts';
 import { CLIENT_LINK, type RunState } from '../run/state.ts';
 
@@ -19,7 +20,7 @@ const CAUSED_BY_CLIENTS = /^(access-denied|http-refused|login-|vector-value-skip
 export function watchWarnings(state: RunState): void {
   const { hooks } = state.world.lifecycle;
   hooks.onWarning = ({ id }, event, fields) => {
-    if (!state.isDisturbed && !CAUSED_BY_CLIENTS.test(event))
+    if (!state.isDisturbed && !CAUSED_BY_CLIENTS.test(event) && fields.why !== WORKER_FAILURE)
       state.world.fail(
         'warning',
         `no fault explains that node ${id} logs ${event} ${JSON.stringify(fields)}`,

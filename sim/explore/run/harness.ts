@@ -23,7 +23,7 @@ export class Harness {
   readonly driverCalls = new Set<Call>();
   /** It starts with its first client. */
   proxy: SimProxy | null = null;
-  /** Takes a talk that began before any fault, needed the cluster, and ran to its end. */
+  /** Takes a talk that began before any fault and ran to its end. */
   onTalked: (words: Words) => void = () => {};
   readonly #lines = new Map<string, Line>();
   readonly #memos = new Map<unknown, unknown>();

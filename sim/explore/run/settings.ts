@@ -2,6 +2,7 @@
 
 import { UNMARKED_REVISION } from '../../../src/base/peer_revision.ts';
 import { sizeNames } from '../../../src/base/sizes.ts';
+import { DEFAULT_SCRIPT_LIMITS } from '../../../src/kv/transactions/script_limits.ts';
 import { DEFAULT_LIMITS } from '../../../src/protocol/command.ts';
 import type { ProxyOptions } from '../../../src/proxy/proxy_options.ts';
 import { DEFAULT_FLOW } from '../../../src/raft/flow.ts';
@@ -73,6 +74,9 @@ export const SETTINGS: Readonly<Record<string, Setting>> = {
     tuning: {
       snapshots: { ...SHORT_LOG, logTailEntries: null, logBytesMax: 500, bytesPerSecondMax: 50_000 },
     },
+  },
+  'capped-log': {
+    tuning: { segmentBytes: 4096, snapshots: { ...DEFAULT_SNAPSHOT_LIMITS, logBytesMax: 8192 } },
   },
   scrubbing: { tuning: { scrubBytesPerSecond: 100_000 } },
   leases: { tuning: { clockDriftPpmMax: 0, clockSettlingMs: 0 } },
@@ -206,6 +210,8 @@ export function nodeOptionsOf(setup: Setup, id: number): Partial<NodeOptions> {
     clusterPort: PORTS.cluster,
     sentinelPort: PORTS.sentinel,
     limits: LIMITS,
+    // A talk lowers them for a while.
+    scriptLimits: { ...DEFAULT_SCRIPT_LIMITS },
     version: '1.2.3',
     logging: { level: 'info' },
     vectors: { indexedFrom: 3, checkpointChanges: 8 },

@@ -200,10 +200,8 @@ class ShortRun {
 
   #say(name: string, words: Words): void {
     const client = this.#clientOf(name);
-    // Earlier revisions lack some of these commands, and promise subscribers less.
-    if (this.#state.oracle.isBeforeUpgrade) return;
-    if (client instanceof DriverClient) client.say(words);
-    else say(this.harness, name, words);
+    if (!(client instanceof DriverClient)) say(this.harness, name, words);
+    else if (!this.#state.oracle.isBeforeUpgrade) client.say(words);
   }
 
   #act(name: string, act: (typeof CLIENT_ACTS)[number]): void {

@@ -37,11 +37,16 @@ const { $hits, $calls } = globalThis as unknown as { $hits: Int32Array; $calls: 
 /** The cases that ran while the program loaded count for every scenario. */
 const atLoad = $hits.slice();
 
+/** A talk that finds its conditions unmet calls fewer functions. */
+const IDLE_TALK_CALLS = 100;
+let callsBeforeStep = 0;
+
 function explore(order: ExploreOrder): Explored {
   const play = order.stepsFile === undefined ? playSteps : savingIn(order.stepsFile);
   const seen = new Int32Array($hits.length);
   const hits: number[] = [];
   const read = () => {
+    callsBeforeStep = $calls[0];
     collect(seen, hits);
     return { hits: hits.length, cost: Math.ceil($calls[0] / 1000) };
   };
@@ -71,7 +76,10 @@ function explore(order: ExploreOrder): Explored {
 }
 
 function watchForms(harness: Harness): void {
-  harness.onTalked = (words) => noteForms(formsOfTalk(words), $hits.length - FORM_PLACES);
+  harness.onTalked = (words) => {
+    if ($calls[0] - callsBeforeStep > IDLE_TALK_CALLS)
+      noteForms(formsOfTalk(words), $hits.length - FORM_PLACES);
+  };
   harness.state.oracle.onChecked = ({ request: { action } }, reply) => {
     if (isWords(action)) noteForms(formsOfCommand(action, reply), $hits.length - 2 * FORM_PLACES);
   };

@@ -3,7 +3,7 @@
 import type { SimRandom } from '../../env/random.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import { MISHAPS, type Setup, type ShortScenario, type Step } from '../short_scenario.ts';
-import { TALKS } from '../talks/all.ts';
+import { preferredSetupOf, TALKS, TOPICS } from '../talks/all.ts';
 import { drawLostCall } from './draw_faults.ts';
 import { drawSetup, type Speed } from './draw_setup.ts';
 import { rewrapped } from './rewrap.ts';
@@ -122,12 +122,18 @@ export function playNew(random: SimRandom, speed: Speed, play: Player = playStep
 export function playTalks(random: SimRandom, play: Player = playSteps, rows = TALKS): Played {
   const first = random.pick(rows);
   const alike = rows.filter(({ topic, prefers }) => topic === first.topic && prefers === first.prefers);
-  const setup = { ...drawSetup(random, 'fast'), ...(random.chance(200) && { nodes: 3 }), ...first.prefers };
+  const setup = random.chance(500)
+    ? preferredSetupOf(first)
+    : { ...drawSetup(random, 'fast'), ...first.prefers };
   return play({ noise: random.below(1000), setup }, function* (harness) {
     const draws = new StepDraws(harness, random, 'fast');
     yield* draws.steps(random.pick([0, 0, 3, 8]));
     yield* draws.saying(first);
-    for (let left = random.pick([3, 12]); left > 0 && !harness.state.isDisturbed; left--)
+    for (
+      let left = random.pick(TOPICS.includes(first.topic) ? [3, 12] : [0, 2]);
+      left > 0 && !harness.state.isDisturbed;
+      left--
+    )
       yield* draws.saying(random.pick(alike));
   });
 }

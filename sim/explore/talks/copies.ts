@@ -1,23 +1,24 @@
 /** Copies a key of the model to another database, by each way that a user has. The copy must read like the model's record. */
 
 import { KINDS } from '../../../src/kinds/index.ts';
-import { MORE, RdbInput } from '../../../src/kinds/rdb/rdb_input.ts';
-import { readRdb } from '../../../src/kinds/rdb/read_rdb.ts';
+import { MORE, RdbError, RdbInput } from '../../../src/kinds/rdb/rdb_input.ts';
+import { type RdbPart, readRdb } from '../../../src/kinds/rdb/read_rdb.ts';
 import { BITMAP_EXCHANGE } from '../../../src/kinds/string/exchange.ts';
 import { INDEX_EXCHANGE } from '../../../src/kinds/vector_set/index_exchange.ts';
 import type {
   Exporting,
   ExportRecord,
   ImportedObject,
+  KindExchange,
   ReadReply,
 } from '../../../src/protocol/kind_exchange.ts';
 import { formatJson, importedObject } from '../../../src/tools/exchange/json_format.ts';
 import { DATABASES } from '../../model/command.ts';
-import { sealed, stringOf } from '../../model/commands/payloads.ts';
+import { stringOf } from '../../model/commands/payloads.ts';
 import { CATALOGUE, Draft, isLive, nameOf, type Stored, TIMELESS, visibleAt } from '../../model/database.ts';
 import { ANY_ERROR, execute } from '../../model/execute.ts';
 import { compactString } from '../../model/rdb/packing.ts';
-import { type RdbValue, rdbFileOf, rdbValueOf } from '../../model/rdb/values.ts';
+import { payloadOf, type RdbValue, rdbFileOf, rdbValueOf } from '../../model/rdb/values.ts';
 import { bytesOf, describe, ErrorReply, type Reply, textOf } from '../../model/reply.ts';
 import type { Words } from '../../model/syntax.ts';
 import { dumpOf } from '../../model/table.ts';
@@ -124,36 +125,39 @@ function rdbValueFor({ args }: Talk, stored: Stored): RdbValue | null {
   return rdbValueOf(stored, args.number('form'), args.has('COMPRESSED') ? compactString : stringOf);
 }
 
-function payloadOf({ type, body, version }: RdbValue): string {
-  return sealed(`${String.fromCharCode(type)}${body}${String.fromCharCode(version)}\0`);
-}
-
 /** Reads a file of one key, in chunks of a few bytes. */
 function imported(t: Talk, stored: Stored): Words[] {
   const value = rdbValueFor(t, stored);
   if (value === null) return [];
-  const [file, input, commands] = [
-    Buffer.from(rdbFileOf(stored, value), 'latin1'),
-    new RdbInput(),
-    [] as Words[],
-  ];
-  const chunkBytes = 1 + 7 * t.args.number('form');
-  for (const part of readRdb(input, () => Math.floor(t.state.world.machine(1).clock.wallMs()))) {
-    if (part === MORE) {
-      if (input.offset >= file.length) t.fail('the reader has gone beyond the end of the file');
-      input.push(file.subarray(input.offset, input.offset + chunkBytes));
-    } else if ('words' in part) commands.push(part.words.map(textOf));
+  const commands: Words[] = [];
+  for (const part of partsOfFile(t, rdbFileOf(stored, value), 1 + 7 * t.args.number('form'))) {
+    if ('words' in part) commands.push(part.words.map(textOf));
     else if (part.type === 'omission' || (part.type === 'key' && part.database !== stored.database))
       t.fail(`the reader has found ${JSON.stringify(part)}`);
   }
   return commands.length > 0 ? commands : t.fail('the reader has found no key');
 }
 
+/** @throws RdbError */
+export function partsOfFile(t: Talk, text: string, chunkBytes: number): RdbPart[] {
+  const [file, input, parts] = [Buffer.from(text, 'latin1'), new RdbInput(), [] as RdbPart[]];
+  for (const part of readRdb(input, () => Math.floor(t.state.world.machine(1).clock.wallMs()))) {
+    if (part !== MORE) parts.push(part);
+    else if (input.offset >= file.length)
+      throw new RdbError('the reader has gone beyond the end of the file');
+    else input.push(file.subarray(input.offset, input.offset + chunkBytes));
+  }
+  return parts;
+}
+
+export function exchangeOf(type: string): KindExchange {
+  return KINDS.find(({ value }) => value?.name === type)?.exchange ?? BITMAP_EXCHANGE;
+}
+
 function exported(t: Talk, { type, key, database, content, isDocument }: Stored): Words[] {
-  const exchange =
-    KINDS.find(({ value }) => value?.name === type.replace('sketch', 'string'))?.exchange ?? BITMAP_EXCHANGE;
+  const exchange = exchangeOf(type);
   if (content === '' || isDocument) return [];
-  return recordsOf(t.aside(database), exchange.exportKey(bytesOf(key))).map((record) =>
+  return finish(t.aside(database), exchange.exportKey(bytesOf(key))).records.map((record) =>
     wordsOf(
       t.args.has('JSON')
         ? exchange.importCommand(objectOf({ ...record, key: Buffer.from(key, 'latin1'), isFirst: false }))
@@ -166,7 +170,7 @@ function exported(t: Talk, { type, key, database, content, isDocument }: Stored)
 function exportIndexes(first: Talk): void {
   if (!first.harness.isIdle || first.state.isDisturbed || first.state.isArmed) return;
   const [t, bucket] = [first.aside(DATABASES[0]), `db${DATABASES[0]}`];
-  const records = recordsOf(t, INDEX_EXCHANGE.exportAll(bucket, bytesOf('')));
+  const { records } = finish(t, INDEX_EXCHANGE.exportAll(bucket, bytesOf('')));
   const names = ['A', 'B'].filter((name) => first.state.oracle.latest().find(nameOf(CATALOGUE, name)));
   t.compare(records.map(({ words }) => wordsOf(words)[2]).sort(), names);
   for (const record of records) {
@@ -176,43 +180,55 @@ function exportIndexes(first: Talk): void {
       [words, Number(INDEX_EXCHANGE.isCommand(bytes)), Number(INDEX_EXCHANGE.namesBucket(bytes))],
       [wordsOf(record.words), 1, 0],
     );
-    if (!finish(t, INDEX_EXCHANGE.isHarmless((t.ask(words) as ErrorReply).text, bytes, bucket), []))
+    if (!finish(t, INDEX_EXCHANGE.isHarmless((t.ask(words) as ErrorReply).text, bytes, bucket)).value)
       t.fail('the import refuses an equal index');
   }
 }
 
-function recordsOf(t: Talk, exporting: Exporting<unknown>): ExportRecord[] {
-  const records: ExportRecord[] = [];
-  finish(t, exporting, records);
-  return records;
+export interface Exported<T> {
+  readonly records: ExportRecord[];
+  readonly warnings: string[];
+  readonly value: T;
 }
 
-function finish<T>(t: Talk, exporting: Exporting<T>, records: ExportRecord[]): T {
+function finish<T>(t: Talk, exporting: Exporting<T>): Exported<T> {
+  const done = runExport(exporting, (commands) => t.askAll(commands));
+  t.compare(
+    done.warnings.filter((warning) => !warning.includes('pending')),
+    [],
+  );
+  return done;
+}
+
+export function runExport<T>(exporting: Exporting<T>, askAll: (commands: Words[]) => Reply[]): Exported<T> {
+  const [records, warnings]: [ExportRecord[], string[]] = [[], []];
   let next = exporting.next([]);
   while (next.done !== true) {
     const step = next.value;
     if ('records' in step) records.push(...step.records);
-    if ('warning' in step && !step.warning.includes('pending'))
-      t.fail(`the export has warned: ${step.warning}`);
-    const commands = 'ask' in step ? step.ask : 'send' in step ? step.send : [];
-    next = exporting.next(t.askAll(commands.map(wordsOf)).map(readReplyOf));
+    if ('warning' in step) warnings.push(step.warning);
+    const commands = 'ask' in step ? step.ask : 'send' in step ? step.send : null;
+    next = exporting.next(commands === null ? [] : askAll(commands.map(wordsOf)).map(readReplyOf));
   }
-  return next.value;
+  return { records, warnings, value: next.value };
 }
 
-function objectOf(record: Parameters<typeof formatJson>[0]): ImportedObject {
-  const source = formatJson(record);
+export function objectOf(record: Parameters<typeof formatJson>[0]): ImportedObject {
+  return objectOfLine(formatJson(record));
+}
+
+export function objectOfLine(source: Buffer): ImportedObject {
   const fields = Object.entries(JSON.parse(source.toString())).map(
     ([name, value]) => [name, JSON.stringify(value)] as const,
   );
   return importedObject({ line: 1, source, fields: new Map(fields) });
 }
 
-function wordsOf(words: readonly (string | Uint8Array)[]): Words {
+export function wordsOf(words: readonly (string | Uint8Array)[]): Words {
   return words.map((word) => textOf(Buffer.from(word)));
 }
 
-function readReplyOf(reply: Reply): ReadReply {
+export function readReplyOf(reply: Reply): ReadReply {
   if (reply instanceof ErrorReply) return { type: 'error', text: reply.text };
   if (reply === null || typeof reply === 'string')
     return { type: 'bulk', value: reply === null ? null : bytesOf(reply) };

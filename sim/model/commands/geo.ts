@@ -91,7 +91,7 @@ function add(args: Arguments, db: Database): number {
 /** 26 bits of each coordinate, alternating. */
 function bitsOf(position: Position, edges: Position): string {
   const [column, row] = position.map((coordinate, at) =>
-    Math.floor(((coordinate + edges[at]) / (2 * edges[at])) * 2 ** 26)
+    Math.min(Math.floor(((coordinate + edges[at]) / (2 * edges[at])) * 2 ** 26), 2 ** 26 - 1)
       .toString(2)
       .padStart(26, '0'),
   );

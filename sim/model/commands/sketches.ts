@@ -5,7 +5,7 @@ import type { Arguments } from '../syntax.ts';
 import { TRANSFERS } from './keys.ts';
 
 /** The rank of each register that is not zero. */
-type Registers = ReadonlyMap<number, number>;
+export type Registers = ReadonlyMap<number, number>;
 
 declare module '../database.ts' {
   interface Contents {
@@ -13,7 +13,7 @@ declare module '../database.ts' {
   }
 }
 
-const REGISTERS = 2 ** 14;
+export const REGISTERS = 2 ** 14;
 const RANK_BITS = 50;
 
 export const SKETCHES: Family = {
@@ -76,7 +76,7 @@ function murmur64(text: string): bigint {
 }
 
 /** Ertl 2017, "New cardinality estimation algorithms for HyperLogLog sketches", without the term for full registers. */
-function estimate(registers: Registers): number {
+export function estimate(registers: Registers): number {
   if (registers.size === 0) return 0;
   const empty = 1 - registers.size / REGISTERS;
   let sum = REGISTERS * empty;

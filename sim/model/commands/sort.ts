@@ -105,7 +105,7 @@ function numberOf(weight: string): number {
 
 function lookUp(db: Database, pattern: string, element: string): string | null {
   if (!pattern.includes('*')) return pattern === '#' ? element : null;
-  const [name, field] = pattern.split(/->(?=.)/s);
+  const [name, field] = pattern.split(/->(.+)/s);
   const stored = db.find(name.replace('*', () => element));
   if (field === undefined) return stored?.type === 'string' ? stored.content : null;
   return stored?.type === 'hash' ? (stored.content.get(field) ?? null) : null;

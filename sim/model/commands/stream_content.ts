@@ -66,10 +66,18 @@ export function existingStream(db: Database, key: string, phrase = 'no such key'
 /** Runs the task on a copy of the stream, and writes the key only if the task has changed something. */
 export function edit<T>(db: Database, key: string, task: (stream: Stream) => T): T {
   const before = streamAt(db, key);
-  const content = { ...before, entries: new Map(before.entries), groups: structuredClone(before.groups) };
+  const content = {
+    ...before,
+    entries: new Map(before.entries),
+    groups: new Map(Array.from(before.groups, ([name, group]) => [name, copyOf(group)])),
+  };
   const result = task(content);
   if (!isDeepStrictEqual(before, content)) db.put(key, { type: 'stream', content });
   return result;
+}
+
+function copyOf(group: Group): Group {
+  return { ...group, consumers: new Map(group.consumers), pending: new Map(group.pending) };
 }
 
 export function refuse(phrase: string): never {

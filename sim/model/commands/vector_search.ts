@@ -122,7 +122,7 @@ function hitsOf(set: VectorSet, query: Vector, args: Arguments): { row: Expected
   return hits.sort((one, other) => one.gap - other.gap);
 }
 
-function scoreOf(metric: string, one: Vector, other: Vector): number {
+export function scoreOf(metric: string, one: Vector, other: Vector): number {
   if (metric === 'l2') return Math.hypot(...one.map((x, at) => x - other[at]));
   const product = one.reduce((sum, x, at) => sum + x * other[at], 0);
   return metric === 'ip' ? product : (1 + product / (Math.hypot(...one) * Math.hypot(...other) || 1)) / 2;

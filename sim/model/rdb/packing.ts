@@ -25,16 +25,34 @@ function widthOf(text: string, widths: readonly number[]): number | undefined {
     : undefined;
 }
 
-/** As an integer where that is possible, and otherwise in LZF, with a match for each run of one byte. */
+/** As an integer where that is possible, and otherwise in LZF. */
 export function compactString(text: string): string {
   const width = widthOf(text, [1, 2, 4]);
   if (width !== undefined) return littleEndian(0xc0 + (width >> 1), 1) + littleEndian(BigInt(text), width);
-  const packed = text.replaceAll(/(.)\1{3,264}|.{1,3}/gs, (part, repeated) => {
-    if (repeated === undefined) return littleEndian(part.length - 1, 1) + part;
-    const count = part.length - 3;
-    return `\0${repeated}${count < 7 ? littleEndian(count << 5, 1) : `\xe0${littleEndian(count - 7, 1)}`}\0`;
-  });
+  const packed = lzf(text);
   return text === '' ? stringOf(text) : `\xc3${lengthOf(packed.length)}${lengthOf(text.length)}${packed}`;
+}
+
+/** A match repeats up to 264 bytes from up to 8,192 before. Other bytes come in runs of up to 32. */
+function lzf(text: string): string {
+  const seen = new Map<string, number>();
+  const literal = (bytes: string): string =>
+    bytes.replaceAll(/.{1,32}/gs, (run) => String.fromCharCode(run.length - 1) + run);
+  let [packed, done] = ['', 0];
+  for (let at = 0; at + 3 <= text.length; at = Math.max(at + 1, done)) {
+    const from = seen.get(text.slice(at, at + 3));
+    seen.set(text.slice(at, at + 3), at);
+    if (from === undefined || at - from > 8192) continue;
+    let length = 3;
+    while (length < 264 && text[from + length] === text[at + length]) length++;
+    const distance = at - from - 1;
+    const control = (Math.min(length - 2, 7) << 5) | (distance >> 8);
+    packed +=
+      literal(text.slice(done, at)) +
+      String.fromCharCode(control, ...(length < 9 ? [] : [length - 9]), distance & 255);
+    done = at + length;
+  }
+  return packed + literal(text.slice(done));
 }
 
 export function listpack(items: readonly string[]): string {
@@ -61,7 +79,7 @@ function listpackItem(text: string): string {
   return bigEndian(0xf1 + widths.indexOf(width), 1) + littleEndian(BigInt(text), width);
 }
 
-function backLengthOf(length: number): string {
+export function backLengthOf(length: number): string {
   return length < 128 ? bigEndian(length, 1) : backLengthOf(length >> 7) + bigEndian(length | 128, 1);
 }
 

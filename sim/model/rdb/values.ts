@@ -6,12 +6,13 @@ import { lengthOf, sealed, stringOf } from '../commands/payloads.ts';
 import { formatScore } from '../commands/scores.ts';
 import { firstIdOf, type Group, type Id, SEQUENCES, type Stream } from '../commands/stream_content.ts';
 import type { VectorSet } from '../commands/vector_search.ts';
-import { type Stored, TimedFields } from '../database.ts';
+import { type Stored, TimedFields, type Value } from '../database.ts';
 import { groupsOf } from '../reply.ts';
 import type { Words } from '../syntax.ts';
 import {
   bigEndian,
   cbor,
+  compactString,
   floatsOf,
   intset,
   listpack,
@@ -38,17 +39,33 @@ const NODE_ITEMS = 3;
 
 /** Null if the model does not know the record's bytes. @param form Chooses among the encodings. */
 export function rdbValueOf(stored: Stored, form: number, string: Stringer): RdbValue | null {
-  const all = encodingsOf(stored, string);
-  if (all.length === 0) return null;
-  const [type, body] = all[Math.min(form, all.length - 1)];
-  return { type, body, version: type === VALKEY_HASH ? VALKEY_VERSION : REDIS_VERSION };
+  return (
+    rdbValuesOf(stored, string)
+      .slice(0, form + 1)
+      .at(-1) ?? null
+  );
+}
+
+export function rdbValuesOf(value: Value, string: Stringer): RdbValue[] {
+  return encodingsOf(value, string).map(([type, body]) => ({
+    type,
+    body,
+    version: type === VALKEY_HASH ? VALKEY_VERSION : REDIS_VERSION,
+  }));
+}
+
+export function payloadOf({ type, body, version }: RdbValue): string {
+  return sealed(`${String.fromCharCode(type)}${body}${String.fromCharCode(version)}\0`);
 }
 
 /** Besides the key it has every record that a reader must skip. */
-export function rdbFileOf({ database, key, expiresAtMs }: Stored, { type, body, version }: RdbValue): string {
+export function rdbFileOf(
+  { database, key, expiresAtMs }: Pick<Stored, 'database' | 'key' | 'expiresAtMs'>,
+  { type, body, version }: RdbValue,
+): string {
   const header = version === VALKEY_VERSION ? `VALKEY0${version}` : `REDIS00${version}`;
-  const moduleData = `\xf7${moduleIdOf('something', 1)}\x02\x02\x01\x05\x03abcd\x04abcdefgh\x05\x01s\0`;
-  const skipped = `\xfa${stringOf('redis-ver')}${stringOf('8')}${moduleData}\xf5${stringOf('code')}\xfe${lengthOf(database)}\xfb\x01\x01\xf4\x01\x01\x01`;
+  const moduleData = `\xf7${moduleIdOf('something', 1)}\x02\x02\x01${longLengthOf(-5)}\x03abcd\x04abcdefgh\x05\x01s\0`;
+  const skipped = `\xfa${stringOf('redis-ver')}${compactString('800')}${moduleData}\xf5${stringOf('code')}\xfe${lengthOf(database)}\xfb${lengthOf(70_000)}${lengthOf(300)}\xf4${lengthOf(16_383).repeat(3)}`;
   const expiry =
     expiresAtMs === null
       ? ''
@@ -56,11 +73,11 @@ export function rdbFileOf({ database, key, expiresAtMs }: Stored, { type, body, 
         ? `\xfd${littleEndian(expiresAtMs / 1000, 4)}`
         : `\xfc${littleEndian(expiresAtMs, 8)}`;
   return sealed(
-    `${header}${skipped}${expiry}\xf8\x05\xf9\x05${littleEndian(type, 1)}${stringOf(key)}${body}\xff`,
+    `${header}${skipped}${expiry}\xf8${lengthOf(86_400)}\xf9\xc8${littleEndian(type, 1)}${stringOf(key)}${body}\xff`,
   );
 }
 
-function counted<T>(items: Iterable<T>, write: (item: T) => string): string {
+export function counted<T>(items: Iterable<T>, write: (item: T) => string): string {
   const written = Array.from(items, (item) => write(item));
   return lengthOf(written.length) + written.join('');
 }
@@ -69,7 +86,7 @@ export function moduleIdOf(name: string, version: number): string {
   return longLengthOf(Buffer.from(`${name}AA`, 'base64url').readBigUInt64BE() + BigInt(version));
 }
 
-function encodingsOf(stored: Stored, string: Stringer): Encoding[] {
+function encodingsOf(stored: Value, string: Stringer): Encoding[] {
   switch (stored.type) {
     case 'string': {
       const document = (version: number, text: string): Encoding => [

@@ -1,5 +1,6 @@
 /** Finds the members of a sorted set that lie in an area, and answers or stores them. */
 
+import { size } from '../../base/sizes.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -66,7 +67,7 @@ interface Hit {
 
 const MEMBER_COST = 0.7;
 /** So many hits are sorted at once, and then merged with the earlier ones. */
-const SORTED_HITS = 4096;
+const SORTED_HITS = size('geo-sorted-hits', 4096, 2);
 
 export function* answerSearch(keys: LiveKeys, read: RequestOf<'geo-search'>): Work<Result> {
   const answer = new AnswerList();
@@ -150,7 +151,7 @@ class Hits {
       throw new Refused(
         `the result has more than ${BUILT_BYTES_MAX} bytes (max built collection bytes): give a COUNT`,
       );
-    return this.#unsorted.push(hit) === SORTED_HITS && this.#search.order !== 'none';
+    return this.#unsorted.push(hit) === SORTED_HITS.value && this.#search.order !== 'none';
   }
 
   *sort(until: 'balanced' | 'one' = 'balanced'): Work<void> {
@@ -162,7 +163,8 @@ class Hits {
       const [[earlier], merged] = [runs.splice(-1), [] as Hit[]];
       for (let [a, b] = [0, 0]; a < earlier.length || b < run.length; ) {
         const isEarlier = b === run.length || (a < earlier.length && this.#compare(earlier[a], run[b]) <= 0);
-        if (merged.push(isEarlier ? earlier[a++] : run[b++]) % SORTED_HITS === 0) yield SORTED_HITS / 16;
+        if (merged.push(isEarlier ? earlier[a++] : run[b++]) % SORTED_HITS.value === 0)
+          yield SORTED_HITS.value / 16;
       }
       run = this.#trimmed(merged);
     }
