@@ -22,7 +22,7 @@ import { KeyEvents } from '../checks/key_events.ts';
 import { blocks } from '../checks/waiting_calls.ts';
 import { type CLIENT_ACTS, entranceOf, type ShortScenario, type Step } from '../short_scenario.ts';
 import { say } from '../talks/all.ts';
-import { follow } from '../talks/followers.ts';
+import { follow } from '../talks/keys/followers.ts';
 import { ClusterControl, RECOVERY_MS } from './cluster_control.ts';
 import { DriverClient } from './driver_client.ts';
 import { Harness } from './harness.ts';

@@ -195,7 +195,7 @@ export function textLike(pattern: RegExp): Matcher {
 export function between(least: number, most: number): Matcher {
   return satisfying(
     `${least} to ${most}`,
-    (reply) => reply !== null && Number(reply) >= least && Number(reply) <= most,
+    (reply) => typeof reply !== 'object' && reply !== '' && Number(reply) >= least && Number(reply) <= most,
   );
 }
 

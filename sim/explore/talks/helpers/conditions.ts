@@ -1,0 +1,19 @@
+/** A talk may occur in any scenario, so it first asks what else is at work. Each condition includes the one before. */
+
+import { settingsOf } from '../../run/settings.ts';
+import type { Talk } from '../talk.ts';
+
+/** No fault has happened or is armed, and no call is in flight. */
+export function isQuiet({ state, harness }: Talk): boolean {
+  return !state.isDisturbed && !state.isArmed && harness.isIdle;
+}
+
+/** No setting runs an actor in the background. */
+export function isExclusive(t: Talk): boolean {
+  return isQuiet(t) && !settingsOf(t.state.setup).some(({ actor }) => actor);
+}
+
+/** Not even a reader or the proxy adds to a node's counts. */
+export function isAlone(t: Talk): boolean {
+  return isExclusive(t) && !t.state.hasFollowers && t.harness.proxy === null;
+}
