@@ -95,7 +95,7 @@ export class Shutdown {
     const { groups, routers, listeners, done } = this.#options;
     listeners.closePorts();
     const until = (): boolean =>
-      groups.every(({ replica }) => replica.isIdle) &&
+      groups.every(({ replica }) => replica.isIdle && !replica.raft.isTransferring) &&
       [...routers.values()].every((router) => router.isIdle) &&
       !listeners.expectsRequests(sinceMs);
     this.#await({ msMax: DRAIN_MS_MAX, until, next: done });
