@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { join, sep } from 'node:path';
 import { readSource, type SourceChange } from '../../cli/compile.ts';
 import { ROOT } from '../../root.ts';
-import { FORM_PLACES, hitGlobals, instrument, type Place } from './instrument.ts';
+import { FORM_PLACES, FORM_TABLES, hitGlobals, instrument, type Place } from './instrument.ts';
 import { GATED_FOLDERS } from './reach.ts';
 
 /** Their branches steer the search too, but have no gate. */
@@ -25,7 +25,11 @@ export function instrumentSources(): { readonly places: Place[]; readonly counti
   const change = (file: string, text: string): string => texts.get(file) ?? text;
   return {
     places,
-    counting: { filter: /\.ts$/, change, before: hitGlobals(places.length + 2 * FORM_PLACES) },
+    counting: {
+      filter: /\.ts$/,
+      change,
+      before: hitGlobals(places.length + FORM_TABLES.length * FORM_PLACES),
+    },
   };
 }
 

@@ -11,10 +11,11 @@ import type { Harness } from '../run/harness.ts';
 import { type Played, type Player, playSteps } from '../run/short_run.ts';
 import { decodeShortScenario, encodeShortScenario } from '../scenario_file.ts';
 import type { Step } from '../short_scenario.ts';
+import { LONG_TOPICS, parseTalk } from '../talks/all.ts';
 import type { Run } from './corpus.ts';
 import type { Speed } from './draw_setup.ts';
 import { formsOfCommand, formsOfTalk } from './forms.ts';
-import { CASES_OF_A_PLACE, FORM_PLACES } from './instrument.ts';
+import { CASES_OF_A_PLACE, FORM_PLACES, FORM_TABLES } from './instrument.ts';
 import { playMutation, playNew, playTalks } from './mutate.ts';
 
 export type ExploreOrder = { readonly stepsFile?: string } & (
@@ -78,14 +79,18 @@ function explore(order: ExploreOrder): Explored {
 function watchForms(harness: Harness): void {
   harness.onTalked = (words) => {
     if ($calls[0] - callsBeforeStep > IDLE_TALK_CALLS)
-      noteForms(formsOfTalk(words), $hits.length - FORM_PLACES);
+      noteForms(
+        formsOfTalk(words),
+        LONG_TOPICS.includes(parseTalk(words).row.topic) ? 'longTalkForm' : 'talkForm',
+      );
   };
   harness.state.oracle.onChecked = ({ request: { action } }, reply) => {
-    if (isWords(action)) noteForms(formsOfCommand(action, reply), $hits.length - 2 * FORM_PLACES);
+    if (isWords(action)) noteForms(formsOfCommand(action, reply), 'commandForm');
   };
 }
 
-function noteForms(forms: readonly string[], firstPlace: number): void {
+function noteForms(forms: readonly string[], table: (typeof FORM_TABLES)[number]): void {
+  const firstPlace = $hits.length - (FORM_TABLES.length - FORM_TABLES.indexOf(table)) * FORM_PLACES;
   for (const form of forms) {
     const hash = crc32(utf8(form)) % (FORM_PLACES * CASES_OF_A_PLACE);
     $hits[firstPlace + Math.floor(hash / CASES_OF_A_PLACE)] |= 1 << (hash % CASES_OF_A_PLACE);

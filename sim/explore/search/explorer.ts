@@ -12,7 +12,7 @@ import type { Explored, ExploreOrder } from './explore_worker.ts';
 import { everyMishap } from './mutate.ts';
 import { trimmed } from './smaller.ts';
 
-const SHARES = { fast: 27, full: 13, talks: 20, mutate: 23, trim: 13, sweep: 4 };
+const SHARES = { fast: 28, full: 15, talks: 12, mutate: 23, trim: 18, sweep: 4 };
 type Way = keyof typeof SHARES;
 
 /** A sweep replays its scenario for each mishap at each point, so that must be short. */

@@ -21,7 +21,8 @@ export interface Place {
 /** The number of a case is that of its place times this, plus its bit. Bit 0 of a branch says that it ran. */
 export const CASES_OF_A_PLACE = 32;
 
-/** Two hash tables of this many places follow those of the sources: for the forms of commands, and of talks (`forms.ts`). */
+/** Hash tables for the forms of requests (`forms.ts`) follow the places of the sources. Each takes `FORM_PLACES` places. */
+export const FORM_TABLES = ['commandForm', 'talkForm', 'longTalkForm'] as const;
 export const FORM_PLACES = 2048;
 
 const ORDERINGS = new Set(['<', '<=', '>', '>=']);

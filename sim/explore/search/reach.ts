@@ -1,6 +1,6 @@
 /** The share of each folder's branches that has run, and the places that have not. */
 import { addTo } from '../../../src/base/add_to.ts';
-import { CASES_OF_A_PLACE, FORM_PLACES, isBranch, type Place } from './instrument.ts';
+import { CASES_OF_A_PLACE, FORM_PLACES, FORM_TABLES, isBranch, type Place } from './instrument.ts';
 
 export const GATED_FOLDERS = ['kv', 'kinds', 'replica', 'proxy', 'server'] as const;
 
@@ -18,17 +18,16 @@ const WORTH = {
   otherBranch: 60,
   checkBranch: 200,
   commandForm: 30,
-  talkForm: 300,
+  talkForm: 200,
+  longTalkForm: 4000,
   other: 12,
 };
 
 /** By the number of each case. */
 export function worthsOf(places: readonly Place[]): Uint16Array {
   const caseAt = (table: number): number => CASES_OF_A_PLACE * (places.length + table * FORM_PLACES);
-  const worths = new Uint16Array(caseAt(2))
-    .fill(WORTH.other)
-    .fill(WORTH.commandForm, caseAt(0))
-    .fill(WORTH.talkForm, caseAt(1));
+  const worths = new Uint16Array(caseAt(FORM_TABLES.length)).fill(WORTH.other);
+  for (const [at, table] of FORM_TABLES.entries()) worths.fill(WORTH[table], caseAt(at));
   for (const [at, place] of places.entries()) {
     const isGated = GATED_FOLDERS.some((folder) => place.file.startsWith(`src/${folder}/`));
     if (place.file.startsWith('sim/') && isBranch(place)) worths[CASES_OF_A_PLACE * at] = WORTH.checkBranch;

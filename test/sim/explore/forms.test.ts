@@ -1,6 +1,10 @@
 /** Forms tell requests apart that take the same branches. */
+
 import { expect, it } from 'vitest';
+import { linesOfCorpus } from '../../../sim/explore/corpus_file.ts';
+import { decodeShortScenario } from '../../../sim/explore/scenario_file.ts';
 import { formsOfCommand, formsOfTalk } from '../../../sim/explore/search/forms.ts';
+import { parseTalk, TALKS } from '../../../sim/explore/talks/all.ts';
 import type { Reply } from '../../../sim/model/reply.ts';
 
 const formsOf = (command: string, reply: Reply = 1) => formsOfCommand(command.split(' '), reply);
@@ -19,4 +23,10 @@ it('a command has the same forms with other values, and other forms with an empt
 
 it("each word of a talk's slot is a form", () => {
   expect(formsOfTalk(['ROLL', '1'])).not.toEqual(formsOfTalk(['ROLL', '2']));
+});
+
+it('the corpus has every talk', () => {
+  const steps = linesOfCorpus().flatMap((line) => decodeShortScenario(line).steps);
+  const said = new Set(steps.flatMap((step) => ('say' in step ? parseTalk(step.say).row : [])));
+  expect(TALKS.filter((row) => !said.has(row)).map(({ syntax }) => syntax)).toEqual([]);
 });
