@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { linesOfCorpus } from '../../../sim/explore/corpus_file.ts';
 import { decodeShortScenario } from '../../../sim/explore/scenario_file.ts';
 import { formsOfCommand, formsOfTalk } from '../../../sim/explore/search/forms.ts';
-import { parseTalk, TALKS } from '../../../sim/explore/talks/all.ts';
+import { TALKS } from '../../../sim/explore/talks/all.ts';
 import type { Reply } from '../../../sim/model/reply.ts';
 
 const formsOf = (command: string, reply: Reply = 1) => formsOfCommand(command.split(' '), reply);
@@ -27,6 +27,7 @@ it("each word of a talk's slot is a form", () => {
 
 it('the corpus has every talk', () => {
   const steps = linesOfCorpus().flatMap((line) => decodeShortScenario(line).steps);
-  const said = new Set(steps.flatMap((step) => ('say' in step ? parseTalk(step.say).row : [])));
-  expect(TALKS.filter((row) => !said.has(row)).map(({ syntax }) => syntax)).toEqual([]);
+  const said = steps.flatMap((step) => ('say' in step ? [step.say] : []));
+  const missing = TALKS.filter(({ grammar }) => !said.some((words) => grammar.parse(words) !== null));
+  expect(missing.map(({ syntax }) => syntax)).toEqual([]);
 });
