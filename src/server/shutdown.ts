@@ -38,8 +38,8 @@ const DRAIN_MS_MAX = 1000;
 export class Shutdown {
   readonly #options: ShutdownOptions;
   /**
-   * The term in which this node led each group when it began to stop, or 0. A group leaves when it is handed back, or nodes that stop
-   * together would pass it round.
+   * The term in which this node led each group when it began to stop, or 0. Each group is handed back only once, because nodes
+   * that stop together would otherwise pass it round.
    */
   readonly #ledTerms = new Map<Group, number>();
   #timer: Timer | null = null;

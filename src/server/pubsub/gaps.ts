@@ -117,7 +117,7 @@ export class Gaps {
   }
 }
 
-/** Takes answers of `lastMessageOf`. */
+/** An **anchor** names the last message of each sending process, from answers of `lastMessageOf`. Another node can wait for those. */
 export function anchorOf(answers: readonly Result[]): Uint8Array[] {
   return answers.flatMap((answer) => {
     const [sender, last] = itemsOf(answer).map(countOf);

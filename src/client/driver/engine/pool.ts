@@ -133,7 +133,7 @@ export class Pool {
     return leader !== nodeId && this.#open.has(leader);
   }
 
-  /** No connection is open, and a node has refused the login. It logs each further attempt. */
+  /** No connection is open, and a node has refused the login. Further attempts would only fill that node's `ACL LOG`. */
   get isLoginRefused(): boolean {
     return (
       this.#open.size === 0 &&
