@@ -5,8 +5,9 @@ export const VARINT_BYTES_MAX = 8;
 
 /** Encoded size of `value`, for 0 <= value <= 2^53 - 1. */
 export function varintSize(value: number): number {
-  let size = 1;
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 128)) size++;
+  if (value < 0x4000) return value < 0x80 ? 1 : 2;
+  let size = 3;
+  for (let above = 2 ** 21; value >= above; above *= 128) size++;
   return size;
 }
 

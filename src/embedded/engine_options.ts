@@ -7,7 +7,7 @@ import type { StoreOptions } from '../lsm/store.ts';
 
 export type StoreTuning = Omit<
   StoreOptions,
-  'disk' | 'directory' | 'clock' | 'logger' | 'expiry' | 'compressions' | 'idleClock' | 'space'
+  'disk' | 'directory' | 'clock' | 'logger' | 'expiry' | 'compressions' | 'idleClock' | 'space' | 'residents'
 >;
 
 export interface EngineOptions {

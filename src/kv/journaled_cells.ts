@@ -2,7 +2,7 @@
 
 import { assert } from '../base/assert.ts';
 import type { Index } from '../log/entry.ts';
-import type { DecodedRecord } from '../lsm/decoded_record.ts';
+import type { ByHandle, DecodedRecord } from '../lsm/decoded_record.ts';
 import type { AnyValue } from '../lsm/large_value.ts';
 import { ChangeKind, type Journal } from './journal.ts';
 import { isUserKey } from './records/key_space.ts';
@@ -15,11 +15,13 @@ interface KeyListener {
 export class JournaledCells implements Cells {
   readonly journal: Journal;
   readonly #store: KeyValueStore;
+  readonly byHandle: ByHandle | undefined;
   readonly #listener: KeyListener;
 
   constructor(store: KeyValueStore, journal: Journal, listener: KeyListener) {
     this.#listener = listener;
     this.#store = store;
+    this.byHandle = store.byHandle;
     this.journal = journal;
   }
 
@@ -31,8 +33,12 @@ export class JournaledCells implements Cells {
     return this.#store.get(key);
   }
 
-  peek(key: Uint8Array): AnyValue | null {
-    return this.#store.peek(key);
+  peek(key: Uint8Array, hash?: number): AnyValue | null {
+    return this.#store.peek(key, hash);
+  }
+
+  noteChange(checksum: number): void {
+    this.#store.noteChange?.(checksum);
   }
 
   keep(key: Uint8Array, record: DecodedRecord): void {

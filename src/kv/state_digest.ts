@@ -2,25 +2,27 @@
  * A digest of the writes that applied entries make. Replicas compare digests to detect divergence.
  *
  * The log is divided into windows of `windowEntries`: `k * windowEntries + 1` to `(k + 1) * windowEntries`. A window's
- * digest chains a CRC over its entries and their puts, deletes and range deletes, in order. If two replicas differ in a
+ * digest chains its entries, and adds up each one's puts, deletes and range deletes. If two replicas differ in a
  * window, they read different state or executed an entry differently.
+ *
+ * A record that may be resident is not encoded for each write. Its command adds a checksum of what it has changed, and its
+ * bytes count only at writes that the log fixes (`isSampled`). So the digest does not depend on what is resident.
  *
  * Digests live in memory only. To avoid false alarms, a window has none unless this process applied all of it without
  * interruption by a restart, a snapshot or an abandoned entry (`StateMachine.abandonEntry`).
  *
  * A digest misses a key that was corrupted on disk until an entry depends on it. Checksums and the scrubber cover that.
- *
- * Cost on Node 20 per put of a 16-byte key: 0.08 us with a 32-byte value, 0.15 us with 128, 0.5 us with 1 KiB, and 4 ns on a
- * node without peers.
  */
 
 import { assert } from '../base/assert.ts';
+import { mixBytes, mixChecksum } from '../codec/checksum.ts';
 import { crc32 } from '../codec/crc32.ts';
 import type { Index } from '../log/entry.ts';
-import { hashKey } from '../lsm/bloom_filter.ts';
-import type { DecodedRecord } from '../lsm/decoded_record.ts';
+import { type ByHandle, DecodedRecord } from '../lsm/decoded_record.ts';
 import { type AnyValue, LargeValue } from '../lsm/large_value.ts';
+import { isUserKey } from './records/key_space.ts';
 import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from './records/key_value_store.ts';
+import { isTagged } from './records/stored_value.ts';
 
 export const DEFAULT_DIGEST_WINDOW_ENTRIES = 1024;
 /** The number of digests kept, enough for a poll about a divergence to finish. */
@@ -28,8 +30,9 @@ export const DIGEST_WINDOWS_MAX = 64;
 
 const Mutation = { Put: 1, Delete: 2, DeleteRange: 3 } as const;
 const EMPTY = new Uint8Array(0);
-/** 2^32 divided by the golden ratio. It is odd, so multiplying by it is reversible. */
-const SPREAD = 0x9e3779b1;
+/** For records of up to `SAMPLED_BYTES`. Longer ones are sampled more rarely, at the same cost per write. */
+const SAMPLED_WRITES = 64;
+const SAMPLED_BYTES = 1024;
 
 export interface WindowDigest {
   /** The index of the window's last entry. */
@@ -41,8 +44,7 @@ export interface WindowDigest {
 export class StateDigest {
   /** How many log entries one digest covers. It must be the same on all replicas that are compared. */
   readonly windowEntries: number;
-  /** The current entry's decoded records count by their checksums, so they need not be encoded. See `write_codec.ts`. */
-  takesChecksums = false;
+
   /** Digests of the latest complete windows, in ascending order. */
   #windows: WindowDigest[] = [];
   #isActive = true;
@@ -78,11 +80,14 @@ export class StateDigest {
     this.settle();
     if (index !== this.#lastIndex + 1 || index > this.#endIndex) this.#beginWindow(index);
     this.#lastIndex = index;
-    if (this.#isWhole) this.#digest = mix(this.#digest, index);
+    if (this.#isWhole) this.#digest = mixChecksum(this.#digest, index);
   }
 
   put(key: Uint8Array, value: AnyValue): void {
-    if (this.#isWhole) this.#add(Mutation.Put, key, value);
+    if (!this.#isWhole) return;
+    // A key's record comes decoded or not, depending on what is resident. Any other decoded record may bypass this method.
+    if (isUserKey(key) && isTagged(value)) this.#addSampled(key, value);
+    else if (!(value instanceof DecodedRecord)) this.#add(Mutation.Put, key, value);
   }
 
   delete(key: Uint8Array): void {
@@ -93,11 +98,15 @@ export class StateDigest {
     if (this.#isWhole) this.#add(Mutation.DeleteRange, gte, lt);
   }
 
+  noteChange(checksum: number): void {
+    this.#digest = (this.#digest + checksum) | 0;
+  }
+
   /** Ends the current entry, and publishes the window's digest if this was its last entry. */
   settle(): void {
     if (!this.#isWhole || this.#isSuspended || this.#lastIndex !== this.#endIndex) return;
     this.#isWhole = false;
-    this.#windows.push({ index: this.#endIndex, digest: this.#digest });
+    this.#windows.push({ index: this.#endIndex, digest: this.#digest >>> 0 });
     if (this.#windows.length > DIGEST_WINDOWS_MAX) this.#windows.shift();
   }
 
@@ -130,29 +139,39 @@ export class StateDigest {
   }
 
   #add(kind: number, key: Uint8Array, value: AnyValue): void {
-    // Mixes in the lengths, so that moving a byte between key and value changes the digest.
-    const seed = mix(mix(this.#digest, kind + 4 * key.length), value.length);
-    if (ArrayBuffer.isView(value)) this.#digest = crc32(value, crc32(key, seed));
-    // Replicas differ in which values they have moved to value tables, so both ways must give the same digest.
-    else if (value instanceof LargeValue) this.#digest = value.crc(crc32(key, seed));
-    else if (this.takesChecksums) this.#digest = mix(mix(seed, hashKey(key)), value.checksum);
-    else this.#digest = crc32(value.lendBytes(), crc32(key, seed));
+    this.noteChange(crcOf(value, mixChecksum(mixBytes(kind, key), value.length) >>> 0));
+  }
+
+  #addSampled(key: Uint8Array, value: AnyValue): void {
+    const checksum = mixChecksum(mixBytes(Mutation.Put, key), value.length);
+    this.noteChange(
+      isSampled(this.#lastIndex, checksum, value.length) ? crcOf(value, checksum >>> 0) : checksum,
+    );
   }
 }
 
-/** Mixes a value into the digest. The step is reversible, so two different digests stay different. */
-function mix(digest: number, value: number): number {
-  return Math.imul(digest ^ (value | 0), SPREAD) >>> 0;
+/** Whether the bytes of a record count when this entry writes it. @param checksum Tells it from the entry's other records. */
+export function isSampled(index: Index, checksum: number, length: number): boolean {
+  const drawn = mixChecksum(checksum, index) >>> 2;
+  return drawn % SAMPLED_WRITES === 0 && drawn % (SAMPLED_WRITES * Math.ceil(length / SAMPLED_BYTES)) === 0;
+}
+
+/** Replicas differ in the form in which they hold a value, so all forms must give the same. */
+function crcOf(value: AnyValue, seed: number): number {
+  if (ArrayBuffer.isView(value)) return crc32(value, seed);
+  return value instanceof LargeValue ? value.crc(seed) : crc32(value.lendBytes(), seed);
 }
 
 /** Wraps a store, and adds every write to the digest. */
 export class DigestedStore implements KeyValueStore {
   readonly pin?: () => PinnedView;
   readonly #store: KeyValueStore;
+  readonly byHandle: ByHandle | undefined;
   readonly #digest: StateDigest;
 
   constructor(store: KeyValueStore, digest: StateDigest) {
     this.#store = store;
+    this.byHandle = store.byHandle;
     this.#digest = digest;
     if (store.pin !== undefined) this.pin = store.pin.bind(store);
   }
@@ -185,16 +204,16 @@ export class DigestedStore implements KeyValueStore {
     return this.#store.get(key);
   }
 
-  peek(key: Uint8Array): AnyValue | null {
-    return this.#store.peek(key);
+  peek(key: Uint8Array, hash?: number): AnyValue | null {
+    return this.#store.peek(key, hash);
+  }
+
+  noteChange(checksum: number): void {
+    this.#digest.noteChange(checksum);
   }
 
   keep(key: Uint8Array, record: DecodedRecord): void {
     this.#store.keep?.(key, record);
-  }
-
-  cached(key: Uint8Array): DecodedRecord | null {
-    return this.#store.cached?.(key) ?? null;
   }
 
   has(key: Uint8Array): boolean {

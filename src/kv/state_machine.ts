@@ -139,7 +139,7 @@ export class StateMachine {
   fork(changes?: Pick<MachineState, 'nowMs' | 'shard'>): StateMachine {
     const state = { ...this.#state, drops: new Map(this.#state.drops) };
     if (changes !== undefined) Object.assign(state, changes);
-    const fork = new StateMachine(Draft.fork(this.#store), NO_JOURNAL, 'throw', null, state);
+    const fork = new StateMachine(Draft.fork(this.#base), NO_JOURNAL, 'throw', null, state);
     fork.#indexes = this.#indexes;
     return fork;
   }
@@ -299,12 +299,12 @@ export class StateMachine {
     return isWork(started) ? yield* started : started;
   }
 
-  #start({ timeMs, write, isErasing, takesChecksums, executed }: EntryToApply, result: Wanted): Started {
+  #start({ timeMs, write, isErasing, executed }: EntryToApply, result: Wanted): Started {
     const store = this.#store;
     const refusal = this.shardRefusal(write);
     if (refusal !== null) return result === 'wanted' ? refusal : null;
     this.#isErasing = isErasing === true;
-    if (this.digest !== null) this.digest.takesChecksums = takesChecksums === true;
+
     this.#moveTime(timeMs, write);
     // Only `runPoint` and `deleteKeys` find events.
     const mayShortcut = !sendsEvents(this.#state);

@@ -114,8 +114,7 @@ export class BackgroundWork implements CompactorHost, FlusherHost, RangeRepairHo
   /** Makes the active memtable immutable if any applied entry is not yet flushed or queued for a flush. */
   rotateApplied(): void {
     const memtables = this.#memtables;
-    // Reads fill the cache too.
-    memtables.clearCache();
+
     if (memtables.appliedIndex <= (memtables.coveredIndex ?? this.tables.flushedIndex)) return;
     memtables.rotate();
     this.work();

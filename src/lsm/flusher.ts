@@ -7,6 +7,7 @@ import { assert } from '../base/assert.ts';
 import { CorruptionError, type Outcome } from '../base/errors.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { isShortage } from '../base/shortage.ts';
+import { size } from '../base/sizes.ts';
 import type { Timer } from '../io/clock.ts';
 import type { Index } from '../log/entry.ts';
 import type { BackgroundHost } from './background_host.ts';
@@ -19,6 +20,8 @@ import type { StoreSettings } from './store_options.ts';
 import type { TableReader } from './table_reader.ts';
 import type { TableSet } from './table_set.ts';
 
+/** Resident records are written back in slices of this size, each a few milliseconds. */
+const WRITE_BACK_BYTES = size('write-back-bytes', 512 * 1024, 100);
 const NOTHING_BELOW = { mayHold: () => false };
 
 type Done = (error: Error | null) => void;
@@ -106,6 +109,11 @@ export class Flusher {
 
   #flush({ memtable, coveredIndex }: ImmutableMemtable): void {
     this.#isBusy = true;
+    if (!memtable.writeBackSome(WRITE_BACK_BYTES.value)) {
+      sometimes('resident records are written back in slices');
+      this.#retry = this.#settings.clock.after(0, () => this.#flush({ memtable, coveredIndex }));
+      return;
+    }
     if (memtable.isEmpty) {
       // The entries wrote nothing, so only the flushed index advances.
       sometimes('a flush has nothing to write');

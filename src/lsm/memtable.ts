@@ -14,6 +14,9 @@
  *
  * Readers see the versions of a key newest first. Only these two words of an anchor ever change, and addresses survive when
  * the arena grows, so cursors stay valid during writes.
+ *
+ * A placeholder (`resident_set.ts`) is a put whose value is one word: the complement of its position in `#unwritten`, and
+ * later the address of an unlinked node that has its bytes.
  */
 
 import { assert } from '../base/assert.ts';
@@ -39,6 +42,10 @@ const WORD_SHIFT = 2;
 /** The head node, which has no key. Address 0 means "no node". */
 const HEAD = 1;
 const KIND_SHIFT = 24;
+/** Added to the kind of a placeholder. */
+const PLACEHOLDER = 0x40;
+/** Added too until it has its bytes. Meanwhile only its value knows its sequence number. */
+const UNWRITTEN = 0x20;
 const HIGH_BITS_MASK = (1 << KIND_SHIFT) - 1;
 /** Approximate index bytes per key, allowing for partly filled leaves. */
 const INDEX_BYTES = 16;
@@ -48,6 +55,7 @@ const SMALL_SHARE = 1 / 128;
 /** `addRange` scans the current log entry's nodes if they take at most this many words. Otherwise it scans the key range. */
 const SHORT_ENTRY_WORDS = size('memtable-short-entry-words', 4096, 16);
 const EMPTY = new Uint8Array(0);
+const ONE_WORD = new Uint8Array(WORD_BYTES);
 /**
  * The index leaves out the keys' common prefix. That prefix is first chosen when the memtable has this many keys, and again
  * whenever it has grown by a quarter.
@@ -68,6 +76,16 @@ export interface SharedMemtable {
   readonly end: number;
   readonly entries: number;
   readonly rangeTombstones: readonly RangeTombstone[];
+}
+
+/** The value of a placeholder. */
+export interface UnwrittenValue {
+  /** The placeholder's address. */
+  readonly node: number;
+  /** The entry that wrote it last. */
+  readonly index: Index;
+  /** Called once for each placeholder. The bytes are only lent. */
+  takeBytes(): Uint8Array;
 }
 
 export class Memtable implements NodeKeys {
@@ -91,6 +109,13 @@ export class Memtable implements NodeKeys {
   /** The number of keys at which their common prefix is next recomputed. */
   #nextFit = FIRST_FIT_NODES.value;
   #holds = 0;
+  /** The nodes before these addresses may be read by those that hold the memtable, and by snapshots. */
+  #heldEnd = 0;
+  #sealedEnd = 0;
+  /** Null where a placeholder has got its bytes. */
+  readonly #unwritten: (UnwrittenValue | null)[] = [];
+  /** The bytes that the placeholders will get. Their values keep it up to date. */
+  unwrittenBytes = 0;
   /** The arena's initial size. */
   readonly #firstBytes: number;
   readonly rangeTombstones = new MemtableRanges();
@@ -124,6 +149,7 @@ export class Memtable implements NodeKeys {
     this.#newest.clear();
     this.#nextFit = FIRST_FIT_NODES.value;
     this.#samples.length = 0;
+    this.#sealedEnd = 0;
     this.rangeTombstones.removeFrom(0);
     this.lastIndex = 0;
     this.entries = 0;
@@ -133,10 +159,21 @@ export class Memtable implements NodeKeys {
   /** Registers an iterator, which must call `release` when it closes. */
   hold(): void {
     this.#holds++;
+    this.#heldEnd = this.#end;
   }
 
   release(): void {
-    this.#holds--;
+    if (--this.#holds === 0) this.#heldEnd = 0;
+  }
+
+  /** A snapshot sees all nodes so far. */
+  seal(): void {
+    this.#sealedEnd = this.#end;
+  }
+
+  /** Whether a reader may need the node as it is. */
+  isSeen(node: number): boolean {
+    return node < this.#heldEnd || node < this.#sealedEnd;
   }
 
   /** Whether `clear` can recycle the memtable after its flush: no iterator uses it, and it has not grown. */
@@ -158,6 +195,7 @@ export class Memtable implements NodeKeys {
 
   /** The memtable must not change afterwards. */
   share(): SharedMemtable {
+    assert(this.#unwritten.length === 0, 'a memtable is written back before it is shared');
     return {
       buffer: this.#buffer,
       end: this.#end,
@@ -167,7 +205,9 @@ export class Memtable implements NodeKeys {
   }
 
   get usedBytes(): number {
-    return this.#end * WORD_BYTES + this.#keys * INDEX_BYTES + this.rangeTombstones.bytes;
+    return (
+      this.#end * WORD_BYTES + this.unwrittenBytes + this.#keys * INDEX_BYTES + this.rangeTombstones.bytes
+    );
   }
 
   get isEmpty(): boolean {
@@ -196,18 +236,9 @@ export class Memtable implements NodeKeys {
 
   /** A key's sequence numbers must not decrease. Within one sequence number, the later write of a key wins. */
   add(key: Uint8Array, sequence: Index, kind: RecordKind, value: Uint8Array, hash = hashKey(key)): void {
-    this.#reserve(key.length + value.length);
     if (this.#end > this.#growsAt) this.#growLookups();
-
+    const node = this.#append(key, sequence, kind, value);
     const words = this.#words;
-    const node = this.#end;
-    words[node] = key.length;
-    words[node + 1] = value.length;
-    words[node + 2] = sequence | 0;
-    words[node + 3] = Math.floor(sequence / TWO_TO_32) | (kind << KIND_SHIFT);
-    this.#put(key, (node + NODE_WORDS) * WORD_BYTES);
-    this.#put(value, this.#valueStart(node));
-    this.#end = node + nodeWords(key.length, value.length);
     if (sequence > this.lastIndex) {
       this.#entryStart = node;
       this.lastIndex = sequence;
@@ -230,6 +261,74 @@ export class Memtable implements NodeKeys {
       this.#filter.add(hash);
       this.#addAnchor(abbrev, node);
     }
+  }
+
+  /** Like `add` of a put whose `length` bytes come later. Returns its address. */
+  addPlaceholder(key: Uint8Array, value: UnwrittenValue, length: number): number {
+    const node = this.#end;
+    this.add(key, value.index, RecordKind.Put, ONE_WORD);
+    this.#words[this.#lastWordOf(node)] = ~this.#unwritten.length;
+    this.#unwritten.push(value);
+    this.#setSequence(node, 0, RecordKind.Put | PLACEHOLDER | UNWRITTEN);
+    this.unwrittenBytes += length;
+    return node;
+  }
+
+  /** Gives a placeholder its bytes, unless it has them. Returns the node that holds them. */
+  writeBack(node: number): number {
+    const word = this.#lastWordOf(node);
+    if (this.#words[word] > 0) return this.#words[word];
+    const value = this.#unwrittenAt(node);
+    const bytes = value.takeBytes();
+    this.#setSequence(node, value.index, RecordKind.Put | PLACEHOLDER);
+    this.#unwritten[~this.#words[word]] = null;
+    this.unwrittenBytes -= bytes.length;
+    // Walks through the arena take it for a tombstone, which has no value.
+    const holder = this.#append(EMPTY, 0, RecordKind.Tombstone, bytes);
+    this.#words[word] = holder;
+    return holder;
+  }
+
+  /** Writes about so many bytes of placeholders back. Returns whether none is left. */
+  writeBackSome(bytes: number): boolean {
+    const unwritten = this.#unwritten;
+    for (
+      const end = this.#end + bytes / WORD_BYTES;
+      unwritten.length > 0 && this.#end < end;
+      unwritten.pop()
+    ) {
+      const value = unwritten[unwritten.length - 1];
+      if (value !== null) this.writeBack(value.node);
+    }
+    return unwritten.length === 0;
+  }
+
+  #unwrittenAt(placeholder: number): UnwrittenValue {
+    const value = this.#unwritten[~this.#words[this.#lastWordOf(placeholder)]];
+    assert(value !== null, 'an unwritten placeholder has a value');
+    return value;
+  }
+
+  #lastWordOf(placeholder: number): number {
+    return placeholder + nodeWords(this.#words[placeholder], WORD_BYTES) - 1;
+  }
+
+  /** Returns the address of the new node, which is not linked yet. */
+  #append(key: Uint8Array, sequence: Index, kind: RecordKind, value: Uint8Array): number {
+    this.#reserve(key.length + value.length);
+    const node = this.#end;
+    this.#words[node] = key.length;
+    this.#words[node + 1] = value.length;
+    this.#setSequence(node, sequence, kind);
+    this.#put(key, (node + NODE_WORDS) * WORD_BYTES);
+    this.#put(value, this.#valueStart(node));
+    this.#end = node + nodeWords(key.length, value.length);
+    return node;
+  }
+
+  #setSequence(node: number, sequence: Index, kind: number): void {
+    this.#words[node + 2] = sequence | 0;
+    this.#words[node + 3] = Math.floor(sequence / TWO_TO_32) | (kind << KIND_SHIFT);
   }
 
   #addVersion(anchor: number, node: number): void {
@@ -380,17 +479,25 @@ export class Memtable implements NodeKeys {
     return this.#bytes.subarray(start, start + this.#words[node]);
   }
 
-  valueAt(node: number): Uint8Array {
+  valueAt(version: number): Uint8Array {
+    const node = this.#holderOf(version);
     const start = this.#valueStart(node);
     return this.#bytes.subarray(start, start + this.#words[node + 1]);
   }
 
-  placeValue(node: number, place: ValuePlace): void {
+  placeValue(version: number, place: ValuePlace): void {
+    const node = this.#holderOf(version);
     const start = this.#valueStart(node);
     place.set(this.#bytes, start, start + this.#words[node + 1]);
   }
 
+  /** The node that holds a version's bytes. */
+  #holderOf(node: number): number {
+    return (this.#words[node + 3] & (PLACEHOLDER << KIND_SHIFT)) === 0 ? node : this.writeBack(node);
+  }
+
   sequenceAt(node: number): Index {
+    if ((this.#words[node + 3] & (UNWRITTEN << KIND_SHIFT)) !== 0) return this.#unwrittenAt(node).index;
     const low = this.#words[node + 2];
     const high = this.#words[node + 3] & HIGH_BITS_MASK;
     // Most sequence numbers are below 2^31 and need no floating-point arithmetic.
@@ -398,7 +505,7 @@ export class Memtable implements NodeKeys {
   }
 
   kindAt(node: number): RecordKind {
-    return (this.#words[node + 3] >>> KIND_SHIFT) as RecordKind;
+    return ((this.#words[node + 3] >>> KIND_SHIFT) & ~(PLACEHOLDER | UNWRITTEN)) as RecordKind;
   }
 
   /** Compares the node's key with `key`, like `compareBytes`. */

@@ -4,23 +4,23 @@
  * Every write belongs to a log entry. An entry never spans two memtables, so a flush covers whole entries. An entry is
  * closed to further writes once its memtable is immutable or a snapshot sees it.
  *
- * The cache of decoded records (`record_cache.ts`) is part of the active memtable. Only lookups of the latest state use it. It is
- * written back before any other reader starts.
+ * The resident set (`resident_set.ts`) lies in front of them. Only lookups of the latest state use it.
  */
 
 import { assert } from '../base/assert.ts';
 import { rarely, sometimes, touches } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import { bytesOfText } from '../codec/byte_text.ts';
 import { compareBytes } from '../codec/bytes.ts';
-import { slabCopy } from '../codec/slab.ts';
 import type { Index } from '../log/entry.ts';
 import { hashKey } from './bloom_filter.ts';
-import type { DecodedRecord } from './decoded_record.ts';
+import type { ByHandle, DecodedRecord, Handle } from './decoded_record.ts';
 import { EmptyRanges } from './empty_ranges.ts';
 import type { ReadValues } from './iterator_range.ts';
 import { Memtable } from './memtable.ts';
 import { ALL_VISIBLE, RecordKind } from './record.ts';
-import { RecordCache, type RecordCacheHost } from './record_cache.ts';
+import type { ResidentBudget } from './resident_budget.ts';
+import { ResidentSet } from './resident_set.ts';
 import { findInMemtable, type Lookup } from './store_reads.ts';
 import type { ValuePlace } from './value_place.ts';
 
@@ -35,12 +35,11 @@ const CHECKED_RECORDS_MAX = size('empty-range-check-records', 4096, 2);
 /** How many keys a range deletion is assumed to remove. Nobody counts the real number. */
 const DELETED_KEYS = 64;
 
-/** A restart replays every entry since the last flush. So a write that only changes the cache fills the memtable as a short SET does. */
-const ABSORBED_BYTES = size('absorbed-write-bytes', 100, 1);
+/** A restart replays every entry since the last flush. So writes that only change resident records fill the memtable too. */
+const ABSORBED_BYTES = size('absorbed-write-bytes', 40, 1);
 
-/** The cache may take this share of the active memtable's size, after some bytes that do not count. */
-const CACHE_SHARE = 0.5;
-const FREE_CACHE_BYTES = 1024 * 1024;
+/** A change of a resident record counts as at least this much written, so that a busy store never looks idle. */
+const CHANGED_BYTES_MIN = 8;
 
 export interface ImmutableMemtable {
   readonly memtable: Memtable;
@@ -63,8 +62,8 @@ export interface FoundEmptyRange {
   readonly keys: number;
 }
 
-export class Memtables implements RecordCacheHost {
-  readonly #cache: RecordCache;
+export class Memtables implements ByHandle {
+  readonly #residents: ResidentSet;
   readonly #memtableBytes: number;
   #active: Memtable;
   /** A flushed memtable kept for reuse. A new one makes the system zero tens of megabytes. */
@@ -89,9 +88,9 @@ export class Memtables implements RecordCacheHost {
   #isSuspended = false;
 
   /** @param flushedIndex The last log index that the tables cover. */
-  constructor(memtableBytes: number, flushedIndex: Index) {
+  constructor(memtableBytes: number, flushedIndex: Index, budget: ResidentBudget) {
     this.#memtableBytes = memtableBytes;
-    this.#cache = new RecordCache(this, FREE_CACHE_BYTES + CACHE_SHARE * memtableBytes);
+    this.#residents = new ResidentSet(budget);
     this.#active = new Memtable(memtableBytes);
     this.#appliedIndex = flushedIndex;
     this.#closedIndex = flushedIndex;
@@ -116,21 +115,21 @@ export class Memtables implements RecordCacheHost {
 
   /** How full the active memtable is. At 1 or more, the next entry starts a new one. */
   get filled(): number {
-    const { dirtyBytes, heldBytes } = this.#cache;
-    return (this.#usedBytes + Math.max(dirtyBytes, heldBytes - FREE_CACHE_BYTES)) / this.#memtableBytes;
+    return this.unflushedBytes / this.#memtableBytes;
   }
 
-  /** The memory that a flush would free. Absorbed writes count too, since a start replays them. */
+  /** The size of the active memtable, or of the writes that a restart would replay for it if that is more. */
   get unflushedBytes(): number {
-    return this.#usedBytes + this.#cache.heldBytes;
+    return Math.max(this.#active.usedBytes, ABSORBED_BYTES.value * this.#residents.absorbed);
   }
 
-  get #usedBytes(): number {
-    return this.#active.usedBytes + ABSORBED_BYTES.value * this.#cache.absorbed;
+  /** Call it before somebody reads versions other than by `find`. */
+  prepareReader(): void {
+    this.#residents.separateEntry();
   }
 
   list(): Memtable[] {
-    this.#cache.writeBack();
+    this.prepareReader();
     const memtables = [this.#active];
     for (let at = this.#immutables.length - 1; at >= 0; at--) memtables.push(this.#immutables[at].memtable);
     return memtables;
@@ -141,6 +140,7 @@ export class Memtables implements RecordCacheHost {
     if (index <= this.#appliedIndex || this.#isSuspended) {
       assert(false, 'entries are applied in order, each once', { index, applied: this.#appliedIndex });
     }
+    this.#residents.endEntry();
     const isFull = this.filled >= 1 && !this.#active.isEmpty;
     if (isFull) this.rotate();
     this.#appliedIndex = index;
@@ -157,7 +157,7 @@ export class Memtables implements RecordCacheHost {
 
   suspend(): void {
     assert(!this.#isSuspended && this.#appliedIndex > this.#closedIndex, 'only an open entry is suspended');
-    this.#cache.writeBack();
+    this.#residents.separateEntry();
     this.#isSuspended = true;
     this.#appliedIndex--;
   }
@@ -172,13 +172,14 @@ export class Memtables implements RecordCacheHost {
   abandon(): void {
     const index = this.#appliedIndex;
     assert(index > this.#closedIndex, 'only an open entry is rolled back', { index });
-    this.#cache.clear();
+    this.#residents.invalidate();
     this.#active.removeEntry(index);
     this.#appliedIndex = index - 1;
     this.#forgetEmpty();
   }
 
   moment(): ReadMoment {
+    this.prepareReader();
     if (this.#isSuspended) return { writes: this.#writesBeforeEntry, end: this.#endBeforeEntry };
     return { writes: this.#writes, end: this.#active.end };
   }
@@ -201,7 +202,7 @@ export class Memtables implements RecordCacheHost {
 
   /** Call when a repair has changed the tables' contents. */
   onRepaired(): void {
-    this.#cache.clear();
+    this.#residents.invalidate();
     this.#forgetEmpty();
   }
 
@@ -215,49 +216,65 @@ export class Memtables implements RecordCacheHost {
   put(key: Uint8Array, value: Uint8Array, kind: RecordKind = RecordKind.Put): void {
     this.#assertEntryIsOpen();
     const hash = hashKey(key);
-    const isCached = this.#cache.get(key, hash) !== null;
-    // The value may be lent by a decoded record, and evicting encodes another.
-    const own = isCached ? slabCopy(value) : value;
-    if (isCached) this.#cache.evict(key, hash);
-    this.#add(key, this.#appliedIndex, kind, own, hash);
+    this.#residents.evict(key, hash);
+    this.#notePut(key);
+    this.#add(key, kind, value, hash);
   }
 
   putDecoded(key: Uint8Array, record: DecodedRecord): void {
     this.#assertEntryIsOpen();
+    this.#notePut(key);
+    if (record.handle !== null && this.#replace(record.handle, record)) return;
     const hash = hashKey(key);
-    if (this.#cache.put(key, hash, record)) return;
-    this.#add(key, this.#appliedIndex, RecordKind.Put, record.lendBytes(), hash);
+    if (this.#residents.put(key, hash, record, this.#active, this.#appliedIndex))
+      this.writtenBytes += key.length + record.length;
+    else this.#add(key, RecordKind.Put, record.lendBytes(), hash);
   }
 
-  /** Offers the cache the decoded form of a key's latest value. */
+  peekAt(handle: Handle): DecodedRecord | null {
+    return this.#isSuspended ? null : this.#residents.at(handle);
+  }
+
+  /** Only for records that never expire. If one is resident, it lies in no empty range. */
+  putAt(handle: Handle, record: DecodedRecord): void {
+    this.#assertEntryIsOpen();
+    if (!this.#replace(handle, record)) this.putDecoded(bytesOfText(handle.name), record);
+  }
+
+  #replace(handle: Handle, record: DecodedRecord): boolean {
+    const active = this.#active;
+    const before = active.unwrittenBytes;
+    if (!this.#residents.putAt(handle, record, active, this.#appliedIndex)) return false;
+    this.writtenBytes += Math.max(CHANGED_BYTES_MIN, active.unwrittenBytes - before);
+    return true;
+  }
+
+  /** Offers the resident set the decoded form of a key's latest value. */
   keep(key: Uint8Array, record: DecodedRecord): void {
-    if (!this.#isSuspended) this.#cache.keep(key, hashKey(key), record);
+    if (!this.#isSuspended) this.#residents.keep(key, hashKey(key), record);
   }
 
-  /** The key's latest value, if the cache has it. */
+  /** The key's latest value, if it is resident. */
   cached(key: Uint8Array, hash: number): DecodedRecord | null {
-    return this.#isSuspended ? null : this.#cache.get(key, hash);
+    return this.#isSuspended ? null : this.#residents.get(key, hash);
   }
 
-  /** Only for the cache. */
-  writeBack(key: Uint8Array, value: Uint8Array, index: Index): void {
-    if (index <= this.#closedIndex) assert(false, 'a record is written back before it is flushed', { index });
-    this.#add(key, index, RecordKind.Put, value, hashKey(key));
-  }
-
-  #add(key: Uint8Array, index: Index, kind: RecordKind, value: Uint8Array, hash: number): void {
+  #add(key: Uint8Array, kind: RecordKind, value: Uint8Array, hash: number): void {
     touches(key.length + value.length);
     this.writtenBytes += key.length + value.length;
+    this.#active.add(key, this.#appliedIndex, kind, value, hash);
+  }
+
+  #notePut(key: Uint8Array): void {
     this.#writes++;
     if (!this.#withoutValues.isEmpty) this.#withoutValues.cutAt(key);
     if (!this.#withoutLive.isEmpty) this.#withoutLive.cutAt(key);
-    this.#active.add(key, index, kind, value, hash);
   }
 
   delete(key: Uint8Array): void {
     this.#assertEntryIsOpen();
     const hash = hashKey(key);
-    this.#cache.evict(key, hash);
+    this.#residents.evict(key, hash);
     touches(key.length);
     this.writtenBytes += key.length;
     this.#writes++;
@@ -267,7 +284,7 @@ export class Memtables implements RecordCacheHost {
   deleteRange(gte: Uint8Array, lt: Uint8Array): void {
     this.#assertEntryIsOpen();
     if (compareBytes(gte, lt) >= 0) return;
-    this.#cache.clear();
+    this.#residents.invalidate();
     this.#active.addRange(gte, lt, this.#appliedIndex);
     this.#writes++;
     this.#withoutValues.add(gte, lt, this.#writes, DELETED_KEYS);
@@ -285,21 +302,22 @@ export class Memtables implements RecordCacheHost {
     return 'nothing';
   }
 
-  clearCache(): void {
-    this.#cache.clear();
+  /** The store is closed. */
+  releaseResidents(): void {
+    this.#residents.clear();
   }
 
   /** Closes all applied entries to further writes. */
   close(): void {
-    this.#cache.writeBack();
+    this.#residents.separateEntry();
+    this.#active.seal();
     this.#closedIndex = this.#appliedIndex;
   }
 
   /** Makes the active memtable immutable and starts a new one. */
   rotate(): void {
     assert(!this.#isSuspended, 'a flush covers whole entries');
-    this.#cache.clear();
-    this.#cache.absorbed = 0;
+    this.#residents.absorbed = 0;
     this.close();
     this.#immutables.push({ memtable: this.#active, coveredIndex: this.#appliedIndex });
     if (this.#spare !== null) sometimes('a memtable is used again');
@@ -332,11 +350,11 @@ export class Memtables implements RecordCacheHost {
 
   /** Drops all memtables, because the tables now hold the whole state as of `index`. */
   replaceAll(index: Index): void {
-    this.#cache.clear();
+    this.#residents.clear();
     this.#forgetEmpty();
     this.#active = new Memtable(this.#memtableBytes);
     this.#immutables = [];
-    this.#cache.absorbed = 0;
+    this.#residents.absorbed = 0;
     this.#appliedIndex = index;
     this.#closedIndex = index;
   }

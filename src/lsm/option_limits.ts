@@ -9,6 +9,7 @@ const ANY = Number.POSITIVE_INFINITY;
 /** Both bounds are inclusive. Values must be integers, or Infinity where there is no upper bound. */
 export const LIMITS: Readonly<Record<string, readonly [number, number]>> = {
   memtableBytes: [0, 1024 * MIB],
+  residentBytes: [0, 1024 * MIB],
   blockBytes: [1, 64 * MIB],
   largeValueBytes: [HEAD_BYTES + 1, ANY],
   restartInterval: [1, ANY],

@@ -14,7 +14,7 @@ import { approximateBytes, sampleKeys } from './approximate_bytes.ts';
 import { BackgroundWork, type StoreEvents } from './background_work.ts';
 import { hashKey } from './bloom_filter.ts';
 import { DeadRun } from './dead_run.ts';
-import { DecodedRecord } from './decoded_record.ts';
+import { type ByHandle, DecodedRecord } from './decoded_record.ts';
 import type { IteratorRange } from './iterator_range.ts';
 import { type AnyValue, wholeOf } from './large_value.ts';
 import type { TableEntry } from './manifest.ts';
@@ -121,7 +121,7 @@ export class Store implements StoreEvents {
 
   private constructor(settings: StoreSettings, files: OpenedFiles, opened: readonly OpenedTable[]) {
     this.#options = settings;
-    this.#memtables = new Memtables(settings.memtableBytes, files.state.flushedIndex);
+    this.#memtables = new Memtables(settings.memtableBytes, files.state.flushedIndex, settings.residents);
     this.#background = new BackgroundWork(settings, files, opened, this.#memtables, this);
     this.#tables = this.#background.tables;
   }
@@ -169,7 +169,7 @@ export class Store implements StoreEvents {
     return this.#background.pressure;
   }
 
-  /** The bytes in the active memtable and its cache. */
+  /** See `Memtables.unflushedBytes`. */
   get unflushedBytes(): number {
     return this.#memtables.unflushedBytes;
   }
@@ -255,9 +255,8 @@ export class Store implements StoreEvents {
     this.#memtables.keep(key, record);
   }
 
-  /** The key's current value, if the cache has it. */
-  cached(key: Uint8Array): DecodedRecord | null {
-    return this.#memtables.cached(key, hashKey(key));
+  get byHandle(): ByHandle {
+    return this.#memtables;
   }
 
   delete(key: Uint8Array): void {
@@ -281,8 +280,7 @@ export class Store implements StoreEvents {
    * Like `get`, but does not read a large value, or encode a cached one. The result can be read until control returns to the
    * event loop.
    */
-  peek(key: Uint8Array): AnyValue | null {
-    const hash = hashKey(key);
+  peek(key: Uint8Array, hash = hashKey(key)): AnyValue | null {
     return (
       this.#memtables.cached(key, hash) ?? this.#findAt(key, this.#memtables.visible, hash)?.peeked ?? null
     );
@@ -487,6 +485,7 @@ export class Store implements StoreEvents {
 
   /** Stops background work and closes the files, without flushing. Pending callbacks get the error `CLOSED`. Idempotent. */
   close(): void {
+    this.#memtables.releaseResidents();
     this.#background.close(() => this.#retryFlushes());
   }
 
@@ -503,6 +502,7 @@ export class Store implements StoreEvents {
     memtables = this.#memtables.list(),
     version = this.#tables.version,
   ): StoreIterator {
+    this.#memtables.prepareReader();
     const sources = iteratorSources(memtables, version, range, visible);
     version.hold();
     for (const memtable of memtables) memtable.hold();

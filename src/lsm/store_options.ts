@@ -10,6 +10,7 @@ import { BlockCache } from './block_cache.ts';
 import type { ExpiryRule } from './expiry.ts';
 import type { LiveBytes } from './live_bytes.ts';
 import { checkOptions } from './option_limits.ts';
+import { ResidentBudget } from './resident_budget.ts';
 import type { RunBuilder } from './run_builder.ts';
 import type { SharedSpace } from './shared_space.ts';
 
@@ -26,6 +27,10 @@ export interface StoreOptions {
   readonly logger: Logger;
   /** A memtable that has grown to this many bytes is flushed. */
   readonly memtableBytes?: number;
+  /** Hot collections and JSON documents stay decoded in this much memory. Their garbage may take twice as much again. */
+  readonly residentBytes?: number;
+  /** Takes the place of `residentBytes` if several stores share that memory. */
+  readonly residents?: ResidentBudget;
   /** Data blocks are closed when they reach this many bytes. */
   readonly blockBytes?: number;
   /** Values of at least this many bytes are kept apart from their keys, so that compactions do not rewrite them. */
@@ -114,6 +119,7 @@ export type StoreSettings = Omit<StoreOptions, 'compression'> &
     readonly compression: Compression | null;
     readonly blockCache: BlockCache | null;
     readonly names: DirectorySync;
+    readonly residents: ResidentBudget;
   };
 
 export interface StoreStatistics {
@@ -170,6 +176,7 @@ const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
 export const DEFAULTS = {
   memtableBytes: 16 * MIB,
+  residentBytes: 32 * MIB,
   blockBytes: 4 * KIB,
   largeValueBytes: 8 * KIB,
   restartInterval: 16,
@@ -207,7 +214,15 @@ export function settingsOf(options: StoreOptions): StoreSettings {
   const compression = compressionOf(settings);
   const blockCacheBytes = blockCacheBytesOf(options);
   const blockCache = blockCacheBytes > 0 ? new BlockCache(blockCacheBytes) : null;
-  return { blockCache, ...settings, compression, blockCacheBytes, names: new DirectorySync(disk, directory) };
+  const residents = options.residents ?? new ResidentBudget(settings.residentBytes);
+  return {
+    blockCache,
+    ...settings,
+    residents,
+    compression,
+    blockCacheBytes,
+    names: new DirectorySync(disk, directory),
+  };
 }
 
 export function blockCacheBytesOf({

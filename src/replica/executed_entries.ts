@@ -41,8 +41,8 @@ export class ExecutedEntries {
       rarely('another entry takes the index of an executed script');
     if (found?.term !== term) return null;
     sometimes('the writes of a script are adopted');
-    const { timeMs, write, takesChecksums } = withTimeOf(payload, found.write);
-    return { timeMs, write, takesChecksums: takesChecksums === true, executed: found.attempt };
+    const { timeMs, write } = withTimeOf(payload, found.write);
+    return { timeMs, write, executed: found.attempt };
   }
 
   /** Drops the entries whose indexes are applied, whatever entries had them in the end. */

@@ -15,7 +15,9 @@ import { shardOfGroup } from '../kv/shard/shard_group.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import type { Log } from '../log/log.ts';
+import { ResidentBudget } from '../lsm/resident_budget.ts';
 import type { Store } from '../lsm/store.ts';
+import { DEFAULTS } from '../lsm/store_options.ts';
 import { DEFAULT_TIMING } from '../raft/core.ts';
 import { BackfillPace } from '../replica/backfill_pace.ts';
 import type { HardStateFile } from '../replica/hard_state_file.ts';
@@ -75,7 +77,13 @@ export class Node {
     const monitor = new DiskMonitor({ ...given, runBuilder: given.store?.runBuilder ?? undefined });
     const { disk, runBuilder } = monitor;
     const fitted = fitToDisk(given);
-    const store = { ...fitted.store, space: monitor.reserve.shared, ...(runBuilder && { runBuilder }) };
+    const residents = new ResidentBudget(fitted.store?.residentBytes ?? DEFAULTS.residentBytes);
+    const store = {
+      ...fitted.store,
+      residents,
+      space: monitor.reserve.shared,
+      ...(runBuilder && { runBuilder }),
+    };
     const options = { ...fitted, disk, store };
     openParts(options, (parts) => {
       if (!parts.ok) {

@@ -1,8 +1,10 @@
 /** Tests when a store reuses the memory of a flushed memtable. */
+
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Memtable } from '../../src/lsm/memtable.ts';
 import { Memtables } from '../../src/lsm/memtables.ts';
+import { ResidentBudget } from '../../src/lsm/resident_budget.ts';
 
 const CAPACITY_BYTES = 4096;
 
@@ -23,7 +25,7 @@ function active(memtables: Memtables): Memtable {
 
 /** Fills and flushes one memtable, while the next is filled to `part`. */
 function flushedOne(part: number, beforeItIs: (memtables: Memtables) => void = () => {}) {
-  const memtables = new Memtables(CAPACITY_BYTES, 0);
+  const memtables = new Memtables(CAPACITY_BYTES, 0, new ResidentBudget(0));
   const first = active(memtables);
   fill(memtables, 1);
   memtables.rotate();
@@ -71,7 +73,7 @@ describe('the memtables of a store', () => {
   });
 
   it('cache a range as empty only if its dead keys are at least as many as the writes since the scan began', () => {
-    const memtables = new Memtables(CAPACITY_BYTES, 0);
+    const memtables = new Memtables(CAPACITY_BYTES, 0, new ResidentBudget(0));
     const moment = memtables.moment();
     memtables.begin(1);
     for (let n = 0; n < 20; n++) memtables.put(utf8(`z${n}`), utf8('elsewhere'));

@@ -92,8 +92,8 @@ export class FailingReads implements KeyValueStore {
     this.#store.keep?.(key, record);
   }
 
-  cached(key: Uint8Array): DecodedRecord | null {
-    return this.#store.cached?.(key) ?? null;
+  get byHandle(): KeyValueStore['byHandle'] {
+    return this.#store.byHandle;
   }
 
   has(key: Uint8Array): boolean {

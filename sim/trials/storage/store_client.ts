@@ -2,7 +2,7 @@
 
 import { CorruptionError } from '../../../src/base/errors.ts';
 import { crc32 } from '../../../src/codec/crc32.ts';
-import { DecodedRecord } from '../../../src/lsm/decoded_record.ts';
+import { DecodedRecord, type Handle } from '../../../src/lsm/decoded_record.ts';
 import type { IteratorRange } from '../../../src/lsm/iterator_range.ts';
 import { LargeValue } from '../../../src/lsm/large_value.ts';
 import type { ReadSnapshot, Store } from '../../../src/lsm/store.ts';
@@ -50,8 +50,9 @@ interface Scan {
 /** Passes through the store's cache, as a tree node does. */
 class DecodedBytes extends DecodedRecord {
   readonly length: number;
+  handle: Handle | null = null;
   readonly heldBytes = 0;
-  readonly checksum = 0;
+
   readonly lendBytes: () => Uint8Array;
 
   constructor(bytes: Uint8Array) {
@@ -59,8 +60,6 @@ class DecodedBytes extends DecodedRecord {
     this.length = bytes.length;
     this.lendBytes = () => bytes;
   }
-
-  detach(): void {}
 }
 
 export class StoreClient {

@@ -4,8 +4,9 @@ import { CorruptionError } from '../../../src/base/errors.ts';
 import { sometimes } from '../../../src/base/rare.ts';
 import { fromUtf8 } from '../../../src/codec/bytes.ts';
 import { VarintReader } from '../../../src/codec/varint.ts';
+import { Leaf } from '../../../src/kinds/collection/leaf.ts';
 import { isCollectionTag, LAYOUTS } from '../../../src/kinds/collection/stored_collection.ts';
-import { TreeNode } from '../../../src/kinds/collection/tree_node.ts';
+import { loadNode, type TreeNode } from '../../../src/kinds/collection/tree_node.ts';
 import {
   blankMemberKey,
   catalogueKey,
@@ -78,24 +79,23 @@ function claimRecords(store: Store, found: StoredValue, unused: Set<string>): st
   const nodes: [node: TreeNode, members: number][] = [];
   for (let left = Object.values(LAYOUTS).find(({ tag }) => tag === found.tag)?.trees ?? 0; left > 0; left--) {
     const [members, end] = [reader.read(), reader.read() + reader.offset];
-    nodes.push([TreeNode.load(found.bytes, reader.offset, end), members]);
+    nodes.push([loadNode(found.bytes, reader.offset, end), members]);
     reader.offset = end;
   }
   // The mark of a large collection.
   unused.delete(String(blankMemberKey(found.collection, 0)));
   for (const [node, members] of nodes) {
     if (node.height > 1) sometimes('a member tree has three levels');
-    if (node.countMembers() !== members)
-      return `counts ${members} members in a node of ${node.countMembers()}`;
+    if (node.members !== members) return `counts ${members} members in a node of ${node.members}`;
     for (let at = 0; at < node.count; at++) {
-      if (!node.isReference(at)) continue;
+      if (node instanceof Leaf && !node.isReference(at)) continue;
       const key = blankMemberKey(found.collection, numberBytes(node.target(at)));
       writeNumber(key, key.length - numberBytes(node.target(at)), node.target(at));
       const record = store.get(key);
       if (record === null || !unused.delete(String(key)))
         return `lacks its record ${node.target(at)}, or shares it`;
       uncountedBytes -= record.length;
-      if (node.height > 0) nodes.push([TreeNode.load(record, 0, record.length), node.targetSize(at)]);
+      if (node.height > 0) nodes.push([loadNode(record, 0, record.length), node.targetSize(at)]);
     }
   }
   return uncountedBytes === 0 ? null : `miscounts the bytes of its records by ${uncountedBytes}`;

@@ -8,103 +8,88 @@
  */
 
 import { CorruptionError } from '../../base/errors.ts';
-import { copyRange } from '../../codec/bytes.ts';
+import { type ByteText, bytesOfText, byteTextOf, lendTextBytes, writeText } from '../../codec/byte_text.ts';
 import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
 import { DecodedValue, type Header, type StoredValue } from '../../kv/records/stored_value.ts';
-import { mixChecksum, NodeBuffer } from './node_buffer.ts';
-import { TreeNode } from './tree_node.ts';
+import type { Index } from '../../log/entry.ts';
+import type { Handle } from '../../lsm/decoded_record.ts';
+import { loadNode, type TreeNode } from './tree_node.ts';
 
-export interface Root {
-  readonly node: TreeNode;
-  /** The members of the tree. */
-  readonly size: number;
-}
+const OBJECT_BYTES = 200;
 
-export interface HeadContents {
+export class CollectionHead extends DecodedValue {
+  handle: Handle | null = null;
+  readonly tag: number;
+  readonly collection: number;
+  readonly revision: Index;
+  readonly expiresAtMs: number;
+  readonly length: number;
   /** The highest record number so far. */
   readonly last: number;
   /** The total length of the stored records. */
   readonly bytes: number;
-  readonly roots: readonly Root[];
-  /** The kind defines these bytes. They must not be a view of a larger buffer. */
-  readonly extra: Uint8Array;
-}
+  readonly roots: readonly TreeNode[];
+  /** The kind defines these bytes. */
+  readonly extra: ByteText;
 
-const OBJECT_BYTES = 300;
-const EMPTY: Uint8Array = new Uint8Array(0);
-
-export class CollectionHead extends DecodedValue {
-  readonly length: number;
-  readonly contents: HeadContents;
-
-  constructor(header: Header, contents: HeadContents) {
-    super(header);
-    let length = this.start + varintSize(contents.last) + varintSize(contents.bytes) + contents.extra.length;
-    for (const { node, size } of contents.roots)
-      length += varintSize(size) + varintSize(node.length) + node.length;
+  constructor(header: Header, last: number, bytes: number, roots: readonly TreeNode[], extra: ByteText) {
+    super();
+    this.tag = header.tag;
+    this.collection = header.collection;
+    this.revision = header.revision;
+    this.expiresAtMs = header.expiresAtMs;
+    this.last = last;
+    this.bytes = bytes;
+    this.roots = roots;
+    this.extra = extra;
+    let length = this.start + varintSize(last) + varintSize(bytes) + extra.length;
+    for (const root of roots) length += varintSize(root.members) + varintSize(root.length) + root.length;
     this.length = length;
-    this.contents = contents;
   }
 
   get tail(): Uint8Array {
-    return this.contents.extra;
+    return bytesOfText(this.extra);
   }
 
   get heldBytes(): number {
-    let bytes = OBJECT_BYTES + this.contents.extra.length;
-    for (const { node } of this.contents.roots) bytes += node.heldBytes;
+    let bytes = OBJECT_BYTES + this.extra.length;
+    for (const root of this.roots) bytes += root.heldBytes;
     return bytes;
   }
 
-  get checksum(): number {
-    const { revision, expiresAtMs, tag, collection } = this.header;
-    const { last, bytes, roots, extra } = this.contents;
-    let sum = mixChecksum(mixChecksum(mixChecksum(tag, revision), expiresAtMs), collection);
-    sum = mixChecksum(mixChecksum(sum, last), bytes);
-    for (const { node, size } of roots) sum = mixChecksum(mixChecksum(sum, size), node.checksum);
-    for (let at = 0; at < extra.length; at++) sum = mixChecksum(sum, extra[at]);
-    return sum;
+  withHeader(header: Header): CollectionHead {
+    return new CollectionHead(header, this.last, this.bytes, this.roots, this.extra);
   }
 
   lendBytes(): Uint8Array {
-    const { last, bytes: recordBytes, roots, extra } = this.contents;
-    const target = NodeBuffer.lent(this.length);
-    const { bytes } = target;
-    target.free = writeVarint(bytes, writeVarint(bytes, this.writeHeader(bytes), last), recordBytes);
-    for (const { node, size } of roots) {
-      target.free = writeVarint(bytes, writeVarint(bytes, target.free, size), node.length);
-      node.appendTo(target);
-    }
-    target.free = copyRange(bytes, target.free, extra, 0, extra.length);
-    return target.lentBytes();
+    const target = lendTextBytes(this.length);
+    let at = writeVarint(target, writeVarint(target, this.writeHeader(target), this.last), this.bytes);
+    for (const root of this.roots)
+      at = root.writeTo(target, writeVarint(target, writeVarint(target, at, root.members), root.length));
+    return target.subarray(0, writeText(target, at, this.extra));
   }
-
-  detach(): void {
-    for (const { node } of this.contents.roots) node.detach();
-  }
-}
-
-export function emptyHead(trees: number): HeadContents {
-  const roots: Root[] = [];
-  while (roots.length < trees) roots.push({ node: TreeNode.empty(0), size: 0 });
-  return { last: 0, bytes: 0, roots, extra: EMPTY };
 }
 
 /** @throws CorruptionError, DiskError */
-export function readHead(found: StoredValue, trees: number): HeadContents {
-  if (found.decoded instanceof CollectionHead) return found.decoded.contents;
+export function readHead(found: StoredValue, trees: number): CollectionHead {
+  const { decoded } = found;
+  return decoded instanceof CollectionHead ? decoded : decodeHead(found, trees);
+}
+
+function decodeHead(found: StoredValue, trees: number): CollectionHead {
   const { bytes: record, start, end } = found;
   const reader = new VarintReader(record, start, end);
   const last = reader.read();
   const bytes = reader.read();
-  const roots: Root[] = [];
-  while (roots.length < trees) {
+  const roots = new Array<TreeNode>(trees);
+  for (let at = 0; at < trees; at++) {
     const size = reader.read();
     const rootEnd = reader.read() + reader.offset;
     if (size < 0 || rootEnd > end) throw new CorruptionError('a collection', 0, 'its head is cut short');
-    roots.push({ node: TreeNode.load(record, reader.offset, rootEnd), size });
+    roots[at] = loadNode(record, reader.offset, rootEnd);
+    if (roots[at].members !== size)
+      throw new CorruptionError('a collection', 0, 'its head miscounts its members');
     reader.offset = rootEnd;
   }
-  const extra = reader.offset < end ? new Uint8Array(record.subarray(reader.offset, end)) : EMPTY;
-  return { last, bytes, roots, extra };
+  return new CollectionHead(found, last, bytes, roots, byteTextOf(record, reader.offset, end));
 }

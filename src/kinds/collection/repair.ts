@@ -22,6 +22,7 @@ import { FieldExpiries } from '../hash/field_expiries.ts';
 import { isSoundStream } from '../stream/soundness.ts';
 import { Stream } from '../stream/stream.ts';
 import { memberOf } from './hashed_members.ts';
+import { Leaf } from './leaf.ts';
 import { isCollectionTag, LAYOUTS, StoredCollection } from './stored_collection.ts';
 import type { Tree } from './tree.ts';
 import type { TreeNode } from './tree_node.ts';
@@ -83,16 +84,15 @@ function isSound(keys: LiveKeys, storeKey: Uint8Array, found: StoredValue): bool
 
 /** The length of all records below a node. NaN if they do not fit what the node says of them. @throws CorruptionError */
 function bytesBelow(node: TreeNode, members: number, records: TreeRecords): number {
-  if (node.countMembers() !== members) return Number.NaN;
+  if (node.members !== members) return Number.NaN;
   let bytes = 0;
   for (let at = 0; at < node.count; at++) {
-    if (!node.isReference(at)) continue;
+    if (node instanceof Leaf && !node.isReference(at)) continue;
     const [target, targetSize] = [node.target(at), node.targetSize(at)];
     if (target > records.last) return Number.NaN;
-    if (node.height === 0) bytes += records.value(target).length;
+    if (node instanceof Leaf) bytes += records.value(target).length;
     else {
-      const child = records.node(target).content;
-      if (child.height !== node.height - 1) return Number.NaN;
+      const child = records.child(node, at).content;
       bytes += child.length + bytesBelow(child, targetSize, records);
     }
   }

@@ -3,6 +3,8 @@
  * its kind defines (`collection_head.ts`). Nothing is written before `save`, so a collection that is never saved also serves as scratch space.
  */
 
+import { type ByteText, bytesOfText, byteTextOf } from '../../codec/byte_text.ts';
+import { mixBytes } from '../../codec/checksum.ts';
 import { VarintReader } from '../../codec/varint.ts';
 import { CHUNKED_TAG } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
@@ -10,8 +12,10 @@ import { TIMED_TAG } from '../../kv/records/member_times.ts';
 import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import { type OfKey, TRANSACTION_VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
-import { CollectionHead, emptyHead, type Root, readHead } from './collection_head.ts';
+import type { Handle } from '../../lsm/decoded_record.ts';
+import { CollectionHead, readHead } from './collection_head.ts';
 import { Tree } from './tree.ts';
+import { EMPTY_ROOT, type TreeNode } from './tree_node.ts';
 import { TreeRecords } from './tree_records.ts';
 
 /** The most that one command builds or copies. It must fit into memory, and other writes wait for it. */
@@ -37,16 +41,15 @@ export const LAYOUTS = {
 
 export class StoredCollection {
   trees: readonly Tree[];
-  /** Replace it, but do not change its bytes. */
-  extra: Uint8Array;
-  readonly #storedExtra: Uint8Array;
+  #extra: ByteText;
+  readonly #handle: Handle | null;
   readonly #keys: LiveKeys;
   readonly #key: OfKey;
   #layout: Layout;
   readonly #records: TreeRecords;
   readonly #expiresAtMs: number;
 
-  /** @param found The key's value, which has the layout's tag. */
+  /** @param found The key's current value, which has the layout's tag. */
   constructor(
     keys: LiveKeys,
     key: OfKey,
@@ -58,13 +61,15 @@ export class StoredCollection {
     this.#key = key;
     this.#layout = layout;
     this.#expiresAtMs = expiresAtMs;
-    const { last, bytes, roots, extra } =
-      found === null ? emptyHead(layout.trees) : readHead(found, layout.trees);
-    const records = new TreeRecords(keys, found?.collection ?? 0, last, bytes);
+    const head = found && readHead(found, layout.trees);
+    if (head !== null && head !== found?.decoded) keys.keep(key.bucket, key.key, head);
+    const records = new TreeRecords(keys, head?.collection ?? 0, head?.last ?? 0, head?.bytes ?? 0);
+    const trees = new Array<Tree>(layout.trees);
+    for (let at = 0; at < trees.length; at++) trees[at] = new Tree(records, head?.roots[at] ?? EMPTY_ROOT);
     this.#records = records;
-    this.trees = roots.map(({ node, size }) => new Tree(records, node, size));
-    this.extra = extra;
-    this.#storedExtra = extra;
+    this.#handle = head?.handle ?? null;
+    this.trees = trees;
+    this.#extra = head?.extra ?? '';
   }
 
   /** Null if the key is missing. Open a key only once in a command that changes it. @throws WrongType */
@@ -83,6 +88,16 @@ export class StoredCollection {
     return new StoredCollection(keys, key, layout, null);
   }
 
+  /** A copy of the bytes that the kind defines. */
+  get extra(): Uint8Array {
+    return bytesOfText(this.#extra);
+  }
+
+  set extra(bytes: Uint8Array) {
+    this.#extra = byteTextOf(bytes);
+    this.#records.checksum = mixBytes(this.#records.checksum, bytes);
+  }
+
   /** The first tree. */
   get members(): Tree {
     return this.trees[0];
@@ -90,12 +105,11 @@ export class StoredCollection {
 
   /** Adds empty trees, or drops empty ones. Returns the trees. */
   changeLayout(layout: Layout): readonly Tree[] {
-    const added = emptyHead(layout.trees - this.trees.length).roots;
     this.#layout = layout;
-    this.trees = [
-      ...this.trees.slice(0, layout.trees),
-      ...added.map(({ node }) => new Tree(this.#records, node, 0)),
-    ];
+    this.trees = Array.from(
+      { length: layout.trees },
+      (_none, at) => this.trees[at] ?? new Tree(this.#records, EMPTY_ROOT),
+    );
     return this.trees;
   }
 
@@ -117,22 +131,30 @@ export class StoredCollection {
       this.remove();
       return;
     }
-    records.isSaved = true;
-    if (records.hasChanges) yield* records.write();
+
+    while (!records.writeSome()) yield records.takeCost();
     this.#writeHead(revision);
     yield records.takeCost();
   }
 
   #writeHead(revision: number): void {
     const records = this.#records;
-    const roots = this.trees.map(({ root, size }): Root => ({ node: root, size }));
-    const extra = this.extra === this.#storedExtra ? this.extra : new Uint8Array(this.extra);
+    const roots = this.trees.map(rootOf);
     const head = new CollectionHead(
       { tag: this.#layout.tag, collection: records.id, revision, expiresAtMs: this.#expiresAtMs },
-      { last: records.last, bytes: records.bytes, roots, extra },
+      records.last,
+      records.bytes,
+      roots,
+      this.#extra,
     );
+    head.handle = this.#handle;
+    this.#keys.cells.noteChange?.(records.checksum);
     this.#keys.putDecoded(this.#key.bucket, this.#key.key, head);
   }
+}
+
+function rootOf({ root }: Tree): TreeNode {
+  return root;
 }
 
 /** The bytes of a collection's head and records. */

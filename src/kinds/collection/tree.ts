@@ -10,12 +10,16 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import { CorruptionError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
+import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
 import { commonPrefixLength } from '../../codec/bytes.ts';
+import { mixBytes, mixChecksum } from '../../codec/checksum.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
-import { reference, TreeNode } from './tree_node.ts';
+import { InnerNode, prefixOf } from './inner_node.ts';
+import { Leaf } from './leaf.ts';
+import { REFERENCE_BYTES, writeReference } from './node_format.ts';
+import { EMPTY_ROOT, type TreeNode } from './tree_node.ts';
 import { Held, type HeldNode, type TreeRecords } from './tree_records.ts';
 
 // The next three decide what a log entry writes, so their normal values must never change.
@@ -35,16 +39,18 @@ const BYTES_PER_COST = 1024;
 /** A step in either direction from here stays outside every leaf. */
 const NO_PLACE = -2;
 const EMPTY: Uint8Array = new Uint8Array(0);
+const NO_LEAF = new Leaf();
 
-/** The way to a place in a leaf. `indexes[n]` is the entry of `nodes[n]` that leads on; the last is the place itself. */
+/** A place in a leaf. The `parent` of each node leads back to the root, until the next search. */
 interface Path {
   /** The key or rank that it was found by. A key must not change while the collection is open. */
   readonly to: Uint8Array | number;
-  readonly nodes: HeldNode[];
-  readonly indexes: number[];
+  readonly held: Held<Leaf>;
   /** The leaf as it was found. */
-  leaf: TreeNode;
-  index: number;
+  readonly leaf: Leaf;
+  readonly index: number;
+  /** The entry at the place has the key. */
+  readonly isFound: boolean;
 }
 
 export class Tree {
@@ -54,10 +60,10 @@ export class Tree {
   /** The last path, until the tree changes. Most commands look a member up and then change it. */
   #lastPath: Path | null = null;
 
-  constructor(records: TreeRecords, root: TreeNode, size: number) {
+  constructor(records: TreeRecords, root: TreeNode) {
     this.#records = records;
     this.#root = new Held(root);
-    this.size = size;
+    this.size = root.members;
   }
 
   get root(): TreeNode {
@@ -65,27 +71,27 @@ export class Tree {
   }
 
   has(key: Uint8Array): boolean {
-    return holds(this.#pathToKey(key), key);
+    return this.#pathToKey(key).isFound;
   }
 
   get(key: Uint8Array): Uint8Array | null {
     const path = this.#pathToKey(key);
-    return holds(path, key) ? readValue(path.leaf, path.index, this.#records) : null;
+    return path.isFound ? readValue(path.leaf, path.index, this.#records) : null;
   }
 
   /** The number of members whose key is below `key`. */
   rankOf(key: Uint8Array): number {
-    const { nodes, indexes, index } = this.#pathToKey(key);
+    const { held, index } = this.#pathToKey(key);
     let rank = index;
-    for (let level = 0; level < nodes.length - 1; level++)
-      rank += nodes[level].content.countMembers(indexes[level]);
+    for (let node: HeldNode = held; node.parent !== null; node = node.parent)
+      rank += node.parent.content.membersBefore(node.index);
     return rank;
   }
 
   /** Returns whether the key is new. `value` must not change until the collection is saved. */
   set(key: Uint8Array, value: Uint8Array = EMPTY): boolean {
     const path = this.#pathToKey(key);
-    const isNew = !holds(path, key);
+    const isNew = !path.isFound;
     this.#insert(path, key, value, isNew ? 1 : 0);
     return isNew;
   }
@@ -93,7 +99,7 @@ export class Tree {
   /** Returns whether the key was there. */
   delete(key: Uint8Array): boolean {
     const path = this.#pathToKey(key);
-    if (!holds(path, key)) return false;
+    if (!path.isFound) return false;
     this.#remove(path, 1);
     return true;
   }
@@ -151,14 +157,15 @@ export class Tree {
 
   /** Only for `Cursor`. */
   pathToRank(rank: number): Path {
-    assert(rank >= 0 && rank <= this.size, 'the rank lies in the tree', { rank, size: this.size });
+    if (!(rank >= 0 && rank <= this.size))
+      assert(false, 'the rank lies in the tree', { rank, size: this.size });
     this.#records.cost += NODE_COST * (this.root.height + 1);
     if (this.#lastPath?.to === rank) return this.#lastPath;
-    const path = this.#beginPath(rank);
     let left = rank;
-    let members = this.size;
-    for (let level = 0; path.leaf.height > 0; level++) {
-      const node = path.leaf;
+    let held = this.#root;
+    while (isInner(held)) {
+      const node = held.content;
+      const { members } = node;
       const last = node.count - 1;
       let index = 0;
       // A queue works at the end, which needs no counting.
@@ -166,93 +173,83 @@ export class Tree {
         index = last;
         left -= members - node.targetSize(last);
       } else for (; index < last && left >= node.targetSize(index); index++) left -= node.targetSize(index);
-      members = node.targetSize(index);
-      this.#descend(path, level, index);
+      held = this.#descend(held, index);
     }
-    return this.#endPath(path, left);
+    const leaf = held as Held<Leaf>;
+    this.#lastPath = { to: rank, held: leaf, leaf: leaf.content, index: left, isFound: false };
+    return this.#lastPath;
   }
 
   #pathToKey(key: Uint8Array): Path {
     this.#records.cost += (NODE_COST + (8 * key.length) / BYTES_PER_COST) * (this.root.height + 1);
-    let path = this.#lastPath;
-    if (path?.to !== key) {
-      path = this.#beginPath(key);
-      for (let level = 0; path.leaf.height > 0; level++) this.#descend(path, level, path.leaf.findChild(key));
-      this.#endPath(path, path.leaf.find(key));
-    }
+    if (this.#lastPath?.to !== key) this.#lastPath = this.#search(key);
     this.#records.touch();
-    return path;
+    return this.#lastPath;
   }
 
-  #beginPath(to: Path['to']): Path {
-    const leaf = this.root;
-    const nodes = new Array<HeldNode>(leaf.height + 1);
-    nodes[0] = this.#root;
-    this.#lastPath = null;
-    return { to, nodes, indexes: new Array<number>(leaf.height + 1), leaf, index: 0 };
+  #search(key: Uint8Array): Path {
+    const prefix = prefixOf(key);
+    let held = this.#root;
+    while (isInner(held)) held = this.#descend(held, held.content.findChild(key, prefix));
+    const leaf = held as Held<Leaf>;
+    const place = leaf.content.find(key);
+    return {
+      to: key,
+      held: leaf,
+      leaf: leaf.content,
+      index: place < 0 ? ~place : place,
+      isFound: place >= 0,
+    };
   }
 
-  /** Extends a path by a child of its last node. */
-  #descend(path: Path, level: number, index: number): void {
-    const child = this.#records.node(path.leaf.target(index));
-    if (child.content.height !== path.leaf.height - 1)
-      throw new CorruptionError(
-        `collection ${this.#records.id}`,
-        0,
-        `its node ${child.number} has a wrong height`,
-      );
-    path.indexes[level] = index;
-    path.nodes[level + 1] = child;
-    path.leaf = child.content;
-  }
-
-  #endPath(path: Path, index: number): Path {
-    path.indexes[path.indexes.length - 1] = index;
-    path.index = index;
-    this.#lastPath = path;
-    return path;
+  #descend(parent: Held<InnerNode>, index: number): HeldNode {
+    const child = this.#records.child(parent.content, index);
+    child.parent = parent;
+    child.index = index;
+    return child;
   }
 
   /** @param added 0: the member at the path's place is replaced. */
   #insert(path: Path, key: Uint8Array, value: Uint8Array, added: 0 | 1): void {
-    const { nodes, indexes, leaf, index } = path;
+    const { held, leaf, index } = path;
     const records = this.#records;
     const removed = added === 0 ? 1 : 0;
     this.#freeValues(leaf, index, index + removed);
     const isInline = value.length <= INLINE_VALUE_BYTES.value;
-    const stored = isInline ? value : reference(records.add(new Held(value)), value.length);
+    const stored = isInline ? value : referenceTo(records.add(new Held(value)), value.length);
     const changed = this.#editLeaf(path, added);
     changed.put(index, removed, key, stored, isInline ? 0 : 1);
+    records.checksum = mixBytes(mixBytes(records.checksum, key), stored);
     records.cost += NODE_COST + value.length / BYTES_PER_COST;
     records.addedBytes += MEMBER_OVERHEAD_BYTES + key.length + value.length;
     if (!isOverfull(changed)) return;
     const edge = edgeOf(path, added);
-    for (let level = nodes.length - 1; level >= 0 && isOverfull(nodes[level].content); level--) {
-      if (level === 0) this.#split(this.#addRoot(), 0, nodes[0], edge);
-      else this.#split(nodes[level - 1], indexes[level - 1], nodes[level], edge);
-    }
+    for (let node: HeldNode | null = held; node !== null && isOverfull(node.content); node = node.parent)
+      this.#split(node.parent ?? this.#addRoot(), node.index, node, edge);
   }
 
   /** Returns the path's leaf for the caller to change, which gives it `added` more members. */
-  #editLeaf({ nodes, indexes }: Path, added: number): TreeNode {
+  #editLeaf({ held, index }: Path, added: number): Leaf {
     const records = this.#records;
-    const leaf = records.edit(nodes[nodes.length - 1]);
+    const leaf = records.edit(held);
     this.size += added;
+    records.checksum = mixChecksum(mixChecksum(records.checksum, index), this.size);
     this.#lastPath = null;
-    for (let level = 0; added !== 0 && level < nodes.length - 1; level++)
-      records.edit(nodes[level]).addMembers(indexes[level], added);
+    for (let node: HeldNode = held; added !== 0 && node.parent !== null; node = node.parent)
+      records.edit(node.parent).addMembers(node.index, added);
     return leaf;
   }
 
-  #addRoot(): HeldNode {
-    const root = TreeNode.empty(this.root.height + 1);
-    root.put(0, 0, EMPTY, reference(this.#records.add(this.#root), this.size), 1);
-    this.#root = new Held(root);
-    return this.#root;
+  #addRoot(): Held<InnerNode> {
+    const root = new InnerNode(this.root.height + 1);
+    root.insert(0, '', this.#records.add(this.#root), this.size);
+    const held = new Held(root);
+    this.#root = held;
+    return held;
   }
 
   /** A tree that grows at one edge, as a queue does, is split there. That leaves its nodes full. */
-  #split(parent: HeldNode, index: number, child: HeldNode, edge: 'first' | 'last' | null): void {
+  #split(parent: Held<InnerNode>, index: number, child: HeldNode, edge: 'first' | 'last' | null): void {
     const records = this.#records;
     const left = records.edit(child);
     const least = leastEntries(left);
@@ -261,37 +258,36 @@ export class Tree {
     const right = left.copy();
     right.remove(0, at);
     left.remove(at, left.count);
-    let separator = right.key(0);
-    if (left.height > 0) replaceFirstKey(right, EMPTY);
-    else separator = separator.subarray(0, commonPrefixLength(left.key(at - 1), separator) + 1);
-    const moved = right.countMembers();
+    const separator = right instanceof Leaf ? shortestSeparator(left as Leaf, right) : right.separator(0);
+    if (right instanceof InnerNode) right.replaceFirstKey('');
+    const moved = right.members;
     const number = records.add(new Held(right));
     const above = records.edit(parent);
     above.addMembers(index, -moved);
-    above.put(index + 1, 0, separator, reference(number, moved), 1);
+    above.insert(index + 1, separator, number, moved);
   }
 
   /** Removes members of the path's leaf, from its place on. */
   #remove(path: Path, count: number): void {
-    const { nodes, indexes, leaf, index } = path;
+    const { held, leaf, index } = path;
     this.#freeValues(leaf, index, index + count);
     this.#editLeaf(path, -count).remove(index, index + count);
-    for (let level = nodes.length - 1; level > 0; level--)
-      if (!this.#dissolve(nodes[level - 1], indexes[level - 1], nodes[level])) break;
-    while (this.root.height > 0 && this.root.count <= 1) {
-      const child = this.root.count === 0 ? null : this.#records.node(this.root.target(0));
-      this.#root = new Held(child?.content ?? TreeNode.empty(0));
+    for (let node: HeldNode = held; node.parent !== null; node = node.parent)
+      if (!this.#dissolve(node.parent, node.index, node)) break;
+    while (this.root instanceof InnerNode && this.root.count <= 1) {
+      const child = this.root.count === 0 ? null : this.#records.child(this.root, 0);
+      this.#root = new Held(child?.content ?? EMPTY_ROOT);
       if (child !== null) this.#records.free(child);
     }
   }
 
-  #freeValues(leaf: TreeNode, from: number, to: number): void {
+  #freeValues(leaf: Leaf, from: number, to: number): void {
     for (let at = from; at < to; at++)
       if (leaf.isReference(at)) this.#records.freeValue(leaf.target(at), leaf.targetSize(at));
   }
 
   /** Drops an empty node, or merges a small one with a sibling. Returns whether the parent has lost an entry. */
-  #dissolve(parent: HeldNode, index: number, child: HeldNode): boolean {
+  #dissolve(parent: Held<InnerNode>, index: number, child: HeldNode): boolean {
     const records = this.#records;
     const above = records.edit(parent);
     const { count, length } = child.content;
@@ -301,14 +297,14 @@ export class Tree {
       return true;
     }
     if (above.count === 1 || 4 * length > NODE_BYTES.value || 4 * count > NODE_ENTRIES) return false;
-    const sibling = records.node(above.target(index === 0 ? 1 : index - 1));
+    const sibling = records.child(above, index === 0 ? 1 : index - 1);
     if (length + sibling.content.length > NODE_BYTES.value || count + sibling.content.count > NODE_ENTRIES)
       return false;
     const [left, right] = index === 0 ? [child, sibling] : [sibling, child];
     const rightIndex = Math.max(index, 1);
-    const moved = right.content.copy();
-    if (moved.height > 0) replaceFirstKey(moved, above.key(rightIndex));
-    records.edit(left).join(moved);
+    const joined = records.edit(left);
+    if (joined instanceof Leaf) joined.join(right.content as Leaf);
+    else joined.join(right.content as InnerNode, above.separator(rightIndex));
     records.free(right);
     above.addMembers(rightIndex - 1, above.targetSize(rightIndex));
     above.remove(rightIndex, rightIndex + 1);
@@ -323,7 +319,7 @@ export class Cursor {
   readonly #tree: Tree;
   readonly #records: TreeRecords;
   readonly #direction: 1 | -1;
-  #leaf: TreeNode;
+  #leaf = NO_LEAF;
   /** The current member's place in the leaf. */
   #index = NO_PLACE;
   #memberCost = MEMBER_COST;
@@ -332,7 +328,7 @@ export class Cursor {
     this.#tree = tree;
     this.#records = records;
     this.#direction = direction;
-    this.#leaf = tree.root;
+
     this.rank = rank - direction;
   }
 
@@ -377,17 +373,28 @@ export function checkRemoved(count: number): void {
   );
 }
 
-function holds({ leaf, index }: Path, key: Uint8Array): boolean {
-  return index < leaf.count && leaf.compare(index, key) === 0;
+function isInner(node: HeldNode): node is Held<InnerNode> {
+  return node.content.height > 0;
+}
+
+function referenceTo(record: number, length: number): Uint8Array {
+  const bytes = new Uint8Array(REFERENCE_BYTES);
+  writeReference(bytes, 0, record, length);
+  return bytes;
 }
 
 /** The edge of the tree at which the path's member lies. A replaced member never counts as the last. */
-function edgeOf({ nodes, indexes }: Path, added: 0 | 1): 'first' | 'last' | null {
-  if (added === 1 && indexes.every((index, level) => index === nodes[level].content.count - 1)) return 'last';
-  return indexes.every((index) => index === 0) ? 'first' : null;
+function edgeOf({ held, index }: Path, added: 0 | 1): 'first' | 'last' | null {
+  let isFirst = index === 0;
+  let isLast = added === 1 && index === held.content.count - 1;
+  for (let node: HeldNode = held; node.parent !== null; node = node.parent) {
+    isFirst &&= node.index === 0;
+    isLast &&= node.index === node.parent.content.count - 1;
+  }
+  return isLast ? 'last' : isFirst ? 'first' : null;
 }
 
-function readValue(leaf: TreeNode, index: number, records: TreeRecords): Uint8Array {
+function readValue(leaf: Leaf, index: number, records: TreeRecords): Uint8Array {
   return leaf.value(index) ?? records.value(leaf.target(index));
 }
 
@@ -402,6 +409,11 @@ function isOverfull(node: TreeNode): boolean {
   );
 }
 
-function replaceFirstKey(node: TreeNode, key: Uint8Array): void {
-  node.put(0, 1, key, reference(node.target(0), node.targetSize(0)), 1);
+function shortestSeparator(left: Leaf, right: Leaf): ByteText {
+  const first = right.key(0);
+  return byteTextOf(
+    first,
+    0,
+    Math.min(first.length, commonPrefixLength(left.key(left.count - 1), first) + 1),
+  );
 }

@@ -1,30 +1,29 @@
 /**
  * The records of one collection: tree nodes and long values, each under a number that is never used again. Changes stay in memory
- * until `write`, so a command that fails halfway has changed nothing.
+ * until `writeSome`, so a command that fails halfway has changed nothing.
  */
 
 import { assert } from '../../base/assert.ts';
 import { CorruptionError } from '../../base/errors.ts';
 import { size } from '../../base/sizes.ts';
-import {
-  blankMemberKey,
-  markLarge,
-  newCollectionId,
-  numberBytes,
-  RANGE_RECORDS,
-  writeNumber,
-} from '../../kv/records/collections.ts';
+import { mixChecksum } from '../../codec/checksum.ts';
+import { crc32 } from '../../codec/crc32.ts';
+import { lentRecordKey, markLarge, newCollectionId, RANGE_RECORDS } from '../../kv/records/collections.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { tooManyBytesRead } from '../../kv/requests/answers.ts';
 import { MET_BYTES_MAX } from '../../kv/requests/request.ts';
 import { recordCost, UNREPORTED_COST } from '../../kv/slices.ts';
-import type { Work } from '../../kv/work.ts';
+import { isSampled } from '../../kv/state_digest.ts';
+import type { ByHandle, Handle } from '../../lsm/decoded_record.ts';
 import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';
-import { TreeNode } from './tree_node.ts';
+import { InnerNode } from './inner_node.ts';
+import { Leaf } from './leaf.ts';
+import { loadNode, type TreeNode } from './tree_node.ts';
 
 const CACHED_NODES = size('tree-cached-nodes', 256, 1);
-/** A command that changes more records writes them encoded, past the store's cache. Digests depend on it: never change it. */
-const DECODED_RECORDS_MAX = size('tree-decoded-records', 64, 3);
+
+/** So many changed records are searched one by one. */
+const LISTED_CHANGES_MAX = size('tree-listed-changes', 16, 2);
 const NUMBER_KEY_BYTES = 8;
 /** A log entry holds all that it rewrites in memory. Removing scattered members rewrites a leaf for each. */
 const REWRITTEN_BYTES_MAX = 128 * 1024 * 1024;
@@ -43,7 +42,12 @@ export class Held<Content = TreeNode | Uint8Array | null> {
   storedLength = 0;
   /** This command has made the content, so nothing else refers to it before it is saved. */
   isChanged = false;
-  key: Uint8Array | null = null;
+  handle: Handle | null = null;
+  /** The node through whose entry `index` a search has last come here. Null for a root. */
+  parent: Held<InnerNode> | null = null;
+  index = 0;
+  /** The record that was changed after this one. */
+  next: Held | null = null;
 
   constructor(content: Content) {
     this.content = content;
@@ -64,50 +68,70 @@ export class TreeRecords {
   /** The bytes of the members that this command has added or replaced, with an overhead for each. */
   addedBytes = 0;
   /** The store or a draft holds the changed nodes now. */
-  isSaved = false;
+  #isSaved = false;
+  /** Of the changes that this command has made, for the digest. */
+  checksum = 0;
   readonly #keys: LiveKeys;
   readonly #storedLast: number;
-  /** All changed records, and recently read nodes. Null until needed, since most collections have no records. */
-  #held: Map<number, Held> | null = null;
-  /** The nodes that were read since the unchanged ones were last dropped. */
-  #read: Held[] = [];
-  /** In the order of their first changes. Digests depend on that order. */
-  readonly #changed: Held[] = [];
+  readonly #byHandle: ByHandle | undefined;
+  /** The changed records that are not written yet, in the order of their first changes. */
+  #first: Held | null = null;
+  #last: Held | null = null;
+  #changes = 0;
+  /** The same records by their numbers, once they are many. */
+  #changed: Map<number, Held> | null = null;
+  /** Recently read nodes that are not resident. */
+  #loaded: Map<number, TreeNode> | null = null;
   /** The stored length of the changed nodes. */
   #rewrittenBytes = 0;
 
+  #writtenBytes = 0;
+
   constructor(keys: LiveKeys, id: number, last: number, bytes: number) {
     this.#keys = keys;
+    this.#byHandle = keys.cells.byHandle;
     this.id = id;
     this.last = last;
     this.#storedLast = last;
     this.bytes = bytes;
   }
 
-  /** @throws CorruptionError, DiskError */
-  node(number: number): HeldNode {
-    const known = this.#held?.get(number);
-    if (known?.content instanceof TreeNode) return known as HeldNode;
-    const key = this.#keyOf(number);
-    const stored = this.#find(key, number);
-    const node = new Held(
-      stored instanceof TreeNode ? stored : TreeNode.load(wholeOf(stored), 0, stored.length),
-    );
+  /** The child of an entry. @throws CorruptionError, DiskError */
+  child(parent: InnerNode, index: number): HeldNode {
+    const number = parent.target(index);
+    const changed = this.#changedRecord(number);
+    if (changed !== null && changed.content !== null) return changed as HeldNode;
+    const handle = parent.handles[index];
+    const resident = handle && (this.#byHandle?.peekAt(handle) as TreeNode | null | undefined);
+    const node = new Held(resident ?? this.#load(parent, index));
     node.number = number;
-    node.storedLength = stored.length;
-    // Many commands pass an inner node without changing it. A leaf is cached only if it is written.
-    if (node.content !== stored && node.content.height > 0) this.#keys.cells.keep?.(key, node.content);
-    node.key = key;
-    if (this.#read.length >= CACHED_NODES.value) this.#dropUnchanged();
-    this.#read.push(node);
-    this.#hold(node);
+    node.storedLength = node.content.length;
+    node.handle = node.content.handle;
+    return node;
+  }
+
+  #load(parent: InnerNode, index: number): TreeNode {
+    const number = parent.target(index);
+    const stored = this.#loaded?.get(number) ?? this.#find(number);
+    const node = isNode(stored) ? stored : this.#decode(number, wholeOf(stored));
+    if (node.height !== parent.height - 1)
+      throw new CorruptionError(`collection ${this.id}`, 0, `its node ${number} has a wrong height`);
+    parent.handles[index] = node.handle;
+    return node;
+  }
+
+  #decode(number: number, bytes: Uint8Array): TreeNode {
+    const node = loadNode(bytes, 0, bytes.length);
+    this.#keys.cells.keep?.(this.#keyOf(number), node);
+    if (this.#loaded === null || this.#loaded.size >= CACHED_NODES.value) this.#loaded = new Map();
+    this.#loaded.set(number, node);
     return node;
   }
 
   /** A copy of a long value. @throws CorruptionError, DiskError */
   value(number: number): Uint8Array {
-    const added = this.#held?.get(number)?.content;
-    const bytes = added instanceof Uint8Array ? added : wholeOf(this.#find(this.#keyOf(number), number));
+    const added = this.#changedRecord(number)?.content;
+    const bytes = added instanceof Uint8Array ? added : wholeOf(this.#find(number));
     this.touch(bytes.length);
     return new Uint8Array(bytes);
   }
@@ -126,10 +150,10 @@ export class TreeRecords {
   }
 
   /** Returns the node's content for the caller to change. Roots are saved with the key. @throws Refused if too many are changed. */
-  edit(node: HeldNode): TreeNode {
-    if (this.isSaved) assert(false, 'a saved collection is not changed');
+  edit<Node extends TreeNode>(node: Held<Node>): Node {
+    if (this.#isSaved) assert(false, 'a saved collection is not changed');
     if (node.isChanged) return node.content;
-    node.content = node.content.copy();
+    node.content = node.content.copy() as Node;
     node.isChanged = true;
     if (node.number === 0) return node.content;
     this.#noteChanged(node);
@@ -141,8 +165,8 @@ export class TreeRecords {
   }
 
   freeValue(number: number, length: number): void {
-    let record = this.#held?.get(number);
-    if (record === undefined) {
+    let record = this.#changedRecord(number);
+    if (record === null) {
       record = new Held(null);
       record.number = number;
       record.storedLength = length;
@@ -155,36 +179,43 @@ export class TreeRecords {
     if (record.isChanged) this.#rewrittenBytes -= record.storedLength;
     else this.#noteChanged(record);
     record.content = null;
-    this.#held?.delete(record.number);
   }
 
-  get hasChanges(): boolean {
-    return this.#changed.length > 0;
-  }
-
-  /** Call it at most once, and only if there are changes. */
-  *write(): Work<void> {
+  /** Writes changed records until a cost is due. Call it until it returns true. */
+  writeSome(): boolean {
+    const isFirstCall = !this.#isSaved;
+    this.#isSaved = true;
+    if (this.#changes === 0) return true;
     const { cells } = this.#keys;
-    this.id ||= newCollectionId(cells);
-    if (this.#storedLast < RANGE_RECORDS.value && this.last >= RANGE_RECORDS.value) markLarge(cells, this.id);
-    const isBulk = this.#changed.length > DECODED_RECORDS_MAX.value;
-    let written = 0;
-    for (let at = 0; at < this.#changed.length; at++) {
-      const { number, content, storedLength, key } = this.#changed[at];
-      if (content === null && number > this.#storedLast) continue;
-      written += content?.length ?? VISIT_BYTES;
-      if (content === null) cells.delete(key ?? this.#keyOf(number));
-      else {
-        cells.put(
-          key ?? this.#keyOf(number),
-          isBulk && content instanceof TreeNode ? content.lendBytes() : content,
-        );
-        this.bytes += content.length - storedLength;
-      }
-      this.cost += 2 * recordCost(NUMBER_KEY_BYTES, content?.length ?? 0);
-      if (this.isCostDue) yield this.takeCost();
+    if (isFirstCall) {
+      this.id ||= newCollectionId(cells);
+      if (this.#storedLast < RANGE_RECORDS.value && this.last >= RANGE_RECORDS.value)
+        markLarge(cells, this.id);
     }
-    this.#keys.touchedBytes += Math.max(0, written - UNCOUNTED_WRITE_BYTES);
+    while (this.#first !== null) {
+      const { number, content, storedLength, handle, next } = this.#first;
+      this.#first = next;
+      if (content === null && number > this.#storedLast) continue;
+      const length = content?.length ?? VISIT_BYTES;
+      if (content === null) cells.delete(this.#keyOf(number));
+      else {
+        if (ArrayBuffer.isView(content)) cells.put(this.#keyOf(number), content);
+        else this.#writeNode(number, handle, content);
+        this.bytes += length - storedLength;
+      }
+      this.#writtenBytes += length;
+      this.cost += 2 * recordCost(NUMBER_KEY_BYTES, length);
+      if (this.isCostDue) return false;
+    }
+    this.#keys.touchedBytes += Math.max(0, this.#writtenBytes - UNCOUNTED_WRITE_BYTES);
+    return true;
+  }
+
+  #writeNode(number: number, handle: Handle | null, node: TreeNode): void {
+    this.checksum = mixChecksum(mixChecksum(this.checksum, number), node.length);
+    if (isSampled(this.#keys.revision, this.checksum, node.length)) this.checksum ^= crc32(node.lendBytes());
+    if (handle === null || this.#byHandle === undefined) this.#keys.cells.put(this.#keyOf(number), node);
+    else this.#byHandle.putAt(handle, node);
   }
 
   get isCostDue(): boolean {
@@ -200,23 +231,26 @@ export class TreeRecords {
 
   #noteChanged(record: Held): void {
     record.isChanged = true;
-    this.#changed.push(record);
-    this.#hold(record);
+    if (this.#last === null) this.#first = record;
+    else this.#last.next = record;
+    this.#last = record;
+    this.#loaded?.delete(record.number);
+    this.#changed?.set(record.number, record);
+    if (++this.#changes !== LISTED_CHANGES_MAX.value) return;
+    this.#changed = new Map();
+    for (let listed = this.#first; listed !== null; listed = listed.next)
+      this.#changed.set(listed.number, listed);
   }
 
-  #hold(record: Held): void {
-    this.#held ??= new Map();
-    this.#held.set(record.number, record);
+  #changedRecord(number: number): Held | null {
+    if (this.#changed !== null) return this.#changed.get(number) ?? null;
+    let record = this.#first;
+    while (record !== null && record.number !== number) record = record.next;
+    return record;
   }
 
-  #dropUnchanged(): void {
-    for (const { number } of this.#read)
-      if (this.#held?.get(number)?.isChanged === false) this.#held?.delete(number);
-    this.#read = [];
-  }
-
-  #find(key: Uint8Array, number: number): AnyValue {
-    const stored = this.#keys.cells.peek(key);
+  #find(number: number): AnyValue {
+    const stored = this.#keys.cells.peek(this.#keyOf(number));
     if (stored === null)
       throw new CorruptionError(`collection ${this.id}`, 0, `its record ${number} is missing`);
     this.cost += 2 * recordCost(NUMBER_KEY_BYTES, stored.length);
@@ -224,8 +258,10 @@ export class TreeRecords {
   }
 
   #keyOf(number: number): Uint8Array {
-    const key = blankMemberKey(this.id, numberBytes(number));
-    writeNumber(key, key.length - numberBytes(number), number);
-    return key;
+    return lentRecordKey(this.id, number);
   }
+}
+
+function isNode(record: AnyValue | null): record is TreeNode {
+  return record instanceof Leaf || record instanceof InnerNode;
 }

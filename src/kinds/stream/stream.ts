@@ -44,9 +44,8 @@ export class Stream {
     const reader = new VarintReader(extra);
     this.entriesAdded = reader.read();
     this.#lastNumber = reader.read();
-    // A view of so short an array would cost more than a copy: V8 must first move the array off its heap.
-    this.lastId = extra.slice(reader.offset, reader.offset + ID_BYTES);
-    this.maxDeletedId = extra.slice(reader.offset + ID_BYTES);
+    this.lastId = extra.subarray(reader.offset, reader.offset + ID_BYTES);
+    this.maxDeletedId = extra.subarray(reader.offset + ID_BYTES);
   }
 
   /** Null if the key is missing. @throws WrongType */

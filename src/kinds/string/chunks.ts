@@ -94,7 +94,7 @@ export class ChunkReader {
   constructor(keys: LiveKeys, found: StoredValue, first = 0) {
     const { last, bytes, roots } = readHead(found, 1);
     this.#keys = keys;
-    this.#tree = new Tree(new TreeRecords(keys, found.collection, last, bytes), roots[0].node, roots[0].size);
+    this.#tree = new Tree(new TreeRecords(keys, found.collection, last, bytes), roots[0]);
     this.#cursor = this.#tree.cursor(this.#tree.rankOf(encodeUint32(first)));
     this.advance();
   }

@@ -54,6 +54,16 @@ export function blankMemberKey(id: number, bytes: number): Uint8Array {
   return key;
 }
 
+/** By the length of the two numbers. */
+const lentRecordKeys = Array.from({ length: 17 }, (_none, length) => systemKey(Owner.Members, length));
+
+/** The key of a collection's numbered record, in memory that the next call may write over. */
+export function lentRecordKey(id: number, number: number): Uint8Array {
+  const key = lentRecordKeys[numberBytes(id) + numberBytes(number)];
+  writeNumber(key, writeNumber(key, 2, id), number);
+  return key;
+}
+
 export function memberRange(id: number): Required<KeyRange> {
   return { gte: blankMemberKey(id, 0), lt: blankMemberKey(id + 1, 0) };
 }

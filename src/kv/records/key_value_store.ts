@@ -1,7 +1,7 @@
 /** What the state machine needs from a store. The LSM `Store` and a `Draft` implement it. */
 
 import type { Index } from '../../log/entry.ts';
-import type { DecodedRecord } from '../../lsm/decoded_record.ts';
+import type { ByHandle, DecodedRecord } from '../../lsm/decoded_record.ts';
 import type { AnyValue } from '../../lsm/large_value.ts';
 import type { Work } from '../work.ts';
 
@@ -17,12 +17,13 @@ export interface KeyValueStore {
   deleteRange(gte: Uint8Array, lt: Uint8Array): void;
   /** Returns a view that is valid until control returns to the event loop, or null for a missing key. */
   get(key: Uint8Array): Uint8Array | null;
-  /** Like `get`, but does not read a large value, or encode a decoded one. */
-  peek(key: Uint8Array): AnyValue | null;
-  /** Offers the decoded form of the key's current value to the store's cache. */
+  /** Like `get`, but does not read a large value, or encode a decoded one. @param hash The key's `hashKey`. */
+  peek(key: Uint8Array, hash?: number): AnyValue | null;
+  /** Offers the decoded form of the key's current value to the resident set. */
   keep?(key: Uint8Array, record: DecodedRecord): void;
-  /** The key's current value, if the store's cache has it. */
-  cached?(key: Uint8Array): DecodedRecord | null;
+  readonly byHandle?: ByHandle | undefined;
+  /** Takes a checksum of what a command has changed in decoded records: see `state_digest.ts`. */
+  noteChange?(checksum: number): void;
   has(key: Uint8Array): boolean;
   iterator(range?: IteratorRange): KeyValueIterator;
   /** Takes a snapshot. A store without this method must not change during a read. */
@@ -35,7 +36,7 @@ export interface KeyValueStore {
 export type StoreView = Pick<KeyValueStore, 'get' | 'peek' | 'iterator'>;
 /** The records that a command reads and writes: the store, or a draft over it. Writes copy their keys and values. */
 export type Cells = StoreView &
-  Pick<KeyValueStore, 'put' | 'delete' | 'deleteRange' | 'keep'> & {
+  Pick<KeyValueStore, 'put' | 'delete' | 'deleteRange' | 'keep' | 'byHandle' | 'noteChange'> & {
     /** Does in slices what the next call of `iterator` would otherwise do at once. */
     prepareIterator?(): Work<void>;
     /** Takes a keyspace event: see `events/key_events.ts`. */

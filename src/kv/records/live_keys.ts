@@ -88,6 +88,8 @@ export class LiveKeys {
   asOfMs = 0;
   /** Bytes of the values that `find` has read since the last reset. They count towards an entry's cost. */
   touchedBytes = 0;
+  /** The cost of the commands that have ended without yielding it. A later one does. */
+  unreportedCost = 0;
   /** The read has met a key that is still live, but should have expired by `asOfMs`. */
   metDue = false;
   /** Set while a read answers in pieces. */
@@ -100,6 +102,12 @@ export class LiveKeys {
   constructor(cells: Cells, state: MachineState) {
     this.cells = cells;
     this.state = state;
+  }
+
+  takeCost(): number {
+    const cost = this.unreportedCost;
+    this.unreportedCost = 0;
+    return cost;
   }
 
   /** @throws CorruptionError, DiskError */
@@ -160,7 +168,12 @@ export class LiveKeys {
   }
 
   putDecoded(bucket: string, key: Uint8Array, value: DecodedValue): void {
-    this.#put(bucket, key, value, value.header.expiresAtMs);
+    this.#put(bucket, key, value, value.expiresAtMs);
+  }
+
+  /** Offers the store the decoded form of a value that `find` has just returned. */
+  keep(bucket: string, key: Uint8Array, value: DecodedValue): void {
+    this.cells.keep?.(lentStoreKey(bucket, key, 0, key.length), value);
   }
 
   /** Like `put` of the key's current value, `found`. It does not read a large value. */

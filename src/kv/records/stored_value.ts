@@ -58,28 +58,32 @@ export interface Header extends Head {
 }
 
 /** The record of a key, as its kind works with it. Its tag is not 0. */
-export abstract class DecodedValue extends DecodedRecord {
-  readonly header: Header;
-  /** The length of the encoded header. */
-  readonly start: number;
+export abstract class DecodedValue extends DecodedRecord implements Header {
+  abstract readonly tag: number;
+  abstract readonly collection: number;
+  abstract readonly revision: Index;
+  abstract readonly expiresAtMs: number;
 
-  constructor(header: Header) {
-    super();
-    const { revision, expiresAtMs, collection } = header;
-    this.header = header;
-    this.start =
+  /** The length of the encoded header. */
+  get start(): number {
+    const { revision, expiresAtMs, collection } = this;
+    return (
       1 +
       varintSize(revision) +
       (expiresAtMs === NEVER ? 0 : varintSize(expiresAtMs)) +
-      varintSize(collection);
+      varintSize(collection)
+    );
   }
+
+  /** The same value under another header. */
+  abstract withHeader(header: Header): DecodedValue;
 
   /** The last bytes of the value, as many as its kind keeps in one piece. */
   abstract get tail(): Uint8Array;
 
   /** Writes the header at the start of `bytes`, and returns its end. */
   protected writeHeader(bytes: Uint8Array): number {
-    const { tag, revision, expiresAtMs, collection } = this.header;
+    const { tag, revision, expiresAtMs, collection } = this;
     const end = writeVarint(bytes, writePlainHeader(bytes, revision, expiresAtMs), collection);
     bytes[0] |= tag << TAG_SHIFT;
     return end;
@@ -213,7 +217,9 @@ export function encodeWithHead(
 
 /** The record of `found` with another revision and expiry. It is valid until the next call. A large one is not read. */
 export function encodeWithExpiry(found: StoredValue, revision: Index, expiresAtMs: number): AnyValue {
-  const { large } = found;
+  const { large, decoded } = found;
+  if (decoded !== null)
+    return decoded.withHeader({ tag: decoded.tag, collection: decoded.collection, revision, expiresAtMs });
   if (large === null) return encodeWithHead(found, found.value, revision, expiresAtMs);
   const header = encodeWithHead(found, EMPTY, revision, expiresAtMs);
   return large.withHead(concatBytes([header, large.head.subarray(found.start)]));
@@ -228,7 +234,7 @@ export function isTagged(record: AnyValue): boolean {
 /** The id of the collection that holds the value's members, or 0 if it has none outside its record. */
 export function collectionOf(record: AnyValue): number {
   if (!isTagged(record)) return 0;
-  return (record instanceof DecodedValue ? record.header : decodeStored(record)).collection;
+  return (record instanceof DecodedValue ? record : decodeStored(record)).collection;
 }
 
 /** Whether the record has an expiry time. */
@@ -241,7 +247,7 @@ export function decodeStored(record: AnyValue): StoredValue {
   if (ArrayBuffer.isView(record) || record instanceof LargeValue)
     return decodeRange(record, headOf(record), 0, record.length);
   assert(record instanceof DecodedValue, 'the record of a key has a header');
-  const { revision, expiresAtMs, tag, collection } = record.header;
+  const { revision, expiresAtMs, tag, collection } = record;
   return new StoredValue(record, record.start, record.length, revision, expiresAtMs, tag, collection);
 }
 

@@ -8,7 +8,7 @@
 
 import { equalBytes } from '../../codec/bytes.ts';
 import type { Index } from '../../log/entry.ts';
-import type { DecodedRecord } from '../../lsm/decoded_record.ts';
+import type { ByHandle, DecodedRecord } from '../../lsm/decoded_record.ts';
 import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';
 import type { DerivedIndexes } from '../reads/reading.ts';
 import { recordCost } from '../slices.ts';
@@ -44,6 +44,7 @@ export class Upkeep implements FollowerHost {
   readonly followers: readonly Follower[];
   /** The wrapped store. A caller that writes user keys to it must free their collections itself. */
   readonly unwatched: KeyValueStore;
+  readonly byHandle: ByHandle | undefined;
   readonly pin?: () => PinnedView;
   readonly #followerByTag = new Map<number, Follower>();
   /** The user keys that this entry has written and that `settle` must check. */
@@ -53,6 +54,7 @@ export class Upkeep implements FollowerHost {
 
   constructor(store: KeyValueStore, state: MachineState) {
     this.unwatched = store;
+    this.byHandle = store.byHandle;
     if (store.pin !== undefined) this.pin = store.pin.bind(store);
     this.state = state;
     for (const { tag, follow } of valueKinds())
@@ -96,8 +98,12 @@ export class Upkeep implements FollowerHost {
     return this.unwatched.get(key);
   }
 
-  peek(key: Uint8Array): AnyValue | null {
-    return this.unwatched.peek(key);
+  peek(key: Uint8Array, hash?: number): AnyValue | null {
+    return this.unwatched.peek(key, hash);
+  }
+
+  noteChange(checksum: number): void {
+    this.unwatched.noteChange?.(checksum);
   }
 
   keep(key: Uint8Array, record: DecodedRecord): void {
@@ -142,13 +148,11 @@ export class Upkeep implements FollowerHost {
   }
 
   #notePut(key: Uint8Array, value: AnyValue): void {
-    const collection = collectionOf(value);
-    const before = ArrayBuffer.isView(value) ? null : this.unwatched.cached?.(key);
-    if (!(before instanceof DecodedValue && before.header.collection === collection)) {
-      if (collection !== 0 || this.#hasOwner(key)) this.#noteKey(key);
+    if (value instanceof DecodedValue && value.handle !== null) {
+      const before = this.byHandle?.peekAt(value.handle);
+      if (before instanceof DecodedValue && before.collection === value.collection) return;
     }
-    // The key keeps its collection. If the entry is settled all the same, the order of its keys must not depend on the cache.
-    else if (collection !== 0) this.#keys.push(new Uint8Array(key));
+    if (collectionOf(value) !== 0 || this.#hasOwner(key)) this.#noteKey(key);
   }
 
   #hasOwner(key: Uint8Array): boolean {

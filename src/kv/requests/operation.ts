@@ -5,6 +5,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { maybe } from '../../base/rare.ts';
 import { sendsEvents } from '../events/event_flags.ts';
 import { runWithEvents } from '../events/key_events.ts';
 import type { Journal } from '../journal.ts';
@@ -17,7 +18,7 @@ import type { Upkeep } from '../records/upkeep.ts';
 import type { Division, Grouping } from '../shard/division.ts';
 import type { ResultOrWork } from '../slices.ts';
 import { isWork } from '../slices.ts';
-import type { Work } from '../work.ts';
+import { cancel, type Work } from '../work.ts';
 import type { FieldCodecs, FieldList } from './field_codecs.ts';
 import { fieldList } from './field_codecs.ts';
 import type {
@@ -283,11 +284,17 @@ export function maxItemsOfScan(scan: CollectionScan): number {
   return 'count' in scan ? Math.abs(scan.count ?? 1) : 1;
 }
 
-/** Executes a point request. @throws CorruptionError, DiskError: a replica that cannot read a key must not continue. */
+/** Commands run without a pause until they have cost this much together. */
+const SHORT_COST = 256;
+
+/**
+ * Executes a point request. Work that it returns has begun, so the caller must take its first step at once.
+ * @throws CorruptionError, DiskError: a replica that cannot read a key must not continue.
+ */
 export function runPoint(keys: LiveKeys, point: Point): ResultOrWork {
   try {
     const started = sendsEvents(keys.state) ? runNotifying(keys, point) : operationOf(point).run(keys, point);
-    return isWork(started) ? catchingRefusals(started) : started;
+    return isWork(started) ? runWhileShort(keys, started) : started;
   } catch (error) {
     return wrongTypeResult(error);
   }
@@ -298,11 +305,25 @@ function runNotifying(keys: LiveKeys, point: Point): ResultOrWork {
   return isPointWrite(point) ? runWithEvents(keys, point, keysOf(point), run) : run();
 }
 
-function* catchingRefusals(work: Work<Result>): Work<Result> {
+/** Most commands end here, so that their callers need no generators. */
+function runWhileShort(keys: LiveKeys, work: Work<Result>): ResultOrWork {
+  for (;;) {
+    const next = work.next();
+    if (next.done === true) return next.value;
+    if (next.value === 'wait') return runRest(work, next.value);
+    keys.unreportedCost += next.value;
+    if (keys.unreportedCost >= SHORT_COST || maybe('short-slice')) return runRest(work, keys.takeCost());
+  }
+}
+
+function* runRest(work: Work<Result>, yielded: number | 'wait'): Work<Result> {
   try {
+    yield yielded;
     return yield* work;
   } catch (error) {
     return wrongTypeResult(error);
+  } finally {
+    cancel(work);
   }
 }
 

@@ -11,8 +11,7 @@
  *   expired keys) stops early when it has read many bytes of values, and may prune
  *   the expiry index;
  * - `06 time session number lane openIndex bucket key value`: a driver's plain put (`lanes.ts`; the value runs to the end);
- * - `07 time request`: as `03`, from peer revision 13 on. It writes the same, but digests take the checksums of its decoded
- *   records in place of their bytes (`state_digest.ts`).
+ * - `07 time request`: as `03`, from peer revision 13 on. Only the digests of earlier versions tell the two apart.
  *
  * From peer revision 15 on, the types `11` to `17` and `31` to `37` are the same with an origin before the time (`origin.ts`).
  */
@@ -45,7 +44,6 @@ export interface TimedWrite {
   readonly timeMs: number;
   readonly write: Write;
   readonly isErasing?: boolean;
-  readonly takesChecksums?: boolean;
 }
 
 /** @param timeMs Clamped to whole milliseconds from 0 on: a clock may show anything. */
@@ -208,7 +206,6 @@ export function withTimeOf(bytes: Uint8Array, write: Write): TimedWrite {
     timeMs: readTime(new VarintReader(bytes, afterOrigin(bytes))),
     write,
     isErasing: opCodeIn(bytes) === OpCode.Erasing,
-    takesChecksums: opCodeIn(bytes) === OpCode.Checksummed,
   };
 }
 
@@ -243,8 +240,7 @@ function toTimedWrite(opCode: number, timeMs: number, request: Request): TimedWr
   if (!isWrite(request) || isAdministration(request) || isEvaluated(request))
     throw malformed(`'${request.type}' is no write`);
   if (request.type === 'batch') throw malformed('a batch has a form of its own');
-  if (opCode === OpCode.Other) return { timeMs, write: request };
-  if (opCode === OpCode.Checksummed) return { timeMs, write: request, takesChecksums: true };
+  if (opCode !== OpCode.Erasing) return { timeMs, write: request };
   if (!mayErase(request)) throw malformed(`'${request.type}' erases nothing`);
   return { timeMs, write: request, isErasing: true };
 }

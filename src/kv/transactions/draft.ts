@@ -6,11 +6,13 @@
 
 import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
+import { bytesOfText } from '../../codec/byte_text.ts';
 import { compareBytes } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
 import { slabCopy } from '../../codec/slab.ts';
 import type { Index } from '../../log/entry.ts';
-import { DecodedRecord } from '../../lsm/decoded_record.ts';
+import { hashKey } from '../../lsm/bloom_filter.ts';
+import { type ByHandle, DecodedRecord, type Handle, shortHash } from '../../lsm/decoded_record.ts';
 import { type AnyValue, LargeValue, wholeOf } from '../../lsm/large_value.ts';
 import { KeyMap } from '../records/key_map.ts';
 import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from '../records/key_value_store.ts';
@@ -24,14 +26,40 @@ import { type DeletedRanges, isHidden, rangeContaining, withRange } from './draf
 const FORK_UNSORTED_MAX = size('fork-unsorted-keys', 1024, 2);
 /** After this many bytes a draft stops copying into the shared slab, where each live record keeps many dead ones in memory. */
 const SLAB_BYTES_MAX = size('draft-slab-bytes', 16 * 1024 * 1024, 256);
-/** Each decoded record may keep a slab alive, so a draft detaches those after its first writes. */
-const ATTACHED_RECORDS_MAX = size('draft-attached-records', 32, 1);
-/** A draft with more keys encodes its records, which then take a third of the memory. Digests depend on it: never change it. */
-const DECODED_KEYS_MAX = size('draft-decoded-keys', 1024, 6);
+
 /** What a change counts as, in addition to its key and value. */
 const CHANGE_BYTES = 128;
 
-export class Draft implements KeyValueStore {
+class Write implements Change {
+  /** Null if it came by its handle, and goes to the base that way. */
+  readonly givenKey: Uint8Array | null;
+  readonly handle: Handle | null;
+  readonly value: AnyValue | null;
+  readonly sequence: number;
+  /** What it counts as. A large value stays in the base. */
+  readonly bytes: number;
+  #key: Uint8Array | null;
+
+  constructor(key: Uint8Array | null, handle: Handle | null, value: AnyValue | null, sequence: number) {
+    this.givenKey = key;
+    this.handle = handle;
+    this.value = value;
+    this.sequence = sequence;
+    this.bytes =
+      CHANGE_BYTES +
+      (key?.length ?? handle?.name.length ?? 0) +
+      (value === null || value instanceof LargeValue ? 0 : value.length);
+    this.#key = key;
+  }
+
+  get key(): Uint8Array {
+    this.#key ??= bytesOfText(this.handle?.name ?? '');
+    return this.#key;
+  }
+}
+
+export class Draft implements KeyValueStore, ByHandle {
+  readonly byHandle: ByHandle = this;
   appliedIndex: Index = 0;
   /** The size of all changes, and of those that no later one has replaced. */
   writtenBytes = 0;
@@ -39,8 +67,9 @@ export class Draft implements KeyValueStore {
   /** One of its values is read from the base, so it is valid only until that changes. */
   hasLargeValue = false;
   readonly #base: Cells;
+  readonly #baseByHandle: ByHandle | undefined;
   /** The latest change of each key, in the order of the keys' first writes. */
-  readonly #changes = new KeyMap<Change>();
+  readonly #changes = new KeyMap<Write>();
   /** The same changes in key order. Undefined until an iterator needs them, since most transactions use none. */
   #sorted: ChangeTree | undefined;
   /** The changes that `#sorted` lacks, oldest first. Sorting them can cost more than the writes, so it waits for an iterator. */
@@ -51,9 +80,11 @@ export class Draft implements KeyValueStore {
   #putAndDeleted: KeyMap<{ readonly key: Uint8Array }> | null = null;
   #events: Uint8Array[] | null = null;
   #sequence = 0;
+  #checksum = 0;
 
   constructor(base: Cells) {
     this.#base = base;
+    this.#baseByHandle = base.byHandle;
   }
 
   /** A draft of a whole store. */
@@ -73,10 +104,12 @@ export class Draft implements KeyValueStore {
     return value === null ? null : wholeOf(value);
   }
 
-  peek(key: Uint8Array): AnyValue | null {
-    const change = this.#changes.get(key);
-    if (change !== undefined) return this.#valueOf(change);
-    return rangeContaining(this.#deleted, key) === null ? this.#base.peek(key) : null;
+  peek(key: Uint8Array, hash = hashKey(key)): AnyValue | null {
+    const at = this.#changes.positionOf(key, shortHash(hash));
+    if (at >= 0) return this.#valueOf(this.#changes.items[at]);
+    return this.#deleted.length === 0 || rangeContaining(this.#deleted, key) === null
+      ? this.#base.peek(key, hash)
+      : null;
   }
 
   has(key: Uint8Array): boolean {
@@ -84,15 +117,36 @@ export class Draft implements KeyValueStore {
   }
 
   put(key: Uint8Array, value: AnyValue): void {
-    if (value instanceof DecodedRecord) this.#write(key, this.#kept(value));
+    if (value instanceof DecodedRecord) this.#write(key, value, value.handle);
     else if (value instanceof LargeValue) this.#write(key, this.#readingFromBase(key.slice(), value));
     else this.#write(key, this.#copy(value));
   }
 
-  #kept(record: DecodedRecord): AnyValue {
-    if (this.#changes.items.length >= DECODED_KEYS_MAX.value) return this.#copy(record.lendBytes());
-    if (this.#sequence >= ATTACHED_RECORDS_MAX.value) record.detach();
-    return record;
+  keep(key: Uint8Array, record: DecodedRecord): void {
+    if (this.#changes.get(key) === undefined) this.#base.keep?.(key, record);
+  }
+
+  peekAt(handle: Handle): DecodedRecord | null {
+    if (this.#deleted.length > 0) return null;
+    const at = this.#positionAt(handle);
+    if (at < 0) return this.#baseByHandle?.peekAt(handle) ?? null;
+    const { value } = this.#changes.items[at];
+    return value instanceof DecodedRecord ? value : null;
+  }
+
+  putAt(handle: Handle, record: DecodedRecord): void {
+    record.handle = handle;
+    this.#place(new Write(null, handle, record, ++this.#sequence), this.#positionAt(handle), handle.hash);
+  }
+
+  #positionAt(handle: Handle): number {
+    const at = this.#changes.firstWith(handle.hash);
+    if (at < 0 || this.#changes.items[at].handle === handle) return at;
+    return this.#changes.positionOf(bytesOfText(handle.name), handle.hash);
+  }
+
+  noteChange(checksum: number): void {
+    this.#checksum = (this.#checksum + checksum) | 0;
   }
 
   /** A draft outlives the turn in which a large value can be read. So it reads the tail from its base, which still has it. */
@@ -147,7 +201,7 @@ export class Draft implements KeyValueStore {
 
   /**
    * Writes the draft to its base: the deleted ranges, then each key once, in the order of its first write. That order must
-   * never change, because feeds show it and replicas compare digests of it.
+   * never change, because feeds show it.
    * @param target Holds what the base held when the draft was made.
    */
   *commit(target = this.#base): Work<void> {
@@ -155,13 +209,17 @@ export class Draft implements KeyValueStore {
       target.deleteRange(gte, lt);
       yield recordCost(gte.length, lt.length);
     }
+    target.noteChange?.(this.#checksum);
+    const { byHandle } = target;
     let cost = 0;
     for (const change of this.#changes.items) {
-      const { key } = change;
+      const { givenKey, handle } = change;
       const value = this.#valueOf(change);
-      if (value === null) target.delete(key, this.#putAndDeleted?.get(key) && 'after-put');
-      else target.put(key, value);
-      cost += recordCost(key.length, value?.length ?? 0);
+      if (value === null) target.delete(change.key, this.#putAndDeleted?.get(change.key) && 'after-put');
+      else if (givenKey === null && handle !== null && byHandle !== undefined)
+        byHandle.putAt(handle, value as DecodedRecord);
+      else target.put(change.key, value);
+      cost += recordCost(givenKey?.length ?? 0, change.bytes);
       if (cost < UNREPORTED_COST.value) continue;
       yield cost;
       cost = 0;
@@ -171,15 +229,23 @@ export class Draft implements KeyValueStore {
   }
 
   #valueOf(change: Change): AnyValue | null {
-    return isHidden(change, this.#deleted) ? null : change.value;
+    return this.#deleted.length > 0 && isHidden(change, this.#deleted) ? null : change.value;
   }
 
-  #write(key: Uint8Array, value: AnyValue | null): void {
-    const change = { key: this.#copy(key), value, sequence: ++this.#sequence };
-    const replaced = this.#changes.set(change);
-    const bytes = bytesOf(change);
-    this.writtenBytes += bytes;
-    this.heldBytes += replaced === undefined ? bytes : bytes - bytesOf(replaced);
+  #write(key: Uint8Array, value: AnyValue | null, handle: Handle | null = null): void {
+    const hash = handle?.hash ?? shortHash(hashKey(key));
+    const at = handle === null ? this.#changes.positionOf(key, hash) : this.#positionAt(handle);
+    const ownKey = at < 0 ? this.#copy(key) : this.#changes.items[at].key;
+    this.#place(new Write(ownKey, handle, value, ++this.#sequence), at, hash);
+  }
+
+  /** @param at The position of the key's last write, or -1. */
+  #place(change: Write, at: number, hash: number): void {
+    const { items } = this.#changes;
+    this.writtenBytes += change.bytes;
+    this.heldBytes += at < 0 ? change.bytes : change.bytes - items[at].bytes;
+    if (at < 0) this.#changes.add(change, hash);
+    else items[at] = change;
     const unsorted = this.#sorted === undefined ? this.#changes.items.length : this.#unsorted.push(change);
     if (unsorted > this.#unsortedMax) this.#sort();
   }
@@ -203,9 +269,4 @@ function* sendEvents(events: readonly Uint8Array[], target: Cells): Work<void> {
     target.notify?.(event);
     yield recordCost(0, event.length) / 4;
   }
-}
-
-/** A large value stays in the base. */
-function bytesOf({ key, value }: Change): number {
-  return CHANGE_BYTES + key.length + (value === null || value instanceof LargeValue ? 0 : value.length);
 }

@@ -19,7 +19,7 @@ import {
 } from '../requests/request.ts';
 import { answerBytes } from '../requests/request_batch.ts';
 import { errorResult, type Result } from '../requests/result.ts';
-import { isWork, recordCost } from '../slices.ts';
+import { isWork, recordCost, UNREPORTED_COST } from '../slices.ts';
 import type { Work } from '../work.ts';
 import { Draft } from './draft.ts';
 
@@ -68,8 +68,10 @@ export function* runPoints(keys: LiveKeys, points: readonly Point[]): Work<Resul
     results.push(result);
     if (result.type === 'error') break;
     // The draft copies what is written.
-    yield 2 * recordCost('key' in point ? point.key.length : 0, keys.touchedBytes - before);
+    keys.unreportedCost += 2 * recordCost('key' in point ? point.key.length : 0, keys.touchedBytes - before);
+    if (keys.unreportedCost >= UNREPORTED_COST.value) yield keys.takeCost();
   }
+  yield keys.takeCost();
   return results;
 }
 

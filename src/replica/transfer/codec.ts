@@ -84,10 +84,11 @@ const FETCH = 1;
 const CHUNK = 2;
 const RANGE_FETCH = 12;
 const RANGE_CHUNK = 13;
-const STATE_DIGESTS = 14;
-const STATE_DIFFERS = 15;
-const STATE_QUESTION = 16;
-const STATE_ANSWER = 17;
+// Earlier versions compute other digests, and send them as the types 14 to 17. Each side ignores the other's.
+const STATE_DIGESTS = 18;
+const STATE_DIFFERS = 19;
+const STATE_QUESTION = 20;
+const STATE_ANSWER = 21;
 /** The most digests that one message may carry. */
 const WINDOWS_MAX = 64;
 
@@ -119,12 +120,13 @@ export function encodeSnapshotMessage(message: SnapshotMessage): unknown[] {
 }
 
 /**
- * @returns null for a message type of a later version. Raft needs none of those, so they must not break the connection.
+ * @returns null for a message type of another version. Raft needs none of those, so they must not break the connection.
  * @throws EnvelopeError `FORMAT`
  */
 export function decodeSnapshotMessage(fields: readonly unknown[]): SnapshotMessage | null {
   const [type] = fields;
-  if (typeof type === 'number' && type > STATE_ANSWER) return null;
+  if (typeof type === 'number' && type > RANGE_CHUNK && (type < STATE_DIGESTS || type > STATE_ANSWER))
+    return null;
   const uint = (at: number): number => unsigned(fields[at]);
   /** The fields that both types of chunk end with. */
   const chunkAt = (at: number): Omit<EarlierChunk, 'type'> => ({
