@@ -10,7 +10,7 @@ import { cancel, finish, type Work } from './work.ts';
 
 export const SLICE_COST = 8000;
 /** Hot loops yield only after this cost, because each yield passes through all generators above. */
-export const UNREPORTED_COST = size('unreported-cost', 64, 0);
+export const UNREPORTED_COST = size('unreported-cost', 256, 0);
 
 /** The cost of finding or writing one record. A key is compared many times; a value is checked or copied. */
 export function recordCost(keyBytes: number, valueBytes: number): number {

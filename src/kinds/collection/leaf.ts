@@ -19,6 +19,7 @@ import { VARINT_BYTES_MAX, writeVarint } from '../../codec/varint.ts';
 import { DecodedRecord, type Handle } from '../../lsm/decoded_record.ts';
 import {
   damagedNode,
+  entryEnd,
   HEADER_BYTES,
   NUMBER_BYTES,
   type ParsedEntry,
@@ -90,10 +91,9 @@ export class Leaf extends DecodedRecord {
     let index = order < 0 ? this.#index : 0;
     let offset = order < 0 ? this.#offset : HEADER_BYTES;
     for (; index < this.count; index++) {
-      const { keyStart, valueStart, end } = parseEntry(text, offset);
-      order = compareText(text, keyStart, valueStart, key);
+      order = this.#compareAt(offset, key);
       if (order >= 0) break;
-      offset = end;
+      offset = entryEnd(text, offset);
     }
     this.#index = index;
     this.#offset = offset;
@@ -107,9 +107,11 @@ export class Leaf extends DecodedRecord {
   }
 
   /** A copy of an entry's value, or null if that is a reference. */
-  value(index: number): Uint8Array | null {
+  value(index: number, bytesMax = this.length): Uint8Array | null {
     const { valueStart, end, mark } = this.#at(index);
-    return (mark & 1) === 1 ? null : bytesOfText(this.#text, valueStart, end);
+    return (mark & 1) === 1
+      ? null
+      : bytesOfText(this.#text, valueStart, Math.min(end, valueStart + bytesMax));
   }
 
   valueLength(index: number): number {
@@ -173,6 +175,9 @@ export class Leaf extends DecodedRecord {
   }
 
   #compareAt(offset: number, key: Uint8Array): number {
+    const keyLength = this.#text.charCodeAt(offset);
+    if ((keyLength | this.#text.charCodeAt(offset + 1)) < 0x80)
+      return compareText(this.#text, offset + 2, offset + 2 + keyLength, key);
     const { keyStart, valueStart } = parseEntry(this.#text, offset);
     return compareText(this.#text, keyStart, valueStart, key);
   }

@@ -33,12 +33,14 @@ export function parseEntry(text: ByteText, start: number): ParsedEntry {
 /** The offset after so many entries. NaN past the end of the text. @throws CorruptionError */
 export function skipEntries(text: ByteText, start: number, count: number): number {
   let at = start;
-  for (let left = count; left > 0; left--) {
-    const keyLength = text.charCodeAt(at);
-    const mark = text.charCodeAt(at + 1);
-    at = (keyLength | mark) < 0x80 ? at + 2 + keyLength + (mark >>> 1) : parseEntry(text, at).end;
-  }
+  for (let left = count; left > 0; left--) at = entryEnd(text, at);
   return at;
+}
+
+export function entryEnd(text: ByteText, start: number): number {
+  const keyLength = text.charCodeAt(start);
+  const mark = text.charCodeAt(start + 1);
+  return (keyLength | mark) < 0x80 ? start + 2 + keyLength + (mark >>> 1) : parseEntry(text, start).end;
 }
 
 /** Reads the varint at `entry.keyStart`, and moves that past it. */

@@ -11,6 +11,7 @@ import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { TIMED_TAG } from '../../kv/records/member_times.ts';
 import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import { type OfKey, TRANSACTION_VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
+import { UNREPORTED_COST } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import type { Handle } from '../../lsm/decoded_record.ts';
 import { CollectionHead, readHead } from './collection_head.ts';
@@ -134,7 +135,8 @@ export class StoredCollection {
 
     while (!records.writeSome()) yield records.takeCost();
     this.#writeHead(revision);
-    yield records.takeCost();
+    this.#keys.unreportedCost += records.takeCost();
+    if (this.#keys.unreportedCost >= UNREPORTED_COST.value) yield this.#keys.takeCost();
   }
 
   #writeHead(revision: number): void {

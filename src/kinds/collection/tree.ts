@@ -74,9 +74,10 @@ export class Tree {
     return this.#pathToKey(key).isFound;
   }
 
-  get(key: Uint8Array): Uint8Array | null {
+  /** @param wantedBytes The rest of the value may be left out. */
+  get(key: Uint8Array, wantedBytes?: number): Uint8Array | null {
     const path = this.#pathToKey(key);
-    return path.isFound ? readValue(path.leaf, path.index, this.#records) : null;
+    return path.isFound ? readValue(path.leaf, path.index, this.#records, wantedBytes) : null;
   }
 
   /** The number of members whose key is below `key`. */
@@ -394,8 +395,8 @@ function edgeOf({ held, index }: Path, added: 0 | 1): 'first' | 'last' | null {
   return isLast ? 'last' : isFirst ? 'first' : null;
 }
 
-function readValue(leaf: Leaf, index: number, records: TreeRecords): Uint8Array {
-  return leaf.value(index) ?? records.value(leaf.target(index));
+function readValue(leaf: Leaf, index: number, records: TreeRecords, wantedBytes?: number): Uint8Array {
+  return leaf.value(index, wantedBytes) ?? records.value(leaf.target(index));
 }
 
 /** A split leaves an inner node at least two children, or long keys could make the tree ever higher. */

@@ -8,7 +8,7 @@
 
 import { concatBytes, copyRange } from '../../codec/bytes.ts';
 import { slabBytes } from '../../codec/slab.ts';
-import { varintSize, writeVarint } from '../../codec/varint.ts';
+import { VARINT_BYTES_MAX, varintSize, writeVarint } from '../../codec/varint.ts';
 import { leadingVarint } from '../../kv/records/collections.ts';
 import { storeKey } from '../../kv/records/key_space.ts';
 import { type LiveKeys, WrongType } from '../../kv/records/live_keys.ts';
@@ -40,6 +40,10 @@ export class Hash {
   #expiries: FieldExpiries | null;
   /** The first expiry as it was stored. The expiry index has an entry for it. */
   #dueAtMs: number;
+  /** Null until a field is added. */
+  #nextOrdinal: number | null = null;
+  #lastName: Uint8Array | null = null;
+  #lastKey: Uint8Array = EMPTY;
 
   /** A missing key is an empty hash. @throws WrongType */
   constructor(keys: LiveKeys, key: OfKey, found: StoredValue | null = keys.find(key.bucket, key.key)) {
@@ -66,43 +70,44 @@ export class Hash {
   }
 
   has(name: Uint8Array): boolean {
-    const key = hashedKey(name);
+    const key = this.#keyOf(name);
     return this.members.has(key) && !this.isExpired(key);
   }
 
   read(name: Uint8Array): Uint8Array | null {
-    const key = hashedKey(name);
+    const key = this.#keyOf(name);
     const stored = this.members.get(key);
     return stored === null || this.isExpired(key) ? null : withoutOrdinal(stored);
   }
 
   /** Returns whether the field is new. A field that exists keeps its ordinal. */
   write(name: Uint8Array, value: Uint8Array, expiry: 'removed' | 'kept'): boolean {
-    const key = hashedKey(name);
+    const key = this.#keyOf(name);
     if (this.#expiries !== null) {
       if (this.isExpired(key)) this.#remove(key);
       else if (expiry === 'removed') this.#expiries.set(key, NEVER);
     }
-    const before = this.members.get(key);
-    const ordinal = ordinalOf(before ?? this.#stored.extra);
-    if (before === null) this.#stored.extra = withOrdinal(ordinal + 1, EMPTY);
+    const before = this.members.get(key, VARINT_BYTES_MAX);
+    const ordinal =
+      before === null ? (this.#nextOrdinal ?? ordinalOf(this.#stored.extra)) : ordinalOf(before);
+    if (before === null) this.#nextOrdinal = ordinal + 1;
     return this.members.set(key, withOrdinal(ordinal, value));
   }
 
   /** Returns whether the field was there. */
   delete(name: Uint8Array): boolean {
-    const key = hashedKey(name);
+    const key = this.#keyOf(name);
     return !this.isExpired(key) && this.#remove(key);
   }
 
   /** `NEVER` or a point in time. Null if the field is missing. */
   expiryOf(name: Uint8Array): number | null {
-    return this.has(name) ? (this.#expiries?.of(hashedKey(name)) ?? NEVER) : null;
+    return this.has(name) ? (this.#expiries?.of(this.#keyOf(name)) ?? NEVER) : null;
   }
 
   /** The field must exist. A time in the past deletes it. */
   setExpiry(name: Uint8Array, atMs: number): void {
-    const key = hashedKey(name);
+    const key = this.#keyOf(name);
     if (atMs === NEVER) this.#expiries?.set(key, NEVER);
     else if (atMs <= this.#keys.state.nowMs) this.#remove(key);
     else {
@@ -113,6 +118,7 @@ export class Hash {
 
   /** See `StoredCollection.save`. */
   save(): Work<void> {
+    if (this.#nextOrdinal !== null) this.#stored.extra = withOrdinal(this.#nextOrdinal, EMPTY);
     return this.#expiries === null ? this.#stored.save() : this.#saveTimed(this.#expiries);
   }
 
@@ -131,6 +137,13 @@ export class Hash {
     this.#dueAtMs = NEVER;
     finish(this.#saveTimed(expiries, revision));
     return count;
+  }
+
+  /** The tree finds the same key object again without a search. */
+  #keyOf(name: Uint8Array): Uint8Array {
+    if (name !== this.#lastName) this.#lastKey = hashedKey(name);
+    this.#lastName = name;
+    return this.#lastKey;
   }
 
   #remove(key: Uint8Array): boolean {

@@ -21,6 +21,9 @@ export const INVALID_ID = invalid('Invalid stream ID specified as stream command
 const TEXT_BYTES_MAX = 127;
 const SAFE_DIGITS = 15;
 const WORD = 2 ** 32;
+const [DASH, DIGIT_ZERO] = utf8('-0');
+/** Room for the longest id as text. */
+const digits = new Uint8Array(41);
 /** Redis reads each number with `strtoull`, which allows spaces and a plus sign before it. */
 const ID_TEXT = /^[ \t-\r]*\+?(\d+)(?:-[ \t-\r]*\+?(\d+))?$/;
 
@@ -56,7 +59,26 @@ export function adjacentId(id: Id, step: 1 | -1): Id | null {
 }
 
 export function idResult(id: Id): Result {
-  return valueResult(utf8(`${readHalf(id, 0)}-${readHalf(id, HALF_BYTES)}`));
+  const dash = writeDigits(digits.length, readHalf(id, HALF_BYTES)) - 1;
+  digits[dash] = DASH;
+  return valueResult(digits.slice(writeDigits(dash, readHalf(id, 0))));
+}
+
+/** Writes the number into `digits` before `end`, and returns its start. V8 prints a number above 2^31 far more slowly. */
+function writeDigits(end: number, number: number | bigint): number {
+  if (typeof number === 'bigint') {
+    const text = utf8(`${number}`);
+    digits.set(text, end - text.length);
+    return end - text.length;
+  }
+  let start = end;
+  let rest = number;
+  do {
+    const tens = Math.floor(rest / 10);
+    digits[--start] = DIGIT_ZERO + (rest - 10 * tens);
+    rest = tens;
+  } while (rest > 0);
+  return start;
 }
 
 /** Whether the argument is this one character. */

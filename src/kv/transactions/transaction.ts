@@ -25,7 +25,7 @@ import { Draft } from './draft.ts';
 
 /** @throws CorruptionError, DiskError as writes do. */
 export function* runTransaction(keys: LiveKeys, transaction: Transaction): Work<Result> {
-  const branch = yield* branchOf(keys, transaction.guards);
+  const branch = transaction.guards.length === 0 ? 'success' : yield* branchOf(keys, transaction.guards);
   if (typeof branch !== 'string') return branch;
   const draft = new Draft(keys.cells);
   const drafted = new LiveKeys(draft, keys.state);
