@@ -18,7 +18,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     own-drop-by-old-rules sleeps-on-a-restarted-leader`,
   'collections profile': `
     recall-forgets-predictions lost-batch-never-recalled recalled-batch-sent-again
-    adopted-writes-unjournaled checksum-depends-on-cache
+    adopted-writes-unjournaled handle-passes-draft handle-of-neighbour digest-depends-on-residency
     message-before-its-writes messages-reversed remote-waiter-never-woken`,
   'command trial': `
     append-forgets-its-expiry counted-only-where-asked counter-forgets-its-expiry damage-is-absence
@@ -132,9 +132,12 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'steady time trial': `
     time-jumps-with-the-clock time-waits-for-the-clock`,
   'store trial': `
-    cache-forgets-earlier-version cache-hidden-while-suspended cache-shows-suspended-entry
-    cache-survives-snapshot cache-displaces-unwritten cache-hidden-from-readers cache-lost-at-flush
-    cache-survives-delete cache-survives-drop cache-survives-put cache-survives-rollback
+    undo-not-kept undo-of-own-write undo-hidden-while-suspended undo-lost-at-eviction
+    resident-shows-suspended-entry resident-kept-while-suspended resident-changes-under-reader
+    resident-changes-under-snapshot resident-changes-under-flush resident-evicted-unwritten
+    resident-outgrows-its-place resident-survives-delete resident-survives-put resident-survives-rollback
+    resident-survives-drop resident-survives-snapshot write-back-ends-early write-back-under-last-index
+    handle-of-earlier-epoch handle-shows-suspended-entry handle-write-lost
     backwards-to-an-older-version below-ignores-runs covered-table-ignores-snapshots empty-range-found-late
     empty-range-hides-past empty-range-hides-put expired-ahead-of-tables expired-dropped-uncovered
     expired-table-alone expiry-ignores-snapshots flush-covers-too-much hint-over-a-version

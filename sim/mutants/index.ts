@@ -11,6 +11,7 @@ import { LOG_MUTANTS } from './planted/log.ts';
 import { LSM_MUTANTS } from './planted/lsm.ts';
 import { RAFT_MUTANTS } from './planted/raft.ts';
 import { REPLICA_MUTANTS } from './planted/replica.ts';
+import { RESIDENT_MUTANTS } from './planted/residents.ts';
 import { SERVER_MUTANTS } from './planted/server.ts';
 import { SHARD_MUTANTS } from './planted/shards.ts';
 import { TOOLS_MUTANTS } from './planted/tools.ts';
@@ -22,6 +23,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPLICA_MUTANTS,
   ...LOG_MUTANTS,
   ...LSM_MUTANTS,
+  ...RESIDENT_MUTANTS,
   ...LARGE_VALUE_MUTANTS,
   ...KV_MUTANTS,
   ...SERVER_MUTANTS,

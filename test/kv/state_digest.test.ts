@@ -135,7 +135,7 @@ describe('state digests over windows of applied entries', () => {
     expect(second).toBe(USUAL[1]);
   });
 
-  it('differ when two writes are swapped, or a write moves to another entry', () => {
+  it("differ when a write moves to another entry, but ignore the order of an entry's writes", () => {
     const twice = digestOf((digest, index) => {
       if (index !== 2) return;
       digest.put(KEY, VALUE);
@@ -150,7 +150,8 @@ describe('state digests over windows of applied entries', () => {
       if (index === 2) digest.put(KEY, VALUE);
       if (index === 3) digest.delete(KEY);
     });
-    expect(new Set([twice[0], swapped[0], later[0]]).size).toBe(3);
+    expect(later[0]).not.toBe(twice[0]);
+    expect(swapped[0]).toBe(twice[0]);
   });
 
   it('are kept only for the latest windows', () => {

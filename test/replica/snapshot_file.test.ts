@@ -341,17 +341,17 @@ describe('chunks', () => {
       [9, 1, 1, 1],
       [1, 1, 1, 'x'],
       [2, 1, 1, 1, 1, true],
-      [14, 8, [8], []],
-      [14, 8, [8], [-1]],
-      [14, 8, Array(65).fill(8), Array(65).fill(1)],
-      [15, 8, 1],
+      [18, 8, [8], []],
+      [18, 8, [8], [-1]],
+      [18, 8, Array(65).fill(8), Array(65).fill(1)],
+      [19, 8, 1],
     ]) {
       expect(() => decodeSnapshotMessage(fields)).toThrow(/a snapshot message is malformed/);
     }
   });
 
-  it('are ignored when their type belongs to a later version', () => {
-    expect(decodeSnapshotMessage([18, 'anything'])).toBeNull();
+  it.each([14, 15, 16, 17, 22])('are ignored when their type, %i, belongs to another version', (type) => {
+    expect(decodeSnapshotMessage([type, 'anything'])).toBeNull();
   });
 });
 

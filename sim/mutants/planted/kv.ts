@@ -34,8 +34,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'transaction-reads-the-past',
     what: 'reads in a transaction do not see its own writes',
     file: 'src/kv/transactions/draft.ts',
-    find: 'if (change !== undefined) return',
-    replace: 'if (change !== undefined && this.appliedIndex > 0) return',
+    find: 'if (at >= 0) return this.#valueOf(',
+    replace: 'if (at >= 0 && this.appliedIndex > 0) return this.#valueOf(',
   },
   {
     name: 'repetition-carried-out',
@@ -252,8 +252,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'keys-not-digested',
     what: 'the digest of a window omits the written keys',
     file: 'src/kv/state_digest.ts',
-    find: 'crc32(value, crc32(key, seed));',
-    replace: 'crc32(value, seed);',
+    find: 'mixBytes(kind, key)',
+    replace: 'mixChecksum(kind, key.length)',
   },
   {
     name: 'deletes-not-digested',

@@ -62,7 +62,7 @@ describe('a log of collections', () => {
     expect(encodeWrite(write, 1, () => 12)).toEqual(encodeWrite(write, 1, () => 11));
   });
 
-  it('gives one digest in entries of revision 13, whenever the cache is written back', () => {
+  it('gives one digest in entries of revision 13, whenever records are written back', () => {
     const random = new SimRandom('disturbances');
     const calm = applyAll(13);
     const disturbed = applyAll(13, ({ rig, store }) => {
@@ -141,7 +141,7 @@ describe('a hot list', () => {
   });
 });
 
-it('a command that changes hundreds of nodes replaces their cached versions', () => {
+it('a command that changes hundreds of nodes replaces their resident versions', () => {
   const { machine } = open();
   const add = (first: number, count: number) => {
     const members = Array.from({ length: count }, (_none, at) => `member:${first + at}`);
