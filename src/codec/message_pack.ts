@@ -1,6 +1,6 @@
 /**
- * Encodes MessagePack. The bytes equal the library's, which encodes whatever is not an array, a short name, a byte string or an
- * unsigned integer. Only a long text that begins with a byte order mark differs: see `losesFirstMark`.
+ * Encodes MessagePack. The bytes equal the library's, which encodes whatever is not an array, a short name, a byte string or a
+ * common number. Only a long text that begins with a byte order mark differs: see `losesFirstMark`.
  *
  * A value can also be encoded in parts, so that a long byte string is sent without a copy. Copying 16 MiB blocks the event loop
  * for 12 ms.
@@ -25,6 +25,7 @@ const FIX_STRING_BYTES_MAX = 31;
 const SHORT_BYTES_MAX = 1 + FIX_STRING_BYTES_MAX;
 
 let encoder = new Encoder();
+const double = new DataView(new ArrayBuffer(8));
 
 /** Encodes values one after another. */
 export class Packer {
@@ -82,18 +83,25 @@ export class Packer {
     this.#reserve(SHORT_BYTES_MAX);
     if (typeof value === 'string') this.#text(value);
     else if (typeof value === 'number') this.#number(value);
-    else if (Array.isArray(value)) {
-      if (value.length < 16) this.bytes[this.at++] = PackType.FixArray + value.length;
-      else if (value.length < 0x10000) this.#header(PackType.Array16, 2, value.length);
-      else this.#header(PackType.Array32, 4, value.length);
-      for (let at = 0; at < value.length; at++) this.write(value[at]);
-    } else if (value instanceof Uint8Array) {
-      this.#sized(PackType.Bytes8, value.length);
-      if (value.length < UNCOPIED_BYTES.value || this.#longBytes === 'copied') this.#append(value);
-      else this.#parts.push(this.takeBytes().slice(), value);
-    } else if (typeof value === 'boolean') this.bytes[this.at++] = value ? PackType.True : PackType.False;
+    else if (Array.isArray(value)) this.#array(value);
+    else if (value instanceof Uint8Array) this.#byteString(value);
+    else if (typeof value === 'boolean') this.bytes[this.at++] = value ? PackType.True : PackType.False;
     else if (value === null || value === undefined) this.bytes[this.at++] = PackType.Nil;
     else this.#other(value);
+  }
+
+  #array(items: readonly unknown[]): void {
+    const { length } = items;
+    if (length < 16) this.bytes[this.at++] = PackType.FixArray + length;
+    else if (length < 0x10000) this.#header(PackType.Array16, 2, length);
+    else this.#header(PackType.Array32, 4, length);
+    for (let at = 0; at < length; at++) this.write(items[at]);
+  }
+
+  #byteString(value: Uint8Array): void {
+    this.#sized(PackType.Bytes8, value.length);
+    if (value.length < UNCOPIED_BYTES.value || this.#longBytes === 'copied') this.#append(value);
+    else this.#parts.push(this.takeBytes().slice(), value);
   }
 
   #text(text: string): void {
@@ -118,13 +126,21 @@ export class Packer {
     } else if (value > 0 && Number.isSafeInteger(value)) {
       this.#header(PackType.Uint64, 4, value / 2 ** 32);
       this.#unsigned(4, value);
-    } else this.#other(value);
+    } else if (!Number.isSafeInteger(value)) {
+      double.setFloat64(0, value);
+      this.#header(PackType.Float64, 4, double.getInt32(0));
+      this.#unsigned(4, double.getInt32(4));
+    } else if (value >= PackType.NegativeFixInt - 0x100) this.bytes[this.at++] = value;
+    else this.#other(value);
   }
 
   /** @param type8 The first of three types, for numbers of one, two and four bytes. */
   #sized(type8: number, number: number): void {
-    const step = number < 0x100 ? 0 : number < 0x10000 ? 1 : 2;
-    this.#header(type8 + step, 1 << step, number);
+    if (number < 0x100) {
+      this.bytes[this.at++] = type8;
+      this.bytes[this.at++] = number;
+    } else if (number < 0x10000) this.#header(type8 + 1, 2, number);
+    else this.#header(type8 + 2, 4, number);
   }
 
   #header(type: number, width: number, number: number): void {

@@ -4,12 +4,16 @@
  */
 
 import { Decoder } from '@msgpack/msgpack';
+import { interned } from '../base/interned.ts';
 import { PackType } from './message_pack_types.ts';
 
 const DEPTH_MAX = 16;
 /** A power of two. */
-const NAMES = 256;
-const UNUSUAL = Symbol('left to the library');
+const NAMES = 1024;
+/** The longest short string, with its first byte. */
+const NAME_BYTES = 32;
+/** Stands for a value that is left to the library. MessagePack has no such value, and V8 tests for it without a call. */
+const UNUSUAL = undefined;
 const NO_MEMORY = new ArrayBuffer(0);
 const NO_BYTES = new Uint8Array(NO_MEMORY);
 
@@ -17,6 +21,8 @@ const decoder = new Decoder();
 const scratch = new DataView(new ArrayBuffer(8));
 /** Recent short strings, by their hash. A request repeats its type, its bucket and its options. */
 const names = Array<string>(NAMES).fill('');
+/** The same strings as they are encoded. Comparing bytes is quicker than comparing characters. */
+const encodedNames = new Uint8Array(NAMES * NAME_BYTES);
 
 class Reader {
   bytes: Uint8Array = NO_BYTES;
@@ -103,7 +109,16 @@ class Reader {
     if (depth === DEPTH_MAX || !this.#has(length)) return UNUSUAL;
     const items = new Array<unknown>(length);
     for (let at = 0; at < length; at++) {
-      const item = this.read(depth + 1);
+      // Most items are short byte strings and names. V8 inlines their readers here, but not the recursive `read`.
+      const first = this.bytes[this.at];
+      let item: unknown;
+      if (first === PackType.Bytes8) {
+        this.at += 2;
+        item = this.#view(this.bytes[this.at - 1]);
+      } else if (first >= PackType.FixString && first < PackType.Nil) {
+        this.at++;
+        item = this.#text(first - PackType.FixString);
+      } else item = this.read(depth + 1);
       if (item === UNUSUAL) return UNUSUAL;
       items[at] = item;
     }
@@ -124,18 +139,17 @@ class Reader {
     const slot =
       (length + 31 * bytes[start] + 7 * bytes[start + (length >> 1)] + 131 * bytes[this.at - 1]) &
       (NAMES - 1);
-    const known = names[slot];
-    let same = known.length === length ? 0 : -1;
-    while (same >= 0 && same < length && known.charCodeAt(same) === bytes[start + same]) same++;
-    if (same === length) return known;
-    const codes: number[] = [];
-    for (let at = start; at < start + length; at++) {
-      if (bytes[at] >= 0x80) return decoder.decode(bytes.subarray(start - 1, start + length));
-      codes.push(bytes[at]);
-    }
-    names[slot] = String.fromCharCode(...codes);
-    return names[slot];
+    const known = slot * NAME_BYTES;
+    let same = 0;
+    while (same <= length && encodedNames[known + same] === bytes[start - 1 + same]) same++;
+    return same > length ? names[slot] : learnName(slot, bytes.subarray(start - 1, start + length));
   }
+}
+
+function learnName(slot: number, encoded: Uint8Array): string {
+  names[slot] = interned(decoder.decode(encoded) as string);
+  encodedNames.set(encoded, slot * NAME_BYTES);
+  return names[slot];
 }
 
 const reader = new Reader();

@@ -20,7 +20,10 @@ export type FieldCodecs<Variant> = {
   // The consistency level of a read is not forwarded: the leader may always give a stronger one.
   readonly [Name in Exclude<keyof Variant, 'type' | 'terms' | 'position'>]-?: Codec<Variant[Name]>;
 };
-export type FieldList = readonly { readonly name: string; readonly codec: Codec<unknown> }[];
+interface Field extends Codec<unknown> {
+  readonly name: string;
+}
+export type FieldList = readonly Field[];
 
 export const text: Codec<string> = { encode: same, decode: decodeText };
 export const bytes: Codec<Uint8Array> = { encode: same, decode: decodeBytes };
@@ -47,26 +50,39 @@ export const ofKeys = { bucket: text, keys: list(bytes) };
 export const patterns = optional(list(bytes));
 
 export function fieldList(codecs: object): FieldList {
-  return Object.entries(codecs).map(([name, codec]) => ({ name, codec }));
+  return Object.entries(codecs).map(([name, { encode, decode }]) => ({ name, encode, decode }));
 }
 
 export function encodeFields(value: { readonly type: string }, fields: FieldList): unknown[] {
-  const array: unknown[] = [value.type];
-  const record = value as Record<string, unknown>;
-  for (const field of fields) array.push(field.codec.encode(record[field.name]));
+  const array = new Array<unknown>(1 + fields.length);
+  array[0] = value.type;
+  for (let at = 0; at < fields.length; at++) {
+    const { name, encode } = fields[at];
+    const field = (value as Record<string, unknown>)[name];
+    array[at + 1] = encode === same ? field : encode(field);
+  }
   // Optional fields come last, and take no room where they are missing.
   while (array[array.length - 1] === undefined) array.pop();
   return array;
 }
 
 export function decodeFields(type: unknown, fields: FieldList, array: readonly unknown[]): object {
-  const record: Record<string, unknown> = { type };
-  for (let at = 0; at < fields.length; at++) {
-    const { name, codec } = fields[at];
-    const decoded = codec.decode(array[at + 1]);
+  // A literal is several times cheaper than adding its fields by name.
+  const isOfKey = startsWithKey(fields);
+  const record: Record<string, unknown> = isOfKey
+    ? { type, bucket: decodeText(array[1]), key: decodeBytes(array[2]) }
+    : { type };
+  for (let at = isOfKey ? 2 : 0; at < fields.length; at++) {
+    const { name, decode } = fields[at];
+    const decoded = decode(at + 1 < array.length ? array[at + 1] : undefined);
     if (decoded !== undefined) record[name] = decoded;
   }
   return record;
+}
+
+function startsWithKey(fields: FieldList): boolean {
+  if (fields.length < 2 || fields[0].name !== 'bucket' || fields[1].name !== 'key') return false;
+  return fields[0].decode === decodeText && fields[1].decode === decodeBytes;
 }
 
 /** @param name Names the union in error messages. */
@@ -90,32 +106,44 @@ export function union<Union extends { readonly type: string }>(
 
 export function nullable<T>(codec: Codec<T>): Codec<T | null> {
   return {
-    encode: (value) => (value === null ? null : codec.encode(value)),
+    encode: codec.encode === same ? same : (value) => (value === null ? null : codec.encode(value)),
     decode: (raw) => (raw === null ? null : codec.decode(raw)),
   };
 }
 
 export function optional<T>(codec: Codec<T>): Codec<T | undefined> {
   return {
-    encode: (value) => (value === undefined ? undefined : codec.encode(value)),
+    encode: codec.encode === same ? same : (value) => (value === undefined ? undefined : codec.encode(value)),
     decode: (raw) => (raw === undefined || raw === null ? undefined : codec.decode(raw)),
   };
 }
 
-export function list<T>(item: Codec<T>): Codec<readonly T[]> {
+/** A list whose items need no conversion is shared with its plain form. */
+export function list<T>({ encode, decode }: Codec<T>): Codec<readonly T[]> {
   return {
-    encode: (values) => values.map(item.encode),
-    decode: (raw) => decodeList(raw).map(item.decode),
+    encode: encode === same ? same : (values) => mapped(values, encode),
+    decode(raw) {
+      const items = decodeList(raw);
+      if (decode !== decodeBytes) return mapped(items, decode);
+      for (let at = 0; at < items.length; at++) decodeBytes(items[at]);
+      return items as readonly T[];
+    },
   };
+}
+
+/** V8 does not inline `map` where it meets all kinds of arrays. */
+function mapped<From, To>(items: readonly From[], convert: (item: From) => To): To[] {
+  const converted = new Array<To>(items.length);
+  for (let at = 0; at < items.length; at++) converted[at] = convert(items[at]);
+  return converted;
 }
 
 export function oneOf<T extends string>(...words: readonly T[]): Codec<T> {
   return {
     encode: same,
     decode: (raw) => {
-      const word = words.find((known) => known === raw);
-      if (word === undefined) throw malformed(`unknown word ${String(raw).slice(0, 64)}`);
-      return word;
+      for (let at = 0; at < words.length; at++) if (words[at] === raw) return words[at];
+      throw malformed(`unknown word ${String(raw).slice(0, 64)}`);
     },
   };
 }
