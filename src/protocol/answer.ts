@@ -3,8 +3,9 @@
 import { unreachable } from '../base/assert.ts';
 import { utf8 } from '../codec/bytes.ts';
 import type { Result } from '../kv/requests/result.ts';
+import { ValueList } from '../kv/requests/value_list.ts';
 import type { AnswerForm } from './command.ts';
-import { bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
+import { BulkArray, bulkReply, errorReply, failureReply, NO_LIST, OK, type Reply } from './reply.ts';
 import { formatCursor, RESP_KEY_BYTES, SCRIPT_KEY_BYTES } from './scan_cursor.ts';
 import { BY_PROTOCOL, replyInForm } from './script_forms.ts';
 
@@ -60,6 +61,7 @@ function plain(dialect: Dialect, result: Result): Reply {
         ? { type: 'simple', text: result.names.join(' ') }
         : { type: 'array', items: result.names.map((name) => bulkReply(utf8(name))) };
     case 'list':
+      if (result instanceof ValueList) return new BulkArray(result.runs);
       return { type: 'array', items: result.items.map((item) => part(dialect, item)) };
     case 'map':
       return map(dialect, result.items);
@@ -83,9 +85,10 @@ function plain(dialect: Dialect, result: Result): Reply {
 }
 
 function map(dialect: Dialect, items: readonly Result[]): Reply {
-  const [first, inResp2, , inResp3] = items;
+  const first = items.at(0);
   if (first?.type !== 'names') return { type: 'flat-map', items: items.map((item) => part(dialect, item)) };
-  if (first.names[0] !== BY_PROTOCOL) return replyInForm(first.names, plain(dialect, inResp2));
+  if (first.names[0] !== BY_PROTOCOL) return replyInForm(first.names, plain(dialect, items[1]));
+  const [, inResp2, , inResp3] = items;
   return { type: 'by-protocol', 2: plain(dialect, inResp2), 3: plain(dialect, inResp3) };
 }
 

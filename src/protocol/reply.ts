@@ -1,5 +1,7 @@
 /** A reply to a client, before a codec turns it into bytes. */
+
 import { utf8 } from '../codec/bytes.ts';
+import { mapValues, type ValueRun } from '../codec/value_run.ts';
 import type { ErrorCode, ListShape } from '../kv/requests/result.ts';
 
 export type Reply =
@@ -31,6 +33,20 @@ export type Reply =
   | { readonly type: 'by-protocol'; readonly 2: Reply; readonly 3: Reply }
   /** A null array. */
   | { readonly type: 'no-array' };
+
+/** An array of bulk strings that is written without an object for each: see `ValueList`. */
+export class BulkArray {
+  readonly type = 'array';
+  readonly runs: readonly ValueRun[];
+
+  constructor(runs: readonly ValueRun[]) {
+    this.runs = runs;
+  }
+
+  get items(): readonly Reply[] {
+    return mapValues(this.runs, bulkReply);
+  }
+}
 
 export const OK: Reply = { type: 'simple', text: 'OK' };
 export const QUEUED: Reply = { type: 'simple', text: 'QUEUED' };

@@ -3,11 +3,11 @@
  * `answer` chooses. Line breaks in a simple string or an error would break the framing, so they become spaces.
  */
 
-import { copyRange, utf8 } from '../codec/bytes.ts';
+import { copyRange, copyWords, utf8, WORDS_BYTES_MAX } from '../codec/bytes.ts';
 import { joinInSlab, slabBytes } from '../codec/slab.ts';
 import type { ListShape } from '../kv/requests/result.ts';
 import { formatDouble } from './double_text.ts';
-import { bulkReply, inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
+import { BulkArray, bulkReply, inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
 
@@ -21,6 +21,8 @@ const NO_ARRAY_BYTES = utf8('*-1\r\n');
 const NULL_BYTES = utf8('_\r\n');
 const SMALL_INTEGERS = Array.from({ length: 256 }, (_none, value) => utf8(`:${value}\r\n`));
 const DOLLAR = 0x24;
+const STAR = 0x2a;
+const COLON = 0x3a;
 const CR = 0x0d;
 const LF = 0x0a;
 const ZERO = 0x30;
@@ -74,6 +76,7 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     case 'pairs':
     case 'pair-map':
     case 'set': {
+      if (reply instanceof BulkArray) return writeBulkArray(reply);
       const { type, items } = protocol === 2 ? { type: 'array', items: itemsInResp2(reply) } : inResp3(reply);
       return writeItems(listHeader(type, items.length), items, protocol);
     }
@@ -81,12 +84,19 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
 }
 
 function writeInteger(value: number | bigint): Uint8Array {
-  const isSmall = typeof value === 'number' && (value & 0xff) === value;
-  return isSmall ? SMALL_INTEGERS[value] : utf8(`:${value}\r\n`);
+  if (typeof value !== 'number' || (value & 0x7fffffff) !== value) return utf8(`:${value}\r\n`);
+  return value < SMALL_INTEGERS.length ? SMALL_INTEGERS[value] : writeLine(COLON, value);
+}
+
+function writeLine(marker: number, number: number): Uint8Array {
+  const bytes = slabBytes(lineBytes(number));
+  putLine(bytes, 0, marker, number);
+  return bytes;
 }
 
 function listHeader(type: string, length: number): Uint8Array {
-  return utf8(type === 'map' ? `%${length / 2}\r\n` : `${type === 'set' ? '~' : '*'}${length}\r\n`);
+  if (type === 'map') return utf8(`%${length / 2}\r\n`);
+  return type === 'set' ? utf8(`~${length}\r\n`) : writeLine(STAR, length);
 }
 
 /** Some of the items after a `list-head`. */
@@ -125,6 +135,37 @@ function writeItems(header: Uint8Array, items: readonly Reply[], protocol: Proto
   return bytes;
 }
 
+function writeBulkArray({ runs }: BulkArray): Uint8Array {
+  let count = 0;
+  let length = 0;
+  for (const { bounds } of runs) {
+    count += bounds.length / 2;
+    for (let n = 0; n < bounds.length; n += 2) length += bulkBytes(bounds[n + 1] - bounds[n]);
+  }
+  const bytes = slabBytes(lineBytes(count) + length);
+  const target = viewOf(bytes);
+  let at = putLine(bytes, 0, STAR, count);
+  for (const { bytes: values, bounds } of runs) {
+    let source: DataView | null = null;
+    for (let n = 0; n < bounds.length; n += 2) {
+      const start = bounds[n];
+      const end = bounds[n + 1];
+      at = putLine(bytes, at, DOLLAR, end - start);
+      if (end - start > WORDS_BYTES_MAX) copyRange(bytes, at, values, start, end);
+      else {
+        source ??= viewOf(values);
+        copyWords(target, at, source, start, end);
+      }
+      at = putLineEnd(bytes, at + end - start);
+    }
+  }
+  return bytes;
+}
+
+function viewOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
 /** Copies the value only once, since this is the most frequent large reply. */
 function writeBulk(value: Uint8Array): Uint8Array {
   const bytes = slabBytes(bulkBytes(value.length));
@@ -133,25 +174,36 @@ function writeBulk(value: Uint8Array): Uint8Array {
 }
 
 function bulkBytes(length: number): number {
-  return 1 + digitsOf(length) + 2 + length + 2;
+  return lineBytes(length) + length + 2;
+}
+
+function lineBytes(number: number): number {
+  return 1 + digitsOf(number) + 2;
 }
 
 /** Returns the offset after the bulk string. */
 function putBulk(bytes: Uint8Array, start: number, value: Uint8Array): number {
-  const { length } = value;
-  const digitsEnd = start + 1 + digitsOf(length);
-  bytes[start] = DOLLAR;
-  for (let at = digitsEnd - 1, rest = length; at > start; at--, rest = (rest / 10) | 0)
+  const at = putLine(bytes, start, DOLLAR, value.length);
+  return putLineEnd(bytes, copyRange(bytes, at, value, 0, value.length));
+}
+
+/** Writes a line such as `$12`, and returns the offset after it. */
+function putLine(bytes: Uint8Array, start: number, marker: number, number: number): number {
+  const digitsEnd = start + 1 + digitsOf(number);
+  bytes[start] = marker;
+  for (let at = digitsEnd - 1, rest = number; at > start; at--, rest = (rest / 10) | 0)
     bytes[at] = ZERO + (rest % 10);
-  bytes[digitsEnd] = CR;
-  bytes[digitsEnd + 1] = LF;
-  const end = copyRange(bytes, digitsEnd + 2, value, 0, length);
-  bytes[end] = CR;
-  bytes[end + 1] = LF;
-  return end + 2;
+  return putLineEnd(bytes, digitsEnd);
+}
+
+function putLineEnd(bytes: Uint8Array, at: number): number {
+  bytes[at] = CR;
+  bytes[at + 1] = LF;
+  return at + 2;
 }
 
 function digitsOf(length: number): number {
+  if (length < 100) return length < 10 ? 1 : 2;
   let digits = 1;
   for (let rest = length; rest >= 10; rest = (rest / 10) | 0) digits++;
   return digits;

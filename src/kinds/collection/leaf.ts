@@ -15,6 +15,7 @@ import {
   writeText,
 } from '../../codec/byte_text.ts';
 import { copyRange } from '../../codec/bytes.ts';
+import type { ValueRun } from '../../codec/value_run.ts';
 import { VARINT_BYTES_MAX, writeVarint } from '../../codec/varint.ts';
 import { DecodedRecord, type Handle } from '../../lsm/decoded_record.ts';
 import {
@@ -112,6 +113,27 @@ export class Leaf extends DecodedRecord {
     return (mark & 1) === 1
       ? null
       : bytesOfText(this.#text, valueStart, Math.min(end, valueStart + bytesMax));
+  }
+
+  /** A copy of the values of up to `countMax` entries from `first` on. It ends before a reference. */
+  values(first: number, countMax: number): ValueRun {
+    const text = this.#text;
+    const start = this.#offsetOf(first);
+    const bounds = new Array<number>(2 * Math.min(countMax, this.count - first));
+    let offset = start;
+    let valueBytes = 0;
+    for (let at = 0; at < bounds.length; at += 2) {
+      const { valueStart, end, mark } = parseEntry(text, offset);
+      if ((mark & 1) === 1) {
+        bounds.length = at;
+        break;
+      }
+      bounds[at] = valueStart - start;
+      bounds[at + 1] = end - start;
+      valueBytes += end - valueStart;
+      offset = end;
+    }
+    return { bytes: bytesOfText(text, start, offset), bounds, valueBytes };
   }
 
   valueLength(index: number): number {

@@ -14,6 +14,7 @@ import { size } from '../../base/sizes.ts';
 import { type ByteText, byteTextOf } from '../../codec/byte_text.ts';
 import { commonPrefixLength } from '../../codec/bytes.ts';
 import { mixBytes, mixChecksum } from '../../codec/checksum.ts';
+import { runOfOne, type ValueRun } from '../../codec/value_run.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import { InnerNode, prefixOf } from './inner_node.ts';
@@ -357,6 +358,19 @@ export class Cursor {
 
   value(): Uint8Array {
     return readValue(this.#leaf, this.#index, this.#records);
+  }
+
+  /** The current value and some that follow it in its leaf, `countMax` at most. A forward cursor moves to the last of them. */
+  values(countMax: number): ValueRun {
+    if (this.#leaf.isReference(this.#index)) return runOfOne(this.value());
+    const run = this.#leaf.values(this.#index, countMax);
+    const records = this.#records;
+    const steps = run.bounds.length / 2 - 1;
+    this.rank += steps;
+    this.#index += steps;
+    for (let step = 0; step < steps; step++) records.touch();
+    records.cost += steps * this.#memberCost;
+    return run;
   }
 
   /** Does not read a long value. */

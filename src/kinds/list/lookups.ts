@@ -3,15 +3,23 @@
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
-import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
+import { answerTooLong } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import type { RequestOf } from '../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX, type RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
+import { ValueList } from '../../kv/requests/value_list.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, invalid, isWord, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, fast, oneKey } from '../../protocol/definition.ts';
-import { AnswerList, countResult, valueResult } from '../collection/answer_list.ts';
+import {
+  AnswerList,
+  countResult,
+  FITTING_BYTES_MAX,
+  listResult,
+  valueResult,
+} from '../collection/answer_list.ts';
 import { parseIndex, rankRange, SYNTAX_ERROR } from '../collection/member_arguments.ts';
 import { cursorFrom, isAt, openList, READS, rankOfIndex } from './stored_list.ts';
 
@@ -75,7 +83,7 @@ export const LOOKUPS = [
     fields: { ...field.ofKey, start: field.number, stop: field.number, ...IN_PIECES },
     answersValues: true,
     run: range,
-    list: range,
+    list: rangeInPieces,
   }),
   define('list-find', {
     commands: {
@@ -104,7 +112,8 @@ export const LOOKUPS = [
 /** The parser of `key start stop`. */
 export function indexRangeParser(type: 'list-range' | 'list-trim') {
   return ([key, first, last]: readonly Uint8Array[], context: CommandContext): ClientCommand => {
-    const [start, stop] = [parseIndex(first), parseIndex(last)];
+    const start = parseIndex(first);
+    const stop = parseIndex(last);
     if (start === null || stop === null) return NOT_AN_INTEGER;
     return checkKeys([key], context) ?? ask({ type, bucket: context.bucket, key, start, stop });
   };
@@ -119,10 +128,24 @@ function parseGet([key, word]: readonly Uint8Array[], context: CommandContext): 
 function* range(keys: LiveKeys, read: RequestOf<'list-range'>): Work<Result> {
   const { members } = openList(keys, read);
   const [from, to] = rankRange(read.start, read.stop, members.size);
+  const answer = new ValueList();
+  for (const at = members.cursor(from); at.rank + 1 < to && at.next(); ) {
+    // A read that is refused must not count as having touched the elements beyond the limit.
+    answer.add(at.values(answer.itemBytes < FITTING_BYTES_MAX ? to - at.rank : 1));
+    if (answer.itemBytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
+    if (members.isCostDue) yield members.takeCost();
+  }
+  yield members.takeCost();
+  return read.inPieces === true ? answer : listResult(answer.items);
+}
+
+function* rangeInPieces(keys: LiveKeys, read: RequestOf<'list-range'>): Work<Result> {
+  const { members } = openList(keys, read);
+  const [from, to] = rankRange(read.start, read.stop, members.size);
   const answer = AnswerList.whole(keys, Math.max(0, to - from));
   for (const at = members.cursor(from); at.rank + 1 < to && at.next(); ) {
     answer.add(at.value());
-    if (members.isCostDue || answer.isInPieces) yield members.takeCost();
+    yield members.takeCost();
   }
   yield members.takeCost();
   return answer.result();

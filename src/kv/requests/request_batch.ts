@@ -11,6 +11,7 @@ import {
   type Request,
 } from './request.ts';
 import type { Result } from './result.ts';
+import { ValueList } from './value_list.ts';
 
 /**
  * Writes, scripts and reads, in any order. All its reads have the same consistency, and beside a write or a script each must be
@@ -75,6 +76,7 @@ export function answerBytes(result: Result): number {
 }
 
 function otherAnswerBytes(result: Result): number {
+  if (result instanceof ValueList) return ITEM_BYTES + result.itemBytes;
   if (result.type === 'transaction') return answerBytes({ type: 'list', items: result.results });
   if (result.type === 'list' || result.type === 'map')
     return result.items.reduce((sum, item) => sum + answerBytes(item), ITEM_BYTES);
@@ -89,6 +91,7 @@ export function valueBytes(result: Result): number {
   if (result.type === 'value') return result.value?.length ?? 0;
   if (result.type === 'double') return ITEM_BYTES;
   if (result.type !== 'list' && result.type !== 'map' && result.type !== 'transaction') return 0;
+  if (result instanceof ValueList) return result.valueBytes;
   let bytes = 0;
   for (const item of result.type === 'transaction' ? result.results : result.items)
     bytes += item.type === 'value' ? (item.value?.length ?? 0) : valueBytes(item);

@@ -1,5 +1,7 @@
 /** Turns the results of a batch into the bytes of its replies, and records statistics and slow commands. */
+
 import { errorResult, type PiecesResult, type Result } from '../../kv/requests/result.ts';
+import { ValueList } from '../../kv/requests/value_list.ts';
 import type { ClientCodec, RetryAdvice } from '../../protocol/client_codec.ts';
 import { MEMORY_FULL } from '../front/client_memory.ts';
 import type { ClientState } from '../front/client_state.ts';
@@ -90,6 +92,7 @@ export class Responder {
 
 /** A stale read may put its revision before the list. */
 function piecesIn(result: Result): PiecesResult | null {
+  if (result instanceof ValueList) return null;
   const last = result.type === 'list' && result.items.length === 2 ? result.items[1] : result;
   return last.type === 'pieces' ? last : null;
 }
