@@ -74,12 +74,7 @@ export const EQUIVALENT: readonly Equivalent[] = [
     after: 'if (true) for (const path of synced) durable.add(path);',
     why: 'one path is synced at a time: with an earlier failure nothing of it is, and its own ends it before this line',
   },
-  {
-    file: 'src/protocol/resp_parser.ts',
-    before: 'this.#args = [];',
-    after: ';',
-    why: 'it is done when a command begins and when it ends: each makes up for the other',
-  },
+
   {
     file: 'src/protocol/text_parser.ts',
     before: '#skippedEnd = 0;',

@@ -7,6 +7,9 @@ const UNKNOWN_BYTES_SHOWN = 64;
 /** The most words in one command, including the verb. Each word costs an object, however short it is. */
 export const WORDS_MAX = 128 * 1024;
 const TO_UPPER = 0xdf;
+const MINUS = 0x2d;
+const ZERO = 0x30;
+const QUESTION_MARK = 0x3f;
 
 export function invalid(message: string): Invalid {
   return { verb: 'invalid', message, fatal: false };
@@ -55,7 +58,8 @@ export function valueTooLong(bytes: number, limits: Pick<ProtocolLimits, 'valueB
 }
 
 export function checkKeys(keys: readonly Uint8Array[], limits: ProtocolLimits): Invalid | null {
-  for (const key of keys) if (key.length > limits.keyBytes) return keyTooLong(key.length, limits);
+  for (let at = 0; at < keys.length; at++)
+    if (keys[at].length > limits.keyBytes) return keyTooLong(keys[at].length, limits);
   return null;
 }
 
@@ -89,24 +93,28 @@ export function isWord(bytes: Uint8Array, word: string): boolean {
 
 /** The first bytes as text, with `?` for each byte that is not printable ASCII. */
 export function printable(bytes: Uint8Array): string {
-  let text = '';
-  for (const byte of bytes.subarray(0, UNKNOWN_BYTES_SHOWN)) {
-    text += byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : '?';
-  }
-  return text;
+  const codes = new Array<number>(Math.min(bytes.length, UNKNOWN_BYTES_SHOWN));
+  for (let at = 0; at < codes.length; at++)
+    codes[at] = bytes[at] >= 0x20 && bytes[at] < 0x7f ? bytes[at] : QUESTION_MARK;
+  return String.fromCharCode.apply(null, codes);
 }
 
 /** A whole number between the bounds, both included; null when it is not one. */
 export function integerIn(bytes: Uint8Array, min: number, max: number): number | null {
   if (bytes.length === 0 || bytes.length > 17) return null;
-  const text = printable(bytes);
-  if (!/^-?\d+$/.test(text)) return null;
-  const value = Number(text);
+  const first = bytes.length > 1 && bytes[0] === MINUS ? 1 : 0;
+  let value = 0;
+  for (let at = first; at < bytes.length; at++) {
+    const digit = bytes[at] - ZERO;
+    if (digit < 0 || digit > 9) return null;
+    value = 10 * value + digit;
+  }
+  if (first === 1) value = -value;
   return Number.isSafeInteger(value) && value >= min && value <= max ? value : null;
 }
 
 export function isInvalid(value: object): value is Invalid {
-  return 'verb' in value && value.verb === 'invalid';
+  return (value as Partial<Invalid>).verb === 'invalid';
 }
 
 export function badRevision(argument: Uint8Array): Invalid {

@@ -28,6 +28,11 @@ export class ClientInput {
 
   push(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
+    if (this.bytes === 0) {
+      this.buffer = bytes;
+      this.at = 0;
+      return;
+    }
     this.#waiting.push(bytes);
     this.#waitingBytes += bytes.length;
     joinSmallPieces(this.#waiting);

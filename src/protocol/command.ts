@@ -171,8 +171,8 @@ export interface FoundCommand extends Omit<Description, 'subcommands' | 'group'>
 
 export interface Commands {
   readonly all: readonly FoundCommand[];
-  /** Ignores the letter case. */
-  find(verb: Uint8Array): FoundCommand | null;
+  /** Looks `verb[start, end)` up, by default all of it. Ignores the letter case. */
+  find(verb: Uint8Array, start?: number, end?: number): FoundCommand | null;
 }
 
 /** The connection's state and limits, which parsing depends on. */

@@ -12,11 +12,13 @@ import { unknownWord } from './quoted_word.ts';
 
 const TO_UPPER = 0xdf;
 const NONE: readonly FoundCommand[] = [];
+/** A power of two. */
+const GROUPS = 512;
 
 export class CommandTable implements Commands {
   readonly all: FoundCommand[] = [];
   /** The commands, grouped by `groupOf`, so that a lookup needs few comparisons. */
-  readonly #groups = new Map<number, FoundCommand[]>();
+  readonly #groups = Array<readonly FoundCommand[]>(GROUPS).fill(NONE);
 
   /**
    * @param descriptions By verb, in capital letters.
@@ -56,24 +58,32 @@ export class CommandTable implements Commands {
       subcommands: subcommands === undefined ? null : new CommandTable(subcommands, word),
     };
     this.all.push(command);
-    this.#groups.set(groupOf(bytes), [...(this.#groups.get(groupOf(bytes)) ?? []), command]);
+    const group = groupOf(bytes, 0, bytes.length);
+    this.#groups[group] = [...this.#groups[group], command];
   }
 
-  find(verb: Uint8Array): FoundCommand | null {
-    for (const found of this.#groups.get(groupOf(verb)) ?? NONE) {
-      const { bytes } = found;
+  find(verb: Uint8Array, start = 0, end = verb.length): FoundCommand | null {
+    const length = end - start;
+    const group = this.#groups[groupOf(verb, start, end)];
+    for (let n = 0; n < group.length; n++) {
+      const { bytes } = group[n];
+      if (bytes.length !== length) continue;
       let at = 0;
-      while (at < verb.length && (verb[at] & TO_UPPER) === bytes[at]) at++;
-      if (at === verb.length) return found;
+      while (at < length && (verb[start + at] & TO_UPPER) === bytes[at]) at++;
+      if (at === length) return group[n];
     }
     return null;
   }
 }
 
-/** The same for all spellings of a verb, and different for verbs of different lengths. */
-function groupOf(verb: Uint8Array): number {
-  const { length } = verb;
-  return length === 0 ? 0 : 0x10000 * length + ((verb[0] & TO_UPPER) << 8) + (verb[length - 1] & TO_UPPER);
+/** The same for all spellings of a verb. */
+function groupOf(verb: Uint8Array, start: number, end: number): number {
+  if (start === end) return 0;
+  const middle = verb[(start + end) >> 1] & TO_UPPER;
+  return (
+    (end - start + 31 * (verb[start] & TO_UPPER) + 7 * middle + 131 * (verb[end - 1] & TO_UPPER)) &
+    (GROUPS - 1)
+  );
 }
 
 /** @param args Views of the arguments, the verb not among them. */

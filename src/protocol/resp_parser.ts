@@ -5,10 +5,12 @@
  * A command that lies within one chunk is not copied. Otherwise the parser buffers the bytes and resumes when enough have
  * arrived. It skips oversized elements as they arrive.
  */
-import { fatal, inRedisWords, invalid, isWord, tooManyWords, unwatched, WORDS_MAX } from './arguments.ts';
+
+import { fatal, inRedisWords, invalid, tooManyWords, unwatched, WORDS_MAX } from './arguments.ts';
 import type { ClientInput, Reading } from './client_input.ts';
-import type { ClientCommand, CommandContext } from './command.ts';
-import { makeCommand } from './command_table.ts';
+import type { ClientCommand, CommandContext, FoundCommand } from './command.ts';
+import { understand } from './command_table.ts';
+import { unknownWord } from './quoted_word.ts';
 
 const CR = 0x0d;
 const LF = 0x0a;
@@ -20,12 +22,14 @@ const ELEMENTS_MAX = 1024 * 1024;
 const BULK_BYTES_MAX = 512 * 1024 * 1024;
 /** The longest header of an array or bulk string: `*` or `$`, the digits, and CRLF. */
 const HEADER_BYTES_MAX = 32;
+const USUAL_DIGITS_MAX = 8;
 /** Room for a verb, options and a few more keys beside the largest key and value. */
 const SPARE_BYTES = 1024 * 1024;
 
-/** Memory overhead of a stored word, and of a skipped word. */
+/** Memory overhead of a stored word. */
 const VIEW_BYTES = 100;
-const POINTER_BYTES = 8;
+/** A command gets room for so many arguments before they arrive. */
+const RESERVED_ARGS_MAX = 64;
 
 /** Stands in between commands, and is never changed. */
 const NO_WORDS: Uint8Array[] = [];
@@ -40,6 +44,10 @@ export class RespParser {
   readonly #commandBytesMax: number;
   /** Number of elements of the current command, or -1 between commands. */
   #elements = -1;
+  /** Number of its elements that were read or skipped. */
+  #count = 0;
+  /** The row of its verb, or the error message for an unknown one. */
+  #verb: FoundCommand | string = '';
   #args = NO_WORDS;
   #argBytes = 0;
   /** Length of the current bulk string, or -1 before its header. */
@@ -59,10 +67,7 @@ export class RespParser {
 
   /** Memory of the current command. */
   get heldBytes(): number {
-    if (this.#elements < 0) return 0;
-    return this.#error === null
-      ? this.#argBytes + VIEW_BYTES * this.#args.length
-      : POINTER_BYTES * this.#args.length;
+    return this.#elements < 0 || this.#error !== null ? 0 : this.#argBytes + VIEW_BYTES * this.#count;
   }
 
   read(): Reading {
@@ -73,7 +78,7 @@ export class RespParser {
       if (count <= 0) return 'nothing';
       this.#begin(count);
     }
-    while (this.#args.length < this.#elements) {
+    for (; this.#count < this.#elements; this.#count++) {
       const outcome = this.#readElement();
       if (outcome !== 'read') return outcome;
     }
@@ -87,7 +92,8 @@ export class RespParser {
 
   #begin(elements: number): void {
     this.#elements = elements;
-    this.#args = [];
+    this.#count = 0;
+    this.#args = new Array<Uint8Array>(Math.min(elements - 1, RESERVED_ARGS_MAX));
     this.#argBytes = 0;
     // The words of a refused command are counted but not stored.
     this.#mayBeWatch = elements > WORDS_MAX;
@@ -101,7 +107,8 @@ export class RespParser {
     if (this.#error !== null) {
       return this.#mayBeWatch ? unwatched(this.#error) : invalid(this.#error);
     }
-    const command = makeCommand(args[0], args.slice(1), this.#context);
+    const verb = this.#verb;
+    const command = typeof verb === 'string' ? invalid(verb) : understand(verb, args, this.#context);
     return command.verb === 'invalid' ? inRedisWords(command) : command;
   }
 
@@ -127,7 +134,11 @@ export class RespParser {
     input.at = end + 2;
     this.#argBytes += this.#bulk;
     this.#bulk = -1;
-    this.#args.push(buffer.subarray(start, end));
+    if (this.#count > 0) this.#args[this.#count - 1] = buffer.subarray(start, end);
+    else
+      this.#verb =
+        this.#context.commands.find(buffer, start, end) ??
+        unknownWord('command', buffer.subarray(start, end));
     return 'read';
   }
 
@@ -142,8 +153,8 @@ export class RespParser {
       this.#error = `command is longer than ${this.#commandBytesMax} bytes (max command bytes)`;
     }
     if (this.#error === null) return;
-    this.#mayBeWatch = this.#args.length > 0 && isWord(this.#args[0], 'WATCH');
-    this.#args.fill(EMPTY);
+    this.#mayBeWatch = this.#count > 0 && typeof this.#verb !== 'string' && this.#verb.verb === 'WATCH';
+    this.#args = NO_WORDS;
   }
 
   #skipBulk(): 'read' | 'incomplete' {
@@ -154,12 +165,26 @@ export class RespParser {
       input.at += step;
       this.#skip -= step;
     }
-    this.#args.push(EMPTY);
     return 'read';
   }
 
   /** Reads the number after the marker. `*-1` and `$-1` read as -1. */
   #readHeader(marker: number): number {
+    const input = this.#input;
+    const { buffer, at: start } = input;
+    const limit = Math.min(buffer.length - 2, start + USUAL_DIGITS_MAX + 1);
+    let value = 0;
+    let at = start + 1;
+    for (; at < limit && buffer[at] >= ZERO && buffer[at] <= ZERO + 9; at++)
+      value = 10 * value + buffer[at] - ZERO;
+    if (at === start + 1 || buffer[start] !== marker || buffer[at] !== CR || buffer[at + 1] !== LF)
+      return this.#readUnusualHeader(marker);
+    input.at = at + 2;
+    return value;
+  }
+
+  /** A header that spans chunks, is negative, very long or malformed. */
+  #readUnusualHeader(marker: number): number {
     const input = this.#input;
     let end = this.#findHeaderEnd();
     while (end === INCOMPLETE) {
@@ -198,5 +223,3 @@ function parseNumber(bytes: Uint8Array, start: number, end: number): number {
 function protocolError(what: string): ClientCommand {
   return fatal(`Protocol error: ${what}`);
 }
-
-const EMPTY = new Uint8Array(0);

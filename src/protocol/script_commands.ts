@@ -42,16 +42,14 @@ export const SCRIPT_COMMANDS = commandsOnly({
   },
 });
 
-function parseScript(
-  [source, count, ...rest]: readonly Uint8Array[],
-  context: CommandContext,
-  verb: string,
-): ClientCommand {
-  const keyCount = integerIn(count, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
+function parseScript(words: readonly Uint8Array[], context: CommandContext, verb: string): ClientCommand {
+  const source = words[0];
+  const keyCount = integerIn(words[1], Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER);
   if (keyCount === null) return NOT_AN_INTEGER;
   if (keyCount < 0) return invalid("Number of keys can't be negative");
-  if (keyCount > rest.length) return invalid("Number of keys can't be greater than number of args");
-  const [keys, args] = [rest.slice(0, keyCount), rest.slice(keyCount)];
+  if (keyCount > words.length - 2) return invalid("Number of keys can't be greater than number of args");
+  const keys = words.slice(2, 2 + keyCount);
+  const args = words.slice(2 + keyCount);
   const mode = verb.endsWith('_RO') ? 'read' : 'write';
   const request = {
     type: 'script',

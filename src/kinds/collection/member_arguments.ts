@@ -1,7 +1,7 @@
 /** Arguments that the commands of several kinds share. The error messages are Redis'. */
 
 import { fromUtf8 } from '../../codec/bytes.ts';
-import { parseInteger } from '../../kv/integer.ts';
+import { parseInteger, parseShortInteger } from '../../kv/integer.ts';
 import { type Invalid, invalid } from '../../protocol/arguments.ts';
 
 /** The longest field of a hash, and member of a set or sorted set. Tree nodes hold them whole. */
@@ -27,6 +27,8 @@ export function checkMembers(args: readonly Uint8Array[], first = 0, step = 1): 
 
 /** A 64-bit integer that is used as an index or a count, clamped to the safe integers. Null if it is no such integer. */
 export function parseIndex(bytes: Uint8Array): number | null {
+  const short = parseShortInteger(bytes);
+  if (short !== null) return short;
   const value = parseInteger(bytes);
   if (value === null) return null;
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number(value), Number.MAX_SAFE_INTEGER));
@@ -34,6 +36,8 @@ export function parseIndex(bytes: Uint8Array): number | null {
 
 /** A decimal number or an infinity. Null for anything else, and for a number beyond the range of a double. */
 export function parseDouble(bytes: Uint8Array): number | null {
+  const short = parseShortInteger(bytes);
+  if (short !== null) return short;
   if (bytes.length > FLOAT_BYTES_MAX) return null;
   const text = fromUtf8(bytes);
   if (FLOAT.test(text)) return Number.isFinite(Number(text)) ? Number(text) : null;

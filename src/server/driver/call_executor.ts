@@ -96,7 +96,7 @@ export class CallExecutor implements QueueListener {
   submit(call: Call): void {
     const { command } = call.meaning;
     if (command.verb !== 'fcall' && this.#conversation.hasFreshUsersFor(command)) this.#admit(call);
-    else if (this.#isCutOff) this.#fail(call, CUT_OFF);
+    else if (this.#isCutOff()) this.#fail(call, CUT_OFF);
     else this.#unconfirmed.push(call);
   }
 
@@ -173,7 +173,7 @@ export class CallExecutor implements QueueListener {
   };
 
   /** A driver can ask another node. So a node that is removed or cut off does not make each of its calls wait for a leader. */
-  get #isCutOff(): boolean {
+  #isCutOff(): boolean {
     const { first, map } = this.#door.node.shards;
     return first.router.isLongLeaderless && map.all.every(({ router }) => router.isLongLeaderless);
   }
@@ -207,7 +207,7 @@ export class CallExecutor implements QueueListener {
     const { once } = call;
     if (once !== undefined && taken !== null) witness?.onCall(client, Number(once.number), taken);
     if (taken !== null && !isRequest(taken)) this.#reply(call, taken);
-    else if (taken !== null && this.#isCutOff && !isStaleRead(taken)) this.#fail(call, CUT_OFF);
+    else if (taken !== null && this.#isCutOff() && !isStaleRead(taken)) this.#fail(call, CUT_OFF);
     else if (taken !== null && command.verb === 'ask' && command.waitMs > 0)
       this.#admitWait(call, command, taken);
     else if (taken !== null && once !== undefined && this.claims.hasLane(taken))

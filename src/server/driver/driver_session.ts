@@ -255,7 +255,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     }
   }
 
-  get #mayRead(): boolean {
+  #mayRead(): boolean {
     if (this.#state !== 'open') return this.#state === 'new';
     const bytesMax = this.#door.memory.isFull ? ALLOWANCE_BYTES : CALL_BYTES_MAX;
     return this.#calls.size < CALLS_MAX.value && this.#callBytes < bytesMax && this.hasRoom;
@@ -263,7 +263,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
 
   #applyBackPressure(): void {
     if (this.#state === 'closed') return;
-    const isFull = this.#frames.unreadBytes > WAITING_BYTES_MAX && (!this.#mayRead || this.#hasBacklog);
+    const isFull = this.#frames.unreadBytes > WAITING_BYTES_MAX && (!this.#mayRead() || this.#hasBacklog);
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (isFull) this.#connection.pause();
@@ -272,7 +272,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
 
   #readRequests(): void {
     this.#hasBacklog = false;
-    for (let count = 0; this.#mayRead; count++) {
+    for (let count = 0; this.#mayRead(); count++) {
       if (count === TURN_REQUESTS.value) {
         this.#hasBacklog = true;
         this.wake();

@@ -49,7 +49,8 @@ export class LargeWrites {
   }
 
   /** Checks only the first request, because a large command is never batched with others. */
-  static isLarge([first]: RequestBatch): boolean {
+  static isLarge(batch: RequestBatch): boolean {
+    const first = batch[0];
     return isWrite(first) && bytesOfRequest(first) >= LARGE_BYTES.value;
   }
 

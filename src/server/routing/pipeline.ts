@@ -69,7 +69,7 @@ export class Pipeline {
 
   /** Continues after a prefix, and calls the batch's `done` again. */
   resume(): void {
-    const target = this.#isSplit ? this.#onlyTarget() : this.group;
+    const target = this.#isSplit() ? this.#onlyTarget() : this.group;
     if (target === null) this.#advance();
     else {
       this.#target = target;
@@ -90,14 +90,14 @@ export class Pipeline {
     this.#order.onUnknown(this.#routersOf(write));
   }
 
-  get #isSplit(): boolean {
+  #isSplit(): boolean {
     return this.#shards.map.isSplit && this.group === this.#shards.first;
   }
 
   /** The routers of the groups that the request touches, in slot order. */
   #routersOf(request: Request): Router[] {
     const { map, first } = this.#shards;
-    if (!this.#isSplit) return [this.group.router];
+    if (!this.#isSplit()) return [this.group.router];
     const footprint = footprintOf(request);
     if (footprint === 'all') return map.all.map(({ router }) => router);
     if (footprint.length === 0) return [(targetOf(this.#shards, request) ?? first).router];

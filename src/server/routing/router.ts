@@ -232,7 +232,7 @@ export class Router {
 
   #dispatch(job: Job, nowMs: number): void {
     const { replica } = this.#options;
-    const [first] = job.batch;
+    const first = job.batch[0];
     job.peer = null;
     job.dispatchedAtMs = nowMs;
     const isForThisNode =

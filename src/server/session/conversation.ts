@@ -7,7 +7,13 @@ import { describeDenial, type Rights } from '../../access/rights.ts';
 import { assert, unreachable } from '../../base/assert.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { isRequestType, isStep, isWrite } from '../../kv/requests/operation.ts';
-import { DEFAULT_BUCKET, type Guard, type Request, type Script } from '../../kv/requests/request.ts';
+import {
+  DEFAULT_BUCKET,
+  type Guard,
+  isEvaluated,
+  type Request,
+  type Script,
+} from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import { type ScriptListener, takeTouchedKeys } from '../../kv/transactions/touched_keys.ts';
@@ -108,7 +114,7 @@ export class Conversation {
 
   /** The request of a command that is about to join a batch, as far as its size and type are concerned. */
   preview(command: ClientCommand): Request | null {
-    if (command.verb === 'exec') return this.#queue().requestFor(this.#rights);
+    if (command.verb === 'exec') return this.#queue().requestFor(this.#rights());
     return 'request' in command ? command.request : null;
   }
 
@@ -154,7 +160,7 @@ export class Conversation {
         ? movedReply(bound, client, this.#door)
         : null;
     if (moved !== null) return moved;
-    const request = this.#rights.restrict(bound);
+    const request = this.#rights().restrict(bound);
     // WATCH is always linearizable, because the transaction depends on the revisions that it reads.
     if (
       client.terms === undefined ||
@@ -203,7 +209,9 @@ export class Conversation {
 
   replyTo(dialect: Dialect, command: ClientCommand, request: Request, answered: Result): Reply {
     const { counts, cursors } = this.#door;
-    const result = takeCursors(request, takeTouchedKeys(request, answered, this.#scriptListener), cursors);
+    const result = isEvaluated(request)
+      ? takeCursors(request, takeTouchedKeys(request, answered, this.#scriptListener()), cursors)
+      : answered;
     if (command.verb === 'exec') return this.#onExecuted(dialect, result);
     if (command.verb === 'watch') {
       if (result.type === 'list') {
@@ -233,7 +241,7 @@ export class Conversation {
 
   readonly #remember = (key: Uint8Array): bigint => this.#door.cursors.remember(key, this.#client.userName);
 
-  get #rights(): Rights {
+  #rights(): Rights {
     assert(this.#client.rights !== null, 'a connection without a user was refused');
     return this.#client.rights;
   }
@@ -292,11 +300,11 @@ export class Conversation {
 
   #bindScript(script: Script): Script {
     const { cursors, node } = this.#door;
-    const reportsKeys = this.#scriptListener !== null && node.commonRevision() >= PeerRevision.Corrections;
+    const reportsKeys = this.#scriptListener() !== null && node.commonRevision() >= PeerRevision.Corrections;
     return withCursors(reportsKeys ? { ...script, reportsKeys } : script, this.#client.userName, cursors);
   }
 
-  get #scriptListener(): ScriptListener | null {
+  #scriptListener(): ScriptListener | null {
     return this.#client.tracker ?? this.#client.scriptKeys;
   }
 
@@ -332,7 +340,7 @@ export class Conversation {
     const queue = this.#transaction;
     if (queue === null || !queue.isOpen) return errorReply('EXEC without MULTI');
     let refusal = queue.isBroken ? DISCARDED : null;
-    const write = queue.requestFor(this.#rights);
+    const write = queue.requestFor(this.#rights());
     // The user's rights may have changed since the commands were queued and the keys watched.
     for (const { command, used } of queue.commands) refusal ??= this.refusalOf(command, used);
     refusal ??= this.refusalOf({ verb: 'ask', request: write, form: 'plain', waitMs: 0 }, []);
@@ -345,7 +353,7 @@ export class Conversation {
     if (once === null || write.type !== 'transaction') return write;
     const publishes = queue.commands.some(({ command }) => command.verb === 'publish');
     const stamped = publishes ? withStamp(write, this.#door.node.options.random.below(2 ** 32)) : write;
-    return this.#rights.restrict({ type: 'session-write', ...once, write: stamped });
+    return this.#rights().restrict({ type: 'session-write', ...once, write: stamped });
   }
 
   #onExecuted(dialect: Dialect, result: Result): Reply {

@@ -109,7 +109,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       door,
       this,
       this.#proceed,
-      () => this.#isPaused && !this.#hasUnread,
+      () => this.#isPaused && !this.#hasUnread(),
     );
     this.#responder = new Responder(codec, client, this.#conversation, door, this.#sender);
     this.#preparation = new Preparation(client, door, this.#reader);
@@ -131,7 +131,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   isIdleSince(ms: number): boolean {
     const { parser, subscriber } = this.#client;
     if (subscriber?.isListeningSince(ms) === true && parser.heldBytes <= ALLOWANCE_BYTES) return false;
-    return this.#inFlight === 'nothing' && this.#activeAtMs < ms;
+    return this.#inFlight === 'nothing' && this.#activeAtMs() < ms;
   }
 
   evict(): void {
@@ -154,7 +154,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     if (this.#ending !== 'no') return;
     this.#ending = 'after-answers';
     this.#door.blocked.release(this.#client, INPUT_ENDED);
-    if (this.#hasUnread) this.#close();
+    if (this.#hasUnread()) this.#close();
     else this.#door.clock.later(this.#proceed);
   }
 
@@ -213,18 +213,18 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#door.node.connections.delete(this.#connection);
   }
 
-  get #activeAtMs(): number {
+  #activeAtMs(): number {
     return Math.max(this.#client.heardAtMs, this.#answeredAtMs, this.#drainedAtMs, this.#sender.activeAtMs);
   }
 
-  get #hasUnread(): boolean {
+  #hasUnread(): boolean {
     return this.#connection.bufferedBytes >= UNREAD_BYTES_MAX;
   }
 
-  get #mustWait(): boolean {
+  #mustWait(): boolean {
     if (this.#sender.isBusy) return true;
     return (
-      this.#inFlight !== 'nothing' || this.#hasUnread || (this.#isYielding && this.#reader.input !== 'cut')
+      this.#inFlight !== 'nothing' || this.#hasUnread() || (this.#isYielding && this.#reader.input !== 'cut')
     );
   }
 
@@ -235,7 +235,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     try {
       const { parser } = this.#client;
       const restBytes = parser.unreadBytes - TURN_BYTES.value;
-      while (!this.#mustWait && this.#ending !== 'closed') {
+      while (!this.#mustWait() && this.#ending !== 'closed') {
         if (parser.unreadBytes < restBytes && this.#reader.input !== 'cut') {
           this.#yieldTurn();
           break;
@@ -260,10 +260,10 @@ export class Session implements ConnectionHandler, MemoryHolder {
 
   #applyBackPressure(): void {
     if (this.#ending === 'closed') return;
-    const hasBacklog = this.#mustWait && this.#client.parser.unreadBytes > WAITING_BYTES.value;
+    const hasBacklog = this.#mustWait() && this.#client.parser.unreadBytes > WAITING_BYTES.value;
     const isFull =
       hasBacklog &&
-      (!this.#hasUnread || this.#door.memory.limitPipeline(this, this.#client, this.#proceed) === 'pause');
+      (!this.#hasUnread() || this.#door.memory.limitPipeline(this, this.#client, this.#proceed) === 'pause');
     if (isFull === this.#isPaused) return;
     this.#isPaused = isFull;
     if (!isFull) this.#client.wait.onResume();
@@ -309,7 +309,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     const { protocol, usesCodes, rights, parser } = this.#client;
     const { dialect } = parser;
     const counts = this.#door.statistics.of(parser.used[0]);
-    if (this.#batch.slots.length === 0) this.#startedAtMs = this.#activeAtMs;
+    if (this.#batch.slots.length === 0) this.#startedAtMs = this.#activeAtMs();
     const taken = this.#conversation.take(command);
     const isForGroup = isRequest(taken);
     // A subscriber's messages would come between the pieces.
@@ -341,7 +341,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #execute(): void {
     const { slots, requests } = this.#batch;
     const { command, reply } = slots[slots.length - 1];
-    const [request] = requests;
+    const request = requests.at(0);
     const refusal = this.#confirmation?.type === 'error' ? this.#confirmation : null;
     this.#confirmation = null;
     if (command.verb === 'task' && reply === null) {

@@ -176,7 +176,7 @@ export class Relay implements MessageSink {
     this.#host.door.pubsub.publish({ id, ...message }, done);
   }
 
-  get #isRepeated(): boolean {
+  #isRepeated(): boolean {
     return this.#request.once?.repeated === true;
   }
 
@@ -260,7 +260,9 @@ export class Relay implements MessageSink {
     const taken = this.#relay.checksOnly
       ? (conversation.refusalOf(command, used) ?? OK)
       : (this.#refusedMulti ?? conversation.take(command));
-    const [request, reply] = isRequest(taken) ? [taken, null] : [null, taken];
+    const isForGroup = isRequest(taken);
+    const request = isForGroup ? taken : null;
+    const reply = isForGroup ? null : taken;
     if (command.verb === 'exec') this.#refusedMulti = null;
     else if (command.verb === 'multi' && !conversation.isQueueing) this.#refusedMulti = reply;
     const counts = this.#host.door.statistics.of(used[0]);
@@ -295,7 +297,7 @@ export class Relay implements MessageSink {
     );
     const [first] = own;
     if (
-      this.#isRepeated &&
+      this.#isRepeated() &&
       slots.some(({ reply }) => reply?.type === 'error' && CHANGEABLE_REFUSAL.test(reply.text))
     )
       this.#fail(NOT_REPEATABLE);
@@ -337,11 +339,11 @@ export class Relay implements MessageSink {
   #write(command: ClientCommand, write: Request): void {
     const hasLane = this.#request.once !== undefined && this.#host.claims.hasLane(write);
     const mayRepeat = hasLane || write.type === 'session-write' || isRepeatable(command);
-    if (this.#isRepeated && !mayRepeat) this.#fail(NOT_REPEATABLE);
+    if (this.#isRepeated() && !mayRepeat) this.#fail(NOT_REPEATABLE);
     else
       this.#route(write, mayRepeat, (result) => {
         // The client takes a session's refusal as proof that nothing was executed, since it has sent the write only once.
-        if (this.#isRepeated && write.type === 'session-write' && hasLostAnswer(result))
+        if (this.#isRepeated() && write.type === 'session-write' && hasLostAnswer(result))
           this.#fail(NOT_REPEATABLE);
         else this.#reply([result]);
       });
@@ -358,7 +360,7 @@ export class Relay implements MessageSink {
         // An abort is the lane's answer. Any other failure does not show what an earlier attempt has done.
         const isSettled =
           (result.type === 'error' && result.code === 'aborted') ||
-          (!this.#isRepeated && result.type !== 'transaction');
+          (!this.#isRepeated() && result.type !== 'transaction');
         if (results !== null) this.#reply(results);
         else if (isSettled) this.#answer({ status: RelayStatus.SINGLY });
         else this.#fail(NOT_REPEATABLE);
@@ -389,7 +391,7 @@ export class Relay implements MessageSink {
     if (result.type !== 'error') return true;
     if (isFailure(result) || (isInLane && isNotOpen(result))) return false;
     // An earlier attempt may have got further.
-    return !this.#isRepeated || result.code === 'invalid' || result.code === 'aborted';
+    return !this.#isRepeated() || result.code === 'invalid' || result.code === 'aborted';
   }
 
   #startWait(command: ClientCommand & { verb: 'ask' }, request: Request): void {
@@ -404,7 +406,7 @@ export class Relay implements MessageSink {
         deadlineMs: timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.#startedAtMs + timeoutMs,
         anchor: this.#relay.anchor,
         place,
-        isRepeated: this.#isRepeated,
+        isRepeated: this.#isRepeated(),
         isAllowed: () => proxy.rights?.check(command, used) === null,
         onAnchor: (anchor) => this.#answer({ status: RelayStatus.ANCHORED, anchor }),
         done: (result, isTimedOut) => {
@@ -437,7 +439,7 @@ export class Relay implements MessageSink {
     const isSubscription = command.name.endsWith('subscribe');
     if (NOT_RELAYED.test(command.name) || (isSubscription && !client.subscriber?.outlet))
       finish(errorReply(`'${command.name}' does not work through the proxy: connect to a node`));
-    else if (this.#isRepeated && !isRepeatable(command)) this.#fail(NOT_REPEATABLE);
+    else if (this.#isRepeated() && !isRepeatable(command)) this.#fail(NOT_REPEATABLE);
     else {
       client.wait.onProgress(this.#startedAtMs);
       TASKS[command.name](command.args, client, door, finish);
@@ -498,7 +500,7 @@ export class Relay implements MessageSink {
   }
 
   #fail(problem: Problem, hasApplied: 'maybe' | 'no' = 'no'): void {
-    const isInDoubt = this.#isRepeated && this.#request.once?.session !== 0n;
+    const isInDoubt = this.#isRepeated() && this.#request.once?.session !== 0n;
     this.#done(
       errorBody({
         ...refusal(problem),
