@@ -2,13 +2,15 @@
 
 import { CorruptionError } from '../../../src/base/errors.ts';
 import { crc32 } from '../../../src/codec/crc32.ts';
-import { DecodedRecord, type Handle } from '../../../src/lsm/decoded_record.ts';
+import type { Handle } from '../../../src/lsm/decoded_record.ts';
 import type { IteratorRange } from '../../../src/lsm/iterator_range.ts';
-import { LargeValue } from '../../../src/lsm/large_value.ts';
+import { LargeValue, wholeOf } from '../../../src/lsm/large_value.ts';
+import type { PinnedState } from '../../../src/lsm/pinned_state.ts';
 import type { ReadSnapshot, Store } from '../../../src/lsm/store.ts';
 import type { StoreIterator } from '../../../src/lsm/store_iterator.ts';
 import { HEAD_BYTES } from '../../../src/lsm/value_reference.ts';
 import type { SimRandom } from '../../env/random.ts';
+import { DecodedBytes } from './decoded_bytes.ts';
 import {
   bytesOf,
   type Change,
@@ -38,7 +40,7 @@ export interface StoreRun {
   readonly corrupted: Set<string>;
 }
 
-type Reader = Store | ReadSnapshot;
+type Reader = Store | ReadSnapshot | PinnedState;
 
 interface Scan {
   readonly iterator: StoreIterator;
@@ -47,26 +49,14 @@ interface Scan {
   readonly model: OrderedModel;
 }
 
-/** Passes through the store's cache, as a tree node does. */
-class DecodedBytes extends DecodedRecord {
-  readonly length: number;
-  handle: Handle | null = null;
-  readonly heldBytes = 0;
-
-  readonly lendBytes: () => Uint8Array;
-
-  constructor(bytes: Uint8Array) {
-    super();
-    this.length = bytes.length;
-    this.lendBytes = () => bytes;
-  }
-}
-
 export class StoreClient {
   readonly run: StoreRun;
   readonly store: Store;
   readonly #snapshots: { readonly snapshot: ReadSnapshot; readonly model: OrderedModel }[] = [];
   readonly #scans: Scan[] = [];
+  #pin: { readonly pinned: PinnedState; readonly model: OrderedModel } | null = null;
+  /** The last known handle of each key. As in a tree, many are outdated. */
+  readonly #handles = new Map<string, Handle>();
 
   constructor(run: StoreRun, store: Store) {
     this.run = run;
@@ -89,8 +79,54 @@ export class StoreClient {
     const { history, workload } = this.run;
     for (let left = entries; left > 0 && this.store.writable; left--) {
       const changes = workload.drawEntry(history.writes.length + 1);
-      this.#apply(history.append(changes), changes);
+      if (workload.drawIsDecoded() && workload.forms.chance(300)) this.#applyDisturbed(changes);
+      else this.#apply(history.append(changes), changes);
     }
+  }
+
+  /** Applies an entry in two slices. Between them the earlier state is read or pinned, or the entry begins again. */
+  #applyDisturbed(changes: readonly Change[]): void {
+    const { store } = this;
+    const { history, workload } = this.run;
+    const { forms } = workload;
+    const index = history.writes.length + 1;
+    const first = changes.slice(0, forms.between(0, changes.length));
+    if (forms.chance(200)) this.#togglePin();
+    const snapshot = forms.chance(250) ? store.takeSnapshot() : null;
+    this.#apply(index, first);
+    if (forms.chance(700)) {
+      store.suspendEntry(() => {});
+      this.#checkChanged('the store beside a suspended entry', first);
+      if (forms.chance(200)) this.#togglePin();
+      store.resumeEntry();
+    }
+    if (forms.chance(300)) {
+      store.abandonEntry();
+      this.#checkChanged('the store after a rollback', first);
+      this.#apply(index, first);
+    }
+    this.#change(changes.slice(first.length));
+    if (snapshot !== null) this.#checkChanged('a snapshot before the last entry', changes, snapshot);
+    snapshot?.release();
+    history.append(changes);
+    this.#checkChanged('the store after a sliced entry', changes);
+  }
+
+  #checkChanged(what: string, changes: readonly Change[], reader: Reader = this.store): void {
+    for (const change of changes)
+      if ('key' in change) this.#checkKey(what, reader, this.run.history.current, change.key);
+  }
+
+  /** Pins the current state, or checks and releases the pinned one. */
+  #togglePin(): void {
+    const held = this.#pin;
+    if (held === null) {
+      this.#pin = { pinned: this.store.pin(), model: new OrderedModel(this.run.history.current) };
+      return;
+    }
+    this.#read('a pinned state', held.pinned, held.model);
+    held.pinned.release();
+    this.#pin = null;
   }
 
   /** Gives the key's value another head, if the value is long enough to have one. */
@@ -156,13 +192,18 @@ export class StoreClient {
   }
 
   releaseAll(): void {
+    if (this.#pin !== null) this.#togglePin();
     while (this.#scans.length > 0) this.finishIterator();
     while (this.#snapshots.length > 0) this.releaseSnapshot();
   }
 
   #apply(index: number, changes: readonly Change[]): void {
+    this.store.beginEntry(index);
+    this.#change(changes);
+  }
+
+  #change(changes: readonly Change[]): void {
     const { store } = this;
-    store.beginEntry(index);
     for (const change of changes) {
       if (change.type === 'put') this.#put(bytesOf(change.key), bytesOf(change.value));
       else if (change.type === 'delete') store.delete(bytesOf(change.key));
@@ -172,7 +213,14 @@ export class StoreClient {
 
   /** Keeps the tail of the key's large value if the new value ends with it, as a change of expiry does. */
   #put(key: Uint8Array, value: Uint8Array): void {
+    const { workload } = this.run;
+    const isDecoded = workload.drawIsDecoded();
     let isWritten = false;
+    // The lookup would evict an outdated record before its handle is tried.
+    if (isDecoded && workload.forms.chance(500)) {
+      this.#putDecoded(key, value);
+      return;
+    }
     this.#allowingDamage(() => {
       const current = this.store.peek(key);
       // An expired value counts as absent, so it must not be kept.
@@ -182,23 +230,54 @@ export class StoreClient {
       this.store.put(key, current.withHead(value.subarray(0, headBytes)));
       isWritten = true;
     });
-    if (!isWritten) this.store.put(key, this.run.workload.drawIsDecoded() ? new DecodedBytes(value) : value);
+    if (isWritten) return;
+    if (isDecoded) this.#putDecoded(key, value);
+    else this.store.put(key, value);
+  }
+
+  /** Writes by key, by handle as a tree does with its nodes, or by both as it does with its head. */
+  #putDecoded(key: Uint8Array, value: Uint8Array): void {
+    const { forms, options } = this.run.workload;
+    const record = new DecodedBytes(value);
+    const handle = forms.chance(700) ? (this.#handles.get(textOf(key)) ?? null) : null;
+    if (handle !== null && options.expiry === null && forms.chance(500))
+      this.store.byHandle.putAt(handle, record);
+    else {
+      record.handle = handle;
+      this.store.put(key, record);
+    }
+    if (record.handle !== null) this.#handles.set(textOf(key), record.handle);
+  }
+
+  /** Reads by handle if it can. Otherwise it offers the value to the resident set. */
+  #getDecoded(key: string): Uint8Array | null {
+    const handle = this.#handles.get(key);
+    const resident = handle && this.store.byHandle.peekAt(handle);
+    if (resident) return wholeOf(resident);
+    const bytes = this.store.get(bytesOf(key));
+    if (bytes === null) return null;
+    const record = new DecodedBytes(bytes);
+    this.store.keep(bytesOf(key), record);
+    if (record.handle !== null) this.#handles.set(key, record.handle);
+    return bytes;
   }
 
   #read(what: string, reader: Reader, model: OrderedModel): void {
     const { workload } = this.run;
-    const nowMs = timeOf(model);
-    for (let count = 0; count < GETS; count++) {
-      const key = workload.drawKey();
-      this.#allowingDamage(() => {
-        const bytes = reader.get(bytesOf(key));
-        const value = bytes === null ? undefined : textOf(bytes);
-        // A compaction may or may not have dropped an expired value.
-        const found = value !== undefined && expiryOf(value) > nowMs ? value : undefined;
-        expectEqual(`${key} in ${what}`, found, model.find(key, nowMs)?.value);
-      });
-    }
+    for (let count = 0; count < GETS; count++) this.#checkKey(what, reader, model, workload.drawKey());
     this.#checkScan(`a scan of ${what}`, reader, workload.drawRange(), model);
+  }
+
+  #checkKey(what: string, reader: Reader, model: OrderedModel, key: string): void {
+    const nowMs = timeOf(model);
+    const isDecoded = reader === this.store && this.run.workload.drawIsDecoded();
+    this.#allowingDamage(() => {
+      const bytes = isDecoded ? this.#getDecoded(key) : reader.get(bytesOf(key));
+      const value = bytes === null ? undefined : textOf(bytes);
+      // A compaction may or may not have dropped an expired value.
+      const found = value !== undefined && expiryOf(value) > nowMs ? value : undefined;
+      expectEqual(`${key} in ${what}`, found, model.find(key, nowMs)?.value);
+    });
   }
 
   #checkScan(

@@ -61,6 +61,8 @@ export class StoreWorkload {
   readonly #renewals: SimRandom;
   /** Whether a value is written in decoded form. */
   readonly drawIsDecoded: () => boolean;
+  /** Decides how decoded records are used. */
+  readonly forms: SimRandom;
   readonly #valueBytesMax: number;
   readonly #writesMax: number;
   readonly #deletePermille: number;
@@ -73,8 +75,10 @@ export class StoreWorkload {
     const forms = random.fork('forms');
     const decodedPermille = forms.pick([0, 0, 700, 950]);
     this.drawIsDecoded = () => forms.chance(decodedPermille);
+    this.forms = forms;
     this.profile = profile;
-    this.options = drawOptions(random, profile);
+    // The smallest budget holds two records, and refuses long ones.
+    this.options = { ...drawOptions(random, profile), residentBytes: forms.pick([520, 1500, 5000, 1 << 20]) };
     const keys = random.pick(profile === 'repair' ? [24, 60] : profile === 'versions' ? [12] : [4, 20, 60]);
     // With padding, neighbouring keys share prefixes of very different lengths.
     const padding = '-'.repeat(random.pick(profile === 'versions' ? [9] : [0, 3, 9, 20]));
