@@ -9,6 +9,7 @@ import { Scheduler } from '../../sim/env/scheduler.ts';
 import { Trace } from '../../sim/env/trace.ts';
 import type { Outcome } from '../../src/base/errors.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import { crc32 } from '../../src/codec/crc32.ts';
 import { silentLogger } from '../../src/io/logger.ts';
 import { Store, type StoreOptions } from '../../src/lsm/store.ts';
 
@@ -30,7 +31,11 @@ export class Rig {
   readonly #clock = new SimClock(this.scheduler, this.process, { offsetMs: 0, driftPpm: 0 });
   failure: Error | null = null;
 
-  constructor(seed: string, faults: Partial<DiskFaults> = {}) {
+  readonly #stores: typeof Store;
+
+  /** @param stores The class, which may be that of an earlier version. */
+  constructor(seed: string, faults: Partial<DiskFaults> = {}, stores = Store) {
+    this.#stores = stores;
     const random = new SimRandom(seed);
     const { scheduler } = this;
     this.disk = new SimDisk({
@@ -56,7 +61,7 @@ export class Rig {
     });
     this.settle();
     const store = result as Store | Error;
-    if (store instanceof Store) {
+    if (store instanceof this.#stores) {
       store.onFailure = (error) => {
         this.failure = error;
       };
@@ -67,7 +72,10 @@ export class Rig {
   /** Starts opening the store. The opening proceeds as the scheduler steps. */
   beginOpen(options: Partial<StoreOptions>, done: (outcome: Outcome<Store>) => void): void {
     const disk = this.disk.attach(this.process);
-    Store.open({ disk, directory: DIRECTORY, clock: this.#clock, logger: silentLogger, ...options }, done);
+    this.#stores.open(
+      { disk, directory: DIRECTORY, clock: this.#clock, logger: silentLogger, ...options },
+      done,
+    );
   }
 
   settle(): void {
@@ -108,4 +116,12 @@ export function contents(store: Store): [string, string][] {
   while (iterator.next()) found.push([fromUtf8(iterator.key().slice()), fromUtf8(iterator.value().slice())]);
   iterator.close();
   return found;
+}
+
+export function checksumOf(view: Pick<Store, 'iterator'>): number {
+  let sum = 0;
+  const iterator = view.iterator();
+  while (iterator.next()) sum = crc32(iterator.value(), crc32(iterator.key(), sum));
+  iterator.close();
+  return sum;
 }

@@ -11,12 +11,16 @@ const CONTEXT = {
   commands: COMMAND_TABLE,
   bucket: 'b',
   used: [],
-  commonRevision: () => 11,
 };
 
 export function request(...words: (string | number)[]): Point {
+  return requestAt(11, words);
+}
+
+/** The request that a command becomes in a cluster of that peer revision. */
+export function requestAt(revision: number, words: readonly (string | number)[]): Point {
   const [verb, ...args] = words.map((word) => utf8(String(word)));
-  const command = makeCommand(verb, args, CONTEXT);
+  const command = makeCommand(verb, args, { ...CONTEXT, commonRevision: () => revision });
   if (command.verb !== 'ask') throw new Error(`${words.join(' ')} is no request`);
   return command.request as Point;
 }

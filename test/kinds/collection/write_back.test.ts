@@ -8,8 +8,7 @@ import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import type { DecodedRecord } from '../../../src/lsm/decoded_record.ts';
-import type { Store } from '../../../src/lsm/store.ts';
-import { Rig, TINY } from '../../lsm/rig.ts';
+import { checksumOf, Rig, TINY } from '../../lsm/rig.ts';
 import { randomLog, request } from './random_log.ts';
 
 const ENTRIES = 8000;
@@ -19,14 +18,6 @@ function open(memtableBytes = 64 * 1024 * 1024) {
   const store = rig.open({ ...TINY, memtableBytes, blockBytes: 4096 });
   const digest = new StateDigest(ENTRIES);
   return { rig, store, digest, machine: new StateMachine(store, undefined, 'throw', digest) };
-}
-
-function checksumOf(view: Pick<Store, 'iterator'>): number {
-  let sum = 0;
-  const iterator = view.iterator();
-  while (iterator.next()) sum = crc32(iterator.value(), crc32(iterator.key(), sum));
-  iterator.close();
-  return sum;
 }
 
 /** @param between Runs after each entry. */
