@@ -2,14 +2,16 @@
  * The state of a transaction that uses collections. Its calls run on a fork of the state machine, as a server's script's do,
  * so they have results and see each other. The log gets the writes, which have the same results there.
  */
+
 import { LimitError, toError } from '../base/errors.ts';
 import { isPointWrite } from '../kv/requests/operation.ts';
 import type { CollectionScan, OfKey, Point, PointWrite, Write } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { BatchReader, EditKind } from '../kv/requests/write_batch.ts';
+import { finished } from '../kv/slices.ts';
 import { DEFAULT_SCRIPT_LIMITS, TooLarge } from '../kv/transactions/script_limits.ts';
 import { Workspace } from '../kv/transactions/workspace.ts';
-import { finish } from '../kv/work.ts';
+
 import type { Engine } from './engine.ts';
 
 /** A transaction may read as much as it likes. */
@@ -29,7 +31,7 @@ export class TransactionDraft {
   call(request: Point | Extract<CollectionScan, OfKey>): Result {
     if (this.#failure !== null) throw this.#failure;
     try {
-      return finish(this.#workspace.call(request));
+      return finished(this.#workspace.call(request));
     } catch (thrown) {
       const error =
         thrown instanceof TooLarge

@@ -38,7 +38,6 @@ import {
   type Request,
   type ScriptLane,
   SYSTEM_BUCKET,
-  type Transaction,
   type Write,
 } from './requests/request.ts';
 import type { Result } from './requests/result.ts';
@@ -46,16 +45,16 @@ import { SetInPayload } from './requests/set_in_payload.ts';
 import { isTimeless } from './requests/write_batch.ts';
 import { decodeWrite, type TimedWrite } from './requests/write_codec.ts';
 import { shardRefusal } from './shard/footprint.ts';
-import type { LaneWrite } from './shard/lane_writes.ts';
+
 import type { ShardState } from './shard/shard_state.ts';
 import { firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { StateBefore } from './state_before.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
-import { adopt, type EntryToApply, type ForkWrites } from './transactions/adopt.ts';
+import { adopt, type EntryToApply } from './transactions/adopt.ts';
 import { Draft } from './transactions/draft.ts';
 import { answerInLane } from './transactions/lanes.ts';
 import { loadSession, type SessionRecord } from './transactions/sessions.ts';
-import { runTransaction } from './transactions/transaction.ts';
+
 import { finish, type Work } from './work.ts';
 
 const EMPTY = new Uint8Array(0);
@@ -139,9 +138,14 @@ export class StateMachine {
   fork(changes?: Pick<MachineState, 'nowMs' | 'shard'>): StateMachine {
     const state = { ...this.#state, drops: new Map(this.#state.drops) };
     if (changes !== undefined) Object.assign(state, changes);
-    const fork = new StateMachine(Draft.fork(this.#base), NO_JOURNAL, 'throw', null, state);
+    const fork = new StateMachine(this.draft(), NO_JOURNAL, 'throw', null, state);
     fork.#indexes = this.#indexes;
     return fork;
+  }
+
+  /** An empty draft over the store, valid as long as a fork would be. */
+  draft(): Draft {
+    return Draft.fork(this.#base);
   }
 
   /** Without indexes, a search reads the whole collection. */
@@ -162,13 +166,12 @@ export class StateMachine {
   }
 
   /** Executes a request on a fork of the state machine, as part of entry `index`. @throws CorruptionError, DiskError */
-  attempt(index: Index, timeMs: number, request: Point | Transaction | LaneWrite): ResultOrWork {
+  attempt(index: Index, timeMs: number, request: Point): ResultOrWork {
     const keys = this.#keys;
     keys.revision = index;
     keys.touchedBytes = 0;
     this.#state.nowMs = Math.max(this.#state.nowMs, timeMs);
-    if (request.type === 'lane-write') return this.#write(request, 'wanted');
-    return request.type === 'transaction' ? runTransaction(keys, request) : runPoint(keys, request);
+    return runPoint(keys, request);
   }
 
   /** Whether the key exists at the time of the last `attempt`. @throws CorruptionError, DiskError */
@@ -177,23 +180,19 @@ export class StateMachine {
     return this.#keys.find(bucket, key) !== null;
   }
 
-  /** The records that this fork has written, and its state. */
-  get writes(): ForkWrites {
-    assert(this.#base instanceof Draft, 'only a fork collects its writes');
-    return { draft: this.#base, state: this.#state };
-  }
-
-  /** The size of the value that the request would rewrite or parse as a whole. @throws CorruptionError, DiskError */
-  bytesToChange(point: Point): number {
-    this.#keys.touchedBytes = 0;
-    return operationOf(point).wholeValueBytes(this.#keys, point);
-  }
-
   /** Starts a scan at the state machine's own time. Unlike `readLong`, it throws on corruption. */
   walk(request: Exclude<LongRead, { type: 'feed' }>): SteppedRead {
-    if (!isCollectionScan(request))
-      return operationOf(request).start({ store: this.#store, state: this.#state }, request);
-    const reading = this.reading();
+    return this.walkOver(this.#store, this.#state, request);
+  }
+
+  /** Like `walk`, for one of its drafts and the state that belongs to it. */
+  walkOver(
+    store: KeyValueStore,
+    state: MachineState,
+    request: Exclude<LongRead, { type: 'feed' }>,
+  ): SteppedRead {
+    if (!isCollectionScan(request)) return operationOf(request).start({ store, state }, request);
+    const reading = new Reading(store, state, this.#indexes);
     return new SteppedReading(reading, scanCollection(reading, request));
   }
 

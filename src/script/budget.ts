@@ -21,7 +21,7 @@ const HELD_BYTES_PER_STEP = 64;
 /** Copying this many bytes costs one step. */
 export const BYTES_PER_STEP = 1024;
 /** A script reports its steps at the first command after this many. */
-const PAUSE_STEPS = 256;
+const PAUSE_STEPS = 1024;
 
 /** The work that a script may do between two pauses. A script that exceeds it is aborted and rerun on a thread. */
 export interface Share {

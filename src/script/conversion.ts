@@ -5,7 +5,7 @@ import type { Result } from '../kv/requests/result.ts';
 import { decodeScriptError } from '../kv/requests/result_codec.ts';
 import type { Work } from '../kv/work.ts';
 import { formatDouble } from '../protocol/double_text.ts';
-import { inResp3, itemsInScript, type Reply } from '../protocol/reply.ts';
+import { inResp3, itemsInScript, OK, type Reply } from '../protocol/reply.ts';
 import { inForm } from '../protocol/script_forms.ts';
 import type { RunningScript } from './running_script.ts';
 import { bytesOf, LuaError, listOf, type Table, textOf, type Value } from './values.ts';
@@ -16,6 +16,7 @@ const ANSWER_DEPTH_MAX = 30;
 const TAGS = ['err', 'ok', 'double', 'big_number', 'verbatim_string', 'map', 'set'];
 const ITEMS_PER_PAUSE = 256;
 const NULL: Result = { type: 'value', value: null };
+const OK_STATUS = tagged('ok', 'OK');
 
 export function tagged(tag: string, value: Value): Table {
   return new Map<Value, Value>().set(tag, value);
@@ -26,8 +27,9 @@ export function valueOfReply(reply: Reply, script: RunningScript): Value {
   const isResp2 = script.protocol === 2;
   switch (reply.type) {
     case 'simple':
+      return reply === OK ? OK_STATUS : tagged('ok', textOf(utf8(reply.text)));
     case 'error':
-      return tagged(reply.type === 'error' ? 'err' : 'ok', textOf(utf8(reply.text)));
+      return tagged('err', textOf(utf8(reply.text)));
     case 'integer':
       return Number(reply.value);
     case 'boolean':

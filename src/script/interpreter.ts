@@ -5,6 +5,7 @@
  */
 
 import { maybe } from '../base/rare.ts';
+import { isWork } from '../kv/slices.ts';
 import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/transactions/evaluation.ts';
 import { cancel, finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
@@ -12,7 +13,7 @@ import { withoutForms } from '../protocol/script_forms.ts';
 import type { Share } from './budget.ts';
 import { type LuaEnding, type LuaJob, loadLua, runLuaInSlices } from './lua.ts';
 import { type LuaRunner, SAME_THREAD } from './lua_runner.ts';
-import type { Call, LostVariables } from './running_script.ts';
+import type { Call, LostVariables, ReplyOrWork } from './running_script.ts';
 import { ScriptCalls, type ScriptEnvironment } from './script_calls.ts';
 import { textOf } from './values.ts';
 
@@ -55,9 +56,9 @@ export function luaInterpreter(options: InterpreterOptions): Interpreter {
       options,
       job.seed,
     );
-    const call: Call<Work<Reply>> = (words, purpose) => calls.call(words, purpose);
+    const call: Call<ReplyOrWork> = (words, purpose) => calls.call(words, purpose);
     let ending: LuaEnding;
-    if (place === 'thread') ending = yield* runner.run(job, call);
+    if (place === 'thread') ending = yield* runner.run(job, inSlices(call));
     else {
       if (!fitsInPlace(job) || maybe('slow-script')) throw new TooLongInPlace();
       if (!isLoaded) yield* loadLua();
@@ -97,12 +98,21 @@ function lostVariableWarning(logger: Logger | undefined): (lost: LostVariables, 
 
 function fitsInPlace({ source, keys, args }: LuaJob): boolean {
   let bytes = (keys.length + args.length) * WORD_BYTES;
-  for (const words of [keys, args]) for (const word of words) bytes += word.length;
+  for (const key of keys) bytes += key.length;
+  for (const arg of args) bytes += arg.length;
   return source.length <= IN_PLACE_SOURCE_BYTES && bytes <= IN_PLACE.bytes;
 }
 
+function inSlices(call: Call<ReplyOrWork>): Call<Work<Reply>> {
+  return function* (words, purpose) {
+    const started = call(words, purpose);
+    return isWork(started) ? yield* started : started;
+  };
+}
+
 /** @throws TooLongInPlace */
-function callInPlace(call: Work<Reply>, { clock }: ScriptStore, onCost: (steps: number) => void): Reply {
+function callInPlace(call: ReplyOrWork, { clock }: ScriptStore, onCost: (steps: number) => void): Reply {
+  if (!isWork(call)) return call;
   let parts = 0;
   let untilMs = 0;
   return finish(withoutWaits(call), (steps) => {

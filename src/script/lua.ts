@@ -12,6 +12,7 @@ import { answerTooLong } from '../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX } from '../kv/requests/request.ts';
 import { answerBytes } from '../kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
+import { isWork } from '../kv/slices.ts';
 import { type ScriptEnding, TooLongInPlace } from '../kv/transactions/evaluation.ts';
 import { finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
@@ -19,9 +20,9 @@ import { type Budget, type FixedSteps, type LuaLimits, OverBudget, type Share, W
 import { resultInSlices, resultOfValue, tagged } from './conversion.ts';
 import { codeOf, hasSyntaxOf53 } from './dialect.ts';
 import { readBinary } from './lua51/machine.ts';
-import { Lua51Sandbox } from './lua51/sandbox.ts';
+import { cachedSource, Lua51Sandbox } from './lua51/sandbox.ts';
 import { LUA53_STEPS, Lua53Sandbox } from './lua53/sandbox.ts';
-import type { Call, Purpose, RunningScript } from './running_script.ts';
+import type { Call, Purpose, ReplyOrWork, RunningScript } from './running_script.ts';
 import { LuaError, textOf } from './values.ts';
 
 export interface LuaJob {
@@ -44,7 +45,7 @@ export interface LuaEnding extends ScriptEnding {
 /** How a script on the event loop executes commands, and how much it may do between two pauses. */
 export interface Slicing {
   readonly share: Share;
-  readonly call: Call<Work<Reply>>;
+  readonly call: Call<ReplyOrWork>;
   /** For commands where Lua cannot pause. It reports their cost to `onCost`. */
   callAtOnce(words: readonly Uint8Array[], purpose: Purpose, onCost: (steps: number) => void): Reply;
 }
@@ -52,7 +53,7 @@ export interface Slicing {
 const ERROR_CHARACTERS_MAX = 4096;
 /** SCRIPT KILL cannot end the compiling for SCRIPT LOAD, so it must stay short. */
 const COMPILING_STEPS: FixedSteps = { stepsMax: 3_000_000, where: 'to compile' };
-const RECENT_SOURCES = 4;
+const RECENT_SOURCES = 8;
 const SHEBANG = /^#!lua\b.*/;
 const COMPILED: LuaEnding = { end: 'returned', result: { type: 'ok' }, steps: 0 };
 
@@ -61,8 +62,12 @@ let idle: Lua51Sandbox | null = null;
 /** Cached, because V8 runs several full collections before it refuses a WebAssembly memory. */
 let webAssembly: 'untried' | 'works' | 'lacking' = 'WebAssembly' in globalThis ? 'untried' : 'lacking';
 let lua53: Lua53Sandbox | null = null;
-/** The latest sources, newest first. */
-const recentSources: { readonly bytes: Uint8Array; readonly text: string }[] = [];
+/** The latest sources, newest first, each with the arrays that are known to hold it. */
+const recentSources: {
+  readonly bytes: Uint8Array;
+  readonly text: string;
+  readonly holders: WeakSet<Uint8Array>;
+}[] = [];
 
 /** Loads Lua 5.1 in two turns of some tens of milliseconds each. It yields twice even if already loaded. */
 export function* loadLua(): Work<void> {
@@ -191,9 +196,16 @@ class Attempt {
     return this.#script;
   }
 
-  *#callInSlices({ call }: Slicing, words: readonly Uint8Array[]): Work<Reply> {
+  #callInSlices(slicing: Slicing, words: readonly Uint8Array[]): ReplyOrWork {
     this.#isInCommand = true;
-    const reply = yield* call(words, 'run');
+    const started = slicing.call(words, 'run');
+    if (isWork(started)) return this.#finishCommand(started);
+    this.#isInCommand = false;
+    return started;
+  }
+
+  *#finishCommand(work: Work<Reply>): Work<Reply> {
+    const reply = yield* work;
     this.#isInCommand = false;
     return reply;
   }
@@ -201,10 +213,16 @@ class Attempt {
 
 /** An application sends a few scripts again and again. The same string keeps its hash for the cache. */
 function sourceText(source: Uint8Array): string {
-  for (const { bytes, text } of recentSources)
-    if (bytes.length === source.length && Buffer.compare(source, bytes) === 0) return text;
-  const text = textOf(source).replace(SHEBANG, '');
-  if (recentSources.unshift({ bytes: new Uint8Array(source), text }) > RECENT_SOURCES) recentSources.pop();
+  for (const { bytes, text, holders } of recentSources) {
+    if (bytes.length !== source.length) continue;
+    if (holders.has(source)) return text;
+    if (Buffer.compare(source, bytes) !== 0) continue;
+    holders.add(source);
+    return text;
+  }
+  const text = cachedSource(textOf(source).replace(SHEBANG, ''));
+  recentSources.unshift({ bytes: new Uint8Array(source), text, holders: new WeakSet() });
+  if (recentSources.length > RECENT_SOURCES) recentSources.pop();
   return text;
 }
 

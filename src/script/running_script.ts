@@ -1,4 +1,5 @@
 /** What the libraries know of the script that calls them. Nothing in it outlives one run. */
+import type { Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
 import type { Budget } from './budget.ts';
 import type { Value } from './values.ts';
@@ -6,6 +7,8 @@ import type { Value } from './values.ts';
 /** `run` executes a command. `check` only answers whether the user may run it, as a boolean or an error. */
 export type Purpose = 'run' | 'check';
 export type Call<Answer> = (words: readonly Uint8Array[], purpose: Purpose) => Answer;
+/** A short command answers at once. The work of a long one has begun, so the caller must take its first step at once. */
+export type ReplyOrWork = Reply | Work<Reply>;
 
 /** Variables of a library that a call has changed. The next call will not see that. */
 export interface LostVariables {

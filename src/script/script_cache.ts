@@ -1,14 +1,16 @@
 /** One node's LRU cache of script sources, by digest. As in Redis, a client that gets NOSCRIPT sends the source again. */
-import { printable } from '../protocol/arguments.ts';
+import { byteTextOf } from '../codec/byte_text.ts';
 import { digestOf } from './libraries/redis.ts';
 
 export const SCRIPT_CACHE_BYTES = 32 * 1024 * 1024;
 const OVERHEAD_BYTES = 256;
+const DIGEST_BYTES = 40;
 
 export class ScriptCache {
   /** Least recently used first. */
   readonly #sources = new Map<string, Uint8Array>();
   #bytes = 0;
+  #lastUsed: Uint8Array | null = null;
 
   get bytes(): number {
     return this.#bytes;
@@ -22,7 +24,8 @@ export class ScriptCache {
   add(source: Uint8Array): string {
     const digest = digestOf(source);
     if (this.#use(digest) !== null) return digest;
-    this.#sources.set(digest, new Uint8Array(source));
+    this.#lastUsed = new Uint8Array(source);
+    this.#sources.set(digest, this.#lastUsed);
     this.#bytes += source.length + OVERHEAD_BYTES;
     for (const [oldest, { length }] of this.#sources) {
       if (this.#bytes <= SCRIPT_CACHE_BYTES) break;
@@ -38,7 +41,7 @@ export class ScriptCache {
   }
 
   find(digest: Uint8Array): Uint8Array | null {
-    return this.#use(printable(digest).toLowerCase());
+    return digest.length === DIGEST_BYTES ? this.#use(byteTextOf(digest).toLowerCase()) : null;
   }
 
   clear(): void {
@@ -49,6 +52,8 @@ export class ScriptCache {
   #use(digest: string): Uint8Array | null {
     const source = this.#sources.get(digest);
     if (source === undefined) return null;
+    if (source === this.#lastUsed) return source;
+    this.#lastUsed = source;
     this.#sources.delete(digest);
     this.#sources.set(digest, source);
     return source;

@@ -8,16 +8,25 @@ import { applyRules } from '../access/user.ts';
 import { fractions } from '../base/fractions.ts';
 import { isStep, isWrite, operationOf } from '../kv/requests/operation.ts';
 import type { Script } from '../kv/requests/request.ts';
+import type { Result } from '../kv/requests/result.ts';
+import { isWork } from '../kv/slices.ts';
 import type { ScriptStore } from '../kv/transactions/evaluation.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { Work } from '../kv/work.ts';
 import { answer, pageForScript } from '../protocol/answer.ts';
 import { inRedisWords } from '../protocol/arguments.ts';
-import type { CommandContext, Commands, FoundCommand, ProtocolLimits } from '../protocol/command.ts';
+import type {
+  AnswerForm,
+  ClientCommand,
+  CommandContext,
+  Commands,
+  FoundCommand,
+  ProtocolLimits,
+} from '../protocol/command.ts';
 import { makeCommand } from '../protocol/command_table.ts';
 import { codedReply, errorReply, OK, type Reply, timeReply } from '../protocol/reply.ts';
 import { unknownCursor } from '../protocol/scan_cursor.ts';
-import type { Purpose } from './running_script.ts';
+import type { Purpose, ReplyOrWork } from './running_script.ts';
 import { type CursorMemory, ScriptCursors } from './script_cursors.ts';
 
 export interface ScriptEnvironment {
@@ -72,18 +81,29 @@ export class ScriptCalls {
     };
   }
 
-  *call(words: readonly Uint8Array[], purpose: Purpose): Work<Reply> {
-    const used: FoundCommand[] = [];
-    this.#context.used = used;
+  call(words: readonly Uint8Array[], purpose: Purpose): ReplyOrWork {
+    const { used } = this.#context;
+    while (used.length > 0) used.pop();
     const command = makeCommand(words[0], words.slice(1), this.#context);
-    if ('wasCostly' in command) yield COSTLY_STEPS;
+    return 'wasCostly' in command
+      ? this.#executeAfterPause(command, purpose)
+      : this.#execute(command, purpose);
+  }
+
+  *#executeAfterPause(command: ClientCommand, purpose: Purpose): Work<Reply> {
+    yield COSTLY_STEPS;
+    const started = this.#execute(command, purpose);
+    return isWork(started) ? yield* started : started;
+  }
+
+  #execute(command: ClientCommand, purpose: Purpose): ReplyOrWork {
     if (command.verb === 'invalid') return errorReply(inRedisWords(command).message);
-    const denial = this.#rights?.check(command, used) ?? null;
+    const denial = this.#rights?.check(command, this.#context.used) ?? null;
     if (purpose === 'check') return { type: 'boolean', value: denial === null };
     if (denial !== null) return codedReply('NOPERM', describeDenial(denial));
     if (command.verb === 'say') return command.reply;
     if (command.verb === 'node' && command.name === 'time') return timeReply(this.#store.nowMs);
-    if (command.verb === 'publish') return yield* this.#publish(command.message);
+    if (command.verb === 'publish') return this.#publish(command.message);
     if (command.verb === 'use') {
       this.#context.bucket = command.bucket;
       return OK;
@@ -97,13 +117,25 @@ export class ScriptCalls {
     }
     const { scriptRefusal } = operationOf(request);
     if (scriptRefusal !== null) return errorReply(scriptRefusal);
-    if (!isStep(request) || request.type === 'script' || 'terms' in request) return NOT_ALLOWED;
+    if (!isStep(request) || request.type === 'script') return NOT_ALLOWED;
+    // V8 caches these loads for any number of shapes, but not the operator `in`.
+    const { terms, seed } = request as { terms?: unknown; seed?: unknown };
+    if (terms !== undefined) return NOT_ALLOWED;
     if (this.#mode === 'read' && isWrite(request)) return READ_ONLY;
-    if ('seed' in request) request = { ...request, seed: this.#random() * 2 ** 32 };
-    const result = yield* this.#store.call(this.#rights?.restrict(request) ?? request);
-    return command.verb === 'scan-on' || command.form === 'page'
+    if (seed !== undefined && 'seed' in request) request = { ...request, seed: this.#random() * 2 ** 32 };
+    const form = command.verb === 'scan-on' ? 'page' : command.form;
+    const started = this.#store.call(this.#rights?.restrict(request) ?? request);
+    return isWork(started) ? this.#replyLater(started, form) : this.#reply(started, form);
+  }
+
+  *#replyLater(work: Work<Result>, form: AnswerForm): Work<Reply> {
+    return this.#reply(yield* work, form);
+  }
+
+  #reply(result: Result, form: AnswerForm): Reply {
+    return form === 'page'
       ? pageForScript(result, this.cursors.remember)
-      : answer('resp', command.form, result, null);
+      : answer('resp', form, result, null);
   }
 
   /** A read-only script may run twice, since clients repeat it freely. So it may not publish, as in Redis. */

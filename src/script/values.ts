@@ -1,4 +1,5 @@
 /** Lua values as JavaScript values. A string has one character per byte. */
+import { byteTextOf } from '../codec/byte_text.ts';
 import { StringView } from './string_view.ts';
 
 export const JSON_NULL = Symbol('cjson.null');
@@ -24,7 +25,7 @@ export class LuaError {
 }
 
 export function textOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+  return byteTextOf(bytes);
 }
 
 export function bytesOf(text: string): Uint8Array {

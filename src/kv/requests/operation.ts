@@ -246,10 +246,11 @@ export function isOnceWrite(request: Request): request is OnceWrite {
 }
 
 export function isStep(request: Request): request is Step {
+  if (isPoint(request)) return true;
   // A scan without a key reads an index, which is updated only after the transaction and would miss its writes.
   if (isCollectionScan(request)) return 'key' in request;
   if (isLongRead(request)) return request.type !== 'feed';
-  return isPoint(request) || request.type === 'script' || request.type === 'drop-bucket';
+  return request.type === 'script' || request.type === 'drop-bucket';
 }
 
 /** Whether the answer may be as long as a value, or longer. */

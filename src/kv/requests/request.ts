@@ -299,10 +299,10 @@ export function isEvaluated(request: Request): request is Evaluated {
 
 /** The total bytes of the strings and byte strings in a request, or in a part of one. */
 export function bytesOfFields(part: unknown): number {
-  if (part instanceof Uint8Array) return part.length;
   // Short strings are names. Skip encoding them: `COMMAND_OVERHEAD_BYTES` covers any undercount.
   if (typeof part === 'string') return part.length <= 16 ? part.length : utf8(part).length;
   if (typeof part !== 'object' || part === null) return 0;
+  if (part instanceof Uint8Array) return part.length;
   let bytes = 0;
   if (Array.isArray(part)) for (const item of part) bytes += ITEM_BYTES + bytesOfFields(item);
   // No list of the values is made: a transaction may have 100,000 parts.

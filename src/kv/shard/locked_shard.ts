@@ -126,7 +126,9 @@ export class LockedShard {
 
   *#call(step: Exclude<Step, Script>): Work<Result> {
     this.#workspace ??= new Workspace(this.#machine, this.#options);
-    const result = yield* this.#workspace.call(step);
+    const started = this.#workspace.call(step);
+    const result = isWork(started) ? yield* started : started;
+    yield this.#workspace.takeSteps();
     if (isWrite(step) && result.type !== 'error') this.#writes.push(step);
     return result;
   }

@@ -3,7 +3,7 @@
  * effects enter the log: the writes that were made. So replicas need no interpreter, and end in the same state whatever version
  * they run.
  *
- * An evaluation is `Work`: it yields after each command and within long ones. Scripts first run in place. If one cannot pause
+ * An evaluation is `Work`: it yields after some commands and within long ones. Scripts first run in place. If one cannot pause
  * in time there, the evaluation begins again, with its scripts on a thread. That is safe because the first attempt only wrote to a fork.
  */
 
@@ -20,6 +20,7 @@ import { answerBytes } from '../requests/request_batch.ts';
 import { errorResult, type Result } from '../requests/result.ts';
 import { footprintOf } from '../shard/footprint.ts';
 import { type LaneWrite, recordOfScript } from '../shard/lane_writes.ts';
+import { isWork, type ResultOrWork } from '../slices.ts';
 import type { StateMachine } from '../state_machine.ts';
 import type { Work } from '../work.ts';
 import { bytesOfMessage, type Message, SCRIPT_MESSAGE_BYTES_MAX, withMessages } from './messages.ts';
@@ -36,8 +37,11 @@ export interface ScriptStore {
   readonly limits: ScriptLimits;
   /** Used only to measure how long a command takes. */
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** @throws errors that end the script. The interpreter must pass them on. */
-  call(step: Exclude<Step, Script>): Work<Result>;
+  /**
+   * The caller must take the first step of the work at once.
+   * @throws errors that end the script. The interpreter must pass them on.
+   */
+  call(step: Exclude<Step, Script>): ResultOrWork;
   /** Keeps a message, to be published if the script commits. @throws as `call` */
   publish(message: Message): void;
   /** Reports the steps that the script has used. */
@@ -95,7 +99,9 @@ export function* evaluate(
     try {
       const failed = request.type === 'program' ? yield* workspace.compare(request.guards) : null;
       if (failed !== null) return effectsOf(request, workspace, { end: 'failed', result: failed });
-      return effectsOf(request, workspace, yield* new Evaluation(workspace, options, place).run(request));
+      const ending = yield* new Evaluation(workspace, options, place).run(request);
+      yield workspace.takeSteps();
+      return effectsOf(request, workspace, ending);
     } catch (error) {
       if (error instanceof TooLarge)
         return effectsOf(request, workspace, {
@@ -155,7 +161,7 @@ export class Evaluation implements ScriptStore {
     return this.#target.nowMs;
   }
 
-  call(step: Exclude<Step, Script>): Work<Result> {
+  call(step: Exclude<Step, Script>): ResultOrWork {
     this.#touched?.onStep(step);
     return this.#target.call(step);
   }
@@ -199,10 +205,11 @@ export class Evaluation implements ScriptStore {
       const { stepsMax } = this.limits;
       if (this.#steps > stepsMax)
         throw new TooLarge(overLimit('stepsMax', `the scripts take more than ${stepsMax} steps`));
-      const result =
+      const started =
         step.type === 'script'
           ? (yield* this.#interpret(step, this, this.#place)).result
-          : yield* this.#target.call(step);
+          : this.#target.call(step);
+      const result = isWork(started) ? yield* started : started;
       if (result.type === 'error' || result.type === 'script-error')
         return { end: 'failed', result: aborted(at, result.message) };
       bytes += answerBytes(result);

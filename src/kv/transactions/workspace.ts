@@ -1,17 +1,20 @@
 /**
- * Executes the commands of one evaluation (`evaluation.ts`) on a fork of one group's state machine, within the limits of a script.
+ * Executes the commands of one evaluation (`evaluation.ts`) on a draft over one group's store, within the limits of a script.
  * It collects their writes for the log (`script_effects.ts`). Dropping it undoes them.
  */
 
+import { maybe } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
-import { SLOTS, type SlotRange, slotOf } from '../../codec/slots.ts';
+import { SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
-import { isLongRead, isPointWrite, operationOf } from '../requests/operation.ts';
+import { LiveKeys } from '../records/live_keys.ts';
+import { isLongRead, isPoint, type Operation, operationOf, runPoint } from '../requests/operation.ts';
 import {
   bytesOfFields,
   type Guard,
   type LongRead,
   type Point,
+  type PointWrite,
   type RequestOf,
   type Script,
   type Step,
@@ -19,14 +22,16 @@ import {
 } from '../requests/request.ts';
 import { answerBytes } from '../requests/request_batch.ts';
 import { failure, type Result } from '../requests/result.ts';
-import { type Footprint, footprintOf, LOCKED } from '../shard/footprint.ts';
-import { finished, isWork, recordCost } from '../slices.ts';
+import { type Footprint, footprintOf, LOCKED, shardRefusal } from '../shard/footprint.ts';
+import type { ShardState } from '../shard/shard_state.ts';
+import { finished, isWork, type ResultOrWork, recordCost } from '../slices.ts';
 import type { StateMachine } from '../state_machine.ts';
 import type { Work } from '../work.ts';
 import type { ForkWrites } from './adopt.ts';
+import type { Draft } from './draft.ts';
 import { type EffectsEntry, NO_EFFECTS, ScriptEffects } from './script_effects.ts';
 import { overLimit, type ScriptLimits, TooLarge } from './script_limits.ts';
-import { TOO_MUCH } from './transaction.ts';
+import { runTransaction, TOO_MUCH } from './transaction.ts';
 
 export interface WorkspaceOptions {
   /** The revision of the writes. */
@@ -52,17 +57,18 @@ const SCANNED_WITHOUT_PAUSE_MAX = 200_000;
 /** Far below the limits of a transaction, which counts its commands together where an evaluation counts each alone. */
 const ADOPTED_BYTES_MAX = size('script-adopted-bytes', 256 * 1024, 300);
 /** Smaller costs are reported together with the next one: each yield passes through all generators above. */
-const UNREPORTED_STEPS_MAX = 100;
+const UNREPORTED_STEPS_MAX = 512;
 /** A scan is charged for this many records at a time. It yields more often, since each record may hold a large value. */
 const LOT_RECORDS = 32;
 const STEP_RECORDS = 4;
-/** A command on the fork costs `KEY_STEPS`, and one step for each `BYTES_PER_STEP` read or written. */
+/** A command costs `KEY_STEPS`, and one step for each `BYTES_PER_STEP` read or written. */
 const KEY_STEPS = 10;
 const BYTES_PER_STEP = 512;
 /** Pattern matching makes a scan dearer: each record is charged once more for every this many bytes of the pattern. */
 const PATTERN_BYTES = 64;
-/** The cheapest request there is. */
-const NO_READ: Point = { type: 'revisions', bucket: '', keys: [] };
+
+/** No command of a workspace adds to it. */
+const NO_DROPS = new Map<string, Index>();
 export const LEAVES_SHARD = failure('leaves-shard');
 
 /** A script has touched a key that its shard does not have, or that is locked. */
@@ -79,38 +85,53 @@ export class Workspace {
   readonly limits: ScriptLimits;
   /** It has touched several slots, or another one than `keepTo` has named. */
   crossesSlots = false;
-  readonly #machine: StateMachine;
-  readonly #writes: ForkWrites;
-  readonly #index: Index;
-  readonly #timeMs: number;
+  readonly #base: StateMachine;
+  readonly #draft: Draft;
+  readonly #keys: LiveKeys;
   readonly #isPart: boolean;
   readonly #mayFlush: WorkspaceOptions['mayFlush'];
   readonly #effects: ScriptEffects;
+  /** The cost of the commands that have ended without yielding it. */
+  #steps = 0;
   #touchedBytes = 0;
   #changedBytes = 0;
-  /** A failed write is left out of the entry. If it had changed the fork, adopting that fork would be wrong. */
+  /** A failed write is left out of the entry. If it had changed the draft, adopting that draft would be wrong. */
   #hasFailedWrite = false;
+  /** The last write has outgrown a transaction. */
+  #mustPack = false;
   #records = 0;
   /** The slot of the first declared key. */
   #slot = -1;
 
   /** @param base Is not changed. */
   constructor(base: StateMachine, { index, timeMs, limits, mayPack, mayFlush, isPart }: WorkspaceOptions) {
-    const machine = base.fork();
+    const { nowMs, drops, nextDueMs, catalogue, shard } = base.state;
     this.limits = limits;
     this.#effects = new ScriptEffects(mayPack);
-    this.#machine = machine;
-    this.#writes = machine.writes;
-    this.#index = index;
-    this.#timeMs = timeMs;
+    this.#base = base;
+    this.#draft = base.draft();
+    // The time advances to the log entry's timestamp, as it will when the entry is applied.
+    this.#keys = new LiveKeys(this.#draft, {
+      nowMs: Math.max(nowMs, timeMs),
+      drops: drops.size === 0 ? NO_DROPS : new Map(drops),
+      nextDueMs,
+      catalogue,
+      shard,
+    });
+    this.#keys.revision = index;
     this.#mayFlush = mayFlush;
     this.#isPart = isPart === true;
-    // Advance the fork's time to the log entry's timestamp, as applying the entry will.
-    finished(machine.attempt(index, timeMs, NO_READ));
   }
 
   get nowMs(): number {
-    return this.#machine.nowMs;
+    return this.#keys.state.nowMs;
+  }
+
+  /** The cost that no command has yielded yet. */
+  takeSteps(): number {
+    const steps = this.#steps + this.#keys.takeCost();
+    this.#steps = 0;
+    return steps;
   }
 
   /** Null if nothing was written. */
@@ -120,7 +141,8 @@ export class Workspace {
 
   /** The records that it has written. Undefined if a command failed, or if applying the entry might meet a limit. */
   toAttempt(): Attempt | undefined {
-    const { draft, state } = this.#writes;
+    const draft = this.#draft;
+    const { state } = this.#keys;
     const bytes = this.#touchedBytes + this.#effects.bytes + draft.heldBytes;
     const isAdoptable = bytes <= ADOPTED_BYTES_MAX.value && !this.#hasFailedWrite && !draft.hasLargeValue;
     return isAdoptable ? { draft, state, bytes } : undefined;
@@ -134,65 +156,95 @@ export class Workspace {
   /** Returns the transaction's result if a guard does not hold, otherwise null. */
   *compare(guards: readonly Guard[]): Work<Result | null> {
     for (const guard of guards) {
-      const started = this.#machine.attempt(this.#index, this.#timeMs, { ...NO_EFFECTS, guards: [guard] });
+      this.#keys.touchedBytes = 0;
+      const started = runTransaction(this.#keys, { ...NO_EFFECTS, guards: [guard] });
       const compared = this.#metered(finished(started));
-      yield KEY_STEPS + (this.#machine.touchedBytes + bytesOfFields(guard)) / BYTES_PER_STEP;
+      yield KEY_STEPS + (this.#keys.touchedBytes + bytesOfFields(guard)) / BYTES_PER_STEP;
       if (compared.type !== 'transaction' || compared.branch === 'failure') return compared;
     }
     return null;
   }
 
-  /** @throws TooLarge, OutsideShard, CorruptionError, DiskError */
-  *call(step: Exclude<Step, Script>): Work<Result> {
-    if (this.#machine.shard !== null) this.#checkShard(step, this.#machine.shard);
+  /**
+   * Executes a command. Work that it returns has begun, so the caller must take its first step at once.
+   * @throws TooLarge, OutsideShard, CorruptionError, DiskError
+   */
+  call(step: Exclude<Step, Script>): ResultOrWork {
+    const { shard } = this.#keys.state;
+    if (shard !== null) this.#checkShard(step, shard);
     else if (!this.crossesSlots) this.#noteSlots(footprintOf(step));
-    if (step.type === 'drop-bucket') return yield* this.#empty(step.bucket);
-    if (isLongRead(step)) return yield* this.#scan(step);
-    const point =
-      step.type === 'delete' && this.#effects.isLarge ? yield* this.#withoutMissingKeys(step) : step;
-    if (point === null) {
-      yield KEY_STEPS;
-      return { type: 'count', count: 0 };
-    }
-    this.#changedBytes += this.#machine.bytesToChange(point);
+    if (!isPoint(step)) return isLongRead(step) ? this.#scan(step) : this.#empty(step.bucket);
+    return this.#effects.isLarge && step.type === 'delete' ? this.#deleteExisting(step) : this.#run(step);
+  }
+
+  #run(point: Point): ResultOrWork {
+    const keys = this.#keys;
+    const operation = operationOf(point);
+    keys.touchedBytes = 0;
+    this.#changedBytes += operation.wholeValueBytes(keys, point);
     if (this.#changedBytes > TRANSACTION_VALUE_BYTES_MAX) throw new TooLarge(TOO_MUCH);
-    // A transaction counts these lookups too.
-    const measuredBytes = this.#machine.touchedBytes;
-    const started = this.#machine.attempt(this.#index, this.#timeMs, point);
-    const result = this.#metered(isWork(started) ? yield* started : started);
-    const bytes = bytesOfFields(point);
-    const { touchedBytes } = this.#machine;
-    if (isPointWrite(point) && result.type !== 'error') {
-      this.#checkForkSize();
-      this.#effects.addWrite(point, {
-        bytes,
-        touchedBytes: touchedBytes + measuredBytes,
-        answerBytes: answerBytes(result),
-      });
-      if (this.#effects.mustPack) yield* this.#effects.pack();
-    } else this.#hasFailedWrite ||= isPointWrite(point);
-    yield KEY_STEPS + (touchedBytes + bytes) / BYTES_PER_STEP;
+    const measuredBytes = keys.touchedBytes;
+    keys.touchedBytes = 0;
+    const started = runPoint(keys, point);
+    if (isWork(started)) return this.#finish(point, started, measuredBytes);
+    this.#account(operation, point, started, measuredBytes);
+    const mustPause = this.#steps >= UNREPORTED_STEPS_MAX || this.#mustPack || maybe('short-slice');
+    return mustPause ? this.#pause(started) : started;
+  }
+
+  *#finish(point: Point, work: Work<Result>, measuredBytes: number): Work<Result> {
+    const result = yield* work;
+    this.#account(operationOf(point), point, result, measuredBytes);
+    return yield* this.#pause(result);
+  }
+
+  *#pause(result: Result): Work<Result> {
+    if (this.#mustPack) yield* this.#effects.pack();
+    this.#mustPack = false;
+    yield this.takeSteps();
     return result;
   }
 
-  /** Clean-up scripts delete many keys just in case, and each would cost a tombstone. Returns null if no key is left. */
-  *#withoutMissingKeys(write: RequestOf<'delete'>): Work<Point | null> {
-    const keys: Uint8Array[] = [];
-    let steps = 0;
-    for (const key of write.keys) {
-      if (this.#metered(this.#machine.has(write.bucket, key))) keys.push(key);
-      steps += recordCost(key.length, this.#machine.touchedBytes);
-      if (steps < UNREPORTED_STEPS_MAX) continue;
-      yield steps;
-      steps = 0;
+  /** @param measuredBytes What `wholeValueBytes` has looked up. A transaction counts that too. */
+  #account(operation: Operation, point: Point, result: Result, measuredBytes: number): void {
+    const { touchedBytes } = this.#keys;
+    this.#metered(result);
+    this.#steps += KEY_STEPS + touchedBytes / BYTES_PER_STEP;
+    // Applying the entry finds the events again.
+    this.#draft.dropEvents();
+    if (operation.is !== 'point-write') return;
+    const bytes = bytesOfFields(point);
+    this.#steps += bytes / BYTES_PER_STEP;
+    if (result.type === 'error') {
+      this.#hasFailedWrite = true;
+      return;
     }
-    yield steps;
-    return keys.length === 0 ? null : { ...write, keys };
+    this.#checkDraftSize();
+    this.#effects.addWrite(point as PointWrite, {
+      bytes,
+      touchedBytes: touchedBytes + measuredBytes,
+      answerBytes: answerBytes(result),
+    });
+    this.#mustPack = this.#effects.mustPack;
   }
 
-  #checkForkSize(): void {
+  /** Clean-up scripts delete many keys just in case, and each would cost a tombstone. */
+  *#deleteExisting(write: RequestOf<'delete'>): Work<Result> {
+    const keys: Uint8Array[] = [];
+    for (const key of write.keys) {
+      this.#keys.touchedBytes = 0;
+      if (this.#metered(this.#keys.find(write.bucket, key)) !== null) keys.push(key);
+      this.#steps += recordCost(key.length, this.#keys.touchedBytes);
+      if (this.#steps >= UNREPORTED_STEPS_MAX) yield this.takeSteps();
+    }
+    if (keys.length === 0) return { type: 'count', count: 0 };
+    const started = this.#run({ ...write, keys });
+    return isWork(started) ? yield* started : started;
+  }
+
+  #checkDraftSize(): void {
     const { writeBytesMax } = this.limits;
-    if (this.#writes.draft.heldBytes <= writeBytesMax) return;
+    if (this.#draft.heldBytes <= writeBytesMax) return;
     throw new TooLarge(
       overLimit('writeBytesMax', `the changed records have more than ${writeBytesMax} bytes`),
     );
@@ -203,17 +255,17 @@ export class Workspace {
     else for (const { key } of footprint) this.crossesSlots ||= slotOf(key) !== this.#slot;
   }
 
-  #checkShard(step: Exclude<Step, Script>, { first, end }: SlotRange): void {
-    if (end - first < SLOTS && !this.#isPart && footprintOf(step) === 'all')
+  #checkShard(step: Exclude<Step, Script>, shard: ShardState): void {
+    if (shard.end - shard.first < SLOTS && !this.#isPart && footprintOf(step) === 'all')
       throw new OutsideShard(LEAVES_SHARD);
-    const refusal = this.#machine.shardRefusal(step);
+    const refusal = shardRefusal(shard, step);
     if (refusal !== null) throw new OutsideShard(refusal === LOCKED ? refusal : LEAVES_SHARD);
   }
 
   /** Counts the bytes that the last command has read against the limit. */
   #metered<T>(result: T): T {
     const { readBytesMax } = this.limits;
-    this.#touchedBytes += this.#machine.touchedBytes;
+    this.#touchedBytes += this.#keys.touchedBytes;
     if (this.#touchedBytes <= readBytesMax) return result;
     throw new TooLarge(overLimit('readBytesMax', `the values have more than ${readBytesMax} bytes together`));
   }
@@ -222,7 +274,7 @@ export class Workspace {
     const { scanRecordsMax } = this.limits;
     const mayPause = !operationOf(read).cannotPause;
     const recordsMax = Math.min(scanRecordsMax, mayPause ? scanRecordsMax : SCANNED_WITHOUT_PAUSE_MAX);
-    const walk = this.#machine.walk(read);
+    const walk = this.#base.walkOver(this.#draft, this.#keys.state, read);
     try {
       const weight = 1 + Math.floor((('match' in read && read.match?.length) || 0) / PATTERN_BYTES);
       const before = this.#records;
@@ -255,7 +307,8 @@ export class Workspace {
       item.type === 'value' && item.value !== null ? [item.value] : [],
     );
     const isSilent = keys.length > 0 && this.#mayFlush?.() === true;
-    yield* this.call({ type: isSilent ? 'flush-keys' : 'delete', bucket, keys });
+    const started = this.call({ type: isSilent ? 'flush-keys' : 'delete', bucket, keys });
+    if (isWork(started)) yield* started;
     return { type: 'ok' };
   }
 }

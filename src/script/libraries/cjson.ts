@@ -8,6 +8,8 @@ import { JsonReader } from './json_reader.ts';
 
 const ENCODED_BYTES_PER_STEP = 16;
 const FLOAT_STEPS = 3;
+/** Such a text needs no escapes, as most names and ids. */
+const PLAIN_TEXT = /^[\w :.-]{0,64}$/;
 
 /** The default values of each setting. */
 const SETTINGS = {
@@ -106,6 +108,7 @@ function encodeScalar(script: RunningScript, value: Value): string {
   if (typeof value === 'boolean') return String(value);
   if (typeof value === 'number') return encodeNumber(script, value);
   if (typeof value !== 'string') throw new LuaError('Cannot serialise function: type not supported');
+  if (PLAIN_TEXT.test(value)) return `"${value}"`;
   return JSON.stringify(value).replaceAll('/', '\\/').replaceAll('\x7f', '\\u007f');
 }
 

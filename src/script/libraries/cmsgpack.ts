@@ -18,6 +18,7 @@ const INTEGER_SIZES = [1, 2, 4, 8];
 const STRING = { short: 0xa0, shortCount: 32, long: 0xd9, sizes: [1, 2, 4] };
 const ARRAY = { short: 0x90, shortCount: 16, long: 0xdc, sizes: [2, 4] };
 const MAP = { short: 0x80, shortCount: 16, long: 0xde, sizes: [2, 4] };
+const CONTAINERS = [STRING, ARRAY, MAP];
 type Container = typeof STRING;
 
 export const CMSGPACK: Library = {
@@ -107,7 +108,7 @@ class Reader {
       // lua-cmsgpack reads all 64-bit integers as signed.
       return unpackInteger(this.#take(size), first >= SIGNED || size === 8 ? 'signed' : 'unsigned', 'big');
     }
-    for (const container of [STRING, ARRAY, MAP]) {
+    for (const container of CONTAINERS) {
       const length = this.#length(container, first);
       if (length !== null)
         return container === STRING ? this.#take(length) : this.#table(container, length, depth);

@@ -2,6 +2,8 @@
 
 export type ByteOrder = 'big' | 'little';
 
+/** A double holds every integer of this many bytes. */
+const EXACT_BYTES = 6;
 const scratch = Buffer.alloc(8);
 
 /** Bytes beyond the eighth are zero, as in C with a 64-bit `unsigned long`. */
@@ -11,6 +13,12 @@ export function packInteger(number: number, size: number, order: ByteOrder): str
 }
 
 export function unpackInteger(text: string, sign: 'signed' | 'unsigned', order: ByteOrder): number {
+  if (text.length <= EXACT_BYTES) {
+    let number = 0;
+    let limit = 1;
+    for (let at = 0; at < text.length; at++, limit *= 256) number += limit * byteOf(text, at, order);
+    return sign === 'signed' && 2 * number >= limit ? number - limit : number;
+  }
   scratch.fill(0).write(inOrder(text, order), 'latin1');
   const bits = scratch.readBigUInt64LE();
   return Number(sign === 'signed' ? BigInt.asIntN(8 * Math.min(8, text.length), bits) : bits);
@@ -23,8 +31,13 @@ export function packFloat(number: number, size: number, order: ByteOrder): strin
 }
 
 export function unpackFloat(text: string, order: ByteOrder): number {
-  scratch.write(inOrder(text, order), 'latin1');
+  for (let at = 0; at < text.length; at++) scratch[at] = byteOf(text, at, order);
   return text.length === 4 ? scratch.readFloatLE() : scratch.readDoubleLE();
+}
+
+/** @param at 0 for the least significant byte. */
+function byteOf(text: string, at: number, order: ByteOrder): number {
+  return text.charCodeAt(order === 'little' ? at : text.length - 1 - at);
 }
 
 /** Converts from little-endian, or to it. */

@@ -28,16 +28,22 @@ export function wordsOf(
 ): Uint8Array[] | Reply {
   budget.spend(CALL_STEPS);
   if (args.length === 0) return NOT_WORDS;
-  const words: Uint8Array[] = [];
-  for (const arg of args) {
-    const word = typeof arg === 'number' ? formatDouble(arg) : arg;
-    if (typeof word !== 'string' && !(word instanceof Uint8Array)) return NOT_WORDS;
+  const words = new Array<Uint8Array>(args.length);
+  for (let at = 0; at < args.length; at++) {
+    const arg = args[at];
+    const word = ArrayBuffer.isView(arg) ? arg : wordOf(arg);
+    if (word === null) return NOT_WORDS;
     budget.spend(Math.min(word.length, WORD_BYTES_MAX) / WORD_BYTES_PER_STEP);
-    words.push(typeof word === 'string' ? bytesOf(word) : word);
+    words[at] = word;
   }
   // A cursor this large has lost digits, and would point to the wrong key.
   const isInexact = typeof args[1] === 'number' && args[1] > Number.MAX_SAFE_INTEGER;
   return isInexact && isWord(words[0], 'SCAN') ? INEXACT_CURSOR : words;
+}
+
+function wordOf(value: Value): Uint8Array | null {
+  if (typeof value === 'number') return bytesOf(formatDouble(value));
+  return typeof value === 'string' ? bytesOf(value) : null;
 }
 
 /** Executes a command. Returns its reply, and whether that is an error. */

@@ -12,10 +12,50 @@ import { crc32 } from '../../codec/crc32.ts';
 import { type Budget, BYTES_PER_STEP } from '../budget.ts';
 import { adaptBinary, HASH_LONG_STRING, OUT_OF_TICKS, TICKS_ADDRESS } from './binary.ts';
 
+/** V8 keeps the hundreds of exports in a hash table. These few make an object that is quick to read. */
+const API_NAMES = [
+  'luaL_loadbuffer',
+  'luaL_newstate',
+  'luaL_where',
+  'lua_call',
+  'lua_checkstack',
+  'lua_concat',
+  'lua_createtable',
+  'lua_error',
+  'lua_gc',
+  'lua_gettop',
+  'lua_newthread',
+  'lua_objlen',
+  'lua_pcall',
+  'lua_pushboolean',
+  'lua_pushcclosure',
+  'lua_pushlightuserdata',
+  'lua_pushlstring',
+  'lua_pushnil',
+  'lua_pushnumber',
+  'lua_pushvalue',
+  'lua_rawget',
+  'lua_rawset',
+  'lua_rawseti',
+  'lua_replace',
+  'lua_resume',
+  'lua_sethook',
+  'lua_settop',
+  'lua_toboolean',
+  'lua_tocfunction',
+  'lua_tolstring',
+  'lua_tonumber',
+  'lua_topointer',
+  'lua_type',
+  'lua_yield',
+  'luaopen_base',
+  'luaopen_math',
+  'luaopen_string',
+  'luaopen_table',
+] as const;
+
 /** Lua's C API as its manual describes it. States and strings are addresses. */
-export type Api = Readonly<
-  Record<`lua_${string}` | `luaL_${string}` | `luaopen_${string}`, (...args: number[]) => number>
->;
+export type Api = Readonly<Record<(typeof API_NAMES)[number], (...args: number[]) => number>>;
 
 /** The two parts of the memory that hold state. The C stack lies between them, and is empty when an image is taken. */
 export interface Image {
@@ -90,6 +130,8 @@ export class Machine {
   hasGrown = false;
   readonly #exports: Exports;
   readonly #budget: Budget;
+  /** By pointer. Asking the table is a call into V8. */
+  readonly #functions: ((...args: number[]) => number)[] = [];
   readonly #stackBase: number;
   readonly #stackEnd: number;
   /** The position in `words` of C's program break, which is where the heap ends. */
@@ -107,7 +149,7 @@ export class Machine {
     const instance = new wasm.Instance(compiled.lua, { env, wasi_snapshot_preview1: env });
     const exports = instance.exports as unknown as Exports;
     this.#exports = exports;
-    this.api = exports;
+    this.api = Object.fromEntries(API_NAMES.map((name) => [name, exports[name]])) as Api;
     this.bytes = Buffer.from(exports.memory.buffer);
     this.words = new Uint32Array(exports.memory.buffer);
     this.view = new DataView(exports.memory.buffer);
@@ -134,8 +176,9 @@ export class Machine {
   }
 
   /** The function behind a C function pointer. */
-  functionAt(pointer: number): (state: number) => number {
-    return this.#exports.__indirect_function_table.get(pointer);
+  functionAt(pointer: number): (...args: number[]) => number {
+    this.#functions[pointer] ??= this.#exports.__indirect_function_table.get(pointer);
+    return this.#functions[pointer];
   }
 
   /** No C function may be running. */
@@ -193,7 +236,7 @@ export class Machine {
         const exports = this.#exports;
         const stack = exports.stackSave();
         try {
-          exports.__indirect_function_table.get(pointer)(a, b);
+          this.functionAt(pointer)(a, b);
         } catch (error) {
           if (error !== LONG_JUMP) throw error;
           exports.stackRestore(stack);

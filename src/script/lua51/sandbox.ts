@@ -3,30 +3,33 @@
  * restoring it, which takes a few microseconds. So no script leaves anything for the next, however it ends. And a run does
  * not depend on earlier ones: its addresses, its garbage collections and its steps are the same each time.
  *
- * A script runs as a coroutine, which yields for each `redis.call`. Lua 5.1 cannot yield inside `pcall`, a metamethod or a
- * callback, so there the command is executed at once. After a long reply, a hook also makes the script yield between commands.
+ * A script runs as a coroutine. `redis.call` is a plain call, and yields only if the command is long or a pause is due. Lua 5.1
+ * cannot yield inside `pcall`, a metamethod or a callback, so there even a long command is executed at once.
+ * After a long reply, a hook also makes the script yield between commands.
  * Such a script tends to loop over the reply and then run a command for each item, which would be much slower on a thread.
  */
 
 import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
-import type { Work } from '../../kv/work.ts';
-import type { Reply } from '../../protocol/reply.ts';
+import { isWork } from '../../kv/slices.ts';
+import { cancel, type Work } from '../../kv/work.ts';
 import { Budget } from '../budget.ts';
-import { valueOfReply } from '../conversion.ts';
 import { codeOf, hasIndexMetamethods, needsLua53, withDecimalEscapes } from '../dialect.ts';
 import { LIBRARIES, VIEWED_ARGUMENTS } from '../libraries/all.ts';
 import { command, watchVariables, wordsOf } from '../libraries/redis.ts';
-import type { Call, Native, RunningScript } from '../running_script.ts';
+import type { Call, Native, ReplyOrWork, RunningScript } from '../running_script.ts';
 import { LuaError, type Value } from '../values.ts';
+import { FUNCTION, STATE_AT, STRING } from './layout.ts';
 import { type Api, type Image, Machine } from './machine.ts';
 import { PATTERN_FUNCTIONS, Patterns } from './patterns.ts';
 import { PRELUDE } from './prelude.ts';
+import { isLongReply, Replies } from './replies.ts';
 import { Stack } from './stack.ts';
 import { VariableWatch } from './variable_watch.ts';
 
 /** A script that is ready to run, in any sandbox of this thread. */
 export interface Compiled {
+  readonly source: string;
   readonly image: Image;
   /** The state that holds the script's function. */
   readonly coroutine: number;
@@ -36,16 +39,19 @@ export interface Compiled {
   readonly needsLua53: boolean;
 }
 
+interface Pause {
+  /** What the run yields. */
+  readonly cost: number | 'wait';
+  /** The rest of the command that the script waits for, if there is one. */
+  readonly command: ReplyOrWork | null;
+}
+
 const [GLOBALS_INDEX, FIRST_UPVALUE_INDEX, YIELDED, COLLECT_GARBAGE] = [-10_002, -10_003, 1, 2];
-const [REGISTRY_INDEX, STRING, FUNCTION] = [-10_000, 4, 6];
+const REGISTRY_INDEX = -10_000;
 /** Stack positions of the prelude's results, which stay at the bottom of the main state's stack. */
 const [GLOBALS, EXTEND_TABLES] = [1, 2];
-/** The offset in `lua_State` of two 16-bit counts: nested C calls now, and at the last resume. Lua can yield if they are equal. */
-const C_CALLS_OFFSET = 52;
-/** A script pauses after this many items of a reply. */
-const ITEMS_PER_PAUSE = 1024;
-/** Lua's mask for a hook that is called after a number of instructions, and that number. */
-const [COUNT_HOOK, HOOK_INSTRUCTIONS] = [8, 2000];
+/** A script's stack starts with this much room, so that few runs have to move it. */
+const STACK_SLOTS = 160;
 /** An image has about 90 KiB, plus the script. */
 const CACHE_BYTES = size('compiled-script-bytes', 8 * 1024 * 1024, 200 * 1024);
 
@@ -58,6 +64,7 @@ export class Lua51Sandbox {
   readonly #machine: Machine;
   readonly #api: Api;
   readonly #stack: Stack;
+  readonly #replies: Replies;
   readonly #main: number;
   /** The upvalue of a host function is its position here. */
   readonly #functions: ((state: number) => number)[] = [];
@@ -68,8 +75,9 @@ export class Lua51Sandbox {
   #watch: { readonly library: string; readonly variables: VariableWatch } | null = null;
   /** The coroutine that may yield for commands, or 0. */
   #pausable = 0;
+  #call: Call<ReplyOrWork> | null = null;
   /** Why the coroutine has yielded. Null if the script did so itself. */
-  #yieldedFor: 'command' | 'pause' | null = null;
+  #pause: Pause | null = null;
 
   constructor() {
     const machine: Machine = new Machine(
@@ -83,6 +91,7 @@ export class Lua51Sandbox {
     this.#machine = machine;
     this.#api = api;
     this.#stack = stack;
+    this.#replies = new Replies(machine, stack);
     this.#main = main;
     for (const open of [api.luaopen_base, api.luaopen_table, api.luaopen_string, api.luaopen_math])
       open(main);
@@ -119,8 +128,12 @@ export class Lua51Sandbox {
     const coroutine = api.lua_newthread(main);
     if (!this.#load(coroutine, text, '@user_script'))
       return String(this.#stack.read(coroutine, api.lua_gettop(coroutine)));
+    // Otherwise every run would continue the collection that compiling has begun.
+    api.lua_gc(main, COLLECT_GARBAGE, 0);
+    this.#stack.reserve(coroutine, STACK_SLOTS);
     const image = this.#machine.save();
-    return remember(source, {
+    return remember({
+      source,
       image,
       coroutine,
       steps: this.budget.steps - before,
@@ -132,36 +145,19 @@ export class Lua51Sandbox {
    * @param call Executes commands with pauses. Without it the script never pauses.
    * @throws LuaError if the script fails. Errors of the budget and of commands propagate.
    */
-  *run({ image, coroutine }: Compiled, script: RunningScript, call: Call<Work<Reply>> | null): Work<Value> {
-    const [api, stack] = [this.#api, this.#stack];
+  *run({ image, coroutine }: Compiled, script: RunningScript, call: Call<ReplyOrWork> | null): Work<Value> {
+    const api = this.#api;
+    const stack = this.#stack;
     this.#machine.restore(image);
     this.#script = script;
     this.#pausable = call === null ? 0 : coroutine;
-    this.#takeYield();
+    this.#call = call;
     try {
       this.#setList('KEYS', script.keys);
       this.#setList('ARGV', script.args);
       let status = api.lua_resume(coroutine, 0);
-      while (status === YIELDED) {
-        const reason = this.#takeYield();
-        if (call === null || reason === null)
-          throw new LuaError('attempt to yield across metamethod/C-call boundary');
-        if (reason === 'pause') {
-          yield this.budget.pause();
-          status = api.lua_resume(coroutine, 0);
-          continue;
-        }
-        this.budget.beginTransfer();
-        const words = wordsOf(script, stack.readWords(coroutine));
-        this.budget.endTransfer();
-        api.lua_settop(coroutine, 0);
-        if (this.budget.isPauseDue) yield this.budget.pause();
-        const reply = Array.isArray(words) ? yield* call(words, 'run') : words;
-        if (reply.type === 'array') yield* this.#pushItems(coroutine, reply.items, script);
-        else this.#pushReply(coroutine, reply, script);
-        api.lua_pushboolean(coroutine, Number(reply.type === 'error'));
-        status = api.lua_resume(coroutine, 2);
-      }
+      while (status === YIELDED)
+        status = api.lua_resume(coroutine, yield* this.#takePause(coroutine, script));
       if (this.#watch !== null) {
         const names = this.#watch.variables.changedNames();
         if (names.length > 0) script.lost = { library: this.#watch.library, names };
@@ -171,44 +167,63 @@ export class Lua51Sandbox {
       if (api.lua_gettop(coroutine) === 0) return null;
       return stack.isList(coroutine, 1) ? yield* stack.readList(coroutine, 1) : stack.read(coroutine, 1);
     } finally {
+      const unfinished = this.#pause?.command ?? null;
       this.#script = null;
       this.#watch = null;
+      this.#call = null;
+      this.#pause = null;
+      if (isWork(unfinished)) cancel(unfinished);
     }
   }
 
-  #takeYield(): 'command' | 'pause' | null {
-    const reason = this.#yieldedFor;
-    this.#yieldedFor = null;
-    return reason;
+  /** Returns the number of values that the coroutine resumes with. */
+  *#takePause(coroutine: number, script: RunningScript): Work<number> {
+    if (this.#pause === null) throw new LuaError('attempt to yield across metamethod/C-call boundary');
+    const { cost, command } = this.#pause;
+    yield cost;
+    const reply = isWork(command) ? yield* command : command;
+    this.#pause = null;
+    if (reply === null) return 0;
+    if (this.budget.isPauseDue) yield this.budget.pause();
+    yield* this.#replies.pushInSlices(coroutine, reply, script);
+    this.#api.lua_pushboolean(coroutine, Number(reply.type === 'error'));
+    return 2;
   }
 
   #onHook(state: number): void {
-    if (!this.budget.isPauseDue || !this.#mayYield(state)) return;
-    this.#yieldedFor = 'pause';
-    this.#api.lua_yield(state, 0);
+    if (this.budget.isPauseDue && this.#mayYield(state)) this.#yield(state, this.budget.pause(), null);
   }
 
-  *#pushItems(state: number, items: readonly Reply[], script: RunningScript): Work<void> {
-    const api = this.#api;
-    if (items.length >= ITEMS_PER_PAUSE)
-      api.lua_sethook(state, this.#machine.hostHook, COUNT_HOOK, HOOK_INSTRUCTIONS);
-    api.lua_createtable(state, items.length, 0);
-    for (let at = 0; at < items.length; at++) {
-      const item = items[at];
-      if (item.type === 'array') yield* this.#pushItems(state, item.items, script);
-      else this.#pushReply(state, item, script);
-      api.lua_rawseti(state, -2, at + 1);
-      if (at % ITEMS_PER_PAUSE === ITEMS_PER_PAUSE - 1) yield this.budget.pause();
+  /** Executes `redis.call`. Its results are the reply, and whether that is an error. */
+  #onCommand(state: number): number {
+    const { budget } = this;
+    const script = this.#script;
+    if (script === null || this.#call === null || !this.#mayYield(state)) return this.#onCall(state, command);
+    budget.beginTransfer();
+    const words = wordsOf(script, this.#stack.readWords(state));
+    budget.endTransfer();
+    let reply = Array.isArray(words) ? this.#call(words, 'run') : words;
+    if (isWork(reply)) {
+      const first = reply.next();
+      if (first.done !== true) return this.#yield(state, first.value, reply);
+      reply = first.value;
     }
+    if (budget.isPauseDue || isLongReply(reply)) return this.#yield(state, budget.pause(), reply);
+    this.#api.lua_settop(state, 0);
+    this.#replies.push(state, reply, script);
+    this.#api.lua_pushboolean(state, reply.type === 'error' ? 1 : 0);
+    return 2;
   }
 
-  #pushReply(state: number, reply: Reply, script: RunningScript): void {
-    if (reply.type === 'bulk' && reply.value !== null) this.#stack.pushString(state, reply.value);
-    else this.#stack.push(state, valueOfReply(reply, script));
+  #yield(state: number, cost: Pause['cost'], command: Pause['command']): number {
+    this.#pause = { cost, command };
+    return this.#api.lua_yield(state, 0);
   }
 
   #setList(name: string, words: readonly Uint8Array[]): void {
-    const [api, stack, main] = [this.#api, this.#stack, this.#main];
+    const api = this.#api;
+    const stack = this.#stack;
+    const main = this.#main;
     stack.pushString(main, name);
     api.lua_createtable(main, words.length, 0);
     for (let at = 0; at < words.length; at++) {
@@ -238,6 +253,7 @@ export class Lua51Sandbox {
       for (const [field, value] of Object.entries(library)) {
         stack.push(main, field);
         if (typeof value !== 'function') stack.push(main, value);
+        else if (value === command) this.#pushFunction((state) => this.#onCommand(state));
         else this.#pushFunction((state) => this.#onCall(state, value));
         api.lua_rawset(main, -3);
       }
@@ -272,13 +288,12 @@ export class Lua51Sandbox {
 
   /** Calls a library function that is written in TypeScript. */
   #onCall(state: number, native: Native): number {
-    const [api, stack, script] = [this.#api, this.#stack, this.#script];
+    const api = this.#api;
+    const stack = this.#stack;
+    const script = this.#script;
     assert(script !== null, 'libraries are called by a running script');
     if (native === watchVariables) return this.#watchVariables(state);
-    if (native === command && this.#mayYield(state)) {
-      this.#yieldedFor = 'command';
-      return api.lua_yield(state, api.lua_gettop(state));
-    }
+
     try {
       this.budget.beginTransfer();
       this.budget.spend(1);
@@ -319,21 +334,27 @@ export class Lua51Sandbox {
     return 0;
   }
 
+  /** Lua can yield unless a C function lies between the last resume and the current function. */
   #mayYield(state: number): boolean {
-    const counts = this.#machine.words[(state + C_CALLS_OFFSET) / 4];
+    const counts = this.#machine.words[state / 4 + STATE_AT.cCalls];
     return state === this.#pausable && (counts & 0xffff) === counts >>> 16;
   }
 }
 
-function remember(source: string, compiled: Compiled): Compiled {
-  const bytesOf = (text: string, { image }: Compiled): number =>
-    text.length + image.statics.length + image.heap.length;
-  cache.set(source, compiled);
-  cachedBytes += bytesOf(source, compiled);
+/** The cache's own string for this source, if it has one. Looking that up compares no characters. */
+export function cachedSource(source: string): string {
+  return cache.get(source)?.source ?? source;
+}
+
+function remember(compiled: Compiled): Compiled {
+  const bytesOf = ({ source, image }: Compiled): number =>
+    source.length + image.statics.length + image.heap.length;
+  cache.set(compiled.source, compiled);
+  cachedBytes += bytesOf(compiled);
   for (const [oldest, evicted] of cache) {
     if (cachedBytes <= CACHE_BYTES.value) break;
     cache.delete(oldest);
-    cachedBytes -= bytesOf(oldest, evicted);
+    cachedBytes -= bytesOf(evicted);
   }
   return compiled;
 }

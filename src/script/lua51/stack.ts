@@ -1,14 +1,32 @@
-/** Moves values between JavaScript and the stack of a Lua 5.1 state. Every value is charged to the budget. */
+/**
+ * Moves values between JavaScript and the stack of a Lua 5.1 state. Every value is charged to the budget. Values are pushed
+ * through the C API, and read from memory (`layout.ts`). A slot is the position of a value in the machine's `words`.
+ */
+
 import { WORDS_BYTES_MAX } from '../../codec/bytes.ts';
 import { slabCopy, slabCopyOfWords } from '../../codec/slab.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Budget, BYTES_PER_STEP } from '../budget.ts';
 import { StringView } from '../string_view.ts';
 import { DEPTH_MAX, JSON_NULL, LuaError, OPAQUE, type Table, type Value } from '../values.ts';
+import {
+  BOOLEAN,
+  COUNT_BYTE,
+  LIGHT_USERDATA,
+  NIL,
+  NUMBER,
+  STATE_AT,
+  STRING,
+  STRING_AT,
+  TABLE,
+  TABLE_AT,
+  VALUE,
+} from './layout.ts';
 import type { Api, Machine } from './machine.ts';
 
-const [NIL, BOOLEAN, LIGHT_USERDATA, NUMBER, STRING, TABLE] = [0, 1, 2, 3, 4, 5];
 const TABLE_STEPS = 4;
+/** A table may have many empty slots. */
+const SLOTS_PER_STEP = 64;
 /** Lists that are nested deeper are read without a pause, since each pause passes through all levels. */
 const PAUSING_DEPTH_MAX = 4;
 const ITEMS_PER_PAUSE = 256;
@@ -74,63 +92,88 @@ export class Stack {
   /** @param viewed The position of a string that is not copied, if it is long. */
   readAll(state: number, viewed = 0): Value[] {
     const values: Value[] = [];
-    for (let at = 1, top = this.#api.lua_gettop(state); at <= top; at++)
-      values.push(at === viewed ? this.#view(state, at) : this.read(state, at));
+    const top = this.#follow(state / 4 + STATE_AT.top);
+    for (let slot = this.#slotOf(state, 1); slot < top; slot += VALUE.words)
+      values.push(values.length + 1 === viewed ? this.#view(slot) : this.#read(slot, 0));
     return values;
   }
 
   /** Like `readAll`, for the arguments of a command. A string becomes bytes, without being a JavaScript string first. */
   readWords(state: number): (Value | Uint8Array)[] {
-    const api = this.#api;
-    const words: (Value | Uint8Array)[] = [];
-    for (let at = 1, top = api.lua_gettop(state); at <= top; at++) {
-      if (api.lua_type(state, at) !== STRING) {
-        words.push(this.read(state, at));
+    const { bytes, view, words } = this.#machine;
+    const first = this.#slotOf(state, 1);
+    const values = new Array<Value | Uint8Array>(
+      (this.#follow(state / 4 + STATE_AT.top) - first) / VALUE.words,
+    );
+    for (let at = 0, slot = first; at < values.length; at++, slot += VALUE.words) {
+      if (words[slot + VALUE.type] !== STRING) {
+        values[at] = this.#read(slot, 0);
         continue;
       }
-      const length = api.lua_objlen(state, at);
+      const length = this.#lengthOf(slot);
+      const address = this.#addressOf(slot);
       this.#budget.allocate(length);
-      const address = api.lua_tolstring(state, at, 0);
-      const { bytes, view } = this.#machine;
-      words.push(
+      values[at] =
         length <= WORDS_BYTES_MAX
           ? slabCopyOfWords(view, address, address + length)
-          : slabCopy(bytes.subarray(address, address + length)),
-      );
+          : slabCopy(bytes.subarray(address, address + length));
     }
-    return words;
+    return values;
   }
 
-  #view(state: number, at: number): Value {
-    const api = this.#api;
-    const length = api.lua_type(state, at) === STRING ? api.lua_objlen(state, at) : 0;
-    if (length <= BYTES_PER_STEP) return this.read(state, at);
-    const address = api.lua_tolstring(state, at, 0);
+  /** @param at A position from 1 to the top of the stack, as in the next two methods. */
+  read(state: number, at: number): Value {
+    return this.#read(this.#slotOf(state, at), 0);
+  }
+
+  isList(state: number, at: number): boolean {
+    return this.#isList(this.#slotOf(state, at));
+  }
+
+  /** Like `read`, with pauses. */
+  readList(state: number, at: number): Work<Table> {
+    return this.#readList(this.#slotOf(state, at), 0);
+  }
+
+  #follow(pointerAt: number): number {
+    return this.#machine.words[pointerAt] >>> 2;
+  }
+
+  #slotOf(state: number, at: number): number {
+    return this.#follow(state / 4 + STATE_AT.base) + (at - 1) * VALUE.words;
+  }
+
+  #typeOf(slot: number): number {
+    return this.#machine.words[slot + VALUE.type];
+  }
+
+  #lengthOf(stringSlot: number): number {
+    return this.#machine.words[this.#follow(stringSlot) + STRING_AT.length];
+  }
+
+  #addressOf(stringSlot: number): number {
+    return 4 * (this.#follow(stringSlot) + STRING_AT.text);
+  }
+
+  #view(slot: number): Value {
+    const length = this.#typeOf(slot) === STRING ? this.#lengthOf(slot) : 0;
+    if (length <= BYTES_PER_STEP) return this.#read(slot, 0);
+    const address = this.#addressOf(slot);
     return new StringView(this.#machine.bytes.subarray(address, address + length), this.#budget);
   }
 
-  /** @param at A positive position. */
-  read(state: number, at: number, depth = 0): Value {
-    const api = this.#api;
-    switch (api.lua_type(state, at)) {
-      case BOOLEAN:
-        return api.lua_toboolean(state, at) !== 0;
+  #read(slot: number, depth: number): Value {
+    switch (this.#typeOf(slot)) {
+      case STRING:
+        return this.#readString(this.#addressOf(slot), this.#lengthOf(slot));
       case NUMBER:
-        return api.lua_tonumber(state, at);
+        return this.#machine.view.getFloat64(4 * slot, true);
+      case BOOLEAN:
+        return this.#machine.words[slot] !== 0;
       case LIGHT_USERDATA:
         return JSON_NULL;
-      case STRING: {
-        const length = api.lua_objlen(state, at);
-        this.#budget.allocate(length);
-        const address = api.lua_tolstring(state, at, 0);
-        const { bytes } = this.#machine;
-        if (length > WORD_BYTES) return bytes.toString('latin1', address, address + length);
-        let text = '';
-        for (let next = 0; next < length; next++) text += String.fromCharCode(bytes[address + next]);
-        return text;
-      }
       case TABLE:
-        return this.#readTable(state, at, depth);
+        return this.#readTable(slot, depth);
       case NIL:
         return null;
       default:
@@ -138,42 +181,67 @@ export class Stack {
     }
   }
 
-  isList(state: number, at: number): boolean {
-    return this.#api.lua_type(state, at) === TABLE && this.#api.lua_objlen(state, at) > 0;
+  #readString(address: number, length: number): string {
+    const { bytes } = this.#machine;
+    this.#budget.allocate(length);
+    if (length > WORD_BYTES) return bytes.toString('latin1', address, address + length);
+    let text = '';
+    for (let next = 0; next < length; next++) text += String.fromCharCode(bytes[address + next]);
+    return text;
   }
 
-  /** Like `read`, with pauses. */
-  *readList(state: number, at: number, depth = 0): Work<Table> {
-    const api = this.#api;
-    const table = this.#beginTable(state, depth);
-    const key = api.lua_gettop(state) + 1;
-    for (api.lua_pushnil(state); api.lua_next(state, at) !== 0; api.lua_settop(state, key)) {
-      this.#budget.spend(3);
-      const mayPause = depth < PAUSING_DEPTH_MAX && this.isList(state, key + 1);
-      const item = mayPause
-        ? yield* this.readList(state, key + 1, depth + 1)
-        : this.read(state, key + 1, depth + 1);
-      table.set(this.read(state, key, depth + 1), item);
+  #isList(slot: number): boolean {
+    if (this.#typeOf(slot) !== TABLE) return false;
+    const at = this.#follow(slot);
+    return this.#machine.words[at + TABLE_AT.arrayLength] > 0 && this.#typeOf(this.#itemOf(at, 0)) !== NIL;
+  }
+
+  *#readList(slot: number, depth: number): Work<Table> {
+    const at = this.#follow(slot);
+    const table: Table = new Map();
+    for (let place = 0, places = this.#enterTable(at, depth); place < places; place++) {
+      const item = this.#itemOf(at, place);
+      if (this.#typeOf(item) === NIL) continue;
+      const mayPause = depth < PAUSING_DEPTH_MAX && this.#isList(item);
+      table.set(
+        this.#readKey(at, place, depth + 1),
+        mayPause ? yield* this.#readList(item, depth + 1) : this.#read(item, depth + 1),
+      );
       if (table.size % ITEMS_PER_PAUSE === 0) yield this.#budget.pause();
     }
     return table;
   }
 
-  #beginTable(state: number, depth: number): Table {
-    this.#budget.spend(2 * TABLE_STEPS);
-    if (depth > DEPTH_MAX) throw new LuaError('tables are nested too deeply');
-    this.reserve(state, 3);
-    return new Map();
-  }
-
-  #readTable(state: number, at: number, depth: number): Table {
-    const api = this.#api;
-    const table = this.#beginTable(state, depth);
-    const key = api.lua_gettop(state) + 1;
-    for (api.lua_pushnil(state); api.lua_next(state, at) !== 0; api.lua_settop(state, key)) {
-      this.#budget.spend(3);
-      table.set(this.read(state, key, depth + 1), this.read(state, key + 1, depth + 1));
+  #readTable(slot: number, depth: number): Table {
+    const at = this.#follow(slot);
+    const table: Table = new Map();
+    for (let place = 0, places = this.#enterTable(at, depth); place < places; place++) {
+      const item = this.#itemOf(at, place);
+      if (this.#typeOf(item) !== NIL)
+        table.set(this.#readKey(at, place, depth + 1), this.#read(item, depth + 1));
     }
     return table;
+  }
+
+  /** Returns the number of the table's places: those of its array, then its nodes. That is the order of `pairs`. */
+  #enterTable(at: number, depth: number): number {
+    const { bytes, words } = this.#machine;
+    const places = words[at + TABLE_AT.arrayLength] + (1 << bytes[4 * at + COUNT_BYTE]);
+    this.#budget.spend(2 * TABLE_STEPS + places / SLOTS_PER_STEP);
+    if (depth > DEPTH_MAX) throw new LuaError('tables are nested too deeply');
+    return places;
+  }
+
+  #itemOf(at: number, place: number): number {
+    const node = place - this.#machine.words[at + TABLE_AT.arrayLength];
+    return node < 0
+      ? this.#follow(at + TABLE_AT.array) + place * VALUE.words
+      : this.#follow(at + TABLE_AT.nodes) + node * 2 * VALUE.words;
+  }
+
+  #readKey(at: number, place: number, depth: number): Value {
+    this.#budget.spend(3);
+    const isInArray = place < this.#machine.words[at + TABLE_AT.arrayLength];
+    return isInArray ? place + 1 : this.#read(this.#itemOf(at, place) + VALUE.words, depth);
   }
 }

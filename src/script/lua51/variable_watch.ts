@@ -2,20 +2,28 @@
  * Finds the variables of a library that one call of a function has changed. It takes a digest of each variable, table and function that
  * the called function can reach, and compares them after the call.
  *
- * It reads Lua's objects from memory, as `lobject.h` of Lua 5.1 lays them out in 32 bits. The C API would take a call for each value,
+ * It reads Lua's objects from memory (`layout.ts`). The C API would take a call for each value,
  * and charge it to the script. Offsets and addresses here count words of four bytes.
  */
+
 import type { Budget } from '../budget.ts';
+import {
+  CLOSURE_AT,
+  COUNT_BYTE,
+  FUNCTION,
+  IS_C_BYTE,
+  NIL,
+  NUMBER,
+  PROTOTYPE_NAMES_AT,
+  STRING,
+  STRING_AT,
+  TABLE,
+  TABLE_AT,
+  UPVALUE_VALUE_AT,
+  VALUE,
+} from './layout.ts';
 import type { Machine } from './machine.ts';
 
-const [NIL, NUMBER, STRING, TABLE, FUNCTION] = [0, 3, 4, 5, 6];
-const VALUE = { type: 2, words: 4 };
-const TABLE_AT = { metatable: 2, array: 3, nodes: 4, arrayLength: 7 };
-const CLOSURE_AT = { prototype: 4, upvalues: 5 };
-const STRING_AT = { hash: 2, length: 3, text: 4 };
-const [UPVALUE_VALUE_AT, PROTOTYPE_NAMES_AT] = [2, 7];
-/** Offsets in bytes: whether a closure is C's, and its number of upvalues or the logarithm of a table's nodes. */
-const [IS_C_BYTE, COUNT_BYTE] = [6, 7];
 const NAME_BYTES_MAX = 64;
 const NAMES_MAX = 16;
 const VALUES_PER_STEP = 32;

@@ -1,0 +1,63 @@
+/** Pushes the replies of commands onto the stack of a Lua 5.1 state. Lists and strings need no JavaScript values on the way. */
+import type { Work } from '../../kv/work.ts';
+import { itemsInScript, type Reply } from '../../protocol/reply.ts';
+import { valueOfReply } from '../conversion.ts';
+import type { RunningScript } from '../running_script.ts';
+import type { Machine } from './machine.ts';
+import type { Stack } from './stack.ts';
+
+/** A script pauses after this many items of a reply. */
+const ITEMS_PER_PAUSE = 1024;
+/** Lua's mask for a hook that is called after a number of instructions, and that number. */
+const [COUNT_HOOK, HOOK_INSTRUCTIONS] = [8, 2000];
+
+export function isLongReply(reply: Reply): boolean {
+  return reply.type === 'array' && (reply.items.length >= ITEMS_PER_PAUSE || reply.items.some(isLongReply));
+}
+
+export class Replies {
+  readonly #machine: Machine;
+  readonly #stack: Stack;
+
+  constructor(machine: Machine, stack: Stack) {
+    this.#machine = machine;
+    this.#stack = stack;
+  }
+
+  push(state: number, reply: Reply, script: RunningScript): void {
+    if (reply.type === 'bulk' && reply.value !== null) this.#stack.pushString(state, reply.value);
+    else if (reply.type === 'array') this.#pushItems(state, reply.items, reply.items.length, script);
+    else if (reply.type === 'flat-map' && script.protocol === 2)
+      this.#pushItems(state, itemsInScript(reply), 0, script);
+    else this.#stack.push(state, valueOfReply(reply, script));
+  }
+
+  /** Like `push`, with pauses. After a long reply, the machine's hook is called between the script's instructions. */
+  *pushInSlices(state: number, reply: Reply, script: RunningScript): Work<void> {
+    if (reply.type !== 'array') return this.push(state, reply, script);
+    const { api, hostHook } = this.#machine;
+    const { items } = reply;
+    if (items.length >= ITEMS_PER_PAUSE) api.lua_sethook(state, hostHook, COUNT_HOOK, HOOK_INSTRUCTIONS);
+    this.#beginList(state, items.length);
+    for (let at = 0; at < items.length; at++) {
+      if (isLongReply(items[at])) yield* this.pushInSlices(state, items[at], script);
+      else this.push(state, items[at], script);
+      api.lua_rawseti(state, -2, at + 1);
+      if (at % ITEMS_PER_PAUSE === ITEMS_PER_PAUSE - 1) yield script.budget.pause();
+    }
+  }
+
+  /** @param capacity It decides the length that Lua finds once a script has removed items. */
+  #pushItems(state: number, items: readonly Reply[], capacity: number, script: RunningScript): void {
+    this.#beginList(state, capacity);
+    for (let at = 0; at < items.length; at++) {
+      this.push(state, items[at], script);
+      this.#machine.api.lua_rawseti(state, -2, at + 1);
+    }
+  }
+
+  #beginList(state: number, capacity: number): void {
+    this.#stack.reserve(state, 2);
+    this.#machine.api.lua_createtable(state, capacity, 0);
+  }
+}
