@@ -189,8 +189,9 @@ export class Waiters {
   }
 
   /** A stream in a server's converted directory may expire, which no write reports. */
-  #watchExpiry(line: Line, { writes, state }: StateMachine): void {
-    const atMs = new LiveKeys(writes.draft, { ...state }).find(line.bucket, line.key)?.expiresAtMs ?? NEVER;
+  #watchExpiry(line: Line, fork: StateMachine): void {
+    const { state } = fork;
+    const atMs = new LiveKeys(fork.draft(), { ...state }).find(line.bucket, line.key)?.expiresAtMs ?? NEVER;
     const delayMs = Math.min(atMs - state.nowMs, WAIT_MS_MAX);
     line.expiry?.cancel();
     line.expiry = atMs === NEVER ? null : this.#clock.after(delayMs, () => this.#planTrial(line));
