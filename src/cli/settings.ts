@@ -109,6 +109,11 @@ export const SETTINGS = {
   ),
 
   'memory-bytes': bytes(MEMORY_BYTES, MIB, TIB, 'Budget for memtables, caches, vectors and clients'),
+  'resident-bytes': bytes(
+    0,
+    ...LIMITS.residentBytes,
+    'Hot collections and documents that stay decoded; 0: a 32nd of memory-bytes, up to 128MiB',
+  ),
   'connections-max': count(CONNECTIONS_MAX, 1, 1_000_000, 'Connections at a time'),
   'vector-threads': count(DEFAULT_VECTOR_THREADS, 1, THREADS_MAX, 'Threads for vector indexes'),
   'vector-backfill-pause-ms': ms(0, 0, 10_000, 'Deprecated: slows VINDEX CREATE'),
@@ -291,6 +296,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     store: {
       ...numbers([...STORE_FIELDS, 'scrubBytesPerSecond']),
       ...(number('block-cache-bytes') > 0 && { blockCacheBytes: number('block-cache-bytes') }),
+      ...(number('resident-bytes') > 0 && { residentBytes: number('resident-bytes') }),
       compaction: values.compaction as CompactionStrategy,
       compression: values.compression === 'none' ? null : String(values.compression),
       compressions: nodeCompressions,

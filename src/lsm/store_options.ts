@@ -129,6 +129,10 @@ export interface StoreStatistics {
   readonly valueTables: number;
   readonly valueTableBytes: number;
   readonly memtableBytes: number;
+  /** The resident set's size, its limit, and the records evicted for room. Stores that share `residents` share these too. */
+  readonly residentBytes: number;
+  readonly residentBytesMax: number;
+  readonly residentEvictions: number;
   readonly flushes: number;
   /** How many compactions wrote tables, and how many tables were only moved down a level. */
   readonly merges: number;

@@ -52,11 +52,14 @@ export function statisticsOf(
       totals.filterBytes += readerOrNull?.filterBytes ?? 0;
     }
   }
-  const { blockCache } = settings;
+  const { blockCache, residents } = settings;
   const covers = memtables.flatMap(({ rangeTombstones }) => rangeTombstones.toSet() ?? []);
   return {
     ...totals,
     writtenBytes: all.writtenBytes,
+    residentBytes: residents.usedBytes,
+    residentBytesMax: residents.bytesMax,
+    residentEvictions: residents.evictions,
     flushes: flusher.flushes,
     flushedBytes: flusher.flushedBytes,
     merges: compactor.merges,

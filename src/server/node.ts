@@ -17,7 +17,6 @@ import type { GroupLog } from '../log/group_log.ts';
 import type { Log } from '../log/log.ts';
 import { ResidentBudget } from '../lsm/resident_budget.ts';
 import type { Store } from '../lsm/store.ts';
-import { DEFAULTS } from '../lsm/store_options.ts';
 import { DEFAULT_TIMING } from '../raft/core.ts';
 import { BackfillPace } from '../replica/backfill_pace.ts';
 import type { HardStateFile } from '../replica/hard_state_file.ts';
@@ -35,6 +34,7 @@ import { hostGroup, type SharedParts } from './host_group.ts';
 import type { HostedGroup } from './hosted_group.ts';
 import { ConnectionLimit } from './listening/connection_limit.ts';
 import { Listeners } from './listening/listeners.ts';
+import { HEAP_GROWTH, memoryPlan } from './memory_plan.ts';
 import { type NodeParts, openParts, releaseParts } from './node_opening.ts';
 import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from './node_options.ts';
 import { type NotReady, nodeStatus, ONLY_RESERVE, whyNotReady } from './node_status.ts';
@@ -74,10 +74,16 @@ export class Node {
 
   /** Recovers and starts a node. Calls `done` once the node listens. */
   static open(given: NodeOptions, done: (outcome: Outcome<Node>) => void): void {
+    const fitted = fitToDisk(given);
+    let residents: ResidentBudget;
+    try {
+      residents = new ResidentBudget(memoryPlan(fitted).resident_set / HEAP_GROWTH);
+    } catch (error) {
+      given.clock.later(() => done({ ok: false, error: toError(error) }));
+      return;
+    }
     const monitor = new DiskMonitor({ ...given, runBuilder: given.store?.runBuilder ?? undefined });
     const { disk, runBuilder } = monitor;
-    const fitted = fitToDisk(given);
-    const residents = new ResidentBudget(fitted.store?.residentBytes ?? DEFAULTS.residentBytes);
     const store = {
       ...fitted.store,
       residents,
@@ -104,7 +110,6 @@ export class Node {
   }
 
   private constructor(options: NodeOptions, { log, groups }: NodeParts, diskMonitor: DiskMonitor) {
-    // Checks the memory budget before anything starts.
     const vectorMemory = new VectorMemory(options);
     this.#options = options;
     this.diskMonitor = diskMonitor;

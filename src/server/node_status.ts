@@ -67,6 +67,8 @@ export function nodeStatus(
   const { raft } = replica;
   const groups = hostedGroups(node.shards);
   const statistics = groups.map((group) => group.store.statistics());
+  // All groups share the resident set.
+  const { residentBytes, residentBytesMax, residentEvictions } = store.statistics();
   const maintenances = groups.map((group) => group.replica.maintenance);
   const tableRepairs = maintenances.map(({ tableRepair }) => tableRepair);
   // Fields that cannot be summed describe the first group that has the problem.
@@ -96,6 +98,7 @@ export function nodeStatus(
     log_bytes: log.storedBytes,
     durable_index: log.durableIndex,
     flushed_index: store.flushedIndex,
+    unflushed_bytes: sum(groups, (group) => group.store.unflushedBytes),
     out_of_space: outOfSpace?.message ?? (disk.reserve.level === 'short' ? ONLY_RESERVE : 'no'),
     disk: disk.status.state,
     disk_wait_ms: Math.round(disk.waitMs),
@@ -124,6 +127,9 @@ export function nodeStatus(
     }),
     client_memory_bytes: memory.bytes,
     client_memory_bytes_max: memory.bytesMax,
+    resident_bytes: residentBytes,
+    resident_bytes_max: residentBytesMax,
+    resident_evictions: residentEvictions,
     peer_revision: peers.revision,
     common_peer_revision: peers.commonRevision(),
     held_peer_revision: peers.upgrade.hold,

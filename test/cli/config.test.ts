@@ -61,6 +61,7 @@ describe('settings', () => {
     ['election-timeout-ms = 399', 'from 400'],
     ['heartbeat-ms = 200', 'at least 4 times heartbeat-ms'],
     ['page-cache-bytes = "1GiB"', 'raise memory-bytes by 200 MiB'],
+    ['resident-bytes = "300MiB"', 'raise memory-bytes by 76 MiB'],
     [Buffer.from('host = "ä"', 'latin1'), 'not text in UTF-8'],
   ])('are refused with the cause: %s', (content, why) => {
     expect(() => tuningOf(load(content).values)).toThrow(why);

@@ -132,7 +132,11 @@ it('a first bulk load does not wait for the builder, even with some duplicates',
 
 it('vector indexes take their memory from the budget for clients, and warn when it has no more', () => {
   const events: string[] = [];
-  const memoryBytes = 2 ** 30 - memoryPlan({ memoryBytes: 2 ** 30 }).clients + CLIENT_BYTES_MIN + 150_000;
+  const memoryBytes =
+    2 ** 30 -
+    memoryPlan({ memoryBytes: 2 ** 30, store: { residentBytes: 0 } }).clients +
+    CLIENT_BYTES_MIN +
+    150_000;
   const logger = { log: (_level: string, event: string) => void events.push(event) };
   const { rig, client, indexesOf } = start(1, { memoryBytes, logger });
   const spareBytes = (): number =>

@@ -5,7 +5,7 @@ import type { PageCache } from '../../io/node/page_cache.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
 import type { CommandStatistics } from '../front/command_statistics.ts';
 import type { FrontDoor } from '../front/front_door.ts';
-import { memoryPlan } from '../memory_plan.ts';
+import { HEAP_GROWTH, memoryPlan } from '../memory_plan.ts';
 import type { Node } from '../node.ts';
 import { NOT_READY } from '../node_status.ts';
 import { versionFields } from '../peers/member_versions.ts';
@@ -338,11 +338,14 @@ function memory(out: Families, door: FrontDoor, totals: GroupTotals, { pageCache
   const pages = pageCache?.statistics();
   const planned = memoryPlan(door.node.options);
   const plan = { ...planned, clients: door.memory.bytesMax, vectors: planned.clients - door.memory.bytesMax };
+  // All groups share the resident set.
+  const { residentBytes, residentEvictions } = door.node.first.store.statistics();
   const used = {
     memtables: totals.storeGauge('memtableBytes'),
     block_cache: totals.storeGauge('blockCacheBytes'),
     cursors: door.cursors.bytes,
     scripts: door.scripts.bytes,
+    resident_set: HEAP_GROWTH * residentBytes,
     clients: door.memory.recount(),
     vectors: door.node.vectorMemory.bytes,
   };
@@ -352,6 +355,11 @@ function memory(out: Families, door: FrontDoor, totals: GroupTotals, { pageCache
     by('budget', { ...plan, ...(pages && { page_cache: pages.budgetBytes }) }),
   );
   out.gauge('memory_used_bytes', 'Use of the shares whose size varies', by('budget', used));
+  out.counter(
+    'resident_evictions_total',
+    'Records that left the resident set to make room',
+    residentEvictions,
+  );
   out.gauge(
     'vector_memory_bytes',
     'Vector indexes',

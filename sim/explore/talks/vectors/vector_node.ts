@@ -29,7 +29,7 @@ export const VECTOR_BYTES = 4096;
 const LISTEN = { host: 'vectors', port: PORT };
 const BUFFERS = {
   log: { segmentBytes: 1 << 17, cacheBytes: 1 << 17 },
-  store: { memtableBytes: 1 << 19, scrubBytesPerSecond: 0 },
+  store: { memtableBytes: 1 << 19, residentBytes: 1 << 20, scrubBytesPerSecond: 0 },
 };
 const PATIENCE_US = 5_000_000;
 const EVENTS_MAX = 100_000;

@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest';
+import { HEAP_GROWTH, memoryPlan } from '../../src/server/memory_plan.ts';
+import { ServerRig } from './rig.ts';
+
+const MIB = 1024 * 1024;
+
+it.each([
+  [200, 0],
+  [212, 2],
+  [512, 16],
+  [1024, 32],
+  [2048, 64],
+  [65_536, 128],
+])('divides all of %i MiB, with %i MiB for resident records', (budget, resident) => {
+  const plan = memoryPlan({ memoryBytes: budget * MIB });
+  expect(plan.resident_set).toBe(HEAP_GROWTH * resident * MIB);
+  expect(Object.values(plan).reduce((sum, bytes) => sum + bytes)).toBe(budget * MIB);
+});
+
+it('gives a node the planned resident set, and reports its use', () => {
+  const rig = new ServerRig(1, { memoryBytes: 512 * MIB });
+  const client = rig.client(1);
+  for (const field of 'abc') client.ask(`HSET h ${field} v`);
+  const status = rig.machine(1).node?.status();
+  expect(status).toMatchObject({ resident_bytes_max: 16 * MIB, resident_evictions: 0 });
+  expect(status?.resident_bytes).toBeGreaterThan(0);
+});
