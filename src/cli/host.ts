@@ -5,7 +5,6 @@
 
 import { mkdirSync, rmSync } from 'node:fs';
 import { machine, release, totalmem, type } from 'node:os';
-import { setFlagsFromString } from 'node:v8';
 import { parseHost } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { assertComplete } from '../embedded/backup/paths.ts';
@@ -31,6 +30,7 @@ import type { Values } from './args.ts';
 import { clearDirectory } from './clear_directory.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given } from './given.ts';
+import { shrinkHeapUnderPressure, spaceOutCollections } from './heap.ts';
 import { founderIdentity, join, joinAnew, readIdentity, writeIdentity } from './identity.ts';
 import { checkHandshake, describeExposure, networkOf } from './node_security.ts';
 import { accessOf, securityOf } from './security_flags.ts';
@@ -50,12 +50,6 @@ type Start =
 
 /** File descriptors that neither clients nor shards can use. With a low system limit, half of all descriptors are reserved instead. */
 const RESERVED_FILES = 256;
-/**
- * V8 counts buffers as heap growth when it schedules full collections. A node's heap is about 12 MB, and its sockets
- * allocate that much in a fraction of a second. With V8's default, a busy follower would run five full collections a second.
- * With a higher value than this, a node with 10,000 busy connections would use more than 400 MB.
- */
-const HEAP_GROWTH_PERCENT = 200;
 const LISTEN_POLL_MS = 5;
 /** With less free space than this, a node deletes its spare file before it starts. */
 const START_BYTES = 1024 * 1024;
@@ -68,10 +62,6 @@ export interface CommonHostOptions {
   /** See `settings.ts` and `security_flags.ts`. */
   readonly flags?: Values;
   readonly logLevel: LogLevel | 'silent';
-}
-
-export function spaceOutCollections(): void {
-  setFlagsFromString(`--heap-growing-percent=${HEAP_GROWTH_PERCENT}`);
 }
 
 /** Starts the node and returns once it listens. The process ends when a stop is requested, or the node fails later. */
@@ -138,6 +128,7 @@ export async function startNode(options: HostOptions): Promise<Node> {
     );
   });
   setStopper(stopperOf(node, logger));
+  shrinkHeapUnderPressure(node.internals.door.memory);
   const { limit: connections } = node.internals.door.node.connections;
   if (openFiles !== null && connections < connectionsWanted)
     logger.log('warn', 'connections-limited', { connections, open_files: openFiles });

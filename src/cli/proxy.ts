@@ -15,7 +15,8 @@ import { PROXY_MEMORY_BYTES, PROXY_TIMEOUT_MS } from '../proxy/proxy_options.ts'
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given, givenPath } from './given.ts';
-import { loggerOf, spaceOutCollections } from './host.ts';
+import { spaceOutCollections } from './heap.ts';
+import { loggerOf } from './host.ts';
 import { bytes, ms, port, textOption } from './options.ts';
 import { accessOf, TLS_FLAGS } from './security_flags.ts';
 import { SETTINGS, sentinelNamesOf } from './settings.ts';
