@@ -107,6 +107,12 @@ export class CollectionKey<K, V> {
 
   async #read(request: Request): Promise<Result> {
     const { engine, moment } = this.#place;
+    engine.assertOpen();
+    // A pinned state has no resident records, so only a read that takes long gets one.
+    if (moment === null && isPoint(request) && !isPointWrite(request)) {
+      const result = engine.machine.readAt(request, engine.timeMs);
+      if (result !== null) return result;
+    }
     const reading = readingOf(engine, moment);
     const read = new SteppedReading(reading, stepsOf(reading, request));
     for (;;) {
@@ -154,7 +160,6 @@ function readingOf(engine: Engine, moment: Moment | null): Reading {
     reading.keys.state.nowMs = Math.max(reading.keys.state.nowMs, engine.timeMs);
     return reading;
   }
-  engine.assertOpen();
   // The closures hold the moment, since collecting it would release the snapshot.
   const get = (key: Uint8Array) => moment.view.get(key);
   const view: PinnedView = {

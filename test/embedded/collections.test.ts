@@ -206,3 +206,25 @@ it('refuses wrong arguments', async () => {
   ];
   for (const call of calls) await expect(call()).rejects.toMatchObject({ code: 'INVALID' });
 });
+
+it('keeps a hot collection resident through reads, writes and transactions', async () => {
+  const rig = new EngineRig('resident');
+  const engine = rig.mustOpen();
+  const bucket = bucketOf(engine);
+  const hash = bucket.hash('h');
+  const change = async (rounds: number): Promise<number> => {
+    for (let round = 0; round < rounds; round++) {
+      await settled(rig, hash.set('f', `${round}`));
+      expect(await hash.get('f')).toBe(`${round}`);
+      await hash.scan('0', 10);
+      await settled(
+        rig,
+        transact(engine, (txn) => txn.hash(bucket, 'h').set('g', `${txn.hash(bucket, 'h').get('f')}`), {}),
+      );
+    }
+    return engine.statistics().entries;
+  };
+  const versions = await change(3);
+  expect(await change(20)).toBe(versions);
+  expect(engine.statistics().residentBytes).toBeGreaterThan(0);
+});
