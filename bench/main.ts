@@ -20,6 +20,7 @@ import { benchRebuild } from './rebuild.ts';
 import { benchRig } from './rig.ts';
 import { benchScale } from './scale.ts';
 import { benchShards } from './shards/main.ts';
+import { benchSoak } from './soak.ts';
 import { benchTypes } from './types/main.ts';
 import { benchVectors } from './vectors/main.ts';
 
@@ -43,6 +44,7 @@ const BENCHES: Readonly<
   rebuild: { what: 'a follower of 1 GB rebuilt by snapshot under load', run: benchRebuild },
   move: { what: 'moving from Redis: the lag, the pause, and loading an RDB file', run: benchMove },
   memory: { what: 'the memory budget under 10,000 clients that hold long values', run: benchMemory },
+  soak: { what: 'rate, memory and pauses under a long load, then a restart', run: benchSoak },
   metrics: { what: 'what counting and scraping cost', run: benchMetrics },
   vectors: { what: 'vector search against hnswlib, faiss and usearch', run: benchVectors },
   rig: { what: 'planted bugs that the simulator finds in a processor hour', run: benchRig },

@@ -72,7 +72,7 @@ async function compareTags(rounds: number): Promise<void> {
     };
     const rows = ['{bull}', 'bull'].map((prefix) => ({
       name: `prefix ${prefix}`,
-      run: () => measure(server, () => runJobs(ports[0], JOBS, prefix)),
+      run: () => measure(server, () => runJobs(ports[0], JOBS, { prefix })),
     }));
     for (const { run } of rows) await run();
     const line = lineOf(`BullMQ, ${SHARDS} shards`, await measureInTurns(rows, rounds));

@@ -45,10 +45,15 @@ export const measureBullMq: Part = async (servers, { rounds }) => {
   return [['BullMQ', 'jobs added and done/s', 'x Redis', 'leader us', 'follower us'], ...lines];
 };
 
-export async function runJobs(port: number, jobs: number, prefix = 'bull'): Promise<LoadResult> {
+/** @param options By default each call has a new queue, which keeps its finished jobs. */
+export async function runJobs(
+  port: number,
+  jobs: number,
+  { prefix = 'bull', name = `bench${queues++}`, defaultJobOptions = {} } = {},
+): Promise<LoadResult> {
   const { Queue, Worker }: BullMq = createRequire(join(await nodeLibraries(), 'bench.js'))('bullmq');
-  const [name, connection] = [`bench${queues++}`, { host: '127.0.0.1', port }];
-  const queue = new Queue(name, { connection, prefix });
+  const connection = { host: '127.0.0.1', port };
+  const queue = new Queue(name, { connection, prefix, defaultJobOptions });
   const worker = new Worker(name, async () => {}, { connection, prefix, concurrency: CONCURRENCY });
   let [added, done] = [0, 0];
   const finished = new Promise<void>((resolve, reject) => {
