@@ -1,7 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Snapshot } from '../../src/embedded/database.ts';
 import type { Engine } from '../../src/embedded/engine.ts';
 import { transact } from '../../src/embedded/transaction.ts';
+import { CollectionHead } from '../../src/kinds/collection/collection_head.ts';
 import { readCases } from '../drivers/support/cases.ts';
 import { expand, matches, show } from '../drivers/support/patterns.ts';
 import { runs } from '../long.ts';
@@ -142,10 +143,10 @@ it('reads a long collection in steps, as it was at the call', async () => {
   const rig = new EngineRig('long');
   const engine = rig.mustOpen();
   const set = bucketOf(engine).set('s');
-  await settled(rig, set.add(Array.from({ length: 5000 }, (_none, n) => `${n}`)));
+  await settled(rig, set.add(Array.from({ length: 40_000 }, (_none, n) => `${n}`)));
   const members = set.members();
   await settled(rig, set.remove(['1', '4999'], { durability: 'buffered' }));
-  expect(await members).toHaveLength(5000);
+  expect(await members).toHaveLength(40_000);
   const interrupted = set.members();
   engine.close(() => {});
   await expect(interrupted).rejects.toMatchObject({ code: 'CLOSED' });
@@ -212,7 +213,7 @@ it('keeps a hot collection resident through reads, writes and transactions', asy
   const engine = rig.mustOpen();
   const bucket = bucketOf(engine);
   const hash = bucket.hash('h');
-  const change = async (rounds: number): Promise<number> => {
+  const change = async (rounds: number): Promise<void> => {
     for (let round = 0; round < rounds; round++) {
       await settled(rig, hash.set('f', `${round}`));
       expect(await hash.get('f')).toBe(`${round}`);
@@ -222,9 +223,11 @@ it('keeps a hot collection resident through reads, writes and transactions', asy
         transact(engine, (txn) => txn.hash(bucket, 'h').set('g', `${txn.hash(bucket, 'h').get('f')}`), {}),
       );
     }
-    return engine.statistics().entries;
   };
-  const versions = await change(3);
-  expect(await change(20)).toBe(versions);
+  await change(3);
+  const encode = vi.spyOn(CollectionHead.prototype, 'lendBytes');
+  onTestFinished(() => encode.mockRestore());
+  await change(20);
+  expect(encode).not.toHaveBeenCalled();
   expect(engine.statistics().residentBytes).toBeGreaterThan(0);
 });

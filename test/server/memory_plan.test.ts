@@ -19,8 +19,8 @@ it.each([
 
 it('gives a node the planned resident set, and reports its use', () => {
   const rig = new ServerRig(1, { memoryBytes: 512 * MIB });
-  const client = rig.client(1);
-  for (const field of 'abc') client.ask(`HSET h ${field} v`);
+  const client = rig.connect(rig.leader());
+  for (const field of 'abc') client.ask(`HSET h ${field} v\n`);
   const status = rig.machine(1).node?.status();
   expect(status).toMatchObject({ resident_bytes_max: 16 * MIB, resident_evictions: 0 });
   expect(status?.resident_bytes).toBeGreaterThan(0);
