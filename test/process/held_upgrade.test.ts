@@ -21,6 +21,16 @@ const OLD = LAST_RELEASE.program;
 const NEW = ProcessCluster.program;
 const HOLD = ['--hold-revision', '16'];
 const UNKNOWN_RECORD = 'unknown kind of record 4';
+/** Adds a member to four collections, and returns the least of their sizes. */
+const ADD_MEMBER = `
+  local hash, set, zset, stream = KEYS[1], KEYS[1] .. 's', KEYS[1] .. 'z', KEYS[1] .. 'x'
+  local size = redis.call('HLEN', hash)
+  local member = size .. string.rep('.', 100)
+  redis.call('HSET', hash, member, size)
+  redis.call('SADD', set, member)
+  redis.call('ZADD', zset, size % 7, member)
+  redis.call('XADD', stream, '*', 'member', member)
+  return math.min(size + 1, redis.call('SCARD', set), redis.call('ZCOUNT', zset, 0, 7), redis.call('XLEN', stream))`;
 
 const node = (...args: string[]) => promisify(execFile)(process.execPath, args);
 const oldModule = (path: string) => JSON.stringify(pathToFileURL(join(LAST_RELEASE.directory, path)));
@@ -136,6 +146,9 @@ describe.skipIf(!LAST_RELEASE.isBuilt)('the last release', () => {
         return result ?? error?.message;
       }),
       ...proxies.map((proxy, at) => () => proxy.call('JSON.NUMINCRBY', `doc${at}`, '.n', 1)),
+      // These collections outgrow their keys' records.
+      ...proxies.map((proxy, at) => () => proxy.rpush(`list${at}`, 'element'.repeat(30))),
+      ...proxies.map((proxy, at) => () => proxy.eval(ADD_MEMBER, 1, `{members${at}}`)),
       // The two keys lie in different shards.
       () => proxies[1].eval(`redis.call('JSON.SET', 'a', '$', '{}') return redis.call('INCR', 'b')`, 0),
     ]);

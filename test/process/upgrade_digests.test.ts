@@ -1,4 +1,4 @@
-/** Replicas of two versions must compute the same digests. */
+/** The last release computes other digests. Each version ignores the other's, and compares its own. */
 
 import { Redis } from 'ioredis';
 import { expect, it } from 'vitest';
@@ -36,11 +36,19 @@ function startLoad(port: number): () => Promise<number> {
   };
 }
 
-/** The last node of the earlier version stores a wrong value. The two upgraded nodes outvote it, and it fetches their state. */
-async function plantDivergence(cluster: ProcessCluster, node: number): Promise<void> {
+/** The last node of the earlier version stores a wrong value, and flushes it so that no replay corrects it. */
+async function plantDivergence(cluster: ProcessCluster, port: number): Promise<void> {
+  const client = await cluster.connect(port);
+  await client.command('SET', 'planted', 'planted:true');
+  await client.command('APPEND', 'planted', '.');
+  await client.command('GET', 'planted');
+  await client.command('FLUSH');
+}
+
+/** Once that node is upgraded too, the others outvote it, and it fetches their state. */
+async function expectRepair(cluster: ProcessCluster, node: number): Promise<void> {
   expect(cluster.log).not.toContain('state-diverged');
   const client = await cluster.connect(cluster.ports[0]);
-  await client.command('SET', 'planted', 'planted:true');
   await client.command('APPEND', 'planted', '.');
   await eventually('the repair', 60_000, async () => (cluster.log.includes('state-rebuilt') ? true : null));
   const repairs = cluster.log.split('\n').filter((line) => line.includes('state-rebuilt'));
@@ -54,13 +62,17 @@ it.skipIf(!EARLIER.isBuilt)(
   async () => {
     const cluster = await ProcessCluster.prepare();
     const figure = async (port: number, name: string) => Number((await cluster.info(port))?.get(name));
+    const upgraded = new Set<number>();
     const compareMore = async (): Promise<void> => {
       const leader = await cluster.leader();
       const before = await figure(leader, 'commit_index');
-      for (const port of cluster.ports.filter((one) => one !== leader))
-        await eventually('a compared window', 60_000, async () =>
-          (await figure(port, 'compared_index')) > before + 2048 ? true : null,
+      for (const port of cluster.ports.filter((one) => one !== leader)) {
+        const compares = upgraded.has(port) === upgraded.has(leader);
+        await eventually('two more windows', 60_000, async () =>
+          (await figure(port, compares ? 'compared_index' : 'applied_index')) > before + 2048 ? true : null,
         );
+        if (!compares) expect(await figure(port, 'compared_index')).toBeLessThanOrEqual(before);
+      }
     };
     try {
       const [program] = EARLIER.program;
@@ -70,12 +82,14 @@ it.skipIf(!EARLIER.isBuilt)(
       let pushed = 0;
       for (const [at, port] of cluster.ports.entries()) {
         const stop = startLoad(cluster.ports[(at + 1) % 3]);
+        if (at === 2) await plantDivergence(cluster, port);
         await compareMore();
-        if (at === 2) await plantDivergence(cluster, await figure(port, 'node'));
         await cluster.end(port, 'SIGTERM');
         cluster.start(port);
+        upgraded.add(port);
         await cluster.allAnswer();
         await compareMore();
+        if (at === 2) await expectRepair(cluster, await figure(port, 'node'));
         // The upgraded node leads too, and takes over the records that scripts write.
         const id = String(await figure(port, 'node'));
         if ((await cluster.leader()) !== port) await cluster.member(port, 'transfer', id);
