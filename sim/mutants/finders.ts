@@ -18,9 +18,10 @@ export const FINDERS: Readonly<Record<string, string>> = {
     own-drop-by-old-rules sleeps-on-a-restarted-leader`,
   'collections profile': `
     recall-forgets-predictions lost-batch-never-recalled recalled-batch-sent-again
-    adopted-writes-unjournaled handle-passes-draft handle-of-neighbour digest-depends-on-residency
+    adopted-writes-unjournaled
     message-before-its-writes messages-reversed remote-waiter-never-woken`,
   'command trial': `
+    handle-passes-draft handle-of-neighbour digest-depends-on-residency saved-node-changed
     append-forgets-its-expiry counted-only-where-asked counter-forgets-its-expiry damage-is-absence
     expiry-rounded-down failed-command-passed-over feed-passes-over-the-rest getex-only-prolongs
     guard-ignored json-array-closed later-than-never members-outlive-their-key msetnx-looks-at-the-first
