@@ -3,6 +3,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { EnvelopeError } from '../../src/base/errors.ts';
 import type { Connection, ConnectionHandler } from '../../src/io/network.ts';
+import { BareSocket } from '../../src/io/node/bare_socket.ts';
 import { LINGER_MS, STALL_MS } from '../../src/io/node/connection.ts';
 import type { Lookup } from '../../src/io/node/listener.ts';
 import { NodeNetwork } from '../../src/io/node/network.ts';
@@ -67,15 +68,48 @@ describe('a TCP connection to a plain socket', () => {
     return { connection, recorder, peer: peer ?? expect.fail('nobody was accepted') };
   }
 
-  it('delivers each chunk as a plain Uint8Array with its own memory', async () => {
+  it('delivers each chunk as a plain Uint8Array that later chunks leave unchanged', async () => {
     const { connection, recorder, peer } = await connectToPlain();
     for (let i = 1; i <= 3; i++) {
       peer.write(Buffer.alloc(1000, i));
       await settle(() => recorder.bytes === i * 1000);
     }
     for (const piece of recorder.pieces) expect(piece.constructor).toBe(Uint8Array);
-    expect(new Set(recorder.pieces.map((piece) => piece.buffer)).size).toBe(recorder.pieces.length);
+    expect(Buffer.concat(recorder.pieces)).toEqual(
+      Buffer.concat([1, 2, 3].map((i) => Buffer.alloc(1000, i))),
+    );
     connection.destroy();
+  });
+
+  it.skipIf(process.platform === 'win32')('bypasses the stream on this version of Node', async () => {
+    const { connection, peer } = await connectToPlain();
+    const heard: Uint8Array[] = [];
+    const bare = BareSocket.of(peer.resume(), (bytes) => heard.push(bytes));
+    connection.write(Uint8Array.of(1, 2));
+    await settle(() => heard.length > 0);
+    expect([heard, connection.sentBytes]).toEqual([[Uint8Array.of(1, 2)], 2]);
+    expect(bare?.tryWrite(Uint8Array.of(3))).toBe(1);
+    peer.destroy();
+    expect(bare?.tryWrite(Uint8Array.of(4))).toBe(0);
+    connection.destroy();
+  });
+
+  it("keeps short writes in order when the kernel's buffer fills", async () => {
+    const { connection, peer } = await connectToPlain();
+    const [sent, heard]: Buffer[][] = [[], []];
+    do sent.push(Buffer.alloc(10_007, sent.length));
+    while (connection.write(sent[sent.length - 1]));
+    connection.close();
+    peer.on('data', (bytes: Buffer) => heard.push(bytes)).resume();
+    await settle(() => peer.readableEnded);
+    expect(Buffer.concat(heard).equals(Buffer.concat(sent))).toBe(true);
+  });
+
+  it('notices a reset while it is paused', async () => {
+    const { connection, recorder, peer } = await connectToPlain();
+    connection.pause();
+    peer.resetAndDestroy();
+    await settle(() => recorder.closes.length > 0);
   });
 
   it('reports a reset once, as an error with its code and the address', async () => {

@@ -11,12 +11,12 @@ import { clearTimeout, monotonicMs, setImmediate, setTimeout, wallMs } from './t
 
 /** Node's longest timer. A longer delay would fire at once. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
+/** Node's timers fire up to a millisecond early, which costs a second timer and wake-up. From this delay on, that millisecond is added. */
+const PADDED_FROM_MS = 5;
 
 export class NodeClock implements Clock {
   /** Tasks added since the last drain began. A drain is scheduled whenever this is not empty. */
   #tasks: (() => void)[] = [];
-  /** An empty array that is swapped with `#tasks` at each drain. */
-  #spare: (() => void)[] = [];
 
   /** Counts the time in which the machine sleeps. */
   readonly monotonicMs = monotonicClock();
@@ -39,15 +39,13 @@ export class NodeClock implements Clock {
 
   readonly #drain = (): void => {
     const tasks = this.#tasks;
-    this.#tasks = this.#spare;
+    this.#tasks = [];
     let done = 0;
     try {
       while (done < tasks.length) tasks[done++]();
     } finally {
       // A task that throws usually ends the process. If it does not, the remaining tasks must still run.
       if (done < tasks.length) this.#putBack(tasks.slice(done));
-      tasks.length = 0;
-      this.#spare = tasks;
     }
   };
 
@@ -80,7 +78,8 @@ class NodeTimer implements Timer {
   }
 
   #arm(delayMs: number): NodeJS.Timeout {
-    return setTimeout(onTimeout, Math.min(Math.ceil(delayMs), DELAY_MS_MAX), this);
+    const paddingMs = delayMs >= PADDED_FROM_MS ? 1 : 0;
+    return setTimeout(onTimeout, Math.min(Math.ceil(delayMs) + paddingMs, DELAY_MS_MAX), this);
   }
 }
 

@@ -1,8 +1,8 @@
 /**
  * One TCP connection, plain or with TLS.
  *
- * Each socket event has one listener, so a packet allocates no closure. The handler gets the bytes uncopied, since Node
- * allocates fresh memory for each read.
+ * Each socket event has one listener, so a packet allocates no closure. Plain bytes that need not queue bypass Node's
+ * stream (`bare_socket.ts`).
  *
  * A clean close first sends the buffered bytes, for as long as that makes progress. It then keeps reading until the peer
  * closes too, because closing with unread bytes resets the connection and could lose the last bytes sent. A peer is dropped
@@ -10,9 +10,11 @@
  */
 
 import type { Socket } from 'node:net';
+import { Readable } from 'node:stream';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError } from '../../base/errors.ts';
 import type { Connection, ConnectionHandler, TlsIdentity } from '../network.ts';
+import { BareSocket } from './bare_socket.ts';
 import { clearTimeout, setTimeout } from './timers.ts';
 import type { NodeTls } from './tls.ts';
 
@@ -37,6 +39,7 @@ export class NodeConnection implements Connection {
   readonly remote: string;
   tls: TlsIdentity | undefined;
   #socket: Socket;
+  #bare: BareSocket | null = null;
   #handler: ConnectionHandler | null;
   #state: State = 'open';
   #error: Error | null = null;
@@ -68,8 +71,15 @@ export class NodeConnection implements Connection {
   #attach(socket: Socket): void {
     this.#socket = socket;
     if (socket.connecting || socket.pending)
-      socket.on('encrypted' in socket ? 'secureConnect' : 'connect', () => this.#handlerIfOpen?.onOpen?.());
-    socket.on('data', (bytes: Buffer) => this.#onData(bytes));
+      socket.on('encrypted' in socket ? 'secureConnect' : 'connect', () => {
+        this.#bare = BareSocket.of(socket, this.#onData);
+        this.#handlerIfOpen?.onOpen?.();
+      });
+    else this.#bare = BareSocket.of(socket, this.#onData);
+    // Hand over a plain Uint8Array. A Buffer's `slice` does not copy, and its `subarray` is slow.
+    socket.on('data', (bytes: Buffer) =>
+      this.#onData(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)),
+    );
     socket.on('drain', () => this.#handlerIfOpen?.onDrain?.());
     // While closing, the socket closes by itself once both directions have ended.
     socket.on('end', () => this.#handlerIfOpen?.onEnd?.());
@@ -102,11 +112,15 @@ export class NodeConnection implements Connection {
   /** Node joins all queued writes into one. Only its handle shows their progress, which its own timeouts read there too. */
   get sentBytes(): number {
     const { _handle } = this.#socket as { _handle?: { bytesWritten?: number; writeQueueSize?: number } };
-    return (_handle?.bytesWritten ?? 0) - (_handle?.writeQueueSize ?? 0);
+    return (this.#bare?.writtenBytes ?? 0) + (_handle?.bytesWritten ?? 0) - (_handle?.writeQueueSize ?? 0);
   }
 
   write(bytes: Uint8Array): boolean {
     if (this.#state !== 'open' || bytes.length === 0) return true;
+    if (this.#bare !== null && bytes.length < HIGH_WATER_BYTES && this.bufferedBytes === 0) {
+      const written = this.#bare.tryWrite(bytes);
+      return written === bytes.length || this.#socket.write(bytes.subarray(written));
+    }
     // Copy a small view that has to queue. It would keep its whole buffer alive, and `bufferedBytes` would not count that
     // memory.
     const wouldPin = this.bufferedBytes > 0 && bytes.buffer.byteLength > 2 * bytes.length;
@@ -114,7 +128,8 @@ export class NodeConnection implements Connection {
   }
 
   pause(): void {
-    if (this.#state === 'open') this.#socket.pause();
+    // A bare socket's own `pause` stops reading at once, and would not notice that the peer has left.
+    if (this.#state === 'open') Readable.prototype.pause.call(this.#socket);
   }
 
   resume(): void {
@@ -151,12 +166,9 @@ export class NodeConnection implements Connection {
     return this.#state === 'open' ? this.handler : null;
   }
 
-  #onData(bytes: Buffer): void {
-    // Hand over a plain Uint8Array. A Buffer's `slice` does not copy, and its `subarray` is slow.
-    if (this.#state === 'open') {
-      this.handler.onData(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length));
-    }
-  }
+  readonly #onData = (bytes: Uint8Array): void => {
+    if (this.#state === 'open') this.handler.onData(bytes);
+  };
 
   #onFinish(): void {
     if (this.#state !== 'closing') return;
