@@ -1,5 +1,5 @@
 /**
- * Reads all tables continuously at a set rate, to find bit rot while another replica may still have a good copy. It verifies
+ * Reads all tables again and again at a set rate, to find bit rot while another replica may still have a good copy. It verifies
  * every block and record, and also the on-disk copies of filter, index, range tombstones, properties and footer.
  *
  * A pass visits the tables in order of their numbers. It pins none of them, and skips those that have been deleted
@@ -16,8 +16,11 @@ import type { TableSet } from './table_set.ts';
 import type { Version } from './version.ts';
 
 const TICK_MS = 100;
-/** A pass begins at most this often, or a small store would spend its time on rereading the same blocks. */
+/** The scrubber rests after a pass until its average rate has fallen to this, or a small store would reread the same blocks all the time. */
+const RESTED_BYTES_PER_MS = 256;
+/** Passes still begin between five seconds and ten minutes apart, so a large store is read without a rest. */
 const PASS_MS_MIN = size('scrub-pass-ms', 5000, 0);
+const PASS_MS_MAX = 600_000;
 
 export class Scrubber {
   readonly #options: StoreSettings;
@@ -28,6 +31,7 @@ export class Scrubber {
   /** How many more bytes the rate limit allows. Negative if the last block was larger than what was left. */
   #budget = 0;
   #passBeganMs = 0;
+  #bytesBeforePass = 0;
   #table = 0;
   #block = 0;
   /** Caches the current table while the version is unchanged. */
@@ -56,12 +60,20 @@ export class Scrubber {
     const elapsedMs = Math.min(nowMs - this.#lastMs, 2 * TICK_MS);
     this.#lastMs = nowMs;
     this.#budget = Math.min(this.#budget, 0) + (elapsedMs * bytesPerSecond) / 1000;
-    if (this.#table === 0) this.#passBeganMs = nowMs;
+    if (this.#table === 0) {
+      this.#passBeganMs = nowMs;
+      this.#bytesBeforePass = this.bytes;
+    }
     const { passes } = this;
     while (this.#budget > 0 && this.#step()) {}
-    const restMs = this.passes > passes ? this.#passBeganMs + PASS_MS_MIN.value - nowMs : 0;
+    const restMs = this.passes > passes ? this.#restMs(nowMs) : 0;
     this.#timer = clock.after(Math.max(TICK_MS, restMs), this.#tick);
   };
+
+  #restMs(nowMs: number): number {
+    const restedMs = (this.bytes - this.#bytesBeforePass) / RESTED_BYTES_PER_MS;
+    return this.#passBeganMs + Math.min(Math.max(restedMs, PASS_MS_MIN.value), PASS_MS_MAX) - nowMs;
+  }
 
   /** Verifies one block, or the sections after a table's blocks. Returns false at the end of a pass. */
   #step(): boolean {

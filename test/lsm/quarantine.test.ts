@@ -227,6 +227,24 @@ describe('the scrubber', () => {
     rig.settle();
   });
 
+  it('rests for longer after a pass over more bytes', () => {
+    const rig = new Rig('rest');
+    const options = { ...OPTIONS, memtableBytes: 1 << 23, tableBytes: 1 << 23 };
+    const writer = rig.open(options);
+    writer.beginEntry(1);
+    for (let n = 0; n < 500; n++) put(writer, `k${n}`, 'x'.repeat(10_000));
+    writer.flush(() => {});
+    rig.settle();
+    writer.close();
+    rig.settle();
+    const store = openFor(rig, { ...options, scrubBytesPerSecond: 5_000_000 });
+    rig.scheduler.runUntil(rig.scheduler.nowUs + 15_000_000);
+    expect(store.statistics().scrubs).toBe(1);
+    rig.scheduler.runUntil(rig.scheduler.nowUs + 10_000_000);
+    expect(store.statistics().scrubs).toBe(2);
+    store.close();
+  });
+
   it('counts no passes over an empty store', () => {
     const rig = new Rig('empty');
     const store = openFor(rig, { ...OPTIONS, scrubBytesPerSecond: 1000 });
