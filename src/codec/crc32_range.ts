@@ -2,27 +2,16 @@
  * CRC-32 of a range of an array without creating a view, which costs more than checksumming a short range. Uses "slicing by
  * eight" (Kounavis and Berry, 2005), and native code for long ranges.
  */
-import { crc32 } from './crc32.ts';
 
-const POLYNOMIAL = 0xedb88320;
+import { crc32 } from './crc32.ts';
+import { CRC32_TABLE } from './crc32_table.ts';
+
 /** From this length on, native code is faster. */
 const NATIVE_FROM_BYTES = 256;
 const ROW = 256;
 
-/** Row r holds the CRC of each byte value followed by r zero bytes. */
-const TABLE = ((): Int32Array => {
-  const table = new Int32Array(8 * ROW);
-  for (let byte = 0; byte < ROW; byte++) {
-    let crc = byte;
-    for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1;
-    table[byte] = crc;
-  }
-  for (let at = ROW; at < 8 * ROW; at++) {
-    const before = table[at - ROW];
-    table[at] = (before >>> 8) ^ table[before & 0xff];
-  }
-  return table;
-})();
+/** V8 treats a module's own constant as one, but loads and checks an import at each use. */
+const TABLE = CRC32_TABLE;
 
 /** As `crc32` of `bytes.subarray(start, end)`. */
 export function crc32Range(bytes: Uint8Array, start: number, end: number, seed = 0): number {

@@ -24,6 +24,8 @@ interface Block {
   /** Offset in the segment of the first byte. */
   readonly start: number;
   readonly bytes: Uint8Array;
+  /** All of `bytes`. Constructing a view of it is quicker than `subarray`. */
+  readonly buffer: ArrayBufferLike;
   used: number;
   /** True if a reader may hold a view of the block. */
   isLent: boolean;
@@ -100,7 +102,7 @@ export class BatchBuffer {
   }
 
   /** The block that holds this range of the log, or null if it was evicted. Views of the block stay valid. */
-  find(segment: number, offset: number, bytes: number): Pick<Block, 'start' | 'bytes'> | null {
+  find(segment: number, offset: number, bytes: number): Pick<Block, 'start' | 'bytes' | 'buffer'> | null {
     // Search from the end, since most reads are of recent entries.
     for (let at = this.#blocks.length - 1; at >= 0; at--) {
       const block = this.#blocks[at];
@@ -133,7 +135,7 @@ export class BatchBuffer {
 
   #addBlock(segment: number, start: number, capacity: number): Block {
     const bytes = this.#makeBytes(Math.max(capacity, this.#blockBytes));
-    const block = { segment, start, bytes, used: 0, isLent: false };
+    const block = { segment, start, bytes, buffer: bytes.buffer, used: 0, isLent: false };
     if (this.#blocks.length > 0 && this.#last.used === 0) {
       // Drop the empty block. Two blocks with the same start would confuse `find`.
       this.#blocks.pop();

@@ -90,7 +90,7 @@ export class EntryReader {
       index,
       term: state.termAt(index),
       kind,
-      payload: block.bytes.subarray(from, from + payloadBytes),
+      payload: new Uint8Array(block.buffer, from, payloadBytes),
     };
   }
 

@@ -182,6 +182,7 @@ export class GroupState {
 
   /** Valid from `firstIndex - 1` on. Index 0 has term 0. */
   termAt(index: Index): Term {
+    if (index === this.lastIndex) return this.lastTerm;
     if (!(index >= this.firstIndex - 1 && index <= this.lastIndex)) this.#refuse(index);
     return index < this.firstIndex ? this.#baseTerm : this.#page(index).terms[(index - 1) & PAGE_MASK];
   }

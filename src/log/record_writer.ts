@@ -1,6 +1,4 @@
-import { copyRange } from '../codec/bytes.ts';
-import { crc32 } from '../codec/crc32.ts';
-import { crc32Range } from '../codec/crc32_range.ts';
+import { crc32, crc32OfWords } from '../codec/crc32.ts';
 import type { Entry, GroupId, Index, Term } from './entry.ts';
 import {
   FENCE_PAYLOAD_BYTES,
@@ -106,9 +104,9 @@ export class RecordWriter {
   #write(target: Uint8Array, at: number, segment: number, offset: number, payload: Uint8Array): void {
     this.#view.setUint32(RecordField.Length, payload.length, true);
     this.#view.setUint32(RecordField.PayloadCrc, crc32(payload), true);
-    const crc = crc32Range(this.#header, 0, RecordField.HeaderCrc, placeSeed(segment, offset));
-    this.#view.setUint32(RecordField.HeaderCrc, crc, true);
-    copyRange(target, at, this.#header, 0, RECORD_HEADER_BYTES);
-    copyRange(target, at + RECORD_HEADER_BYTES, payload, 0, payload.length);
+    const crc = crc32OfWords(this.#view, RecordField.HeaderCrc, placeSeed(segment, offset) | 0);
+    this.#view.setInt32(RecordField.HeaderCrc, crc, true);
+    target.set(this.#header, at);
+    target.set(payload, at + RECORD_HEADER_BYTES);
   }
 }

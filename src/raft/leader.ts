@@ -102,7 +102,7 @@ export class Leader {
 
   propose(payload: Uint8Array, priority: Priority = 'normal'): Index | Refusal {
     // New proposals would keep the successor from catching up.
-    if (this.#transfer !== null || this.#isLeaving) return 'handing-over';
+    if (this.#transfer !== null || this.#isLeaving()) return 'handing-over';
     if (this.#core.log.damage.damagedCount > 0) {
       sometimes('a leader with damaged entries refuses a proposal');
       return 'refetching';
@@ -118,7 +118,7 @@ export class Leader {
   /** See `Raft.changeMembership`. */
   changeMembership(change: MembershipChange): ChangeAnswer {
     const { configuration, configurationIndex, commitIndex } = this.#core;
-    if (this.#transfer !== null || this.#isLeaving) return { type: 'refused', why: 'handing-over' };
+    if (this.#transfer !== null || this.#isLeaving()) return { type: 'refused', why: 'handing-over' };
     if (this.#core.log.damage.damagedCount > 0) return { type: 'refused', why: 'refetching' };
     if (commitIndex < this.#firstIndexOfTerm) return { type: 'refused', why: 'too-early' };
     if (isJoint(configuration) || configurationIndex > commitIndex) {
@@ -337,7 +337,7 @@ export class Leader {
   }
 
   /** Whether this node is no longer a voter in the active configuration, which may still be uncommitted. */
-  get #isLeaving(): boolean {
+  #isLeaving(): boolean {
     return !isVoter(this.#core.configuration, this.#core.id);
   }
 
@@ -360,7 +360,7 @@ export class Leader {
     if (configurationIndex > commitIndex) return;
     if (isJoint(configuration)) {
       this.#configure(lastStepOf(configuration));
-    } else if (this.#isLeaving && !this.#hasLeft) {
+    } else if (this.#isLeaving() && !this.#hasLeft) {
       this.#hasLeft = true;
       rarely('a leader leaves its group');
       // Announce the commit and start an election now, so that the others need not wait for a timeout.

@@ -109,14 +109,9 @@ export class Progress {
       this.#probeWaitMs = this.#options.probeMinMs;
       this.nextIndex = this.matchIndex + 1;
     }
-    let answered = 0;
-    while (answered < this.#inFlight.length && this.#inFlight[answered] <= matchIndex) {
-      this.#bytes -= this.#inFlightBytes[answered];
-      answered++;
-    }
-    if (answered > 0) {
-      this.#inFlight.splice(0, answered);
-      this.#inFlightBytes.splice(0, answered);
+    while (this.#inFlight.length > 0 && this.#inFlight[0] <= matchIndex) {
+      this.#inFlight.shift();
+      this.#bytes -= this.#inFlightBytes.shift() ?? 0;
     }
     return rose;
   }

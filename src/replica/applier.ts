@@ -82,7 +82,7 @@ export class Applier {
     if (this.#suspended !== null && !this.#applyIfReadable(this.#suspended.entry)) return;
     let applied = 0;
     // Check `writable` before reading entries, or every turn of a write stall would read them again.
-    while (store.writable && store.appliedIndex < target && applied < TURN_ENTRIES.value && this.#hasTime) {
+    while (store.writable && store.appliedIndex < target && applied < TURN_ENTRIES.value && this.#hasTime()) {
       const from = store.appliedIndex + 1;
       const until = Math.min(target, from + READ_ENTRIES.value - 1);
       const entries = log.entries(from, until + 1, TURN_BYTES.value);
@@ -95,7 +95,7 @@ export class Applier {
         }
         if (!this.#applyIfReadable(entry)) return;
         applied++;
-        if (!this.#hasTime) break;
+        if (!this.#hasTime()) break;
       }
     }
     // Schedule more applying if work is left. During a write stall, `onWritable` schedules it instead.
@@ -111,7 +111,7 @@ export class Applier {
     this.#takeBack();
   };
 
-  get #hasTime(): boolean {
+  #hasTime(): boolean {
     return this.#suspended === null && this.#bytes < TURN_BYTES.value && this.#cost < SLICE_COST;
   }
 

@@ -50,14 +50,14 @@ export class LogRetention {
   }
 
   get isOverLimit(): boolean {
-    return this.#options.log.storedBytes > this.#bytesMax;
+    return this.#options.log.storedBytes > this.#bytesMax();
   }
 
   /** Whether this group blocks compaction of the shared log until it appends another entry. */
   get pinsLog(): boolean {
     const { log, limits } = this.#options;
     if (limits.logTailEntries === null || !this.isOverLimit) return false;
-    return log.lastIndex > 0 && log.isBehind(this.#bytesMax);
+    return log.lastIndex > 0 && log.isBehind(this.#bytesMax());
   }
 
   /** Compacts the log as far as the limits allow. */
@@ -76,7 +76,7 @@ export class LogRetention {
     if (compacted >= log.firstIndex) log.compact(compacted);
   }
 
-  get #bytesMax(): number {
+  #bytesMax(): number {
     const { limits, space } = this.#options;
     const { logBytesMax = Number.POSITIVE_INFINITY } = limits;
     return space().isCritical ? Math.ceil(logBytesMax / CRITICAL_DIVISOR) : logBytesMax;
@@ -93,7 +93,7 @@ export class LogRetention {
     if (index === null || limits.logBytesMax === undefined) return index;
     const factor = space.isSmall ? SMALL_DISK_HELD_FACTOR : HELD_FACTOR;
     // Subtract one to keep the entry at `indexWithin`. All earlier segments can still be deleted.
-    return Math.max(index, log.indexWithin(factor * this.#bytesMax) - 1);
+    return Math.max(index, log.indexWithin(factor * this.#bytesMax()) - 1);
   }
 
   #beyondEntries(coveredIndex: Index): Index {
@@ -107,7 +107,7 @@ export class LogRetention {
   #beyondBytes(coveredIndex: Index): Index {
     const { log, store } = this.#options;
     if (!this.isOverLimit) return 0;
-    const index = log.indexWithin(this.#bytesMax);
+    const index = log.indexWithin(this.#bytesMax());
     if (index > coveredIndex && store.appliedIndex > store.flushedIndex) this.#flush();
     return Math.min(index, coveredIndex);
   }

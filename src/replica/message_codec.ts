@@ -13,7 +13,7 @@ import { type Entry, EntryKind, type Index } from '../log/entry.ts';
 import type { Message } from '../raft/message.ts';
 
 /** A Raft message with the group's time attached (`group_time.ts`). Raft itself ignores the time. */
-export type TimedMessage = Message & { readonly time?: TimeReport };
+export type TimedMessage = Message & { readonly time?: TimeReport | undefined };
 
 const Type = {
   PreVote: 1,
@@ -124,7 +124,7 @@ export function decodeMessage(fields: readonly unknown[]): TimedMessage {
         transfer: flag(fields, 4),
       };
     case Type.VoteReply:
-      return { type: 'vote-reply', term, granted: flag(fields, 2), ...timeAt(fields, 3) };
+      return { type: 'vote-reply', term, granted: flag(fields, 2), time: timeAt(fields, 3) };
     case Type.Append: {
       const prevIndex = integer(fields, 2);
       return {
@@ -134,7 +134,7 @@ export function decodeMessage(fields: readonly unknown[]): TimedMessage {
         prevTerm: integer(fields, 3),
         commitIndex: integer(fields, 4),
         entries: unpackEntries(bytes(fields, 5), prevIndex + 1),
-        ...timeAt(fields, 6),
+        time: timeAt(fields, 6),
       };
     }
     case Type.AppendAccepted:
@@ -154,7 +154,7 @@ export function decodeMessage(fields: readonly unknown[]): TimedMessage {
         commitIndex: integer(fields, 2),
         round: integer(fields, 3),
         sentAtMs: integer(fields, 4),
-        ...timeAt(fields, 5),
+        time: timeAt(fields, 5),
       };
     case Type.HeartbeatReply:
       return {
@@ -195,7 +195,7 @@ export function decodeMessage(fields: readonly unknown[]): TimedMessage {
         term,
         id: integer(fields, 2),
         index: integer(fields, 3),
-        ...timeAt(fields, 4),
+        time: timeAt(fields, 4),
       };
     default:
       throw new MessageFormatError(`unknown type ${String(fields[0])}`);
@@ -222,6 +222,7 @@ function unpackEntries(packed: Uint8Array, firstIndex: Index): Entry[] {
   const count = reader.read();
   if (count < 0 || count > packed.length) throw new MessageFormatError(`${count} entries`);
   const entries: Entry[] = [];
+  const { buffer, byteOffset } = packed;
   for (let i = 0; i < count; i++) {
     const term = reader.read();
     const kind = packed[reader.offset++];
@@ -229,7 +230,12 @@ function unpackEntries(packed: Uint8Array, firstIndex: Index): Entry[] {
     const end = reader.offset + length;
     if (term < 1 || length < 0 || end > packed.length) throw new MessageFormatError('an entry is cut short');
     if (!isEntryKind(kind)) throw new MessageFormatError(`unknown kind of entry ${kind}`);
-    entries.push({ index: firstIndex + i, term, kind, payload: packed.subarray(reader.offset, end) });
+    entries.push({
+      index: firstIndex + i,
+      term,
+      kind,
+      payload: new Uint8Array(buffer, byteOffset + reader.offset, length),
+    });
     reader.offset = end;
   }
   if (reader.offset !== packed.length) throw new MessageFormatError('bytes behind the last entry');
@@ -240,10 +246,8 @@ function isEntryKind(kind: number | undefined): kind is EntryKind {
   return kind === EntryKind.Noop || kind === EntryKind.Command || kind === EntryKind.Configuration;
 }
 
-function timeAt(fields: readonly unknown[], at: number): Pick<TimedMessage, 'time'> {
-  return fields.length <= at
-    ? {}
-    : { time: { timeMs: integer(fields, at), isSettled: flag(fields, at + 1) } };
+function timeAt(fields: readonly unknown[], at: number): TimeReport | undefined {
+  return fields.length <= at ? undefined : { timeMs: integer(fields, at), isSettled: flag(fields, at + 1) };
 }
 
 function integer(fields: readonly unknown[], at: number): number {

@@ -12,7 +12,7 @@ export interface OutboxOptions extends Pick<ReplicaOptions, 'send' | 'onFailure'
   readonly raft: Pick<Raft, 'onHardStateDurable'>;
   readonly hardState: Pick<ReplicaOptions['hardState'], 'save'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
-  /** Called after the held-back messages were sent. */
+  /** Called after the held-back messages were sent. It must plan a turn, which flushes them. */
   readonly onReleased: () => void;
 }
 

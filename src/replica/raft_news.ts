@@ -15,6 +15,11 @@ export class RaftNews {
     this.#configurations = configurations;
   }
 
+  /** Unlike the other methods, it does not note what it finds. */
+  hasAny({ configurations, leader, term }: RaftView): boolean {
+    return configurations !== this.#configurations || leader !== this.#leader || term !== this.#term;
+  }
+
   hasNewMembers({ configurations }: RaftView): boolean {
     const isNew = configurations !== this.#configurations;
     this.#configurations = configurations;

@@ -15,7 +15,7 @@
 
 import { toError } from '../base/errors.ts';
 import { Histogram } from '../base/histogram.ts';
-import { maybe, rarely } from '../base/rare.ts';
+import { maybe, rarely, sometimes } from '../base/rare.ts';
 import { isAdministration, isWrite } from '../kv/requests/operation.ts';
 import { type Administration, isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
 import {
@@ -33,6 +33,7 @@ import type { ReadState } from '../raft/output.ts';
 import { Raft } from '../raft/raft.ts';
 import { Administrator } from './administrator.ts';
 import { Applier } from './applier.ts';
+import { ApplyPace } from './apply_pace.ts';
 import { DeadlineTimer } from './deadline_timer.ts';
 import { DiskPolicy } from './disk_policy.ts';
 import { GroupTime } from './group_time.ts';
@@ -61,6 +62,9 @@ export class Replica {
   readonly #raft: Raft;
   readonly #turnTaker = { beforeFlush: () => this.#beforeFlush(), afterFlush: () => this.#afterFlush() };
   #turnIsPlanned = false;
+  /** The last turn has only stored or acknowledged entries: see `apply_pace.ts`. */
+  #isTurnShort = false;
+  readonly #pace: ApplyPace;
   /** The read indices that Raft has granted in this turn. */
   #readStates: readonly ReadState[] = [];
   #stopped = false;
@@ -97,6 +101,7 @@ export class Replica {
   constructor(options: ReplicaOptions) {
     const { log, store, hardState, clock, stateMachine, timing } = options;
     this.#options = options;
+    this.#pace = new ApplyPace(timing.heartbeatMs);
     checkLogContinuesTables(log, store);
     const known = configurationIfReadable(options);
     // No literal here starts with a spread. V8 would give each group's objects their own shape, which slows every access.
@@ -338,6 +343,8 @@ export class Replica {
    * Any node serves `stale` reads: see `stale_reads.ts`.
    */
   read(reads: readonly Read[], done: BatchDone): void {
+    this.#pace.onRead();
+    if (this.#isTurnShort) this.#planTurn();
     const { terms } = reads[0];
     if (terms?.consistency === 'stale' && !this.#stopped && this.maintenance.refusal === null) {
       this.#reads.addStale(reads, terms, done);
@@ -390,7 +397,9 @@ export class Replica {
       this.#heardCommitIndex = Math.max(this.#heardCommitIndex, message.commitIndex);
     this.#disks.onMessage(from, message);
     this.#raft.step(from, message, this.#options.clock.monotonicMs());
-    this.#planTurn();
+    if (message.type === 'append') this.#pace.onAppend(message.entries);
+    else this.#pace.hurry();
+    this.#joinTurn();
   }
 
   /** Unanswered messages to the peer may have been lost. */
@@ -432,6 +441,12 @@ export class Replica {
   }
 
   #planTurn(): void {
+    this.#pace.hurry();
+    this.#joinTurn();
+  }
+
+  /** Plans a turn that may be short. */
+  #joinTurn(): void {
     if (this.#turnIsPlanned || this.#stopped) return;
     this.#turnIsPlanned = true;
     this.#options.turns.join(this.#turnTaker);
@@ -443,13 +458,8 @@ export class Replica {
     this.#sleep?.wake();
     const nowMs = this.#options.clock.monotonicMs();
     this.#turnAtMs = nowMs;
-    this.#disks.review(nowMs);
-    if (!this.#replay.isDone) this.#replay.review(this);
-    if (nowMs >= this.#raft.deadlineMs) this.#raft.tick(nowMs);
-    this.#administrator.expire(nowMs);
-    this.#proposals.expire(nowMs);
-    this.#reads.expire(nowMs);
-    this.#reads.ask(nowMs);
+    this.#isTurnShort = this.#pace.mayWait(nowMs) && !this.#news.hasAny(this.#raft);
+    if (!this.#isTurnShort) this.#beginFullTurn(nowMs);
     const output = this.#raft.takeOutput();
     this.maintenance.takeOffer(output);
     this.#disks.onOutput(output, nowMs);
@@ -458,8 +468,24 @@ export class Replica {
     this.#readStates = output.reads;
   }
 
+  #beginFullTurn(nowMs: number): void {
+    this.#pace.onRun(nowMs);
+    this.#disks.review(nowMs);
+    if (!this.#replay.isDone) this.#replay.review(this);
+    if (nowMs >= this.#raft.deadlineMs) this.#raft.tick(nowMs);
+    this.#administrator.expire(nowMs);
+    this.#proposals.expire(nowMs);
+    this.#reads.expire(nowMs);
+    this.#reads.ask(nowMs);
+  }
+
   #afterFlush(): void {
     if (this.#stopped) return;
+    if (this.#isTurnShort) {
+      sometimes('a follower puts off applying');
+      this.#timer.fireBy(this.#raft.deadlineMs);
+      return;
+    }
     // Other groups may have taken some time, and stale reads are judged by this one.
     const nowMs = this.#options.clock.monotonicMs();
     if (this.isLeader) this.ownEntries.onLeading(this.#raft.term);
@@ -479,6 +505,17 @@ export class Replica {
     this.#sleep?.review(nowMs, this.isIdle && !this.#outbox.isHoldingBack);
     this.#setTimer();
     this.#options.shard?.afterTurn();
+    if (!this.#onlyFollows()) this.#pace.hurry();
+  }
+
+  /** Nothing on this replica waits for an entry. */
+  #onlyFollows(): boolean {
+    return (
+      this.#raft.role === 'follower' &&
+      this.isIdle &&
+      !this.hasTimedWork &&
+      this.#options.log.damagedCount === 0
+    );
   }
 
   #apply(startMs: number): void {
@@ -492,7 +529,7 @@ export class Replica {
     try {
       // After a damaged entry is restored, Raft rereads the later entries, and that read may fail.
       this.#raft.onDurable(index, this.#options.clock.monotonicMs());
-      this.#planTurn();
+      this.#joinTurn();
     } catch (error) {
       this.#options.onFailure(toError(error));
     }

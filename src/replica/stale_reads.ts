@@ -68,13 +68,13 @@ export class StaleReads {
     const neededMs = nowMs - terms.maxAgeMs;
     if (neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex) {
       // Request a new read index before the last one is too old, so that later reads need not wait.
-      if (nowMs - this.#latestMs > terms.maxAgeMs / 2) this.#ask(nowMs);
+      if (nowMs - this.#latestMs() > terms.maxAgeMs / 2) this.#ask(nowMs);
       run(reads, terms, done);
       return;
     }
     rarely('a stale read waits for what it must see');
     this.#waiting.push({ reads, terms, done, neededMs, deadlineMs: nowMs + waitMs });
-    if (neededMs > this.#latestMs) this.#ask(nowMs);
+    if (neededMs > this.#latestMs()) this.#ask(nowMs);
   }
 
   get isIdle(): boolean {
@@ -98,7 +98,7 @@ export class StaleReads {
 
   /** Records that a read index requested at `atMs` was confirmed as `index` by a heartbeat round. */
   onProof(atMs: number, index: Index, nowMs: number): void {
-    if (atMs > this.#latestMs) {
+    if (atMs > this.#latestMs()) {
       if (this.#ahead.length >= PROOFS.value) this.#ahead.pop();
       this.#ahead.push({ atMs, index });
     }
@@ -131,7 +131,7 @@ export class StaleReads {
   }
 
   /** The time of the newest proof, applied or not. */
-  get #latestMs(): number {
+  #latestMs(): number {
     return this.#ahead[this.#ahead.length - 1]?.atMs ?? this.#provenAtMs;
   }
 
@@ -147,7 +147,7 @@ export class StaleReads {
       if (this.#isMet(read)) this.#options.run(read.reads, read.terms, read.done);
       else {
         this.#waiting.push(read);
-        if (read.neededMs > this.#latestMs) isProofNeeded = true;
+        if (read.neededMs > this.#latestMs()) isProofNeeded = true;
       }
     }
     if (isProofNeeded) this.#ask(nowMs);
@@ -162,7 +162,7 @@ export class StaleReads {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const read of waiting) {
-      if (read.neededMs <= this.#latestMs) this.#waiting.push(read);
+      if (read.neededMs <= this.#latestMs()) this.#waiting.push(read);
       else this.#refuse(read, nowMs);
     }
   }

@@ -93,14 +93,14 @@ export class Snapshots {
 
   /** A snapshot is being fetched or installed, or its file is still needed. */
   get isBusy(): boolean {
-    return this.#fetch !== null || this.isInstalling || this.#isFileNeeded;
+    return this.#fetch !== null || this.isInstalling || this.#isFileNeeded();
   }
 
   /**
    * True until the log's reset and its copy of the snapshot's last entry are durable. After a crash before then, only the
    * file would say where the log continues.
    */
-  get #isFileNeeded(): boolean {
+  #isFileNeeded(): boolean {
     const { log, store } = this.#options;
     return !log.isResetDurable || log.durableIndex < store.flushedIndex;
   }
@@ -108,7 +108,7 @@ export class Snapshots {
   /** Handles an offer of a snapshot at `index` or later. The leader repeats the offer until the snapshot is installed. */
   onOffer(from: NodeId, index: Index): void {
     if (this.isInstalling || this.#fetch?.from === from) return;
-    if (this.#isFileNeeded) {
+    if (this.#isFileNeeded()) {
       rarely('a snapshot is offered before the previous log reset is durable');
       return;
     }

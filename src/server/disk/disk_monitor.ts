@@ -203,6 +203,7 @@ export class DiskMonitor {
 
   /** The peak wait of the slowest disk in the fastest majority of voters, or 0 if no majority is up. */
   #majorityMs(): number {
+    if (this.#reports.size === 0 && this.#meter.peakMs === 0) return 0;
     const peaksMs = [this.#options.id, ...this.#reports.keys()].map((id) => this.#peakOf(id));
     const ascending = [0, ...peaksMs].sort((a, b) => a - b);
     return ascending.find((ms) => this.#isQuorum((id) => this.#peakOf(id) <= ms)) ?? 0;

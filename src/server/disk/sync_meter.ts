@@ -39,11 +39,13 @@ export class SyncMeter {
   readonly #concurrentSyncs: number;
   #nowMs = 0;
   /** Oldest first. */
-  readonly #syncs = new Set<Wait>();
+  readonly #syncs: Wait[] = [];
   /** Those of `#syncs` whose turn has not come. */
   readonly #queued = new Set<Wait>();
   readonly #background = new Set<Wait>();
-  /** The durations of recent syncs, oldest first, with and without their allowances. */
+  /** Counts the syncs that have ended. */
+  #ended = 0;
+  /** Rings with the durations of recent syncs, with and without their allowances. */
   readonly #durationsMs: number[] = Array(PEAK_SAMPLES).fill(0);
   readonly #excessesMs: number[] = Array(SAMPLES).fill(0);
   #backgroundPeak = { ms: 0, untilMs: 0 };
@@ -60,11 +62,11 @@ export class SyncMeter {
 
   /** A wait is pending, or a background peak has not expired yet. */
   get isBusy(): boolean {
-    return this.isSyncing || this.#background.size > 0 || this.#backgroundPeakMs > 0;
+    return this.isSyncing || this.#background.size > 0 || this.#backgroundPeakMs() > 0;
   }
 
   get isSyncing(): boolean {
-    return this.#syncs.size > 0;
+    return this.#syncs.length > 0;
   }
 
   /** The longest that a pending sync has waited beyond its allowance. */
@@ -94,15 +96,16 @@ export class SyncMeter {
 
   /** The longest wait of any kind, pending or recent, with the queue and without allowance. Other nodes compare their disks with this. */
   get peakMs(): number {
-    let peakMs = Math.max(this.#backgroundPeakMs, ...this.#durationsMs);
+    let peakMs = Math.max(this.#backgroundPeakMs(), ...this.#durationsMs);
     for (const waits of [this.#syncs, this.#background])
       for (const wait of waits) peakMs = Math.max(peakMs, this.#ageOf(wait));
     return peakMs;
   }
 
   beginSync(bytes: number, writeMs: number): Wait {
-    const wait = this.#begin(this.#syncs, bytes, writeMs);
-    if (this.#syncs.size > this.#concurrentSyncs) {
+    const wait = this.#begin(bytes, writeMs);
+    this.#syncs.push(wait);
+    if (this.#syncs.length > this.#concurrentSyncs) {
       wait.queuedMs = Number.POSITIVE_INFINITY;
       this.#queued.add(wait);
     } else this.lastQueuedMs = 0;
@@ -110,7 +113,9 @@ export class SyncMeter {
   }
 
   endSync(wait: Wait): void {
-    this.#syncs.delete(wait);
+    const at = this.#syncs.indexOf(wait);
+    if (at === 0) this.#syncs.shift();
+    else if (at > 0) this.#syncs.splice(at, 1);
     if (this.#queued.size > 0 && !this.#queued.delete(wait)) {
       const [next] = this.#queued;
       this.#queued.delete(next);
@@ -119,28 +124,29 @@ export class SyncMeter {
     }
     this.#completedAtMs = this.#nowMs;
     const ms = this.#ageOf(wait) + wait.writeMs;
-    this.#durationsMs.shift();
-    this.#durationsMs.push(ms);
-    this.#excessesMs.shift();
-    this.#excessesMs.push(Math.max(0, ms - wait.queuedMs - wait.allowanceMs));
+    this.#durationsMs[this.#ended % PEAK_SAMPLES] = ms;
+    this.#excessesMs[this.#ended % SAMPLES] = Math.max(0, ms - wait.queuedMs - wait.allowanceMs);
+    this.#ended++;
   }
 
   beginBackground(): Wait {
-    return this.#begin(this.#background, 0, 0);
+    const wait = this.#begin(0, 0);
+    this.#background.add(wait);
+    return wait;
   }
 
   endBackground(wait: Wait): void {
     if (!this.#background.delete(wait)) return;
     const ms = this.#ageOf(wait);
-    if (ms > 0 && ms >= this.#backgroundPeakMs)
+    if (ms > 0 && ms >= this.#backgroundPeakMs())
       this.#backgroundPeak = { ms, untilMs: this.#nowMs + BACKGROUND_PEAK_MS };
   }
 
-  get #backgroundPeakMs(): number {
+  #backgroundPeakMs(): number {
     return this.#nowMs < this.#backgroundPeak.untilMs ? this.#backgroundPeak.ms : 0;
   }
 
-  #begin(waits: Set<Wait>, bytes: number, writeMs: number): Wait {
+  #begin(bytes: number, writeMs: number): Wait {
     // Count the wait from the next tick, which may come at once and so must not add a full interval.
     const wait = {
       sinceMs: this.#nowMs + this.#tickMs,
@@ -148,7 +154,6 @@ export class SyncMeter {
       allowanceMs: Math.floor(bytes / MIB) * ALLOWANCE_MS_PER_MIB,
       writeMs,
     };
-    waits.add(wait);
     this.onBegin();
     return wait;
   }
@@ -157,7 +162,7 @@ export class SyncMeter {
     return Math.max(0, this.#nowMs - sinceMs);
   }
 
-  #longestOf(waits: ReadonlySet<Wait>): number {
+  #longestOf(waits: Iterable<Wait>): number {
     let longestMs = 0;
     for (const wait of waits)
       longestMs = Math.max(longestMs, this.#ageOf(wait) - wait.queuedMs - wait.allowanceMs);

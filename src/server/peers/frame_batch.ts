@@ -1,6 +1,8 @@
 /**
  * Batches the outgoing frames of a connection: all frames of one event loop turn are written together. Short ones are bundled,
  * so the shards and clients of a node share a header and a checksum.
+ *
+ * Raft's frames wait for the `flush` of the replicas' turn (`replica/turns.ts`). Planning another would cost a pass of the event loop.
  */
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
@@ -105,7 +107,7 @@ export class FrameBatch {
       }
       this.#addFrame(parts);
     } else if (start > 0) sometimes('frames are bundled');
-    if (this.#flushIsPlanned) return;
+    if (this.#flushIsPlanned || frame.kind === 'raft') return;
     this.#flushIsPlanned = true;
     this.#clock.later(this.#onTurnEnd);
   }
