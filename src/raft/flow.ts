@@ -12,6 +12,8 @@ export interface FlowLimits {
   readonly inFlightBytesMax: number;
   /** Uncommitted payload bytes of this leader's proposals. One proposal may exceed the limit; further ones are refused. */
   readonly uncommittedBytesMax: number;
+  /** A follower with a round trip up to this is near: see `gathering.ts`. Without it, the leader never gathers entries. */
+  readonly nearMs?: number;
 }
 
 export const DEFAULT_FLOW: FlowLimits = {

@@ -7,11 +7,13 @@
  * majorities. A leader leaves a joint configuration as soon as that is committed. A removed leader continues, without
  * counting itself, until its removal is committed.
  */
+
 import { assert } from '../base/assert.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { EntryKind, type Index } from '../log/entry.ts';
 import { type Configuration, encodeConfiguration, isJoint, isVoter } from './configuration.ts';
 import type { Core } from './core.ts';
+import { Gathering } from './gathering.ts';
 import {
   type ChangeOutcome,
   firstStepTo,
@@ -49,6 +51,7 @@ export class Leader {
   readonly #tracker: Tracker;
   readonly #reads = new ReadRounds();
   readonly #uncommitted: Uncommitted;
+  readonly #gathering: Gathering | null;
   /** Index of this term's no-op. Until it is committed, the commit index may be outdated (section 8). */
   readonly #firstIndexOfTerm: Index;
   /** The leadership transfer in progress. `isAsked`: `timeout-now` was sent to the successor. */
@@ -67,6 +70,7 @@ export class Leader {
   constructor(core: Core) {
     this.#core = core;
     this.#tracker = new Tracker(core);
+    this.#gathering = core.flow.nearMs === undefined ? null : new Gathering(core, core.flow.nearMs);
     const { log } = core;
     this.#uncommitted = new Uncommitted(log.lastIndex);
     this.#firstIndexOfTerm = log.lastIndex + 1;
@@ -84,6 +88,10 @@ export class Leader {
 
   get followers(): ReadonlyMap<NodeId, Readonly<Progress>> {
     return this.#tracker.followers;
+  }
+
+  get isGathering(): boolean {
+    return this.#gathering?.isOn === true;
   }
 
   get isTransferring(): boolean {
@@ -240,7 +248,8 @@ export class Leader {
       // A single voter is its own quorum.
       if (core.configuration.voters.length === 1) this.#confirmReads();
     }
-    replicate(core, this.#tracker.followers);
+    this.#gathering?.review(this.#tracker.followers, this.#uncommitted.bytes);
+    if (!this.isGathering) replicate(core, this.#tracker.followers);
     if (this.#transfer !== null) this.#askSuccessor(this.#transfer);
   }
 
@@ -263,6 +272,7 @@ export class Leader {
     if (progress === null) return;
     progress.onHeartbeatReply(this.#core.nowMs);
     const { sentAtMs } = message;
+    if (sentAtMs !== null) this.#gathering?.onRoundTrip(from, this.#core.nowMs - this.#sinceMs - sentAtMs);
     if (this.#core.leaseMs !== null && sentAtMs !== null && sentAtMs > progress.heartbeatAnsweredMs)
       progress.heartbeatAnsweredMs = sentAtMs;
     if (message.round <= progress.round) return;
@@ -276,6 +286,7 @@ export class Leader {
 
   /** Appends in flight may be lost, because the connection is new or messages were dropped. */
   onPeerReset(peer: NodeId): void {
+    this.#gathering?.onPeerReset(peer);
     this.#tracker.followers.get(peer)?.becomeProbe();
   }
 

@@ -189,6 +189,11 @@ export class Raft {
     return this.#role.role === 'leader' ? this.#role.followers : new Map();
   }
 
+  /** The last `takeOutput` has held new entries back, so the log need not sync them yet. */
+  get isGathering(): boolean {
+    return this.#role.role === 'leader' && this.#role.isGathering;
+  }
+
   /** This node is transferring its leadership, and refuses proposals. */
   get isTransferring(): boolean {
     return this.#role.role === 'leader' && this.#role.isTransferring;

@@ -53,6 +53,7 @@ import { ReplicaReads } from './replica_reads.ts';
 import { ReplicaWrites } from './replica_writes.ts';
 import { ShardSleep } from './shard/sleep.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
+import type { Flush } from './turns.ts';
 
 /** A follower serves reads itself only while at most this many committed entries are unapplied. */
 export const SERVING_LAG_MAX = 10_000;
@@ -452,9 +453,9 @@ export class Replica {
     this.#options.turns.join(this.#turnTaker);
   }
 
-  #beforeFlush(): void {
+  #beforeFlush(): Flush {
     this.#turnIsPlanned = false;
-    if (this.#stopped) return;
+    if (this.#stopped) return 'messages-and-log';
     this.#sleep?.wake();
     const nowMs = this.#options.clock.monotonicMs();
     this.#turnAtMs = nowMs;
@@ -466,6 +467,7 @@ export class Replica {
     this.#outbox.persistAndSend(output);
     if (output.isUnfinished) this.#planTurn();
     this.#readStates = output.reads;
+    return this.#raft.isGathering ? 'messages' : 'messages-and-log';
   }
 
   #beginFullTurn(nowMs: number): void {

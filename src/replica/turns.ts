@@ -7,20 +7,23 @@
 import { toError } from '../base/errors.ts';
 import type { Clock } from '../io/clock.ts';
 
+/** What a turn flushes. The log may wait while all of the turn's replicas gather entries (`raft/gathering.ts`). */
+export type Flush = 'messages' | 'messages-and-log';
+
 /** A replica's two parts of a turn. */
 export interface TurnTaker {
-  readonly beforeFlush: () => void;
+  readonly beforeFlush: () => Flush;
   readonly afterFlush: () => void;
 }
 
 export class Turns {
   readonly #clock: Pick<Clock, 'later'>;
-  readonly #flush: () => void;
+  readonly #flush: (what: Flush) => void;
   readonly #onFailure: (error: Error) => void;
   #next: TurnTaker[] = [];
 
   /** @param onFailure Must stop all replicas. */
-  constructor(clock: Pick<Clock, 'later'>, flush: () => void, onFailure: (error: Error) => void) {
+  constructor(clock: Pick<Clock, 'later'>, flush: (what: Flush) => void, onFailure: (error: Error) => void) {
     this.#clock = clock;
     this.#flush = flush;
     this.#onFailure = onFailure;
@@ -35,8 +38,9 @@ export class Turns {
     const takers = this.#next;
     this.#next = [];
     try {
-      for (const taker of takers) taker.beforeFlush();
-      this.#flush();
+      let what: Flush = 'messages';
+      for (const taker of takers) if (taker.beforeFlush() !== 'messages') what = 'messages-and-log';
+      this.#flush(what);
       for (const taker of takers) taker.afterFlush();
     } catch (error) {
       this.#onFailure(toError(error));

@@ -40,6 +40,8 @@ import { Router } from './routing/router.ts';
 import type { RoutedReplica } from './routing/router_job.ts';
 import type { VectorMemory } from './vector_memory.ts';
 
+/** A round trip within one data centre. */
+const NEAR_MS = 1;
 const WAITING_MAX = 10_000;
 const PROPOSAL_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -104,7 +106,7 @@ export function hostGroup(
     prepareSplit: (entry, at) => shared.prepareSplit(hosted, entry, at),
     addresses: options.addresses ?? new Map(),
     timing: options.timing ?? DEFAULT_TIMING,
-    flow: { ...DEFAULT_FLOW, ...options.flow },
+    flow: { ...DEFAULT_FLOW, nearMs: NEAR_MS, ...options.flow },
     log: groupLog,
     hardState,
     store,

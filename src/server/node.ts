@@ -23,7 +23,7 @@ import type { HardStateFile } from '../replica/hard_state_file.ts';
 import { MessageEncoder } from '../replica/message_codec.ts';
 import { ResultBudget } from '../replica/recent_results.ts';
 import type { Replica } from '../replica/replica.ts';
-import { Turns } from '../replica/turns.ts';
+import { type Flush, Turns } from '../replica/turns.ts';
 import { KeyWatches } from './blocking/key_watches.ts';
 import { DiskMonitor } from './disk/disk_monitor.ts';
 import { fitToDisk } from './disk/disk_plan.ts';
@@ -151,7 +151,7 @@ export class Node {
         this.#markSharded();
         return this.#shards.prepareSplit(parent, entry, at);
       },
-      turns: new Turns(options.clock, () => this.#flush(), onFailure),
+      turns: new Turns(options.clock, (what) => this.#flush(what), onFailure),
     };
     for (const parts of groups.filter(({ group }) => shardOfGroup(group) === null)) {
       const hosted = hostGroup(parts, shared);
@@ -363,11 +363,11 @@ export class Node {
     });
   }
 
-  #flush(): void {
+  #flush(what: Flush): void {
     if (this.#stopped) return;
     // Send first, so that the followers write in parallel with this node.
     this.#peers.flush();
-    this.#log.flush();
+    if (what === 'messages-and-log') this.#log.flush();
   }
 
   #onMembersChange(): void {

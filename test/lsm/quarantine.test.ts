@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { CorruptionError } from '../../src/base/errors.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
@@ -232,13 +233,13 @@ describe('the scrubber', () => {
     const options = { ...OPTIONS, memtableBytes: 1 << 23, tableBytes: 1 << 23 };
     const writer = rig.open(options);
     writer.beginEntry(1);
-    for (let n = 0; n < 500; n++) put(writer, `k${n}`, 'x'.repeat(10_000));
+    for (let n = 0; n < 500; n++) put(writer, `k${n}`, randomBytes(7500).toString('base64'));
     writer.flush(() => {});
     rig.settle();
     writer.close();
     rig.settle();
     const store = openFor(rig, { ...options, scrubBytesPerSecond: 5_000_000 });
-    rig.scheduler.runUntil(rig.scheduler.nowUs + 15_000_000);
+    rig.scheduler.runUntil(rig.scheduler.nowUs + 12_000_000);
     expect(store.statistics().scrubs).toBe(1);
     rig.scheduler.runUntil(rig.scheduler.nowUs + 10_000_000);
     expect(store.statistics().scrubs).toBe(2);

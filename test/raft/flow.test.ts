@@ -189,3 +189,38 @@ describe('the count of uncommitted bytes', () => {
     expect(DEFAULT_FLOW.uncommittedBytesMax).toBeGreaterThan(16 * 1024 * 1024);
   });
 });
+
+describe('a leader with an uncommitted append', () => {
+  function afterThreeWrites(roundTripMs: number, value = 'v'): Cluster {
+    const cluster = new Cluster(3, undefined, { ...DEFAULT_FLOW, nearMs: 1 }, 0);
+    cluster.elect(1);
+    cluster.nowMs += TIMING.heartbeatMs;
+    cluster.tick(1);
+    cluster.nowMs += roundTripMs;
+    cluster.settle();
+    for (let n = 0; n < 3; n++) cluster.propose(1, value);
+    return cluster;
+  }
+
+  it('gathers entries until the commit if its followers are near', () => {
+    const cluster = afterThreeWrites(0);
+    expect([appendsTo(cluster, 2).length, cluster.raft(1).isGathering]).toEqual([1, true]);
+    cluster.settle(({ to }) => to === 3);
+    expect([cluster.raft(1).commitIndex, cluster.raft(1).isGathering]).toEqual([4, false]);
+  });
+
+  it('sends at once to distant followers', () => {
+    expect(appendsTo(afterThreeWrites(2), 2).length).toBe(3);
+  });
+
+  it('sends long entries at once', () => {
+    expect(appendsTo(afterThreeWrites(0, 'v'.repeat(100_000)), 2).length).toBe(3);
+  });
+
+  it('goes on after a heartbeat if the acknowledgements are lost', () => {
+    const cluster = afterThreeWrites(0);
+    cluster.settle(({ to }) => to === 1);
+    cluster.beat();
+    expect(cluster.raft(1).commitIndex).toBe(4);
+  });
+});

@@ -5,12 +5,15 @@ function setUp() {
   const [events, tasks] = [[] as string[], [] as (() => void)[]];
   const turns = new Turns(
     { later: (task) => tasks.push(task) },
-    () => events.push('flush'),
+    (what) => events.push(what === 'messages' ? 'flush messages' : 'flush'),
     ({ message }) => events.push(message),
   );
   const join = (name: string, afterFlush = (): unknown => null): void =>
     turns.join({
-      beforeFlush: () => events.push(`${name} sends`),
+      beforeFlush: () => {
+        events.push(`${name} sends`);
+        return name === 'gatherer' ? 'messages' : 'messages-and-log';
+      },
       afterFlush: () => events.push(`${name} applies`) && afterFlush(),
     });
   return { events, tasks, join };
@@ -35,4 +38,14 @@ it('an error ends the turn and is reported', () => {
   join('b');
   tasks[0]();
   expect(events.slice(3)).toEqual(['a applies', 'the disk has failed']);
+});
+
+it('the log waits only if all replicas gather entries', () => {
+  const { events, tasks, join } = setUp();
+  join('gatherer');
+  tasks[0]();
+  join('a');
+  join('gatherer');
+  tasks[1]();
+  expect(events.filter((event) => event.startsWith('flush'))).toEqual(['flush messages', 'flush']);
 });

@@ -7,7 +7,7 @@ describe('a follower', () => {
     const rig = new ServerRig(3);
     const leader = rig.leader();
     const follower = (leader % 3) + 1;
-    const { replica } = rig.machine(follower).node?.group() ?? expect.fail('the follower is down');
+    const { replica } = rig.machine(follower).node ?? expect.fail('the follower is down');
     const writer = rig.connect(leader);
     rig.run(3000);
     rig.connect(follower).ask(`${command}\r\n`, 100);
@@ -17,7 +17,7 @@ describe('a follower', () => {
       lag = Math.max(lag, replica.lag);
     }
     rig.run(55);
-    expect(replica.appliedIndex).toBe(rig.machine(leader).node?.group().replica.appliedIndex);
+    expect(replica.appliedIndex).toBe(rig.machine(leader).node?.replica.appliedIndex);
     return lag;
   }
 
