@@ -13,6 +13,7 @@ import type { GroupLog } from '../log/group_log.ts';
 import type { Log } from '../log/log.ts';
 import { assertLogContinuesTables } from '../log/log_presence.ts';
 import type { Store } from '../lsm/store.ts';
+import { DEFAULTS } from '../lsm/store_options.ts';
 import type { PinnedStoreState } from './backup/live_copy.ts';
 import type { EngineOptions } from './engine_options.ts';
 
@@ -20,6 +21,9 @@ const GROUP = 1;
 const TERM = 1;
 /** Buffered writes are synced early at this size, to avoid one long file write. */
 const SYNC_BYTES = size('embedded-sync-bytes', 512 * 1024, 256);
+
+/** The entries that no table covers may take as many bytes as this many memtables. */
+const UNFLUSHED_MEMTABLES_MAX = 8;
 
 export type Done = (outcome: Outcome<Result>) => void;
 
@@ -50,6 +54,7 @@ export class WriteAheadLog {
   #unsyncedBytes = 0;
   #bufferedTimer: Timer | null = null;
   #compactedIndex: Index = 0;
+  #isFlushingStore = false;
   /** One log index for each running checkpoint or backup. The entries after it must not be dropped. */
   readonly #holds = new Set<{ readonly index: Index }>();
 
@@ -178,6 +183,20 @@ export class WriteAheadLog {
     while (count < this.#waiters.length && this.#waiters[count].index <= durableIndex) count++;
     const waiters = this.#waiters.splice(0, count);
     this.compact();
+    this.#flushIfLong();
     for (const { result, done } of waiters) done({ ok: true, value: result });
+  }
+
+  /** Large writes may leave little in the memtable, as when they change a resident record. */
+  #flushIfLong(): void {
+    const bytesMax = UNFLUSHED_MEMTABLES_MAX * (this.#options.store?.memtableBytes ?? DEFAULTS.memtableBytes);
+    if (this.#isFlushingStore || this.isClosed || this.entries.storedBytes <= bytesMax) return;
+    if (this.entries.indexWithin(bytesMax) <= this.#store.flushedIndex + 1) return;
+    this.#isFlushingStore = true;
+    // The store reports a failed flush itself.
+    this.#store.flush(() => {
+      this.#isFlushingStore = false;
+      this.compact();
+    });
   }
 }
