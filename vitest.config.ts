@@ -26,6 +26,7 @@ const SLOW_SHARED = [
   'test/server/{disk_reserve,table_repair,divergence,sick_disk,log_damage,vector_load,upgrade}.test.ts',
   'test/server/{driver/{locks,waits,subscriptions},scan_cursors,waiting_order,watch}.test.ts',
   'test/kinds/**/*redis.test.ts',
+  'test/kinds/json/resident.test.ts',
   'test/shards/{backup,cluster_port,commands,degraded,limits,repair,split}.test.ts',
   'test/{kinds/collection/{limits,what_fits,long_answers},kv/long_payloads,lsm/every_operation,redis/scripts,vector/recall}.test.ts',
 ];

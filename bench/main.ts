@@ -5,6 +5,7 @@ import { benchApp } from './app.ts';
 import { BUILT_MAIN, buildPackage } from './built.ts';
 import { benchCluster } from './cluster.ts';
 import { benchCounts } from './counts.ts';
+import { benchDocuments } from './documents.ts';
 import { benchDrivers } from './drivers.ts';
 import { benchEngine } from './engine/main.ts';
 import { benchFailover } from './failover.ts';
@@ -31,6 +32,7 @@ const BENCHES: Readonly<
   cluster: { what: 'SET and GET on a 3-node cluster, against etcd, Redis and the floor', run: benchCluster },
   app: { what: 'one shared ioredis connection with mixed commands, against Redis', run: benchApp },
   types: { what: "Redis' collections, blocking and BullMQ, beside Redis", run: benchTypes },
+  documents: { what: 'one field of a JSON document of 500 kB, against one of 1 kB', run: benchDocuments },
   drivers: { what: 'each driver against the Redis client of its language', run: benchDrivers },
   proxy: { what: 'the proxy against a follower; BullMQ on shards without a tag', run: benchProxy },
   paired: { what: 'this checkout against another, in many short turns', run: benchPaired },

@@ -54,10 +54,12 @@ export const PeerRevision = {
   Payloads: 16,
   /** Requests that correct what those of revision 16 write or report, such as RedisJSON's rules for paths. */
   Corrections: 17,
+  /** `JSON.*` requests that count only a share of their document in a transaction. */
+  NarrowPaths: 18,
 } as const;
 
 /** The peer revision of this release: the highest of `PeerRevision`. */
-export const PEER_REVISION = 17;
+export const PEER_REVISION = 18;
 /** Files hold nothing newer than this revision, unless they carry a later one as their **mark**. */
 export const UNMARKED_REVISION = 16;
 

@@ -122,6 +122,32 @@ describe('MEMBER FINISHUPGRADE', () => {
 });
 
 describe('a finished cluster', () => {
+  it('can hold its next upgrade, go back, and finish it', () => {
+    const last = PEER_REVISION - 1;
+    const rig = new ServerRig(3, { peerRevision: last });
+    rig.leader();
+    const held = { ...NEW, holdRevision: last };
+    for (const options of [held, { peerRevision: last }, held]) {
+      for (const { id } of rig.machines) restart(rig, [id], options);
+      expectAll(rig, { common: last, marks: [last, last] });
+    }
+    expect(rig.connect(1).ask(FINISH)).toBe('+OK\r\n');
+    expectAll(rig, FINISHED);
+    restart(rig, [1], { peerRevision: last });
+    expect(rig.machine(1).failure?.message).toContain(`holds data of peer revision ${PEER_REVISION}`);
+  });
+
+  it('rises with its earliest member, one mark after the other', () => {
+    const last = PEER_REVISION - 1;
+    const rig = new ServerRig(3, OLD);
+    rig.leader();
+    restart(rig, [1, 2], NEW);
+    restart(rig, [3], { peerRevision: last });
+    expectAll(rig, { common: last, marks: [last, last] });
+    restart(rig, [3], NEW);
+    expectAll(rig, FINISHED);
+  });
+
   it('gives a joining node no entry before its mark is durable', () => {
     const rig = new ServerRig(3);
     join(rig, HELD);

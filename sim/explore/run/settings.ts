@@ -169,7 +169,7 @@ export function settingsOf({ settings = [] }: Setup): Setting[] {
 export function worldOptionsOf(setup: Setup): WorldOptions {
   const { nodes, spares = 0, splits, revision, tiny = [], maybes = {} } = setup;
   const settings = settingsOf(setup);
-  const isHeld = hasSetting(setup, 'held') && revision === UNMARKED_REVISION;
+  const isHeld = hasSetting(setup, 'held') && (revision ?? 0) >= UNMARKED_REVISION;
   return {
     nodes,
     spares,

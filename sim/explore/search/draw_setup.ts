@@ -12,7 +12,7 @@ import type { Setup } from '../short_scenario.ts';
 export type Speed = 'fast' | 'full';
 
 const EVENT_FLAGS = ['KAn', 'EAn', 'KEA', 'Kg$x', 'Elshztd'];
-const EARLIER_REVISIONS = [9, 10, 11, 12, 13, 14, 15, 16, 16];
+const EARLIER_REVISIONS = [9, 10, 11, 12, 13, 14, 15, 16, 16, 17];
 
 export function drawSetup(random: SimRandom, speed: Speed): Setup {
   const isFast = speed === 'fast';

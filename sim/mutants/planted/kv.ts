@@ -185,6 +185,20 @@ export const KV_MUTANTS: readonly Mutant[] = [
     replace: 'last >= items) return failed(',
   },
   {
+    name: 'parsed-document-keeps-spelling',
+    what: 'A parsed document keeps the escapes in names that opening its text would drop',
+    file: 'src/kinds/json/split_json.ts',
+    find: 'if (isRespelled || isRepeated) level',
+    replace: 'if (isRepeated) level',
+  },
+  {
+    name: 'trim-spares-middle-spans',
+    what: 'JSON.ARRTRIM of a parsed array removes only the first and the last span of a range',
+    file: 'src/kinds/json/lazy_containers.ts',
+    find: 'at < last; at++) this.parts.set(at, []);',
+    replace: 'at < last; at++) this.partAt(at);',
+  },
+  {
     name: 'expiry-rounded-down',
     what: 'EXPIRETIME rounds down instead of to the nearest second',
     file: 'src/kinds/keyspace/expiry.ts',

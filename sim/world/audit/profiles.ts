@@ -84,7 +84,7 @@ const REPAIRS_PERMILLE = 300;
 const REPEATED_SCRIPTS_PERMILLE = 400;
 const UPGRADE_PERMILLE = 100;
 /** Drivers need revision 9, and collections 11. */
-const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15, 16, 16, 16, 16];
+const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15, 16, 16, 16, 17];
 
 export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   name: weights.name,

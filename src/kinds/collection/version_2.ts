@@ -5,6 +5,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
+import type { Operation } from '../../kv/requests/operation.ts';
 import type { Request } from '../../kv/requests/request.ts';
 import type { CommandContext } from '../../protocol/command.ts';
 import type { Definition } from '../../protocol/definition.ts';
@@ -18,7 +19,7 @@ type Version2<Type extends string> = `${Type}${typeof SUFFIX}`;
 /** The entry, and the second version of its operation. Both run the same function, which asks `isVersion2`. */
 export function inTwoVersions<Verb extends string>(
   first: Definition<Verb>,
-  peerRevision: number = PeerRevision.SecondVersions,
+  peerRevision: Operation['peerRevision'] = PeerRevision.SecondVersions,
 ): Definition<Verb>[] {
   const { operation } = first;
   assert(operation !== null, 'only an operation has versions');

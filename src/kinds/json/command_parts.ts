@@ -8,6 +8,7 @@ import type { Result } from '../../kv/requests/result.ts';
 import { checkKeys, checkValue, type Invalid, invalid, isInvalid } from '../../protocol/arguments.ts';
 import { ask, type Description, type ProtocolLimits } from '../../protocol/command.ts';
 import { readsKey, writesKey } from '../../protocol/definition.ts';
+import { areNarrow } from './accounting.ts';
 import { withLatestRules } from './rules.ts';
 
 export const READS = { ...readsKey('json', 'json'), text: { phrases: [1, 2] } } as const;
@@ -34,9 +35,10 @@ export function keyAndTexts(
     if (isInvalid(texts)) return texts;
     const made = request({ bucket: context.bucket, key }, texts);
     if (isInvalid(made)) return made;
+    const paths = 'paths' in made ? made.paths : 'path' in made ? [made.path] : [];
     return (
-      checkPaths('paths' in made ? made.paths : 'path' in made ? [made.path] : []) ??
-      ask(withLatestRules(made, context))
+      checkPaths(paths) ??
+      ask(withLatestRules(areNarrow(paths, context) ? { ...made, isNarrow: true } : made, context))
     );
   };
 }

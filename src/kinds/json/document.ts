@@ -1,31 +1,56 @@
 /** The JSON value of one key, opened for one `JSON.*` command. Nothing is written before `save`. */
 
+import { assert } from '../../base/assert.ts';
 import { strictUtf8, utf8 } from '../../codec/bytes.ts';
+import { mixBytes } from '../../codec/checksum.ts';
+import { crc32 } from '../../codec/crc32.ts';
+import { storeKey } from '../../kv/records/key_space.ts';
 import { type LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
-import { DOCUMENT, isDocument, NEVER, PLAIN } from '../../kv/records/stored_value.ts';
+import {
+  DOCUMENT,
+  decodeStored,
+  isDocument,
+  NEVER,
+  PLAIN,
+  type StoredValue,
+} from '../../kv/records/stored_value.ts';
 import { answerTooLong } from '../../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX, type OfKey, VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
+import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
+import { DocumentRecord } from './document_record.ts';
 import type { FloatType } from './floats.ts';
 import { DEPTH_MAX } from './json_edit.ts';
 import { compact, scanJson } from './json_scan.ts';
 import { COMPACT, Effort, type Json, openJson, printJson, typeOfJson } from './json_tree.ts';
+import { closeLazily, openLazily } from './lazy_containers.ts';
 import { levelsOf, Place, Selection } from './query.ts';
 import type { Query, Segment } from './query_parser.ts';
 import type { Rules } from './rules.ts';
+import { LEVELS_MAX, LongContainer, textOf } from './spans.ts';
 import { respell } from './spelling.ts';
+import { isWorthKeeping, PARSED_BYTES_MAX, SPAN_CHARACTERS, splitJson } from './split_json.ts';
+import { TextSum } from './text_sum.ts';
 
 export const WHOLE = Number.POSITIVE_INFINITY;
 export const NO_DOCUMENT = "could not perform this operation on a key that doesn't exist";
 export const TOO_LONG = `value would have more than ${VALUE_BYTES_MAX} bytes (max value bytes)`;
 const TOO_DEEP = `a JSON value is nested at most ${DEPTH_MAX} deep (max JSON depth)`;
 
+/** About what a change of two spans of tiny values costs. */
+const CHEAP_COST = 512;
+/** A document of up to this many spans stays text. Splitting it would gain little when it is hot, and cost more when it is cold. */
+const TEXT_SPANS_MAX = 4;
+
 /** A valid JSON argument of a command. */
 export interface Operand {
   readonly text: string;
   readonly depth: number;
 }
+
+/** The value of a key, as text or parsed. */
+export type Contents = Uint8Array | LongContainer;
 
 export class Document {
   readonly root: Place;
@@ -41,7 +66,6 @@ export class Document {
   /**
    * Null if the key is missing.
    * @param below How many levels to open of the values that the queries select.
-   * @param effort That of the command, if it has opened other documents before.
    * @throws WrongType unless the key holds a string that is JSON; Refused
    */
   static *open(
@@ -49,26 +73,44 @@ export class Document {
     key: OfKey,
     queries: readonly Query[],
     below: number,
-    effort = new Effort(),
+    effort: Effort,
   ): Work<Document | null> {
     const found = keys.findValue(key.bucket, key.key);
-    return found && (yield* Document.of(found.copy(), queries, below, effort));
+    if (found === null) return null;
+    const { decoded } = found;
+    if (decoded instanceof DocumentRecord) return yield* Document.of(decoded.root, queries, below, effort);
+    const bytes = found.copy();
+    const text = yield* checkedText(bytes);
+    const isLong = bytes.length > TEXT_SPANS_MAX * SPAN_CHARACTERS.value;
+    const root = isLong && mayStayParsed(found) ? yield* splitJson(text, 0) : null;
+    if (root !== null && isWorthKeeping(root)) offer(keys, key, bytes, root);
+    return yield* Document.#ofValid(root ?? text, queries, below, effort);
   }
 
   /** @throws as `open` */
   static *of(
-    bytes: Uint8Array,
+    contents: Contents,
     queries: readonly Query[],
     below: number,
     effort = new Effort(),
   ): Work<Document> {
+    const json = contents instanceof LongContainer ? contents : yield* checkedText(contents);
+    return yield* Document.#ofValid(json, queries, below, effort);
+  }
+
+  static *#ofValid(
+    json: string | LongContainer,
+    queries: readonly Query[],
+    below: number,
+    effort: Effort,
+  ): Work<Document> {
     effort.release();
-    const text = strictUtf8(bytes);
-    const scan = text === null ? null : yield* scanJson(text, []);
-    if (text === null || scan === null) throw new WrongType();
-    checkDepth(scan.depth);
+    const rules = queries[0]?.rules;
     const levels = queries.reduce((most, { segments }) => Math.max(most, levelsOf(segments)), 0) + below;
-    return new Document(yield* openJson(yield* compact(text), levels, effort), queries[0]?.rules, effort);
+    if (typeof json !== 'string' && effort.mayEstimate && Math.min(levels, LEVELS_MAX) <= json.stableLevels)
+      return new Document(openLazily(json, levels, effort), rules, effort);
+    const text = typeof json === 'string' ? yield* compact(json) : textOf(json);
+    return new Document(yield* openJson(text, levels, effort), rules, effort);
   }
 
   select(segments: readonly Segment[]): Work<Place[]> {
@@ -91,21 +133,78 @@ export class Document {
     return bytes;
   }
 
+  /** @throws as `encode` */
+  *close(): Work<Contents> {
+    return (yield* closeLazily(this.root.value, this.effort)) ?? (yield* this.encode());
+  }
+
   *save(keys: LiveKeys, key: OfKey): Work<void> {
-    putDocument(keys, key, yield* this.encode(), this.rules);
+    putDocument(keys, key, yield* this.close(), this.rules, this.effort.cost);
   }
 }
 
-/** The key keeps its expiry. The first rules mark no string as a document, but leave a mark in place. */
-export function putDocument(keys: LiveKeys, { bucket, key }: OfKey, bytes: Uint8Array, rules: Rules): void {
+/** Other strings stay bytes, since GET and the digest need all of those. */
+export function mayStayParsed(found: StoredValue): boolean {
+  return isDocument(found) && found.length <= PARSED_BYTES_MAX;
+}
+
+export function lengthOf(contents: Contents): number {
+  return contents instanceof LongContainer ? contents.bytes : contents.length;
+}
+
+/** @throws WrongType, Refused */
+function* checkedText(bytes: Uint8Array): Work<string> {
+  const text = strictUtf8(bytes);
+  const scan = text === null ? null : yield* scanJson(text, []);
+  if (text === null || scan === null) throw new WrongType();
+  checkDepth(scan.depth);
+  return text;
+}
+
+/** Offers the store a parsed document, unless its key has changed during a pause. */
+function offer({ cells }: LiveKeys, { bucket, key }: OfKey, bytes: Uint8Array, root: LongContainer): void {
+  const name = storeKey(bucket, key);
+  const record = cells.peek(name);
+  const now = record && decodeStored(record);
+  if (now !== null && isDocument(now) && Buffer.compare(now.value, bytes) === 0)
+    cells.keep?.(name, new DocumentRecord(now.revision, now.expiresAtMs, root));
+}
+
+/**
+ * The key keeps its expiry. The first rules mark no string as a document, but leave a mark in place.
+ * @param cost What the command has cost.
+ */
+export function putDocument(
+  keys: LiveKeys,
+  { bucket, key }: OfKey,
+  contents: Contents,
+  rules: Rules,
+  cost = 0,
+): void {
   const found = keys.find(bucket, key);
-  keys.put(
-    bucket,
-    key,
-    bytes,
-    found?.expiresAtMs ?? NEVER,
-    rules !== 'first' || isDocument(found) ? DOCUMENT : PLAIN,
-  );
+  const expiresAtMs = found?.expiresAtMs ?? NEVER;
+  const head = rules !== 'first' || isDocument(found) ? DOCUMENT : PLAIN;
+  if (head === DOCUMENT) keys.cells.noteChange?.(mixBytes(checksumOf(contents), key));
+  if (!(contents instanceof LongContainer)) {
+    keys.put(bucket, key, contents, expiresAtMs, head);
+    return;
+  }
+  assert(head === DOCUMENT, 'only a marked document stays parsed');
+  const record = new DocumentRecord(keys.revision, expiresAtMs, contents);
+  if (cost > CHEAP_COST + recordCost(key.length, contents.bytes)) {
+    // A restart repeats every command since the last flush, so a dear one must fill the memtable.
+    keys.put(bucket, key, utf8(textOf(contents)), expiresAtMs, head);
+    keys.keep(bucket, key, record);
+  } else {
+    record.handle = found?.decoded?.handle ?? null;
+    keys.putDecoded(bucket, key, record);
+  }
+}
+
+/** The same for both forms of a document. */
+function checksumOf(contents: Contents): number {
+  if (contents instanceof LongContainer) return contents.checksum;
+  return contents.length > PARSED_BYTES_MAX ? crc32(contents) : TextSum.ofBytes(contents).checksum;
 }
 
 /** @throws Refused */

@@ -9,10 +9,11 @@ import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { isInvalid, NOT_AN_INTEGER, wrongCount } from '../../protocol/arguments.ts';
 import type { Help } from '../../protocol/command.ts';
-import { ANY, type Documented, define, valueLength } from '../../protocol/definition.ts';
+import { ANY, type Documented, define } from '../../protocol/definition.ts';
 import { byProtocol } from '../../protocol/script_forms.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
 import { version2Of } from '../collection/version_2.ts';
+import { type MaybeNarrow, NARROW_FIELD, writesDocument } from './accounting.ts';
 import { integersOf, keyAndTexts, LEGACY_ROOT, numberResult, WRITE, WRITES } from './command_parts.ts';
 import { Document, NO_DOCUMENT, noSuchPath, type Operand, operandOf, WHOLE } from './document.ts';
 import { type Effort, openJson, sizeOf } from './json_tree.ts';
@@ -33,7 +34,7 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
-interface Edit extends OfKey, WithRules, WithFormat {
+interface Edit extends OfKey, WithRules, WithFormat, MaybeNarrow {
   readonly path: string;
   readonly indexes: readonly number[];
   readonly values: readonly string[];
@@ -78,10 +79,9 @@ export const JSON_EDITS = [
       ),
     },
     ...WRITE,
-    fields: { ...FIELDS, action: field.oneOf(...GROWING), ...RULES_FIELD, ...FORMAT_FIELD },
+    fields: { ...FIELDS, action: field.oneOf(...GROWING), ...RULES_FIELD, ...FORMAT_FIELD, ...NARROW_FIELD },
     answersValues: true,
-    wholeValueBytes: valueLength,
-    run: edit,
+    ...writesDocument(edit),
   }),
   define('json-remove', {
     commands: {
@@ -106,10 +106,9 @@ export const JSON_EDITS = [
       ),
     },
     ...WRITE,
-    fields: { ...FIELDS, action: field.oneOf(...REMOVING), ...RULES_FIELD, ...FORMAT_FIELD },
+    fields: { ...FIELDS, action: field.oneOf(...REMOVING), ...RULES_FIELD, ...FORMAT_FIELD, ...NARROW_FIELD },
     answersValues: true,
-    wholeValueBytes: valueLength,
-    run: edit,
+    ...writesDocument(edit),
   }),
 ];
 
@@ -133,7 +132,7 @@ function edits(action: Write['action'], help: Help, args: Documented['args'], in
   return { ...WRITES, help, args, parse };
 }
 
-function* edit(keys: LiveKeys, write: Write): Work<Result> {
+function* edit(keys: LiveKeys, write: Write, effort: Effort): Work<Result> {
   const { action } = write;
   const query = parseQuery(write.path, rulesOf(write));
   if (write.format !== undefined && query.isLegacy)
@@ -145,6 +144,7 @@ function* edit(keys: LiveKeys, write: Write): Work<Result> {
     write,
     [query],
     action === 'clear' || action.startsWith('arr') ? 1 : 0,
+    effort,
   );
   if (document === null && action === 'del') return ZERO;
   if (document === null) throw new Refused(NO_DOCUMENT);

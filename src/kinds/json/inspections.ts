@@ -9,17 +9,22 @@ import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, NOT_AN_INTEGER } from '../../protocol/arguments.ts';
 import { ask } from '../../protocol/command.ts';
-import { type Documented, define, family, valueLength } from '../../protocol/definition.ts';
+import { type Documented, define, family } from '../../protocol/definition.ts';
 import { byProtocol } from '../../protocol/script_forms.ts';
 import { AnswerList, countResult, listResult, valueResult } from '../collection/answer_list.ts';
+import { type MaybeNarrow, NARROW_FIELD, readsDocument } from './accounting.ts';
 import { integersOf, keyAndTexts, LEGACY_ROOT, numberResult, READ, READS } from './command_parts.ts';
 import { Document, NO_DOCUMENT, noSuchPath, operandOf, WHOLE, wrongPathType } from './document.ts';
 import {
   areEqual,
   decodeString,
+  type Effort,
   isJsonNumber,
   isJsonString,
+  isObject,
   type Json,
+  type JsonArray,
+  type JsonObject,
   openJson,
   typeOfJson,
 } from './json_tree.ts';
@@ -31,7 +36,8 @@ declare module '../../kv/requests/request.ts' {
   interface PointReads {
     /** Only `index` has a value and a range. */
     'json-inspect': OfKey &
-      WithRules & {
+      WithRules &
+      MaybeNarrow & {
         readonly about: About;
         readonly path: string;
         readonly json: string;
@@ -71,12 +77,16 @@ const INSPECTIONS: Readonly<Record<About, Inspection>> = {
     needs: 'string',
     describe: (value) => countResult(utf8(decodeString(value as string)).length),
   },
-  'array-length': { levels: 1, needs: 'array', describe: (value) => countResult((value as Json[]).length) },
+  'array-length': {
+    levels: 1,
+    needs: 'array',
+    describe: (value) => countResult((value as JsonArray).length),
+  },
   'object-length': {
     levels: 1,
     needs: 'object',
     ifNothing: NO_VALUE,
-    describe: (value) => countResult((value as Map<string, Json>).size),
+    describe: (value) => countResult((value as JsonObject).size),
   },
   names: { levels: 1, needs: 'object', ifNothing: NO_VALUE, describe: namesOf },
   index: { levels: WHOLE, needs: 'array', describe: indexOf },
@@ -136,12 +146,12 @@ export const JSON_INSPECTIONS = define('json-inspect', {
     json: field.text,
     range: field.list(field.number),
     ...RULES_FIELD,
+    ...NARROW_FIELD,
   },
-  wholeValueBytes: valueLength,
-  *run(keys, read) {
-    const result = yield* inspect(keys, read);
+  ...readsDocument(function* (keys, read: Read, effort) {
+    const result = yield* inspect(keys, read, effort);
     return read.about === 'type' ? byProtocol(result, listResult([result])) : result;
-  },
+  }),
 });
 
 function inspects(about: About, summary: string): Documented {
@@ -156,12 +166,12 @@ function inspects(about: About, summary: string): Documented {
   return { ...READS, help: ['key [path]', summary], args: [1, 2], parse };
 }
 
-function* inspect(keys: LiveKeys, read: Read): Work<Result> {
+function* inspect(keys: LiveKeys, read: Read, effort: Effort): Work<Result> {
   const { about } = read;
   const { levels, needs, ifNothing, describe } = INSPECTIONS[about];
   const query = parseQuery(read.path, rulesOf(read));
   const { text } = yield* operandOf(read.json, query.rules);
-  const document = yield* Document.open(keys, read, [query], levels);
+  const document = yield* Document.open(keys, read, [query], levels, effort);
   if (document === null) return ofMissingKey(about, query);
   const operand = yield* openJson(text, WHOLE, document.effort);
   const answer = new AnswerList();
@@ -197,7 +207,7 @@ function ofMissingKey(about: About, query: Query): Result {
 
 function* namesOf(object: Json): Work<Result> {
   const answer = new AnswerList();
-  for (const name of (object as Map<string, Json>).keys()) {
+  for (const name of (object as JsonObject).keys()) {
     answer.add(utf8(name));
     yield 0.5;
   }
@@ -211,11 +221,11 @@ function* indexOf(
   { range: [start = 0, stop = 0] }: Read,
   wanted: Json,
 ): Work<Result> {
-  const array = value as Json[];
+  const array = value as JsonArray;
   const { length } = array;
   const end = stop === 0 ? length : stop < 0 ? length + stop : Math.min(stop, length);
   for (let at = Math.max(0, start < 0 ? length + start : Math.min(start, length - 1)); at < end; at++) {
-    if (yield* areEqual(array[at], wanted, 'by-type', effort)) return countResult(at);
+    if (yield* areEqual(array.at(at) as Json, wanted, 'by-type', effort)) return countResult(at);
     effort.spend(2);
     if (effort.isDue) yield effort.take();
   }
@@ -228,7 +238,7 @@ function* respOf(value: Json, document: Document, depth: number): Work<Result> {
   if (typeof value === 'string') return value === 'null' ? NO_VALUE : { type: 'word', word: value };
   checkReplyDepth(depth);
   const answer = new AnswerList();
-  answer.add({ type: 'word', word: value instanceof Map ? '{' : '[' });
+  answer.add({ type: 'word', word: isObject(value) ? '{' : '[' });
   for (const [name, item] of value.entries()) {
     if (typeof name === 'string') answer.add(utf8(name));
     answer.add(yield* respOf(item, document, depth + 1));

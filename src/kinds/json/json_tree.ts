@@ -5,10 +5,41 @@
 
 import { Refused } from '../../kv/records/live_keys.ts';
 import { UNREPORTED_COST } from '../../kv/slices.ts';
-import type { Work } from '../../kv/work.ts';
+import { finish, type Work } from '../../kv/work.ts';
 import { endOfString } from './json_scan.ts';
 
-export type Container = Json[] | Map<string, Json>;
+/** A long container that is opened piece by piece: see `lazy_containers.ts`. */
+interface Lazy<Step> {
+  keys(): IterableIterator<Step>;
+  entries(): IterableIterator<[Step, Json]>;
+  set(step: Step, value: Json): void;
+  /** Like `entries`, but unopened neighbours come as one text, with their names and commas, under a number. */
+  printedEntries(): IterableIterator<[string | number, Json]>;
+}
+
+export interface LazyObject extends Lazy<string> {
+  readonly is: 'object';
+  readonly size: number;
+  get(name: string): Json | undefined;
+  delete(name: string): void;
+  /** Deletes the member, and moves the last one into its place. */
+  replaceByLast(name: string): void;
+}
+
+export interface LazyArray extends Lazy<number> {
+  readonly is: 'array';
+  readonly length: number;
+  /** @param index Not negative. */
+  at(index: number): Json | undefined;
+  insert(index: number, values: readonly Json[]): void;
+  /** Removes the elements `[start, end)`. */
+  cut(start: number, end: number): void;
+  remove(indexes: ReadonlySet<string | number>): Work<void>;
+}
+
+export type JsonObject = Map<string, Json> | LazyObject;
+export type JsonArray = Json[] | LazyArray;
+export type Container = JsonObject | JsonArray;
 /** A string is the compact JSON text of a value. */
 export type Json = string | Container;
 export type JsonType = 'object' | 'array' | 'string' | 'boolean' | 'null' | 'integer' | 'number';
@@ -29,13 +60,66 @@ export const CONTAINER_WEIGHT = 6;
 export const STEPS_PER_COST = 8;
 const CHARACTERS_PER_STEP = 16;
 const JOINED_PIECES = 4096;
-const SCALAR_END = /[,\]}]|$/g;
+const SCALAR = /[^,\]}]*/y;
 
-/** Bounds the time and the memory of one command, and tells when it should pause. */
+/** A text by its length, and by what `Effort` holds when all of it is opened. */
+interface Extent {
+  readonly bytes: number;
+  readonly weight: number;
+}
+
+/**
+ * Bounds the time and the memory of one command, and tells when it should pause.
+ *
+ * The limits count what the command does on the document's text. On a parsed document it does less, and counts an upper bound of
+ * that. If the bound passes a limit, the command starts again on the text (`withEffort`), so every replica refuses the same commands.
+ */
 export class Effort {
+  /** The command may use parsed documents. */
+  mayEstimate = false;
+  #isEstimate = false;
   #steps = 0;
   #reported = 0;
+  /** The steps that took no time. */
+  #counted = 0;
   #held = 0;
+
+  /** The cost so far, as `Work` yields it. */
+  get cost(): number {
+    return (this.#steps - this.#counted) / STEPS_PER_COST;
+  }
+
+  /** A limit has refused the command, and an exact count might not. */
+  get isInDoubt(): boolean {
+    return this.#isEstimate && (this.#steps > STEPS_MAX || this.#held > HELD_MAX);
+  }
+
+  /** Counts at least what `openJson` would, for any number of levels. @throws Refused */
+  estimateOpening({ bytes, weight }: Extent): void {
+    this.#isEstimate = true;
+    this.count(2 * (weight + Math.ceil(bytes / CHARACTERS_PER_STEP)));
+    this.#keep(weight);
+  }
+
+  /** Counts at least what `printJson` and `spendOnText` would together. @throws Refused */
+  estimatePrinting({ bytes, weight }: Extent): void {
+    this.count(3 * weight + Math.ceil(bytes / CHARACTERS_PER_STEP));
+  }
+
+  /** Counts steps that take no time. @throws Refused */
+  count(steps: number): void {
+    this.#counted += steps;
+    this.#reported += steps;
+    this.spend(steps);
+  }
+
+  /** Finishes short work that counts here. The next `take` includes its cost. */
+  withoutPause<T>(work: Work<T>): T {
+    const reported = this.#reported;
+    const result = finish(work);
+    this.#reported = reported;
+    return result;
+  }
 
   /** @throws Refused */
   spend(steps: number): void {
@@ -53,6 +137,10 @@ export class Effort {
   /** Counts values that stay in memory. @throws Refused */
   hold(values: number): void {
     this.spend(values);
+    this.#keep(values);
+  }
+
+  #keep(values: number): void {
     this.#held += values;
     if (this.#held > HELD_MAX)
       throw new Refused(
@@ -81,7 +169,7 @@ export class Effort {
 export function* openJson(text: string, levels: number, effort: Effort): Work<Json> {
   if (levels === 0) return text;
   const root: Json[] = [];
-  const open: Container[] = [root];
+  const open: (Json[] | Map<string, Json>)[] = [root];
   for (let at = 0; at < text.length; ) {
     if (text[at] === ',') at++;
     else if (isClosing(text[at])) {
@@ -129,8 +217,9 @@ function* endOfContainer(text: string, start: number, effort: Effort): Work<numb
 
 function endOfScalar(text: string, start: number): number {
   if (text[start] === '"') return endOfString(text, start);
-  SCALAR_END.lastIndex = start;
-  return SCALAR_END.exec(text)?.index ?? text.length;
+  SCALAR.lastIndex = start;
+  SCALAR.test(text);
+  return SCALAR.lastIndex;
 }
 
 /** Null if the text would have more than `lengthMax` characters. With a layout, the value must be opened whole. */
@@ -159,9 +248,10 @@ export function* printJson(
     else if (layout !== COMPACT) add(layout.newline + layout.indent.repeat(depth));
   };
   const begin = (one: Json): void => {
-    add(typeof one === 'string' ? one : one instanceof Map ? '{' : '[');
-    if (typeof one !== 'string')
-      open.push({ entries: one.entries(), closing: one instanceof Map ? '}' : ']', count: 0 });
+    add(typeof one === 'string' ? one : isObject(one) ? '{' : '[');
+    if (typeof one === 'string') return;
+    const entries = layout === COMPACT && 'is' in one ? one.printedEntries() : one.entries();
+    open.push({ entries, closing: isObject(one) ? '}' : ']', count: 0 });
   };
   for (begin(value); open.length > 0 && length <= lengthMax; ) {
     const top = open[open.length - 1];
@@ -183,7 +273,7 @@ export function* printJson(
 }
 
 export function typeOfJson(value: Json): JsonType {
-  if (typeof value !== 'string') return value instanceof Map ? 'object' : 'array';
+  if (typeof value !== 'string') return isObject(value) ? 'object' : 'array';
   return TYPES[value[0]] ?? (/[.eE]/.test(value) ? 'number' : 'integer');
 }
 
@@ -255,13 +345,51 @@ export function* areEqual(
 }
 
 export function sizeOf(container: Container): number {
-  return container instanceof Map ? container.size : container.length;
+  return isObject(container) ? container.size : container.length;
 }
 
 /** Undefined if there is no such member or element. */
 export function itemOf(container: Json, step: string | number): Json | undefined {
-  if (container instanceof Map) return typeof step === 'string' ? container.get(step) : undefined;
-  return typeof container !== 'string' && typeof step === 'number' ? container[step] : undefined;
+  if (isObject(container)) return typeof step === 'string' ? container.get(step) : undefined;
+  return typeof container !== 'string' && typeof step === 'number' && step >= 0
+    ? container.at(step)
+    : undefined;
+}
+
+export function isObject(value: Json | undefined): value is JsonObject {
+  return typeof value === 'object' && (value instanceof Map || ('is' in value && value.is === 'object'));
+}
+
+export function isArray(value: Json): value is JsonArray {
+  return typeof value !== 'string' && !isObject(value);
+}
+
+/** The array with the values inserted. It may be the same array. */
+export function withElements(array: JsonArray, index: number, values: readonly string[]): JsonArray {
+  if (Array.isArray(array)) return array.slice(0, index).concat(values, array.slice(index));
+  array.insert(index, values);
+  return array;
+}
+
+/** Removes the elements `[start, end)`. */
+export function cutElements(array: JsonArray, start: number, end: number): void {
+  if (Array.isArray(array)) array.splice(start, end - start);
+  else array.cut(start, end);
+}
+
+export function* removeElements(
+  array: JsonArray,
+  indexes: ReadonlySet<string | number>,
+  effort: Effort,
+): Work<void> {
+  if (!Array.isArray(array)) return yield* array.remove(indexes);
+  let kept = 0;
+  for (let at = 0; at < array.length; at++) {
+    if (!indexes.has(at)) array[kept++] = array[at];
+    effort.spend(1);
+    if (effort.isDue) yield effort.take();
+  }
+  array.length = kept;
 }
 
 function isOpening(character: string): boolean {

@@ -10,17 +10,24 @@ import { checkDepth, type Document, type Operand, TOO_LONG, wrongPathType } from
 import { printFloat } from './floats.ts';
 import {
   type Container,
+  cutElements,
   decodeString,
   type Effort,
+  isArray,
   isJsonNumber,
   isJsonString,
+  isObject,
   type Json,
+  type JsonArray,
+  type JsonObject,
+  removeElements,
   sizeOf,
   typeOfJson,
+  withElements,
 } from './json_tree.ts';
 import { integerPower, power } from './power.ts';
 import { type Place, positionsByDepth } from './query.ts';
-import { compareSteps, MemberOrder } from './redis_order.ts';
+import { compareSteps, followOrder } from './redis_order.ts';
 import type { Rules } from './rules.ts';
 
 export interface Change {
@@ -42,7 +49,7 @@ const EXACT = /^-?\d{1,400}$/;
 const POWER_STEPS = 1000;
 /** A sort cannot pause, so more members are deleted in the order of their selection. */
 const SORTED_MEMBERS_MAX = 1000;
-const OF_ARRAY = { fits: Array.isArray, otherwise: 'not an array', answers: 'length' } as const;
+const OF_ARRAY = { fits: isArray, otherwise: 'not an array', answers: 'length' } as const;
 
 export const CHANGES = {
   numincrby: arithmetic(
@@ -90,23 +97,25 @@ export const CHANGES = {
     ...OF_ARRAY,
     answers: 'json',
     *apply({ value }, _operands, [index = -1], document) {
-      const array = value as Json[];
+      const array = value as JsonArray;
       if (array.length === 0) return null;
-      document.effort.spend(array.length >> 4);
-      const [taken] = array.splice(nearestIndex(index, array), 1);
+      spendOnMoving(array, document.effort);
+      const at = nearestIndex(index, array);
+      const taken = array.at(at) as Json;
+      cutElements(array, at, at + 1);
       return fromUtf8(bytesOf(yield* document.answer(taken)) ?? new Uint8Array(0));
     },
   },
   arrtrim: {
     ...OF_ARRAY,
     *apply(place, _operands, [start, stop], { effort }) {
-      const array = place.value as Json[];
-      effort.spend(array.length >> 4);
-      const kept =
-        start >= array.length ? [] : array.slice(nearestIndex(start, array), nearestIndex(stop, array) + 1);
-      place.value = kept;
+      const array = place.value as JsonArray;
+      spendOnMoving(array, effort);
+      const first = nearestIndex(start, array);
+      cutElements(array, start >= array.length ? 0 : nearestIndex(stop, array) + 1, array.length);
+      cutElements(array, 0, Math.min(first, array.length));
       yield effort.take();
-      return kept.length;
+      return array.length;
     },
   },
 } satisfies Record<string, Change>;
@@ -153,27 +162,34 @@ function* insert(
   index: number | null,
   effort: Effort,
 ): Work<number> {
-  const array = place.value as Json[];
+  const array = place.value as JsonArray;
   const at = index === null ? array.length : index < 0 ? array.length + index : index;
   if (at < 0 || at > array.length) throw new Refused('index out of bounds');
   for (const { depth } of operands) checkDepth(place.depth + 1 + depth);
   effort.hold(operands.length);
-  effort.spend(array.length >> 4);
-  const longer = array.slice(0, at).concat(
+  spendOnMoving(array, effort);
+  const longer = withElements(
+    array,
+    at,
     operands.map(({ text }) => text),
-    array.slice(at),
   );
   place.value = longer;
   yield effort.take();
   return longer.length;
 }
 
-function nearestIndex(index: number, { length }: readonly Json[]): number {
+function spendOnMoving(array: JsonArray, effort: Effort): void {
+  if (Array.isArray(array)) effort.spend(array.length >> 4);
+  else effort.count(array.length >> 4);
+}
+
+function nearestIndex(index: number, { length }: JsonArray): number {
   return Math.max(0, index < 0 ? length + index : Math.min(index, length - 1));
 }
 
 /** Returns how many values it has deleted. One inside another does not count. */
-export function* deleteAll(places: readonly Place[], { effort, rules }: Document): Work<number> {
+export function* deleteAll(places: readonly Place[], document: Document): Work<number> {
+  const { effort } = document;
   const doomed = new Map<Container, Set<string | number>>();
   const isDoomed = ({ parent, step }: Place): boolean => doomed.get(parent)?.has(step) === true;
   let count = 0;
@@ -187,29 +203,33 @@ export function* deleteAll(places: readonly Place[], { effort, rules }: Document
     effort.spend(2 + place.depth);
     if (effort.isDue) yield effort.take();
   }
-  for (const [parent, steps] of doomed) {
-    if (rules === 'redis' && parent instanceof Map) yield* fillGaps(parent, [...steps], effort);
-    let kept = 0;
-    for (const [step, item] of parent.entries()) {
-      if (!(parent instanceof Map)) parent[kept] = item;
-      else if (steps.has(step)) parent.delete(String(step));
-      if (!steps.has(step)) kept++;
-      effort.spend(1);
-      if (effort.isDue) yield effort.take();
-    }
-    if (!(parent instanceof Map)) parent.length = kept;
-  }
+  for (const [parent, steps] of doomed)
+    yield* isObject(parent) ? removeMembers(parent, steps, document) : removeElements(parent, steps, effort);
   return count;
 }
 
+function* removeMembers(
+  object: JsonObject,
+  names: ReadonlySet<string | number>,
+  { effort, rules }: Document,
+): Work<void> {
+  effort.count(object.size - names.size);
+  if (rules === 'redis') yield* fillGaps(object, [...names], effort);
+  for (const name of names) {
+    object.delete(String(name));
+    effort.spend(1);
+    if (effort.isDue) yield effort.take();
+  }
+}
+
 /** Gives the members that stay the order that they would have in RedisJSON. */
-function* fillGaps(object: Map<string, Json>, deleted: (string | number)[], effort: Effort): Work<void> {
-  const order = yield* MemberOrder.of(object, effort);
+function* fillGaps(object: JsonObject, deleted: (string | number)[], effort: Effort): Work<void> {
+  const order = yield* followOrder(object, effort);
   for (const name of deleted.length > SORTED_MEMBERS_MAX ? deleted : deleted.sort(compareSteps)) {
     order.delete(`${name}`);
-    yield 2;
+    yield 2 + effort.take();
   }
-  yield* order.arrange(object, effort);
+  yield* order.arrange();
 }
 
 /** Returns how many values it has changed. */
@@ -218,7 +238,7 @@ export function* clearAll(places: readonly Place[], { effort }: Document): Work<
   for (const place of placesAt(places, (yield* positionsByDepth(places)).reverse())) {
     const { value } = place;
     const isFull = typeof value === 'string' ? isJsonNumber(value) && Number(value) !== 0 : sizeOf(value) > 0;
-    if (isFull) place.value = typeof value === 'string' ? '0' : value instanceof Map ? new Map() : [];
+    if (isFull) place.value = typeof value === 'string' ? '0' : isObject(value) ? new Map() : [];
     count += Number(isFull);
     effort.spend(2);
     if (effort.isDue) yield effort.take();

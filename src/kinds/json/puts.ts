@@ -18,18 +18,28 @@ import { checkKeys, type Invalid, invalid, isInvalid, wrongCount } from '../../p
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
 import { ANY, define, valueLength } from '../../protocol/definition.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { type MaybeNarrow, NARROW_FIELD, withEffort, writesDocument } from './accounting.ts';
 import { checkPaths, keyAndTexts, textsOf, WRITE, WRITES } from './command_parts.ts';
-import { checkDepth, Document, type Operand, operandOf, putDocument, WHOLE } from './document.ts';
+import {
+  type Contents,
+  checkDepth,
+  Document,
+  lengthOf,
+  type Operand,
+  operandOf,
+  putDocument,
+  WHOLE,
+} from './document.ts';
 import { FLOAT_TYPES, type FloatType } from './floats.ts';
-import { CONTAINER_WEIGHT, Effort, itemOf, type Json, openJson } from './json_tree.ts';
+import { CONTAINER_WEIGHT, type Effort, isObject, itemOf, type Json, openJson } from './json_tree.ts';
 import { Place } from './query.ts';
 import { parseQuery, type Query } from './query_parser.ts';
-import { MemberOrder } from './redis_order.ts';
+import { followOrder, type MemberOrder } from './redis_order.ts';
 import { RULES_FIELD, rulesOf, type WithRules, withLatestRules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointWrites {
-    'json-put': OfKey & WithRules & Put & { readonly path: string };
+    'json-put': OfKey & WithRules & Put & MaybeNarrow & { readonly path: string };
     'json-put-v2': PointWrites['json-put'];
     /** One path and one value for each key. */
     'json-put-many': OfKeys &
@@ -38,6 +48,8 @@ declare module '../../kv/requests/request.ts' {
   }
 }
 
+/** Each name of a patch is looked up in all spans of its object. For a longer patch, opening the whole text is cheaper. */
+const LAZY_PATCH_CHARACTERS_MAX = 16 * 1024;
 const MODES = ['any', 'absent', 'present', 'merge'] as const;
 type Mode = (typeof MODES)[number];
 
@@ -78,20 +90,9 @@ export const JSON_PUTS = [
       mode: field.oneOf(...MODES),
       ...RULES_FIELD,
       floats: field.optional(field.oneOf(...FLOAT_TYPES)),
+      ...NARROW_FIELD,
     },
-    wholeValueBytes: valueLength,
-    *run(keys, write) {
-      const document = yield* put(
-        keys,
-        write,
-        null,
-        { ...write, query: parseQuery(write.path, rulesOf(write)) },
-        new Effort(),
-      );
-      if (document === null) return NO_VALUE;
-      yield* document.save(keys, write);
-      return OK;
-    },
+    ...writesDocument(putOne),
   }),
   define('json-put-many', {
     commands: {
@@ -119,7 +120,7 @@ export const JSON_PUTS = [
       })),
       join: () => OK,
     }),
-    run: putMany,
+    run: (keys, write) => withEffort(keys, write, putMany),
   }),
 ];
 
@@ -156,32 +157,40 @@ function parsePutMany(args: readonly Uint8Array[], context: CommandContext, verb
   return bad ?? ask(withLatestRules(write, context));
 }
 
-function* putMany(keys: LiveKeys, write: RequestOf<'json-put-many'>): Work<Result> {
+function* putOne(keys: LiveKeys, write: RequestOf<'json-put'>, effort: Effort): Work<Result> {
+  const document = yield* put(keys, write, null, parseQuery(write.path, rulesOf(write)), write, effort);
+  if (document === null) return NO_VALUE;
+  yield* document.save(keys, write);
+  return OK;
+}
+
+function* putMany(keys: LiveKeys, write: RequestOf<'json-put-many'>, effort: Effort): Work<Result> {
   const { bucket, keys: names, paths, values } = write;
   const rules = rulesOf(write);
-  const changed = new Map<string, { readonly key: Uint8Array; readonly bytes: Uint8Array }>();
-  const [queries, effort] = [new Map<string, Query>(), new Effort()];
+  const changed = new Map<string, { readonly key: Uint8Array; readonly contents: Contents }>();
+  const queries = new Map<string, Query>();
   let total = 0;
   for (const [at, key] of names.entries()) {
-    const earlier = changed.get(nameOf(key))?.bytes ?? null;
+    const earlier = changed.get(nameOf(key))?.contents ?? null;
     const query = queries.get(paths[at]) ?? parseQuery(paths[at], rules);
     queries.set(paths[at], query);
     const document = yield* put(
       keys,
       { bucket, key },
       earlier,
-      { query, json: values[at], mode: 'any' },
+      query,
+      { json: values[at], mode: 'any' },
       effort,
     );
-    const bytes = document && (yield* document.encode());
-    if (bytes !== null) changed.set(nameOf(key), { key, bytes });
-    total += bytes?.length ?? valueLength(keys, { bucket, key });
+    const contents = document && (yield* document.close());
+    if (contents !== null) changed.set(nameOf(key), { key, contents });
+    total += contents === null ? valueLength(keys, { bucket, key }) : lengthOf(contents);
     if (total > TRANSACTION_VALUE_BYTES_MAX) throw new Refused(TOO_MUCH);
     yield 4 + query.cost;
   }
-  for (const { key, bytes } of changed.values()) {
-    putDocument(keys, { bucket, key }, bytes, rules);
-    yield 4 + bytes.length / 1024;
+  for (const { key, contents } of changed.values()) {
+    putDocument(keys, { bucket, key }, contents, rules, effort.cost / changed.size);
+    yield 4 + lengthOf(contents) / 512;
   }
   return OK;
 }
@@ -190,8 +199,9 @@ function* putMany(keys: LiveKeys, write: RequestOf<'json-put-many'>): Work<Resul
 function* put(
   keys: LiveKeys,
   key: OfKey,
-  earlier: Uint8Array | null,
-  { query, json, mode, floats }: Put & { readonly query: Query },
+  earlier: Contents | null,
+  query: Query,
+  { json, mode, floats }: Put,
   effort: Effort,
 ): Work<Document | null> {
   const { rules } = query;
@@ -200,6 +210,7 @@ function* put(
   if (!exists && mode === 'present') return null;
   if (query.segments.length === 0 && (mode !== 'merge' || !exists))
     return exists && mode === 'absent' ? null : new Document(operand.text, rules);
+  if (mode === 'merge' && operand.text.length > LAZY_PATCH_CHARACTERS_MAX) effort.mayEstimate = false;
   const below = mode === 'merge' ? operand.depth : 0;
   const document = yield* earlier === null
     ? Document.open(keys, key, [query], below, effort)
@@ -229,7 +240,7 @@ function* samePlaces({ root, effort }: Document, earlier: readonly Place[]): Wor
         above === null || typeof above.value === 'string' ? null : new Place(above.value, step, above),
       root,
     );
-    if (place !== null && (exists(old) ? exists(place) : !exists(place) && place.parent instanceof Map))
+    if (place !== null && (exists(old) ? exists(place) : !exists(place) && isObject(place.parent)))
       places.push(place);
     effort.hold(old.depth);
     if (effort.isDue) yield effort.take();
@@ -242,7 +253,7 @@ function* write(document: Document, places: readonly Place[], operand: Operand, 
   const patch = mode === 'merge' ? yield* openJson(operand.text, WHOLE, effort) : null;
   for (const place of places) {
     checkDepth(place.depth + operand.depth);
-    if (rules === 'first' && patch === 'null' && place.parent instanceof Map)
+    if (rules === 'first' && patch === 'null' && isObject(place.parent))
       place.parent.delete(String(place.step));
     else place.value = patch === null ? operand.text : yield* merged(place.value, patch, document);
     effort.spend(1);
@@ -263,27 +274,27 @@ function* newMember(document: Document, query: Query): Work<Place[]> {
   const name = staticSteps(query).at(-1);
   if (typeof name !== 'string') throw new Refused('array index out of range');
   const [parent] = yield* document.select(query.segments.slice(0, -1));
-  return parent?.value instanceof Map ? [new Place(parent.value, name, parent)] : [];
+  return isObject(parent?.value) ? [new Place(parent.value, name, parent)] : [];
 }
 
 /** RFC 7396. The target must be open as deep as the patch is. The patch's objects are never shared, since later places change theirs. */
 function* merged(target: Json | undefined, patch: Json, document: Document): Work<Json> {
   const { effort, rules } = document;
   if (!(patch instanceof Map)) return patch;
-  const object = target instanceof Map ? target : new Map<string, Json>();
+  const object = isObject(target) ? target : new Map<string, Json>();
   effort.hold(CONTAINER_WEIGHT + patch.size);
   let order: MemberOrder | null = null;
   for (const [name, value] of patch) {
     if (value === 'null') {
-      if (rules === 'redis') order ??= yield* MemberOrder.of(object, effort);
-      object.delete(name);
+      if (rules === 'redis') order ??= yield* followOrder(object, effort);
       order?.delete(name);
+      object.delete(name);
     } else {
       object.set(name, yield* merged(object.get(name), value, document));
       order?.add(name);
     }
     if (effort.isDue) yield effort.take();
   }
-  if (order !== null) yield* order.arrange(object, effort);
+  if (order !== null) yield* order.arrange();
   return object;
 }

@@ -11,7 +11,9 @@ import {
   compareScalars,
   decodeString,
   type Effort,
+  isArray,
   isJsonString,
+  isObject,
   itemOf,
   type Json,
   STEPS_PER_COST,
@@ -64,8 +66,10 @@ export class Place {
   }
 
   set value(value: Json) {
-    if (this.parent instanceof Map) this.parent.set(String(this.step), value);
-    else this.parent[Number(this.step)] = value;
+    const { parent, step } = this;
+    if (isObject(parent)) parent.set(String(step), value);
+    else if (Array.isArray(parent)) parent[Number(step)] = value;
+    else parent.set(Number(step), value);
   }
 }
 
@@ -257,16 +261,16 @@ function* candidatesOf(place: Place, selector: Selector, rules?: Rules): Generat
     // In RedisJSON, an index before the start selects the first element.
     const lowest = rules === 'first' ? -1 : 0;
     const own =
-      typeof step === 'number' && step < 0 && Array.isArray(value)
-        ? Math.max(lowest, value.length + step)
-        : step;
+      typeof step === 'number' && step < 0 && isArray(value) ? Math.max(lowest, value.length + step) : step;
     if (itemOf(value, own) !== undefined) yield new Place(value, own, place);
   } else if (selector.is !== 'slice') for (const step of value.keys()) yield new Place(value, step, place);
-  else if (Array.isArray(value)) {
+  else if (isArray(value)) {
     const bound = (at: number): number =>
       at < 0 ? Math.max(0, value.length + at) : Math.min(at, value.length);
-    for (let at = bound(selector.start); at < bound(selector.end); at += selector.stride)
-      yield new Place(value, at, place);
+    for (let at = bound(selector.start); at < bound(selector.end); at += selector.stride) {
+      // The lookup opens a lazy array here, where the command can pause.
+      if (value.at(at) !== undefined) yield new Place(value, at, place);
+    }
   }
 }
 

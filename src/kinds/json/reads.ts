@@ -9,19 +9,24 @@ import { divideAndList } from '../../kv/shard/division.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, isInvalid } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';
-import { ANY, define, valueLength } from '../../protocol/definition.ts';
+import { ANY, define } from '../../protocol/definition.ts';
 import { AnswerList } from '../collection/answer_list.ts';
 import { SYNTAX_ERROR } from '../collection/member_arguments.ts';
+import { type MaybeNarrow, NARROW_FIELD, readsDocument, withEffort } from './accounting.ts';
 import { checkPaths, keyAndTexts, LEGACY_ROOT, READ, READS, textsOf } from './command_parts.ts';
 import { Document, noSuchPath, WHOLE } from './document.ts';
-import { COMPACT, Effort, type Json, type Layout } from './json_tree.ts';
+import { COMPACT, type Effort, type Json, type Layout } from './json_tree.ts';
 import { parseQuery, type Query } from './query_parser.ts';
 import { expanded, FORMAT_FIELD, parseFormat, type WithFormat } from './reply_formats.ts';
 import { RULES_FIELD, rulesOf, type WithRules, withLatestRules } from './rules.ts';
 
 declare module '../../kv/requests/request.ts' {
   interface PointReads {
-    'json-select': OfKey & Layout & WithRules & WithFormat & { readonly paths: readonly string[] };
+    'json-select': OfKey &
+      Layout &
+      WithRules &
+      WithFormat &
+      MaybeNarrow & { readonly paths: readonly string[] };
     'json-select-many': OfKeys & WithRules & { readonly path: string };
     'json-select-v2': PointReads['json-select'];
     'json-select-many-v2': PointReads['json-select-many'];
@@ -50,9 +55,9 @@ export const JSON_READS = [
       space: field.text,
       ...RULES_FIELD,
       ...FORMAT_FIELD,
+      ...NARROW_FIELD,
     },
-    wholeValueBytes: valueLength,
-    run: get,
+    ...readsDocument(get),
   }),
   define('json-select-many', {
     commands: {
@@ -67,7 +72,7 @@ export const JSON_READS = [
     ...READ,
     fields: { ...field.ofKeys, path: field.text, ...RULES_FIELD },
     divide: divideAndList,
-    run: getMany,
+    run: (keys, read) => withEffort(keys, read, getMany),
   }),
 ];
 
@@ -91,7 +96,7 @@ function requestOfGet(key: OfKey, words: readonly string[]): Point | Invalid {
   return { type, ...key, ...reply, paths: paths.length > 0 ? paths : [LEGACY_ROOT], ...layout };
 }
 
-function* get(keys: LiveKeys, read: RequestOf<'json-select'>): Work<Result> {
+function* get(keys: LiveKeys, read: RequestOf<'json-select'>, effort: Effort): Work<Result> {
   const queries: Query[] = [];
   for (const path of read.paths) {
     const query = parseQuery(path, rulesOf(read));
@@ -104,6 +109,7 @@ function* get(keys: LiveKeys, read: RequestOf<'json-select'>): Work<Result> {
     read,
     queries,
     layout === COMPACT && read.format === undefined ? 0 : WHOLE,
+    effort,
   );
   if (document === null) return NO_VALUE;
   if (read.format !== undefined) return yield* expandAll(document, queries, read, layout);
@@ -152,10 +158,10 @@ function parseGetMany(args: readonly Uint8Array[], context: CommandContext): Cli
   return checkPaths(paths) ?? ask(withLatestRules(read, context));
 }
 
-function* getMany(keys: LiveKeys, read: RequestOf<'json-select-many'>): Work<Result> {
+function* getMany(keys: LiveKeys, read: RequestOf<'json-select-many'>, effort: Effort): Work<Result> {
   const { bucket, keys: names, path } = read;
   const query = parseQuery(path, rulesOf(read));
-  const [answer, effort] = [new AnswerList(), new Effort()];
+  const answer = new AnswerList();
   for (const key of names) {
     const document = yield* openIfJson(keys, { bucket, key }, query, effort);
     const selected =

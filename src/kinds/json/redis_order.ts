@@ -2,7 +2,7 @@
 
 import type { Work } from '../../kv/work.ts';
 import type { Step } from './json_scan.ts';
-import { compareCodePoints, type Effort, type Json } from './json_tree.ts';
+import { compareCodePoints, type Effort, type Json, type JsonObject } from './json_tree.ts';
 
 /** Names come first, ascending. Indexes and names that look like one follow, descending. */
 export function compareSteps(one: Step, other: Step): number {
@@ -19,39 +19,56 @@ export function comparePaths(one: readonly Step[], other: readonly Step[]): numb
 }
 
 /** Follows the changes of an object. In RedisJSON, the last member takes the place of a deleted one. */
-export class MemberOrder {
-  readonly #names: string[] = [];
-  readonly #positions = new Map<string, number>();
+export interface MemberOrder {
+  add(name: string): void;
+  /** Call it before the object loses the member. */
+  delete(name: string): void;
+  /** Gives the object the order. */
+  arrange(): Work<void>;
+}
 
-  static *of(object: Map<string, Json>, effort: Effort): Work<MemberOrder> {
-    const order = new MemberOrder();
-    for (const name of object.keys()) {
-      order.add(name);
-      effort.spend(2);
-      if (effort.isDue) yield effort.take();
-    }
-    return order;
-  }
+export function* followOrder(object: JsonObject, effort: Effort): Work<MemberOrder> {
+  if (object instanceof Map) return yield* followMap(object, effort);
+  effort.count(2 * object.size);
+  return {
+    add() {},
+    delete: (name) => object.replaceByLast(name),
+    *arrange() {
+      effort.count(2 * object.size);
+      yield effort.take();
+    },
+  };
+}
 
-  add(name: string): void {
-    if (!this.#positions.has(name)) this.#positions.set(name, this.#names.push(name) - 1);
+/** A map can only move a member to its end, so it is arranged once, after all changes. */
+function* followMap(object: Map<string, Json>, effort: Effort): Work<MemberOrder> {
+  const names: string[] = [];
+  const positions = new Map<string, number>();
+  const add = (name: string): void => {
+    if (!positions.has(name)) positions.set(name, names.push(name) - 1);
+  };
+  for (const name of object.keys()) {
+    add(name);
+    effort.spend(2);
+    if (effort.isDue) yield effort.take();
   }
-
-  delete(name: string): void {
-    const at = this.#positions.get(name);
-    if (at === undefined) return;
-    this.#names[at] = this.#names[this.#names.length - 1];
-    this.#positions.set(this.#names[at], at).delete(name);
-    this.#names.pop();
-  }
-
-  *arrange(object: Map<string, Json>, effort: Effort): Work<void> {
-    for (const name of this.#names) {
-      const value = object.get(name) as Json;
-      object.delete(name);
-      object.set(name, value);
-      effort.spend(2);
-      if (effort.isDue) yield effort.take();
-    }
-  }
+  return {
+    add,
+    delete(name) {
+      const at = positions.get(name);
+      if (at === undefined) return;
+      names[at] = names[names.length - 1];
+      positions.set(names[at], at).delete(name);
+      names.pop();
+    },
+    *arrange() {
+      for (const name of names) {
+        const value = object.get(name) as Json;
+        object.delete(name);
+        object.set(name, value);
+        effort.spend(2);
+        if (effort.isDue) yield effort.take();
+      }
+    },
+  };
 }

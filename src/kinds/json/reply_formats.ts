@@ -10,7 +10,7 @@ import { type Invalid, invalid } from '../../protocol/arguments.ts';
 import { AnswerList, valueResult } from '../collection/answer_list.ts';
 import { numberResult } from './command_parts.ts';
 import type { Document } from './document.ts';
-import { COMPACT, decodeString, type Json, typeOfJson } from './json_tree.ts';
+import { COMPACT, decodeString, isObject, type Json, typeOfJson } from './json_tree.ts';
 
 /** EXPAND1 leaves strings, arrays and objects as JSON text. */
 const FORMATS = ['EXPAND1', 'EXPAND'] as const;
@@ -59,5 +59,5 @@ export function* expanded(
     if (typeof name === 'string') answer.add(utf8(name));
     answer.add(yield* expanded(item, document, format, layout, depth + 1));
   }
-  return { type: value instanceof Map ? 'map' : 'list', items: answer.items };
+  return { type: isObject(value) ? 'map' : 'list', items: answer.items };
 }

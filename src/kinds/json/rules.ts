@@ -25,7 +25,9 @@ export function rulesOf(request: WithRules & { readonly type: string }): Rules {
 }
 
 export function withCorrection(first: Definition): Definition[] {
-  return inTwoVersions(first, PeerRevision.Corrections);
+  return inTwoVersions(first, (request) =>
+    'isNarrow' in request ? PeerRevision.NarrowPaths : PeerRevision.Corrections,
+  );
 }
 
 export function knowsCorrections({ commonRevision }: ProtocolLimits): boolean {

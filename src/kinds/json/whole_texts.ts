@@ -48,5 +48,5 @@ export function comparableText(json: string): string {
 function sorted(value: Json): string {
   if (typeof value === 'string') return value;
   if (Array.isArray(value)) return `[${value.map(sorted)}]`;
-  return `{${Array.from(value, ([name, item]) => `${JSON.stringify(name)}:${sorted(item)}`).sort()}}`;
+  return `{${Array.from(value as Map<string, Json>, ([name, item]) => `${JSON.stringify(name)}:${sorted(item)}`).sort()}}`;
 }

@@ -248,6 +248,8 @@ export function decodeStored(record: AnyValue): StoredValue {
     return decodeRange(record, headOf(record), 0, record.length);
   assert(record instanceof DecodedValue, 'the record of a key has a header');
   const { revision, expiresAtMs, tag, collection } = record;
+  if (tag === DOCUMENT.tag)
+    return new StoredDocument(record, record.start, record.length, revision, expiresAtMs, PLAIN.tag, 0);
   return new StoredValue(record, record.start, record.length, revision, expiresAtMs, tag, collection);
 }
 

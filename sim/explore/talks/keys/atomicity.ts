@@ -107,7 +107,7 @@ export function meetScriptLimits(t: Talk): void {
 
 /** One value of a million bytes counts each time that it is named. */
 function meetFixedLimits(t: Talk): void {
-  const { nodes, settings, tiny } = t.state.setup;
+  const { nodes, settings, tiny, revision } = t.state.setup;
   if (nodes > 1 || settings !== undefined || tiny !== undefined) return;
   const repeated = (count: number, command: string): string => times(count, () => command).join('; ');
   const tooLong = new Refusal('(max answer bytes)');
@@ -126,6 +126,14 @@ function meetFixedLimits(t: Talk): void {
     [transactionOf(`INCR {a}n; ${repeated(34, 'PERSIST a')}`), tooMuch],
     [[scriptOf(callsOf(`INCR {a}n; ${repeated(34, 'PERSIST a')}`))], tooMuch],
     ['GET {a}n', null],
+  );
+  if (revision !== undefined) return;
+  const appends = (path: string): string => repeated(40, `JSON.ARRAPPEND a ${path} 1`);
+  expectLast(
+    t,
+    [`JSON.SET a $ [[],"${'x'.repeat(1e6)}"]`, 'OK'],
+    [transactionOf(appends('$[0]')), times(40, (at) => [at + 1])],
+    [transactionOf(appends('$[:1]')), tooMuch],
   );
 }
 

@@ -180,6 +180,7 @@ export const JSON_TEXTS: Topic = {
     row('EDITS', editAnswers),
     ...preferring({ settings: ['redis-answers'] }, row('EDITS AS REDIS', editAnswers)),
     row('LIMITS', limitAnswers),
+    row('LONG', longAnswers),
     talkAbout(KEY, 'JSON-TEXTS FOR TOOLS', judgeForTools),
   ],
 };
@@ -213,6 +214,32 @@ function spelling(value: unknown): Matcher {
 
 function nested(depth: number): string {
   return '['.repeat(depth) + ']'.repeat(depth);
+}
+
+/** A document that is long enough to stay parsed. Its name `y` keeps its spelling until a path opens that level. */
+function longAnswers(): Case[] {
+  const list = times(150, (at) => `the element ${at}`);
+  const text = (name: string, n: number): string =>
+    `{"odd":{"${name}":1},"list":${JSON.stringify(list)},"n":${n}}`;
+  const cases = [
+    answered('OK', 'JSON.SET', '$', text('y', 0)),
+    answered('OK', 'JSET', 'odd', '{"\\u0079":1}'),
+  ];
+  for (const n of [1, 2, 3]) cases.push(answered('OK', 'JSON.SET', '$.n', `${n}`));
+  cases.push(answered(text('\\u0079', 3), 'GET'));
+  for (const at of [0, 75, 152]) {
+    list.splice(at, 0, 'a', 'b');
+    cases.push(
+      answered([list.length - 1, list.length], 'JSON.ARRINSERT', '$["list","list"]', `${at}`, '"b"'),
+      answered('OK', 'JSON.SET', `$.list[${at}]`, '"a"'),
+      answered(text('y', 3), 'GET'),
+    );
+  }
+  return [
+    ...cases,
+    answered([3], 'JSON.ARRTRIM', '$.list', '130', '132'),
+    answered(JSON.stringify([list.slice(130, 133)]), 'JSON.GET', '$.list'),
+  ];
 }
 
 function syntaxAnswers(t: Talk, text: string): Case[] {

@@ -39,7 +39,7 @@ const COMMANDS: readonly (readonly [number, ...Case])[] = [
 
 export const UPGRADES: Topic = {
   name: 'upgrades',
-  slots: { revision: ['2', '7', '11', '15'] },
+  slots: { revision: ['2', '7', '11', '15', '17'] },
   rows: [
     installing('UPGRADE HELD', 3, heldUpgrade),
     installing('UPGRADE FROM revision', 2, upgradeFrom),

@@ -1,0 +1,85 @@
+/**
+ * What a `JSON.*` command counts towards its own limits, and towards those of a transaction or script. Neither may depend on whether
+ * this replica has the document parsed.
+ *
+ * A request counts its whole document, unless it is **narrow**. A transaction's draft keeps a changed document parsed, so a narrow
+ * request counts only a share of a document that its entry has already written.
+ */
+
+import { PeerRevision } from '../../base/peer_revision.ts';
+import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { OfKey } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
+import type { Work } from '../../kv/work.ts';
+import type { ProtocolLimits } from '../../protocol/command.ts';
+import { mayStayParsed } from './document.ts';
+import { Effort } from './json_tree.ts';
+
+export interface MaybeNarrow {
+  /** Each of its paths names one place. Only in second versions. */
+  readonly isNarrow?: boolean;
+}
+
+export const NARROW_FIELD = { isNarrow: field.optional(field.flag) };
+// These two decide whether an entry aborts, so they must never change.
+const VALUE_SHARE = 1 / 16;
+const LOOKUP_SHARE = 1 / 64;
+/** A descent, wildcard, filter, slice or union. */
+const WIDE = /\.\.|[*?,]|\[[^[\]:]*:/;
+const QUOTED_NAME = /"[^"\\]*"|'[^'\\]*'/g;
+
+type Run<Request> = (keys: LiveKeys, request: Request, effort: Effort) => Work<Result>;
+
+/** Whether a request with these paths may be marked as narrow. */
+export function areNarrow(paths: readonly string[], { commonRevision }: ProtocolLimits): boolean {
+  if ((commonRevision?.() ?? 0) < PeerRevision.NarrowPaths) return false;
+  return !paths.some((path) => WIDE.test(path.replace(QUOTED_NAME, '')));
+}
+
+/** The execution of a read of one document. Its own lookup counts in full, which bounds the time of a batch of reads. */
+export function readsDocument<Request extends OfKey & MaybeNarrow>(run: Run<Request>) {
+  return { wholeValueBytes, run: (keys: LiveKeys, read: Request) => withEffort(keys, read, run) };
+}
+
+/** The execution of a write of one document. A narrow one counts a share of its lookups, since `wholeValueBytes` bounds them. */
+export function writesDocument<Request extends OfKey & MaybeNarrow>(run: Run<Request>) {
+  return {
+    wholeValueBytes,
+    *run(keys: LiveKeys, write: Request): Work<Result> {
+      const before = keys.touchedBytes;
+      const result = yield* withEffort(keys, write, run);
+      if (write.isNarrow === true) keepShare(keys, before);
+      return result;
+    },
+  };
+}
+
+/** Runs a command, and again with an exact count if its estimate has passed a limit. A refused command has written nothing. */
+export function* withEffort<Request>(keys: LiveKeys, request: Request, run: Run<Request>): Work<Result> {
+  const before = keys.touchedBytes;
+  const effort = new Effort();
+  effort.mayEstimate = true;
+  try {
+    const result = yield* run(keys, request, effort);
+    keys.unreportedCost += effort.take();
+    return result;
+  } catch (error) {
+    if (!effort.isInDoubt) throw error;
+  }
+  keys.touchedBytes = before;
+  return yield* run(keys, request, new Effort());
+}
+
+function wholeValueBytes(keys: LiveKeys, { bucket, key, isNarrow }: OfKey & MaybeNarrow): number {
+  const before = keys.touchedBytes;
+  const found = keys.find(bucket, key);
+  if (found === null) return 0;
+  if (isNarrow !== true || found.revision !== keys.revision || !mayStayParsed(found)) return found.length;
+  keepShare(keys, before);
+  return Math.ceil(VALUE_SHARE * found.length);
+}
+
+function keepShare(keys: LiveKeys, before: number): void {
+  keys.touchedBytes = before + Math.ceil(LOOKUP_SHARE * (keys.touchedBytes - before));
+}

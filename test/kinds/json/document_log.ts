@@ -1,0 +1,181 @@
+/** A seeded log of commands on a few documents of some kilobytes, and a node that applies it. */
+
+import { SimRandom } from '../../../sim/env/random.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { crc32 } from '../../../src/codec/crc32.ts';
+import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
+import { LiveKeys } from '../../../src/kv/records/live_keys.ts';
+import { isPointWrite, operationOf } from '../../../src/kv/requests/operation.ts';
+import { type Point, VALUE_BYTES_MAX } from '../../../src/kv/requests/request.ts';
+import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
+import { StateDigest } from '../../../src/kv/state_digest.ts';
+import { StateMachine } from '../../../src/kv/state_machine.ts';
+import { DEFAULT_LIMITS, type ProtocolLimits } from '../../../src/protocol/command.ts';
+import { makeCommand } from '../../../src/protocol/command_table.ts';
+import { Rig, TINY } from '../../lsm/rig.ts';
+import { memoryKeys } from '../collection/memory_keys.ts';
+
+type Words = readonly (string | number)[];
+
+export function request(
+  words: Words,
+  revision = 17,
+  answers: ProtocolLimits['answers'] = 'envelopedb',
+): Point {
+  const [verb, ...args] = words.map((word) => utf8(String(word)));
+  const limits = { ...DEFAULT_LIMITS, valueBytes: VALUE_BYTES_MAX, answers, commonRevision: () => revision };
+  const command = makeCommand(verb, args, { ...limits, commands: COMMAND_TABLE, bucket: 'b', used: [] });
+  if (command.verb !== 'ask') throw new Error(`${words.join(' ')} is no request`);
+  return command.request as Point;
+}
+
+export function openNode(residentBytes = 32 * 1024 * 1024) {
+  const rig = new Rig('documents');
+  const store = rig.open({ ...TINY, memtableBytes: 32 * 1024 * 1024, blockBytes: 4096, residentBytes });
+  const digest = new StateDigest(100);
+  const machine = new StateMachine(store, undefined, 'throw', digest);
+  /** Several commands, or a read, make a transaction. */
+  const apply = (...success: Point[]) => {
+    const [index, [first]] = [store.appliedIndex + 1, success];
+    const write =
+      success.length === 1 && isPointWrite(first)
+        ? first
+        : ({ type: 'transaction', guards: [], success, failure: [] } as const);
+    return machine.apply(index, encodeWrite(write, index), 'wanted');
+  };
+  return { rig, store, digest, machine, apply };
+}
+
+/** Checksums of what the log has written, answered and counted. */
+export function applyLog(node: ReturnType<typeof openNode>, seed: string, entries: number, revision: number) {
+  const { rig, store, machine, apply } = node;
+  const random = new SimRandom(seed);
+  const draw = drawerOf(random);
+  const sums = { records: 0, replies: 0, counted: 0 };
+  for (let index = 1; index <= entries; index++) {
+    const points = Array.from({ length: random.chance(150) ? 3 : 1 }, () =>
+      request(draw(), random.chance(200) ? 16 : revision, random.chance(400) ? 'redis' : 'envelopedb'),
+    );
+    sums.replies = addResult(sums.replies, apply(...points));
+    const keys = new LiveKeys(store, { ...memoryKeys().keys.state, nowMs: machine.nowMs });
+    sums.counted += machine.touchedBytes + operationOf(points[0]).wholeValueBytes(keys, points[0]);
+    if (index % 500 === 0) {
+      store.flush(() => {});
+      rig.settle();
+    }
+    if (index % 10 !== 0) continue;
+    const iterator = store.iterator();
+    while (iterator.next()) sums.records = crc32(iterator.value(), crc32(iterator.key(), sums.records));
+    iterator.close();
+  }
+  return sums;
+}
+
+function addResult(sum: number, part: unknown): number {
+  if (part instanceof Uint8Array) return crc32(part, sum);
+  if (typeof part !== 'object' || part === null) return crc32(utf8(`${part},`), sum);
+  return Object.keys(part)
+    .sort()
+    .reduce((all, name) => addResult(all, Reflect.get(part, name)), sum);
+}
+
+const SCALARS = [
+  '0',
+  '7',
+  '-1.50',
+  '1e2',
+  'true',
+  'null',
+  '"é😀"',
+  '"\\u0041,]:\\""',
+  '[]',
+  '{}',
+  `"${'s'.repeat(60)}"`,
+];
+/** Opening these changes their text. */
+const IRREGULAR = ['{"n1":1,"n2":2,"n1":3}', '{"\\u006e1":[1]}', `{"n\\/":["${'t'.repeat(800)}"]}`];
+
+function drawerOf(random: SimRandom): () => Words {
+  const many = (count: number, make: (at: number) => string) =>
+    Array.from({ length: count }, (_none, at) => make(at));
+  const name = () => `n${random.below(random.pick([4, 130]))}`;
+  const index = () => random.pick([0, -1, random.below(130), -random.below(130)]);
+  const scalar = () => random.pick(SCALARS);
+  const item = () => random.pick([scalar(), scalar(), `[${scalar()},1]`, `{"n1":${scalar()},"\\n":2}`]);
+  const array = () => `[${many(120, item)}]`;
+  const object = () => `{${many(120, (at) => `"n${at}":${item()}`)}}`;
+  const rare = [
+    array,
+    object,
+    () => `"${'l'.repeat(900)}"`,
+    () => random.pick(IRREGULAR),
+    () => object().replace('n119', 'n0'),
+  ];
+  const value = () => (random.chance(60) ? random.pick(rare)() : item());
+  const whole = () =>
+    `{"n0":1,"o":${object()},"a":${array()},"d":[0,{"o":${object()},"a":${array()}}],"n1":${value()}}`;
+  const above = () => random.pick(['$', '$', '$', '', '$.d[1]', '$.d[1,1]', '$.']);
+  const anArray = () => (random.chance(800) ? `${above()}.a` : path());
+  const anObject = () => (random.chance(800) ? `${above()}.o` : path());
+  const paths = [
+    () => `${anObject()}.${name()}`,
+    () => `${anArray()}[${index()}]`,
+    () => `${anObject()}["${name()}","${name()}","n119"]`,
+    () => `${anArray()}[${index()},${index()}]`,
+  ];
+  const widePaths = [
+    anArray,
+    anObject,
+    () => `${anArray()}[${index()}:${index()}:2]`,
+    () => random.pick(['$', '$.n1', '$.d', '$.o.*', '$..n1', '$.a[*][0]', '$.o[?(@>1)]', '$[?(@==$.o)]']),
+  ];
+  const path = (): string => random.pick(random.chance(850) ? paths : widePaths)();
+  const patch = () => `{${many(4, () => `"${name()}":${random.pick(['null', value()])}`)}}`;
+  const key = () => `k${random.below(3)}`;
+  const ofParts: (() => Words)[] = [
+    () => ['JSON.SET', key(), path(), value(), ...random.pick([[], [], ['NX'], ['XX']])],
+    () => ['JSON.MSET', key(), path(), value(), key(), path(), value()],
+    () => ['JSON.MERGE', key(), anObject(), random.pick([patch(), patch(), `{"o":${patch()}}`])],
+    () => ['JSON.MERGE', key(), path(), value()],
+    () => ['JSON.DEL', key(), path()],
+    () => [random.pick(['JSON.CLEAR', 'JSON.TOGGLE']), key(), path()],
+    () => ['JSON.NUMINCRBY', key(), path(), 3],
+    () => ['JSON.STRAPPEND', key(), path(), '"ü"'],
+    () => ['JSON.ARRAPPEND', key(), anArray(), ...many(random.pick([1, 1, 30]), value)],
+    () => ['JSON.ARRINSERT', key(), anArray(), index(), value()],
+    () => ['JSON.ARRPOP', key(), anArray(), index()],
+    () => ['JSON.ARRTRIM', key(), anArray(), random.pick([1, 2, index()]), random.pick([-1, -2, index()])],
+    () => ['JSON.ARRINDEX', key(), anArray(), item()],
+    () => ['JSON.GET', key(), ...random.pick([[], [anObject()], ['INDENT', ' ', anArray()]]), path()],
+    () => ['JSON.MGET', key(), key(), path()],
+    () => [
+      ...`JSON.${random.pick(['TYPE', 'STRLEN', 'ARRLEN', 'OBJLEN', 'OBJKEYS', 'RESP', 'DEBUG MEMORY'])}`.split(
+        ' ',
+      ),
+      key(),
+      random.pick([path, anArray, anObject])(),
+    ],
+  ];
+  const ofStrings: (() => Words)[] = [
+    () => ['SET', key(), whole().replaceAll(',"n', random.pick([',"n', ' ,\n"n', ',"\\u006e']))],
+    () => ['JSET', key(), `o.${name()}`, value()],
+    () => ['JGET', key(), 'a[3]'],
+    () => [random.pick(['GET', 'STRLEN', 'TYPE', 'PERSIST']), key()],
+    () => ['APPEND', key(), ' '],
+    () => ['PEXPIRE', key(), 100],
+    () => ['COPY', 'k0', 'k1', 'REPLACE'],
+    () => ['RENAME', key(), key()],
+  ];
+  return () =>
+    random.chance(40)
+      ? ['JSON.SET', key(), '$', whole()]
+      : random.pick(random.chance(70) ? ofStrings : ofParts)();
+}
+
+/** A delete that counts about the limit of steps, and one more for each unit of `padding`. Its document is hot. */
+export function deleteAtLimit({ apply }: ReturnType<typeof openNode>, padding: number) {
+  const document = { o: { a: 1, long: 'b'.repeat(799_000), c: 2 }, a: [1, 2], pad: 'p'.repeat(16 * padding) };
+  apply(request(['JSON.SET', 'k', '$', JSON.stringify(document)]));
+  for (let left = 2; left > 0; left--) apply(request(['JSON.TYPE', 'k']));
+  return apply(request(['JSON.DEL', 'k', `$.*[?(${'@>5||'.repeat(998)}@==1)]`], 17, 'redis'));
+}

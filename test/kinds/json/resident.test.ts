@@ -1,0 +1,138 @@
+/** A hot document stays parsed. No record, reply, count or digest may depend on that. */
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { PeerRevision } from '../../../src/base/peer_revision.ts';
+import { setTinySizes } from '../../../src/base/sizes.ts';
+import { utf8 } from '../../../src/codec/bytes.ts';
+import { DocumentRecord } from '../../../src/kinds/json/document_record.ts';
+import { storeKey } from '../../../src/kv/records/key_space.ts';
+import { ShardRig } from '../../shards/rig.ts';
+import { applyLog, deleteAtLimit, openNode, request } from './document_log.ts';
+
+const ITEMS = Array.from({ length: 10_000 }, (_none, id) => ({ id, text: 't'.repeat(30) }));
+const LONG = JSON.stringify(ITEMS);
+
+afterEach(() => {
+  setTinySizes([]);
+  vi.restoreAllMocks();
+});
+
+function hotNode(json: string) {
+  const node = openNode();
+  const run = (...words: string[]) => node.apply(request(words, PeerRevision.NarrowPaths));
+  run('JSON.SET', 'k', '$', json);
+  run('JSON.TYPE', 'k');
+  run('JSON.TYPE', 'k');
+  return { ...node, run, record: () => node.store.peek(storeKey('b', utf8('k'))) as DocumentRecord };
+}
+
+describe('a log of documents', () => {
+  /** The figures of commit a4424536, which parses the text for each command. */
+  const earlier = { records: 1018907103, replies: 733399163, counted: 57322826 };
+  const digests = new Set<string>();
+
+  it.each([
+    ['no resident set', 0, []],
+    ['a tiny resident set', 45_000, []],
+    ['a normal resident set', undefined, []],
+    ['tiny spans', undefined, ['json-span-characters']],
+  ])(
+    'gives the same with %s',
+    (_name, residentBytes, tiny) => {
+      setTinySizes(tiny);
+      const node = openNode(residentBytes);
+      expect(applyLog(node, 'documents', 2000, PeerRevision.Corrections)).toEqual(earlier);
+      expect(node.digest.windows).not.toEqual([]);
+      expect(digests.add(JSON.stringify(node.digest.windows)).size).toBe(1);
+    },
+    60_000,
+  );
+
+  it('only counts less with narrow requests', () => {
+    const { counted, ...rest } = applyLog(openNode(), 'documents', 2000, PeerRevision.NarrowPaths);
+    expect(earlier).toMatchObject(rest);
+    expect(counted).toBeLessThan(earlier.counted);
+  }, 60_000);
+
+  it('meets the limit of steps exactly where that commit does', () => {
+    expect(deleteAtLimit(openNode(), 32_937)).toEqual({ type: 'count', count: 2 });
+    expect(deleteAtLimit(openNode(), 32_938)).toMatchObject({
+      message: expect.stringContaining('max JSON steps'),
+    });
+  });
+});
+
+describe('a hot document', () => {
+  it('is not encoded for a change, and shares its other spans', () => {
+    const { run, record } = hotNode(LONG);
+    const before = new Set(record().root.spans);
+    const encoding = vi.spyOn(DocumentRecord.prototype, 'lendBytes');
+    run('JSON.NUMINCRBY', 'k', '$[5000].id', '1');
+    run('JSON.ARRPOP', 'k', '$', '0');
+    expect(record().root.spans.filter((span) => !before.has(span))).toHaveLength(2);
+    expect(encoding).not.toHaveBeenCalled();
+  });
+
+  it('fills the memtable with dear commands, so that a restart repeats few of them', () => {
+    const { run, store, record } = hotNode(LONG);
+    for (let left = 3; left > 0; left--) run('JSON.NUMINCRBY', 'k', '$[*].id', '1');
+    expect(store.unflushedBytes).toBeGreaterThan(4 * LONG.length);
+    expect(record()).toBeInstanceOf(DocumentRecord);
+  });
+
+  it('shows a divergence in the digest when another field changes', () => {
+    const [one, other] = [LONG, LONG.replace('"id":7,', '"id":8,')].map((json) => {
+      const { run, store, digest } = hotNode(json);
+      while (store.appliedIndex <= 200) run('JSON.SET', 'k', '$[5000].id', '1');
+      return digest.windows[1].digest;
+    });
+    expect(one).not.toBe(other);
+  });
+
+  it.each([
+    ['too long', `[${Array(5).fill(LONG)}]`],
+    ['mostly brackets', `${'['.repeat(500)}"${'s'.repeat(2000)}"${']'.repeat(500)}`],
+  ])('stays text if it is %s', (_name, json) => {
+    const { run, record } = hotNode(json);
+    run('JSON.ARRAPPEND', 'k', '$', '1');
+    expect(record()).not.toBeInstanceOf(DocumentRecord);
+    expect(run('STRLEN', 'k')).toMatchObject({ results: [{ count: json.length + 2 }] });
+  });
+});
+
+describe('100 appends to a document of 500 kB', () => {
+  const SCRIPT =
+    "for n = 1, 100 do for _, key in ipairs(KEYS) do redis.call('JSON.ARRAPPEND', key, '$', n) end end";
+  const TOO_MUCH = expect.stringContaining('max transaction value bytes');
+
+  function appendTo(rig: ShardRig, keys: string[]): unknown[] {
+    const client = rig.client();
+    for (const key of keys) client.pipeline(['JSON.SET', key, '$', LONG]);
+    const appends = keys.flatMap((key) => Array(100).fill(`JSON.ARRAPPEND ${key} $ 1`));
+    const replies = [
+      client.pipeline('MULTI', ...appends, 'EXEC').at(-1),
+      ...client.pipeline(['EVAL', SCRIPT, `${keys.length}`, ...keys]),
+    ];
+    return [...replies, ...client.pipeline(...keys.map((key) => `JSON.ARRLEN ${key}`))];
+  }
+
+  it('work in a transaction and in a script', () => {
+    expect(appendTo(new ShardRig(3), ['a'])).toEqual([expect.any(Array), null, 10_200]);
+  });
+
+  it('work across shards', () => {
+    const rig = new ShardRig(1);
+    rig.operate('SHARD SPLIT INTO 2');
+    expect(appendTo(rig, ['a', 'b'])).toEqual([expect.any(Array), null, 10_200, 10_200]);
+  });
+
+  it('abort while an upgrade is held', () => {
+    const rig = new ShardRig(1, { holdRevision: PeerRevision.Corrections });
+    expect(appendTo(rig, ['a'])).toEqual([TOO_MUCH, TOO_MUCH, 10_000]);
+  });
+});
+
+it('a request is narrow if its path names one place', () => {
+  const isNarrow = (path: string) => 'isNarrow' in request(['JSON.DEL', 'k', path], PeerRevision.NarrowPaths);
+  const narrow = ['$', '.a.b', '$.a:b[-1]', '$["a,*"]'];
+  expect([...narrow, '$..a', '$.*', '$[0,1]', '$[1:]', '$[?(@)]'].filter(isNarrow)).toEqual(narrow);
+});
