@@ -3,6 +3,7 @@
  * sliced, and whether it executes them or adopts their writes. Repairs splice in raw records, so those must also equal the
  * last release's.
  */
+
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { encode } from '@msgpack/msgpack';
@@ -16,6 +17,8 @@ import { finished, isWork } from '../../../src/kv/slices.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import type { EntryToApply } from '../../../src/kv/transactions/adopt.ts';
+import { DEFAULT_SCRIPT_LIMITS } from '../../../src/kv/transactions/script_limits.ts';
+import { Workspace } from '../../../src/kv/transactions/workspace.ts';
 import { cancel } from '../../../src/kv/work.ts';
 import { Store } from '../../../src/lsm/store.ts';
 import { EARLIER } from '../../earlier.ts';
@@ -89,11 +92,15 @@ function predict(forecast: StateMachine, index: number): EntryToApply {
   let entry: EntryToApply = decodeWrite(LOG[index - 1]);
   const { write, timeMs } = entry;
   if (write.type === 'transaction' && write.guards.length === 0) {
-    const fork = forecast.fork();
-    const succeeds = write.success.every(
-      (point) => finished(fork.attempt(index, timeMs, point)).type !== 'error',
-    );
-    if (succeeds && !fork.writes.draft.hasLargeValue) entry = { ...entry, executed: fork.writes };
+    const workspace = new Workspace(forecast, {
+      index,
+      timeMs,
+      limits: DEFAULT_SCRIPT_LIMITS,
+      mayPack: () => true,
+    });
+    const succeeds = write.success.every((point) => finished(workspace.call(point)).type !== 'error');
+    const executed = workspace.toAttempt();
+    if (succeeds && executed !== undefined) entry = { ...entry, executed };
   }
   forecast.applyWrite(index, entry, 'not-wanted');
   return entry;
