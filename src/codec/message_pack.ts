@@ -83,8 +83,8 @@ export class Packer {
     this.#reserve(SHORT_BYTES_MAX);
     if (typeof value === 'string') this.#text(value);
     else if (typeof value === 'number') this.#number(value);
+    else if (isByteString(value)) this.#byteString(value);
     else if (Array.isArray(value)) this.#array(value);
-    else if (value instanceof Uint8Array) this.#byteString(value);
     else if (typeof value === 'boolean') this.bytes[this.at++] = value ? PackType.True : PackType.False;
     else if (value === null || value === undefined) this.bytes[this.at++] = PackType.Nil;
     else this.#other(value);
@@ -167,11 +167,19 @@ export class Packer {
   }
 
   #reserve(length: number): void {
-    if (this.at + length <= this.bytes.length) return;
+    if (this.at + length > this.bytes.length) this.#grow(length);
+  }
+
+  #grow(length: number): void {
     const larger = new Uint8Array(Math.max(2 * this.bytes.length, this.at + length + FIRST_BYTES));
     larger.set(this.bytes.subarray(0, this.at));
     this.bytes = larger;
   }
+}
+
+/** `instanceof` would walk the prototype chain. */
+function isByteString(value: unknown): value is Uint8Array {
+  return ArrayBuffer.isView(value) && (value as Uint8Array).BYTES_PER_ELEMENT === 1;
 }
 
 /** The library's decoder drops the byte order mark that begins a long string. So it gets one more, and every version reads the text. */

@@ -3,8 +3,9 @@
  * `answer` chooses. Line breaks in a simple string or an error would break the framing, so they become spaces.
  */
 
-import { copyRange, copyWords, utf8, WORDS_BYTES_MAX } from '../codec/bytes.ts';
-import { joinInSlab, slabBytes } from '../codec/slab.ts';
+import { copyRange, utf8 } from '../codec/bytes.ts';
+import { joinInSlab, slabBytes, slabCopy } from '../codec/slab.ts';
+import { mapValues, type ValueRun } from '../codec/value_run.ts';
 import type { ListShape } from '../kv/requests/result.ts';
 import { formatDouble } from './double_text.ts';
 import { BulkArray, bulkReply, inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
@@ -26,6 +27,11 @@ const COLON = 0x3a;
 const CR = 0x0d;
 const LF = 0x0a;
 const ZERO = 0x30;
+/** A run of fewer bytes and values than this is rewritten in `scratch`. */
+const SHORT_RUN_MAX = 2048;
+/** Room for a short run, and after it for its bulk strings. Making a `DataView` for each run would cost more than the copy. */
+const scratch = new Uint8Array(12 * SHORT_RUN_MAX);
+const scratchWords = new DataView(scratch.buffer);
 
 /** The bytes may be shared between replies, so the caller must not change them. */
 export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
@@ -136,34 +142,33 @@ function writeItems(header: Uint8Array, items: readonly Reply[], protocol: Proto
 }
 
 function writeBulkArray({ runs }: BulkArray): Uint8Array {
+  const parts: Uint8Array[] = [NO_BYTES];
   let count = 0;
-  let length = 0;
-  for (const { bounds } of runs) {
-    count += bounds.length / 2;
-    for (let n = 0; n < bounds.length; n += 2) length += bulkBytes(bounds[n + 1] - bounds[n]);
+  for (const run of runs) {
+    count += run.bounds.length / 2;
+    if (Math.max(run.bytes.length, run.bounds.length) < SHORT_RUN_MAX) parts.push(writeShortRun(run));
+    else
+      for (const bulk of mapValues([run], (value) => [writeLine(DOLLAR, value.length), value, CRLF]))
+        parts.push(...bulk);
   }
-  const bytes = slabBytes(lineBytes(count) + length);
-  const target = viewOf(bytes);
-  let at = putLine(bytes, 0, STAR, count);
-  for (const { bytes: values, bounds } of runs) {
-    let source: DataView | null = null;
-    for (let n = 0; n < bounds.length; n += 2) {
-      const start = bounds[n];
-      const end = bounds[n + 1];
-      at = putLine(bytes, at, DOLLAR, end - start);
-      if (end - start > WORDS_BYTES_MAX) copyRange(bytes, at, values, start, end);
-      else {
-        source ??= viewOf(values);
-        copyWords(target, at, source, start, end);
-      }
-      at = putLineEnd(bytes, at + end - start);
-    }
-  }
-  return bytes;
+  parts[0] = writeLine(STAR, count);
+  return joinInSlab(parts);
 }
 
-function viewOf(bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+/** Copies four bytes at a time. The next write covers what the last word of a value has copied too much. */
+function writeShortRun({ bytes, bounds }: ValueRun): Uint8Array {
+  const words = scratchWords;
+  scratch.set(bytes);
+  let at = SHORT_RUN_MAX;
+  for (let n = 0; n < bounds.length; n += 2) {
+    const start = bounds[n];
+    const length = bounds[n + 1] - start;
+    at = putLine(scratch, at, DOLLAR, length);
+    for (let done = 0; done < length; done += 4)
+      words.setInt32(at + done, words.getInt32(start + done, true), true);
+    at = putLineEnd(scratch, at + length);
+  }
+  return slabCopy(scratch.subarray(SHORT_RUN_MAX, at));
 }
 
 /** Copies the value only once, since this is the most frequent large reply. */
