@@ -23,6 +23,7 @@ import { HELD as FIRST_RULES } from '../fixtures/with_first_rules.ts';
 import { exchange, writesOf } from '../fixtures/with_lanes.ts';
 import { HELD as LARGE } from '../fixtures/with_large_values.ts';
 import { HELD as LATER_TYPES } from '../fixtures/with_later_types.ts';
+import { HELD as NARROW_PATHS } from '../fixtures/with_narrow_paths.ts';
 import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
 import { HELD as SECOND_VERSIONS } from '../fixtures/with_second_versions.ts';
 import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
@@ -118,6 +119,7 @@ it.each([
   ['with-later-types', '799ecc1', LATER_TYPES],
   ['with-first-rules', 'fe50d9d5', FIRST_RULES],
   ['with-corrections', '5adacd4a', CORRECTIONS],
+  ['with-narrow-paths', '929fed36', NARROW_PATHS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
