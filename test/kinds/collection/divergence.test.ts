@@ -1,5 +1,7 @@
 /** Digests take the bytes of a resident record only at some of its writes. That must still catch a replica with a wrong byte. */
+
 import { describe, expect, it } from 'vitest';
+import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { isUserKey } from '../../../src/kv/records/key_space.ts';
 import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
 import { DEFAULT_DIGEST_WINDOW_ENTRIES, StateDigest } from '../../../src/kv/state_digest.ts';
@@ -7,8 +9,6 @@ import { StateMachine } from '../../../src/kv/state_machine.ts';
 import type { Store } from '../../../src/lsm/store.ts';
 import { Rig } from '../../lsm/rig.ts';
 import { requestAt } from './random_log.ts';
-
-const REVISION = 16;
 
 /** Replaces the word `true` in the one record that has it, unseen by the digest. Returns that record's key. */
 function falsify(store: Store): Uint8Array {
@@ -28,7 +28,7 @@ function digestOf(residentBytes: number, first: string, later: string | null, pl
   const digest = new StateDigest();
   const machine = new StateMachine(store, undefined, 'throw', digest);
   const payloadOf = (line: string) =>
-    encodeWrite(requestAt(REVISION, line.split(' ')) as never, 0, () => REVISION);
+    encodeWrite(requestAt(PEER_REVISION, line.split(' ')) as never, 0, () => PEER_REVISION);
   machine.apply(1, payloadOf(first), 'not-wanted');
   plant(store);
   for (let index = 2; index <= DEFAULT_DIGEST_WINDOW_ENTRIES; index++) {
