@@ -105,9 +105,10 @@ export class Forecast {
    * @param arrivedAtMs The wait for the store counts from here.
    */
   *evaluate(request: Evaluated, term: Term, timeMs: number, arrivedAtMs: number): Work<Prediction | Result> {
-    const { interpret, clock, scriptLimits: limits = DEFAULT_SCRIPT_LIMITS } = this.#options;
+    const { log, interpret, clock, scriptLimits: limits = DEFAULT_SCRIPT_LIMITS } = this.#options;
     try {
-      const fork = yield* this.#catchUp(term, arrivedAtMs);
+      const current = this.#currentFork(term);
+      const fork = current.index === log.lastIndex ? current : yield* this.#catchUp(term, arrivedAtMs);
       if ('type' in fork) return fork;
       this.startedAtMs = clock.monotonicMs();
       const needsTime = fork.machine.mayMeetDue(timeMs);

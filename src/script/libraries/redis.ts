@@ -21,23 +21,22 @@ export function digestOf(source: Uint8Array): string {
   return createHash('sha1').update(source).digest('hex');
 }
 
-/** The words of a command, or an error if the arguments make none. */
-export function wordsOf(
-  { budget }: RunningScript,
-  args: readonly (Value | Uint8Array)[],
-): Uint8Array[] | Reply {
+/** Turns the arguments into the words of a command, in place. Returns an error if they make none. */
+export function wordsOf({ budget }: RunningScript, args: (Value | Uint8Array)[]): Uint8Array[] | Reply {
   budget.spend(CALL_STEPS);
   if (args.length === 0) return NOT_WORDS;
-  const words = new Array<Uint8Array>(args.length);
+  // A cursor this large has lost digits, and would point to the wrong key.
+  const isInexact = args.length > 1 && typeof args[1] === 'number' && args[1] > Number.MAX_SAFE_INTEGER;
+  let bytes = 0;
   for (let at = 0; at < args.length; at++) {
     const arg = args[at];
     const word = ArrayBuffer.isView(arg) ? arg : wordOf(arg);
     if (word === null) return NOT_WORDS;
-    budget.spend(Math.min(word.length, WORD_BYTES_MAX) / WORD_BYTES_PER_STEP);
-    words[at] = word;
+    bytes += Math.min(word.length, WORD_BYTES_MAX);
+    args[at] = word;
   }
-  // A cursor this large has lost digits, and would point to the wrong key.
-  const isInexact = typeof args[1] === 'number' && args[1] > Number.MAX_SAFE_INTEGER;
+  budget.spend(bytes / WORD_BYTES_PER_STEP);
+  const words = args as Uint8Array[];
   return isInexact && isWord(words[0], 'SCAN') ? INEXACT_CURSOR : words;
 }
 
@@ -48,7 +47,7 @@ function wordOf(value: Value): Uint8Array | null {
 
 /** Executes a command. Returns its reply, and whether that is an error. */
 export const command: Native = (script, args) => {
-  const words = wordsOf(script, args);
+  const words = wordsOf(script, args.slice());
   const reply = Array.isArray(words) ? script.call(words, 'run') : words;
   return [valueOfReply(reply, script), reply.type === 'error'];
 };
@@ -82,7 +81,7 @@ export const REDIS: Library = {
     return null;
   },
   acl_check_cmd: (script, args) => {
-    const words = wordsOf(script, args);
+    const words = wordsOf(script, args.slice());
     const reply = Array.isArray(words) ? script.call(words, 'check') : words;
     if (reply.type === 'boolean') return reply.value;
     throw new LuaError(valueOfReply(reply, script));
