@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { TooLongInPlace } from '../../src/kv/transactions/evaluation.ts';
-import { finish, type Work } from '../../src/kv/work.ts';
+import { cancel, finish, type Work } from '../../src/kv/work.ts';
 import { bulkReply, errorReply, type Reply, replyOf } from '../../src/protocol/reply.ts';
 import { Budget, type Share, WHOLE } from '../../src/script/budget.ts';
 import { IN_PLACE } from '../../src/script/interpreter.ts';
@@ -50,6 +50,37 @@ describe('a script on the main thread', () => {
   ])('pauses at the commands where Lua can, and ends as it does without pauses: %#', (source, end, pauses) => {
     expect([...inSlices(source)].filter((cost) => cost === 'wait')).toHaveLength(pauses);
     expect(finish(inSlices(source))).toMatchObject({ end, result: whole(source).result });
+  });
+
+  it('runs short commands without a pause, until one is due', () => {
+    const run = (source: string): Work<LuaEnding> =>
+      runLuaInSlices(jobOf(source), { share: IN_PLACE, call: answer, callAtOnce: answer });
+    const pauses = (calls: number): number =>
+      [...run(`for i = 1, ${calls} do redis.call('echo', i) end`)].length;
+    expect(pauses(30)).toBe(pauses(0));
+    expect(pauses(5000)).toBeGreaterThan(30);
+    expect(finish(run(MIXED)).result).toEqual(whole(MIXED).result);
+    expect(finish(run("return #redis.call('list', 50000)[2]")).result).toEqual({
+      type: 'integer',
+      value: 50_000n,
+    });
+  });
+
+  it('cancels the command that it waits for when it is cancelled', () => {
+    let isOpen = false;
+    function* call(): Work<Reply> {
+      try {
+        isOpen = true;
+        for (;;) yield 'wait';
+      } finally {
+        isOpen = false;
+      }
+    }
+    const work = runLuaInSlices(jobOf("redis.call('scan')"), { share: WHOLE, call, callAtOnce: answer });
+    work.next();
+    expect(isOpen).toBe(true);
+    cancel(work);
+    expect(isOpen).toBe(false);
   });
 
   it('pauses while it takes a long reply', () => {
@@ -130,6 +161,14 @@ describe('a run of a script', () => {
     for (let n = 0; n < 300; n++) whole(`return ${n}`);
     expect(whole(REVEALING)).toEqual(first);
   });
+});
+
+it('hands a table to a library in the order of pairs', () => {
+  const source = `local t, names = {1, 2, 3, a = 1, b = true, [9] = 1, [-1] = 1, c = 1}, {}
+    t[2], t.a = nil
+    for key, item in pairs(t) do names[#names + 1] = '"' .. key .. '":' .. tostring(item) end
+    return cjson.encode(t) == '{' .. table.concat(names, ',') .. '}'`;
+  expect(whole(source).result).toEqual({ type: 'count', count: 1 });
 });
 
 describe('long strings', () => {

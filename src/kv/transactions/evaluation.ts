@@ -1,10 +1,10 @@
 /**
- * Runs a script, or a transaction with scripts or scans in it, on a fork of the leader's state machine (`workspace.ts`). Only the
+ * Runs a script, or a transaction with scripts or scans in it, on a draft over the leader's state (`workspace.ts`). Only the
  * effects enter the log: the writes that were made. So replicas need no interpreter, and end in the same state whatever version
  * they run.
  *
  * An evaluation is `Work`: it yields after some commands and within long ones. Scripts first run in place. If one cannot pause
- * in time there, the evaluation begins again, with its scripts on a thread. That is safe because the first attempt only wrote to a fork.
+ * in time there, the evaluation begins again, with its scripts on a thread. That is safe because the first attempt only wrote to a draft.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -81,7 +81,7 @@ export interface Effects {
 }
 
 /**
- * Runs a script or transaction on a fork of the state machine, and returns its result and the writes to replicate.
+ * Runs a script or transaction on a draft, and returns its result and the writes to replicate.
  * @param machine Holds all entries before `index`; it is not changed.
  * @throws CorruptionError, DiskError
  */

@@ -12,7 +12,16 @@ const ITEMS_PER_PAUSE = 1024;
 const [COUNT_HOOK, HOOK_INSTRUCTIONS] = [8, 2000];
 
 export function isLongReply(reply: Reply): boolean {
-  return reply.type === 'array' && (reply.items.length >= ITEMS_PER_PAUSE || reply.items.some(isLongReply));
+  return countItems(reply) >= ITEMS_PER_PAUSE;
+}
+
+/** Counts those of nested lists too, but stops once the reply is long. */
+function countItems(reply: Reply): number {
+  if (reply.type !== 'array') return 0;
+  const { items } = reply;
+  let count = items.length;
+  for (let at = 0; at < items.length && count < ITEMS_PER_PAUSE; at++) count += countItems(items[at]);
+  return count;
 }
 
 export class Replies {
@@ -40,7 +49,7 @@ export class Replies {
     if (items.length >= ITEMS_PER_PAUSE) api.lua_sethook(state, hostHook, COUNT_HOOK, HOOK_INSTRUCTIONS);
     this.#beginList(state, items.length);
     for (let at = 0; at < items.length; at++) {
-      if (isLongReply(items[at])) yield* this.pushInSlices(state, items[at], script);
+      if (items[at].type === 'array') yield* this.pushInSlices(state, items[at], script);
       else this.push(state, items[at], script);
       api.lua_rawseti(state, -2, at + 1);
       if (at % ITEMS_PER_PAUSE === ITEMS_PER_PAUSE - 1) yield script.budget.pause();
@@ -49,6 +58,7 @@ export class Replies {
 
   /** @param capacity It decides the length that Lua finds once a script has removed items. */
   #pushItems(state: number, items: readonly Reply[], capacity: number, script: RunningScript): void {
+    script.budget.spendShare(items.length);
     this.#beginList(state, capacity);
     for (let at = 0; at < items.length; at++) {
       this.push(state, items[at], script);

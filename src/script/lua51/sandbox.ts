@@ -5,8 +5,8 @@
  *
  * A script runs as a coroutine. `redis.call` is a plain call, and yields only if the command is long or a pause is due. Lua 5.1
  * cannot yield inside `pcall`, a metamethod or a callback, so there even a long command is executed at once.
- * After a long reply, a hook also makes the script yield between commands.
- * Such a script tends to loop over the reply and then run a command for each item, which would be much slower on a thread.
+ * After a long reply, a hook also makes the script yield between commands. Such a script tends to loop over the reply and then
+ * run a command for each item, which would be much slower on a thread.
  */
 
 import { assert } from '../../base/assert.ts';
