@@ -36,7 +36,7 @@ const CHECKED_RECORDS_MAX = size('empty-range-check-records', 4096, 2);
 const DELETED_KEYS = 64;
 
 /** A restart replays every entry since the last flush. So writes that only change resident records fill the memtable too. */
-const ABSORBED_BYTES = size('absorbed-write-bytes', 40, 1);
+const ABSORBED_BYTES = size('absorbed-write-bytes', 48, 1);
 
 /** A change of a resident record counts as at least this much written, so that a busy store never looks idle. */
 const CHANGED_BYTES_MIN = 8;
@@ -120,7 +120,8 @@ export class Memtables implements ByHandle {
 
   /** The size of the active memtable, or of the writes that a restart would replay for it if that is more. */
   get unflushedBytes(): number {
-    return Math.max(this.#active.usedBytes, ABSORBED_BYTES.value * this.#residents.absorbed);
+    const { usedBytes, unwrittenBytes } = this.#active;
+    return usedBytes + Math.max(0, ABSORBED_BYTES.value * this.#residents.absorbed - unwrittenBytes);
   }
 
   /** Call it before somebody reads versions other than by `find`. */

@@ -16,6 +16,7 @@ import { type ByHandle, DecodedRecord, type Handle, shortHash } from '../../lsm/
 import { type AnyValue, LargeValue, wholeOf } from '../../lsm/large_value.ts';
 import { KeyMap } from '../records/key_map.ts';
 import type { Cells, IteratorRange, KeyValueIterator, KeyValueStore } from '../records/key_value_store.ts';
+import { DecodedValue } from '../records/stored_value.ts';
 import { recordCost, UNREPORTED_COST } from '../slices.ts';
 import { finish, type Work } from '../work.ts';
 import { type Change, type ChangeTree, withItem } from './change_tree.ts';
@@ -27,6 +28,9 @@ const FORK_UNSORTED_MAX = size('fork-unsorted-keys', 1024, 2);
 /** After this many bytes a draft stops copying into the shared slab, where each live record keeps many dead ones in memory. */
 const SLAB_BYTES_MAX = size('draft-slab-bytes', 16 * 1024 * 1024, 256);
 
+/** A draft with more keys encodes short values that are not resident, which then take a third of the memory. */
+const DECODED_KEYS_MAX = size('draft-decoded-keys', 1024, 6);
+const SHORT_VALUE_BYTES = 256;
 /** What a change counts as, in addition to its key and value. */
 const CHANGE_BYTES = 128;
 
@@ -117,7 +121,13 @@ export class Draft implements KeyValueStore, ByHandle {
   }
 
   put(key: Uint8Array, value: AnyValue): void {
-    if (value instanceof DecodedRecord) this.#write(key, value, value.handle);
+    if (
+      this.#changes.items.length >= DECODED_KEYS_MAX.value &&
+      value instanceof DecodedValue &&
+      isColdAndShort(value)
+    )
+      this.#write(key, this.#copy(value.lendBytes()));
+    else if (value instanceof DecodedRecord) this.#write(key, value, value.handle);
     else if (value instanceof LargeValue) this.#write(key, this.#readingFromBase(key.slice(), value));
     else this.#write(key, this.#copy(value));
   }
@@ -269,4 +279,8 @@ function* sendEvents(events: readonly Uint8Array[], target: Cells): Work<void> {
     target.notify?.(event);
     yield recordCost(0, event.length) / 4;
   }
+}
+
+function isColdAndShort({ handle, length }: DecodedValue): boolean {
+  return handle === null && length <= SHORT_VALUE_BYTES;
 }
