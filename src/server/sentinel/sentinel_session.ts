@@ -44,8 +44,8 @@ export class SentinelSession implements ConnectionHandler {
     door.sentinel.portConnections++;
     this.#parser = RESP_CODEC.newParser(DEFAULT_LIMITS, {
       all: [],
-      find: (verb) => {
-        const found = door.commands.find(verb);
+      find: (verb, start, end) => {
+        const found = door.commands.find(verb, start, end);
         return found !== null && VERBS.test(found.name) ? found : null;
       },
     });
