@@ -433,12 +433,15 @@ export class StateMachine {
     keys.asOfMs = groupMs;
     keys.metDue = false;
     keys.touchedBytes = 0;
+    keys.sparedBytes = 0;
     const refusal = this.shardRefusal(request);
     if (refusal !== null) return refusal;
     const result = this.#guarded(() => {
       const started = runPoint(keys, request);
       return isWork(started) ? run(started) : started;
     });
+    // After a read, the count only decides when its batch ends.
+    keys.touchedBytes -= keys.sparedBytes;
     return keys.metDue ? 'due' : result;
   }
 

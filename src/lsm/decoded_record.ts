@@ -33,6 +33,11 @@ export abstract class DecodedRecord {
   /** Roughly the memory that it keeps alive. */
   abstract readonly heldBytes: number;
 
+  /** Roughly the work of one change, if that of a tree node is 1. A restart must do it again. */
+  get changeCost(): number {
+    return 1;
+  }
+
   /** The encoded record. Any later work with a decoded record, or with the store, may overwrite it. */
   abstract lendBytes(): Uint8Array;
 }

@@ -24,7 +24,13 @@ import type { Budgeted, ResidentBudget } from './resident_budget.ts';
 const RESIDENT_BYTES = 200;
 
 /** Trees keep the handles of evicted records, which must not keep those records alive. */
-const EVICTED: DecodedRecord = { handle: null, length: 0, heldBytes: 0, lendBytes: () => new Uint8Array(0) };
+const EVICTED: DecodedRecord = {
+  handle: null,
+  length: 0,
+  heldBytes: 0,
+  changeCost: 0,
+  lendBytes: () => new Uint8Array(0),
+};
 
 /** A record of an earlier epoch may be outdated. It is evicted when it is next met. */
 interface Epoch {
@@ -106,7 +112,7 @@ class Resident implements Handle, Budgeted, UnwrittenValue {
 }
 
 export class ResidentSet {
-  /** The writes that have replaced an unwritten record. The owner resets it. */
+  /** The `changeCost` of the writes that have replaced an unwritten record. The owner resets it. */
   absorbed = 0;
   readonly #budget: ResidentBudget;
   /** By `shortHash`. Of two keys with the same, only one is resident. */
@@ -203,7 +209,7 @@ export class ResidentSet {
 
   #remember(resident: Resident): void {
     sometimes('a resident record is changed again');
-    this.absorbed++;
+    this.absorbed += resident.record.changeCost;
     resident.before = resident.record;
     resident.beforeIndex = resident.index;
     this.#undo.push(resident);

@@ -14,6 +14,7 @@ import type { Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
 import type { ProtocolLimits } from '../../protocol/command.ts';
 import { mayStayParsed } from './document.ts';
+import { CHARACTERS_PER_COST } from './json_scan.ts';
 import { Effort } from './json_tree.ts';
 
 export interface MaybeNarrow {
@@ -63,6 +64,7 @@ export function* withEffort<Request>(keys: LiveKeys, request: Request, run: Run<
   try {
     const result = yield* run(keys, request, effort);
     keys.unreportedCost += effort.take();
+    keys.sparedBytes = Math.max(0, effort.parsedBytes - CHARACTERS_PER_COST * effort.cost);
     return result;
   } catch (error) {
     if (!effort.isInDoubt) throw error;

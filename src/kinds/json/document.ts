@@ -78,7 +78,10 @@ export class Document {
     const found = keys.findValue(key.bucket, key.key);
     if (found === null) return null;
     const { decoded } = found;
-    if (decoded instanceof DocumentRecord) return yield* Document.of(decoded.root, queries, below, effort);
+    if (decoded instanceof DocumentRecord) {
+      effort.parsedBytes += found.length;
+      return yield* Document.of(decoded.root, queries, below, effort);
+    }
     const bytes = found.copy();
     const text = yield* checkedText(bytes);
     const isLong = bytes.length > TEXT_SPANS_MAX * SPAN_CHARACTERS.value;
@@ -162,7 +165,8 @@ function* checkedText(bytes: Uint8Array): Work<string> {
 }
 
 /** Offers the store a parsed document, unless its key has changed during a pause. */
-function offer({ cells }: LiveKeys, { bucket, key }: OfKey, bytes: Uint8Array, root: LongContainer): void {
+function offer(keys: LiveKeys, { bucket, key }: OfKey, bytes: Uint8Array, root: LongContainer): void {
+  const cells = keys.latest ?? keys.cells;
   const name = storeKey(bucket, key);
   const record = cells.peek(name);
   const now = record && decodeStored(record);

@@ -44,7 +44,7 @@ const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 const INVALID = -1;
 
 const CHUNK_CHARACTERS = size('json-chunk-characters', 16 * 1024, 4);
-const CHARACTERS_PER_COST = 64;
+export const CHARACTERS_PER_COST = 64;
 
 /** Returns null if the text is not JSON. */
 export function* scanJson(text: string, steps: readonly Step[]): Work<Scan | null> {

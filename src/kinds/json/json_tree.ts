@@ -77,6 +77,8 @@ interface Extent {
 export class Effort {
   /** The command may use parsed documents. */
   mayEstimate = false;
+  /** The length of the documents that it has found parsed. */
+  parsedBytes = 0;
   #isEstimate = false;
   #steps = 0;
   #reported = 0;

@@ -39,7 +39,7 @@ export class Reading {
   onAnswer: (() => void) | null = null;
 
   constructor(
-    store: StoreView & Pick<KeyValueStore, 'pin'>,
+    store: StoreView & Pick<KeyValueStore, 'pin' | 'keep'>,
     state: MachineState,
     indexes: DerivedIndexes | null,
   ) {
@@ -63,6 +63,7 @@ export class Reading {
       },
       { ...state, drops: new Map(state.drops) },
     );
+    this.keys.latest = store;
   }
 
   /** Charges work to this step. True: the read must pause, which invalidates its views of the store. */

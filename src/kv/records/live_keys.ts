@@ -81,6 +81,8 @@ export const STRING_FORMS = new Map<number, (keys: LiveKeys, found: StoredValue)
 
 export class LiveKeys {
   readonly cells: Cells;
+  /** The store as it is now, if `cells` is a snapshot. A long read offers it what it has decoded. */
+  latest: Pick<Cells, 'peek' | 'keep'> | null = null;
   readonly state: MachineState;
   /** The index of the entry being applied. */
   revision: Index = 0;
@@ -88,6 +90,8 @@ export class LiveKeys {
   asOfMs = 0;
   /** Bytes of the values that `find` has read since the last reset. They count towards an entry's cost. */
   touchedBytes = 0;
+  /** The touched bytes that a read has found parsed. They differ between replicas, so no limit may use them. */
+  sparedBytes = 0;
   /** The cost of the commands that have ended without yielding it. A later one does. */
   unreportedCost = 0;
   /** The read has met a key that is still live, but should have expired by `asOfMs`. */

@@ -62,6 +62,20 @@ describe('a log of documents', () => {
 });
 
 describe('a hot document', () => {
+  it('is parsed by reads that pause, and then takes little of a batch of reads', () => {
+    const { machine, apply } = openNode();
+    const begin = () => machine.readInSlices(request(['JSON.GET', 'k', '[7].id']) as never, 0);
+    const end = (read: ReturnType<typeof begin>) => {
+      while (read !== 'due' && 'step' in read && read.step(1) === null);
+    };
+    apply(request(['JSON.SET', 'k', '$', LONG]));
+    const outdated = [begin(), begin()];
+    apply(request(['JSON.SET', 'k', '$', LONG.replace('"id":7,', '"id":8,')]));
+    for (const read of [...outdated, begin(), begin()]) end(read);
+    expect(begin()).toEqual({ type: 'value', value: utf8('8') });
+    expect(machine.touchedBytes).toBeLessThan(LONG.length / 50);
+  });
+
   it('is not encoded for a change, and shares its other spans', () => {
     const { run, record } = hotNode(LONG);
     const before = new Set(record().root.spans);
