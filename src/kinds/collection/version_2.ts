@@ -4,6 +4,7 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { interned } from '../../base/interned.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
 import type { Operation } from '../../kv/requests/operation.ts';
 import type { Request } from '../../kv/requests/request.ts';
@@ -23,7 +24,7 @@ export function inTwoVersions<Verb extends string>(
 ): Definition<Verb>[] {
   const { operation } = first;
   assert(operation !== null, 'only an operation has versions');
-  const type = (operation.type + SUFFIX) as Request['type'];
+  const type = interned(operation.type + SUFFIX) as Request['type'];
   return [first, { operation: { ...operation, type, peerRevision }, commands: [] }];
 }
 
@@ -53,6 +54,6 @@ export function latest<Type extends string>(type: Type, context: CommandContext)
 
 export function version2Of<Type extends string>(type: Type): Version2<Type> {
   // Joining the name for each command would make every lookup of its operation hash it again.
-  if (!NAMES.has(type)) NAMES.set(type, type + SUFFIX);
+  if (!NAMES.has(type)) NAMES.set(type, interned(type + SUFFIX));
   return NAMES.get(type) as Version2<Type>;
 }

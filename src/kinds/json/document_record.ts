@@ -39,6 +39,10 @@ export class DocumentRecord extends DecodedValue {
     return new Uint8Array(0);
   }
 
+  override get changeCost(): number {
+    return 24;
+  }
+
   withHeader({ revision, expiresAtMs }: Header): DocumentRecord {
     return new DocumentRecord(revision, expiresAtMs, this.root);
   }
