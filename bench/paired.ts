@@ -6,10 +6,11 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { count, UsageError } from '../sim/cli/arguments.ts';
 import { ProcessCluster } from '../test/process/cluster.ts';
-import { ProxyProcess } from '../test/process/proxy_process.ts';import { BUILT_MAIN } from './built.ts';import { fillStrings, WORKLOADS, type Workload } from './paired_workloads.ts';
+import { ProxyProcess } from '../test/process/proxy_process.ts';
+import { BUILT_MAIN } from './built.ts';
+import { fillStrings, WORKLOADS, type Workload } from './paired_workloads.ts';
 import { processorUs, type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
-
 
 const USAGE = `Usage: npm run bench -- paired --against BUILT_CHECKOUT [--pairs 4] [--turns 16] [--warm-up 8] [--only PATTERN]
 
@@ -49,7 +50,8 @@ export async function benchPaired(args: readonly string[]): Promise<void> {
       const inTurn = <T>(two: readonly T[]): readonly T[] => (pair % 2 === 0 ? two.toReversed() : two);
       for (const program of inTurn(programs)) {
         ProcessCluster.program = [program];
-        const cluster = await startCluster(); servers.push(workloads.some(({ at }) => at === 'proxy') ? await withProxy(cluster) : cluster);
+        const cluster = await startCluster();
+        servers.push(workloads.some(({ at }) => at === 'proxy') ? await withProxy(cluster) : cluster);
       }
       for (const { ports } of servers) await fillStrings(ports[0]);
       for (const [at, workload] of workloads.entries()) {
@@ -72,7 +74,10 @@ export async function benchPaired(args: readonly string[]): Promise<void> {
 
 /** The proxy's port follows the nodes'. Its processor time is not counted. */
 async function withProxy(cluster: Server): Promise<Server> {
-  const proxy = await ProxyProcess.start(cluster.ports).catch(async (error) => { await cluster.stop(); throw error; });
+  const proxy = await ProxyProcess.start(cluster.ports).catch(async (error) => {
+    await cluster.stop();
+    throw error;
+  });
   return { ...cluster, ports: [...cluster.ports, proxy.port], stop: () => proxy.end().then(cluster.stop) };
 }
 

@@ -38,17 +38,24 @@ export const WORKLOADS: readonly Workload[] = [
     }),
   ),
   onConnections(8, 'SET of 1 MiB', new DataSet({ keys: 500, valueBytes: 1024 * 1024 }).sets()),
-  {...pipelined('HSET', 1, () => ['HSET', 'hash', memberOf(randomBelow(MEMBERS)), FIELD_VALUE]), setUp: fillHash},
+  {
+    ...pipelined('HSET', 1, () => ['HSET', 'hash', memberOf(randomBelow(MEMBERS)), FIELD_VALUE]),
+    setUp: fillHash,
+  },
   pipelined('HSET, a million hashes', 1, () => [
     'HSET',
     `hash:${randomBelow(1e6)}`,
     `f${randomBelow(4)}`,
     MEMBER,
   ]),
-  {...pipelined('HGET and HSET, cold hashes', 1.5, smallHashCommand), setUp: fillSmallHashes},pipelined('LPUSH', 1, () => ['LPUSH', 'list', MEMBER]),
+  { ...pipelined('HGET and HSET, cold hashes', 1.5, smallHashCommand), setUp: fillSmallHashes },
+  pipelined('LPUSH', 1, () => ['LPUSH', 'list', MEMBER]),
   { ...pipelined('RPOP', 2, () => ['RPOP', 'queue']), setUp: (port) => fill(port, 'list', 'queue', 2e6) },
   pipelined('SADD', 1, () => ['SADD', 'set', memberOf(randomBelow(100_000_000))]),
-  {...pipelined('ZADD', 1, () => ['ZADD', 'zset', randomBelow(1e6), memberOf(randomBelow(MEMBERS))]), setUp: (port) => fill(port, 'zset', 'zset', MEMBERS)},
+  {
+    ...pipelined('ZADD', 1, () => ['ZADD', 'zset', randomBelow(1e6), memberOf(randomBelow(MEMBERS))]),
+    setUp: (port) => fill(port, 'zset', 'zset', MEMBERS),
+  },
   pipelined('XADD', 2, () => ['XADD', 'stream', '*', 'field', MEMBER]),
   {
     ...onConnections(50, 'LRANGE of 100', () => ({ ...exchangeOf(['LRANGE', 'range', 0, 99]), reply: 201 })),
@@ -59,7 +66,12 @@ export const WORKLOADS: readonly Workload[] = [
     name: 'a BullMQ job at a follower',
     at: 'follower',
     run: (port, seconds) => runJobs(port, JOBS_PER_SECOND * seconds),
-  },{ name: 'a BullMQ job through the proxy', at: 'proxy', run: (port, seconds) => runJobs(port, JOBS_PER_SECOND * seconds) },
+  },
+  {
+    name: 'a BullMQ job through the proxy',
+    at: 'proxy',
+    run: (port, seconds) => runJobs(port, JOBS_PER_SECOND * seconds),
+  },
 ];
 
 /** Writes the strings that the workloads read. */
@@ -69,7 +81,9 @@ export async function fillStrings(port: number): Promise<void> {
 
 async function fillHash(port: number): Promise<void> {
   await sendAll(port, MEMBERS / 1000, (step) => [
-    'HSET', 'hash', ...Array.from({ length: 1000 }, (_none, at) => [memberOf(1000 * step + at), FIELD_VALUE]).flat(),
+    'HSET',
+    'hash',
+    ...Array.from({ length: 1000 }, (_none, at) => [memberOf(1000 * step + at), FIELD_VALUE]).flat(),
   ]);
 }
 
@@ -102,5 +116,3 @@ function pipelineOf(lines: number, draw: (at: number) => Words): AnyScript {
     operations: PIPELINE,
   });
 }
-
-

@@ -14,7 +14,8 @@ if (isMainThread) {
   const none = { collectionMs: 0, heldMs: 0, busyMs: 0 };
   let [longest, last] = [{ ...none }, read()];
   new PerformanceObserver((list) => {
-    for (const { duration } of list.getEntries()) longest.collectionMs = Math.max(longest.collectionMs, duration);
+    for (const { duration } of list.getEntries())
+      longest.collectionMs = Math.max(longest.collectionMs, duration);
   }).observe({ type: 'gc' });
   setInterval(() => {
     const next = read();

@@ -99,7 +99,8 @@ describe('stores that share a budget', () => {
     const { residents, one, other } = openTwo();
     const hot = write(one, 50, 'hot');
     write(other, 1, 'huge', residents.bytesMax);
-    for (let key = 1; key < 500; key++) other.put(utf8(`once ${key}`), new DecodedBytes(new Uint8Array(RECORD_BYTES)));
+    for (let key = 1; key < 500; key++)
+      other.put(utf8(`once ${key}`), new DecodedBytes(new Uint8Array(RECORD_BYTES)));
     expect(countResident(one, hot)).toBe(50);
     expect(get(other, '0')?.trim()).toBe('huge');
   });
@@ -137,7 +138,7 @@ describe('a flush of many changed records', () => {
     write(store, COUNT / 2, 'later');
     store.delete(utf8(`${COUNT / 2}`));
     while (store.flushedIndex === 0) expect(rig.scheduler.step()).toBe(true);
-rig.crash();
+    rig.crash();
     const reopened = rig.open({});
     expect(reopened.flushedIndex).toBe(3);
     expectWords(reopened, COUNT, 'flushed');
