@@ -238,7 +238,6 @@ export class Memtable implements NodeKeys {
   add(key: Uint8Array, sequence: Index, kind: RecordKind, value: Uint8Array, hash = hashKey(key)): void {
     if (this.#end > this.#growsAt) this.#growLookups();
     const node = this.#append(key, sequence, kind, value);
-    const words = this.#words;
     if (sequence > this.lastIndex) {
       this.#entryStart = node;
       this.lastIndex = sequence;
@@ -249,7 +248,7 @@ export class Memtable implements NodeKeys {
     const cached = mayBeKnown ? this.#newest.get(hash) : 0;
     this.#newest.set(hash, node);
     if (this.#hasKey(cached, key)) {
-      this.#addVersion(Math.min(cached, words[cached + VERSION]), node);
+      this.#addVersion(this.anchorOf(cached), node);
       return;
     }
     const abbrev = this.#abbrevs.of(key, 0, key.length);
@@ -463,6 +462,11 @@ export class Memtable implements NodeKeys {
     if (node === 0) return this.#newestOf(this.#words[HEAD + LINK]);
     const link = this.#words[node + LINK];
     return this.#isAnchor(node) ? this.#newestOf(link) : link;
+  }
+
+  /** Address of the oldest version of the node's key. */
+  anchorOf(node: number): number {
+    return Math.min(node, this.#words[node + VERSION]);
   }
 
   /** Later nodes have higher addresses. */

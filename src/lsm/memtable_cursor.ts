@@ -13,11 +13,14 @@ const EMPTY = new Uint8Array(0);
 export class MemtableCursor implements TwoWayCursor {
   readonly #memtable: Memtable;
   readonly #end: number;
+  readonly #versions: 'all' | 'newest';
   #node = 0;
   #key: Uint8Array | null = null;
   #value: Uint8Array | null = null;
 
-  constructor(memtable: Memtable) {
+  /** @param versions With `newest`, `next` skips the older versions of a key. */
+  constructor(memtable: Memtable, versions: 'all' | 'newest' = 'all') {
+    this.#versions = versions;
     this.#memtable = memtable;
     this.#end = memtable.end;
   }
@@ -49,6 +52,7 @@ export class MemtableCursor implements TwoWayCursor {
   }
 
   next(): void {
+    if (this.#versions === 'newest') this.#node = this.#memtable.anchorOf(this.#node);
     this.#skipLater(this.#memtable.after(this.#node));
   }
 

@@ -12,7 +12,7 @@ import { type ReadableTable, RunCursor } from './run_cursor.ts';
 import { firstEndingAfter, type KeySpan } from './table.ts';
 
 export interface RunInput {
-  /** Yields every version of every key. */
+  /** Yields every version that may be kept. */
   readonly records: Cursor;
   readonly retention: Retention;
 }
@@ -27,7 +27,8 @@ export interface InputContext {
 
 export function flushInput(memtable: Memtable, context: InputContext, rule: ExpiryRule | null): RunInput {
   const tombstones = memtable.rangeTombstones.toSet()?.toList() ?? [];
-  return { records: new MemtableCursor(memtable), retention: retentionOf(tombstones, context, rule) };
+  const records = new MemtableCursor(memtable, context.snapshots.length === 0 ? 'newest' : 'all');
+  return { records, retention: retentionOf(tombstones, context, rule) };
 }
 
 /**

@@ -61,7 +61,11 @@ export class Gathering {
     }
     // A sole voter needs only the log's own group commit.
     return (
-      configuration.voters.length > 1 && isQuorum(configuration, (id) => id === self || this.#near.has(id))
+      configuration.voters.length > 1 &&
+      isQuorum(
+        configuration,
+        (id) => id === self || (this.#near.has(id) && (followers.get(id)?.matchIndex ?? 0) >= commitIndex),
+      )
     );
   }
 }

@@ -5,8 +5,10 @@
  * Node offers its `onread` option only for dialled sockets, and a socket's descriptor not at all, so this file uses internals.
  * `BareSocket.of` checks for them.
  */
+
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { Readable } from 'node:stream';
 
 interface Internals {
   _handle?: { readonly fd?: number; useUserBuffer?(buffer: Uint8Array): void } | null;
@@ -63,6 +65,9 @@ export class BareSocket {
       return true;
     };
     handle.useUserBuffer(INPUT);
+    // With `onread`, the socket's own methods read on however much is queued.
+    socket.read = Readable.prototype.read;
+    socket.resume = Readable.prototype.resume as Socket['resume'];
     return bare;
   }
 

@@ -1,6 +1,7 @@
 /** Commands that read a list. */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { mapValues } from '../../codec/value_run.ts';
 import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
@@ -129,14 +130,17 @@ function* range(keys: LiveKeys, read: RequestOf<'list-range'>): Work<Result> {
   const { members } = openList(keys, read);
   const [from, to] = rankRange(read.start, read.stop, members.size);
   const answer = new ValueList();
+  const items: Result[] | null = read.inPieces === true ? null : [];
   for (const at = members.cursor(from); at.rank + 1 < to && at.next(); ) {
     // A read that is refused must not count as having touched the elements beyond the limit.
-    answer.add(at.values(answer.itemBytes < FITTING_BYTES_MAX ? to - at.rank : 1));
+    const run = at.values(answer.itemBytes < FITTING_BYTES_MAX ? to - at.rank : 1);
+    answer.add(run);
+    items?.push(...mapValues([run], valueResult));
     if (answer.itemBytes > ANSWER_BYTES_MAX) throw new Refused(answerTooLong());
     if (members.isCostDue) yield members.takeCost();
   }
   yield members.takeCost();
-  return read.inPieces === true ? answer : listResult(answer.items);
+  return items === null ? answer : listResult(items);
 }
 
 function* rangeInPieces(keys: LiveKeys, read: RequestOf<'list-range'>): Work<Result> {

@@ -212,9 +212,9 @@ export class Workspace {
     this.#steps += KEY_STEPS + touchedBytes / BYTES_PER_STEP;
     // Applying the entry finds the events again.
     this.#draft.dropEvents();
-    if (operation.is !== 'point-write') return;
     const bytes = bytesOfFields(point);
     this.#steps += bytes / BYTES_PER_STEP;
+    if (operation.is !== 'point-write') return;
     if (result.type === 'error') {
       this.#hasFailedWrite = true;
       return;

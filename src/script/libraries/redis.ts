@@ -27,15 +27,13 @@ export function wordsOf({ budget }: RunningScript, args: (Value | Uint8Array)[])
   if (args.length === 0) return NOT_WORDS;
   // A cursor this large has lost digits, and would point to the wrong key.
   const isInexact = args.length > 1 && typeof args[1] === 'number' && args[1] > Number.MAX_SAFE_INTEGER;
-  let bytes = 0;
   for (let at = 0; at < args.length; at++) {
     const arg = args[at];
     const word = ArrayBuffer.isView(arg) ? arg : wordOf(arg);
     if (word === null) return NOT_WORDS;
-    bytes += Math.min(word.length, WORD_BYTES_MAX);
+    budget.spend(Math.min(word.length, WORD_BYTES_MAX) / WORD_BYTES_PER_STEP);
     args[at] = word;
   }
-  budget.spend(bytes / WORD_BYTES_PER_STEP);
   const words = args as Uint8Array[];
   return isInexact && isWord(words[0], 'SCAN') ? INEXACT_CURSOR : words;
 }

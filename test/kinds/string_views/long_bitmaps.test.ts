@@ -194,7 +194,8 @@ describe('a string in chunks', () => {
     };
     for (const command of ['SETBIT k 800000 1', 'BITOP NOT k k']) finished(start(command));
     const started = start(line);
-    expect(isWork(started) && [...started].length).toBeGreaterThan(100_000 / 2048);
+    // The first few steps run at once.
+    expect(isWork(started) && [...started].length).toBeGreaterThan(100_000 / 2048 - 5);
   });
 
   it('stays sparse on its way to another shard', () => {

@@ -158,7 +158,12 @@ function sendRaftMessages(t: Talk, { numbers: [a, b, c, d, term], bytes, flag }:
     { type: 'read-index', term, id: a, basis: flag ? 'lease' : 'round' },
   ];
   const encoder = new MessageEncoder();
-  for (const message of messages) expectSame(t, decodeMessage(overWire(encoder.encode(message))), message);
+  for (const message of messages)
+    expectSame(
+      t,
+      { time: undefined, ...decodeMessage(overWire(encoder.encode(message))) },
+      { time: undefined, ...message },
+    );
 }
 
 function sendTransfers(t: Talk, { numbers: [a, b, c, index, term], bytes, flag }: Sample): void {
