@@ -510,11 +510,12 @@ export class Replica {
     if (!this.#onlyFollows()) this.#pace.hurry();
   }
 
-  /** Nothing on this replica waits for an entry. */
+  /** Nothing on this replica waits for an entry. In a split cluster, the node watches its replicas for splits and locks. */
   #onlyFollows(): boolean {
     return (
       this.#raft.role === 'follower' &&
       this.isIdle &&
+      this.#options.stateMachine.shard === null &&
       !this.hasTimedWork &&
       this.#options.log.damagedCount === 0
     );

@@ -1,5 +1,6 @@
 import type { LookupAddress } from 'node:dns';
 import { createServer, type Server, type Socket } from 'node:net';
+import { Readable } from 'node:stream';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { EnvelopeError } from '../../src/base/errors.ts';
 import type { Connection, ConnectionHandler } from '../../src/io/network.ts';
@@ -103,6 +104,22 @@ describe('a TCP connection to a plain socket', () => {
     peer.on('data', (bytes: Buffer) => heard.push(bytes)).resume();
     await settle(() => peer.readableEnded);
     expect(Buffer.concat(heard).equals(Buffer.concat(sent))).toBe(true);
+  });
+
+  it('reads no further on a resume while its queue is full', async () => {
+    const { connection, peer } = await connectToPlain();
+    BareSocket.of(peer, () => {});
+    // Short chunks are queued, and the reader takes one at each resume.
+    peer.on('data', () => Readable.prototype.pause.call(peer));
+    Readable.prototype.pause.call(peer);
+    for (let count = 0; count < 100; count++) peer.push(Uint8Array.of(1));
+    connection.write(new Uint8Array(4_000_000));
+    for (let count = 0; count < 90; count++) {
+      peer.resume();
+      await new Promise(setImmediate);
+    }
+    expect(peer.readableLength).toBeLessThan(200_000);
+    connection.destroy();
   });
 
   it('notices a reset while it is paused', async () => {

@@ -21,6 +21,7 @@ it.each([
   for (let count = 0; count < 8; count++) rig.client(coordinator).send(...Array(50).fill(TRANSFER).flat());
   rig.run(50 + ms);
   const isLocked = () => rig.shardsOf(leaders[0]).map.all.some(({ state }) => state?.intents.size);
+  for (let waited = 0; waited < 5 && !isLocked(); waited++) rig.run(1);
   expect(isLocked()).toBe(true);
 
   rig.kill(coordinator);

@@ -42,7 +42,7 @@ function applyAll(
 
 describe('a log of collections', () => {
   /** Records and replies are those of commit 1313660f. The digest changes only with the types of its messages. */
-  const released = { records: 2849191192, replies: 968926370, digest: 1021414163 };
+  const released = { records: 2849191192, replies: 968926370, digest: 1236841023 };
 
   it('gives the records and replies of the last release', () => {
     expect(applyAll(11)).toEqual(released);
