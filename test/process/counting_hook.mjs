@@ -3,7 +3,8 @@
  * id, in the directory that the query of its own URL names. See `operation_counts.ts`.
  */
 import { createHook } from 'node:async_hooks';
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import fs, { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { Socket } from 'node:net';
 import { GCProfiler, getHeapStatistics } from 'node:v8';
 import { isMainThread } from 'node:worker_threads';
@@ -19,6 +20,22 @@ function count(owner, method, total, measure) {
     totals[total] += measure(first, result);
     return result;
   };
+}
+
+/** Most messages are written straight to their socket's descriptor. */
+function countBareWrites() {
+  const sockets = [];
+  const { on } = Socket.prototype;
+  const { writeSync } = fs;
+  Socket.prototype.on = function noted(event, listener) {
+    if (event === 'data') sockets.push(this);
+    return on.call(this, event, listener);
+  };
+  fs.writeSync = (fd, bytes, offset, length, position) => {
+    if (sockets.some((socket) => socket._handle?.fd === fd)) totals.messages++;
+    return writeSync(fd, bytes, offset, length, position);
+  };
+  syncBuiltinESMExports();
 }
 
 /** Returns a function that gives the heap bytes allocated since its last call. */
@@ -45,6 +62,7 @@ if (isMainThread) {
   count(typedArray, 'set', 'copiedBytes', (source) => source.length);
   count(typedArray, 'slice', 'copiedBytes', (_start, copy) => copy.byteLength);
   count(Socket.prototype, 'write', 'messages', () => 1);
+  countBareWrites();
   createHook({
     init(_id, type) {
       if (type === 'FSREQCALLBACK') totals.handOffs++;

@@ -64,15 +64,24 @@ it.skipIf(!EARLIER.isBuilt)(
     const figure = async (port: number, name: string) => Number((await cluster.info(port))?.get(name));
     const upgraded = new Set<number>();
     const compareMore = async (): Promise<void> => {
-      const leader = await cluster.leader();
-      const before = await figure(leader, 'commit_index');
-      for (const port of cluster.ports.filter((one) => one !== leader)) {
-        const compares = upgraded.has(port) === upgraded.has(leader);
-        await eventually('two more windows', 60_000, async () =>
-          (await figure(port, compares ? 'compared_index' : 'applied_index')) > before + 2048 ? true : null,
-        );
-        if (!compares) expect(await figure(port, 'compared_index')).toBeLessThanOrEqual(before);
-      }
+      let [leader, term, before] = [0, 0, 0];
+      await eventually('two more windows under one leader', 120_000, async () => {
+        // Who compares with whom depends on the leader, and a busy machine may change that.
+        const current = await cluster.leader();
+        const currentTerm = await figure(current, 'term');
+        if (current !== leader || currentTerm !== term)
+          [leader, term, before] = [current, currentTerm, await figure(current, 'commit_index')];
+        const ignored: number[] = [];
+        for (const port of cluster.ports.filter((one) => one !== leader)) {
+          const compares = upgraded.has(port) === upgraded.has(leader);
+          if (!((await figure(port, compares ? 'compared_index' : 'applied_index')) > before + 2048))
+            return null;
+          if (!compares) ignored.push(await figure(port, 'compared_index'));
+        }
+        if ((await figure(leader, 'term')) !== term) return null;
+        for (const index of ignored) expect(index).toBeLessThanOrEqual(before);
+        return true;
+      });
     };
     try {
       const [program] = EARLIER.program;
