@@ -39,7 +39,8 @@ function storm(faults: Partial<FaultMix>, seed = SEED): readonly TimedFault[] {
     ...options,
     timing: { heartbeatMs: 50, electionTimeoutMs: 300 },
     tuning: PLAIN_TUNING,
-    surroundings: PLAIN_SURROUNDINGS,
+    // The disks are made already, so the checks must still allow for their slow syncs.
+    surroundings: { ...PLAIN_SURROUNDINGS, slowSyncPermille: options.surroundings.slowSyncPermille },
     powerCutPermille: 0,
     maybes: {},
     faults: { ...NO_FAULTS, ...faults },
