@@ -46,8 +46,8 @@ export const EQUIVALENT: readonly Equivalent[] = [
   },
   {
     file: 'src/codec/bytes.ts',
-    before: 'const CALL_BYTES_MIN = 8;',
-    after: 'const CALL_BYTES_MIN = 7;',
+    before: 'const CALL_BYTES_MIN = 16;',
+    after: 'const CALL_BYTES_MIN = 15;',
     why: 'both ways of copying give the same bytes',
   },
   {

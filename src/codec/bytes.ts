@@ -71,7 +71,7 @@ export function strictUtf8(bytes: Uint8Array): string | null {
 }
 
 /** Minimum lengths at which `set` beats a loop. The second applies when the source needs a `subarray`. */
-const CALL_BYTES_MIN = 8;
+const CALL_BYTES_MIN = 16;
 const CALL_WITH_VIEW_BYTES_MIN = 48;
 
 /** Copies `source[start, end)` to `target` at `at`, and returns the end offset. The ranges must not overlap. */

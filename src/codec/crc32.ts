@@ -9,17 +9,11 @@ const zlibCrc32: typeof zlib.crc32 | undefined = zlib.crc32;
 const NATIVE_FROM_BYTES = 256;
 const ROW = 256;
 const TABLE = CRC32_TABLE;
-/** Short input is copied here, to be read by words. */
-const SHORT = new Uint8Array(NATIVE_FROM_BYTES);
-const SHORT_WORDS = new DataView(SHORT.buffer);
 
 /** CRC-32 (IEEE 802.3, reflected 0xedb88320) of `bytes`, continued from `seed`; an unsigned 32-bit integer. */
 export function crc32(bytes: Uint8Array, seed = 0): number {
-  const { length } = bytes;
-  if (length >= NATIVE_FROM_BYTES)
-    return zlibCrc32 === undefined ? CRC32.buf(bytes, seed) >>> 0 : zlibCrc32(bytes, seed);
-  SHORT.set(bytes);
-  return crc32OfWords(SHORT_WORDS, length, seed | 0) >>> 0;
+  if (bytes.length < NATIVE_FROM_BYTES || zlibCrc32 === undefined) return CRC32.buf(bytes, seed) >>> 0;
+  return zlibCrc32(bytes, seed);
 }
 
 /** As `crc32` of the view's first few bytes. Seed and result are signed, since V8 would allocate half of all unsigned ones. */

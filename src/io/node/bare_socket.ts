@@ -1,5 +1,5 @@
 /**
- * Reads and writes a connected, unencrypted socket without Node's stream layer. That layer allocates an ArrayBuffer for each read
+ * Reads and writes a connected, unencrypted socket without Node's stream layer. That layer allocates 64 KiB for each read
  * and a request object for each write, and defers a task after each. It is still needed for whatever has to queue.
  *
  * Node offers its `onread` option only for dialled sockets, and a socket's descriptor not at all, so this file uses internals.
@@ -18,9 +18,7 @@ interface Internals {
 /** All sockets read into this buffer. Each chunk is copied out before the next read. */
 const INPUT_BUFFER = new ArrayBuffer(64 * 1024);
 const INPUT = new Uint8Array(INPUT_BUFFER);
-/** Short chunks share a buffer of this size. */
-const SLAB_BYTES = 4096;
-const SLAB_CHUNK_BYTES_MAX = SLAB_BYTES / 4;
+
 /** Other runtimes imitate the names of Node's internals, but not all of their behaviour. */
 const IS_NODE = process.versions.bun === undefined && process.versions.deno === undefined;
 
@@ -32,9 +30,6 @@ export class BareSocket {
   writtenBytes = 0;
   readonly #socket: Socket;
   readonly #fd: number;
-  /** Each socket has its own, so that a chunk that is kept never pins the bytes of other clients. */
-  #slab: ArrayBuffer | null = null;
-  #slabUsed = 0;
 
   private constructor(socket: Socket, fd: number) {
     this.#socket = socket;
@@ -59,7 +54,7 @@ export class BareSocket {
     const bare = new BareSocket(socket, fd);
     internals[bufferKey] = INPUT;
     internals[callbackKey] = (length: number): boolean => {
-      const bytes = bare.#copyInput(length);
+      const bytes = new Uint8Array(new Uint8Array(INPUT_BUFFER, 0, length));
       if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(bytes);
       onData(bytes);
       return true;
@@ -83,18 +78,5 @@ export class BareSocket {
       // The kernel's buffer is full, or the connection is broken. The stream's write waits, or fails too and reports it.
       return 0;
     }
-  }
-
-  #copyInput(length: number): Uint8Array {
-    const input = new Uint8Array(INPUT_BUFFER, 0, length);
-    if (length > SLAB_CHUNK_BYTES_MAX) return new Uint8Array(input);
-    if (this.#slab === null || this.#slabUsed + length > SLAB_BYTES) {
-      this.#slab = new ArrayBuffer(SLAB_BYTES);
-      this.#slabUsed = 0;
-    }
-    const chunk = new Uint8Array(this.#slab, this.#slabUsed, length);
-    this.#slabUsed += length;
-    chunk.set(input);
-    return chunk;
   }
 }

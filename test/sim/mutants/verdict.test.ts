@@ -38,7 +38,7 @@ describe('a generated bug', () => {
       mutantOf('src/base/address.ts', 'if (!(addresses.some((other) => isSameAddress(other, value)))) {'),
       { name: 'harmless', what: '', file: quorum, find: 'voters / 2', replace: 'voters * 0.5' },
       { name: 'no majority', what: '', file: quorum, find: '/ 2) + 1', replace: '/ 2) + 9' },
-      mutantOf('src/codec/bytes.ts', 'const CALL_BYTES_MIN = 7;'),
+      mutantOf('src/codec/bytes.ts', 'const CALL_BYTES_MIN = 15;'),
     ];
     const hunter = new Hunter(bugs);
     onTestFinished(() => hunter.end());
