@@ -34,8 +34,11 @@ export function shrinkHeapUnderPressure(
       clients.recount();
     }
     const isPressed = clients.bytes > PRESSURE_SHARE * clients.bytesMax;
+    // On Node 20 the first flag also caps the young generation of threads that start later.
     if (isPressed !== wasPressed)
-      setFlagsFromString(isPressed ? '--optimize-for-size' : '--no-optimize-for-size');
+      setFlagsFromString(
+        isPressed ? '--optimize-for-size' : '--no-optimize-for-size --max-semi-space-size=0',
+      );
     wasPressed = isPressed;
   });
   observer.observe({ type: 'gc' });
