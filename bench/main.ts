@@ -5,6 +5,7 @@ import { benchApp } from './app.ts';
 import { BUILT_MAIN, buildPackage } from './built.ts';
 import { benchCluster } from './cluster.ts';
 import { benchCounts } from './counts.ts';
+import { benchDocuments } from './documents.ts';
 import { benchDrivers } from './drivers.ts';
 import { benchEngine } from './engine/main.ts';
 import { benchFailover } from './failover.ts';
@@ -20,6 +21,7 @@ import { benchRebuild } from './rebuild.ts';
 import { benchRig } from './rig.ts';
 import { benchScale } from './scale.ts';
 import { benchShards } from './shards/main.ts';
+import { benchSoak } from './soak.ts';
 import { benchTypes } from './types/main.ts';
 import { benchVectors } from './vectors/main.ts';
 
@@ -30,6 +32,7 @@ const BENCHES: Readonly<
   cluster: { what: 'SET and GET on a 3-node cluster, against etcd, Redis and the floor', run: benchCluster },
   app: { what: 'one shared ioredis connection with mixed commands, against Redis', run: benchApp },
   types: { what: "Redis' collections, blocking and BullMQ, beside Redis", run: benchTypes },
+  documents: { what: 'one field of a JSON document of 500 kB, against one of 1 kB', run: benchDocuments },
   drivers: { what: 'each driver against the Redis client of its language', run: benchDrivers },
   proxy: { what: 'the proxy against a follower; BullMQ on shards without a tag', run: benchProxy },
   paired: { what: 'this checkout against another, in many short turns', run: benchPaired },
@@ -43,6 +46,7 @@ const BENCHES: Readonly<
   rebuild: { what: 'a follower of 1 GB rebuilt by snapshot under load', run: benchRebuild },
   move: { what: 'moving from Redis: the lag, the pause, and loading an RDB file', run: benchMove },
   memory: { what: 'the memory budget under 10,000 clients that hold long values', run: benchMemory },
+  soak: { what: 'rate, memory and pauses under a long load, then a restart', run: benchSoak },
   metrics: { what: 'what counting and scraping cost', run: benchMetrics },
   vectors: { what: 'vector search against hnswlib, faiss and usearch', run: benchVectors },
   rig: { what: 'planted bugs that the simulator finds in a processor hour', run: benchRig },

@@ -4,10 +4,11 @@
  */
 
 import { copyRange, utf8 } from '../codec/bytes.ts';
-import { joinInSlab, slabBytes } from '../codec/slab.ts';
+import { joinInSlab, slabBytes, slabCopy } from '../codec/slab.ts';
+import { mapValues, type ValueRun } from '../codec/value_run.ts';
 import type { ListShape } from '../kv/requests/result.ts';
 import { formatDouble } from './double_text.ts';
-import { bulkReply, inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
+import { BulkArray, bulkReply, inResp3, itemsInResp2, OK, PONG, QUEUED, type Reply } from './reply.ts';
 
 export type Protocol = 2 | 3;
 
@@ -21,9 +22,16 @@ const NO_ARRAY_BYTES = utf8('*-1\r\n');
 const NULL_BYTES = utf8('_\r\n');
 const SMALL_INTEGERS = Array.from({ length: 256 }, (_none, value) => utf8(`:${value}\r\n`));
 const DOLLAR = 0x24;
+const STAR = 0x2a;
+const COLON = 0x3a;
 const CR = 0x0d;
 const LF = 0x0a;
 const ZERO = 0x30;
+/** A run of fewer bytes and values than this is rewritten in `scratch`. */
+const SHORT_RUN_MAX = 2048;
+/** Room for a short run, and after it for its bulk strings. Making a `DataView` for each run would cost more than the copy. */
+const scratch = new Uint8Array(12 * SHORT_RUN_MAX);
+const scratchWords = new DataView(scratch.buffer);
 
 /** The bytes may be shared between replies, so the caller must not change them. */
 export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
@@ -74,6 +82,7 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
     case 'pairs':
     case 'pair-map':
     case 'set': {
+      if (reply instanceof BulkArray) return writeBulkArray(reply);
       const { type, items } = protocol === 2 ? { type: 'array', items: itemsInResp2(reply) } : inResp3(reply);
       return writeItems(listHeader(type, items.length), items, protocol);
     }
@@ -81,12 +90,19 @@ export function writeReply(reply: Reply, protocol: Protocol = 2): Uint8Array {
 }
 
 function writeInteger(value: number | bigint): Uint8Array {
-  const isSmall = typeof value === 'number' && (value & 0xff) === value;
-  return isSmall ? SMALL_INTEGERS[value] : utf8(`:${value}\r\n`);
+  if (typeof value !== 'number' || (value & 0x7fffffff) !== value) return utf8(`:${value}\r\n`);
+  return value < SMALL_INTEGERS.length ? SMALL_INTEGERS[value] : writeLine(COLON, value);
+}
+
+function writeLine(marker: number, number: number): Uint8Array {
+  const bytes = slabBytes(lineBytes(number));
+  putLine(bytes, 0, marker, number);
+  return bytes;
 }
 
 function listHeader(type: string, length: number): Uint8Array {
-  return utf8(type === 'map' ? `%${length / 2}\r\n` : `${type === 'set' ? '~' : '*'}${length}\r\n`);
+  if (type === 'map') return utf8(`%${length / 2}\r\n`);
+  return type === 'set' ? utf8(`~${length}\r\n`) : writeLine(STAR, length);
 }
 
 /** Some of the items after a `list-head`. */
@@ -125,6 +141,36 @@ function writeItems(header: Uint8Array, items: readonly Reply[], protocol: Proto
   return bytes;
 }
 
+function writeBulkArray({ runs }: BulkArray): Uint8Array {
+  const parts: Uint8Array[] = [NO_BYTES];
+  let count = 0;
+  for (const run of runs) {
+    count += run.bounds.length / 2;
+    if (Math.max(run.bytes.length, run.bounds.length) < SHORT_RUN_MAX) parts.push(writeShortRun(run));
+    else
+      for (const bulk of mapValues([run], (value) => [writeLine(DOLLAR, value.length), value, CRLF]))
+        parts.push(...bulk);
+  }
+  parts[0] = writeLine(STAR, count);
+  return joinInSlab(parts);
+}
+
+/** Copies four bytes at a time. The next write covers what the last word of a value has copied too much. */
+function writeShortRun({ bytes, bounds }: ValueRun): Uint8Array {
+  const words = scratchWords;
+  scratch.set(bytes);
+  let at = SHORT_RUN_MAX;
+  for (let n = 0; n < bounds.length; n += 2) {
+    const start = bounds[n];
+    const length = bounds[n + 1] - start;
+    at = putLine(scratch, at, DOLLAR, length);
+    for (let done = 0; done < length; done += 4)
+      words.setInt32(at + done, words.getInt32(start + done, true), true);
+    at = putLineEnd(scratch, at + length);
+  }
+  return slabCopy(scratch.subarray(SHORT_RUN_MAX, at));
+}
+
 /** Copies the value only once, since this is the most frequent large reply. */
 function writeBulk(value: Uint8Array): Uint8Array {
   const bytes = slabBytes(bulkBytes(value.length));
@@ -133,25 +179,36 @@ function writeBulk(value: Uint8Array): Uint8Array {
 }
 
 function bulkBytes(length: number): number {
-  return 1 + digitsOf(length) + 2 + length + 2;
+  return lineBytes(length) + length + 2;
+}
+
+function lineBytes(number: number): number {
+  return 1 + digitsOf(number) + 2;
 }
 
 /** Returns the offset after the bulk string. */
 function putBulk(bytes: Uint8Array, start: number, value: Uint8Array): number {
-  const { length } = value;
-  const digitsEnd = start + 1 + digitsOf(length);
-  bytes[start] = DOLLAR;
-  for (let at = digitsEnd - 1, rest = length; at > start; at--, rest = (rest / 10) | 0)
+  const at = putLine(bytes, start, DOLLAR, value.length);
+  return putLineEnd(bytes, copyRange(bytes, at, value, 0, value.length));
+}
+
+/** Writes a line such as `$12`, and returns the offset after it. */
+function putLine(bytes: Uint8Array, start: number, marker: number, number: number): number {
+  const digitsEnd = start + 1 + digitsOf(number);
+  bytes[start] = marker;
+  for (let at = digitsEnd - 1, rest = number; at > start; at--, rest = (rest / 10) | 0)
     bytes[at] = ZERO + (rest % 10);
-  bytes[digitsEnd] = CR;
-  bytes[digitsEnd + 1] = LF;
-  const end = copyRange(bytes, digitsEnd + 2, value, 0, length);
-  bytes[end] = CR;
-  bytes[end + 1] = LF;
-  return end + 2;
+  return putLineEnd(bytes, digitsEnd);
+}
+
+function putLineEnd(bytes: Uint8Array, at: number): number {
+  bytes[at] = CR;
+  bytes[at + 1] = LF;
+  return at + 2;
 }
 
 function digitsOf(length: number): number {
+  if (length < 100) return length < 10 ? 1 : 2;
   let digits = 1;
   for (let rest = length; rest >= 10; rest = (rest / 10) | 0) digits++;
   return digits;

@@ -7,11 +7,13 @@
  * majorities. A leader leaves a joint configuration as soon as that is committed. A removed leader continues, without
  * counting itself, until its removal is committed.
  */
+
 import { assert } from '../base/assert.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { EntryKind, type Index } from '../log/entry.ts';
 import { type Configuration, encodeConfiguration, isJoint, isVoter } from './configuration.ts';
 import type { Core } from './core.ts';
+import { Gathering } from './gathering.ts';
 import {
   type ChangeOutcome,
   firstStepTo,
@@ -49,6 +51,7 @@ export class Leader {
   readonly #tracker: Tracker;
   readonly #reads = new ReadRounds();
   readonly #uncommitted: Uncommitted;
+  readonly #gathering: Gathering | null;
   /** Index of this term's no-op. Until it is committed, the commit index may be outdated (section 8). */
   readonly #firstIndexOfTerm: Index;
   /** The leadership transfer in progress. `isAsked`: `timeout-now` was sent to the successor. */
@@ -67,6 +70,7 @@ export class Leader {
   constructor(core: Core) {
     this.#core = core;
     this.#tracker = new Tracker(core);
+    this.#gathering = core.flow.nearMs === undefined ? null : new Gathering(core, core.flow.nearMs);
     const { log } = core;
     this.#uncommitted = new Uncommitted(log.lastIndex);
     this.#firstIndexOfTerm = log.lastIndex + 1;
@@ -86,6 +90,10 @@ export class Leader {
     return this.#tracker.followers;
   }
 
+  get isGathering(): boolean {
+    return this.#gathering?.isOn === true;
+  }
+
   get isTransferring(): boolean {
     return this.#transfer !== null;
   }
@@ -102,7 +110,7 @@ export class Leader {
 
   propose(payload: Uint8Array, priority: Priority = 'normal'): Index | Refusal {
     // New proposals would keep the successor from catching up.
-    if (this.#transfer !== null || this.#isLeaving) return 'handing-over';
+    if (this.#transfer !== null || this.#isLeaving()) return 'handing-over';
     if (this.#core.log.damage.damagedCount > 0) {
       sometimes('a leader with damaged entries refuses a proposal');
       return 'refetching';
@@ -118,7 +126,7 @@ export class Leader {
   /** See `Raft.changeMembership`. */
   changeMembership(change: MembershipChange): ChangeAnswer {
     const { configuration, configurationIndex, commitIndex } = this.#core;
-    if (this.#transfer !== null || this.#isLeaving) return { type: 'refused', why: 'handing-over' };
+    if (this.#transfer !== null || this.#isLeaving()) return { type: 'refused', why: 'handing-over' };
     if (this.#core.log.damage.damagedCount > 0) return { type: 'refused', why: 'refetching' };
     if (commitIndex < this.#firstIndexOfTerm) return { type: 'refused', why: 'too-early' };
     if (isJoint(configuration) || configurationIndex > commitIndex) {
@@ -240,7 +248,8 @@ export class Leader {
       // A single voter is its own quorum.
       if (core.configuration.voters.length === 1) this.#confirmReads();
     }
-    replicate(core, this.#tracker.followers);
+    this.#gathering?.review(this.#tracker.followers, this.#uncommitted.bytes);
+    if (!this.isGathering) replicate(core, this.#tracker.followers);
     if (this.#transfer !== null) this.#askSuccessor(this.#transfer);
   }
 
@@ -263,6 +272,7 @@ export class Leader {
     if (progress === null) return;
     progress.onHeartbeatReply(this.#core.nowMs);
     const { sentAtMs } = message;
+    if (sentAtMs !== null) this.#gathering?.onRoundTrip(from, this.#core.nowMs - this.#sinceMs - sentAtMs);
     if (this.#core.leaseMs !== null && sentAtMs !== null && sentAtMs > progress.heartbeatAnsweredMs)
       progress.heartbeatAnsweredMs = sentAtMs;
     if (message.round <= progress.round) return;
@@ -276,6 +286,7 @@ export class Leader {
 
   /** Appends in flight may be lost, because the connection is new or messages were dropped. */
   onPeerReset(peer: NodeId): void {
+    this.#gathering?.onPeerReset(peer);
     this.#tracker.followers.get(peer)?.becomeProbe();
   }
 
@@ -337,7 +348,7 @@ export class Leader {
   }
 
   /** Whether this node is no longer a voter in the active configuration, which may still be uncommitted. */
-  get #isLeaving(): boolean {
+  #isLeaving(): boolean {
     return !isVoter(this.#core.configuration, this.#core.id);
   }
 
@@ -360,7 +371,7 @@ export class Leader {
     if (configurationIndex > commitIndex) return;
     if (isJoint(configuration)) {
       this.#configure(lastStepOf(configuration));
-    } else if (this.#isLeaving && !this.#hasLeft) {
+    } else if (this.#isLeaving() && !this.#hasLeft) {
       this.#hasLeft = true;
       rarely('a leader leaves its group');
       // Announce the commit and start an election now, so that the others need not wait for a timeout.

@@ -15,6 +15,7 @@ import { shardOfGroup } from '../kv/shard/shard_group.ts';
 import type { GroupId } from '../log/entry.ts';
 import type { GroupLog } from '../log/group_log.ts';
 import type { Log } from '../log/log.ts';
+import { ResidentBudget } from '../lsm/resident_budget.ts';
 import type { Store } from '../lsm/store.ts';
 import { DEFAULT_TIMING } from '../raft/core.ts';
 import { BackfillPace } from '../replica/backfill_pace.ts';
@@ -22,7 +23,7 @@ import type { HardStateFile } from '../replica/hard_state_file.ts';
 import { MessageEncoder } from '../replica/message_codec.ts';
 import { ResultBudget } from '../replica/recent_results.ts';
 import type { Replica } from '../replica/replica.ts';
-import { Turns } from '../replica/turns.ts';
+import { type Flush, Turns } from '../replica/turns.ts';
 import { KeyWatches } from './blocking/key_watches.ts';
 import { DiskMonitor } from './disk/disk_monitor.ts';
 import { fitToDisk } from './disk/disk_plan.ts';
@@ -33,6 +34,7 @@ import { hostGroup, type SharedParts } from './host_group.ts';
 import type { HostedGroup } from './hosted_group.ts';
 import { ConnectionLimit } from './listening/connection_limit.ts';
 import { Listeners } from './listening/listeners.ts';
+import { HEAP_GROWTH, memoryPlan } from './memory_plan.ts';
 import { type NodeParts, openParts, releaseParts } from './node_opening.ts';
 import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from './node_options.ts';
 import { type NotReady, nodeStatus, ONLY_RESERVE, whyNotReady } from './node_status.ts';
@@ -72,10 +74,22 @@ export class Node {
 
   /** Recovers and starts a node. Calls `done` once the node listens. */
   static open(given: NodeOptions, done: (outcome: Outcome<Node>) => void): void {
+    const fitted = fitToDisk(given);
+    let residents: ResidentBudget;
+    try {
+      residents = new ResidentBudget(memoryPlan(fitted).resident_set / HEAP_GROWTH);
+    } catch (error) {
+      given.clock.later(() => done({ ok: false, error: toError(error) }));
+      return;
+    }
     const monitor = new DiskMonitor({ ...given, runBuilder: given.store?.runBuilder ?? undefined });
     const { disk, runBuilder } = monitor;
-    const fitted = fitToDisk(given);
-    const store = { ...fitted.store, space: monitor.reserve.shared, ...(runBuilder && { runBuilder }) };
+    const store = {
+      ...fitted.store,
+      residents,
+      space: monitor.reserve.shared,
+      ...(runBuilder && { runBuilder }),
+    };
     const options = { ...fitted, disk, store };
     openParts(options, (parts) => {
       if (!parts.ok) {
@@ -96,7 +110,6 @@ export class Node {
   }
 
   private constructor(options: NodeOptions, { log, groups }: NodeParts, diskMonitor: DiskMonitor) {
-    // Checks the memory budget before anything starts.
     const vectorMemory = new VectorMemory(options);
     this.#options = options;
     this.diskMonitor = diskMonitor;
@@ -138,7 +151,7 @@ export class Node {
         this.#markSharded();
         return this.#shards.prepareSplit(parent, entry, at);
       },
-      turns: new Turns(options.clock, () => this.#flush(), onFailure),
+      turns: new Turns(options.clock, (what) => this.#flush(what), onFailure),
     };
     for (const parts of groups.filter(({ group }) => shardOfGroup(group) === null)) {
       const hosted = hostGroup(parts, shared);
@@ -350,11 +363,11 @@ export class Node {
     });
   }
 
-  #flush(): void {
+  #flush(what: Flush): void {
     if (this.#stopped) return;
     // Send first, so that the followers write in parallel with this node.
     this.#peers.flush();
-    this.#log.flush();
+    if (what === 'messages-and-log') this.#log.flush();
   }
 
   #onMembersChange(): void {

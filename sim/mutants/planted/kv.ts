@@ -34,8 +34,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'transaction-reads-the-past',
     what: 'reads in a transaction do not see its own writes',
     file: 'src/kv/transactions/draft.ts',
-    find: 'if (change !== undefined) return',
-    replace: 'if (change !== undefined && this.appliedIndex > 0) return',
+    find: 'if (at >= 0) return this.#valueOf(',
+    replace: 'if (at >= 0 && this.appliedIndex > 0) return this.#valueOf(',
   },
   {
     name: 'repetition-carried-out',
@@ -185,6 +185,20 @@ export const KV_MUTANTS: readonly Mutant[] = [
     replace: 'last >= items) return failed(',
   },
   {
+    name: 'parsed-document-keeps-spelling',
+    what: 'A parsed document keeps the escapes in names that opening its text would drop',
+    file: 'src/kinds/json/split_json.ts',
+    find: 'if (isRespelled || isRepeated) level',
+    replace: 'if (isRepeated) level',
+  },
+  {
+    name: 'trim-spares-middle-spans',
+    what: 'JSON.ARRTRIM of a parsed array removes only the first and the last span of a range',
+    file: 'src/kinds/json/lazy_containers.ts',
+    find: 'at < last; at++) this.parts.set(at, []);',
+    replace: 'at < last; at++) this.partAt(at);',
+  },
+  {
     name: 'expiry-rounded-down',
     what: 'EXPIRETIME rounds down instead of to the nearest second',
     file: 'src/kinds/keyspace/expiry.ts',
@@ -252,8 +266,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'keys-not-digested',
     what: 'the digest of a window omits the written keys',
     file: 'src/kv/state_digest.ts',
-    find: 'crc32(value, crc32(key, seed));',
-    replace: 'crc32(value, seed);',
+    find: 'mixBytes(kind, key)',
+    replace: 'mixChecksum(kind, key.length)',
   },
   {
     name: 'deletes-not-digested',

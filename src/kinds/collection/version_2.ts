@@ -4,7 +4,9 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { interned } from '../../base/interned.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
+import type { Operation } from '../../kv/requests/operation.ts';
 import type { Request } from '../../kv/requests/request.ts';
 import type { CommandContext } from '../../protocol/command.ts';
 import type { Definition } from '../../protocol/definition.ts';
@@ -18,11 +20,11 @@ type Version2<Type extends string> = `${Type}${typeof SUFFIX}`;
 /** The entry, and the second version of its operation. Both run the same function, which asks `isVersion2`. */
 export function inTwoVersions<Verb extends string>(
   first: Definition<Verb>,
-  peerRevision: number = PeerRevision.SecondVersions,
+  peerRevision: Operation['peerRevision'] = PeerRevision.SecondVersions,
 ): Definition<Verb>[] {
   const { operation } = first;
   assert(operation !== null, 'only an operation has versions');
-  const type = (operation.type + SUFFIX) as Request['type'];
+  const type = interned(operation.type + SUFFIX) as Request['type'];
   return [first, { operation: { ...operation, type, peerRevision }, commands: [] }];
 }
 
@@ -52,6 +54,6 @@ export function latest<Type extends string>(type: Type, context: CommandContext)
 
 export function version2Of<Type extends string>(type: Type): Version2<Type> {
   // Joining the name for each command would make every lookup of its operation hash it again.
-  if (!NAMES.has(type)) NAMES.set(type, type + SUFFIX);
+  if (!NAMES.has(type)) NAMES.set(type, interned(type + SUFFIX));
   return NAMES.get(type) as Version2<Type>;
 }

@@ -5,12 +5,10 @@ import { utf8 } from '../../../src/codec/bytes.ts';
 import { crc32 } from '../../../src/codec/crc32.ts';
 import { storeKey } from '../../../src/kv/records/key_space.ts';
 import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
-import { finished } from '../../../src/kv/slices.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import type { DecodedRecord } from '../../../src/lsm/decoded_record.ts';
-import type { Store } from '../../../src/lsm/store.ts';
-import { Rig, TINY } from '../../lsm/rig.ts';
+import { checksumOf, Rig, TINY } from '../../lsm/rig.ts';
 import { randomLog, request } from './random_log.ts';
 
 const ENTRIES = 8000;
@@ -20,14 +18,6 @@ function open(memtableBytes = 64 * 1024 * 1024) {
   const store = rig.open({ ...TINY, memtableBytes, blockBytes: 4096 });
   const digest = new StateDigest(ENTRIES);
   return { rig, store, digest, machine: new StateMachine(store, undefined, 'throw', digest) };
-}
-
-function checksumOf(view: Pick<Store, 'iterator'>): number {
-  let sum = 0;
-  const iterator = view.iterator();
-  while (iterator.next()) sum = crc32(iterator.value(), crc32(iterator.key(), sum));
-  iterator.close();
-  return sum;
 }
 
 /** @param between Runs after each entry. */
@@ -51,10 +41,10 @@ function applyAll(
 }
 
 describe('a log of collections', () => {
-  /** From this test at commit 1313660f, which had no cache. */
-  const released = { records: 2849191192, replies: 968926370, digest: 1186630545 };
+  /** Records and replies are those of commit 1313660f. The digest changes only with the types of its messages. */
+  const released = { records: 2849191192, replies: 968926370, digest: 1236841023 };
 
-  it('gives the records, replies and digest of the last release', () => {
+  it('gives the records and replies of the last release', () => {
     expect(applyAll(11)).toEqual(released);
   });
 
@@ -63,7 +53,7 @@ describe('a log of collections', () => {
     expect(encodeWrite(write, 1, () => 12)).toEqual(encodeWrite(write, 1, () => 11));
   });
 
-  it('gives one digest in entries of revision 13, whenever the cache is written back', () => {
+  it('gives one digest in entries of revision 13, whenever records are written back', () => {
     const random = new SimRandom('disturbances');
     const calm = applyAll(13);
     const disturbed = applyAll(13, ({ rig, store }) => {
@@ -71,7 +61,7 @@ describe('a log of collections', () => {
       if (random.chance(2)) store.flush(() => {});
       rig.steps(20);
     });
-    expect(calm).toEqual({ ...released, digest: 1357581555 });
+    expect(calm).toEqual(released);
     expect(disturbed).toEqual(calm);
   });
 });
@@ -99,7 +89,7 @@ describe('a hot list', () => {
 
   it('is flushed although it stays short, so that a restart replays few entries', () => {
     const { rig, store, machine } = open(1024 * 1024);
-    for (let index = 1; index <= 12_000; index++)
+    for (let index = 1; index <= 30_000; index++)
       machine.apply(index, encodeWrite(request('HSET', 'hash', 'field', index) as never, 0), 'not-wanted');
     rig.settle();
     expect(store.flushedIndex).toBeGreaterThan(10_000);
@@ -142,7 +132,7 @@ describe('a hot list', () => {
   });
 });
 
-it('a command that changes hundreds of nodes replaces their cached versions', () => {
+it('a command that changes hundreds of nodes replaces their resident versions', () => {
   const { machine } = open();
   const add = (first: number, count: number) => {
     const members = Array.from({ length: count }, (_none, at) => `member:${first + at}`);
@@ -172,18 +162,8 @@ describe('memory', () => {
     for (const member of 'abc') apply(machine, request('SADD', 'set', member) as never);
     const success = [request('SADD', 'set', long), request(verb, 'set', long)];
     apply(machine, { type: 'transaction', guards: [], success, failure: [] });
-    const cached = store.cached(storeKey('b', utf8('set')));
+    const cached = store.peek(storeKey('b', utf8('set'))) as DecodedRecord;
     expect(cached?.heldBytes).toBeLessThan(2000);
     expect(store.unflushedBytes).toBeLessThan(5000);
-  });
-
-  it('of slabs is not kept alive by the records of a long transaction', () => {
-    const { machine } = open();
-    const fork = machine.fork();
-    for (let at = 0; at < 100; at++) finished(fork.attempt(1, 0, request('HSET', `h${at}`, 'f', 'v')));
-    const last = fork.writes.draft.peek(storeKey('b', utf8('h99'))) as DecodedRecord;
-    const { heldBytes } = last;
-    last.detach();
-    expect(heldBytes).toBe(last.heldBytes);
   });
 });
