@@ -277,7 +277,7 @@ export class Store implements StoreEvents {
   }
 
   /**
-   * Like `get`, but does not read a large value, or encode a cached one. The result can be read until control returns to the
+   * Like `get`, but does not read a large value, or encode a resident one. The result can be read until control returns to the
    * event loop.
    */
   peek(key: Uint8Array, hash = hashKey(key)): AnyValue | null {

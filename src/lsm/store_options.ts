@@ -27,7 +27,7 @@ export interface StoreOptions {
   readonly logger: Logger;
   /** A memtable that has grown to this many bytes is flushed. */
   readonly memtableBytes?: number;
-  /** Hot collections and JSON documents stay decoded in this much memory. Their garbage may take twice as much again. */
+  /** Hot collections and JSON documents stay decoded in this much memory. Their garbage may take two to three times as much again. */
   readonly residentBytes?: number;
   /** Takes the place of `residentBytes` if several stores share that memory. */
   readonly residents?: ResidentBudget;

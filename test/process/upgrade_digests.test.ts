@@ -66,7 +66,7 @@ it.skipIf(!EARLIER.isBuilt)(
     const compareMore = async (): Promise<void> => {
       let [leader, term, before] = [0, 0, 0];
       await eventually('two more windows under one leader', 120_000, async () => {
-        // Who compares with whom depends on the leader, and a busy machine may change that.
+        // A follower compares digests only with a leader of its own version, so the count restarts after an election.
         const current = await cluster.leader();
         const currentTerm = await figure(current, 'term');
         if (current !== leader || currentTerm !== term)

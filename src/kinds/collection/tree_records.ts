@@ -69,7 +69,7 @@ export class TreeRecords {
   addedBytes = 0;
   /** The store or a draft holds the changed nodes now. */
   #isSaved = false;
-  /** Of the changes that this command has made, for the digest. */
+  /** The digest takes this checksum of the command's changes, so that no node needs encoding. */
   checksum = 0;
   readonly #keys: LiveKeys;
   readonly #storedLast: number;
