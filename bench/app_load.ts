@@ -1,6 +1,8 @@
 /** Loads as a Node service makes them: many callers share one ioredis connection, with its default options. */
+
 import { Redis } from 'ioredis';
 import type { LoadResult } from './load.ts';
+import { type Clients, runOnce } from './load.ts';
 
 export interface AppWorkload {
   readonly name: string;
@@ -58,8 +60,25 @@ export async function fillForApps(port: number): Promise<void> {
   redis.disconnect();
 }
 
-export async function runApp(port: number, workload: AppWorkload, seconds: number): Promise<LoadResult> {
+export function runApp(port: number, workload: AppWorkload, seconds: number): Promise<LoadResult> {
+  return runOnce(connectApp(port, workload), seconds);
+}
+
+export async function connectApp(port: number, workload: AppWorkload): Promise<Clients> {
   const clients = await Promise.all(Array.from({ length: workload.connections }, () => connect(port)));
+  return {
+    run: (seconds) => runCallers(clients, workload, seconds),
+    close() {
+      for (const redis of clients) redis.disconnect();
+    },
+  };
+}
+
+async function runCallers(
+  clients: readonly Redis[],
+  workload: AppWorkload,
+  seconds: number,
+): Promise<LoadResult> {
   const latenciesMs: number[] = [];
   const startMs = performance.now();
   const keepCalling = async (_none: unknown, caller: number): Promise<void> => {
@@ -70,12 +89,8 @@ export async function runApp(port: number, workload: AppWorkload, seconds: numbe
       latenciesMs.push(nowMs - sentMs);
     }
   };
-  try {
-    await Promise.all(Array.from({ length: workload.callers }, keepCalling));
-    return { operations: latenciesMs.length, seconds: (performance.now() - startMs) / 1000, latenciesMs };
-  } finally {
-    for (const redis of clients) redis.disconnect();
-  }
+  await Promise.all(Array.from({ length: workload.callers }, keepCalling));
+  return { operations: latenciesMs.length, seconds: (performance.now() - startMs) / 1000, latenciesMs };
 }
 
 async function connect(port: number): Promise<Redis> {

@@ -71,6 +71,22 @@ export class Load {
   }
 }
 
+/** Clients that stay connected between their runs. */
+export interface Clients {
+  /** @param amount Seconds, or jobs for a queue. */
+  run(amount: number): Promise<LoadResult>;
+  close(): void | Promise<void>;
+}
+
+export async function runOnce(connecting: Promise<Clients>, amount: number): Promise<LoadResult> {
+  const clients = await connecting;
+  try {
+    return await clients.run(amount);
+  } finally {
+    await clients.close();
+  }
+}
+
 export async function withLoad<T>(
   ports: readonly number[],
   connections: number,

@@ -2,12 +2,14 @@
  * `npm run bench -- paired`: compares this checkout with another. The machine's noise exceeds most gains, so two clusters
  * take many short turns, and several fresh pairs of clusters show the spread that remains.
  */
+
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { count, UsageError } from '../sim/cli/arguments.ts';
 import { ProcessCluster } from '../test/process/cluster.ts';
 import { ProxyProcess } from '../test/process/proxy_process.ts';
 import { BUILT_MAIN } from './built.ts';
+import type { Clients } from './load.ts';
 import { fillStrings, WORKLOADS, type Workload } from './paired_workloads.ts';
 import { processorUs, type Server, startCluster } from './servers.ts';
 import { formatTable } from './table.ts';
@@ -81,22 +83,37 @@ async function withProxy(cluster: Server): Promise<Server> {
   return { ...cluster, ports: [...cluster.ports, proxy.port], stop: () => proxy.end().then(cluster.stop) };
 }
 
-/** Returns each server's figures. Its processor time includes the other's turns, in which its compactions go on. */
+/** The clients stay connected through all turns, as an application's do. */
 async function measurePair(
   servers: readonly Server[],
-  { at: place, setUp, run }: Workload,
+  { at: place, setUp, connect }: Workload,
   turns: number,
   warmUpSeconds: number,
 ): Promise<number[][]> {
-  const ports = servers.map((server) => server.ports[PORT_OF[place ?? 'leader']]);
-  for (const port of ports) {
-    await setUp?.(port);
-    await run(port, warmUpSeconds);
+  const clients: Clients[] = [];
+  try {
+    for (const [at, { ports }] of servers.entries()) {
+      const port = ports[PORT_OF[place ?? 'leader']];
+      await setUp?.(port);
+      clients.push(await connect(port));
+      await clients[at].run(warmUpSeconds);
+    }
+    return await takeTurns(servers, clients, turns);
+  } finally {
+    for (const ofServer of clients) await ofServer.close();
   }
+}
+
+/** Returns each server's figures. Its processor time includes the other's turns, in which its compactions go on. */
+async function takeTurns(
+  servers: readonly Server[],
+  clients: readonly Clients[],
+  turns: number,
+): Promise<number[][]> {
   const totals = servers.map(({ pids }) => ({ operations: 0, seconds: 0, beforeUs: pids.map(processorUs) }));
   for (let turn = 0; turn < turns; turn++) {
     for (const at of turn % 2 === 0 ? [0, 1] : [1, 0]) {
-      const { operations, seconds } = await run(ports[at], TURN_SECONDS);
+      const { operations, seconds } = await clients[at].run(TURN_SECONDS);
       totals[at].operations += operations;
       totals[at].seconds += seconds;
     }

@@ -1,8 +1,9 @@
 /** The workloads of `paired.ts`. */
-import { APP_WORKLOADS, fillForApps, runApp } from './app_load.ts';
+
+import { APP_WORKLOADS, connectApp, fillForApps } from './app_load.ts';
 import { DataSet } from './data_set.ts';
-import { type AnyScript, type LoadResult, withLoad } from './load.ts';
-import { runJobs } from './types/bullmq.ts';
+import { type AnyScript, type Clients, Load, withLoad } from './load.ts';
+import { connectQueue } from './types/bullmq.ts';
 import { exchangeOf, fill, memberOf, randomBelow, sendAll } from './types/commands.ts';
 
 const PIPELINE = 16;
@@ -22,7 +23,7 @@ export interface Workload {
   /** By default the clients connect to the leader. */
   readonly at?: 'follower' | 'proxy';
   readonly setUp?: (port: number) => Promise<void>;
-  readonly run: (port: number, seconds: number) => Promise<LoadResult>;
+  readonly connect: (port: number) => Promise<Clients>;
 }
 
 export const WORKLOADS: readonly Workload[] = [
@@ -34,7 +35,7 @@ export const WORKLOADS: readonly Workload[] = [
   ...APP_WORKLOADS.map(
     (workload): Workload => ({
       name: `app: ${workload.name}`,
-      run: (port, seconds) => runApp(port, workload, seconds),
+      connect: (port) => connectApp(port, workload),
     }),
   ),
   onConnections(8, 'SET of 1 MiB', new DataSet({ keys: 500, valueBytes: 1024 * 1024 }).sets()),
@@ -61,18 +62,15 @@ export const WORKLOADS: readonly Workload[] = [
     ...onConnections(50, 'LRANGE of 100', () => ({ ...exchangeOf(['LRANGE', 'range', 0, 99]), reply: 201 })),
     setUp: (port) => fill(port, 'list', 'range', 1000),
   },
-  { name: 'a BullMQ job', run: (port, seconds) => runJobs(port, JOBS_PER_SECOND * seconds) },
-  {
-    name: 'a BullMQ job at a follower',
-    at: 'follower',
-    run: (port, seconds) => runJobs(port, JOBS_PER_SECOND * seconds),
-  },
-  {
-    name: 'a BullMQ job through the proxy',
-    at: 'proxy',
-    run: (port, seconds) => runJobs(port, JOBS_PER_SECOND * seconds),
-  },
+  { name: 'a BullMQ job', connect: connectJobs },
+  { name: 'a BullMQ job at a follower', at: 'follower', connect: connectJobs },
+  { name: 'a BullMQ job through the proxy', at: 'proxy', connect: connectJobs },
 ];
+
+async function connectJobs(port: number): Promise<Clients> {
+  const { run, close } = await connectQueue(port);
+  return { run: (seconds) => run(JOBS_PER_SECOND * seconds), close };
+}
 
 /** Writes the strings that the workloads read. */
 export async function fillStrings(port: number): Promise<void> {
@@ -101,7 +99,11 @@ function smallHashCommand(at: number): Words {
 }
 
 function onConnections(connections: number, name: string, script: AnyScript): Workload {
-  return { name, run: (port, seconds) => withLoad([port], connections, (load) => load.run(script, seconds)) };
+  const connect = async (port: number): Promise<Clients> => {
+    const load = await Load.connect([port], connections);
+    return { run: (seconds) => load.run(script, seconds), close: () => load.close() };
+  };
+  return { name, connect };
 }
 
 /** @param lines Of each reply. */

@@ -1,8 +1,10 @@
 /** BullMQ with its defaults: 50 producers on one queue, and one worker with a concurrency of 50 whose jobs do nothing. */
+
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { nodeLibraries } from '../../test/jobs/node_libraries.ts';
 import type { LoadResult } from '../load.ts';
+import { type Clients, runOnce } from '../load.ts';
 import { measure, measureInTurns } from '../rounds.ts';
 import type { Part } from './parts.ts';
 
@@ -45,30 +47,45 @@ export const measureBullMq: Part = async (servers, { rounds }) => {
   return [['BullMQ', 'jobs added and done/s', 'x Redis', 'leader us', 'follower us'], ...lines];
 };
 
+interface QueueOptions {
+  readonly prefix?: string;
+  readonly name?: string;
+  readonly defaultJobOptions?: object;
+}
+
+export function runJobs(port: number, jobs: number, options?: QueueOptions): Promise<LoadResult> {
+  return runOnce(connectQueue(port, options), jobs);
+}
+
 /** @param options By default each call has a new queue, which keeps its finished jobs. */
-export async function runJobs(
+export async function connectQueue(
   port: number,
-  jobs: number,
-  { prefix = 'bull', name = `bench${queues++}`, defaultJobOptions = {} } = {},
-): Promise<LoadResult> {
+  { prefix = 'bull', name = `bench${queues++}`, defaultJobOptions = {} }: QueueOptions = {},
+): Promise<Clients> {
   const { Queue, Worker }: BullMq = createRequire(join(await nodeLibraries(), 'bench.js'))('bullmq');
   const connection = { host: '127.0.0.1', port };
   const queue = new Queue(name, { connection, prefix, defaultJobOptions });
   const worker = new Worker(name, async () => {}, { connection, prefix, concurrency: CONCURRENCY });
-  let [added, done] = [0, 0];
-  const finished = new Promise<void>((resolve, reject) => {
-    worker.on('completed', () => ++done === jobs && resolve());
-    worker.on('error', reject);
-  });
-  try {
-    await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
-    const startMs = performance.now();
-    const produce = async (): Promise<void> => {
-      while (added++ < jobs) await queue.add('job', { number: added });
-    };
-    await Promise.all([finished, ...Array.from({ length: CONCURRENCY }, produce)]);
-    return { operations: jobs, seconds: (performance.now() - startMs) / 1000, latenciesMs: [] };
-  } finally {
-    await Promise.all([queue.close(), worker.close()]);
-  }
+  let onCompleted = (): void => {};
+  worker.on('completed', () => onCompleted());
+  const failure = new Promise((resolve) => worker.on('error', resolve));
+  return {
+    async run(jobs) {
+      let [added, done] = [0, 0];
+      await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()]);
+      const finished = new Promise<void>((resolve, reject) => {
+        onCompleted = () => ++done === jobs && resolve();
+        void failure.then(reject);
+      });
+      const startMs = performance.now();
+      const produce = async (): Promise<void> => {
+        while (added++ < jobs) await queue.add('job', { number: added });
+      };
+      await Promise.all([finished, ...Array.from({ length: CONCURRENCY }, produce)]);
+      return { operations: jobs, seconds: (performance.now() - startMs) / 1000, latenciesMs: [] };
+    },
+    async close() {
+      await Promise.all([queue.close(), worker.close()]);
+    },
+  };
 }
