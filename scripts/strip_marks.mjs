@@ -1,9 +1,10 @@
 // Takes the simulator's marks out of the built server code: `sometimes('...')`, `rarely('...')` and `touches(...)`
-// statements go, `maybe('...')` is false.
+// statements go, `maybe('...')` is false. It also binds the code's constants.
 // The simulator's own part of the package keeps them. An argument names another directory than `dist`.
 import { readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { bindConstants } from './bind_constants.mjs';
 
 const dist = process.argv[2] ?? fileURLToPath(new URL('../dist', import.meta.url));
 const built = join(dist, 'src');
@@ -18,7 +19,7 @@ for (const path of readdirSync(built, { recursive: true, encoding: 'utf8' })) {
     .replaceAll(/\btouches\([^;\n]*\);/g, () => count(';'))
     .replaceAll(/\bmaybe\('[^']*'\)/g, () => count('false'))
     .replaceAll(/^import \{[^}]*\} from '[./]*base\/rare\.js';$/gm, '');
-  if (stripped !== source) writeFileSync(file, stripped);
+  writeFileSync(file, bindConstants(stripped));
 }
 if (marks === 0) throw new Error('no marks were found in dist: has the build changed?');
 // Who imports the package from this folder looks whether a source is newer than the build: see `entry/built.js`.
