@@ -208,8 +208,13 @@ export class StateMachine {
 
   /** Whether a tick would sweep anything even without advancing the time. */
   get hasBacklog(): boolean {
-    const { drops, nextDueMs, nowMs, shard } = this.#state;
-    return drops.size > 0 || nextDueMs <= nowMs || (shard !== null && shard.sweepFrom !== null);
+    return this.hasRemains || this.#state.nextDueMs <= this.#state.nowMs;
+  }
+
+  /** Whether a drop or a split has left keys to sweep. */
+  get hasRemains(): boolean {
+    const { drops, shard } = this.#state;
+    return drops.size > 0 || (shard !== null && shard.sweepFrom !== null);
   }
 
   get appliedIndex(): Index {

@@ -28,7 +28,15 @@ export interface GroupTimeOptions {
   readonly settlingMs?: number | undefined;
   readonly stateMachine: Pick<
     StateMachine,
-    'nowMs' | 'hasBacklog' | 'isTickDue' | 'isIndexing' | 'appliedIndex' | 'isWorthPruning' | 'shard'
+    | 'nowMs'
+    | 'hasBacklog'
+    | 'hasRemains'
+    | 'expiredKeys'
+    | 'isTickDue'
+    | 'isIndexing'
+    | 'appliedIndex'
+    | 'isWorthPruning'
+    | 'shard'
   >;
   readonly leads: () => boolean;
   /** Whether this group blocks compaction of the shared log until it appends another entry. */
@@ -48,6 +56,8 @@ const CARRIES_TIME: ReadonlySet<Message['type']> = new Set([
 ]);
 /** The minimum pause between two tick entries, which the leader proposes in order to delete expired keys. */
 const SWEEP_PAUSE_MS = 50;
+/** The pause grows to this while ticks find no expired key. A job queue deletes its locks early, and leaves only their index entries. */
+const SWEEP_PAUSE_MS_MAX = 400;
 /** After a split, the other half's keys are deleted only after this long, so that the new shard can elect its leader first. */
 const SPLIT_PAUSE_MS = 300;
 
@@ -61,6 +71,11 @@ export class GroupTime {
   /** Callbacks that wait until the proposed tick (an entry that only advances time) is applied. Null if none is pending. */
   #tickWaiters: Done[] | null = null;
 
+  #sweepPauseMs = SWEEP_PAUSE_MS;
+  /** The state machine's count at the start of the last pause. */
+  #expiredKeys = 0;
+  /** The last tick could not sweep all that was due. */
+  #isSweepUnfinished = false;
   #isIndexingPaused = false;
 
   /** The end of the shard's slots, and when this leader first saw it. */
@@ -114,6 +129,7 @@ export class GroupTime {
     this.#options.propose({ type: 'tick' }, (result) => {
       const waiters = this.#tickWaiters ?? [];
       this.#tickWaiters = null;
+      this.#isSweepUnfinished = this.#options.stateMachine.hasBacklog;
       for (const waiter of waiters) waiter(result);
     });
   }
@@ -139,11 +155,19 @@ export class GroupTime {
       if (shard.end !== this.#slots.end) this.#slots = { end: shard.end, sinceMs: nowMs };
       if (nowMs < this.#slots.sinceMs + SPLIT_PAUSE_MS) return;
     }
-    if (!stateMachine.hasBacklog) {
+    if (!stateMachine.hasRemains && !this.#isSweepUnfinished) {
       if (nowMs < this.#nextSweepMs || !stateMachine.isTickDue(this.nowMs())) return;
-      this.#nextSweepMs = nowMs + SWEEP_PAUSE_MS;
+      this.#beginPause(nowMs);
     }
     this.tick(() => {});
+  }
+
+  #beginPause(nowMs: number): void {
+    const { expiredKeys } = this.#options.stateMachine;
+    const wasInVain = expiredKeys === this.#expiredKeys && nowMs < this.#nextSweepMs + SWEEP_PAUSE_MS_MAX;
+    this.#sweepPauseMs = wasInVain ? Math.min(2 * this.#sweepPauseMs, SWEEP_PAUSE_MS_MAX) : SWEEP_PAUSE_MS;
+    this.#expiredKeys = expiredKeys;
+    this.#nextSweepMs = nowMs + this.#sweepPauseMs;
   }
 
   #tickForIndex(): void {

@@ -38,6 +38,28 @@ describe('a key that expires', () => {
     expect(stored()).toEqual([false, false, false]);
   });
 
+  it.each([
+    ['expire', 'SET other v', 50],
+    ['were deleted early', 'DEL $', 10],
+  ])('costs few ticks among busy writes, if the keys %s', (_what, next, ticksMax) => {
+    const rig = new ServerRig(3);
+    const leader = rig.leader();
+    const node = rig.machine(leader).node ?? expect.fail('the leader is down');
+    const client = rig.connect(leader);
+    const before = node.groupLog.lastIndex;
+    for (let n = 0; n < 200; n++) client.ask(`PSETEX lock${n} 100 v\n${next.replace('$', `lock${n}`)}\n`, 10);
+    expect(client.ask('PSETEX last 1 v\n', 500)).toMatch(/OK/);
+    expect(node.store.has(storeKey('default', utf8('last')))).toBe(false);
+    expect(node.groupLog.lastIndex - before - 401).toBeLessThanOrEqual(ticksMax);
+  });
+
+  it('is swept without a pause if thousands are due', () => {
+    const rig = new ServerRig(1);
+    const client = rig.connect(rig.leader());
+    client.ask(Array.from({ length: 5000 }, (_none, n) => `PSETEX key${n} 1000 v\n`).join(''), 1300);
+    expect(client.ask('INFO stats\n')).toContain('expired_keys:5000');
+  });
+
   for (const [at, offsets] of [
     [0, 1000, -1000],
     [-500, 500, 0],

@@ -149,6 +149,8 @@ class ReadsTrial {
           appliedIndex: 0,
           isWorthPruning: () => false,
           hasBacklog: false,
+          hasRemains: false,
+          expiredKeys: 0,
           shard: null,
           isIndexing: false,
           isTickDue: () => false,
