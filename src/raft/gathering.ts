@@ -39,11 +39,15 @@ export class Gathering {
     this.#near.delete(peer);
   }
 
-  /** Call once per turn, and replicate unless `isOn` afterwards. */
-  review(followers: ReadonlyMap<NodeId, Progress>, uncommittedBytes: number): void {
+  /**
+   * Call once per turn, and replicate unless `isOn` afterwards.
+   * @param unawaitedEntries No client waits yet for so many entries at the end of the log. They alone start no round.
+   */
+  review(followers: ReadonlyMap<NodeId, Progress>, uncommittedBytes: number, unawaitedEntries: number): void {
     const { log, nowMs } = this.#core;
     const hasNew = log.lastIndex > this.#releasedIndex;
-    this.isOn = hasNew && uncommittedBytes < UNCOMMITTED_BYTES_MAX && this.#mayWait(followers);
+    this.isOn =
+      hasNew && uncommittedBytes < UNCOMMITTED_BYTES_MAX && this.#mayWait(followers, unawaitedEntries);
     if (this.isOn) sometimes('a leader gathers entries');
     else if (hasNew) {
       this.#releasedIndex = log.lastIndex;
@@ -51,10 +55,12 @@ export class Gathering {
     }
   }
 
-  #mayWait(followers: ReadonlyMap<NodeId, Progress>): boolean {
-    const { commitIndex, nowMs, timing, configuration, id: self } = this.#core;
+  #mayWait(followers: ReadonlyMap<NodeId, Progress>, unawaitedEntries: number): boolean {
+    const { log, commitIndex, nowMs, timing, configuration, id: self } = this.#core;
     // An acknowledgement may be lost, and the next append makes up for that.
-    if (commitIndex >= this.#releasedIndex || nowMs >= this.#releasedAtMs + timing.heartbeatMs) return false;
+    const isRoundOver =
+      commitIndex >= this.#releasedIndex || nowMs >= this.#releasedAtMs + timing.heartbeatMs;
+    if (isRoundOver && log.lastIndex - unawaitedEntries > this.#releasedIndex) return false;
     for (const { canSend, state, nextIndex } of followers.values()) {
       const isCatchingUp = state !== 'replicate' || nextIndex <= this.#releasedIndex;
       if (canSend && isCatchingUp) return false;

@@ -240,7 +240,7 @@ export class Leader {
   }
 
   /** Sends this turn's work: one heartbeat round for all reads, and the appends for each follower. */
-  flush(): void {
+  flush(unawaitedEntries: number): void {
     const core = this.#core;
     if (this.#reads.wantsRound && core.commitIndex >= this.#firstIndexOfTerm) {
       this.#reads.start(core.commitIndex);
@@ -248,7 +248,7 @@ export class Leader {
       // A single voter is its own quorum.
       if (core.configuration.voters.length === 1) this.#confirmReads();
     }
-    this.#gathering?.review(this.#tracker.followers, this.#uncommitted.bytes);
+    this.#gathering?.review(this.#tracker.followers, this.#uncommitted.bytes, unawaitedEntries);
     if (!this.isGathering) replicate(core, this.#tracker.followers);
     if (this.#transfer !== null) this.#askSuccessor(this.#transfer);
   }

@@ -284,8 +284,8 @@ export class Raft {
     if (this.#role.role === 'follower' && this.#role.leader === peer) this.#role.onLeaderLost();
   }
 
-  takeOutput(): Output {
-    if (this.#role.role !== 'candidate') this.#role.flush();
+  takeOutput(unawaitedEntries = 0): Output {
+    if (this.#role.role !== 'candidate') this.#role.flush(unawaitedEntries);
     return this.#core.takeOutput();
   }
 

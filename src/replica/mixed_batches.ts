@@ -54,6 +54,7 @@ export interface MixedBatchesOptions extends ReplicaOptions {
   readonly read: (reads: readonly Read[], done: BatchDone) => void;
   /** Calls `done` without a refusal once a round of heartbeats has confirmed this leader, and `index` is applied. */
   readonly confirmThrough: (index: Index, done: BatchDone) => void;
+  readonly planTurn: () => void;
 }
 
 /** A batch, and how far its execution has come. */
@@ -128,6 +129,8 @@ export class MixedBatches {
   /** Callbacks that propose the writes held back by a running script. */
   readonly #waitingWrites = new Queue<() => void>();
   #running: RunningEvaluation | null = null;
+  /** The latest entries in a row of one batch, until that batch ends. */
+  #unawaited: { readonly job: Job; readonly first: Index; last: Index } | null = null;
   #isPlanned = false;
   #pause: Timer | null = null;
   #sliceStartMs = 0;
@@ -145,6 +148,16 @@ export class MixedBatches {
   /** An evaluation is in progress, so other writes must go through `hold`. */
   get isRunning(): boolean {
     return this.#running !== null;
+  }
+
+  /**
+   * How many entries at the end of the log belong to a batch that is still executing. A batch is answered as a whole, so it
+   * gains nothing if they are replicated before its last.
+   */
+  unawaitedEntries(nowMs: number): number {
+    const run = this.#unawaited;
+    if (run?.last !== this.#options.log.lastIndex || nowMs > run.job.startMs + BATCH_MS + SLICE_MS) return 0;
+    return run.last - run.first + 1;
   }
 
   /** `done` as in `Replica.execute`. */
@@ -425,6 +438,8 @@ export class MixedBatches {
     });
     if (log.lastIndex < entry.index) return false;
     this.#forecast.onAppended(write, entry.index);
+    if (this.#unawaited?.job === job && this.#unawaited.last === entry.index - 1) this.#unawaited.last++;
+    else this.#unawaited = { job, first: entry.index, last: entry.index };
     entry[write === TICK ? 'after' : 'before'] = job.unconfirmed;
     job.unconfirmed = [];
     job.needsTime = false;
@@ -444,6 +459,9 @@ export class MixedBatches {
   #endJob(job: Job, refusal: Result | null): void {
     job.queue.shift();
     if (job.unconfirmed.length > 0) this.#confirmRest(job);
+    // Another batch may have read these entries, and then waits for them too.
+    if (this.#unawaited !== null) this.#options.planTurn();
+    this.#unawaited = null;
     job.answers.set(job.count, { results: [], refusal });
   }
 

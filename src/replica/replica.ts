@@ -461,7 +461,7 @@ export class Replica {
     this.#turnAtMs = nowMs;
     this.#isTurnShort = this.#pace.mayWait(nowMs) && !this.#news.hasAny(this.#raft);
     if (!this.#isTurnShort) this.#beginFullTurn(nowMs);
-    const output = this.#raft.takeOutput();
+    const output = this.#raft.takeOutput(this.#writes.queue.unawaitedEntries(nowMs));
     this.maintenance.takeOffer(output);
     this.#disks.onOutput(output, nowMs);
     this.#outbox.persistAndSend(output);

@@ -61,6 +61,7 @@ export class ReplicaWrites {
       ...options,
       read: parts.read,
       confirmThrough: parts.confirmThrough,
+      planTurn: parts.planTurn,
       decide: (request) =>
         hasMissingGuards(request) ? this.#decide(request, []) : { request, refusal: null },
       term: () => parts.raft.term,

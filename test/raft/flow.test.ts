@@ -209,6 +209,15 @@ describe('a leader with an uncommitted append', () => {
     expect([cluster.raft(1).commitIndex, cluster.raft(1).isGathering]).toEqual([4, false]);
   });
 
+  it('holds the entries of an unfinished batch, unless another entry waits before them', () => {
+    const cluster = afterThreeWrites(0);
+    cluster.settle();
+    const raft = cluster.raft(1);
+    for (const value of [1, 2]) raft.propose(Uint8Array.of(value));
+    expect(raft.takeOutput(2).messages).toEqual([]);
+    expect(raft.takeOutput(1).messages.map(({ message }) => message.type)).toEqual(['append', 'append']);
+  });
+
   it('sends at once to distant followers', () => {
     expect(appendsTo(afterThreeWrites(2), 2).length).toBe(3);
   });
