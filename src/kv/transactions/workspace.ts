@@ -100,6 +100,8 @@ export class Workspace {
   /** The last write has outgrown a transaction. */
   #mustPack = false;
   #records = 0;
+  /** The draft's count after the last write. */
+  #draftWrites = 0;
   /** The slot of the first declared key. */
   #slot = -1;
 
@@ -219,12 +221,15 @@ export class Workspace {
       this.#hasFailedWrite = true;
       return;
     }
+
     this.#checkDraftSize();
     this.#effects.addWrite(point as PointWrite, {
       bytes,
       touchedBytes: touchedBytes + measuredBytes,
       answerBytes: answerBytes(result),
     });
+    if (this.#draft.writes === this.#draftWrites) this.#effects.onNoChange();
+    this.#draftWrites = this.#draft.writes;
     this.#mustPack = this.#effects.mustPack;
   }
 
