@@ -8,14 +8,14 @@ import { interned } from '../base/interned.ts';
 import { PackType } from './message_pack_types.ts';
 
 const DEPTH_MAX = 16;
+/** The lowest first bytes of UTF-8 characters that have more than one, two and three bytes. */
+const LONGER_THAN = [0xc0, 0xe0, 0xf0];
 /** A power of two. */
 const NAMES = 1024;
 /** The longest short string, with its first byte. */
 const NAME_BYTES = 32;
 /** Stands for a value that is left to the library. MessagePack has no such value, and V8 tests for it without a call. */
 const UNUSUAL = undefined;
-const NO_MEMORY = new ArrayBuffer(0);
-const NO_BYTES = new Uint8Array(NO_MEMORY);
 
 const decoder = new Decoder();
 const scratch = new DataView(new ArrayBuffer(8));
@@ -25,24 +25,21 @@ const names = Array<string>(NAMES).fill('');
 const encodedNames = new Uint8Array(NAMES * NAME_BYTES);
 
 class Reader {
-  bytes: Uint8Array = NO_BYTES;
-  buffer: ArrayBufferLike = NO_MEMORY;
-  byteOffset = 0;
+  readonly bytes: Uint8Array;
+  readonly buffer: ArrayBufferLike;
+  readonly byteOffset: number;
   at = 0;
 
-  open(bytes: Uint8Array, start: number): void {
+  constructor(bytes: Uint8Array, start: number) {
     this.bytes = bytes;
     this.buffer = bytes.buffer;
     this.byteOffset = bytes.byteOffset;
     this.at = start;
   }
 
-  /** Returns whether all bytes were read and understood. */
-  close(last: unknown): boolean {
-    const isWhole = last !== UNUSUAL && this.at === this.bytes.length;
-    this.bytes = NO_BYTES;
-    this.buffer = NO_MEMORY;
-    return isWhole;
+  /** Whether all bytes were read and understood. */
+  isDone(last: unknown): boolean {
+    return last !== UNUSUAL && this.at === this.bytes.length;
   }
 
   read(depth: number): unknown {
@@ -88,7 +85,13 @@ class Reader {
       length = this.#unsigned(1 << (first - PackType.String8));
     if (!this.#has(length)) return UNUSUAL;
     this.at += length;
+    if (first >= PackType.String8 && this.#endsInsideCharacter(length)) return UNUSUAL;
     return decoder.decode(this.bytes.subarray(start, this.at));
+  }
+
+  /** For the string that ends at `at`. The library completes such a character from the bytes that follow. */
+  #endsInsideCharacter(length: number): boolean {
+    return LONGER_THAN.some((first, back) => back < length && this.bytes[this.at - 1 - back] >= first);
   }
 
   /** NaN past the end. */
@@ -142,7 +145,10 @@ class Reader {
     const known = slot * NAME_BYTES;
     let same = 0;
     while (same <= length && encodedNames[known + same] === bytes[start - 1 + same]) same++;
-    return same > length ? names[slot] : learnName(slot, bytes.subarray(start - 1, start + length));
+    if (same > length) return names[slot];
+    return this.#endsInsideCharacter(length)
+      ? UNUSUAL
+      : learnName(slot, bytes.subarray(start - 1, start + length));
   }
 }
 
@@ -152,19 +158,17 @@ function learnName(slot: number, encoded: Uint8Array): string {
   return names[slot];
 }
 
-const reader = new Reader();
-
 /** Byte strings are views of `bytes`. @throws RangeError, DecodeError */
 export function unpack(bytes: Uint8Array, start = 0): unknown {
-  reader.open(bytes, start);
+  const reader = new Reader(bytes, start);
   const value = reader.read(0);
-  return reader.close(value) ? value : decoder.decode(bytes.subarray(start));
+  return reader.isDone(value) ? value : decoder.decode(bytes.subarray(start));
 }
 
 /** Like `unpack`, for one or more values in a row. */
 export function unpackAll(bytes: Uint8Array): unknown[] {
-  reader.open(bytes, 0);
+  const reader = new Reader(bytes, 0);
   const values = [reader.read(0)];
   while (reader.at < bytes.length && values[values.length - 1] !== UNUSUAL) values.push(reader.read(0));
-  return reader.close(values[values.length - 1]) ? values : [...decoder.decodeMulti(bytes)];
+  return reader.isDone(values[values.length - 1]) ? values : [...decoder.decodeMulti(bytes)];
 }

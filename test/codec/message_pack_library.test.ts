@@ -71,3 +71,13 @@ it('cut, extended or changed bytes are read or refused as by the library', () =>
     { numRuns: runs(2000) },
   );
 });
+
+it.each([
+  '92a1c010',
+  '92a2e18010',
+  '92d901c010',
+  '92d903f1808010',
+])('the cut character in %s is read as by the library', (hex) => {
+  const bytes = Buffer.from(hex, 'hex');
+  expect(unpack(bytes)).toEqual(decode(bytes));
+});
