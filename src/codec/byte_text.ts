@@ -19,6 +19,21 @@ let wrapped: { readonly bytes: Uint8Array; readonly buffer: Buffer } = {
   buffer: scratch,
 };
 
+interface Latin1 {
+  latin1Slice(this: Buffer, start: number, end: number): string;
+  latin1Write(this: Buffer, text: string, at: number, length: number): number;
+}
+
+/** What Node's `toString` and `write` call after their checks. They are not documented, and a browser lacks them. */
+const {
+  latin1Slice = function (start, end) {
+    return this.toString('latin1', start, end);
+  },
+  latin1Write = function (text, at, length) {
+    return this.write(text, at, length, 'latin1');
+  },
+}: Partial<Latin1> = Buffer.prototype;
+
 /** At least so many bytes, which the next call may return again. They turn into text faster than others. */
 export function lendTextBytes(length: number): Uint8Array {
   return length <= SHORT_BYTES_MAX ? scratchBytes : new Uint8Array(length);
@@ -27,11 +42,11 @@ export function lendTextBytes(length: number): Uint8Array {
 /** It may overwrite the bytes of `lendTextBytes`, unless it is given those. */
 export function byteTextOf(bytes: Uint8Array, start = 0, end = bytes.length): ByteText {
   if (end - start <= 1) return start === end ? '' : String.fromCharCode(bytes[start]);
-  if (bytes === scratchBytes) return scratch.toString('latin1', start, end);
+  if (bytes === scratchBytes) return latin1Slice.call(scratch, start, end);
   // Asking a short array for its buffer would move it off V8's heap.
   if (bytes.length > 64) return bufferOf(bytes).toString('latin1', start, end);
   scratchBytes.set(bytes);
-  return scratch.toString('latin1', start, end);
+  return latin1Slice.call(scratch, start, end);
 }
 
 /** Copies `text[start, end)` to `target` at `at`, and returns the end offset. */
@@ -47,7 +62,7 @@ export function writeText(
   else {
     if (target === slab.bytes && target !== wrapped.bytes)
       wrapped = { bytes: target, buffer: bufferOf(target) };
-    bufferOf(target).write(text.slice(start, end), at, length, 'latin1');
+    latin1Write.call(bufferOf(target), start === 0 ? text : text.slice(start, end), at, length);
   }
   return at + length;
 }

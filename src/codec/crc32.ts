@@ -6,7 +6,7 @@ import { CRC32_TABLE } from './crc32_table.ts';
 /** Node 21, 22.0 and 22.1 lack it, so a named import would be a SyntaxError there. */
 const zlibCrc32: typeof zlib.crc32 | undefined = zlib.crc32;
 /** Below this many bytes the call into native code costs more than the table-driven loop in JavaScript. */
-const NATIVE_FROM_BYTES = 256;
+export const NATIVE_FROM_BYTES = 192;
 const ROW = 256;
 const TABLE = CRC32_TABLE;
 
@@ -16,11 +16,11 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return zlibCrc32(bytes, seed);
 }
 
-/** As `crc32` of the view's first few bytes. Seed and result are signed, since V8 would allocate half of all unsigned ones. */
-export function crc32OfWords(view: DataView, length: number, seed: number): number {
+/** As `crc32` of a short range of the view. Seed and result are signed, since V8 would allocate half of all unsigned ones. */
+export function crc32OfWords(view: DataView, start: number, end: number, seed: number): number {
   let crc = ~seed;
-  let at = 0;
-  for (const last = length - 8; at <= last; at += 8) {
+  let at = start;
+  for (const last = end - 8; at <= last; at += 8) {
     const low = view.getInt32(at, true) ^ crc;
     const high = view.getInt32(at + 4, true);
     crc =
@@ -33,6 +33,6 @@ export function crc32OfWords(view: DataView, length: number, seed: number): numb
       TABLE[5 * ROW + ((low >>> 16) & 0xff)] ^
       TABLE[4 * ROW + (low >>> 24)];
   }
-  for (; at < length; at++) crc = (crc >>> 8) ^ TABLE[(crc ^ view.getUint8(at)) & 0xff];
+  for (; at < end; at++) crc = (crc >>> 8) ^ TABLE[(crc ^ view.getUint8(at)) & 0xff];
   return ~crc;
 }

@@ -3,20 +3,15 @@
  * eight" (Kounavis and Berry, 2005), and native code for long ranges.
  */
 
-import { crc32 } from './crc32.ts';
+import { crc32, NATIVE_FROM_BYTES } from './crc32.ts';
 import { CRC32_TABLE } from './crc32_table.ts';
 
-/** From this length on, native code is faster. */
-const NATIVE_FROM_BYTES = 256;
 const ROW = 256;
-
-/** V8 treats a module's own constant as one, but loads and checks an import at each use. */
-const TABLE = CRC32_TABLE;
 
 /** As `crc32` of `bytes.subarray(start, end)`. */
 export function crc32Range(bytes: Uint8Array, start: number, end: number, seed = 0): number {
   if (end - start >= NATIVE_FROM_BYTES) return crc32(bytes.subarray(start, end), seed);
-  const table = TABLE;
+  const table = CRC32_TABLE;
   let crc = ~seed;
   let at = start;
   for (const last = end - 8; at <= last; at += 8) {

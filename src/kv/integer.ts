@@ -34,3 +34,9 @@ export function parseInteger(bytes: Uint8Array): bigint | null {
   const value = BigInt(text);
   return value > INTEGER_MAX || value < INTEGER_MIN ? null : value;
 }
+
+/** V8 prints a number several times faster than a bigint. */
+export function integerText(value: bigint): string {
+  const number = Number(value);
+  return Number.isSafeInteger(number) ? `${number}` : value.toString();
+}

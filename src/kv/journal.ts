@@ -71,7 +71,7 @@ export class Journal {
     if (!this.#newer.add(revision, kind, key)) {
       if (this.#older !== null) this.#start = this.#older.lastRevision;
       this.#older = this.#newer;
-      this.#newer = new Part(this.#limits);
+      this.#newer = this.#older.successor();
       const fits = this.#newer.add(revision, kind, key);
       assert(fits, 'an empty part takes any key', { bytes: key.length });
     }
@@ -141,6 +141,14 @@ class Part {
     return this.#count === 0 ? 0 : this.#revisions[this.#count - 1];
   }
 
+  /** An empty part that need not grow to this one's size. */
+  successor(): Part {
+    const part = new Part(this.#limits);
+    part.#growChanges(Math.max(FIRST_CHANGES, Math.min(this.#kinds.length, this.#limits.changes)));
+    part.#growBytes(Math.min(this.#bytes.length, this.#limits.keyBytes));
+    return part;
+  }
+
   /** The fork's arrays end with its last change, so its next change moves it to new ones. */
   fork(limits: JournalLimits): Part {
     const fork = new Part(limits);
@@ -158,7 +166,7 @@ class Part {
     const start = this.#count === 0 ? 0 : this.#ends[this.#count - 1];
     const end = start + key.length;
     if (this.#count > 0 && (this.#count >= this.#limits.changes || end > this.#limits.keyBytes)) return false;
-    if (this.#count === this.#kinds.length) this.#growChanges();
+    if (this.#count === this.#kinds.length) this.#growChanges(2 * this.#count);
     if (end > this.#bytes.length) this.#growBytes(end);
     this.#revisions[this.#count] = revision;
     this.#kinds[this.#count] = kind;
@@ -204,8 +212,7 @@ class Part {
     return low;
   }
 
-  #growChanges(): void {
-    const length = 2 * this.#kinds.length;
+  #growChanges(length: number): void {
     const revisions = new Float64Array(length);
     const kinds = new Uint8Array(length);
     const ends = new Uint32Array(length);

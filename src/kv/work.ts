@@ -22,3 +22,6 @@ export function finish<T>(work: Work<T>, onCost: (steps: number) => void = () =>
 export function cancel(work: Work<unknown>): void {
   work.return(undefined);
 }
+
+/** For a function that has done its work at once, and so needs no generator. */
+export const DONE: Work<void> = (function* () {})();

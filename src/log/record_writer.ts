@@ -1,4 +1,4 @@
-import { crc32, crc32OfWords } from '../codec/crc32.ts';
+import { crc32, crc32OfWords, NATIVE_FROM_BYTES } from '../codec/crc32.ts';
 import type { Entry, GroupId, Index, Term } from './entry.ts';
 import {
   FENCE_PAYLOAD_BYTES,
@@ -13,6 +13,8 @@ import {
 } from './record.ts';
 
 const NOTHING = new Uint8Array(0);
+/** The writer keeps no longer target alive. */
+const VIEWED_BYTES_MAX = 1024 * 1024;
 
 export interface GroupLogPosition {
   readonly group: GroupId;
@@ -23,6 +25,10 @@ export interface GroupLogPosition {
 export class RecordWriter {
   readonly #header = new Uint8Array(RECORD_HEADER_BYTES);
   readonly #view = new DataView(this.#header.buffer);
+
+  /** The last target, and a view of it. */
+  #target: Uint8Array = this.#header;
+  #targetView: DataView = this.#view;
 
   constructor() {
     this.#header.set(RECORD_MAGIC);
@@ -103,10 +109,24 @@ export class RecordWriter {
 
   #write(target: Uint8Array, at: number, segment: number, offset: number, payload: Uint8Array): void {
     this.#view.setUint32(RecordField.Length, payload.length, true);
-    this.#view.setUint32(RecordField.PayloadCrc, crc32(payload), true);
-    const crc = crc32OfWords(this.#view, RecordField.HeaderCrc, placeSeed(segment, offset) | 0);
+    this.#view.setUint32(
+      RecordField.PayloadCrc,
+      this.#writePayload(target, at + RECORD_HEADER_BYTES, payload),
+      true,
+    );
+    const crc = crc32OfWords(this.#view, 0, RecordField.HeaderCrc, placeSeed(segment, offset) | 0);
     this.#view.setInt32(RecordField.HeaderCrc, crc, true);
     target.set(this.#header, at);
-    target.set(payload, at + RECORD_HEADER_BYTES);
+  }
+
+  /** Returns the payload's checksum. A short one is read word by word from the target, whose view serves many records. */
+  #writePayload(target: Uint8Array, start: number, payload: Uint8Array): number {
+    target.set(payload, start);
+    if (payload.length >= NATIVE_FROM_BYTES || target.length > VIEWED_BYTES_MAX) return crc32(payload);
+    if (target !== this.#target) {
+      this.#target = target;
+      this.#targetView = new DataView(target.buffer, target.byteOffset, target.length);
+    }
+    return crc32OfWords(this.#targetView, start, start + payload.length, 0);
   }
 }

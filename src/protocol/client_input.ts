@@ -17,6 +17,8 @@ export class ClientInput {
   /** The current chunk. Its unread part starts at `at`. */
   buffer: Uint8Array = EMPTY;
   at = 0;
+  /** The memory of `buffer`, once `view` has asked for it. */
+  #memory: ArrayBufferLike | null = null;
   /** The chunks after the current one. */
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
@@ -29,8 +31,8 @@ export class ClientInput {
   push(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     if (this.bytes === 0) {
-      this.buffer = bytes;
-      this.at = 0;
+      this.#begin(bytes);
+
       return;
     }
     this.#waiting.push(bytes);
@@ -38,9 +40,21 @@ export class ClientInput {
     joinSmallPieces(this.#waiting);
   }
 
-  clear(): void {
-    this.buffer = EMPTY;
+  /** Like `buffer.subarray`, at half the cost. */
+  view(start: number, end: number): Uint8Array {
+    this.#memory ??= this.buffer.buffer;
+    return new Uint8Array(this.#memory, this.buffer.byteOffset + start, end - start);
+  }
+
+  #begin(chunk: Uint8Array): void {
+    this.buffer = chunk;
+    this.#memory = null;
     this.at = 0;
+  }
+
+  clear(): void {
+    this.#begin(EMPTY);
+
     this.#waiting = [];
     this.#waitingBytes = 0;
   }
@@ -49,9 +63,9 @@ export class ClientInput {
   fill(): boolean {
     if (this.at < this.buffer.length) return true;
     // This also releases the last chunk of an idle connection.
-    this.buffer = this.#waiting.shift() ?? EMPTY;
+    this.#begin(this.#waiting.shift() ?? EMPTY);
     this.#waitingBytes -= this.buffer.length;
-    this.at = 0;
+
     return this.buffer.length > 0;
   }
 
@@ -74,8 +88,8 @@ export class ClientInput {
     if (count === 0) return false;
     const rest = this.buffer.subarray(this.at);
     const chunks = this.#waiting.splice(0, count);
-    this.buffer = rest.length === 0 && count === 1 ? chunks[0] : concatBytes([rest, ...chunks]);
-    this.at = 0;
+    this.#begin(rest.length === 0 && count === 1 ? chunks[0] : concatBytes([rest, ...chunks]));
+
     this.#waitingBytes -= added;
     return true;
   }

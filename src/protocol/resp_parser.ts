@@ -134,7 +134,7 @@ export class RespParser {
     input.at = end + 2;
     this.#argBytes += this.#bulk;
     this.#bulk = -1;
-    if (this.#count > 0) this.#args[this.#count - 1] = buffer.subarray(start, end);
+    if (this.#count > 0) this.#args[this.#count - 1] = input.view(start, end);
     else
       this.#verb =
         this.#context.commands.find(buffer, start, end) ??

@@ -41,7 +41,9 @@ export class ScriptCache {
   }
 
   find(digest: Uint8Array): Uint8Array | null {
-    return digest.length === DIGEST_BYTES ? this.#use(byteTextOf(digest).toLowerCase()) : null;
+    if (digest.length !== DIGEST_BYTES) return null;
+    const text = byteTextOf(digest);
+    return this.#use(text) ?? this.#use(text.toLowerCase());
   }
 
   clear(): void {

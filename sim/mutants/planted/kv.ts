@@ -160,8 +160,8 @@ export const KV_MUTANTS: readonly Mutant[] = [
     name: 'counter-forgets-its-expiry',
     what: 'incrementing a counter removes its expiry',
     file: 'src/kinds/string/counters.ts',
-    find: 'utf8(sum.toString()), found?.expiresAtMs ?? NEVER);',
-    replace: 'utf8(sum.toString()), NEVER);',
+    find: 'utf8(integerText(sum)), found?.expiresAtMs ?? NEVER);',
+    replace: 'utf8(integerText(sum)), NEVER);',
   },
   {
     name: 'append-forgets-its-expiry',

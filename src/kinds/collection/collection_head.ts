@@ -8,7 +8,8 @@
  */
 
 import { CorruptionError } from '../../base/errors.ts';
-import { type ByteText, bytesOfText, byteTextOf, lendTextBytes, writeText } from '../../codec/byte_text.ts';
+import { lendTextBytes } from '../../codec/byte_text.ts';
+import { copyRange } from '../../codec/bytes.ts';
 import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
 import { DecodedValue, type Header, type StoredValue } from '../../kv/records/stored_value.ts';
 import type { Index } from '../../log/entry.ts';
@@ -16,6 +17,10 @@ import type { Handle } from '../../lsm/decoded_record.ts';
 import { loadNode, type TreeNode } from './tree_node.ts';
 
 const OBJECT_BYTES = 200;
+const ARRAY_BYTES = 250;
+export const NO_EXTRA = new Uint8Array(0);
+/** Small hashes share these. */
+const SINGLE_BYTES = Array.from({ length: 256 }, (_none, byte) => Uint8Array.of(byte));
 
 export class CollectionHead extends DecodedValue {
   handle: Handle | null = null;
@@ -30,9 +35,9 @@ export class CollectionHead extends DecodedValue {
   readonly bytes: number;
   readonly roots: readonly TreeNode[];
   /** The kind defines these bytes. */
-  readonly extra: ByteText;
+  readonly extra: Uint8Array;
 
-  constructor(header: Header, last: number, bytes: number, roots: readonly TreeNode[], extra: ByteText) {
+  constructor(header: Header, last: number, bytes: number, roots: readonly TreeNode[], extra: Uint8Array) {
     super();
     this.tag = header.tag;
     this.collection = header.collection;
@@ -48,11 +53,11 @@ export class CollectionHead extends DecodedValue {
   }
 
   get tail(): Uint8Array {
-    return bytesOfText(this.extra);
+    return this.extra;
   }
 
   get heldBytes(): number {
-    let bytes = OBJECT_BYTES + this.extra.length;
+    let bytes = OBJECT_BYTES + (this.extra.length > 1 ? ARRAY_BYTES : 0);
     for (const root of this.roots) bytes += root.heldBytes;
     return bytes;
   }
@@ -66,7 +71,7 @@ export class CollectionHead extends DecodedValue {
     let at = writeVarint(target, writeVarint(target, this.writeHeader(target), this.last), this.bytes);
     for (const root of this.roots)
       at = root.writeTo(target, writeVarint(target, writeVarint(target, at, root.members), root.length));
-    return target.subarray(0, writeText(target, at, this.extra));
+    return target.subarray(0, copyRange(target, at, this.extra, 0, this.extra.length));
   }
 }
 
@@ -91,5 +96,13 @@ function decodeHead(found: StoredValue, trees: number): CollectionHead {
       throw new CorruptionError('a collection', 0, 'its head miscounts its members');
     reader.offset = rootEnd;
   }
-  return new CollectionHead(found, last, bytes, roots, byteTextOf(record, reader.offset, end));
+  return new CollectionHead(found, last, bytes, roots, extraOf(record, reader.offset, end));
+}
+
+/** A copy that a head may keep. */
+export function extraOf(bytes: Uint8Array, start: number, end: number): Uint8Array {
+  if (end - start <= 1) return start === end ? NO_EXTRA : SINGLE_BYTES[bytes[start]];
+  const extra = new Uint8Array(end - start);
+  copyRange(extra, 0, bytes, start, end);
+  return extra;
 }

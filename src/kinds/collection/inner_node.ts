@@ -107,8 +107,13 @@ export class InnerNode extends DecodedRecord {
   findChild(key: Uint8Array, prefix: number): number {
     const { keys, prefixes } = this.#children;
     let low = 1;
-    for (let high = prefixes.length; low < high; ) {
-      const middle = (low + high) >>> 1;
+    let high = prefixes.length;
+    // Streams and queues add at the end, and their keys have equal prefixes.
+    for (
+      let middle = prefixes[high - 1] <= prefix ? high - 1 : (low + high) >>> 1;
+      low < high;
+      middle = (low + high) >>> 1
+    ) {
       const order = prefixes[middle] - prefix || compareText(keys[middle], 0, keys[middle].length, key);
       if (order <= 0) low = middle + 1;
       else high = middle;

@@ -16,7 +16,7 @@ import {
 } from '../../codec/byte_text.ts';
 import { copyRange } from '../../codec/bytes.ts';
 import type { ValueRun } from '../../codec/value_run.ts';
-import { VARINT_BYTES_MAX, writeVarint } from '../../codec/varint.ts';
+import { varintSize, writeVarint } from '../../codec/varint.ts';
 import { DecodedRecord, type Handle } from '../../lsm/decoded_record.ts';
 import {
   damagedNode,
@@ -29,9 +29,9 @@ import {
   skipEntries,
 } from './node_format.ts';
 
-const OBJECT_BYTES = 96;
-/** By the number of entries. */
-const HEADERS = Array.from({ length: 256 }, (_none, count) => String.fromCharCode(0, count));
+const OBJECT_BYTES = 112;
+const STEPS_BACK = 7;
+const EMPTY_TEXT = '\0\0';
 
 /** The `isReference` of an entry, as it is stored. */
 export type ValueForm = 0 | 1;
@@ -43,8 +43,11 @@ export class Leaf extends DecodedRecord {
   /** The entry that was used last, and its offset. Most commands go on from there. */
   #index = 0;
   #offset = HEADER_BYTES;
+  /** An entry a little before it. Entries can only be parsed forwards, so a step back begins here. */
+  #earlierIndex = 0;
+  #earlierOffset = HEADER_BYTES;
 
-  constructor(count = 0, text = HEADERS[0]) {
+  constructor(count = 0, text = EMPTY_TEXT) {
     super();
     this.count = count;
     this.#text = text;
@@ -89,12 +92,13 @@ export class Leaf extends DecodedRecord {
     // A stream appends, so it need not compare the entries before the last one used.
     let order = this.#index > 0 && this.#index < this.count ? this.#compareAt(this.#offset, key) : 1;
     if (order === 0) return this.#index;
-    let index = order < 0 ? this.#index : 0;
-    let offset = order < 0 ? this.#offset : HEADER_BYTES;
+    let index = order < 0 ? this.#index + 1 : 0;
+    let offset = order < 0 ? entryEnd(text, this.#offset) : HEADER_BYTES;
     for (; index < this.count; index++) {
-      order = this.#compareAt(offset, key);
+      const { keyStart, valueStart, end } = parseEntry(text, offset);
+      order = compareText(text, keyStart, valueStart, key);
       if (order >= 0) break;
-      offset = entryEnd(text, offset);
+      offset = end;
     }
     this.#index = index;
     this.#offset = offset;
@@ -166,40 +170,62 @@ export class Leaf extends DecodedRecord {
     const copy = new Leaf(this.count, this.#text);
     copy.#index = this.#index;
     copy.#offset = this.#offset;
+    copy.#earlierIndex = this.#earlierIndex;
+    copy.#earlierOffset = this.#earlierOffset;
     return copy;
   }
 
   /** Puts a new entry at `index`, in place of `removed` entries. */
   put(index: number, removed: 0 | 1, key: Uint8Array, value: Uint8Array, form: ValueForm): void {
-    const bytes = lendTextBytes(2 * VARINT_BYTES_MAX + key.length + value.length);
-    const keyStart = writeVarint(bytes, writeVarint(bytes, 0, key.length), 2 * value.length + form);
-    const end = copyRange(bytes, copyRange(bytes, keyStart, key, 0, key.length), value, 0, value.length);
-    this.#splice(index, removed, byteTextOf(bytes, 0, end), 1);
+    const mark = 2 * value.length + form;
+    const start = this.#offsetOf(index);
+    const end = skipEntries(this.#text, start, removed);
+    const gap = varintSize(key.length) + varintSize(mark) + key.length + value.length;
+    const bytes = this.#lendWithGap(start, end, gap);
+    const keyStart = writeVarint(bytes, writeVarint(bytes, end, key.length), mark);
+    copyRange(bytes, copyRange(bytes, keyStart, key, 0, key.length), value, 0, value.length);
+    this.#take(bytes, end - start, gap, 1 - removed);
   }
 
   /** Removes the entries `[from, to)`. */
   remove(from: number, to: number): void {
-    this.#splice(from, to - from, '', 0);
+    const start = this.#offsetOf(from);
+    const end = to === this.count ? this.length : skipEntries(this.#text, start, to - from);
+    this.#take(this.#lendWithGap(start, end, 0), end - start, 0, from - to);
   }
 
   /** Appends the entries of another leaf. */
   join(right: Leaf): void {
-    this.#splice(this.count, 0, right.#text.slice(HEADER_BYTES), right.count);
+    const gap = right.length - HEADER_BYTES;
+    const bytes = this.#lendWithGap(this.length, this.length, gap);
+    writeText(bytes, this.length, right.#text, HEADER_BYTES);
+    this.#take(bytes, 0, gap, right.count);
   }
 
-  #splice(index: number, removed: number, entries: ByteText, added: number): void {
+  /**
+   * The record with `gap` bytes in place of `[start, end)`. It begins at `end - start`, so the gap begins at `end`.
+   * Copying the text twice costs less than cutting and joining it.
+   */
+  #lendWithGap(start: number, end: number, gap: number): Uint8Array {
     const text = this.#text;
-    const start = this.#offsetOf(index);
-    const end = skipEntries(text, start, removed);
-    this.count += added - removed;
-    // Unlike `+`, `join` makes a flat string, which keeps no earlier version alive.
-    this.#text = [HEADERS[this.count], text.slice(HEADER_BYTES, start), entries, text.slice(end)].join('');
+    const bytes = lendTextBytes(text.length + gap);
+    if (end < text.length) writeText(bytes, gap, text);
+    writeText(bytes, end - start, text, 0, start);
+    return bytes;
+  }
+
+  /** Takes the record of `#lendWithGap` as its own. */
+  #take(bytes: Uint8Array, first: number, gap: number, addedEntries: number): void {
+    if (this.#index < this.#earlierIndex) {
+      this.#earlierIndex = 0;
+      this.#earlierOffset = HEADER_BYTES;
+    }
+    this.count += addedEntries;
+    bytes[first + 1] = this.count;
+    this.#text = byteTextOf(bytes, first, this.length + gap);
   }
 
   #compareAt(offset: number, key: Uint8Array): number {
-    const keyLength = this.#text.charCodeAt(offset);
-    if ((keyLength | this.#text.charCodeAt(offset + 1)) < 0x80)
-      return compareText(this.#text, offset + 2, offset + 2 + keyLength, key);
     const { keyStart, valueStart } = parseEntry(this.#text, offset);
     return compareText(this.#text, keyStart, valueStart, key);
   }
@@ -210,9 +236,17 @@ export class Leaf extends DecodedRecord {
 
   #offsetOf(index: number): number {
     if (index === this.count) this.#offset = this.length;
-    else if (index < this.#index) this.#offset = skipEntries(this.#text, HEADER_BYTES, index);
+    else if (index < this.#index) this.#offset = this.#earlierOffsetOf(index);
     else this.#offset = skipEntries(this.#text, this.#offset, index - this.#index);
     this.#index = index;
     return this.#offset;
+  }
+
+  #earlierOffsetOf(index: number): number {
+    if (index < this.#earlierIndex || index > this.#earlierIndex + STEPS_BACK) {
+      this.#earlierIndex = Math.max(0, index - STEPS_BACK);
+      this.#earlierOffset = skipEntries(this.#text, HEADER_BYTES, this.#earlierIndex);
+    }
+    return skipEntries(this.#text, this.#earlierOffset, index - this.#earlierIndex);
   }
 }

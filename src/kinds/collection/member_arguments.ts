@@ -1,6 +1,6 @@
 /** Arguments that the commands of several kinds share. The error messages are Redis'. */
 
-import { fromUtf8 } from '../../codec/bytes.ts';
+import { byteTextOf } from '../../codec/byte_text.ts';
 import { parseInteger, parseShortInteger } from '../../kv/integer.ts';
 import { type Invalid, invalid } from '../../protocol/arguments.ts';
 
@@ -39,7 +39,7 @@ export function parseDouble(bytes: Uint8Array): number | null {
   const short = parseShortInteger(bytes);
   if (short !== null) return short;
   if (bytes.length > FLOAT_BYTES_MAX) return null;
-  const text = fromUtf8(bytes);
+  const text = byteTextOf(bytes);
   if (FLOAT.test(text)) return Number.isFinite(Number(text)) ? Number(text) : null;
   const sign = INFINITE.exec(text)?.[1];
   return sign === undefined ? null : Number(`${sign}Infinity`);

@@ -22,6 +22,19 @@ export type ParsedEntry = Readonly<typeof entry>;
 
 /** @throws CorruptionError */
 export function parseEntry(text: ByteText, start: number): ParsedEntry {
+  const keyLength = text.charCodeAt(start);
+  let mark = text.charCodeAt(start + 1);
+  let keyStart = start + 2;
+  if (mark >= 0x80) mark += (text.charCodeAt(keyStart++) << 7) - 0x80;
+  if (!(keyLength < 0x80 && mark < 0x4000)) return parseLongEntry(text, start);
+  entry.mark = mark;
+  entry.keyStart = keyStart;
+  entry.valueStart = keyStart + keyLength;
+  entry.end = keyStart + keyLength + (mark >> 1);
+  return entry;
+}
+
+function parseLongEntry(text: ByteText, start: number): ParsedEntry {
   entry.keyStart = start;
   const keyLength = readLength(text);
   entry.mark = readLength(text);
@@ -67,10 +80,12 @@ export function writeReference(bytes: Uint8Array, at: number, target: number, si
 
 function writeNumber(bytes: Uint8Array, at: number, number: number): number {
   const high = (number / 2 ** 24) | 0;
-  for (let byte = 0; byte < 3; byte++) {
-    bytes[at + byte] = number >>> (8 * byte);
-    bytes[at + 3 + byte] = high >>> (8 * byte);
-  }
+  bytes[at] = number;
+  bytes[at + 1] = number >>> 8;
+  bytes[at + 2] = number >>> 16;
+  bytes[at + 3] = high;
+  bytes[at + 4] = high >>> 8;
+  bytes[at + 5] = high >>> 16;
   return at + NUMBER_BYTES;
 }
 

@@ -3,7 +3,6 @@
  * its kind defines (`collection_head.ts`). Nothing is written before `save`, so a collection that is never saved also serves as scratch space.
  */
 
-import { type ByteText, bytesOfText, byteTextOf } from '../../codec/byte_text.ts';
 import { mixBytes } from '../../codec/checksum.ts';
 import { VarintReader } from '../../codec/varint.ts';
 import { CHUNKED_TAG } from '../../kv/records/chunked_strings.ts';
@@ -13,8 +12,9 @@ import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import { type OfKey, TRANSACTION_VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
 import { UNREPORTED_COST } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
+import { DONE } from '../../kv/work.ts';
 import type { Handle } from '../../lsm/decoded_record.ts';
-import { CollectionHead, readHead } from './collection_head.ts';
+import { CollectionHead, NO_EXTRA, readHead } from './collection_head.ts';
 import { Tree } from './tree.ts';
 import { EMPTY_ROOT, type TreeNode } from './tree_node.ts';
 import { TreeRecords } from './tree_records.ts';
@@ -42,7 +42,7 @@ export const LAYOUTS = {
 
 export class StoredCollection {
   trees: readonly Tree[];
-  #extra: ByteText;
+  #extra: Uint8Array;
   readonly #handle: Handle | null;
   readonly #keys: LiveKeys;
   readonly #key: OfKey;
@@ -70,7 +70,7 @@ export class StoredCollection {
     this.#records = records;
     this.#handle = head?.handle ?? null;
     this.trees = trees;
-    this.#extra = head?.extra ?? '';
+    this.#extra = head?.extra ?? NO_EXTRA;
   }
 
   /** Null if the key is missing. Open a key only once in a command that changes it. @throws WrongType */
@@ -89,13 +89,13 @@ export class StoredCollection {
     return new StoredCollection(keys, key, layout, null);
   }
 
-  /** A copy of the bytes that the kind defines. */
+  /** The bytes that the kind defines. Heads share them, so they never change, and are no view of other memory. */
   get extra(): Uint8Array {
-    return bytesOfText(this.#extra);
+    return this.#extra;
   }
 
   set extra(bytes: Uint8Array) {
-    this.#extra = byteTextOf(bytes);
+    this.#extra = bytes;
     this.#records.checksum = mixBytes(this.#records.checksum, bytes);
   }
 
@@ -126,17 +126,18 @@ export class StoredCollection {
   }
 
   /** Writes the changes, or deletes the key of an empty collection. Call it once, after all checks, and only if something changed. */
-  *save(revision = this.#keys.revision): Work<void> {
-    const records = this.#records;
-    if (this.members.size === 0 && !this.#layout.mayBeEmpty) {
-      this.remove();
-      return;
-    }
+  save(revision = this.#keys.revision): Work<void> {
+    if (this.members.size === 0 && !this.#layout.mayBeEmpty) this.remove();
+    else if (this.#keys.unreportedCost < UNREPORTED_COST.value && this.#records.writeSome())
+      this.#writeHead(revision);
+    else return this.#saveInSlices(revision);
+    return DONE;
+  }
 
-    while (!records.writeSome()) yield records.takeCost();
+  *#saveInSlices(revision: number): Work<void> {
+    do yield this.#keys.takeCost() + this.#records.takeCost();
+    while (!this.#records.writeSome());
     this.#writeHead(revision);
-    this.#keys.unreportedCost += records.takeCost();
-    if (this.#keys.unreportedCost >= UNREPORTED_COST.value) yield this.#keys.takeCost();
   }
 
   #writeHead(revision: number): void {
@@ -152,6 +153,7 @@ export class StoredCollection {
     head.handle = this.#handle;
     this.#keys.cells.noteChange?.(records.checksum);
     this.#keys.putDecoded(this.#key.bucket, this.#key.key, head);
+    this.#keys.unreportedCost += records.takeCost();
   }
 }
 

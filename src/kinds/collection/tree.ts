@@ -109,7 +109,7 @@ export class Tree {
   /** A cursor on the member of that rank, which must exist. */
   at(rank: number): Cursor {
     const cursor = this.cursor(rank);
-    assert(cursor.next(), 'a member has the rank', { rank, size: this.size });
+    if (!cursor.next()) this.#refuseRank(rank);
     return cursor;
   }
 
@@ -124,13 +124,13 @@ export class Tree {
   }
 
   replaceAt(rank: number, value: Uint8Array): void {
-    assert(rank < this.size, 'a member has the rank', { rank, size: this.size });
+    if (rank >= this.size) this.#refuseRank(rank);
     const path = this.pathToRank(rank);
     this.#insert(path, path.leaf.key(path.index), value, 0);
   }
 
   removeAt(rank: number): void {
-    assert(rank < this.size, 'a member has the rank', { rank, size: this.size });
+    if (rank >= this.size) this.#refuseRank(rank);
     this.#remove(this.pathToRank(rank), 1);
   }
 
@@ -180,6 +180,10 @@ export class Tree {
     const leaf = held as Held<Leaf>;
     this.#lastPath = { to: rank, held: leaf, leaf: leaf.content, index: left, isFound: false };
     return this.#lastPath;
+  }
+
+  #refuseRank(rank: number): void {
+    assert(false, 'a member has the rank', { rank, size: this.size });
   }
 
   #pathToKey(key: Uint8Array): Path {

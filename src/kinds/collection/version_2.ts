@@ -54,6 +54,10 @@ export function latest<Type extends string>(type: Type, context: CommandContext)
 
 export function version2Of<Type extends string>(type: Type): Version2<Type> {
   // Joining the name for each command would make every lookup of its operation hash it again.
-  if (!NAMES.has(type)) NAMES.set(type, interned(type + SUFFIX));
-  return NAMES.get(type) as Version2<Type>;
+  let name = NAMES.get(type);
+  if (name === undefined) {
+    name = interned(type + SUFFIX);
+    NAMES.set(type, name);
+  }
+  return name as Version2<Type>;
 }

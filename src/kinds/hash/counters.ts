@@ -2,7 +2,7 @@
 
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
-import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
+import { INTEGER_MAX, INTEGER_MIN, integerText, parseInteger } from '../../kv/integer.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
@@ -71,7 +71,7 @@ function* add(keys: LiveKeys, write: RequestOf<'hash-add'>): Work<Result> {
   if (before === null) throw new Refused('hash value is not an integer');
   const sum = before + write.by;
   if (sum > INTEGER_MAX || sum < INTEGER_MIN) throw new Refused('increment or decrement would overflow');
-  hash.write(write.name, utf8(sum.toString()), 'kept');
+  hash.write(write.name, utf8(integerText(sum)), 'kept');
   yield* hash.save();
   return { type: 'integer', value: sum };
 }

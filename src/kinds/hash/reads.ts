@@ -90,7 +90,8 @@ function* getFields(keys: LiveKeys, read: RequestOf<'hash-get-many'>): Work<Resu
   const answer = AnswerList.whole(keys, read.names.length);
   for (const name of read.names) {
     answer.add(hash.read(name));
-    yield hash.members.takeCost();
+    if (answer.isInPieces || hash.members.isCostDue) yield hash.members.takeCost();
   }
+  yield hash.members.takeCost();
   return answer.result();
 }

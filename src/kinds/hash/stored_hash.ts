@@ -17,6 +17,7 @@ import { NEVER, type StoredValue } from '../../kv/records/stored_value.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import { finish, type Work } from '../../kv/work.ts';
 import { readsKey, writesKey } from '../../protocol/definition.ts';
+import { extraOf } from '../collection/collection_head.ts';
 import { hashedKey } from '../collection/hashed_members.ts';
 import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';
@@ -26,6 +27,7 @@ export const READS = readsKey('hashes', 'hash');
 export const WRITES = writesKey('hashes', 'hash');
 
 const EMPTY = new Uint8Array(0);
+const scratch = new Uint8Array(VARINT_BYTES_MAX);
 /** A tick ends its sweep of a hash after this many bytes of names. It decides what a tick writes, so it must never change. */
 const SWEPT_BYTES_MAX = 1024 * 1024;
 
@@ -118,7 +120,7 @@ export class Hash {
 
   /** See `StoredCollection.save`. */
   save(): Work<void> {
-    if (this.#nextOrdinal !== null) this.#stored.extra = withOrdinal(this.#nextOrdinal, EMPTY);
+    if (this.#nextOrdinal !== null) this.#stored.extra = ordinalAsExtra(this.#nextOrdinal);
     return this.#expiries === null ? this.#stored.save() : this.#saveTimed(this.#expiries);
   }
 
@@ -153,7 +155,7 @@ export class Hash {
 
   *#saveTimed(expiries: FieldExpiries, revision?: number): Work<void> {
     const stored = this.#stored;
-    const nextOrdinal = withOrdinal(ordinalOf(stored.extra), EMPTY);
+    const nextOrdinal = ordinalAsExtra(ordinalOf(stored.extra));
     if (this.size === 0) stored.remove();
     else if (expiries.size === 0) {
       stored.changeLayout(LAYOUTS.hash);
@@ -183,4 +185,8 @@ function withOrdinal(ordinal: number, value: Uint8Array): Uint8Array {
   const stored = slabBytes(varintSize(ordinal) + value.length);
   copyRange(stored, writeVarint(stored, 0, ordinal), value, 0, value.length);
   return stored;
+}
+
+function ordinalAsExtra(ordinal: number): Uint8Array {
+  return extraOf(scratch, 0, writeVarint(scratch, 0, ordinal));
 }

@@ -30,6 +30,7 @@ declare module '../../kv/requests/request.ts' {
 }
 
 const FLAGS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const;
+const FIRST_LETTER = 0x41;
 type Flag = (typeof FLAGS)[number];
 
 export const ADD_AND_REMOVE = [
@@ -88,7 +89,7 @@ function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: st
   const [key] = args;
   const flags: Flag[] = verb === 'ZINCRBY' ? ['INCR'] : [];
   let first = 1;
-  for (; first < args.length; first++) {
+  for (; first < args.length && args[first][0] >= FIRST_LETTER; first++) {
     const flag = FLAGS.find((known) => isWord(args[first], known));
     if (flag === undefined) break;
     if (!flags.includes(flag)) flags.push(flag);
@@ -121,6 +122,7 @@ function parseAdd(args: readonly Uint8Array[], context: CommandContext, verb: st
 
 function checkFlags(flags: readonly Flag[], pairs: number): Invalid | null {
   if (pairs === 0 || !Number.isInteger(pairs)) return SYNTAX_ERROR;
+  if (flags.length === 0) return null;
   if (flags.includes('NX') && flags.includes('XX'))
     return invalid('XX and NX options at the same time are not compatible');
   if (flags.filter((flag) => flag === 'NX' || flag === 'GT' || flag === 'LT').length > 1)

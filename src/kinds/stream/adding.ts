@@ -36,6 +36,7 @@ import {
   idResult,
   isSign,
   isZero,
+  msOf,
   parseId,
 } from './stream_id.ts';
 
@@ -259,8 +260,7 @@ function* add(keys: LiveKeys, write: RequestOf<'stream-add'>): Work<Result> {
 }
 
 function chooseId(lastId: Id, { id, generatesSequence }: RequestOf<'stream-add'>, nowMs: number): Id {
-  const wanted = id ?? idAt(nowMs);
-  if (compareBytes(wanted, lastId) > 0) return wanted;
+  if (id === null ? nowMs > msOf(lastId) : compareBytes(id, lastId) > 0) return id ?? idAt(nowMs);
   const next = adjacentId(lastId, 1);
   if (next === null)
     throw new Refused('The stream has exhausted the last possible ID, unable to add more items');

@@ -8,10 +8,9 @@
  *     16 bytes  the highest id that XDEL has removed
  */
 
-import { compareBytes } from '../../codec/bytes.ts';
-import { VarintReader } from '../../codec/varint.ts';
+import { compareBytes, copyRange } from '../../codec/bytes.ts';
+import { VarintReader, varintSize, writeVarint } from '../../codec/varint.ts';
 import { noteEvent } from '../../kv/events/key_events.ts';
-import { pack } from '../../kv/records/collections.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
 import type { Work } from '../../kv/work.ts';
@@ -19,16 +18,19 @@ import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';
 import { adjacentId, ID_BYTES, type Id, ZERO_ID } from './stream_id.ts';
 
+const FIRST_EXTRA = new Uint8Array(2 + 2 * ID_BYTES);
+
 export class Stream {
   readonly entries: Tree;
   readonly groups: Tree;
-  /** No entry has a higher id. */
-  lastId = ZERO_ID;
-  /** As in Redis, trimming does not raise it. */
-  maxDeletedId = ZERO_ID;
+
   /** At least the number of entries. */
   entriesAdded = 0;
   #lastNumber = 0;
+  /** Both are null until they are needed. */
+  #lastId: Id | null = null;
+  #maxDeletedId: Id | null = null;
+  readonly #extra: Uint8Array;
   readonly #stored: StoredCollection;
   readonly #keys: LiveKeys;
   readonly #key: OfKey;
@@ -39,13 +41,10 @@ export class Stream {
     this.#stored = stored;
     this.entries = stored.trees[0];
     this.groups = stored.trees[1];
-    const { extra } = stored;
-    if (extra.length === 0) return;
-    const reader = new VarintReader(extra);
+    this.#extra = stored.extra.length === 0 ? FIRST_EXTRA : stored.extra;
+    const reader = new VarintReader(this.#extra);
     this.entriesAdded = reader.read();
     this.#lastNumber = reader.read();
-    this.lastId = extra.subarray(reader.offset, reader.offset + ID_BYTES);
-    this.maxDeletedId = extra.subarray(reader.offset + ID_BYTES);
   }
 
   /** Null if the key is missing. @throws WrongType */
@@ -64,6 +63,26 @@ export class Stream {
     const stream = Stream.find(keys, key);
     if (stream === null) throw new Refused(refusal);
     return stream;
+  }
+
+  /** No entry has a higher id. */
+  get lastId(): Id {
+    this.#lastId ??= idIn(this.#extra, this.#extra.length - 2 * ID_BYTES);
+    return this.#lastId;
+  }
+
+  set lastId(id: Id) {
+    this.#lastId = id;
+  }
+
+  /** As in Redis, trimming does not raise it. */
+  get maxDeletedId(): Id {
+    this.#maxDeletedId ??= idIn(this.#extra, this.#extra.length - ID_BYTES);
+    return this.#maxDeletedId;
+  }
+
+  set maxDeletedId(id: Id) {
+    this.#maxDeletedId = id;
   }
 
   /** The id of the first entry; 0-0 if there is none. */
@@ -88,7 +107,12 @@ export class Stream {
   }
 
   save(): Work<void> {
-    this.#stored.extra = pack([this.entriesAdded, this.#lastNumber], this.lastId, this.maxDeletedId);
+    const extra = new Uint8Array(varintSize(this.entriesAdded) + varintSize(this.#lastNumber) + 2 * ID_BYTES);
+    const at = writeVarint(extra, writeVarint(extra, 0, this.entriesAdded), this.#lastNumber);
+    const deleted = this.#maxDeletedId ?? this.#extra;
+    extra.set(this.lastId, at);
+    copyRange(extra, at + ID_BYTES, deleted, deleted.length - ID_BYTES, deleted.length);
+    this.#stored.extra = extra;
     return this.#stored.save();
   }
 }
@@ -101,4 +125,10 @@ export function increased(count: number): number {
 /** The time from which idle times are measured. A read may know a later one than the last entry of the log. */
 export function timeOf(keys: LiveKeys): number {
   return Math.floor(Math.max(keys.state.nowMs, keys.asOfMs));
+}
+
+function idIn(bytes: Uint8Array, start: number): Id {
+  const id = new Uint8Array(ID_BYTES);
+  copyRange(id, 0, bytes, start, start + ID_BYTES);
+  return id;
 }

@@ -3,7 +3,7 @@
  * big-endian bytes, which sort as the ids do. Only text with a number above 2^53 needs a bigint.
  */
 
-import { compareBytes, fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { compareBytes, copyRange, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { type Invalid, invalid, isInvalid } from '../../protocol/arguments.ts';
@@ -22,8 +22,11 @@ const TEXT_BYTES_MAX = 127;
 const SAFE_DIGITS = 15;
 const WORD = 2 ** 32;
 const [DASH, DIGIT_ZERO] = utf8('-0');
-/** Room for the longest id as text. */
-const digits = new Uint8Array(41);
+const DIGITS_MAX = 20;
+const msDigits = new Uint8Array(DIGITS_MAX);
+const sequenceDigits = new Uint8Array(DIGITS_MAX);
+/** What `msDigits` holds. Ids in a row mostly share their millisecond. */
+let lastPrinted: { readonly ms: number | bigint; readonly start: number } = { ms: -1, start: 0 };
 /** Redis reads each number with `strtoull`, which allows spaces and a plus sign before it. */
 const ID_TEXT = /^[ \t-\r]*\+?(\d+)(?:-[ \t-\r]*\+?(\d+))?$/;
 
@@ -44,6 +47,10 @@ export function idAt(ms: number): Id {
   return id;
 }
 
+export function msOf(id: Id): number | bigint {
+  return readHalf(id, 0);
+}
+
 export function isZero(id: Id): boolean {
   return compareBytes(id, ZERO_ID) === 0;
 }
@@ -59,19 +66,25 @@ export function adjacentId(id: Id, step: 1 | -1): Id | null {
 }
 
 export function idResult(id: Id): Result {
-  const dash = writeDigits(digits.length, readHalf(id, HALF_BYTES)) - 1;
-  digits[dash] = DASH;
-  return valueResult(digits.slice(writeDigits(dash, readHalf(id, 0))));
+  const ms = readHalf(id, 0);
+  if (ms !== lastPrinted.ms) lastPrinted = { ms, start: writeDigits(msDigits, ms) };
+  const { start } = lastPrinted;
+  const sequenceStart = writeDigits(sequenceDigits, readHalf(id, HALF_BYTES));
+  const text = new Uint8Array(2 * DIGITS_MAX + 1 - start - sequenceStart);
+  const dash = copyRange(text, 0, msDigits, start, DIGITS_MAX);
+  text[dash] = DASH;
+  copyRange(text, dash + 1, sequenceDigits, sequenceStart, DIGITS_MAX);
+  return valueResult(text);
 }
 
-/** Writes the number into `digits` before `end`, and returns its start. V8 prints a number above 2^31 far more slowly. */
-function writeDigits(end: number, number: number | bigint): number {
+/** Writes the number at the end of `digits`, and returns its start. V8 prints a number above 2^31 far more slowly. */
+function writeDigits(digits: Uint8Array, number: number | bigint): number {
   if (typeof number === 'bigint') {
     const text = utf8(`${number}`);
-    digits.set(text, end - text.length);
-    return end - text.length;
+    digits.set(text, DIGITS_MAX - text.length);
+    return DIGITS_MAX - text.length;
   }
-  let start = end;
+  let start = DIGITS_MAX;
   let rest = number;
   do {
     const tens = Math.floor(rest / 10);

@@ -1,7 +1,7 @@
 /** Commands that treat a string as a decimal number. A missing key counts as 0. */
 
 import { utf8 } from '../../codec/bytes.ts';
-import { INTEGER_MAX, INTEGER_MIN, parseInteger } from '../../kv/integer.ts';
+import { INTEGER_MAX, INTEGER_MIN, integerText, parseInteger } from '../../kv/integer.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -71,7 +71,7 @@ function add(keys: LiveKeys, write: RequestOf<'add'>): Result {
   if (sum > INTEGER_MAX || sum < INTEGER_MIN) {
     return errorResult('invalid', 'increment or decrement would overflow');
   }
-  keys.put(write.bucket, write.key, utf8(sum.toString()), found?.expiresAtMs ?? NEVER);
+  keys.put(write.bucket, write.key, utf8(integerText(sum)), found?.expiresAtMs ?? NEVER);
   return { type: 'integer', value: sum };
 }
 

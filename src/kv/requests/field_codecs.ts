@@ -1,6 +1,7 @@
 /** Codecs for the fields of requests and results, to and from the plain values that MessagePack writes. */
 
 import { EnvelopeError } from '../../base/errors.ts';
+import { integerText } from '../integer.ts';
 
 export interface Codec<T> {
   readonly encode: (value: T) => unknown;
@@ -37,8 +38,10 @@ export const double: Codec<number> = {
 export const flag: Codec<boolean> = { encode: same, decode: (raw) => raw === true };
 /** Encodes a bigint as decimal text, because MessagePack's 64-bit integers would be decoded as doubles. */
 export const bigInteger: Codec<bigint> = {
-  encode: (value) => value.toString(),
+  encode: (value) => integerText(value),
   decode: (raw) => {
+    // Most counters add 1.
+    if (raw === '1') return 1n;
     if (typeof raw !== 'string' || !/^-?\d{1,20}$/.test(raw)) throw malformed('a field is not an integer');
     return BigInt(raw);
   },

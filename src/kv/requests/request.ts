@@ -302,11 +302,15 @@ export function bytesOfFields(part: unknown): number {
   // Short strings are names. Skip encoding them: `COMMAND_OVERHEAD_BYTES` covers any undercount.
   if (typeof part === 'string') return part.length <= 16 ? part.length : utf8(part).length;
   if (typeof part !== 'object' || part === null) return 0;
-  if (part instanceof Uint8Array) return part.length;
+  return ArrayBuffer.isView(part) ? (part as Uint8Array).length : bytesOfParts(part);
+}
+
+function bytesOfParts(parts: object): number {
   let bytes = 0;
-  if (Array.isArray(part)) for (const item of part) bytes += ITEM_BYTES + bytesOfFields(item);
+  if (Array.isArray(parts))
+    for (let at = 0; at < parts.length; at++) bytes += ITEM_BYTES + bytesOfFields(parts[at]);
   // No list of the values is made: a transaction may have 100,000 parts.
-  else for (const name in part) bytes += bytesOfFields((part as Record<string, unknown>)[name]);
+  else for (const name in parts) bytes += bytesOfFields((parts as Record<string, unknown>)[name]);
   return bytes;
 }
 

@@ -75,11 +75,16 @@ export function answerBytes(result: Result): number {
   return result.type === 'value' ? ITEM_BYTES + (result.value?.length ?? 0) : otherAnswerBytes(result);
 }
 
+function listBytes(items: readonly Result[]): number {
+  let bytes = ITEM_BYTES;
+  for (let at = 0; at < items.length; at++) bytes += answerBytes(items[at]);
+  return bytes;
+}
+
 function otherAnswerBytes(result: Result): number {
-  if (result instanceof ValueList) return ITEM_BYTES + result.itemBytes;
-  if (result.type === 'transaction') return answerBytes({ type: 'list', items: result.results });
+  if (result.type === 'transaction') return listBytes(result.results);
   if (result.type === 'list' || result.type === 'map')
-    return result.items.reduce((sum, item) => sum + answerBytes(item), ITEM_BYTES);
+    return result instanceof ValueList ? ITEM_BYTES + result.itemBytes : listBytes(result.items);
   if (result.type === 'script-error') return ITEM_BYTES + bytesOfFields(result.message);
   // A reply of TYPE must count as `ITEM_BYTES`, as in earlier versions, so that all replicas abort the same transactions.
   if (result.type === 'word') return Math.max(ITEM_BYTES, bytesOfFields(result.word));

@@ -68,11 +68,14 @@ const result = union<Encoded<Result>>(
 );
 
 export function encodeResult(value: Result): unknown[] {
-  return result.encode(value);
+  return value.type === 'value' ? [value.type, value.value] : result.encode(value);
 }
 
 /** @throws EnvelopeError `FORMAT` when the fields are not a result. */
 export function decodeResult(fields: unknown): Result {
+  // Lists hold mostly these.
+  if (Array.isArray(fields) && fields[0] === 'value')
+    return { type: 'value', value: bytesOrNull.decode(fields[1]) };
   const decoded = result.decode(fields);
   if (decoded.type === 'script-error') return decodeScriptError(decoded.message);
   if (decoded.type !== 'error') return decoded;

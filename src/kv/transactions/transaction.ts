@@ -13,6 +13,7 @@ import {
   ANSWER_BYTES_MAX,
   type Guard,
   MET_BYTES_MAX,
+  type OfKey,
   type Point,
   TRANSACTION_VALUE_BYTES_MAX,
   type Transaction,
@@ -68,7 +69,8 @@ export function* runPoints(keys: LiveKeys, points: readonly Point[]): Work<Resul
     results.push(result);
     if (result.type === 'error') break;
     // The draft copies what is written.
-    keys.unreportedCost += 2 * recordCost('key' in point ? point.key.length : 0, keys.touchedBytes - before);
+    keys.unreportedCost +=
+      2 * recordCost((point as Partial<OfKey>).key?.length ?? 0, keys.touchedBytes - before);
     if (keys.unreportedCost >= UNREPORTED_COST.value) yield keys.takeCost();
   }
   yield keys.takeCost();
