@@ -7,6 +7,7 @@ import { maybe } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
+import { sendsEvents } from '../events/event_flags.ts';
 import { LiveKeys } from '../records/live_keys.ts';
 import { isLongRead, isPoint, type Operation, operationOf, runPoint } from '../requests/operation.ts';
 import {
@@ -228,7 +229,9 @@ export class Workspace {
       touchedBytes: touchedBytes + measuredBytes,
       answerBytes: answerBytes(result),
     });
-    if (this.#draft.writes === this.#draftWrites) this.#effects.onNoChange();
+    // LTRIM and a few others send their event even if they change nothing.
+    if (this.#draft.writes === this.#draftWrites && !sendsEvents(this.#keys.state))
+      this.#effects.onNoChange();
     this.#draftWrites = this.#draft.writes;
     this.#mustPack = this.#effects.mustPack;
   }

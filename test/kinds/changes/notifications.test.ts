@@ -147,3 +147,11 @@ it('a user who loses the channels while subscribing hears nothing', () => {
     expect(client.raw.take()).not.toContain('secret');
   }
 });
+
+it("a script's LTRIM sends its event even if it removes nothing", () => {
+  const rig = started(1);
+  const subscriber = subscribed(rig.client());
+  rig.client().ask(['EVAL', "redis.call('LPUSH', 'l', 'a') redis.call('LTRIM', 'l', 0, 99)", '0']);
+  rig.run(200);
+  expect(heardBy(subscriber)).toEqual(['lpush l', 'ltrim l']);
+});
