@@ -4,6 +4,7 @@
  * any difference.
  */
 
+import { PendingMap } from '../base/pending_map.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import type { Write } from '../kv/requests/request.ts';
@@ -25,7 +26,7 @@ interface Executed {
 
 export class ExecutedEntries {
   /** Oldest first. */
-  readonly #entries = new Map<Index, Executed>();
+  readonly #entries = new PendingMap<Executed>();
   #bytes = 0;
 
   add(index: Index, executed: Executed): void {

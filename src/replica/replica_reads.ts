@@ -2,6 +2,7 @@
  * A replica's reads. The reads of one turn form a batch. Raft confirms a read index for the batch, by a heartbeat round or
  * by the lease, and the reads run once that index is applied. Stale reads skip this confirmation (`stale_reads.ts`).
  */
+import { PendingMap } from '../base/pending_map.ts';
 import { sometimes } from '../base/rare.ts';
 import type { Read, StaleTerms } from '../kv/requests/request.ts';
 import type { BatchDone } from '../kv/requests/request_batch.ts';
@@ -60,7 +61,7 @@ export class ReplicaReads {
   #barrierIndex: Index = 0;
   #nextId = 1;
   /** Batches that wait for a read index, oldest first. */
-  readonly #unconfirmed = new Map<number, ReadSet>();
+  readonly #unconfirmed = new PendingMap<ReadSet>();
   /** Batches that wait for their read index to be applied. */
   #confirmed: { index: Index; set: ReadSet }[] = [];
   #postponedUntilMs = Number.NEGATIVE_INFINITY;
@@ -96,11 +97,10 @@ export class ReplicaReads {
 
   /** When `expire` is next due; infinity if nothing is pending. */
   get deadlineMs(): number {
-    let atMs = this.#stale.deadlineMs;
-    for (const { deadlineMs } of this.#unconfirmed.values()) {
-      if (deadlineMs < atMs) atMs = deadlineMs;
-      break;
-    }
+    let atMs = Math.min(
+      this.#stale.deadlineMs,
+      this.#unconfirmed.oldest?.deadlineMs ?? Number.POSITIVE_INFINITY,
+    );
     for (const { set } of this.#confirmed)
       atMs = Math.min(atMs, Math.max(set.deadlineMs, this.#postponedUntilMs));
     return atMs;

@@ -6,6 +6,7 @@
  */
 
 import { toError } from '../../base/errors.ts';
+import { PendingMap } from '../../base/pending_map.ts';
 import { size } from '../../base/sizes.ts';
 import { joinInSlab } from '../../codec/slab.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
@@ -70,7 +71,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   readonly #executor: CallExecutor;
   readonly #frames = new FrameReader();
   readonly #requestBytesMax: number;
-  readonly #calls = new Map<number, Call | Relay>();
+  readonly #calls = new PendingMap<Call | Relay>();
   #callBytes = 0;
   readonly #streams = new Map<number, Stream>();
   #streamBytes = 0;

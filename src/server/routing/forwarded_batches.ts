@@ -7,6 +7,7 @@
  */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { PendingMap } from '../../base/pending_map.ts';
 import { sometimes } from '../../base/rare.ts';
 import { witness } from '../../base/witness.ts';
 import type { BatchOutcome, RequestBatch } from '../../kv/requests/request_batch.ts';
@@ -42,7 +43,7 @@ export class ForwardedBatches {
   readonly #options: RouterOptions;
   readonly #events: ForwardEvents;
   /** The forwarded jobs that await a response, by request id. */
-  readonly #jobs = new Map<number, Job>();
+  readonly #jobs = new PendingMap<Job>();
   #nextId: number;
   readonly #firstId: number;
   /** The ids up to the last batch that was given up without a response. */

@@ -10,7 +10,9 @@
  * other. Within that term, a fence names the batch ids that its sender has abandoned. So once a fence has committed, each of those
  * writes is before it in the log, or will never be in it.
  */
+
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { PendingMap } from '../../base/pending_map.ts';
 import { witness } from '../../base/witness.ts';
 import type { Timer } from '../../io/clock.ts';
 import type { Origin } from '../../kv/requests/origin.ts';
@@ -53,7 +55,7 @@ export class ReceivedBatches {
   /** Refuses all further batches. */
   isDraining = false;
   readonly #options: RouterOptions;
-  readonly #unanswered = new Set<Received>();
+  readonly #unanswered = new PendingMap<Received>();
   /** Sharing the queue of this node's clients could make two nodes wait for each other. */
   readonly #largeWrites: LargeWrites;
   #timer: Timer | null = null;
@@ -72,16 +74,17 @@ export class ReceivedBatches {
     const batch = batchOf(frame);
     witness?.onReceived(frame.id, batch);
     const received = new Received(this, frame, answer);
+    // The outcome of a single request has no parts.
+    const pendingId = frame.kind === 'batch' ? this.#unanswered.add(received) : 0;
     const done: BatchDone = (outcome) => {
-      this.#unanswered.delete(received);
+      this.#unanswered.delete(pendingId);
       for (const response of responsesTo(frame, outcome)) answer(response);
     };
     if (this.isDraining) {
       done({ results: [], refusal: STOPPING });
       return;
     }
-    // The outcome of a single request has no parts.
-    if (frame.kind === 'batch') this.#unanswered.add(received);
+
     if (this.#timer === null) this.#planReport();
     if (frame.kind === 'batch' && frame.abandoned !== undefined) this.#onFence(frame.abandoned);
     if (this.#options.replica.isLeader && LargeWrites.isLarge(batch)) this.#queueLarge(batch, done, received);
@@ -138,7 +141,7 @@ export class ReceivedBatches {
 
   readonly #report = (): void => {
     this.#timer = null;
-    for (const received of this.#unanswered) {
+    for (const received of this.#unanswered.values()) {
       const { group, id } = received.frame;
       if (received.isOld && this.#options.replica.isLeader)
         received.answer({ kind: 'outcome', group, id, results: [], refusal: null, isLast: false });

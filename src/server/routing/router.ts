@@ -16,6 +16,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { PendingMap } from '../../base/pending_map.ts';
 import { rarely, sometimes } from '../../base/rare.ts';
 import type { Timer } from '../../io/clock.ts';
 import {
@@ -63,7 +64,7 @@ export class Router {
   readonly #origins: Origins;
   readonly #lost: LostBatches;
   /** Writes that this node has proposed. */
-  readonly #proposed = new Set<Job>();
+  readonly #proposed = new PendingMap<Job>();
   /** When this node lost its leader. Null while it knows one, and at startup until it first loses one. */
   #leaderLostAtMs: number | null = null;
   #leaderChangedAtMs = Number.NEGATIVE_INFINITY;
@@ -248,13 +249,11 @@ export class Router {
 
   #executeHere(job: Job): void {
     const isProposal = isWriting(job);
-    if (isProposal) {
-      this.#proposed.add(job);
-      this.#beginAttempt(job, []);
-    }
+    const id = isProposal ? this.#proposed.add(job) : 0;
+    if (isProposal) this.#beginAttempt(job, []);
     const done = (outcome: BatchOutcome): void => {
       // If the write is no longer in `#proposed`, it has timed out and was already answered with `unknown`.
-      if (!isProposal || this.#proposed.delete(job)) this.#onOutcome(job, outcome);
+      if (!isProposal || this.#proposed.delete(id)) this.#onOutcome(job, outcome);
     };
     executeOnReplica(this.#options, job.batch, done, job);
   }
@@ -430,10 +429,10 @@ export class Router {
     if (this.#stopped) return;
     const nowMs = this.#options.clock.monotonicMs();
     this.#retryWaiting(nowMs);
-    for (const job of this.#proposed) {
+    for (const [id, job] of this.#proposed) {
       if (!this.#isStranded(job, nowMs)) continue;
       sometimes('a proposed write is given up for lack of a leader');
-      this.#proposed.delete(job);
+      this.#proposed.delete(id);
       job.isAbandoned = true;
       this.#finish(job, unknownResults(job.batch, LOST));
     }

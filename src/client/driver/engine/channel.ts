@@ -4,8 +4,10 @@
  * Silence is counted in ticks, not read from the clock. After the process was blocked, timers run before the sockets are
  * read, and the clock would condemn a healthy connection.
  */
+
 import { type Address, formatAddress } from '../../../base/address.ts';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
+import { PendingMap } from '../../../base/pending_map.ts';
 import { witness } from '../../../base/witness.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
 import type { Connection } from '../../../io/network.ts';
@@ -73,7 +75,7 @@ export class Channel {
   readonly #owner: ChannelOwner;
   readonly #connection: Connection;
   readonly #reader = new FrameReader();
-  readonly #receivers = new Map<number, Receiver>();
+  readonly #receivers = new PendingMap<Receiver>();
   #state: 'opening' | 'open' | 'closed' = 'opening';
   #requestBytesMax = 0;
   #lastId = 0;
