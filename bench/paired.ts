@@ -57,9 +57,11 @@ export async function benchPaired(args: readonly string[]): Promise<void> {
       }
       for (const { ports } of servers) await fillStrings(ports[0]);
       for (const [at, workload] of workloads.entries()) {
-        process.stderr.write(`pair ${pair}/${pairs}: ${workload.name}\n`);
+        process.stderr.write(`pair ${pair}/${pairs}: ${workload.name}`);
         const [here, there] = inTurn(await measurePair(servers, workload, turns, warmUpSeconds));
-        ratios[at].push(here.map((figure, column) => figure / there[column]));
+        const ofPair = here.map((figure, column) => figure / there[column]);
+        process.stderr.write(`: all nodes ${ofPair.at(-1)?.toFixed(2)}\n`);
+        ratios[at].push(ofPair);
       }
     } finally {
       for (const server of servers) await server.stop();
