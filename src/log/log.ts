@@ -286,9 +286,6 @@ export class Log {
 
   #writeBatch(): void {
     assert(!this.#tail.isBusy, 'one sync is in flight at a time');
-    // The batch begins with a marker.
-    this.#markerTimer?.cancel();
-    this.#markerTimer = null;
     this.#flushIsWanted = false;
     this.#writtenAtMs = this.#options.clock.monotonicMs();
     this.#endIsDurable = false;

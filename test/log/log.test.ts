@@ -266,7 +266,7 @@ describe('a marker record, which says that the earlier records are durable,', ()
     log.group(0).append(entry(2, 1));
     log.flush();
     const appends = machine.disk.count('append');
-    expect(machine.clock.runTimer()).toBe(false);
+    expect(machine.clock.runTimer()).toBe(true);
     expect(machine.disk.count('append')).toBe(appends);
   });
 });
@@ -305,7 +305,7 @@ describe('an idle log', () => {
     machine.finish();
     log.group(0).append(entry(2, 1));
     log.flush();
-    expect(machine.clock.runTimer()).toBe(false);
+    expect(machine.clock.runTimer()).toBe(true);
     expect(rests).toBe(0);
   });
 });
