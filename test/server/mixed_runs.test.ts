@@ -36,19 +36,6 @@ describe.each(['leader', 'follower'])('a mixed pipeline at the %s', (role) => {
     expect(entries() - before).toBe(3);
   });
 
-  it('logs no entry for a script whose writes change nothing', () => {
-    const { client, entries } = start();
-    const poll = [
-      'EVAL',
-      "redis.call('SREM', 's', 'm') return redis.call('RPOPLPUSH', 'wait', 'active')",
-      '0',
-    ];
-    const before = entries();
-    const sent = pipeline(poll, 'LPUSH wait job', poll, poll, 'LLEN active');
-    expect(lines(client.ask(sent))).toBe('$-1 :1 job $-1 :1');
-    expect(entries() - before).toBe(2);
-  });
-
   it('keeps the replies of several transactions apart, also when one fails', () => {
     const { client } = start();
     const sent = pipeline(

@@ -49,7 +49,7 @@ const FREEING: ReadonlySet<string> = new Set<PointWrite['type']>([
 ]);
 
 /** A library's clean-up also records that it has run. It may add this little: once in so many writes, and so many bytes in all. */
-export const FREEING_PER_GROWING_MIN = 16;
+const FREEING_PER_GROWING_MIN = 16;
 const GROWING_BYTES_MAX = 4096;
 
 /** Judges the writes of a transaction or a script together. */

@@ -99,11 +99,6 @@ export class Draft implements KeyValueStore, ByHandle {
     return draft;
   }
 
-  /** Counts its puts and deletions. */
-  get writes(): number {
-    return this.#sequence;
-  }
-
   beginEntry(index: Index): void {
     this.appliedIndex = index;
   }

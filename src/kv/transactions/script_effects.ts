@@ -7,7 +7,6 @@
 
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
-import { FREEING_PER_GROWING_MIN } from '../requests/needs_space.ts';
 import {
   ANSWER_BYTES_MAX,
   bytesOfFields,
@@ -46,8 +45,6 @@ export class ScriptEffects {
   /** The keys of the last delete among the writes. */
   #deletedKeys: Uint8Array[] = [];
   #count = 0;
-  /** A bit for each of the first writes that has changed nothing. */
-  #unchanging = 0;
   /** What the entry would cost as a transaction: its size, the values that it looks up, and its results. */
   #writeBytes = 0;
   #touchedBytes = 0;
@@ -102,18 +99,6 @@ export class ScriptEffects {
     this.#writes.push(write.type === 'delete' ? { ...write, keys: this.#deletedKeys } : write);
   }
 
-  /** The last write has changed no record. A job queue makes several such writes for each job. */
-  onNoChange(): void {
-    // A delete may be merged with others.
-    if (this.#isShort && this.#writes.at(-1)?.type !== 'delete')
-      this.#unchanging |= 1 << (this.#writes.length - 1);
-  }
-
-  /** A longer script logs all its writes, since a full disk judges it by their mix. */
-  get #isShort(): boolean {
-    return this.#packer === null && this.#writes.length <= FREEING_PER_GROWING_MIN;
-  }
-
   /** Packs the writes so far, and all later ones. @throws TooLarge */
   *pack(): Work<void> {
     if (!this.#mayPack())
@@ -133,11 +118,8 @@ export class ScriptEffects {
   /** Null if nothing was written. */
   toEntry(): EffectsEntry | null {
     if (this.#packer !== null) return this.#packer.finish();
-    const success =
-      this.#unchanging !== 0 && this.#isShort
-        ? this.#writes.filter((_write, at) => (this.#unchanging & (1 << at)) === 0)
-        : this.#writes;
-    return success.length === 0 ? null : { type: 'transaction', guards: [], success, failure: [] };
+    if (this.#writes.length === 0) return null;
+    return { type: 'transaction', guards: [], success: this.#writes, failure: [] };
   }
 
   #addPacked(packer: WritePacker, write: PointWrite): void {

@@ -7,7 +7,6 @@ import { maybe } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { SLOTS, slotOf } from '../../codec/slots.ts';
 import type { Index } from '../../log/entry.ts';
-import { sendsEvents } from '../events/event_flags.ts';
 import { LiveKeys } from '../records/live_keys.ts';
 import { isLongRead, isPoint, type Operation, operationOf, runPoint } from '../requests/operation.ts';
 import {
@@ -101,8 +100,6 @@ export class Workspace {
   /** The last write has outgrown a transaction. */
   #mustPack = false;
   #records = 0;
-  /** The draft's count after the last write. */
-  #draftWrites = 0;
   /** The slot of the first declared key. */
   #slot = -1;
 
@@ -222,17 +219,12 @@ export class Workspace {
       this.#hasFailedWrite = true;
       return;
     }
-
     this.#checkDraftSize();
     this.#effects.addWrite(point as PointWrite, {
       bytes,
       touchedBytes: touchedBytes + measuredBytes,
       answerBytes: answerBytes(result),
     });
-    // LTRIM and a few others send their event even if they change nothing.
-    if (this.#draft.writes === this.#draftWrites && !sendsEvents(this.#keys.state))
-      this.#effects.onNoChange();
-    this.#draftWrites = this.#draft.writes;
     this.#mustPack = this.#effects.mustPack;
   }
 
