@@ -58,7 +58,8 @@ function compareClusters(seed: number): void {
       return ours;
     };
     session = /\d+/.exec(ask('SESSION OPEN\r\n'))?.[0] ?? session;
-    for (let at = 0; at < EXCHANGES_PER_CONNECTION; at++, exchanges++) ask(drawExchange(random, session));
+    for (let at = 0; at < EXCHANGES_PER_CONNECTION; at++, exchanges++)
+      ask(drawComparable(random, session, nodes));
     for (const client of clients) client.end();
   }
   const [theirs, ours] = rigs.map((rig) => {
@@ -68,6 +69,12 @@ function compareClusters(seed: number): void {
     return Buffer.concat(segments.map((path) => disk.readRaw(path)));
   });
   if (!theirs.equals(ours)) note('the log files differ', `seed ${seed}`);
+}
+
+/** A follower draws its election timeout at each append, so its random keys depend on how many appends it gets. */
+function drawComparable(random: SimRandom, session: string, nodes: number): string {
+  const exchange = drawExchange(random, session);
+  return nodes > 1 && /RANDOMKEY/i.test(exchange) ? drawComparable(random, session, nodes) : exchange;
 }
 
 function compareLines(theirs: string, ours: string, sent: string): void {
