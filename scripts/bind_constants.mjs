@@ -4,7 +4,7 @@
 import { parse } from 'acorn';
 
 /** The one export of `src` that is assigned again. */
-const VARIABLE = 'witness';
+const REASSIGNED_EXPORT = 'witness';
 
 export function bindConstants(source) {
   const { body } = parse(source, { ecmaVersion: 'latest', sourceType: 'module' });
@@ -21,7 +21,7 @@ export function bindConstants(source) {
 
 function bindImport({ source, specifiers }, text) {
   const isConstant = ({ type, imported, local }) =>
-    type === 'ImportSpecifier' && imported.name !== VARIABLE && !local.name.endsWith('$');
+    type === 'ImportSpecifier' && imported.name !== REASSIGNED_EXPORT && !local.name.endsWith('$');
   if (!source.value.startsWith('.') || specifiers.length === 0 || !specifiers.every(isConstant)) return text;
   const imports = specifiers.map(({ imported, local }) => `${imported.name} as ${local.name}$`);
   const constants = specifiers.map(({ local }) => `${local.name} = ${local.name}$`);
@@ -31,7 +31,7 @@ function bindImport({ source, specifiers }, text) {
 function bindExport({ declaration }, text) {
   if (declaration === null) return text;
   const names = (declaration.declarations ?? [declaration]).map(({ id }) => id.name);
-  if (names.includes(VARIABLE)) return text;
+  if (names.includes(REASSIGNED_EXPORT)) return text;
   if (['let', 'var'].includes(declaration.kind)) throw new Error(`importers would miss changes of ${names}`);
   // A destructuring has no name.
   if (names.includes(undefined)) return text;

@@ -9,7 +9,7 @@ import { PackType } from './message_pack_types.ts';
 
 const DEPTH_MAX = 16;
 /** The lowest first bytes of UTF-8 characters that have more than one, two and three bytes. */
-const LONGER_THAN = [0xc0, 0xe0, 0xf0];
+const LEAD_BYTES = [0xc0, 0xe0, 0xf0];
 /** A power of two. */
 const NAMES = 1024;
 /** The longest short string, with its first byte. */
@@ -91,7 +91,7 @@ class Reader {
 
   /** For the string that ends at `at`. The library completes such a character from the bytes that follow. */
   #endsInsideCharacter(length: number): boolean {
-    return LONGER_THAN.some((first, back) => back < length && this.bytes[this.at - 1 - back] >= first);
+    return LEAD_BYTES.some((first, back) => back < length && this.bytes[this.at - 1 - back] >= first);
   }
 
   /** NaN past the end. */

@@ -32,7 +32,6 @@ export class ClientInput {
     if (bytes.length === 0) return;
     if (this.bytes === 0) {
       this.#begin(bytes);
-
       return;
     }
     this.#waiting.push(bytes);
@@ -40,7 +39,7 @@ export class ClientInput {
     joinSmallPieces(this.#waiting);
   }
 
-  /** Like `buffer.subarray`, at half the cost. */
+  /** Like `buffer.subarray`, which costs more than the constructor. */
   view(start: number, end: number): Uint8Array {
     this.#memory ??= this.buffer.buffer;
     return new Uint8Array(this.#memory, this.buffer.byteOffset + start, end - start);
@@ -54,7 +53,6 @@ export class ClientInput {
 
   clear(): void {
     this.#begin(EMPTY);
-
     this.#waiting = [];
     this.#waitingBytes = 0;
   }
@@ -89,7 +87,6 @@ export class ClientInput {
     const rest = this.buffer.subarray(this.at);
     const chunks = this.#waiting.splice(0, count);
     this.#begin(rest.length === 0 && count === 1 ? chunks[0] : concatBytes([rest, ...chunks]));
-
     this.#waitingBytes -= added;
     return true;
   }

@@ -17,6 +17,7 @@ import type { Handle } from '../../lsm/decoded_record.ts';
 import { loadNode, type TreeNode } from './tree_node.ts';
 
 const OBJECT_BYTES = 200;
+/** The memory of an `extra` that is not shared. */
 const ARRAY_BYTES = 250;
 export const NO_EXTRA = new Uint8Array(0);
 /** Small hashes share these. */

@@ -30,6 +30,7 @@ import {
 } from './node_format.ts';
 
 const OBJECT_BYTES = 112;
+/** A walk backwards parses the leaf from its start once in so many steps. */
 const STEPS_BACK = 7;
 const EMPTY_TEXT = '\0\0';
 
@@ -204,7 +205,7 @@ export class Leaf extends DecodedRecord {
 
   /**
    * The record with `gap` bytes in place of `[start, end)`. It begins at `end - start`, so the gap begins at `end`.
-   * Copying the text twice costs less than cutting and joining it.
+   * Both copies then begin at the start of the text, so it needs no slices.
    */
   #lendWithGap(start: number, end: number, gap: number): Uint8Array {
     const text = this.#text;

@@ -182,6 +182,7 @@ export class Tree {
     return this.#lastPath;
   }
 
+  /** A method of its own, so that its callers build the details only on failure. */
   #refuseRank(rank: number): void {
     assert(false, 'a member has the rank', { rank, size: this.size });
   }

@@ -30,6 +30,7 @@ declare module '../../kv/requests/request.ts' {
 }
 
 const FLAGS = ['NX', 'XX', 'GT', 'LT', 'CH', 'INCR'] as const;
+/** Digits and signs lie below it, so a score is not compared with each flag. */
 const FIRST_LETTER = 0x41;
 type Flag = (typeof FLAGS)[number];
 

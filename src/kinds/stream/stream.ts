@@ -18,7 +18,7 @@ import { LAYOUTS, StoredCollection } from '../collection/stored_collection.ts';
 import type { Tree } from '../collection/tree.ts';
 import { adjacentId, ID_BYTES, type Id, ZERO_ID } from './stream_id.ts';
 
-const FIRST_EXTRA = new Uint8Array(2 + 2 * ID_BYTES);
+const EMPTY_STREAM_EXTRA = new Uint8Array(2 + 2 * ID_BYTES);
 
 export class Stream {
   readonly entries: Tree;
@@ -41,7 +41,7 @@ export class Stream {
     this.#stored = stored;
     this.entries = stored.trees[0];
     this.groups = stored.trees[1];
-    this.#extra = stored.extra.length === 0 ? FIRST_EXTRA : stored.extra;
+    this.#extra = stored.extra.length === 0 ? EMPTY_STREAM_EXTRA : stored.extra;
     const reader = new VarintReader(this.#extra);
     this.entriesAdded = reader.read();
     this.#lastNumber = reader.read();
