@@ -56,8 +56,9 @@ const CARRIES_TIME: ReadonlySet<Message['type']> = new Set([
 ]);
 /** The minimum pause between two tick entries, which the leader proposes in order to delete expired keys. */
 const SWEEP_PAUSE_MS = 50;
-/** The pause grows to this while ticks find no expired key. A job queue deletes its locks early, and leaves only their index entries. */
-const SWEEP_PAUSE_MS_MAX = 400;
+/** After so many ticks in a row that have expired no key, the pause is longer. A job queue deletes its locks early, and leaves only their index entries. */
+const VAIN_TICKS_MAX = 64;
+const LONG_SWEEP_PAUSE_MS = 400;
 /** After a split, the other half's keys are deleted only after this long, so that the new shard can elect its leader first. */
 const SPLIT_PAUSE_MS = 300;
 
@@ -71,9 +72,9 @@ export class GroupTime {
   /** Callbacks that wait until the proposed tick (an entry that only advances time) is applied. Null if none is pending. */
   #tickWaiters: Done[] | null = null;
 
-  #sweepPauseMs = SWEEP_PAUSE_MS;
-  /** The state machine's count at the start of the last pause. */
+  /** The state machine's count after the last tick, and how many ticks have left it so. */
   #expiredKeys = 0;
+  #vainTicks = 0;
   /** The last tick could not sweep all that was due. */
   #isSweepUnfinished = false;
   #isIndexingPaused = false;
@@ -129,7 +130,7 @@ export class GroupTime {
     this.#options.propose({ type: 'tick' }, (result) => {
       const waiters = this.#tickWaiters ?? [];
       this.#tickWaiters = null;
-      this.#isSweepUnfinished = this.#options.stateMachine.hasBacklog;
+      this.#onTicked();
       for (const waiter of waiters) waiter(result);
     });
   }
@@ -155,19 +156,21 @@ export class GroupTime {
       if (shard.end !== this.#slots.end) this.#slots = { end: shard.end, sinceMs: nowMs };
       if (nowMs < this.#slots.sinceMs + SPLIT_PAUSE_MS) return;
     }
-    if (!stateMachine.hasRemains && !this.#isSweepUnfinished) {
+    // Under busy writes, which move the time, there is nearly always a backlog.
+    const isSlowed =
+      this.#vainTicks >= VAIN_TICKS_MAX && !stateMachine.hasRemains && !this.#isSweepUnfinished;
+    if (isSlowed || !stateMachine.hasBacklog) {
       if (nowMs < this.#nextSweepMs || !stateMachine.isTickDue(this.nowMs())) return;
-      this.#beginPause(nowMs);
+      this.#nextSweepMs = nowMs + (isSlowed ? LONG_SWEEP_PAUSE_MS : SWEEP_PAUSE_MS);
     }
     this.tick(() => {});
   }
 
-  #beginPause(nowMs: number): void {
-    const { expiredKeys } = this.#options.stateMachine;
-    const wasInVain = expiredKeys === this.#expiredKeys && nowMs < this.#nextSweepMs + SWEEP_PAUSE_MS_MAX;
-    this.#sweepPauseMs = wasInVain ? Math.min(2 * this.#sweepPauseMs, SWEEP_PAUSE_MS_MAX) : SWEEP_PAUSE_MS;
+  #onTicked(): void {
+    const { expiredKeys, hasBacklog } = this.#options.stateMachine;
+    this.#vainTicks = expiredKeys === this.#expiredKeys ? this.#vainTicks + 1 : 0;
     this.#expiredKeys = expiredKeys;
-    this.#nextSweepMs = nowMs + this.#sweepPauseMs;
+    this.#isSweepUnfinished = hasBacklog;
   }
 
   #tickForIndex(): void {
