@@ -1,5 +1,5 @@
 /**
- * `npm run compare -- CHECKOUT [EXCHANGES]`: checks that a refactoring changed no behaviour. It sends the same random
+ * `npm run compare -- CHECKOUT [EXCHANGES [FIRST_SEED]]`: checks that a refactoring changed no behaviour. It sends the same random
  * pipelines to simulated clusters of this checkout and another, and compares the replies and the log files byte for byte.
  * Each distinct difference is printed once.
  */
@@ -16,9 +16,9 @@ const EXCHANGE_MS = 40;
 /** Drawn delays would differ as soon as one checkout sent fewer frames, and with them times and revisions. */
 const FIXED_DELAY_US = { min: 10, max: 10 };
 
-const [checkout, count = '100000'] = process.argv.slice(2);
+const [checkout, count = '100000', firstSeed = '1'] = process.argv.slice(2);
 if (checkout === undefined) {
-  console.error('usage: npm run compare -- CHECKOUT [EXCHANGES]');
+  console.error('usage: npm run compare -- CHECKOUT [EXCHANGES [FIRST_SEED]]');
   process.exit(2);
 }
 const other: { ServerRig: typeof ServerRig } = await import(
@@ -27,7 +27,7 @@ const other: { ServerRig: typeof ServerRig } = await import(
 const differences = new Map<string, number>();
 let exchanges = 0;
 let replyBytes = 0;
-for (let seed = 1; exchanges < Number(count); seed++) {
+for (let seed = Number(firstSeed); exchanges < Number(count); seed++) {
   compareClusters(seed);
   if (seed % 10 === 0) console.error(`${exchanges} exchanges`);
 }
@@ -53,7 +53,7 @@ function compareClusters(seed: number): void {
     const clients = rigs.map((rig) => rig.connect(node));
     const ask = (bytes: string): string => {
       const [theirs, ours] = clients.map((client) => client.ask(bytes, EXCHANGE_MS));
-      compareLines(theirs, ours, bytes);
+      compareLines(theirs, ours, `seed ${seed}: ${bytes}`);
       replyBytes += ours.length;
       return ours;
     };
