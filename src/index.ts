@@ -78,7 +78,7 @@ export type { Address, Connection, ConnectionHandler, Listener, Network } from '
 export type { PageCacheStatistics } from './io/node/page_cache.ts';
 export type { Random } from './io/random.ts';
 export type { Secrets } from './io/secrets.ts';
-export { Node, type NodeOptions } from './server/node.ts';
-export type { SecurityOptions } from './server/security.ts';
+export { Node, type NodeOptions } from './server/node/node.ts';
+export type { SecurityOptions } from './server/options/security.ts';
 export type { Damage, Verification } from './tools/inspect/verify.ts';
 export { type VerifyOptions, verifyStore } from './tools/inspect/verify_store.ts';

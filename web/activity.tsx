@@ -3,7 +3,6 @@ import type { EChartsCoreOption } from 'echarts/core';
 import { useMemo } from 'preact/hooks';
 import { currentPalette, type Palette } from '../sim/report/page/palette.js';
 import { SLOTS } from '../src/codec/slots.ts';
-import { FIGURES, type Figure, type Plots } from '../src/server/admin/console/views.ts';
 import {
   formatBytes,
   formatCount,
@@ -11,7 +10,8 @@ import {
   formatPercent,
   formatTime,
   peakOf,
-} from '../src/tools/console/top/figures.ts';
+} from '../src/display/figures.ts';
+import { FIGURES, type Figure, type Plots } from '../src/server/admin/console/views.ts';
 import { useCall } from './api.ts';
 import { Chart } from './chart.tsx';
 import { Await, Grid, linkTo, Panel, Tabs } from './parts.tsx';

@@ -1,7 +1,7 @@
 /** Is the cluster healthy, and if not, what is to be done? */
 import { useState } from 'preact/hooks';
+import { formatBytes, formatMs, formatUptime } from '../src/display/figures.ts';
 import type { NodeView, Overview, ShardView } from '../src/server/admin/console/views.ts';
-import { formatBytes, formatMs, formatUptime } from '../src/tools/console/top/figures.ts';
 import { useCall } from './api.ts';
 import { Await, Bar, Grid, manualLink, Panel } from './parts.tsx';
 

@@ -1,7 +1,7 @@
 /** What is in the cluster? Buckets, keys by prefix, and one key's value, each a page at a time. */
 import { useState } from 'preact/hooks';
+import { formatMs } from '../src/display/figures.ts';
 import type { KeyList, Table, ValuePage } from '../src/server/admin/console/views.ts';
-import { formatMs } from '../src/tools/console/top/figures.ts';
 import { bytesOf, useCall } from './api.ts';
 import { Await, Grid, linkTo, Panel } from './parts.tsx';
 

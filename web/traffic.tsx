@@ -1,14 +1,8 @@
 /** Who causes the load? Hot keys, big keys, slow commands and clients, of all nodes together. */
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
+import { formatBytes, formatCount, formatMs, formatTime, formatUptime } from '../src/display/figures.ts';
 import type { Gathered, NodeLists } from '../src/server/admin/console/views.ts';
-import {
-  formatBytes,
-  formatCount,
-  formatMs,
-  formatTime,
-  formatUptime,
-} from '../src/tools/console/top/figures.ts';
 import { useCall } from './api.ts';
 import { Await, Bar, Grid, linkTo, Panel } from './parts.tsx';
 

@@ -2,7 +2,7 @@
 import type { Cluster } from '../../src/client/driver/cluster.ts';
 import { connect } from '../../src/client/driver/connect.ts';
 import type { Logger } from '../../src/io/logger.ts';
-import { Node } from '../../src/server/node.ts';
+import { Node } from '../../src/server/node/node.ts';
 import { simSecrets } from '../env/secrets.ts';
 import { outcomeOfError } from './errors.ts';
 import type { LabEnvironment, MachineEnvironment } from './lab.ts';

@@ -5,7 +5,7 @@
  * `async` code advances between two events and never races with them.
  */
 
-import type { Node } from '../../src/server/node.ts';
+import type { Node } from '../../src/server/node/node.ts';
 import { describeModelOp } from '../check/describe_model_op.ts';
 import { checkModel, type Model, type ModelCall } from '../check/own_model.ts';
 import type { TraceProbe } from '../env/probes.ts';

@@ -11,19 +11,19 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
 import { SLOTS, slotOf } from '../../src/codec/slots.ts';
 import { NO_JOURNAL } from '../../src/kv/journal.ts';
+import { LOCKED } from '../../src/kv/operations/footprint.ts';
 import type { Cells } from '../../src/kv/records/key_value_store.ts';
+import { bytesOf, countOf } from '../../src/kv/requests/division.ts';
 import { DEFAULT_BUCKET, type Point, type Write } from '../../src/kv/requests/request.ts';
 import { errorResult, type Result } from '../../src/kv/requests/result.ts';
-import { bytesOf, countOf } from '../../src/kv/shard/division.ts';
-import { LOCKED } from '../../src/kv/shard/footprint.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { Draft } from '../../src/kv/transactions/draft.ts';
-import type { NodeOptions } from '../../src/server/node_options.ts';
-import type { Shard } from '../../src/server/shards/shard.ts';
-import { ShardCalls, type Task } from '../../src/server/shards/shard_calls.ts';
-import { ShardMap } from '../../src/server/shards/shard_map.ts';
-import { inquire } from '../../src/server/shards/shard_upkeep.ts';
-import { CrossShard, repeatDecision } from '../../src/server/shards/transactions/cross_shard.ts';
+import { inquire } from '../../src/server/cluster/placement/shard_upkeep.ts';
+import type { Shard } from '../../src/server/cluster/shards/shard.ts';
+import { ShardCalls, type Task } from '../../src/server/cluster/shards/shard_calls.ts';
+import { ShardMap } from '../../src/server/cluster/shards/shard_map.ts';
+import { CrossShard, repeatDecision } from '../../src/server/cluster/transactions/cross_shard.ts';
+import type { NodeOptions } from '../../src/server/options/node_options.ts';
 import { type AppendTransaction, checkAppends, WORD_END } from '../check/append_history.ts';
 
 export interface CommitBounds {

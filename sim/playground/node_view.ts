@@ -1,7 +1,7 @@
 /** What the page shows of a node. Looking reads only memory, so it never changes a run. */
 import { shardOfGroup } from '../../src/kv/shard/shard_group.ts';
-import type { HostedGroup } from '../../src/server/hosted_group.ts';
-import type { Node } from '../../src/server/node.ts';
+import type { HostedGroup } from '../../src/server/cluster/groups/hosted_group.ts';
+import type { Node } from '../../src/server/node/node.ts';
 import { fileKindOf } from '../env/disk.ts';
 import type { World } from '../world/world.ts';
 

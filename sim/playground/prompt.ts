@@ -1,9 +1,9 @@
 /** The visitor's typed commands and their replies. A line is split and a reply shown as in `envelopedb cli`. */
 import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { escapeText } from '../../src/tools/console/escape.ts';
-import { formatReply } from '../../src/tools/console/prompt/format_reply.ts';
-import { splitLine } from '../../src/tools/console/prompt/split_line.ts';
+import { escapeText } from '../../src/display/escape.ts';
+import { formatReply } from '../../src/display/format_reply.ts';
+import { splitLine } from '../../src/display/split_line.ts';
 import type { World } from '../world/world.ts';
 import { Caller, type Outcome } from './caller.ts';
 import type { Checker } from './checker.ts';

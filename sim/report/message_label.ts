@@ -3,20 +3,20 @@
 import { unreachable } from '../../src/base/assert.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
 import { formatSlots } from '../../src/codec/slots.ts';
+import { decodeRequest } from '../../src/kv/operations/request_codec.ts';
+import { decodeWrite } from '../../src/kv/operations/write_codec.ts';
 import type { Request } from '../../src/kv/requests/request.ts';
-import { decodeRequest } from '../../src/kv/requests/request_codec.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { decodeResult } from '../../src/kv/requests/result_codec.ts';
-import { decodeWrite } from '../../src/kv/requests/write_codec.ts';
 import { shardOfGroup } from '../../src/kv/shard/shard_group.ts';
 import { type Entry, EntryKind } from '../../src/log/entry.ts';
 import type { Message } from '../../src/raft/message.ts';
 import { decodeMessage } from '../../src/replica/message_codec.ts';
 import { decodeSnapshotMessage, isAboutDigests } from '../../src/replica/transfer/codec.ts';
-import { decodeDiskReport } from '../../src/server/disk/disk_report.ts';
+import { decodeDiskReport } from '../../src/server/cluster/disk/disk_report.ts';
+import { decodePulse } from '../../src/server/cluster/shards/shard_report.ts';
 import { nodeMessageName } from '../../src/server/peers/node_messages.ts';
 import type { PeerFrame } from '../../src/server/peers/peer_protocol.ts';
-import { decodePulse } from '../../src/server/shards/shard_report.ts';
 import type { MessageKind } from './record.ts';
 
 export interface MessageLabel {

@@ -5,7 +5,7 @@ import type { LogFields, Logger, LogLevel } from '../../src/io/logger.ts';
 import type { Address } from '../../src/io/network.ts';
 import { DEFAULTS } from '../../src/lsm/store_options.ts';
 import { DEFAULT_FLOW } from '../../src/raft/flow.ts';
-import { Node } from '../../src/server/node.ts';
+import { Node } from '../../src/server/node/node.ts';
 import type { CrashShapes } from '../env/disk.ts';
 import { SimCrash } from '../env/process.ts';
 import { simSecrets } from '../env/secrets.ts';

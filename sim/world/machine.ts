@@ -1,5 +1,5 @@
 /** A simulated machine. Its disk outlives its processes. */
-import type { Node } from '../../src/server/node.ts';
+import type { Node } from '../../src/server/node/node.ts';
 import { SimClock } from '../env/clock.ts';
 import { type Injury, SimDisk } from '../env/disk.ts';
 import { SimProcess } from '../env/process.ts';

@@ -16,7 +16,7 @@ import {
   isJoint,
   memberOf,
 } from '../../src/raft/configuration.ts';
-import type { NodeOptions } from '../../src/server/node.ts';
+import type { NodeOptions } from '../../src/server/node/node.ts';
 import type { SimRandom } from '../env/random.ts';
 import type { Invariants } from './checks/invariants.ts';
 import { isListOf, memberSteps } from './checks/member_rules.ts';

@@ -3,7 +3,7 @@
 import type { RareProbe } from '../../src/base/rare.ts';
 import type { LogFields } from '../../src/io/logger.ts';
 import type { Address, Network } from '../../src/io/network.ts';
-import type { Node, NodeOptions } from '../../src/server/node.ts';
+import type { Node, NodeOptions } from '../../src/server/node/node.ts';
 import type { History } from '../check/history.ts';
 import type { SimNetwork } from '../env/network.ts';
 import type { SimRandom } from '../env/random.ts';

@@ -4,9 +4,6 @@
  */
 
 import { utf8 } from '../codec/bytes.ts';
-import { matchesAnything } from '../kv/reads/glob.ts';
-import { Visibility } from '../kv/reads/visibility.ts';
-import { nameOf } from '../kv/records/key_name.ts';
 import {
   isAdministration,
   isLongRead,
@@ -14,7 +11,10 @@ import {
   isPointWrite,
   keysOf,
   operationOf,
-} from '../kv/requests/operation.ts';
+} from '../kv/operations/operation.ts';
+import { matchesAnything } from '../kv/reads/glob.ts';
+import { Visibility } from '../kv/reads/visibility.ts';
+import { nameOf } from '../kv/records/key_name.ts';
 import type { OfKey, Point, Request } from '../kv/requests/request.ts';
 import type { Denial } from '../kv/requests/result.ts';
 import { printable } from '../protocol/arguments.ts';

@@ -9,7 +9,7 @@
 
 import { parseArgs } from 'node:util';
 import { closest } from 'fastest-levenshtein';
-import { fill } from '../tools/console/fill.ts';
+import { fill } from '../display/fill.ts';
 import type { OptionSpec } from './options.ts';
 import { formatAmount, parseAmount, unitsOf } from './units.ts';
 

@@ -6,7 +6,7 @@ import { isDenied } from '../client/error_reason.ts';
 import { type Attempt, isInDoubt, Link } from '../client/link.ts';
 import type { ClientReply } from '../client/reply_reader.ts';
 import { type AccessOptions, type ClientSeams, seamsFor } from '../client/seams.ts';
-import { infoFieldsOf, textOf } from '../tools/console/replies.ts';
+import { infoFieldsOf, textOf } from '../display/replies.ts';
 
 const POLICY = { dialMs: 3000, replyMs: 5000, errorCodes: 'optional' } as const;
 /** A command fails if no node has answered it within this time. */

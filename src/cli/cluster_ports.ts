@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { infoFieldsOf } from '../tools/console/replies.ts';
+import { infoFieldsOf } from '../display/replies.ts';
 import type { ClusterLink } from './cluster_link.ts';
 
 export const PORT_MAX = 65_535;

@@ -1,16 +1,16 @@
 /** Gives `envelopedb cluster` its shards. It runs inside the first node, so it needs no login or certificate. */
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Result } from '../kv/requests/result.ts';
-import type { Node } from '../server/node.ts';
+import { shardStatus } from '../server/cluster/placement/shard_status.ts';
+import type { Settings } from '../server/cluster/shards/shard_settings.ts';
+import type { Shards } from '../server/cluster/shards.ts';
 import {
   evenSplits,
   pendingSplits,
   plannedStarts,
   tooOld,
-} from '../server/shards/commands/shard_commands.ts';
-import type { Settings } from '../server/shards/placement/shard_settings.ts';
-import { shardStatus } from '../server/shards/shard_status.ts';
-import type { Shards } from '../server/shards/shards.ts';
+} from '../server/features/maintenance/shard_commands.ts';
+import type { Node } from '../server/node/node.ts';
 
 export interface WantedShards {
   /** A cluster that has more keeps them. */

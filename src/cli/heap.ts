@@ -1,8 +1,8 @@
 /** Tunes V8's garbage collector for a server. The heap's sizes are fixed when Node starts, but V8 reads these flags anew. */
 import { PerformanceObserver } from 'node:perf_hooks';
 import { setFlagsFromString } from 'node:v8';
-import type { ClientMemory } from '../server/front/client_memory.ts';
-import { HEAP_GROWTH } from '../server/memory_plan.ts';
+import type { ClientMemory } from '../server/connection/client_memory.ts';
+import { HEAP_GROWTH } from '../server/options/memory_plan.ts';
 
 /** Early enough that the heap has shrunk when the clients' memory is full. */
 const PRESSURE_SHARE = 0.4;

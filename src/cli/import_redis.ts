@@ -2,7 +2,7 @@
 
 import { EnvelopeError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
-import { escapeBytes } from '../tools/console/escape.ts';
+import { escapeBytes } from '../display/escape.ts';
 import { checkSelectable } from '../tools/exchange/databases.ts';
 import { type FollowStatus, followRedis, RESUMABLE } from '../tools/exchange/follow/follow_redis.ts';
 import {

@@ -11,7 +11,7 @@ import { Client } from '../client/client.ts';
 import { isTransient, reasonOf } from '../client/error_reason.ts';
 import type { ClientReply } from '../client/reply_reader.ts';
 import type { AccessOptions } from '../client/seams.ts';
-import { textOf } from '../tools/console/replies.ts';
+import { textOf } from '../display/replies.ts';
 import { postponeStop } from './stop_request.ts';
 
 const TIMEOUT_MS = 60_000;

@@ -4,7 +4,7 @@ import { parseAddress } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
 import { Client } from '../client/client.ts';
 import type { AccessOptions } from '../client/seams.ts';
-import { textOf } from '../tools/console/replies.ts';
+import { textOf } from '../display/replies.ts';
 import { given } from './given.ts';
 
 export interface MemberCommand {

@@ -10,7 +10,7 @@ import {
   parsePort,
 } from '../base/address.ts';
 import { EnvelopeError } from '../base/errors.ts';
-import type { Node } from '../server/node.ts';
+import type { Node } from '../server/node/node.ts';
 import { given } from './given.ts';
 import { type CommonHostOptions, type HostOptions, startNode } from './host.ts';
 import { type Identity, readIdentity } from './identity.ts';

@@ -3,7 +3,7 @@
 import { parseHost } from '../base/address.ts';
 import type { LogLevel } from '../io/logger.ts';
 import { MEMBERS_MAX } from '../raft/configuration.ts';
-import { SHARDS_MAX } from '../server/shards/placement/shard_settings.ts';
+import { SHARDS_MAX } from '../server/cluster/shards/shard_settings.ts';
 import { type Subcommand, UsageError, type Values } from './args.ts';
 import { type ClusterCommand, runCluster } from './cluster.ts';
 import { ADMIN_PORT_DISTANCE, CLUSTER_PORT_DISTANCE, PORT_MAX } from './cluster_ports.ts';

@@ -10,8 +10,8 @@ import { Certificates, type Credentials, type Requirements } from '../io/node/ce
 import { NodeNetwork } from '../io/node/network.ts';
 import { NodeTls } from '../io/node/tls.ts';
 import { trialHandshake } from '../io/node/trial_handshake.ts';
-import type { Node } from '../server/node.ts';
-import type { SecurityOptions } from '../server/security.ts';
+import type { Node } from '../server/node/node.ts';
+import type { SecurityOptions } from '../server/options/security.ts';
 import {
   credentialsOf,
   peerTlsStage,

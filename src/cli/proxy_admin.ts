@@ -1,10 +1,10 @@
 /** The proxy's admin port. It shows counts and no data, so it needs no login. */
 import { AggregatorRegistry } from 'prom-client';
 import type { RedisProxy } from '../proxy/proxy.ts';
-import { by, Families } from '../server/admin/families.ts';
 import { type Answer, HttpPort } from '../server/admin/http_port.ts';
 import { Metrics, requests } from '../server/admin/metrics.ts';
 import { ProcessMetrics } from '../server/admin/process_metrics.ts';
+import { by, Families } from '../server/features/families.ts';
 import { version } from './version.ts';
 
 export function proxyAdminPort(proxy: RedisProxy): HttpPort {

@@ -17,7 +17,7 @@ import { type DirectoryLock, lockDirectory } from '../io/node/directory_lock.ts'
 import { GuardedDisk } from '../io/node/guarded_disk.ts';
 import { NodeLogger } from '../io/node/logger.ts';
 import { NodeRandom } from '../io/node/random.ts';
-import { Node } from '../server/node.ts';
+import { Node } from '../server/node/node.ts';
 import { nodeNumberOf } from '../tools/inspect/stored_votes.ts';
 import { given } from './given.ts';
 import { founderIdentity, type Identity, readIdentity, writeIdentity } from './identity.ts';

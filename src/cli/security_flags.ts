@@ -5,7 +5,7 @@ import { EnvelopeError, toError } from '../base/errors.ts';
 import type { AccessOptions } from '../client/seams.ts';
 import { decodeText } from '../codec/text_encoding.ts';
 import { Certificates, type Credentials } from '../io/node/certificates.ts';
-import { type SecurityOptions, STAGES, type Stage } from '../server/security.ts';
+import { type SecurityOptions, STAGES, type Stage } from '../server/options/security.ts';
 import { givenPath } from './given.ts';
 import { choiceOption, port, textOption } from './options.ts';
 

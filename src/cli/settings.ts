@@ -15,9 +15,14 @@ import { DEFAULT_SENTINEL_NAMES } from '../protocol/sentinel_command.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
 import { DEFAULT_SNAPSHOT_LIMITS } from '../replica/transfer/snapshots.ts';
-import { DEFAULT_SLOW_LOG, SLOW_ENTRIES_MAX } from '../server/front/slow_log.ts';
-import { MEMORY_BYTES, memoryPlan } from '../server/memory_plan.ts';
-import { CONNECTIONS_MAX, DEFAULT_TIMEOUTS, type NodeOptions } from '../server/node_options.ts';
+import { MEMORY_BYTES, memoryPlan } from '../server/options/memory_plan.ts';
+import {
+  CONNECTIONS_MAX,
+  DEFAULT_SLOW_LOG,
+  DEFAULT_TIMEOUTS,
+  type NodeOptions,
+  SLOW_ENTRIES_MAX,
+} from '../server/options/node_options.ts';
 import { ThreadLuaRunner } from '../threads/thread_lua_runner.ts';
 import { DEFAULT_VECTOR_THREADS, VectorThreads } from '../threads/vector_threads.ts';
 import { THREADS_MAX } from '../vector/workspace.ts';

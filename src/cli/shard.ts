@@ -11,7 +11,7 @@ import {
   parseShardList,
   parseShardStatus,
   type ShardStatus,
-} from '../tools/console/shard_replies.ts';
+} from '../display/shard_replies.ts';
 import { UsageError } from './args.ts';
 import { ClusterLink } from './cluster_link.ts';
 import { warnOfMissingClusterPorts } from './cluster_ports.ts';

@@ -1,7 +1,7 @@
 /** Stops a node's process on request. */
 import type { Logger } from '../io/logger.ts';
 import { notifySystemd } from '../io/node/systemd.ts';
-import type { Node } from '../server/node.ts';
+import type { Node } from '../server/node/node.ts';
 import { exitStatusOf } from './exit_status.ts';
 import type { Stopper } from './stop_request.ts';
 

@@ -13,7 +13,7 @@ import { lockToRead } from '../io/node/directory_lock.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
 import { COMMAND_TABLE } from '../kinds/index.ts';
 import { quotedWord } from '../protocol/quoted_word.ts';
-import type { Node } from '../server/node.ts';
+import type { Node } from '../server/node/node.ts';
 
 /** This file holds one line: the user's name and rules, with hashed passwords. */
 const FILE = 'user-change';

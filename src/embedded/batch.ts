@@ -3,7 +3,7 @@
 import type { If } from '../base/condition.ts';
 import { EnvelopeError, LimitError } from '../base/errors.ts';
 import type { VectorWrite } from '../kinds/vector_set/requests.ts';
-import { holds } from '../kv/requests/conditions.ts';
+import { holds } from '../kv/operations/conditions.ts';
 import {
   bytesOfFields,
   COMMAND_OVERHEAD_BYTES,

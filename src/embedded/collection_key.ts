@@ -11,10 +11,16 @@ import { type Encodings, type Item, Replies, Words } from '../codec/collection_v
 import type { Encoding } from '../codec/encoding.ts';
 import { nextTurn } from '../io/node/timers.ts';
 import { COMMAND_TABLE } from '../kinds/index.ts';
-import { Reading, SteppedReading, type Steps } from '../kv/reads/reading.ts';
+import {
+  isCollectionScan,
+  isPoint,
+  isPointWrite,
+  operationOf,
+  runPoint,
+} from '../kv/operations/operation.ts';
 import { scanCollection } from '../kv/reads/stepped_reads.ts';
 import type { PinnedView } from '../kv/records/key_value_store.ts';
-import { isCollectionScan, isPoint, isPointWrite, operationOf, runPoint } from '../kv/requests/operation.ts';
+import { Reading, SteppedReading, type Steps } from '../kv/records/reading.ts';
 import { type PointWrite, type Request, VALUE_BYTES_MAX } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { isWork } from '../kv/slices.ts';

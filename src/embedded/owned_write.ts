@@ -1,8 +1,8 @@
 /** Copies a write that must be queued, because the caller may reuse its buffers once the call returns. */
 
 import { copyBytes } from '../codec/copies.ts';
+import { decodeWrite, encodeWrite } from '../kv/operations/write_codec.ts';
 import type { Write } from '../kv/requests/request.ts';
-import { decodeWrite, encodeWrite } from '../kv/requests/write_codec.ts';
 
 export function ownedWrite(write: Write): Write {
   switch (write.type) {

@@ -7,7 +7,7 @@
  */
 import { DiskError } from '../base/errors.ts';
 import type { Timer } from '../io/clock.ts';
-import { needsSpace } from '../kv/requests/needs_space.ts';
+import { needsSpace } from '../kv/operations/needs_space.ts';
 import type { Write } from '../kv/requests/request.ts';
 import { SEGMENT_BYTES_DEFAULT } from '../log/log.ts';
 import { fitSegmentBytes, fitStoreSizes, isSmallDisk, reserveBytesOf } from '../lsm/disk_parts.ts';

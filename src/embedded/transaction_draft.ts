@@ -4,13 +4,13 @@
  */
 
 import { LimitError, toError } from '../base/errors.ts';
-import { isPointWrite } from '../kv/requests/operation.ts';
+import { Workspace } from '../kv/evaluation/workspace.ts';
+import { isPointWrite } from '../kv/operations/operation.ts';
 import type { CollectionScan, OfKey, Point, PointWrite, Write } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { BatchReader, EditKind } from '../kv/requests/write_batch.ts';
 import { finished } from '../kv/slices.ts';
 import { DEFAULT_SCRIPT_LIMITS, TooLarge } from '../kv/transactions/script_limits.ts';
-import { Workspace } from '../kv/transactions/workspace.ts';
 
 import type { Engine } from './engine.ts';
 

@@ -3,7 +3,7 @@
 import type { Signal } from '../base/node_types.ts';
 import { monotonicMs, setImmediate } from '../io/node/timers.ts';
 import { TurnShare } from '../io/turn_share.ts';
-import { type Reading, SteppedReading } from '../kv/reads/reading.ts';
+import { type Reading, SteppedReading } from '../kv/records/reading.ts';
 import type { Steps } from '../vector/structure.ts';
 import type { Engine } from './engine.ts';
 

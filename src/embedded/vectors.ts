@@ -11,7 +11,7 @@ import type { Element, Settings, VectorWrite } from '../kinds/vector_set/request
 import { type Accepts, type Hit, LOOKUP_WORK, Search } from '../kinds/vector_set/search.ts';
 import { findSet, settingsProblem } from '../kinds/vector_set/set_points.ts';
 import { attributeFilter } from '../kinds/vector_set/set_scans.ts';
-import type { Reading } from '../kv/reads/reading.ts';
+import type { Reading } from '../kv/records/reading.ts';
 import { bytesOfFields, type OfKey } from '../kv/requests/request.ts';
 import { bytesOf, floatsOf, scoreOf } from '../vector/floats.ts';
 import {

@@ -7,8 +7,8 @@
 
 import { assert } from '../base/assert.ts';
 import { CORE_OPERATIONS } from '../kv/core_operations.ts';
+import { installOperation } from '../kv/operations/operation.ts';
 import { installValueKind } from '../kv/records/kind.ts';
-import { installOperation } from '../kv/requests/operation.ts';
 import { INTENT_OPERATIONS } from '../kv/shard/intents.ts';
 import { LANE_WRITE } from '../kv/shard/lane_writes.ts';
 import { SHARD_SESSION_OPERATIONS } from '../kv/shard/shard_sessions.ts';

@@ -5,22 +5,22 @@ import { eraseBuckets } from './expiry/erase.ts';
 import { pruneExpiryIndex } from './expiry/expiry_index.ts';
 import { dropBucket, SWEPT_BYTES_PER_KEY, storedBuckets, sweep } from './expiry/sweep.ts';
 import { ChangeKind } from './journal.ts';
-import { bucketPrefix, bucketRange, storeKey, userRange } from './records/key_space.ts';
-import { OK } from './requests/answers.ts';
-import * as field from './requests/field_codecs.ts';
-import type { ApplyContext, Operation } from './requests/operation.ts';
+import type { ApplyContext, Operation } from './operations/operation.ts';
 import {
   answersValues,
   highestPeerRevision,
   isOnceWrite,
-  isPoint,
   isStep,
   operation,
   peerRevisionNeeded,
   runWrite,
-} from './requests/operation.ts';
-import type { Evaluated, Guard, ScriptLane } from './requests/request.ts';
-import { editsField, nested } from './requests/request_codec.ts';
+} from './operations/operation.ts';
+import { editsField, nested } from './operations/request_codec.ts';
+import { guardsField, pointsField } from './operations/transaction_fields.ts';
+import { bucketPrefix, bucketRange, storeKey, userRange } from './records/key_space.ts';
+import { OK } from './requests/answers.ts';
+import * as field from './requests/field_codecs.ts';
+import type { Evaluated, ScriptLane } from './requests/request.ts';
 import type { Result } from './requests/result.ts';
 import { sweepForeignKeys } from './shard/split.ts';
 import { applyPackedWrites } from './transactions/packed_writes.ts';
@@ -30,17 +30,6 @@ import { peerRevisionOfGuards } from './transactions/watch.ts';
 import type { Work } from './work.ts';
 import { applyEdits } from './write_batch_apply.ts';
 
-export const guardsField = field.list(
-  field.union<Guard>(
-    {
-      value: { ...field.ofKey, is: field.oneOf('=', '!='), value: field.bytes },
-      revision: { ...field.ofKey, is: field.oneOf('=', '!=', '<', '>'), revision: field.number },
-      missing: { ...field.ofKey, since: field.number },
-    },
-    'guard',
-  ),
-);
-export const pointsField = field.list(nested(isPoint, 'a transaction'));
 const owner = field.optional(field.text);
 const cursor: field.Codec<{ readonly cursor: number; readonly key: Uint8Array }> = {
   encode: ({ cursor, key }) => [cursor, key],

@@ -2,9 +2,9 @@
 
 import { sendsEvents } from './events/event_flags.ts';
 import { runWithEvents } from './events/key_events.ts';
+import { keysOf } from './operations/operation.ts';
 import type { DamageGuard } from './reads/stepped_reads.ts';
 import type { LiveKeys } from './records/live_keys.ts';
-import { keysOf } from './requests/operation.ts';
 import type { RequestOf } from './requests/request.ts';
 import { errorResult, type Result } from './requests/result.ts';
 import { eachKey } from './slices.ts';

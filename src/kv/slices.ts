@@ -4,7 +4,6 @@
  */
 import { maybe } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
-import type { LiveKeys } from './records/live_keys.ts';
 import type { Result } from './requests/result.ts';
 import { cancel, finish, type Work } from './work.ts';
 
@@ -64,7 +63,7 @@ export function firstSlice(work: Work<Result>): Result | null {
 
 /** Calls `visit` for each key until it returns a result. `visit` must not keep views of the store's memory. */
 export function* eachKey(
-  keys: LiveKeys,
+  keys: { readonly touchedBytes: number },
   names: readonly Uint8Array[],
   visit: (name: Uint8Array, at: number) => Result | null,
 ): Work<Result | null> {

@@ -2,7 +2,7 @@
 import type { Index } from '../log/entry.ts';
 import { emptyCatalogue } from './records/collections.ts';
 import type { MachineState } from './records/live_keys.ts';
-import type { ShardState } from './shard/shard_state.ts';
+import type { ShardState } from './records/shard_state.ts';
 
 const NO_DROPS: ReadonlyMap<string, Index> = new Map();
 

@@ -11,26 +11,29 @@ import { assert } from '../base/assert.ts';
 import type { CorruptionError } from '../base/errors.ts';
 import { witness } from '../base/witness.ts';
 import type { Index } from '../log/entry.ts';
+import { adopt, type EntryToApply } from './adopt.ts';
 import { deleteKeys } from './delete_keys.ts';
 import { sendsEvents } from './events/event_flags.ts';
 import { isWorthPruning } from './expiry/expiry_index.ts';
 import { loadIfReadable, loadState } from './expiry/sweep.ts';
 import { ChangeKind, DEFAULT_JOURNAL_LIMITS, Journal, type JournalLimits, NO_JOURNAL } from './journal.ts';
 import { JournaledCells } from './journaled_cells.ts';
+import { shardRefusal } from './operations/footprint.ts';
+import type { ApplyContext } from './operations/operation.ts';
+import { isCollectionScan, isPointWrite, operationOf, runPoint } from './operations/operation.ts';
+import { decodeWrite, type TimedWrite } from './operations/write_codec.ts';
 import { readFeed } from './reads/feed.ts';
-import type { SteppedRead } from './reads/long_reads.ts';
-import type { DerivedIndexes } from './reads/reading.ts';
-import { Reading, SteppedReading } from './reads/reading.ts';
 import { damageGuard, GuardedRead, PinnedRead, scanCollection } from './reads/stepped_reads.ts';
 import { emptyCatalogue } from './records/collections.ts';
 import { configurationKey, laneKey, lentStoreKey, timeKey } from './records/key_space.ts';
 import type { KeyValueStore } from './records/key_value_store.ts';
 import { LiveKeys, type MachineState } from './records/live_keys.ts';
+import type { DerivedIndexes, SteppedRead } from './records/reading.ts';
+import { Reading, SteppedReading } from './records/reading.ts';
+import type { ShardState } from './records/shard_state.ts';
 import { encodeStored, encodeStoredRange, NEVER } from './records/stored_value.ts';
 import { Upkeep } from './records/upkeep.ts';
 import { OK } from './requests/answers.ts';
-import type { ApplyContext } from './requests/operation.ts';
-import { isCollectionScan, isPointWrite, operationOf, runPoint } from './requests/operation.ts';
 import {
   type LongRead,
   type Point,
@@ -43,14 +46,9 @@ import {
 import type { Result } from './requests/result.ts';
 import { SetInPayload } from './requests/set_in_payload.ts';
 import { isTimeless } from './requests/write_batch.ts';
-import { decodeWrite, type TimedWrite } from './requests/write_codec.ts';
-import { shardRefusal } from './shard/footprint.ts';
-
-import type { ShardState } from './shard/shard_state.ts';
 import { firstSlice, isWork, type ResultOrWork } from './slices.ts';
 import { StateBefore } from './state_before.ts';
 import { DigestedStore, type StateDigest } from './state_digest.ts';
-import { adopt, type EntryToApply } from './transactions/adopt.ts';
 import { Draft } from './transactions/draft.ts';
 import { answerInLane } from './transactions/lanes.ts';
 import { loadSession, type SessionRecord } from './transactions/sessions.ts';

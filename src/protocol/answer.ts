@@ -128,7 +128,7 @@ function page(
   keyBytesMax: number,
 ): Reply {
   const narrow = dialect === 'resp' ? remember : null;
-  // A page of one master's slots comes with its cursor: see `server/shards/commands/master_share.ts`.
+  // A page of one master's slots comes with its cursor: see `server/features/topology/master_share.ts`.
   const given = next?.type === 'count' ? String(next.count) : '0';
   const cursor = next?.type === 'value' ? formatCursor(next.value, narrow, keyBytesMax) : given;
   return { type: 'array', items: [bulkReply(utf8(cursor)), ...rest.map((item) => plain(dialect, item))] };

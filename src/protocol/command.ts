@@ -1,4 +1,4 @@
-import { operationOf } from '../kv/requests/operation.ts';
+import { operationOf } from '../kv/operations/operation.ts';
 import type { OfKey, ReadTerms, Request, Script } from '../kv/requests/request.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { FailureCode, Reply } from './reply.ts';

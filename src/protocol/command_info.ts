@@ -5,8 +5,8 @@
  * (`access/command_rules.ts`). So its subcommands are listed here.
  */
 import { utf8 } from '../codec/bytes.ts';
+import { isPoint, keysOf, operationOf } from '../kv/operations/operation.ts';
 import { Glob } from '../kv/reads/glob.ts';
-import { isPoint, keysOf, operationOf } from '../kv/requests/operation.ts';
 import type { Request } from '../kv/requests/request.ts';
 import { invalid, isWord, printable, wrongCount } from './arguments.ts';
 import type { ClientCommand, CommandContext, Commands, FoundCommand, Help } from './command.ts';

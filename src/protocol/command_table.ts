@@ -1,7 +1,7 @@
 /**
  * Looks commands up by verb, for both dialects. `kinds/index.ts` fills the table.
  *
- * `parse` turns arguments into a request. The request's operation (`kv/requests/operation.ts`) then decides whether it may be pipelined with
+ * `parse` turns arguments into a request. The request's operation (`kv/operations/operation.ts`) then decides whether it may be pipelined with
  * its neighbours or join a transaction.
  */
 import { assert } from '../base/assert.ts';

@@ -3,10 +3,10 @@
  * into (encoding, traits and execution). Commands that share an operation, such as INCR and DECR, share a definition.
  */
 
+import type { Operation, OperationSpec } from '../kv/operations/operation.ts';
+import { operation } from '../kv/operations/operation.ts';
 import type { ValueKind } from '../kv/records/kind.ts';
 import type { LiveKeys } from '../kv/records/live_keys.ts';
-import type { Operation, OperationSpec } from '../kv/requests/operation.ts';
-import { operation } from '../kv/requests/operation.ts';
 import type { OfKey, Point, Request, RequestOf } from '../kv/requests/request.ts';
 import { checkKeys, invalid } from './arguments.ts';
 import type { ClientCommand, Description } from './command.ts';

@@ -1,7 +1,7 @@
 /** `FEED revision|$ [PREFIX prefix] [LIMIT n] [WAIT ms] [WITHTYPES]`: the changes after a revision. `$` means the latest revision. */
 
 import { fromUtf8 } from '../codec/bytes.ts';
-import { parsePosition, UNREACHED } from '../kv/shard/position.ts';
+import { parsePosition, UNREACHED } from '../kv/requests/position.ts';
 import { checkKeys, integerIn, invalid, isWord, printable, syntaxError } from './arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from './command.ts';
 import { commandsOnly, readsKey } from './definition.ts';

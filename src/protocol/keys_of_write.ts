@@ -1,6 +1,6 @@
 /** Tells a tool exactly which keys a command names, without a node. */
 
-import { isPointWrite, keysOf } from '../kv/requests/operation.ts';
+import { isPointWrite, keysOf } from '../kv/operations/operation.ts';
 import { type Commands, DEFAULT_LIMITS } from './command.ts';
 import { makeCommand } from './command_table.ts';
 import { DATABASES_MAX } from './databases.ts';

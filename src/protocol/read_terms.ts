@@ -4,7 +4,8 @@
  */
 
 import { fromUtf8 } from '../codec/bytes.ts';
-import { isWrite } from '../kv/requests/operation.ts';
+import { isWrite } from '../kv/operations/operation.ts';
+import { formatPosition, type Position, parsePosition, UNREACHED } from '../kv/requests/position.ts';
 import {
   DEFAULT_MAX_AGE_MS,
   type Read,
@@ -12,7 +13,6 @@ import {
   type StaleTerms,
   TIME_MS_MAX,
 } from '../kv/requests/request.ts';
-import { formatPosition, type Position, parsePosition, UNREACHED } from '../kv/shard/position.ts';
 import { type Invalid, integerIn, invalid, isInvalid, isWord, printable, syntaxError } from './arguments.ts';
 import { parseNestedCommand } from './carried.ts';
 import type { CommandContext } from './command.ts';

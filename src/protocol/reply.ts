@@ -137,3 +137,5 @@ export function timeReply(ms: number): Reply {
 export function bulkReply(value: Uint8Array | null): Reply {
   return { type: 'bulk', value };
 }
+
+export const SYNTAX_ERROR = errorReply('syntax error');

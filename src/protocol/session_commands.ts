@@ -1,6 +1,6 @@
 /** `SESSION`: writes that take effect exactly once, even if the client retries them on another connection. */
 
-import { isOnceWrite } from '../kv/requests/operation.ts';
+import { isOnceWrite } from '../kv/operations/operation.ts';
 import { TIME_MS_MAX } from '../kv/requests/request.ts';
 import { integerIn, invalid, isWord, printable, syntaxError, wrongCount } from './arguments.ts';
 import { parseNestedCommand } from './carried.ts';

@@ -10,7 +10,7 @@
 
 import { PeerRevision } from '../base/peer_revision.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
-import { isPoint } from '../kv/requests/operation.ts';
+import { isPoint } from '../kv/operations/operation.ts';
 import type { Guard, Point } from '../kv/requests/request.ts';
 import {
   badRevision,

@@ -1,6 +1,6 @@
 /**
  * Sends the units of one part of a round to the cluster, in order, until each has its reply. The driver's engine repeats each call
- * under its lane and number, so that it takes effect once whichever nodes fail (`server/driver/relay/relay.ts`).
+ * under its lane and number, so that it takes effect once whichever nodes fail (`server/frontends/relay/relay.ts`).
  */
 
 import { create } from '@bufbuild/protobuf';
@@ -14,7 +14,7 @@ import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
 import { joinInSlab } from '../codec/slab.ts';
 import type { Clock } from '../io/clock.ts';
-import { isBlocking } from '../server/session/command_class.ts';
+import { isBlocking } from '../server/connection/command_class.ts';
 import { type Relayed, RelayedSchema, RelayStatus } from '../wire/envelopedb_pb.ts';
 import type { Unit } from './unit.ts';
 

@@ -3,8 +3,8 @@
 import { declaredKeys } from '../kv/transactions/touched_keys.ts';
 import type { ClientCommand } from '../protocol/command.ts';
 import { codedReply, errorReply, failureReply, OK, type Reply } from '../protocol/reply.ts';
-import { TRACKING_HANDLERS } from '../server/changes/tracking_commands.ts';
-import { replyWhileSubscribed } from '../server/pubsub/subscribed_mode.ts';
+import { replyWhileSubscribed } from '../server/connection/subscribed_mode.ts';
+import { TRACKING_HANDLERS } from '../server/features/tracking/tracking_commands.ts';
 import type { Relayed } from '../wire/envelopedb_pb.ts';
 import type { Parsed } from './command_input.ts';
 import { isOwn } from './own_commands.ts';

@@ -3,9 +3,9 @@
 import type { Address } from '../base/address.ts';
 import type { Commands, ProtocolLimits } from '../protocol/command.ts';
 import type { ScriptCache } from '../script/script_cache.ts';
-import type { ClientMemory } from '../server/front/client_memory.ts';
-import type { CommandStatistics } from '../server/front/command_statistics.ts';
-import type { ClientRegistry } from '../server/handlers/client_commands.ts';
+import type { ClientMemory } from '../server/connection/client_memory.ts';
+import type { CommandStatistics } from '../server/connection/command_statistics.ts';
+import type { ClientRegistry } from '../server/features/client_list/client_commands.ts';
 import type { Login } from './logins.ts';
 import type { ProxyClient } from './proxy_client.ts';
 import type { SeenMessages } from './seen_messages.ts';

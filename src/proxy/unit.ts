@@ -1,12 +1,12 @@
 /** A **unit** is what a node executes as a whole: one command, or a transaction from MULTI to EXEC. This says how each may be sent. */
 
-import { isPoint, isWrite, keysOf } from '../kv/requests/operation.ts';
+import { footprintOf } from '../kv/operations/footprint.ts';
+import { isPoint, isWrite, keysOf } from '../kv/operations/operation.ts';
 import type { Script } from '../kv/requests/request.ts';
-import { footprintOf } from '../kv/shard/footprint.ts';
 import { isWord } from '../protocol/arguments.ts';
 import type { ClientCommand } from '../protocol/command.ts';
 import { textOf } from '../script/values.ts';
-import { mayWrite } from '../server/driver/errors.ts';
+import { mayWrite } from '../server/frontends/calls/errors.ts';
 import type { Watched } from '../wire/envelopedb_pb.ts';
 import type { Parsed } from './command_input.ts';
 

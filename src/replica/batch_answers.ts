@@ -5,7 +5,7 @@
  * held until something confirms it: an entry of the same batch and term that commits, or a round of heartbeats.
  */
 
-import type { BatchDone, BatchOutcome } from '../kv/requests/request_batch.ts';
+import type { BatchDone, BatchOutcome } from '../kv/operations/request_batch.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import { NOT_LEADER } from './refusal.ts';
 

@@ -1,5 +1,5 @@
 /**
- * How a replica reacts to slow disks, as reported by `server/disk/disk_monitor.ts`.
+ * How a replica reacts to slow disks, as reported by `server/cluster/disk/disk_monitor.ts`.
  *
  * - A leader with a sick disk transfers leadership, and a sick node does not campaign.
  * - A sick follower forwards reads to the leader, and lets no request wait for its own disk.
@@ -9,7 +9,7 @@
  * This only decides when a node campaigns or transfers leadership, so safety does not depend on it.
  */
 import { rarely } from '../base/rare.ts';
-import { isWrite } from '../kv/requests/operation.ts';
+import { isWrite } from '../kv/operations/operation.ts';
 import type { Request } from '../kv/requests/request.ts';
 import type { Term } from '../log/entry.ts';
 import type { Message, NodeId } from '../raft/message.ts';

@@ -1,8 +1,8 @@
-/** The health of this node's disk and its peers' disks, as measured by `server/disk/disk_monitor.ts`. */
+/** The health of this node's disk and its peers' disks, as measured by `server/cluster/disk/disk_monitor.ts`. */
 import type { Configuration } from '../raft/configuration.ts';
 import type { NodeId } from '../raft/message.ts';
 
-/** See `server/disk/disk_reserve.ts`. */
+/** See `server/cluster/disk/disk_reserve.ts`. */
 export interface SpaceStatus {
   /** Whether the group's disks have room for a write of this size beside their reserves. If so, the room is taken. */
   admits(bytes: number, configuration: Configuration): boolean;

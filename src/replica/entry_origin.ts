@@ -6,8 +6,8 @@
 
 import { sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import { answerBytes, type Caller } from '../kv/operations/request_batch.ts';
 import { type EntryOrigin, encodePredictions } from '../kv/requests/origin.ts';
-import { answerBytes, type Caller } from '../kv/requests/request_batch.ts';
 import type { Result } from '../kv/requests/result.ts';
 import type { HeldResult } from './batch_answers.ts';
 

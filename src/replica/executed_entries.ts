@@ -7,10 +7,10 @@
 import { PendingMap } from '../base/pending_map.ts';
 import { rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import type { EntryToApply } from '../kv/adopt.ts';
+import type { Attempt } from '../kv/evaluation/workspace.ts';
+import { withTimeOf } from '../kv/operations/write_codec.ts';
 import type { Write } from '../kv/requests/request.ts';
-import { withTimeOf } from '../kv/requests/write_codec.ts';
-import type { EntryToApply } from '../kv/transactions/adopt.ts';
-import type { Attempt } from '../kv/transactions/workspace.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 
 /** Further entries are executed again. */

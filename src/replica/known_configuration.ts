@@ -2,7 +2,7 @@
 
 import { CorruptionError } from '../base/errors.ts';
 import { rarely } from '../base/rare.ts';
-import { isShard, loadShardState } from '../kv/shard/shard_state.ts';
+import { isShard, loadShardState } from '../kv/records/shard_state.ts';
 import { type Configuration, decodeConfiguration, UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';
 import type { ReplicaOptions, ShardHooks } from './replica_options.ts';
 

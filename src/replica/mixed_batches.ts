@@ -16,9 +16,8 @@ import { maybe, rarely, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { witness } from '../base/witness.ts';
 import type { Timer } from '../io/clock.ts';
-import { isWrite } from '../kv/requests/operation.ts';
-import type { EntryOrigin } from '../kv/requests/origin.ts';
-import { type Evaluated, isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
+import { failedEvaluation, resultOfEffects } from '../kv/evaluation/evaluation.ts';
+import { isWrite } from '../kv/operations/operation.ts';
 import {
   answerBytes,
   type BatchDone,
@@ -27,10 +26,11 @@ import {
   type RequestBatch,
   singleRequestOutcome,
   unmixedPrefix,
-} from '../kv/requests/request_batch.ts';
+} from '../kv/operations/request_batch.ts';
+import { entryTimeOf } from '../kv/operations/write_codec.ts';
+import type { EntryOrigin } from '../kv/requests/origin.ts';
+import { type Evaluated, isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
-import { entryTimeOf } from '../kv/requests/write_codec.ts';
-import { failedEvaluation, resultOfEffects } from '../kv/transactions/evaluation.ts';
 import { cancel, type Work } from '../kv/work.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { BatchAnswers, type HeldResult } from './batch_answers.ts';

@@ -9,8 +9,8 @@
 import { assert } from '../base/assert.ts';
 import { Queue } from '../base/queue.ts';
 import { rarely, sometimes } from '../base/rare.ts';
+import type { BatchDone } from '../kv/operations/request_batch.ts';
 import type { Write } from '../kv/requests/request.ts';
-import type { BatchDone } from '../kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import type { Entry, Index, Term } from '../log/entry.ts';
 import { NOT_LEADER } from './refusal.ts';

@@ -9,18 +9,18 @@ import { Queue } from '../base/queue.ts';
 import { size } from '../base/sizes.ts';
 import type { Clock } from '../io/clock.ts';
 import { TurnShare } from '../io/turn_share.ts';
-import { isInPieces, LongAnswer } from '../kv/reads/long_answer.ts';
-import type { SteppedRead } from '../kv/reads/long_reads.ts';
-import { GuardedRead } from '../kv/reads/stepped_reads.ts';
 import {
   answersValues,
   isCollectionScan,
   isLongRead,
   maxItemsOfScan,
   operationOf,
-} from '../kv/requests/operation.ts';
+} from '../kv/operations/operation.ts';
+import { type BatchDone, isDamage, isUnavailable, valueBytes } from '../kv/operations/request_batch.ts';
+import { isInPieces, LongAnswer } from '../kv/reads/long_answer.ts';
+import { GuardedRead } from '../kv/reads/stepped_reads.ts';
+import type { SteppedRead } from '../kv/records/reading.ts';
 import type { PointRead, Read } from '../kv/requests/request.ts';
-import { type BatchDone, isDamage, isUnavailable, valueBytes } from '../kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import { recordCost, SLICE_COST } from '../kv/slices.ts';
 import type { StateMachine } from '../kv/state_machine.ts';

@@ -9,11 +9,11 @@
 import { Queue } from '../base/queue.ts';
 import { sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import { answerBytes } from '../kv/operations/request_batch.ts';
+import { bytesOf, countOf, itemsOf } from '../kv/requests/division.ts';
 import { distance, lagOf, type MixedPlace, numberOf, placeOf, senderOf } from '../kv/requests/origin.ts';
 import { ANSWER_BYTES_MAX, type RequestOf } from '../kv/requests/request.ts';
-import { answerBytes } from '../kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
-import { bytesOf, countOf, itemsOf } from '../kv/shard/division.ts';
 import type { Entry, Index } from '../log/entry.ts';
 
 /** A node holds two generations of results, and begins a new one after this many bytes. */

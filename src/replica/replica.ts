@@ -16,15 +16,15 @@
 import { toError } from '../base/errors.ts';
 import { Histogram } from '../base/histogram.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
-import { isAdministration, isWrite } from '../kv/requests/operation.ts';
-import { type Administration, isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
+import { isAdministration, isWrite } from '../kv/operations/operation.ts';
 import {
   type BatchDone,
   type Caller,
   type RequestBatch,
   singleRequestOutcome,
   unmixedPrefix,
-} from '../kv/requests/request_batch.ts';
+} from '../kv/operations/request_batch.ts';
+import { type Administration, isEvaluated, type Read, type Write } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
 import type { Index, Term } from '../log/entry.ts';
 import { UNKNOWN_CONFIGURATION } from '../raft/configuration.ts';

@@ -4,8 +4,8 @@
  */
 import { PendingMap } from '../base/pending_map.ts';
 import { sometimes } from '../base/rare.ts';
+import type { BatchDone } from '../kv/operations/request_batch.ts';
 import type { Read, StaleTerms } from '../kv/requests/request.ts';
-import type { BatchDone } from '../kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import { SLICE_COST } from '../kv/slices.ts';
 import type { Index } from '../log/entry.ts';

@@ -3,18 +3,18 @@
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import { witness } from '../base/witness.ts';
 import { WAIT_MS_MAX } from '../kinds/vector_set/back_pressure.ts';
-import { builtBytes } from '../kv/requests/built_bytes.ts';
-import { needsSpace } from '../kv/requests/needs_space.ts';
-import type { EntryOrigin } from '../kv/requests/origin.ts';
-import { bytesOfFields, type Request, type Write } from '../kv/requests/request.ts';
+import { builtBytes } from '../kv/evaluation/built_bytes.ts';
+import { needsSpace } from '../kv/operations/needs_space.ts';
 import {
   type BatchDone,
   type Caller,
   isUnavailable,
   type RequestBatch,
-} from '../kv/requests/request_batch.ts';
+} from '../kv/operations/request_batch.ts';
+import { lendEncodedWrite } from '../kv/operations/write_codec.ts';
+import type { EntryOrigin } from '../kv/requests/origin.ts';
+import { bytesOfFields, type Request, type Write } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
-import { lendEncodedWrite } from '../kv/requests/write_codec.ts';
 import type { NodeId } from '../raft/message.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { GroupTime } from './group_time.ts';

@@ -15,8 +15,8 @@
 
 import { rarely } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
+import type { BatchDone, BatchOutcome } from '../kv/operations/request_batch.ts';
 import type { Read, StaleTerms } from '../kv/requests/request.ts';
-import type { BatchDone, BatchOutcome } from '../kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import type { Index } from '../log/entry.ts';
 

@@ -7,12 +7,12 @@
  */
 
 import { sometimes } from '../base/rare.ts';
+import { LOCKED } from '../kv/operations/footprint.ts';
+import { isPoint, isWrite, keysOf, operationOf } from '../kv/operations/operation.ts';
 import { KeyMap } from '../kv/records/key_map.ts';
 import { lentStoreKey, storeKey } from '../kv/records/key_space.ts';
-import { isPoint, isWrite, keysOf, operationOf } from '../kv/requests/operation.ts';
 import type { Guard, OfKey, Request, Write } from '../kv/requests/request.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
-import { LOCKED } from '../kv/shard/footprint.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 
 type MissingGuard = Extract<Guard, { type: 'missing' }>;

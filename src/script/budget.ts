@@ -3,7 +3,7 @@
  * machine. A step is about 50 instructions of Lua 5.1 (`lua51/machine.ts`), or as much work in a library.
  */
 
-import { TooLongInPlace } from '../kv/transactions/evaluation.ts';
+import { TooLongInPlace } from '../kv/evaluation/evaluation.ts';
 import { DEFAULT_SCRIPT_LIMITS, overLimit, type ScriptLimits } from '../kv/transactions/script_limits.ts';
 
 export type LuaLimits = Pick<ScriptLimits, 'stepsMax' | 'memoryBytesMax'>;

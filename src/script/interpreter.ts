@@ -5,8 +5,8 @@
  */
 
 import { maybe } from '../base/rare.ts';
+import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/evaluation/evaluation.ts';
 import { isWork } from '../kv/slices.ts';
-import { type Interpreter, type ScriptStore, TooLongInPlace } from '../kv/transactions/evaluation.ts';
 import { cancel, finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { withoutForms } from '../protocol/script_forms.ts';

@@ -8,12 +8,12 @@
 import { assert } from '../base/assert.ts';
 import { toError } from '../base/errors.ts';
 import { fractions } from '../base/fractions.ts';
+import { type ScriptEnding, TooLongInPlace } from '../kv/evaluation/evaluation.ts';
+import { answerBytes } from '../kv/operations/request_batch.ts';
 import { answerTooLong } from '../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX } from '../kv/requests/request.ts';
-import { answerBytes } from '../kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../kv/requests/result.ts';
 import { isWork } from '../kv/slices.ts';
-import { type ScriptEnding, TooLongInPlace } from '../kv/transactions/evaluation.ts';
 import { finish, type Work } from '../kv/work.ts';
 import type { Reply } from '../protocol/reply.ts';
 import { type Budget, type FixedSteps, type LuaLimits, OverBudget, type Share, WHOLE } from './budget.ts';

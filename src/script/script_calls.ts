@@ -6,11 +6,11 @@
 import { describeDenial, Rights } from '../access/rights.ts';
 import { applyRules } from '../access/user.ts';
 import { fractions } from '../base/fractions.ts';
-import { isStep, isWrite, operationOf } from '../kv/requests/operation.ts';
+import type { ScriptStore } from '../kv/evaluation/evaluation.ts';
+import { isStep, isWrite, operationOf } from '../kv/operations/operation.ts';
 import type { Script } from '../kv/requests/request.ts';
 import type { Result } from '../kv/requests/result.ts';
 import { isWork } from '../kv/slices.ts';
-import type { ScriptStore } from '../kv/transactions/evaluation.ts';
 import type { Message } from '../kv/transactions/messages.ts';
 import type { Work } from '../kv/work.ts';
 import { answer, pageForScript } from '../protocol/answer.ts';

@@ -69,7 +69,8 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'replica',
     'embedded/backup',
   ],
-  'tools/console': ['kinds', 'base', 'codec', 'protocol', 'client'],
+  display: ['base', 'codec', 'protocol', 'client'],
+  'tools/console': ['display', 'kinds', 'base', 'codec', 'protocol', 'client'],
   'tools/exchange': ['kinds', 'base', 'codec', 'protocol', 'client'],
   'tools/live_backup': [
     'base',
@@ -95,10 +96,11 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'kv',
     'server',
     'client',
-    'tools/console',
+    'display',
   ],
   proxy: ['base', 'io', 'codec', 'wire', 'kv', 'kinds', 'protocol', 'access', 'script', 'server', 'client'],
   cli: [
+    'display',
     'proxy',
     'kinds',
     'vector',
@@ -179,7 +181,7 @@ describe('the layers', () => {
         if (!specifier.startsWith('.')) continue;
         const target = relative(SRC, resolve(dirname(join(SRC, file.path)), specifier));
         // The one exception: node options import the real secrets implementation as their default.
-        if (`${file.path} ${target}` === 'server/node_options.ts io/node/secrets.ts') continue;
+        if (`${file.path} ${target}` === 'server/options/node_options.ts io/node/secrets.ts') continue;
         const layer = layerOf(target);
         if (layer !== file.layer && !allowed.includes(layer)) wrong.push(`${file.path} imports ${target}`);
       }

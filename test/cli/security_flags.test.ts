@@ -2,7 +2,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { describeExposure, networkOf } from '../../src/cli/node_security.ts';
 import { securityOf } from '../../src/cli/security_flags.ts';
 import { silentLogger } from '../../src/io/logger.ts';
-import type { Node } from '../../src/server/node.ts';
+import type { Node } from '../../src/server/node/node.ts';
 import { makeAuthority } from '../process/certificates.ts';
 
 const { file, issue, remove } = await makeAuthority();

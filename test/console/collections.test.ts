@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
+import type { Ask } from '../../src/display/replies.ts';
 import type { ClusterMonitor } from '../../src/tools/console/top/cluster_monitor.ts';
 import { FeedScreen } from '../../src/tools/console/top/feed_screen.ts';
-import type { Ask } from '../../src/tools/console/top/link.ts';
 import type { Ui } from '../../src/tools/console/top/screen.ts';
 import { readValue } from '../../src/tools/console/top/value_pane.ts';
 import { ServerRig } from '../server/rig.ts';

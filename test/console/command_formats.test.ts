@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { formatterOf } from '../../src/tools/console/prompt/command_formats.ts';
+import { formatterOf } from '../../src/display/command_formats.ts';
 import { command } from '../redis/transcript.ts';
 import { ServerRig } from '../server/rig.ts';
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
-import { itemsOf, textOf } from '../../src/tools/console/replies.ts';
+import { itemsOf, textOf } from '../../src/display/replies.ts';
 import { CommandQueue } from '../../src/tools/console/top/link.ts';
 
 it('the command queue sends USE only when the bucket or connection changes, and never resends a command', async () => {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import type { Ask } from '../../src/tools/console/top/link.ts';
+import type { Ask } from '../../src/display/replies.ts';
 import { SetSearch } from '../../src/tools/console/top/set_search.ts';
 import { command } from '../redis/transcript.ts';
 import { ServerRig } from '../server/rig.ts';

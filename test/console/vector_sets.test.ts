@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { splitLine } from '../../src/tools/console/prompt/split_line.ts';
+import type { Ask } from '../../src/display/replies.ts';
+import { splitLine } from '../../src/display/split_line.ts';
 import { deleteKey, editKey } from '../../src/tools/console/top/key_changes.ts';
-import type { Ask } from '../../src/tools/console/top/link.ts';
 import type { Ui } from '../../src/tools/console/top/screen.ts';
 import { readValue, ValuePane } from '../../src/tools/console/top/value_pane.ts';
 import { command } from '../redis/transcript.ts';

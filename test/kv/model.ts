@@ -7,7 +7,7 @@
 
 import { type Answer, integerAnswer, isRefusal, refused, undoneBy } from '../../sim/spec/answer.ts';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { isOnceWrite } from '../../src/kv/requests/operation.ts';
+import { isOnceWrite } from '../../src/kv/operations/operation.ts';
 import type {
   Condition,
   Expiry,

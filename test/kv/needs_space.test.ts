@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
-import { needsSpace } from '../../src/kv/requests/needs_space.ts';
+import { needsSpace } from '../../src/kv/operations/needs_space.ts';
 import { WritePacker } from '../../src/kv/transactions/packed_writes.ts';
 
 it.each([

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
+import { encodeWrite } from '../../src/kv/operations/write_codec.ts';
 import type { OnceWrite, Write } from '../../src/kv/requests/request.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
-import { encodeWrite } from '../../src/kv/requests/write_codec.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { WINDOW } from '../../src/kv/transactions/sessions.ts';
 import type { Store } from '../../src/lsm/store.ts';

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
 import { DEFAULT_JOURNAL_LIMITS } from '../../src/kv/journal.ts';
-import { encodeWrite } from '../../src/kv/requests/write_codec.ts';
+import { encodeWrite } from '../../src/kv/operations/write_codec.ts';
 import { DIGEST_WINDOWS_MAX, StateDigest } from '../../src/kv/state_digest.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import type { Store } from '../../src/lsm/store.ts';

@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';
+import { encodeWrite } from '../../src/kv/operations/write_codec.ts';
 import type { Guard, Point, Write } from '../../src/kv/requests/request.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
-import { encodeWrite } from '../../src/kv/requests/write_codec.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import { Rig, TINY } from '../lsm/rig.ts';
 

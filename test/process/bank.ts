@@ -8,7 +8,7 @@ import { type Attempt, Link } from '../../src/client/link.ts';
 import { OnceClient } from '../../src/client/once_client.ts';
 import type { ClientReply } from '../../src/client/reply_reader.ts';
 import { seamsFor } from '../../src/client/seams.ts';
-import { itemsOf, numberOf, textOf } from '../../src/tools/console/replies.ts';
+import { itemsOf, numberOf, textOf } from '../../src/display/replies.ts';
 import { eventually } from './cluster.ts';
 
 const ACCOUNTS = Array.from({ length: 24 }, (_none, at) => `account:${at}`);

@@ -8,11 +8,11 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { version } from '../../src/cli/version.ts';
 import type { Client } from '../../src/client/client.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { formatReply } from '../../src/tools/console/prompt/format_reply.ts';
+import { formatReply } from '../../src/display/format_reply.ts';
+import { readKeyPage } from '../../src/display/key_page.ts';
+import type { Ask } from '../../src/display/replies.ts';
+import { bytesOf, numberOf, textOf } from '../../src/display/replies.ts';
 import { Session } from '../../src/tools/console/prompt/session.ts';
-import { bytesOf, numberOf, textOf } from '../../src/tools/console/replies.ts';
-import { readKeyPage } from '../../src/tools/console/top/key_page.ts';
-import type { Ask } from '../../src/tools/console/top/link.ts';
 import { PROGRAM } from '../loader.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 import { ConsoleTerminal, HAS_PTY } from './console_terminal.ts';

@@ -5,8 +5,8 @@ import { version } from '../../src/cli/version.ts';
 import { type Client, ClientError } from '../../src/client/client.ts';
 import { reasonOf } from '../../src/client/error_reason.ts';
 import { connect } from '../../src/client/index.ts';
+import { itemsOf } from '../../src/display/replies.ts';
 import { PEER_REVISION } from '../../src/server/peers/peer_protocol.ts';
-import { itemsOf } from '../../src/tools/console/replies.ts';
 import { EARLIER, FIRST_RELEASE } from '../earlier.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { parseComponent, parseDouble } from '../../src/kinds/vector_set/components.ts';
 import '../../src/kinds/index.ts';
-import { decodeRequest, encodeRequest } from '../../src/kv/requests/request_codec.ts';
+import { decodeRequest, encodeRequest } from '../../src/kv/operations/request_codec.ts';
 import { makeCommand } from '../../src/protocol/command_table.ts';
 import { cutPhrases } from '../../src/protocol/text_phrases.ts';
 import { CONTEXT } from './readable.ts';

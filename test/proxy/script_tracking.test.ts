@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { Trackers, type TrackingClient } from '../../src/server/changes/trackers.ts';
+import { Trackers, type TrackingClient } from '../../src/server/features/tracking/trackers.ts';
 import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
 import { ProxyRig } from './rig.ts';
 

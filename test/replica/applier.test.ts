@@ -1,6 +1,6 @@
 /** Limits on the work applied in one turn, during which heartbeats and clients wait. */
 import { describe, expect, it } from 'vitest';
-import { encodeWrite } from '../../src/kv/requests/write_codec.ts';
+import { encodeWrite } from '../../src/kv/operations/write_codec.ts';
 import { EntryKind } from '../../src/log/entry.ts';
 import { Applier, type ApplierOptions } from '../../src/replica/applier.ts';
 import '../../src/kinds/index.ts';

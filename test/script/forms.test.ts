@@ -1,9 +1,9 @@
 /** The RESP3 forms of a script's result, on their way from the leader to the client. */
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
+import type { ScriptStore } from '../../src/kv/evaluation/evaluation.ts';
 import type { Script } from '../../src/kv/requests/request.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
-import type { ScriptStore } from '../../src/kv/transactions/evaluation.ts';
 import { finish } from '../../src/kv/work.ts';
 import { plainAnswer } from '../../src/protocol/answer.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';

@@ -1,7 +1,7 @@
 /** Scripts that outlast timeouts or outgrow a transaction, the settings that limit them, and SCRIPT KILL. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { tuningOf } from '../../src/cli/settings.ts';
-import { decodeWrite } from '../../src/kv/requests/write_codec.ts';
+import { decodeWrite } from '../../src/kv/operations/write_codec.ts';
 import { DEFAULT_SCRIPT_LIMITS } from '../../src/kv/transactions/script_limits.ts';
 import { type LuaRunner, SAME_THREAD } from '../../src/script/lua_runner.ts';
 import { Peers } from '../../src/server/peers/peers.ts';

@@ -1,7 +1,7 @@
 /** Lua 5.1 itself: pauses, aborts and repeatability. Commands are answered by the test. */
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { TooLongInPlace } from '../../src/kv/transactions/evaluation.ts';
+import { TooLongInPlace } from '../../src/kv/evaluation/evaluation.ts';
 import { cancel, finish, type Work } from '../../src/kv/work.ts';
 import { bulkReply, errorReply, type Reply, replyOf } from '../../src/protocol/reply.ts';
 import { Budget, type Share, WHOLE } from '../../src/script/budget.ts';

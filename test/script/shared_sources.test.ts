@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { format } from '../../sim/world/clients/dialect.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
+import { withOwnSources, withSharedSources } from '../../src/kv/operations/shared_sources.ts';
 import type { Script } from '../../src/kv/requests/request.ts';
-import { withOwnSources, withSharedSources } from '../../src/kv/requests/shared_sources.ts';
 import { ServerRig } from '../server/rig.ts';
 
 /** Together they have 26 MB, as a flow of 1,000 BullMQ jobs has. */

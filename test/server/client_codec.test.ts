@@ -2,12 +2,12 @@
 import { expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
+import type { RequestBatch } from '../../src/kv/operations/request_batch.ts';
 import { DEFAULT_BUCKET, type Request } from '../../src/kv/requests/request.ts';
-import type { RequestBatch } from '../../src/kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../../src/kv/requests/result.ts';
 import type { ClientCodec } from '../../src/protocol/client_codec.ts';
 import type { FoundCommand } from '../../src/protocol/command.ts';
-import { Session } from '../../src/server/session/session.ts';
+import { Session } from '../../src/server/frontends/resp/session.ts';
 import { loneDoor } from './lone_door.ts';
 
 /** The frame `G k` reads the one-byte key `k`, and `D k` deletes it. Each reply is a JSON array. */

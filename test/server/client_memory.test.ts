@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
-import { Session } from '../../src/server/session/session.ts';
+import { Session } from '../../src/server/frontends/resp/session.ts';
 import { ServerRig } from './rig.ts';
 
 const LONG = 'v'.repeat(20_000);

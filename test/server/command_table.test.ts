@@ -9,7 +9,7 @@ import { FAMILIES } from '../../sim/model/table.ts';
 import { leafCommands } from '../../src/access/command_rules.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { COMMAND_TABLE, COMMANDS, type Verb } from '../../src/kinds/index.ts';
-import { isPoint, isWrite, keysOf } from '../../src/kv/requests/operation.ts';
+import { isPoint, isWrite, keysOf } from '../../src/kv/operations/operation.ts';
 import { ask } from '../../src/protocol/command.ts';
 import { CommandTable, makeCommand } from '../../src/protocol/command_table.ts';
 import { CONTEXT } from '../protocol/readable.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
-import { CursorTable } from '../../src/server/front/cursor_table.ts';
+import { CursorTable } from '../../src/server/features/cursors/cursor_table.ts';
 
 describe('remembered cursors', () => {
   it('map to their keys, and do not repeat after a restart', () => {

@@ -1,6 +1,6 @@
 /** Nodes on small disks: when those are full, deletions still pass, their space comes back, and writes resume. */
 import { describe, expect, it } from 'vitest';
-import type { NodeOptions } from '../../src/server/node_options.ts';
+import type { NodeOptions } from '../../src/server/options/node_options.ts';
 import { type ShardClient, ShardRig } from '../shards/rig.ts';
 import { command, put, RawDriver } from './driver/raw_driver.ts';
 

@@ -7,7 +7,7 @@ import type { LogFields, Logger } from '../../src/io/logger.ts';
 import { storeKey } from '../../src/kv/records/key_space.ts';
 import { decodeStored, encodeStored, NEVER } from '../../src/kv/records/stored_value.ts';
 import type { SnapshotLimits } from '../../src/replica/transfer/snapshots.ts';
-import type { NodeOptions } from '../../src/server/node.ts';
+import type { NodeOptions } from '../../src/server/node/node.ts';
 import { ServerRig } from './rig.ts';
 
 const WINDOW = 4;

@@ -1,6 +1,6 @@
 /** How long the commands of a connection wait when there is no leader, with default settings. */
 import { expect, it } from 'vitest';
-import { DEFAULT_TIMEOUTS } from '../../src/server/node_options.ts';
+import { DEFAULT_TIMEOUTS } from '../../src/server/options/node_options.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
 const { noLeaderMs } = DEFAULT_TIMEOUTS;

@@ -1,6 +1,6 @@
 /** The log's size on disk is bounded, whatever is written. */
 import { describe, expect, it } from 'vitest';
-import type { NodeOptions } from '../../src/server/node.ts';
+import type { NodeOptions } from '../../src/server/node/node.ts';
 import { ServerRig } from './rig.ts';
 
 const SEGMENT_BYTES = 4096;

@@ -1,6 +1,6 @@
 /** Nodes whose logs were damaged while they were down. */
 import { describe, expect, it } from 'vitest';
-import type { NodeOptions } from '../../src/server/node.ts';
+import type { NodeOptions } from '../../src/server/node/node.ts';
 import { type LogRecord, recordsOf, rotHeader, rotPayload } from './log_records.ts';
 import { ServerRig, type TestMachine } from './rig.ts';
 

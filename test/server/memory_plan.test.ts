@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { HEAP_GROWTH, memoryPlan } from '../../src/server/memory_plan.ts';
+import { HEAP_GROWTH, memoryPlan } from '../../src/server/options/memory_plan.ts';
 import { ServerRig } from './rig.ts';
 
 const MIB = 1024 * 1024;

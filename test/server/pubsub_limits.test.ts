@@ -3,7 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
-import { Session } from '../../src/server/session/session.ts';
+import { Session } from '../../src/server/frontends/resp/session.ts';
 import { ShardRig } from '../shards/rig.ts';
 
 const MIB = 1024 * 1024;

@@ -14,7 +14,7 @@ import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { concatBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { silentLogger } from '../../src/io/logger.ts';
 import type { Address, Connection, ConnectionHandler, Network } from '../../src/io/network.ts';
-import { Node, type NodeOptions } from '../../src/server/node.ts';
+import { Node, type NodeOptions } from '../../src/server/node/node.ts';
 
 const PORT = 9000;
 

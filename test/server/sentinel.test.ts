@@ -1,7 +1,7 @@
 /** Each node is a sentinel, and all name one master. Real clients are in test/process/clients. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { NodeOptions } from '../../src/server/node_options.ts';
+import type { NodeOptions } from '../../src/server/options/node_options.ts';
 import { ShardClient, ShardRig } from '../shards/rig.ts';
 
 const SENTINEL_PORT = 26_379;

@@ -2,10 +2,10 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
-import type { RequestBatch } from '../../src/kv/requests/request_batch.ts';
+import type { RequestBatch } from '../../src/kv/operations/request_batch.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
-import { Session } from '../../src/server/session/session.ts';
+import { Session } from '../../src/server/frontends/resp/session.ts';
 import { loneDoor } from './lone_door.ts';
 import { ServerRig } from './rig.ts';
 

@@ -1,7 +1,7 @@
 /** A node that was away for longer than the others keep their logs. */
 import { describe, expect, it } from 'vitest';
 import { DEFAULT_FLOW } from '../../src/raft/flow.ts';
-import type { NodeOptions } from '../../src/server/node.ts';
+import type { NodeOptions } from '../../src/server/node/node.ts';
 import { ServerRig } from './rig.ts';
 
 const SMALL: Partial<NodeOptions> = {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { decodeSnapshotMessage } from '../../src/replica/transfer/codec.ts';
-import { decodeDiskReport, encodeDiskReport } from '../../src/server/disk/disk_report.ts';
-import { SyncMeter } from '../../src/server/disk/sync_meter.ts';
+import { decodeDiskReport, encodeDiskReport } from '../../src/server/cluster/disk/disk_report.ts';
+import { SyncMeter } from '../../src/server/cluster/disk/sync_meter.ts';
 
 const MIB = 1024 * 1024;
 

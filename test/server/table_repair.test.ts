@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { PEER_REVISION } from '../../src/base/peer_revision.ts';
 import type { Logger } from '../../src/io/logger.ts';
 import { LEADER_REBUILDS } from '../../src/replica/refusal.ts';
-import type { NodeOptions } from '../../src/server/node.ts';
+import type { NodeOptions } from '../../src/server/node/node.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
 const KEYS = 60;

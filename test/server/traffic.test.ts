@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { slotOf } from '../../src/codec/slots.ts';
-import { HotKeys } from '../../src/server/traffic/hot_keys.ts';
+import { HotKeys } from '../../src/server/features/traffic/hot_keys.ts';
 import { ProxyRig } from '../proxy/rig.ts';
 import { type ShardClient, ShardRig } from '../shards/rig.ts';
 import { ask, command, get, put, RawDriver } from './driver/raw_driver.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { PEER_REVISION, UNMARKED_REVISION } from '../../src/base/peer_revision.ts';
-import type { NodeOptions } from '../../src/server/node.ts';
+import type { NodeOptions } from '../../src/server/node/node.ts';
 import { ServerRig } from './rig.ts';
 
 const OLD = { peerRevision: UNMARKED_REVISION };

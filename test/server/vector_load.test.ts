@@ -1,7 +1,7 @@
 /** What vector indexes cost the rest of a node: their memory, and the time of writers. */
 import { describe, expect, it } from 'vitest';
-import { CLIENT_BYTES_MIN, memoryPlan } from '../../src/server/memory_plan.ts';
-import type { NodeOptions } from '../../src/server/node_options.ts';
+import { CLIENT_BYTES_MIN, memoryPlan } from '../../src/server/options/memory_plan.ts';
+import type { NodeOptions } from '../../src/server/options/node_options.ts';
 import { SteppedWorkers, type VectorWorkers } from '../../src/vector/workers.ts';
 import { ShardClient } from '../shards/rig.ts';
 import { clustered } from '../vector/samples.ts';

@@ -1,8 +1,8 @@
 /** The vector commands, sent to a follower. `test/redis` compares the vector set commands with Redis. */
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Router } from '../../src/server/cluster/routing/router.ts';
 import { Peers } from '../../src/server/peers/peers.ts';
-import { Router } from '../../src/server/routing/router.ts';
 import { command } from '../redis/transcript.ts';
 import { clustered } from '../vector/samples.ts';
 import { ServerRig } from './rig.ts';

@@ -1,8 +1,8 @@
 /** The balancer under faults of its own node and of other shards. */
 
 import { expect, it } from 'vitest';
-import { oversizedAt } from '../../src/server/shards/placement/balancer.ts';
-import { SHARDS_MAX } from '../../src/server/shards/placement/shard_settings.ts';
+import { oversizedAt } from '../../src/server/cluster/placement/balancer.ts';
+import { SHARDS_MAX } from '../../src/server/cluster/shards/shard_settings.ts';
 import { ShardRig } from './rig.ts';
 
 it('removes no voter when its node could not read the settings at its start', () => {

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { UNMARKED_REVISION } from '../../src/base/peer_revision.ts';
 import { changeOf } from '../../src/kv/reads/change_pages.ts';
-import { itemsOf } from '../../src/kv/shard/division.ts';
+import { itemsOf } from '../../src/kv/requests/division.ts';
 import { keyIn, ShardRig } from './rig.ts';
 
 const HELD = { holdRevision: UNMARKED_REVISION };

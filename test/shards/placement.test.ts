@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
-import { type NodeState, type Placed, planPlacement } from '../../src/server/shards/placement/placement.ts';
-import { DEFAULT_SETTINGS, type Settings } from '../../src/server/shards/placement/shard_settings.ts';
+import { type Placed, planPlacement } from '../../src/server/cluster/placement/placement.ts';
+import type { NodeState } from '../../src/server/cluster/shards/shard_context.ts';
+import { DEFAULT_SETTINGS, type Settings } from '../../src/server/cluster/shards/shard_settings.ts';
 
 /** Carries out each plan at once, until there is nothing to do. No shard may ever have fewer voters than wanted. */
 function converge(nodes: NodeState[], start: Placed[], settings: Settings): Placed[] {

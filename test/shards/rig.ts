@@ -4,7 +4,7 @@ import { ReplyReader } from '../../src/client/reply_reader.ts';
 import { concatBytes, fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { slotOf } from '../../src/codec/slots.ts';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
-import type { NodeOptions } from '../../src/server/node_options.ts';
+import type { NodeOptions } from '../../src/server/options/node_options.ts';
 import { ServerRig, type TestClient } from '../server/rig.ts';
 
 export const TUNING: Partial<NodeOptions> = {

@@ -1,6 +1,6 @@
 // Sizes are declared when their modules load.
 import { AUDITED_PROFILES } from '../../sim/world/audit/profiles.ts';
-import '../../src/server/node.ts';
+import '../../src/server/node/node.ts';
 import { readdirSync, readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';

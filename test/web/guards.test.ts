@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { expect, it, vi } from 'vitest';
 import { answer } from '../../src/server/admin/console/node_answers.ts';
 import { HttpPort } from '../../src/server/admin/http_port.ts';
-import type { Node } from '../../src/server/node.ts';
+import type { Node } from '../../src/server/node/node.ts';
 import { freePorts } from '../process/ports.ts';
 import { ShardRig } from '../shards/rig.ts';
 

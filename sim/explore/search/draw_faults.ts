@@ -1,7 +1,7 @@
 /** Draws the faults and the operator's commands of a short scenario. */
 
 import { groupOfShard } from '../../../src/kv/shard/shard_group.ts';
-import { FIRST_GROUP } from '../../../src/server/node_options.ts';
+import { FIRST_GROUP } from '../../../src/server/options/node_options.ts';
 import type { SimRandom } from '../../env/random.ts';
 import {
   drawDamage,

@@ -19,7 +19,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'uncertain-pop-repeated',
     what: 'a blocked client whose pop has an unknown outcome pops again',
-    file: 'src/server/blocking/blocked_clients.ts',
+    file: 'src/server/features/blocking/blocked_clients.ts',
     find: '    if (!isEmptyAnswer(result)) this.#finish(',
     replace:
       "    if (result.type === 'error' && result.code === 'unknown') this.#locator.later(() => this.#attempt(waiter));\n    else if (!isEmptyAnswer(result)) this.#finish(",
@@ -27,28 +27,28 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'waiter-never-woken',
     what: 'a push does not make the leader look at the line of its key',
-    file: 'src/server/blocking/waiter_gate.ts',
+    file: 'src/server/features/blocking/waiter_gate.ts',
     find: '      if (adds) for (const line of this.#lines.of(key)) this.#lines.onAdding(line, index);\n',
     replace: '',
   },
   {
     name: 'remote-waiter-never-woken',
     what: 'a leader does not call the waiters of other nodes',
-    file: 'src/server/blocking/line_post.ts',
+    file: 'src/server/features/blocking/line_post.ts',
     find: '    else send(to, encodeLineMessage(message));',
     replace: "    else if (message.type !== 'call') send(to, encodeLineMessage(message));",
   },
   {
     name: 'newest-waiter-first',
     what: 'the client that blocked last gets the element',
-    file: 'src/server/blocking/waiting_lines.ts',
+    file: 'src/server/features/blocking/waiting_lines.ts',
     find: 'places: line.places.slice()',
     replace: 'places: line.places.toReversed()',
   },
   {
     name: 'gone-client-takes-element',
     what: 'a blocked client that has closed its connection still pops',
-    file: 'src/server/blocking/blocked_clients.ts',
+    file: 'src/server/features/blocking/blocked_clients.ts',
     find: '    if (waiter === undefined) return;\n    waiter.ending',
     replace: '    if (waiter === undefined || answer !== STOPPING) return;\n    waiter.ending',
   },
@@ -146,14 +146,14 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'aborted-script-publishes',
     what: 'a script that fails still publishes its messages',
-    file: 'src/kv/transactions/evaluation.ts',
+    file: 'src/kv/evaluation/evaluation.ts',
     find: "end === 'failed' ? result : withMessages(result, this.#messages)",
     replace: 'withMessages(result, this.#messages)',
   },
   {
     name: 'aborted-transaction-publishes',
     what: 'a transaction that is rolled back still publishes its messages',
-    file: 'src/server/pubsub/publisher.ts',
+    file: 'src/server/frontends/conversation/publisher.ts',
     find: "    if (result.type !== 'transaction' || result.branch === 'failure') return result;\n",
     replace:
       "    if (result.type === 'error') for (const { command } of commands) if (command.verb === 'publish') this.#send(command.message);\n    if (result.type !== 'transaction' || result.branch === 'failure') return result;\n",
@@ -161,14 +161,14 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'repeated-exec-publishes-again',
     what: "a session's retry of a transaction publishes its messages again",
-    file: 'src/server/pubsub/publisher.ts',
+    file: 'src/server/frontends/conversation/publisher.ts',
     find: 'countOf(results.pop()) !== stamp.seed',
     replace: 'results.pop() === undefined',
   },
   {
     name: 'message-before-its-writes',
     what: 'PUBLISH in a transaction publishes when it is queued',
-    file: 'src/server/session/conversation.ts',
+    file: 'src/server/frontends/conversation/conversation.ts',
     find: "    if (['say', 'use', 'unwatch', 'node', 'publish'].includes(",
     replace:
       "    if (command.verb === 'publish') {\n      this.#door.pubsub.publish(command.message, null);\n      return queue.add({ verb: 'say', reply: { type: 'integer', value: 0 } }, used);\n    }\n    if (['say', 'use', 'unwatch', 'node', 'publish'].includes(",
@@ -176,7 +176,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'messages-reversed',
     what: 'the messages of one frame reach a peer in reverse order',
-    file: 'src/server/pubsub/peer_queue.ts',
+    file: 'src/server/features/pubsub/peer_queue.ts',
     find: '      items.push(item);',
     replace: '      items.unshift(item);',
   },
@@ -204,7 +204,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
   {
     name: 'answered-key-untracked',
     what: 'a key is no longer tracked once its read is answered',
-    file: 'src/server/changes/tracker.ts',
+    file: 'src/server/connection/tracker.ts',
     find: '    this.#unanswered.clear();\n',
     replace: '    for (const name of this.#unanswered) this.#forget(name);\n    this.#unanswered.clear();\n',
   },

@@ -349,14 +349,14 @@ export const KV_MUTANTS: readonly Mutant[] = [
   {
     name: 'effects-after-conflict',
     what: 'the effects of a script are applied although a watched key has changed',
-    file: 'src/kv/transactions/workspace.ts',
+    file: 'src/kv/evaluation/workspace.ts',
     find: " || compared.branch === 'failure'",
     replace: '',
   },
   {
     name: 'effects-of-failed-script',
     what: 'a failed script keeps its writes',
-    file: 'src/kv/transactions/evaluation.ts',
+    file: 'src/kv/evaluation/evaluation.ts',
     find: "const write = end === 'failed' ? null : workspace.toEntry();",
     replace: "const write = end === 'failed' && once !== undefined ? null : workspace.toEntry();",
   },
@@ -392,14 +392,14 @@ export const KV_MUTANTS: readonly Mutant[] = [
   {
     name: 'vector-expired-key-found',
     what: 'a search shows keys that have expired and are not swept yet',
-    file: 'src/kv/reads/reading.ts',
+    file: 'src/kv/records/reading.ts',
     find: '{ ...state, drops:',
     replace: '{ ...state, nowMs: 0, drops:',
   },
   {
     name: 'vector-flushed-key-found',
     what: 'a search shows keys of a dropped bucket that are not swept yet',
-    file: 'src/kv/reads/reading.ts',
+    file: 'src/kv/records/reading.ts',
     find: 'new Map(state.drops)',
     replace: 'new Map()',
   },
@@ -413,7 +413,7 @@ export const KV_MUTANTS: readonly Mutant[] = [
   {
     name: 'vector-search-keeps-pin',
     what: 'a finished search keeps its tables pinned',
-    file: 'src/kv/reads/reading.ts',
+    file: 'src/kv/records/reading.ts',
     find: 'if (next?.done !== false) reading.view.release();',
     replace: '',
   },

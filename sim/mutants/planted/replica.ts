@@ -305,7 +305,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'forecast-adopts-nothing',
     what: 'the leader lacks the writes of a script',
-    file: 'src/kv/transactions/adopt.ts',
+    file: 'src/kv/adopt.ts',
     find: '  yield* draft.commit(keys.cells);\n',
     replace: '',
   },
@@ -376,7 +376,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'pipeline-pays-per-write',
     what: 'a read ends a run of writes',
-    file: 'src/server/session/pending_batch.ts',
+    file: 'src/server/frontends/conversation/pending_batch.ts',
     find: 'return !this.#hasWrites || (terms',
     replace: 'return !this.#hasWrites || (terms === null && terms',
   },
@@ -390,7 +390,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'own-drop-by-old-rules',
     what: 'the leader applies its own erasing entry by other rules than its followers',
-    file: 'src/kv/requests/write_codec.ts',
+    file: 'src/kv/operations/write_codec.ts',
     find: '    isErasing: opCodeIn(bytes) === OpCode.Erasing,\n',
     replace: '',
   },

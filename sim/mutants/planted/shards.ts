@@ -5,7 +5,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'stale-map-trusted',
     what: 'a shard executes requests for keys that it has given away',
-    file: 'src/kv/shard/footprint.ts',
+    file: 'src/kv/operations/footprint.ts',
     find: '  for (const { key } of footprint) if (!hasKey(state, key)) return WRONG_SHARD;\n',
     replace: '',
   },
@@ -20,14 +20,14 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'split-before-fork',
     what: 'a replica applies a split before the new shard is on its disk',
-    file: 'src/server/shards/shard_replicas.ts',
+    file: 'src/server/cluster/shards/shard_replicas.ts',
     find: 'configuration });\n    return false;',
     replace: 'configuration });\n    return true;',
   },
   {
     name: 'missed-split-stays-missing',
     what: 'a replica that skipped a split by a snapshot never gets the new shard',
-    file: 'src/server/shards/shard_replicas.ts',
+    file: 'src/server/cluster/shards/shard_replicas.ts',
     find: '    this.#create(shard, null);',
     replace:
       '    if (shard.report?.learners.includes(this.#options.shared.options.id)) this.#create(shard, null);',
@@ -50,21 +50,21 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'abandoned-intent-stays',
     what: 'nobody resolves the intent of a dead coordinator',
-    file: 'src/server/shards/shard_upkeep.ts',
+    file: 'src/server/cluster/placement/shard_upkeep.ts',
     find: "  if (answer.type === 'flag') yield*",
     replace: "  if (answer.type === 'flag' && answer.value) yield*",
   },
   {
     name: 'decision-forgotten-early',
     what: 'a home forgets its decision although a shard has not confirmed it',
-    file: 'src/server/shards/transactions/cross_shard.ts',
+    file: 'src/server/cluster/transactions/cross_shard.ts',
     find: "=== 'ok').length === shards.length",
     replace: "=== 'ok').length >= 0",
   },
   {
     name: 'split-under-an-intent',
     what: 'a shard splits while a transaction holds some of its keys',
-    file: 'src/kv/shard/footprint.ts',
+    file: 'src/kv/operations/footprint.ts',
     find: 'return state.intents.size > 0 && !readsJournal ? LOCKED : null;',
     replace:
       "return state.intents.size > 0 && !readsJournal && request.type !== 'shard-split' ? LOCKED : null;",
@@ -72,14 +72,14 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'read-past-a-lock',
     what: 'a read ignores the locks of a committed transaction',
-    file: 'src/kv/shard/footprint.ts',
+    file: 'src/kv/operations/footprint.ts',
     find: '  if (state.intents.size === 0) return null;',
     replace: "  if (state.intents.size === 0 || request.type === 'get-many') return null;",
   },
   {
     name: 'scan-past-a-lock',
     what: 'a scan ignores the locks of a committed transaction',
-    file: 'src/kv/shard/footprint.ts',
+    file: 'src/kv/operations/footprint.ts',
     find: 'return state.intents.size > 0 && !readsJournal ? LOCKED : null;',
     replace: "return state.intents.size > 0 && !readsJournal && request.type !== 'range' ? LOCKED : null;",
   },
@@ -93,7 +93,7 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'scan-misses-a-new-shard',
     what: 'a scan trusts a map that lacks the latest split',
-    file: 'src/server/shards/shard_reads.ts',
+    file: 'src/server/cluster/transactions/shard_reads.ts',
     find: 'if (end !== expected) {',
     replace: 'if (end > expected) {',
   },
@@ -107,14 +107,14 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
   {
     name: 'session-commits-again',
     what: "a session's retry of a transaction over shards is executed again",
-    file: 'src/server/shards/transactions/cross_shard.ts',
+    file: 'src/server/cluster/transactions/cross_shard.ts',
     find: '      ...(once && { once }),\n',
     replace: '',
   },
   {
     name: 'sleeps-on-a-restarted-leader',
     what: 'followers sleep on the report of a leader that has since restarted',
-    file: 'src/server/shards/shard_gossip.ts',
+    file: 'src/server/cluster/shards/shard_gossip.ts',
     find: 'if (report?.leader === from) this.#take',
     replace: 'if (report?.leader === -from) this.#take',
   },

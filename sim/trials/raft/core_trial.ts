@@ -8,7 +8,7 @@
  */
 import { assert } from '../../../src/base/assert.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
+import { encodeWrite } from '../../../src/kv/operations/write_codec.ts';
 import type { Index, Term } from '../../../src/log/entry.ts';
 import type { Message, NodeId } from '../../../src/raft/message.ts';
 import type { HardState } from '../../../src/raft/output.ts';

@@ -8,8 +8,8 @@
  */
 import type { Outcome } from '../../../src/base/errors.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
+import { encodeWrite } from '../../../src/kv/operations/write_codec.ts';
 import type { Write } from '../../../src/kv/requests/request.ts';
-import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import { EntryKind, type Index, type Term } from '../../../src/log/entry.ts';
 import type { GroupLog } from '../../../src/log/group_log.ts';

@@ -4,11 +4,11 @@
  * shuts down gracefully first answers everything that it accepted.
  */
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import { isWrite } from '../../../src/kv/requests/operation.ts';
+import { isWrite } from '../../../src/kv/operations/operation.ts';
+import type { BatchDone, RequestBatch } from '../../../src/kv/operations/request_batch.ts';
 import type { Request } from '../../../src/kv/requests/request.ts';
-import type { BatchDone, RequestBatch } from '../../../src/kv/requests/request_batch.ts';
 import { errorResult, type Result } from '../../../src/kv/requests/result.ts';
-import type { RoutedReplica } from '../../../src/server/routing/router_job.ts';
+import type { RoutedReplica } from '../../../src/server/cluster/routing/router_job.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { Scheduler } from '../../env/scheduler.ts';
 import '../../../src/kinds/index.ts';

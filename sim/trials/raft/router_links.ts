@@ -10,7 +10,7 @@
 import { lastReadOf, ReadRequests } from '../../../src/server/peers/last_read.ts';
 import type { Answer } from '../../../src/server/peers/peer_acceptor.ts';
 import type { PeerFrame } from '../../../src/server/peers/peer_protocol.ts';
-import { isQuestion } from '../../../src/server/routing/batch_frames.ts';
+import { isQuestion } from '../../../src/server/peers/peer_protocol.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { Scheduler } from '../../env/scheduler.ts';
 

@@ -9,15 +9,14 @@
 
 import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
-import { isWrite } from '../../../src/kv/requests/operation.ts';
+import { isWrite } from '../../../src/kv/operations/operation.ts';
+import type { RequestBatch } from '../../../src/kv/operations/request_batch.ts';
 import type { Request } from '../../../src/kv/requests/request.ts';
-import type { RequestBatch } from '../../../src/kv/requests/request_batch.ts';
 import type { Result } from '../../../src/kv/requests/result.ts';
-import { PEER_REVISION } from '../../../src/server/peers/peer_protocol.ts';
-import { isQuestion, isResponse } from '../../../src/server/routing/batch_frames.ts';
-import { Router } from '../../../src/server/routing/router.ts';
-import { type Done, isUnknown } from '../../../src/server/routing/router_job.ts';
-import { WriteOrder } from '../../../src/server/routing/write_order.ts';
+import { Router } from '../../../src/server/cluster/routing/router.ts';
+import { type Done, isUnknown } from '../../../src/server/cluster/routing/router_job.ts';
+import { WriteOrder } from '../../../src/server/cluster/routing/write_order.ts';
+import { isQuestion, isResponse, PEER_REVISION } from '../../../src/server/peers/peer_protocol.ts';
 import { SimClock } from '../../env/clock.ts';
 import { SimProcess } from '../../env/process.ts';
 import type { SimRandom } from '../../env/random.ts';
@@ -272,7 +271,7 @@ class RouterTrial {
     });
   }
 
-  /** Stops gracefully, as `src/server/shutdown.ts` does: either now, or once all its requests are answered. */
+  /** Stops gracefully, as `src/server/node/shutdown.ts` does: either now, or once all its requests are answered. */
   #leave(node: RouterNode): void {
     const { router } = node;
     if (router === null || node.isLeaving) return;

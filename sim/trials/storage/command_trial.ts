@@ -12,13 +12,13 @@
 import { CorruptionError } from '../../../src/base/errors.ts';
 import { SWEPT_EXPIRED_KEYS } from '../../../src/kv/expiry/sweep.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../src/kv/journal.ts';
+import { isOnceWrite, isPoint, isWrite } from '../../../src/kv/operations/operation.ts';
+import { encodeWrite } from '../../../src/kv/operations/write_codec.ts';
 import { keysIn } from '../../../src/kv/records/collections.ts';
 import { bucketRange, sessionRange } from '../../../src/kv/records/key_space.ts';
-import { isOnceWrite, isPoint, isWrite } from '../../../src/kv/requests/operation.ts';
 import type { OnceWrite, PointRead, Write } from '../../../src/kv/requests/request.ts';
 import { isEvaluated } from '../../../src/kv/requests/request.ts';
 import type { Result } from '../../../src/kv/requests/result.ts';
-import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
 import { StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import type { Store, StoreOptions } from '../../../src/lsm/store.ts';

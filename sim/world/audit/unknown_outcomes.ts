@@ -2,7 +2,7 @@
  * A node that has lost an answer must find out what happened. So `unknown outcome` needs a cause that the world can see: the
  * node had no leader for long, its time was up, it stopped, or no replica could remember the write.
  */
-import type { Node } from '../../../src/server/node.ts';
+import type { Node } from '../../../src/server/node/node.ts';
 import type { ErrorReply } from '../../model/reply.ts';
 import type { Machine } from '../machine.ts';
 import type { Call } from '../oracle/call.ts';

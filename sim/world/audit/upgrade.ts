@@ -3,7 +3,7 @@
  * rest. No leader may propose an entry that a member does not know. A held upgrade also lets nodes go back, which fails at
  * their start if they were marked, and the calm finishes it.
  */
-import { peerRevisionNeeded } from '../../../src/kv/requests/operation.ts';
+import { peerRevisionNeeded } from '../../../src/kv/operations/operation.ts';
 import { PEER_REVISION } from '../../../src/server/peers/peer_protocol.ts';
 import type { UpgradeOptions } from '../options.ts';
 import type { Oracle } from '../oracle/oracle.ts';

@@ -5,7 +5,7 @@
  */
 import { sometimes } from '../../../src/base/rare.ts';
 import type { LogFields } from '../../../src/io/logger.ts';
-import type { NodeOptions } from '../../../src/server/node.ts';
+import type { NodeOptions } from '../../../src/server/node/node.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { uselessTables } from '../checks/leftovers.ts';
 import { DATA } from '../lifecycle.ts';

@@ -19,7 +19,7 @@
 import { CorruptionError, DiskError } from '../../../src/base/errors.ts';
 import { equalBytes } from '../../../src/codec/bytes.ts';
 import { crc32 } from '../../../src/codec/crc32.ts';
-import { decodeWrite } from '../../../src/kv/requests/write_codec.ts';
+import { decodeWrite } from '../../../src/kv/operations/write_codec.ts';
 import { type Entry, EntryKind } from '../../../src/log/entry.ts';
 import type { GroupLog } from '../../../src/log/group_log.ts';
 import type { Store } from '../../../src/lsm/store.ts';

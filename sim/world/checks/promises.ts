@@ -5,7 +5,7 @@
 import type { Address, Connection, ConnectionHandler, Listener, Network } from '../../../src/io/network.ts';
 import type { GroupId } from '../../../src/log/entry.ts';
 import { decodeMessage } from '../../../src/replica/message_codec.ts';
-import type { HostedGroup } from '../../../src/server/hosted_group.ts';
+import type { HostedGroup } from '../../../src/server/cluster/groups/hosted_group.ts';
 import { type PeerFrame, PeerFrameReader, PREAMBLE } from '../../../src/server/peers/peer_protocol.ts';
 
 const FRAME_BYTES_MAX = 64 * 1024 * 1024;

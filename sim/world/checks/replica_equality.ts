@@ -1,6 +1,6 @@
 /** Replicas that have applied the same entries hold the same keys and values, byte for byte. */
 import { compareBytes } from '../../../src/codec/bytes.ts';
-import type { Node } from '../../../src/server/node.ts';
+import type { Node } from '../../../src/server/node/node.ts';
 import type { Machine } from '../machine.ts';
 
 /** Compares the first running replica with each one at the same applied index. Returns a difference, or null. */

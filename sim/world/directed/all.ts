@@ -1,6 +1,6 @@
 /** The directed profiles, with the share of seeds that run each and the options of its world. */
 import { DEFAULT_TIMING } from '../../../src/raft/core.ts';
-import { DEFAULT_TIMEOUTS } from '../../../src/server/node_options.ts';
+import { DEFAULT_TIMEOUTS } from '../../../src/server/options/node_options.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { PLAIN_TUNING, type WorldOptions } from '../options.ts';
 import { type Profile, quietWorld } from '../profiles/profile.ts';

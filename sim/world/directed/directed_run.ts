@@ -6,7 +6,7 @@
 import type { Network } from '../../../src/io/network.ts';
 import type { Request } from '../../../src/kv/requests/request.ts';
 import type { Result } from '../../../src/kv/requests/result.ts';
-import { FIRST_GROUP } from '../../../src/server/node_options.ts';
+import { FIRST_GROUP } from '../../../src/server/options/node_options.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { LineClient } from '../clients/line_client.ts';
 import type { Route } from '../faults/faults.ts';

@@ -13,7 +13,7 @@ import { storeKey } from '../../../src/kv/records/key_space.ts';
 import { decodeStored, encodeStored, NEVER } from '../../../src/kv/records/stored_value.ts';
 import type { Request } from '../../../src/kv/requests/request.ts';
 import type { Result } from '../../../src/kv/requests/result.ts';
-import type { Node } from '../../../src/server/node.ts';
+import type { Node } from '../../../src/server/node/node.ts';
 import { describeReplicas, haveConverged } from '../checks/replica_equality.ts';
 import type { Machine } from '../machine.ts';
 import type { DirectedRun } from './directed_run.ts';

@@ -7,10 +7,10 @@
  */
 
 import { utf8 } from '../../../src/codec/bytes.ts';
+import { decodeWrite, encodeWrite } from '../../../src/kv/operations/write_codec.ts';
 import { isUserKey } from '../../../src/kv/records/key_space.ts';
 import { decodeStored, encodeStored } from '../../../src/kv/records/stored_value.ts';
 import type { Write } from '../../../src/kv/requests/request.ts';
-import { decodeWrite, encodeWrite } from '../../../src/kv/requests/write_codec.ts';
 import { type Entry, EntryKind, type Index } from '../../../src/log/entry.ts';
 import { wholeOf } from '../../../src/lsm/large_value.ts';
 import { describeReplicas, haveConverged } from '../checks/replica_equality.ts';

@@ -3,7 +3,7 @@
  * It must admit no unauthorized client, even after restarting alone. A node without the secret gets no data.
  */
 
-import type { SecurityOptions } from '../../../src/server/security.ts';
+import type { SecurityOptions } from '../../../src/server/options/security.ts';
 import { type Answer, describeAnswer, isRefusal, refused } from '../../spec/answer.ts';
 import type { Machine } from '../machine.ts';
 import { type Caller, CLOSED } from './caller.ts';

@@ -3,7 +3,7 @@
  * leader is cut off while it holds such pipelines. It may predict answers from its log, but must give none of them: they
  * saw writes that never commit, or miss those of the next leader.
  */
-import { FIRST_GROUP } from '../../../src/server/node_options.ts';
+import { FIRST_GROUP } from '../../../src/server/options/node_options.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { type Answer, describeAnswer, isRefusal } from '../../spec/answer.ts';
 import type { Machine } from '../machine.ts';

@@ -3,7 +3,7 @@
  * disconnected client's writes never take effect later. A long pipeline, sent as by `nc -N`, survives a failover.
  */
 import type { ClientReply } from '../../../src/client/reply_reader.ts';
-import { DEFAULT_TIMEOUTS } from '../../../src/server/node_options.ts';
+import { DEFAULT_TIMEOUTS } from '../../../src/server/options/node_options.ts';
 import type { DirectedRun } from './directed_run.ts';
 
 /** How long a client waits for a reply: the default read timeout of the Jedis client for Redis. */

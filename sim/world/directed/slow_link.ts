@@ -6,7 +6,7 @@
 import { utf8 } from '../../../src/codec/bytes.ts';
 import type { Request } from '../../../src/kv/requests/request.ts';
 import type { Result } from '../../../src/kv/requests/result.ts';
-import { FIRST_GROUP } from '../../../src/server/node_options.ts';
+import { FIRST_GROUP } from '../../../src/server/options/node_options.ts';
 import type { Machine } from '../machine.ts';
 import type { DirectedRun } from './directed_run.ts';
 

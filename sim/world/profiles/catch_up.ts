@@ -3,7 +3,7 @@
  * catch up under that load, because a real cluster may never be idle.
  */
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { FIRST_GROUP } from '../../../src/server/node_options.ts';
+import { FIRST_GROUP } from '../../../src/server/options/node_options.ts';
 import { PLAIN_TUNING } from '../options.ts';
 import type { WorldState } from '../state.ts';
 import { type Actor, type Profile, planFaults, quietWorld, repeat } from './profile.ts';

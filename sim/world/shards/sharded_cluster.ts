@@ -5,7 +5,7 @@
 import { sometimes } from '../../../src/base/rare.ts';
 import { SLOTS } from '../../../src/codec/slots.ts';
 import { groupOfShard } from '../../../src/kv/shard/shard_group.ts';
-import { FIRST_GROUP } from '../../../src/server/node_options.ts';
+import { FIRST_GROUP } from '../../../src/server/options/node_options.ts';
 import type { SimRandom } from '../../env/random.ts';
 import type { FaultAction, OperatorCommand } from '../faults/faults.ts';
 import type { Machine } from '../machine.ts';

@@ -5,15 +5,21 @@
  */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
+import {
+  isPoint,
+  isPointWrite,
+  keysOf,
+  peerRevisionNeeded,
+  runPoint,
+} from '../../kv/operations/operation.ts';
+import { nested } from '../../kv/operations/request_codec.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
 import { OK } from '../../kv/requests/answers.ts';
+import { bytesOf, type Division, type Grouping } from '../../kv/requests/division.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import { isPoint, isPointWrite, keysOf, peerRevisionNeeded, runPoint } from '../../kv/requests/operation.ts';
 import type { OfKey, Point } from '../../kv/requests/request.ts';
-import { nested } from '../../kv/requests/request_codec.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { bytesOf, type Division, type Grouping } from '../../kv/shard/division.ts';
 import { isWork } from '../../kv/slices.ts';
 import { Draft } from '../../kv/transactions/draft.ts';
 import type { Work } from '../../kv/work.ts';

@@ -1,10 +1,10 @@
 /** Builds the answers of commands on collections. */
 
-import type { Listing } from '../../kv/reads/listing.ts';
+import { answerBytes } from '../../kv/operations/request_batch.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { answerTooLong } from '../../kv/requests/answers.ts';
+import type { Listing } from '../../kv/requests/listing.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
-import { answerBytes } from '../../kv/requests/request_batch.ts';
 import type { ListShape, Result } from '../../kv/requests/result.ts';
 import { inForm, type ListForm } from '../../protocol/script_forms.ts';
 

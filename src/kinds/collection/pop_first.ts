@@ -1,10 +1,10 @@
 /** What the commands share that pop from the first of several keys that has a member: BLPOP, LMPOP, BZPOPMIN, ZMPOP and others. */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { countOf, type Division, type Grouping, pick, settled } from '../../kv/requests/division.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Point, RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { countOf, type Division, type Grouping, pick, settled } from '../../kv/shard/division.ts';
 import { eachKey } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, invalid, isWord } from '../../protocol/arguments.ts';

@@ -6,7 +6,7 @@
 import { assert } from '../../base/assert.ts';
 import { interned } from '../../base/interned.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
-import type { Operation } from '../../kv/requests/operation.ts';
+import type { Operation } from '../../kv/operations/operation.ts';
 import type { Request } from '../../kv/requests/request.ts';
 import type { CommandContext } from '../../protocol/command.ts';
 import type { Definition } from '../../protocol/definition.ts';

@@ -1,10 +1,10 @@
 /** HEXPIRE and its relatives: commands that set or read the expiry of fields, and those that also read, write or delete them. */
 
 import { PeerRevision } from '../../base/peer_revision.ts';
+import { expiryField, resolveExpiry } from '../../kv/operations/conditions.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
 import { ONE, ZERO } from '../../kv/requests/answers.ts';
-import { expiryField, resolveExpiry } from '../../kv/requests/conditions.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey, Point, RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';

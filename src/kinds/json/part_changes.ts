@@ -2,8 +2,8 @@
 
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
+import { bytesOf } from '../../kv/requests/division.ts';
 import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
-import { bytesOf } from '../../kv/shard/division.ts';
 import type { Work } from '../../kv/work.ts';
 import { numberResult } from './command_parts.ts';
 import { checkDepth, type Document, type Operand, TOO_LONG, wrongPathType } from './document.ts';

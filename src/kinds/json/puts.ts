@@ -3,6 +3,7 @@
 import { nameOf } from '../../kv/records/key_name.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NO_VALUE, OK } from '../../kv/requests/answers.ts';
+import { pick } from '../../kv/requests/division.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import {
   type OfKey,
@@ -11,7 +12,6 @@ import {
   TRANSACTION_VALUE_BYTES_MAX,
 } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { pick } from '../../kv/shard/division.ts';
 import { TOO_MUCH } from '../../kv/transactions/transaction.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, invalid, isInvalid, wrongCount } from '../../protocol/arguments.ts';

@@ -2,10 +2,10 @@
 
 import { type LiveKeys, Refused, WrongType } from '../../kv/records/live_keys.ts';
 import { NO_VALUE, tooManyBytesRead } from '../../kv/requests/answers.ts';
+import { divideAndList } from '../../kv/requests/division.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import { MET_BYTES_MAX, type OfKey, type Point, type RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { divideAndList } from '../../kv/shard/division.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, type Invalid, isInvalid } from '../../protocol/arguments.ts';
 import { ask, type ClientCommand, type CommandContext } from '../../protocol/command.ts';

@@ -3,9 +3,9 @@
 import { assert } from '../../base/assert.ts';
 import { PLAIN_BITMAP_BYTES_MAX } from '../../kv/records/chunked_strings.ts';
 import { OK, ONE, ZERO } from '../../kv/requests/answers.ts';
+import { bytesOf, countOf, crossSlot, type Division, itemsOf, settled } from '../../kv/requests/division.ts';
 import type { Expiry, OfKey, PointWrite, RequestOf } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
-import { bytesOf, countOf, crossSlot, type Division, itemsOf, settled } from '../../kv/shard/division.ts';
 import { LAYOUTS } from '../collection/stored_collection.ts';
 import { JSON_TYPE } from '../json/document_type.ts';
 

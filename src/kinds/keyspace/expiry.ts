@@ -1,9 +1,9 @@
 /** Commands that set, read and remove the expiry of a key of any kind. */
 
+import { expiryTimeField, resolveExpiry } from '../../kv/operations/conditions.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER } from '../../kv/records/stored_value.ts';
 import { ONE, ZERO } from '../../kv/requests/answers.ts';
-import { expiryTimeField, resolveExpiry } from '../../kv/requests/conditions.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { ExpiryTime, RequestOf } from '../../kv/requests/request.ts';
 import { TIME_MS_MAX } from '../../kv/requests/request.ts';

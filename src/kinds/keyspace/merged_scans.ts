@@ -1,12 +1,12 @@
 /** Combines the results of scans from two sets of shards into the result that one group with all their keys would give. */
 import { compareBytes } from '../../codec/bytes.ts';
 import { crc32 } from '../../codec/crc32.ts';
+import { answerBytes } from '../../kv/operations/request_batch.ts';
 import { answerTooLong } from '../../kv/requests/answers.ts';
+import { addCounts, bytesOf, compareValues, itemsOf, mergeSorted } from '../../kv/requests/division.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
-import { answerBytes } from '../../kv/requests/request_batch.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { addCounts, bytesOf, compareValues, itemsOf, mergeSorted } from '../../kv/shard/division.ts';
 
 /** A page ends after this many bytes of keys and values, whatever its limit. It has at least one entry. */
 export const PAGE_BYTES = 1024 * 1024;

@@ -3,10 +3,10 @@
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { EVENTS_SETTING, shownFlags } from '../../kv/events/event_flags.ts';
+import { isPointWrite, operationOf, peerRevisionNeeded } from '../../kv/operations/operation.ts';
+import { nested } from '../../kv/operations/request_codec.ts';
 import { OK } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import { isPointWrite, operationOf, peerRevisionNeeded } from '../../kv/requests/operation.ts';
-import { nested } from '../../kv/requests/request_codec.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { define } from '../../protocol/definition.ts';
 

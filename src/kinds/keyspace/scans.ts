@@ -2,20 +2,21 @@
 
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes } from '../../codec/bytes.ts';
+import type { ScanContext } from '../../kv/operations/operation.ts';
 import { GLOB_REST_BYTES_MAX, Glob, matchesAnything, splitGlob } from '../../kv/reads/glob.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
-import type { KeyCollector, SteppedRead } from '../../kv/reads/long_reads.ts';
+import type { KeyCollector } from '../../kv/reads/long_reads.ts';
 import { storeRange, Walk } from '../../kv/reads/long_reads.ts';
-import { Reading } from '../../kv/reads/reading.ts';
 import { Visibility } from '../../kv/reads/visibility.ts';
 import { readableString } from '../../kv/records/chunked_strings.ts';
 import { prefixRange, storeKey } from '../../kv/records/key_space.ts';
 import { kindOfValue, valueKinds } from '../../kv/records/kind.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
+import type { SteppedRead } from '../../kv/records/reading.ts';
+import { Reading } from '../../kv/records/reading.ts';
 import { isDocument, type StoredValue } from '../../kv/records/stored_value.ts';
 import { answerTooLong } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import type { ScanContext } from '../../kv/requests/operation.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';

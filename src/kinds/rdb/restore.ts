@@ -7,11 +7,11 @@ import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
+import { highestPeerRevision, isPointWrite } from '../../kv/operations/operation.ts';
+import { nested } from '../../kv/operations/request_codec.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import { highestPeerRevision, isPointWrite } from '../../kv/requests/operation.ts';
 import { bytesOfFields, type PointWrite } from '../../kv/requests/request.ts';
-import { nested } from '../../kv/requests/request_codec.ts';
 import { failureOfCommand, runPoints } from '../../kv/transactions/transaction.ts';
 import type { Work } from '../../kv/work.ts';
 import {

@@ -9,16 +9,16 @@
 import { toError } from '../../base/errors.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
+import { isPointWrite, runPoint } from '../../kv/operations/operation.ts';
+import { nested } from '../../kv/operations/request_codec.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import { isPointWrite, runPoint } from '../../kv/requests/operation.ts';
 import {
   bytesOfFields,
   type PointWrite,
   type RequestOf,
   VALUE_BYTES_MAX,
 } from '../../kv/requests/request.ts';
-import { nested } from '../../kv/requests/request_codec.ts';
 import { isWork, recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { type Invalid, invalid, isInvalid, isWord } from '../../protocol/arguments.ts';

@@ -1,10 +1,10 @@
 /** What the two requests of RESTORE share. */
 
+import { isPointWrite } from '../../kv/operations/operation.ts';
 import { nameOf } from '../../kv/records/key_name.ts';
 import { storeKey } from '../../kv/records/key_space.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { OK } from '../../kv/requests/answers.ts';
-import { isPointWrite } from '../../kv/requests/operation.ts';
 import type { OfKey, PointWrite } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { Draft } from '../../kv/transactions/draft.ts';

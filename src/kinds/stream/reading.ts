@@ -1,12 +1,12 @@
 /** XREAD and XREADGROUP. Both answer a null array if they find nothing. They have then delivered nothing, and may block. */
 
+import type { Anchor } from '../../kv/operations/operation.ts';
 import { nameOf } from '../../kv/records/key_name.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
+import { bytesOf, divideAndList, itemsOf } from '../../kv/requests/division.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
-import type { Anchor } from '../../kv/requests/operation.ts';
 import type { RequestOf } from '../../kv/requests/request.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { bytesOf, divideAndList, itemsOf } from '../../kv/shard/division.ts';
 import { eachKey } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { ANY, define } from '../../protocol/definition.ts';

@@ -3,12 +3,12 @@
  * since an empty list would tell a consumer that nothing is pending.
  */
 
+import { answerBytes } from '../../kv/operations/request_batch.ts';
 import { wrongTypeResult } from '../../kv/records/live_keys.ts';
 import { ZERO } from '../../kv/requests/answers.ts';
+import { type Division, itemsOf, settled } from '../../kv/requests/division.ts';
 import { ITEM_BYTES, type Point, type RequestOf } from '../../kv/requests/request.ts';
-import { answerBytes } from '../../kv/requests/request_batch.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { type Division, itemsOf, settled } from '../../kv/shard/division.ts';
 import {
   AnswerList,
   type AnswerSpace,

@@ -1,11 +1,11 @@
 /** GET, SET and their variants: commands that read or replace a whole value. */
 
+import { conditionField, expiryField, holds, resolveExpiry } from '../../kv/operations/conditions.ts';
 import { IN_PIECES } from '../../kv/reads/long_answer.ts';
 import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import { type LiveKeys, WrongType } from '../../kv/records/live_keys.ts';
 import { NEVER, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
 import { NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
-import { conditionField, expiryField, holds, resolveExpiry } from '../../kv/requests/conditions.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Condition, Expiry, RequestOf } from '../../kv/requests/request.ts';
 import { SYSTEM_BUCKET, TIME_MS_MAX } from '../../kv/requests/request.ts';

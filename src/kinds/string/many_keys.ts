@@ -5,10 +5,6 @@ import { CHUNKED_TAG, stringLength } from '../../kv/records/chunked_strings.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import { NEVER, PLAIN, type StoredValue } from '../../kv/records/stored_value.ts';
 import { answerTooLong, NO_VALUE, OK, ONE, ZERO } from '../../kv/requests/answers.ts';
-import * as field from '../../kv/requests/field_codecs.ts';
-import type { RequestOf } from '../../kv/requests/request.ts';
-import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point } from '../../kv/requests/request.ts';
-import type { Result } from '../../kv/requests/result.ts';
 import {
   countOf,
   type Division,
@@ -16,7 +12,11 @@ import {
   type Grouping,
   pick,
   settled,
-} from '../../kv/shard/division.ts';
+} from '../../kv/requests/division.ts';
+import * as field from '../../kv/requests/field_codecs.ts';
+import type { RequestOf } from '../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX, ITEM_BYTES, type Point } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import { eachKey, recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';
 import { checkKeys, checkValue, wrongCount } from '../../protocol/arguments.ts';

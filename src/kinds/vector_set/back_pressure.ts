@@ -11,12 +11,12 @@ import { Queue } from '../../base/queue.ts';
 import { rarely } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
+import { footprintOf } from '../../kv/operations/footprint.ts';
+import { isWrite } from '../../kv/operations/operation.ts';
 import { decodeOwner, loadCatalogue, ownerKey } from '../../kv/records/collections.ts';
 import { storeKey } from '../../kv/records/key_space.ts';
 import type { StoreView } from '../../kv/records/key_value_store.ts';
-import { isWrite } from '../../kv/requests/operation.ts';
 import type { OfKey, Request } from '../../kv/requests/request.ts';
-import { footprintOf } from '../../kv/shard/footprint.ts';
 import { covers, type IndexDefinition } from './catalogue.ts';
 import type { Generation } from './generation.ts';
 

@@ -6,7 +6,7 @@
  * unknown to the table, which proposes it to every search.
  */
 import { size } from '../../base/sizes.ts';
-import type { Reading } from '../../kv/reads/reading.ts';
+import type { Reading } from '../../kv/records/reading.ts';
 import type { RowFilter } from '../../vector/filter.ts';
 import type { Value } from '../../vector/filter_values.ts';
 import type { Steps } from '../../vector/structure.ts';

@@ -3,9 +3,9 @@
 import { assert } from '../../base/assert.ts';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { hasKey } from '../../codec/slots.ts';
-import type { Reading } from '../../kv/reads/reading.ts';
 import { Visibility } from '../../kv/reads/visibility.ts';
 import { bucketPrefix } from '../../kv/records/key_space.ts';
+import type { Reading } from '../../kv/records/reading.ts';
 import { decodeStored } from '../../kv/records/stored_value.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';

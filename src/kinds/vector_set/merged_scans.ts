@@ -1,10 +1,10 @@
 /** Combines what the shards answer about a vector index. Each shard indexes its own keys. */
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { answerBytes } from '../../kv/operations/request_batch.ts';
 import { answerTooLong } from '../../kv/requests/answers.ts';
+import { addCounts, itemsOf, mergeSorted } from '../../kv/requests/division.ts';
 import { ANSWER_BYTES_MAX } from '../../kv/requests/request.ts';
-import { answerBytes } from '../../kv/requests/request_batch.ts';
 import type { Result } from '../../kv/requests/result.ts';
-import { addCounts, itemsOf, mergeSorted } from '../../kv/shard/division.ts';
 
 /** The fields of VINDEX INFO that add up. The others are those of one shard. */
 const TOTALS = ['scanned', 'skipped', 'size', 'attributes-count', 'pending', 'memory-bytes', 'built'];

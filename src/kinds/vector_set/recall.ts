@@ -1,7 +1,7 @@
 /** Estimates an index's recall: some stored vectors are searched through the index, and exactly, in one pass over all. */
 
-import type { Reading } from '../../kv/reads/reading.ts';
 import { keysIn } from '../../kv/records/collections.ts';
+import type { Reading } from '../../kv/records/reading.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { drawFrom, floatsOf } from '../../vector/floats.ts';
 import { DEFAULT_COUNT } from '../../vector/spec.ts';

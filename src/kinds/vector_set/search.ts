@@ -10,7 +10,7 @@
 
 import { EnvelopeError } from '../../base/errors.ts';
 import { compareBytes } from '../../codec/bytes.ts';
-import type { Reading } from '../../kv/reads/reading.ts';
+import type { Reading } from '../../kv/records/reading.ts';
 import { RowFilter } from '../../vector/filter.ts';
 import { clamped, distanceFrom, lendFloats } from '../../vector/floats.ts';
 import { CANDIDATES_MAX, DEFAULT_COUNT } from '../../vector/spec.ts';

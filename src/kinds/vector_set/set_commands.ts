@@ -2,10 +2,10 @@
 
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { concatBytes } from '../../codec/bytes.ts';
-import { pointsField } from '../../kv/core_operations.ts';
+import { editsField } from '../../kv/operations/request_codec.ts';
+import { pointsField } from '../../kv/operations/transaction_fields.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { Request } from '../../kv/requests/request.ts';
-import { editsField } from '../../kv/requests/request_codec.ts';
 import type { Result } from '../../kv/requests/result.ts';
 import { runTransaction } from '../../kv/transactions/transaction.ts';
 import type { Work } from '../../kv/work.ts';

@@ -2,8 +2,8 @@
 
 import { size } from '../../base/sizes.ts';
 import { equalBytes } from '../../codec/bytes.ts';
-import type { Reading } from '../../kv/reads/reading.ts';
 import { keysIn } from '../../kv/records/collections.ts';
+import type { Reading } from '../../kv/records/reading.ts';
 import { NO_VALUE } from '../../kv/requests/answers.ts';
 import { ANSWER_BYTES_MAX, ITEM_BYTES } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';

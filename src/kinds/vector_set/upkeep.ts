@@ -5,13 +5,13 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import type { ApplyContext } from '../../kv/operations/operation.ts';
 import { keyAfter, keysIn } from '../../kv/records/collections.ts';
 import { bucketPrefix, prefixRange } from '../../kv/records/key_space.ts';
 import type { Follower, FollowerHost } from '../../kv/records/kind.ts';
 import { LiveKeys } from '../../kv/records/live_keys.ts';
 import { decodeStored } from '../../kv/records/stored_value.ts';
 import { OK } from '../../kv/requests/answers.ts';
-import type { ApplyContext } from '../../kv/requests/operation.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import { recordCost } from '../../kv/slices.ts';
 import type { Work } from '../../kv/work.ts';

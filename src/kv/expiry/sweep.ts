@@ -33,6 +33,7 @@ import type { KeyValueStore } from '../records/key_value_store.ts';
 import { kindOfValue } from '../records/kind.ts';
 import { LiveKeys, type MachineState } from '../records/live_keys.ts';
 import { hasEnded, memberTimesOf, TIMED_TAG } from '../records/member_times.ts';
+import { isLocked, isShard, loadShardState } from '../records/shard_state.ts';
 import {
   collectionOf,
   decodeStored,
@@ -42,7 +43,6 @@ import {
 } from '../records/stored_value.ts';
 import type { Upkeep } from '../records/upkeep.ts';
 import { SYSTEM_BUCKET } from '../requests/request.ts';
-import { isLocked, isShard, loadShardState } from '../shard/shard_state.ts';
 import { forgetSession } from '../transactions/sessions.ts';
 
 const SWEPT_KEYS_MAX = 256;

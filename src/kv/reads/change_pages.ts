@@ -9,10 +9,10 @@ import type { Index } from '../../log/entry.ts';
 import { ADDED, decodeEvent, EARLY, OVERTAKEN } from '../events/key_events.ts';
 import { type Change, ChangeKind, type Journal } from '../journal.ts';
 import { userKeyOf } from '../records/key_space.ts';
+import type { ShardState } from '../records/shard_state.ts';
+import { bytesOf, countOf, itemsOf } from '../requests/division.ts';
 import { type RequestOf, SYSTEM_BUCKET } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
-import { bytesOf, countOf, itemsOf } from '../shard/division.ts';
-import type { ShardState } from '../shard/shard_state.ts';
 
 /** An event, or a key that has changed. */
 export interface FollowedChange {

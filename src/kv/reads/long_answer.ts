@@ -8,15 +8,15 @@
 import { assert } from '../../base/assert.ts';
 import { size } from '../../base/sizes.ts';
 import { SLOTS } from '../../codec/slots.ts';
+import { operationOf } from '../operations/operation.ts';
 import { wrongTypeResult } from '../records/live_keys.ts';
+import type { Reading } from '../records/reading.ts';
 import * as field from '../requests/field_codecs.ts';
-import { operationOf } from '../requests/operation.ts';
+import { Listing } from '../requests/listing.ts';
 import { ITEM_BYTES, type Read, type Request } from '../requests/request.ts';
 import type { ListShape, Result } from '../requests/result.ts';
 import { Slices } from '../slices.ts';
 import { cancel, type Work } from '../work.ts';
-import { Listing } from './listing.ts';
-import type { Reading } from './reading.ts';
 import type { DamageGuard } from './stepped_reads.ts';
 
 /** A piece ends after this many bytes, as `answerBytes` counts them. */

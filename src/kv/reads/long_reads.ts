@@ -10,23 +10,10 @@ import { keyInStoreKey, prefixRange, storeKey, userKeyOf } from '../records/key_
 import type { Cells, KeyRange, KeyValueIterator } from '../records/key_value_store.ts';
 import type { MachineState } from '../records/live_keys.ts';
 import { LiveKeys } from '../records/live_keys.ts';
+import type { SteppedRead } from '../records/reading.ts';
 import type { StoredValue } from '../records/stored_value.ts';
 import type { Result } from '../requests/result.ts';
 import type { Visibility } from './visibility.ts';
-
-export interface SteppedRead {
-  /**
-   * Examines up to `records` more records, tombstones included. Returns null until the read is finished.
-   * @throws CorruptionError, DiskError
-   */
-  step(records: number): Result | null;
-  /** How many of its allowed records the last step did not read, because large records made it stop early. */
-  readonly unspent?: number;
-  /** Call it after an unfinished step. True: the read waits for a worker, and calls `resume` when it can continue. */
-  waits?(resume: () => void): boolean;
-  /** Idempotent. A finished read need not be cancelled. */
-  cancel(): void;
-}
 
 /** Builds a scan's result from the live keys that the scan visits. */
 export interface KeyCollector {

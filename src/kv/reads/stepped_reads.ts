@@ -1,17 +1,16 @@
 /** Adapters that run long point reads and collection scans in steps, and turn their errors into results. */
 
 import { CorruptionError, DiskError, EnvelopeError } from '../../base/errors.ts';
+import { operationOf, runPoint } from '../operations/operation.ts';
+import { answerBytes } from '../operations/request_batch.ts';
 import { wrongTypeResult } from '../records/live_keys.ts';
+import type { Reading, SteppedRead, Steps } from '../records/reading.ts';
 import { answerTooLong } from '../requests/answers.ts';
-import { operationOf, runPoint } from '../requests/operation.ts';
 import type { CollectionScan, PointRead } from '../requests/request.ts';
 import { ANSWER_BYTES_MAX } from '../requests/request.ts';
-import { answerBytes } from '../requests/request_batch.ts';
 import { errorResult, type Result } from '../requests/result.ts';
 import { isWork, Slices } from '../slices.ts';
 import type { Work } from '../work.ts';
-import type { SteppedRead } from './long_reads.ts';
-import type { Reading, Steps } from './reading.ts';
 
 /** Reads named keys from a snapshot, for one time slice per step. */
 export class PinnedRead implements SteppedRead {

@@ -4,12 +4,12 @@
  */
 
 import { assert } from '../../base/assert.ts';
-import type { DerivedIndexes } from '../reads/reading.ts';
 import type { OfKey } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
 import type { Work } from '../work.ts';
 import type { KeyValueStore } from './key_value_store.ts';
 import { type Catalogue, type LiveKeys, type MachineState, STRING_FORMS } from './live_keys.ts';
+import type { DerivedIndexes } from './reading.ts';
 import type { Head, StoredValue } from './stored_value.ts';
 import { KNOWN_TAGS, TAG_MAX, unknownKind } from './stored_value.ts';
 

@@ -9,14 +9,14 @@
 import { EnvelopeError } from '../../base/errors.ts';
 import type { Index } from '../../log/entry.ts';
 import type { AnyValue } from '../../lsm/large_value.ts';
-import type { Listing } from '../reads/listing.ts';
+import type { Listing } from '../requests/listing.ts';
 import type { Result } from '../requests/result.ts';
 import { errorResult, FAILURES, failure } from '../requests/result.ts';
-import type { ShardState } from '../shard/shard_state.ts';
 import { nameOf } from './key_name.ts';
 import { expiryKey, lentStoreKey } from './key_space.ts';
 import type { Cells } from './key_value_store.ts';
 import { hasEnded, memberTimesIn, memberTimesOf, TIMED_TAG } from './member_times.ts';
+import type { ShardState } from './shard_state.ts';
 import {
   type DecodedValue,
   decodeStored,

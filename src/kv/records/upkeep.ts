@@ -10,7 +10,6 @@ import { equalBytes } from '../../codec/bytes.ts';
 import type { Index } from '../../log/entry.ts';
 import type { ByHandle, DecodedRecord } from '../../lsm/decoded_record.ts';
 import { type AnyValue, wholeOf } from '../../lsm/large_value.ts';
-import type { DerivedIndexes } from '../reads/reading.ts';
 import { recordCost } from '../slices.ts';
 import type { Work } from '../work.ts';
 import {
@@ -29,6 +28,7 @@ import type { KeyRange, KeyValueIterator, KeyValueStore, PinnedView } from './ke
 import type { Follower, FollowerHost } from './kind.ts';
 import { valueKinds } from './kind.ts';
 import type { Catalogue, MachineState } from './live_keys.ts';
+import type { DerivedIndexes } from './reading.ts';
 import type { Head } from './stored_value.ts';
 import { collectionOf, DecodedValue, decodeStored, PLAIN } from './stored_value.ts';
 

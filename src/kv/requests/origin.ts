@@ -1,6 +1,6 @@
 /**
  * The **origin** of a log entry names the batch that it came from. A node that has lost a batch's answer asks for its entries by
- * that name (`server/routing/lost_batches.ts`), and so learns what was executed and with which results.
+ * that name (`server/cluster/routing/lost_batches.ts`), and so learns what was executed and with which results.
  *
  * In a payload the origin follows the type byte (`write_codec.ts`). Every replica reads it for every write, so its usual form has
  * fixed widths. Only an entry of a mixed batch has the second line. The entries of any other batch are its requests, in order.

@@ -8,7 +8,7 @@
  */
 
 import { utf8 } from '../../codec/bytes.ts';
-import type { Position } from '../shard/position.ts';
+import type { Position } from './position.ts';
 
 /** Bucket names are 1 to 255 bytes of UTF-8 without NUL, space and control characters. */
 export const DEFAULT_BUCKET = 'default';
@@ -264,7 +264,7 @@ export type Administration =
   | { readonly type: 'script-kill' }
   /** The results of the sender's batches with these numbers: see `replica/recent_results.ts`. Any replica answers it. */
   | { readonly type: 'recall'; readonly sender: number; readonly numbers: readonly number[] }
-  /** A coordinator's next action in a shard that it has locked: see `kv/shard/locked_shard.ts`. */
+  /** A coordinator's next action in a shard that it has locked: see `kv/evaluation/locked_shard.ts`. */
   | {
       readonly type: 'txn-run';
       readonly txn: string;

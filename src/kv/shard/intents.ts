@@ -13,11 +13,6 @@ import { assert } from '../../base/assert.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
-import { guardsField, pointsField } from '../core_operations.ts';
-import { Owner } from '../records/key_space.ts';
-import { LiveKeys } from '../records/live_keys.ts';
-import { OK } from '../requests/answers.ts';
-import * as field from '../requests/field_codecs.ts';
 import {
   type ApplyContext,
   highestPeerRevision,
@@ -27,9 +22,21 @@ import {
   type Operation,
   operation,
   runWrite,
-} from '../requests/operation.ts';
+} from '../operations/operation.ts';
+import { nested } from '../operations/request_codec.ts';
+import { guardsField, pointsField } from '../operations/transaction_fields.ts';
+import { Owner } from '../records/key_space.ts';
+import { LiveKeys } from '../records/live_keys.ts';
+import {
+  type Intent,
+  lockName,
+  type ShardState,
+  saveIntent,
+  transactionKey,
+} from '../records/shard_state.ts';
+import { OK } from '../requests/answers.ts';
+import * as field from '../requests/field_codecs.ts';
 import type { OfKey, OnceWrite, Point, PointWrite, Request, RequestOf } from '../requests/request.ts';
-import { nested } from '../requests/request_codec.ts';
 import type { Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 import { Draft } from '../transactions/draft.ts';
@@ -38,7 +45,6 @@ import { peerRevisionOfGuards } from '../transactions/watch.ts';
 import type { Work } from '../work.ts';
 import { writeInLane } from './lane_writes.ts';
 import { type Once, writeOnceInShard } from './shard_sessions.ts';
-import { type Intent, lockName, type ShardState, saveIntent, transactionKey } from './shard_state.ts';
 import { updateShard } from './split.ts';
 
 export type IntentWrite = OnceWrite | RequestOf<'packed-writes' | 'lane-write'>;

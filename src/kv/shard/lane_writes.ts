@@ -1,10 +1,6 @@
 /** Executes a driver's write at most once, in a shard or in a group that was never split. See `kv/transactions/lanes.ts`. */
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { sendsEvents } from '../events/event_flags.ts';
-import { laneKey } from '../records/key_space.ts';
-import type { LiveKeys } from '../records/live_keys.ts';
-import { NEVER } from '../records/stored_value.ts';
-import * as field from '../requests/field_codecs.ts';
 import {
   answersValues,
   isOnceWrite,
@@ -12,13 +8,19 @@ import {
   operation,
   peerRevisionNeeded,
   runWrite,
-} from '../requests/operation.ts';
+} from '../operations/operation.ts';
+import { answerBytes } from '../operations/request_batch.ts';
+import { nested } from '../operations/request_codec.ts';
+import { laneKey } from '../records/key_space.ts';
+import type { LiveKeys } from '../records/live_keys.ts';
+import { isShard } from '../records/shard_state.ts';
+import { NEVER } from '../records/stored_value.ts';
+import * as field from '../requests/field_codecs.ts';
+import { isPlainPut } from '../requests/plain_put.ts';
 import type { RequestOf, ScriptLane } from '../requests/request.ts';
-import { answerBytes } from '../requests/request_batch.ts';
-import { nested } from '../requests/request_codec.ts';
 import { errorResult, failure, type Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
-import { addLane, answerInLane, isPlainPut, lendLaneRecord } from '../transactions/lanes.ts';
+import { addLane, answerInLane, lendLaneRecord } from '../transactions/lanes.ts';
 import { hasMessages } from '../transactions/messages.ts';
 import type { PackedWrites } from '../transactions/packed_writes.ts';
 import { isEmptyAnswer } from '../transactions/readiness.ts';
@@ -26,7 +28,6 @@ import { NO_EFFECTS } from '../transactions/script_effects.ts';
 import { loadSession, notOpen, storeSession } from '../transactions/sessions.ts';
 import type { Work } from '../work.ts';
 import type { Once } from './shard_sessions.ts';
-import { isShard } from './shard_state.ts';
 
 export type InLane = Once & { readonly lane: number };
 

@@ -6,9 +6,6 @@
  * only if it has forgotten no session since that index. So it never mistakes an ended session for a new one.
  */
 import { PeerRevision } from '../../base/peer_revision.ts';
-import type { LiveKeys } from '../records/live_keys.ts';
-import { OK } from '../requests/answers.ts';
-import * as field from '../requests/field_codecs.ts';
 import {
   answersValues,
   isOnceWrite,
@@ -16,8 +13,11 @@ import {
   operation,
   peerRevisionNeeded,
   runWrite,
-} from '../requests/operation.ts';
-import { nested } from '../requests/request_codec.ts';
+} from '../operations/operation.ts';
+import { nested } from '../operations/request_codec.ts';
+import type { LiveKeys } from '../records/live_keys.ts';
+import { OK } from '../requests/answers.ts';
+import * as field from '../requests/field_codecs.ts';
 import { failure, type Result } from '../requests/result.ts';
 import {
   forgetSession,

@@ -13,15 +13,15 @@ import { size } from '../../base/sizes.ts';
 import { hasKey, SLOTS } from '../../codec/slots.ts';
 import { eraseBuckets } from '../expiry/erase.ts';
 import { memberWeight } from '../expiry/sweep.ts';
+import { type ApplyContext, type Operation, operation } from '../operations/operation.ts';
 import { keyAfter } from '../records/collections.ts';
 import { bucketRange, keyInStoreKey, Owner, rangeOf, userRange } from '../records/key_space.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
+import { type ShardRecord, type ShardState, saveShardRecord } from '../records/shard_state.ts';
 import { OK } from '../requests/answers.ts';
 import * as field from '../requests/field_codecs.ts';
-import { type ApplyContext, type Operation, operation } from '../requests/operation.ts';
 import { SYSTEM_BUCKET } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
-import { type ShardRecord, type ShardState, saveShardRecord } from './shard_state.ts';
 
 declare module '../requests/request.ts' {
   interface OtherWrites {

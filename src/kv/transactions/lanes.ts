@@ -3,7 +3,7 @@
  * and a client has one write at a time in each. The lane's record holds the number and the answer of its last write, so a
  * write costs one more lookup and one more put. The session's own record is read only when a lane is first used.
  *
- * The node that sends a write checks the session's owner and renews the session: see `server/shards/transactions/session_proofs.ts`.
+ * The node that sends a write checks the session's owner and renews the session: see `server/cluster/shards/session_proofs.ts`.
  */
 
 import { Decoder, Encoder } from '@msgpack/msgpack';
@@ -12,7 +12,6 @@ import { concatBytes } from '../../codec/bytes.ts';
 import { VARINT_BYTES_MAX, VarintReader, writeVarint } from '../../codec/varint.ts';
 import { laneKey } from '../records/key_space.ts';
 import type { Cells } from '../records/key_value_store.ts';
-import type { RequestOf, Write } from '../requests/request.ts';
 import { errorResult, type Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
 
@@ -26,23 +25,6 @@ const Tag = { Count: 0, Other: 1 } as const;
 const encoder = new Encoder();
 const decoder = new Decoder();
 const head = new Uint8Array(2 * VARINT_BYTES_MAX + 1);
-
-/** The most common write of drivers. It has a short log entry, and does not look up the key that it replaces. */
-export function isPlainPut(write: Write): write is RequestOf<'set-if'> {
-  return (
-    write.type === 'set-if' &&
-    write.condition.type === 'always' &&
-    write.expiry.type === 'never' &&
-    write.answer === 'revision'
-  );
-}
-
-export function plainPut(bucket: string, key: Uint8Array, value: Uint8Array): RequestOf<'set-if'> {
-  return { type: 'set-if', bucket, key, value, condition: ALWAYS, expiry: NEVER, answer: 'revision' };
-}
-
-const ALWAYS = { type: 'always' } as const;
-const NEVER = { type: 'never' } as const;
 
 /** The answer that the lane's record gives to a write with this number. Null if the write is new. */
 export function answerInLane(record: Uint8Array, number: number): Result | null {

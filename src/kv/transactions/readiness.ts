@@ -5,8 +5,6 @@
  */
 
 import { hasKey } from '../../codec/slots.ts';
-import { LiveKeys } from '../records/live_keys.ts';
-import * as field from '../requests/field_codecs.ts';
 import {
   highestPeerRevision,
   isPoint,
@@ -15,11 +13,13 @@ import {
   operation,
   operationOf,
   runPoint,
-} from '../requests/operation.ts';
+} from '../operations/operation.ts';
+import { nested } from '../operations/request_codec.ts';
+import { LiveKeys } from '../records/live_keys.ts';
+import type { ShardState } from '../records/shard_state.ts';
+import * as field from '../requests/field_codecs.ts';
 import type { Point } from '../requests/request.ts';
-import { nested } from '../requests/request_codec.ts';
 import type { Result } from '../requests/result.ts';
-import type { ShardState } from '../shard/shard_state.ts';
 import { isWork } from '../slices.ts';
 import type { Work } from '../work.ts';
 import { Draft } from './draft.ts';

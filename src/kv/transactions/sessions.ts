@@ -14,11 +14,11 @@ import { VarintReader, writeVarint } from '../../codec/varint.ts';
 import { answerKey, sessionKey } from '../records/key_space.ts';
 import type { Cells } from '../records/key_value_store.ts';
 import type { LiveKeys } from '../records/live_keys.ts';
+import { isShard } from '../records/shard_state.ts';
 import { decodeStored, encodeStored } from '../records/stored_value.ts';
 import { type OnceWrite, TIME_MS_MAX, type Write } from '../requests/request.ts';
 import { errorResult, type Result } from '../requests/result.ts';
 import { decodeResult, encodeResult } from '../requests/result_codec.ts';
-import { isShard } from '../shard/shard_state.ts';
 import type { Work } from '../work.ts';
 import { forgetLanes } from './lanes.ts';
 

@@ -2,12 +2,13 @@
  * The keys that a script has read and written, for CLIENT TRACKING. A script need not declare them, so only the node that runs it
  * knows them. They travel with its result to the client's node, and a lane keeps them with that result for a retry.
  */
+
+import { footprintOf } from '../operations/footprint.ts';
+import { isWrite } from '../operations/operation.ts';
 import { nameOf } from '../records/key_name.ts';
-import { isWrite } from '../requests/operation.ts';
+import { bytesOf, itemsOf } from '../requests/division.ts';
 import type { Request, Script, Step } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
-import { bytesOf, itemsOf } from '../shard/division.ts';
-import { footprintOf } from '../shard/footprint.ts';
 
 export interface TouchedKeys {
   readonly read: readonly Uint8Array[];

@@ -5,10 +5,11 @@
 
 import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../codec/bytes.ts';
+import { operationOf, runPoint } from '../operations/operation.ts';
+import { answerBytes } from '../operations/request_batch.ts';
 import { readableString } from '../records/chunked_strings.ts';
 import { LiveKeys } from '../records/live_keys.ts';
 import { answerTooLong, tooManyBytesRead } from '../requests/answers.ts';
-import { operationOf, runPoint } from '../requests/operation.ts';
 import {
   ANSWER_BYTES_MAX,
   type Guard,
@@ -18,7 +19,6 @@ import {
   TRANSACTION_VALUE_BYTES_MAX,
   type Transaction,
 } from '../requests/request.ts';
-import { answerBytes } from '../requests/request_batch.ts';
 import { errorResult, type Result } from '../requests/result.ts';
 import { isWork, recordCost, UNREPORTED_COST } from '../slices.ts';
 import type { Work } from '../work.ts';

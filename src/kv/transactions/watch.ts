@@ -8,12 +8,12 @@
 import { PeerRevision } from '../../base/peer_revision.ts';
 import type { Index } from '../../log/entry.ts';
 import { JournaledCells } from '../journaled_cells.ts';
+import { type Operation, operation } from '../operations/operation.ts';
 import { storeKey } from '../records/key_space.ts';
+import { divideAndList } from '../requests/division.ts';
 import * as field from '../requests/field_codecs.ts';
-import { type Operation, operation } from '../requests/operation.ts';
 import type { Guard } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
-import { divideAndList } from '../shard/division.ts';
 import { eachKey } from '../slices.ts';
 import type { Work } from '../work.ts';
 

@@ -4,10 +4,16 @@
  * are in its log and not applied yet, and proposes nothing that they would refuse.
  */
 
+import {
+  footprintOf,
+  LOCKED,
+  lockNamesOf,
+  shardRefusal,
+  WRONG_SHARD,
+} from '../../kv/operations/footprint.ts';
+import type { Intent } from '../../kv/records/shard_state.ts';
 import type { Write } from '../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
-import { footprintOf, LOCKED, lockNamesOf, shardRefusal, WRONG_SHARD } from '../../kv/shard/footprint.ts';
-import type { Intent } from '../../kv/shard/shard_state.ts';
 import type { Index, Term } from '../../log/entry.ts';
 import { isJoint } from '../../raft/configuration.ts';
 import type { Raft } from '../../raft/raft.ts';

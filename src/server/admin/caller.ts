@@ -5,9 +5,9 @@ import { DEFAULT_USER } from '../../access/user.ts';
 import { formatAddress } from '../../base/address.ts';
 import type { TlsIdentity } from '../../io/network.ts';
 import { printable } from '../../protocol/arguments.ts';
-import type { Login } from '../front/client_state.ts';
+import type { Login } from '../clients/client_state.ts';
+import { checkPassword } from '../features/users/login_commands.ts';
 import type { FrontDoor } from '../front/front_door.ts';
-import { checkPassword } from '../handlers/login_commands.ts';
 
 export interface Caller {
   readonly rights: Rights;

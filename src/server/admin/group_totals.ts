@@ -4,8 +4,8 @@
  */
 import type { Histogram } from '../../base/histogram.ts';
 import type { StoreStatistics } from '../../lsm/store_options.ts';
-import type { HostedGroup } from '../hosted_group.ts';
-import type { Distribution } from './families.ts';
+import type { HostedGroup } from '../cluster/groups/hosted_group.ts';
+import type { Distribution } from '../features/families.ts';
 
 type Figure = (group: HostedGroup, statistics: StoreStatistics) => number;
 type StoreFigure = {

@@ -3,14 +3,14 @@
 import { AggregatorRegistry, Registry } from 'prom-client';
 import type { PageCache } from '../../io/node/page_cache.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
-import type { CommandStatistics } from '../front/command_statistics.ts';
+import { hostedGroups, SHARD_STATES, shardRows } from '../cluster/placement/shard_status.ts';
+import type { CommandStatistics } from '../connection/command_statistics.ts';
+import { by, Families } from '../features/families.ts';
 import type { FrontDoor } from '../front/front_door.ts';
-import { HEAP_GROWTH, memoryPlan } from '../memory_plan.ts';
-import type { Node } from '../node.ts';
-import { NOT_READY } from '../node_status.ts';
+import type { Node } from '../node/node.ts';
+import { NOT_READY } from '../node/node_status.ts';
+import { HEAP_GROWTH, memoryPlan } from '../options/memory_plan.ts';
 import { versionFields } from '../peers/member_versions.ts';
-import { hostedGroups, SHARD_STATES, shardRows } from '../shards/shard_status.ts';
-import { by, Families } from './families.ts';
 import { GroupTotals } from './group_totals.ts';
 import { ProcessMetrics } from './process_metrics.ts';
 

@@ -3,7 +3,7 @@
  * hundred times a second. These wake it ten times a second.
  */
 import { Histogram } from '../../base/histogram.ts';
-import { Families } from './families.ts';
+import { Families } from '../features/families.ts';
 
 const SAMPLE_MS = 100;
 

@@ -3,24 +3,24 @@
 import { plainAnswer } from '../../protocol/answer.ts';
 import { integerIn, isWord } from '../../protocol/arguments.ts';
 import type { NodeCommandName, TaskName } from '../../protocol/command.ts';
-import { errorReply, failureReply, OK, replyOf, timeReply } from '../../protocol/reply.ts';
+import { errorReply, failureReply, OK, replyOf, SYNTAX_ERROR, timeReply } from '../../protocol/reply.ts';
 import { checkScript } from '../../protocol/script_commands.ts';
-import { clientTracking, TRACKING_HANDLERS } from '../changes/tracking_commands.ts';
+import { CLIENT_HANDLERS } from '../features/client_list/client_commands.ts';
+import { configGet, configSet } from '../features/config/config_commands.ts';
+import { info } from '../features/info/info.ts';
+import { LATENCY_HANDLERS } from '../features/latency/latency_commands.ts';
+import { finishUpgrade } from '../features/maintenance/finish_upgrade.ts';
+import { SHARD_HANDLERS, SHARD_TASKS } from '../features/maintenance/shard_commands.ts';
+import { PUBSUB_TASKS } from '../features/pubsub/pubsub_tasks.ts';
+import { FUNCTION_TASKS } from '../features/scripts/function_commands.ts';
+import { killScript } from '../features/scripts/script_kill.ts';
+import { CLUSTER_HANDLERS } from '../features/topology/cluster_commands.ts';
+import { role, wait, waitAof } from '../features/topology/replication.ts';
+import { clientTracking, TRACKING_HANDLERS } from '../features/tracking/tracking_commands.ts';
+import { TRAFFIC_HANDLERS, trafficBigKeys } from '../features/traffic/traffic_commands.ts';
+import { auth, hello } from '../features/users/login_commands.ts';
+import { USER_HANDLERS, USER_TASKS } from '../features/users/user_commands.ts';
 import type { Handler, TaskHandler } from '../front/front_door.ts';
-import { PUBSUB_TASKS } from '../pubsub/pubsub_tasks.ts';
-import { SHARD_HANDLERS, SHARD_TASKS } from '../shards/commands/shard_commands.ts';
-import { LATENCY_HANDLERS } from '../traffic/latency_commands.ts';
-import { TRAFFIC_HANDLERS, trafficBigKeys } from '../traffic/traffic_commands.ts';
-import { CLIENT_HANDLERS, SYNTAX_ERROR } from './client_commands.ts';
-import { CLUSTER_HANDLERS } from './cluster_commands.ts';
-import { configGet, configSet } from './config_commands.ts';
-import { finishUpgrade } from './finish_upgrade.ts';
-import { FUNCTION_TASKS } from './function_commands.ts';
-import { info } from './info.ts';
-import { auth, hello } from './login_commands.ts';
-import { role, wait, waitAof } from './replication.ts';
-import { killScript } from './script_kill.ts';
-import { USER_HANDLERS, USER_TASKS } from './user_commands.ts';
 
 export const HANDLERS: Readonly<Record<NodeCommandName, Handler>> = {
   ...CLIENT_HANDLERS,

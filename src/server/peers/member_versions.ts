@@ -48,3 +48,9 @@ export function versionFields(
     upgrade: differ ? 'incomplete' : areKnown ? stage : UNKNOWN,
   };
 }
+
+export interface OutdatedMember {
+  /** Null if all members are upgraded, but the upgrade is not finished. */
+  readonly id: number | null;
+  readonly revision: number;
+}

@@ -9,13 +9,13 @@ import type { Clock } from '../../io/clock.ts';
 import type { Logger, LogLevel } from '../../io/logger.ts';
 import type { Connection, ConnectionHandler } from '../../io/network.ts';
 import type { NodeId } from '../../raft/message.ts';
-import { isQuestion } from '../routing/batch_frames.ts';
-import { type SecretExchange, STRANGER_BYTES_MAX } from '../security.ts';
+import { type SecretExchange, STRANGER_BYTES_MAX } from '../options/security.ts';
 import { FrameBatch } from './frame_batch.ts';
 import { ReadRequests } from './last_read.ts';
 import {
   encodePeerFrame,
   type Hello,
+  isQuestion,
   PEER_REVISION,
   type PeerFrame,
   PeerFrameReader,

@@ -16,16 +16,17 @@ import type { Logger } from '../../io/logger.ts';
 import type { Address, Connection, Network } from '../../io/network.ts';
 import type { Random } from '../../io/random.ts';
 import type { NodeId } from '../../raft/message.ts';
-import { isResponse, type Response } from '../routing/batch_frames.ts';
-import type { SecretExchange } from '../security.ts';
+import type { SecretExchange } from '../options/security.ts';
 import { FrameBatch } from './frame_batch.ts';
 import type { LastRead } from './last_read.ts';
 import {
   encodePeerFrame,
   type Hello,
+  isResponse,
   type PeerFrame,
   PeerFrameReader,
   PREAMBLE,
+  type Response,
   type Tally,
 } from './peer_protocol.ts';
 import { explainFailure } from './peer_watch.ts';

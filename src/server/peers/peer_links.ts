@@ -10,7 +10,7 @@
  */
 
 import { maybe, sometimes } from '../../base/rare.ts';
-import { isEmptyPulse } from '../shards/shard_report.ts';
+import { isEmptyPulse } from '../cluster/shards/shard_report.ts';
 import { NodeMessage } from './node_messages.ts';
 import { PeerLink, type PeerLinkOptions } from './peer_link.ts';
 import type { PeerFrame } from './peer_protocol.ts';

@@ -327,3 +327,15 @@ export function isFormatError(error: unknown): error is EnvelopeError {
 function malformed(what: string): EnvelopeError {
   return new EnvelopeError('FORMAT', `a peer frame is malformed: ${what}`);
 }
+
+export type Question = PeerFrame & { readonly kind: 'request' | 'batch' };
+
+export type Response = PeerFrame & { readonly kind: 'response' | 'outcome' };
+
+export function isQuestion(frame: PeerFrame): frame is Question {
+  return frame.kind === 'request' || frame.kind === 'batch';
+}
+
+export function isResponse(frame: PeerFrame): frame is Response {
+  return frame.kind === 'response' || frame.kind === 'outcome';
+}

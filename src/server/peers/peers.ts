@@ -13,16 +13,16 @@ import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type Member, memberOf } from '../../raft/configuration.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import type { NodeId } from '../../raft/message.ts';
-import type { GroupParts, HostedGroup } from '../hosted_group.ts';
-import { FIRST_GROUP, type NodeOptions, secretsOf } from '../node_options.ts';
-import type { OutdatedMember, Response } from '../routing/batch_frames.ts';
-import type { Router } from '../routing/router.ts';
-import { SecretExchange } from '../security.ts';
+import type { GroupParts, HostedGroup } from '../cluster/groups/hosted_group.ts';
+import type { Router } from '../cluster/routing/router.ts';
+import { FIRST_GROUP, type NodeOptions, secretsOf } from '../options/node_options.ts';
+import { SecretExchange } from '../options/security.ts';
 import { CommonRevision } from './common_revision.ts';
 import { clusterChecksum, describeClusterMismatch } from './founders.ts';
 import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
 import { markFiles } from './mark_files.ts';
+import type { OutdatedMember } from './member_versions.ts';
 import {
   decodeVersion,
   type MemberVersion,
@@ -33,6 +33,7 @@ import {
 import { NodeMessage } from './node_messages.ts';
 import type { Refusal } from './peer_acceptor.ts';
 import { PeerLinks } from './peer_links.ts';
+import type { Response } from './peer_protocol.ts';
 import {
   frameBytesMax,
   type Hello,

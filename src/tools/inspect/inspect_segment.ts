@@ -2,10 +2,10 @@
 
 import { EnvelopeError } from '../../base/errors.ts';
 import { lastNonZero } from '../../codec/zeros.ts';
+import { decodeWrite } from '../../kv/operations/write_codec.ts';
 import { storeKey } from '../../kv/records/key_space.ts';
 import type { Write } from '../../kv/requests/request.ts';
 import { BatchReader, EditKind } from '../../kv/requests/write_batch.ts';
-import { decodeWrite } from '../../kv/requests/write_codec.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
 import { EntryKind } from '../../log/entry.ts';
 import { RECORD_ALIGNMENT_BYTES, RECORD_HEADER_BYTES, RecordKind } from '../../log/record.ts';

@@ -2,7 +2,7 @@
 
 import { fromUtf8 } from '../../codec/bytes.ts';
 import { resultOf, type Steps } from '../../embedded/backup/steps.ts';
-import { repairCollections } from '../../kinds/collection/repair.ts';
+import { repairCollections } from '../../kinds/repair_collections.ts';
 import { repairVectorSets } from '../../kinds/vector_set/repair.ts';
 import { userKeyOf } from '../../kv/records/key_space.ts';
 import { kindOfValue } from '../../kv/records/kind.ts';

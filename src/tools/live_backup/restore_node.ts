@@ -21,10 +21,10 @@ import type { Clock } from '../../io/clock.ts';
 import type { Disk } from '../../io/disk.ts';
 import type { Secrets } from '../../io/secrets.ts';
 import { configurationKey, Owner, storeKey } from '../../kv/records/key_space.ts';
+import { transactionKey } from '../../kv/records/shard_state.ts';
 import { encodeStored, NEVER } from '../../kv/records/stored_value.ts';
 import { SYSTEM_BUCKET } from '../../kv/requests/request.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
-import { transactionKey } from '../../kv/shard/shard_state.ts';
 import type { Index } from '../../log/entry.ts';
 import { recoverLog } from '../../log/recovery.ts';
 import { RecordKind } from '../../lsm/record.ts';
@@ -44,7 +44,7 @@ import { copyStore, type StoreCopy, type StoreCopyOptions } from '../inspect/sto
 import { placeShards, restoredSettings } from './restored_shards.ts';
 import { type GroupTables, writeFile, writeStore } from './store_writing.ts';
 
-/** The key of `server/shards/placement/shard_settings.ts`. */
+/** The key of `server/cluster/shards/shard_settings.ts`. */
 const SETTINGS_KEY = storeKey(SYSTEM_BUCKET, utf8('shards'));
 
 /** Records in key order. A null value deletes the key. */

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { LAYOUTS, StoredCollection } from '../../../src/kinds/collection/stored_collection.ts';
 import { dumpValue } from '../../../src/kinds/collection/whole_value.ts';
-import { runPoint } from '../../../src/kv/requests/operation.ts';
+import { runPoint } from '../../../src/kv/operations/operation.ts';
 import { isWork } from '../../../src/kv/slices.ts';
 import { finish } from '../../../src/kv/work.ts';
 import { memoryKeys } from './memory_keys.ts';

@@ -2,8 +2,8 @@
 
 import { describe, expect, it } from 'vitest';
 import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
+import { encodeWrite } from '../../../src/kv/operations/write_codec.ts';
 import { isUserKey } from '../../../src/kv/records/key_space.ts';
-import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
 import { DEFAULT_DIGEST_WINDOW_ENTRIES, StateDigest } from '../../../src/kv/state_digest.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import type { Store } from '../../../src/lsm/store.ts';

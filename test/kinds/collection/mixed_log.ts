@@ -1,8 +1,8 @@
 /** A seeded log over all kinds, as a cluster of peer revision 16 writes it. It surrounds the collections of `random_log.ts`. */
 import { SimRandom } from '../../../sim/env/random.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
+import { encodeWrite } from '../../../src/kv/operations/write_codec.ts';
 import type { Point, Write } from '../../../src/kv/requests/request.ts';
-import { encodeWrite } from '../../../src/kv/requests/write_codec.ts';
 import { randomLog, requestAt } from './random_log.ts';
 
 const REVISION = 16;

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { repairCollections } from '../../../src/kinds/collection/repair.ts';
+import { repairCollections } from '../../../src/kinds/repair_collections.ts';
 import { repairVectorSets } from '../../../src/kinds/vector_set/repair.ts';
 import { keysIn, loadCatalogue, memberRange } from '../../../src/kv/records/collections.ts';
 import type { Point } from '../../../src/kv/requests/request.ts';

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { Document } from '../../../src/kinds/json/document.ts';
 import { parseQuery } from '../../../src/kinds/json/query_parser.ts';
-import { isPoint, runPoint } from '../../../src/kv/requests/operation.ts';
+import { isPoint, runPoint } from '../../../src/kv/operations/operation.ts';
 import { isWork, Slices } from '../../../src/kv/slices.ts';
 import { finish } from '../../../src/kv/work.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';

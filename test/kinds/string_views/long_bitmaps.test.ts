@@ -4,7 +4,7 @@ import { problemOfRecords } from '../../../sim/world/audit/records.ts';
 import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
-import { isPoint, runPoint } from '../../../src/kv/requests/operation.ts';
+import { isPoint, runPoint } from '../../../src/kv/operations/operation.ts';
 import { finished, isWork } from '../../../src/kv/slices.ts';
 import { StateMachine } from '../../../src/kv/state_machine.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';

@@ -8,7 +8,7 @@ import { setRareProbe } from '../../../../src/base/rare.ts';
 import { setWitness } from '../../../../src/base/witness.ts';
 import type { LogFields } from '../../../../src/io/logger.ts';
 import type { Address, Network } from '../../../../src/io/network.ts';
-import { Node, type NodeOptions } from '../../../../src/server/node.ts';
+import { Node, type NodeOptions } from '../../../../src/server/node/node.ts';
 import type { Endpoint } from '../../../env/network/endpoint.ts';
 import { SimNetwork } from '../../../env/network.ts';
 import { SimProcess } from '../../../env/process.ts';

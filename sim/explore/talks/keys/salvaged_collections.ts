@@ -5,13 +5,13 @@
 
 import { assert } from '../../../../src/base/assert.ts';
 import { PeerRevision } from '../../../../src/base/peer_revision.ts';
-import { repairCollections } from '../../../../src/kinds/collection/repair.ts';
 import { COMMAND_TABLE } from '../../../../src/kinds/index.ts';
+import { repairCollections } from '../../../../src/kinds/repair_collections.ts';
+import { isPoint, runPoint } from '../../../../src/kv/operations/operation.ts';
 import { emptyCatalogue, ownerKey, recordsIn } from '../../../../src/kv/records/collections.ts';
 import { Owner, rangeOf, storeKey, userRange } from '../../../../src/kv/records/key_space.ts';
 import type { Cells } from '../../../../src/kv/records/key_value_store.ts';
 import { LiveKeys } from '../../../../src/kv/records/live_keys.ts';
-import { isPoint, runPoint } from '../../../../src/kv/requests/operation.ts';
 import type { Result } from '../../../../src/kv/requests/result.ts';
 import { isWork } from '../../../../src/kv/slices.ts';
 import { Draft } from '../../../../src/kv/transactions/draft.ts';

@@ -1,6 +1,6 @@
 /** Nodes name each problem between them while it lasts, with its cause, and log its end (docs/troubleshooting.md, "Events"). */
 
-import type { Stage } from '../../../../src/server/security.ts';
+import type { Stage } from '../../../../src/server/options/security.ts';
 import { Refusal } from '../../../model/reply.ts';
 import type { Arguments } from '../../../model/syntax.ts';
 import { addressOf, type Installation, installing, type Options } from '../helpers/installation.ts';

@@ -7,15 +7,18 @@ import { inspect, isDeepStrictEqual } from 'node:util';
 import { concatBytes } from '../../../../src/codec/bytes.ts';
 import { packIntoSharedBuffer } from '../../../../src/codec/message_pack.ts';
 import { unpack } from '../../../../src/codec/message_pack_reader.ts';
-import { CHUNK_BYTES, unpackInSlices } from '../../../../src/kv/requests/long_payloads.ts';
+import { CHUNK_BYTES, unpackInSlices } from '../../../../src/kv/operations/long_payloads.ts';
+import type { RequestBatch } from '../../../../src/kv/operations/request_batch.ts';
+import { withSharedSources } from '../../../../src/kv/operations/shared_sources.ts';
+import { decodeToApply, decodeWrite, lendEncodedWrite } from '../../../../src/kv/operations/write_codec.ts';
 import {
   decodePredictions,
   encodePredictions,
   NUMBERS,
   placeOf,
 } from '../../../../src/kv/requests/origin.ts';
+import { plainPut } from '../../../../src/kv/requests/plain_put.ts';
 import { type Script, TIME_MS_MAX, type Write } from '../../../../src/kv/requests/request.ts';
-import type { RequestBatch } from '../../../../src/kv/requests/request_batch.ts';
 import {
   errorResult,
   FAILURES,
@@ -23,10 +26,7 @@ import {
   type Reason,
   type Result,
 } from '../../../../src/kv/requests/result.ts';
-import { withSharedSources } from '../../../../src/kv/requests/shared_sources.ts';
-import { decodeToApply, decodeWrite, lendEncodedWrite } from '../../../../src/kv/requests/write_codec.ts';
 import { isWork } from '../../../../src/kv/slices.ts';
-import { plainPut } from '../../../../src/kv/transactions/lanes.ts';
 import { finish } from '../../../../src/kv/work.ts';
 import { EntryKind } from '../../../../src/log/entry.ts';
 import { type Cursor, RecordKind } from '../../../../src/lsm/record.ts';
@@ -40,15 +40,16 @@ import {
   RecordUnpacker,
   type SnapshotMessage,
 } from '../../../../src/replica/transfer/codec.ts';
+import { batchFrame, batchOf } from '../../../../src/server/cluster/routing/batch_frames.ts';
+import { Origins } from '../../../../src/server/cluster/routing/origins.ts';
 import {
   encodePeerFrame,
   frameBytesMax,
+  isQuestion,
   PEER_REVISION,
   type PeerFrame,
   PeerFrameReader,
 } from '../../../../src/server/peers/peer_protocol.ts';
-import { batchFrame, batchOf, isQuestion } from '../../../../src/server/routing/batch_frames.ts';
-import { Origins } from '../../../../src/server/routing/origins.ts';
 import { type Talk, type Topic, talk } from '../talk.ts';
 
 interface Sample {

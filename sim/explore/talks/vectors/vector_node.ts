@@ -2,8 +2,8 @@
 
 import { setTinySizes } from '../../../../src/base/sizes.ts';
 import type { LogFields } from '../../../../src/io/logger.ts';
-import { CLIENT_BYTES_MIN, memoryPlan } from '../../../../src/server/memory_plan.ts';
-import { Node } from '../../../../src/server/node.ts';
+import { Node } from '../../../../src/server/node/node.ts';
+import { CLIENT_BYTES_MIN, memoryPlan } from '../../../../src/server/options/memory_plan.ts';
 import { clusterChecksum } from '../../../../src/server/peers/founders.ts';
 import { SteppedWorkers, type VectorWorkers } from '../../../../src/vector/workers.ts';
 import { SimClock } from '../../../env/clock.ts';

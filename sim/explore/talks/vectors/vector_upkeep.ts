@@ -4,7 +4,7 @@ import { headerKey, liveKey, nameKey } from '../../../../src/kinds/vector_set/re
 import { repairVectorSets } from '../../../../src/kinds/vector_set/repair.ts';
 import { lastIdKey, ownerKey } from '../../../../src/kv/records/collections.ts';
 import { storeKey } from '../../../../src/kv/records/key_space.ts';
-import { CLIENT_BYTES_MIN } from '../../../../src/server/memory_plan.ts';
+import { CLIENT_BYTES_MIN } from '../../../../src/server/options/memory_plan.ts';
 import { about } from '../../../model/commands/vector_search.ts';
 import { bytesOf, textOf } from '../../../model/reply.ts';
 import { problemOfRecords } from '../../../world/audit/records.ts';

@@ -1,11 +1,11 @@
 /** Reads keys and their values for the console, a page at a time whatever their size. */
 import type { ClientReply } from '../../../client/reply_reader.ts';
-import { escapeBytes, escapeText, fromLatin1, toLatin1 } from '../../../tools/console/escape.ts';
-import { prettyJson } from '../../../tools/console/json.ts';
-import { bytesOf, fieldsOf, itemsOf, numberOf, textOf } from '../../../tools/console/replies.ts';
-import { formatBytes } from '../../../tools/console/top/figures.ts';
-import { type KeyQuery, readKeyPage } from '../../../tools/console/top/key_page.ts';
-import type { Ask } from '../../../tools/console/top/link.ts';
+import { escapeBytes, escapeText, fromLatin1, toLatin1 } from '../../../display/escape.ts';
+import { formatBytes } from '../../../display/figures.ts';
+import { prettyJson } from '../../../display/json.ts';
+import { type KeyQuery, readKeyPage } from '../../../display/key_page.ts';
+import type { Ask } from '../../../display/replies.ts';
+import { bytesOf, fieldsOf, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
 import { keyName, shown } from './names.ts';
 import type { KeyList, Table, ValuePage } from './views.ts';
 

@@ -5,11 +5,11 @@
 import { ClientError } from '../../../client/client_error.ts';
 import { CommandConnection } from '../../../client/command_connection.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
+import type { Ask } from '../../../display/replies.ts';
 import type { Connection, ConnectionHandler } from '../../../io/network.ts';
 import { RESP_CODEC } from '../../../protocol/codecs.ts';
-import type { Ask } from '../../../tools/console/top/link.ts';
 import type { FrontDoor } from '../../front/front_door.ts';
-import { Session } from '../../session/session.ts';
+import { Session } from '../../frontends/resp/session.ts';
 import type { Caller } from '../caller.ts';
 
 /** Shorter than the life of a connection to the admin port. */

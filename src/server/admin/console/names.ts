@@ -1,5 +1,5 @@
 /** Turns keys and values into text that is safe to show, and short. */
-import { escapeBytes, toLatin1 } from '../../../tools/console/escape.ts';
+import { escapeBytes, toLatin1 } from '../../../display/escape.ts';
 import type { KeyName } from './views.ts';
 
 const SHOWN_BYTES = 500;

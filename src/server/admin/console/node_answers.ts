@@ -2,9 +2,9 @@
 import { BOUNDS_MS } from '../../../base/histogram.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import { slotOf } from '../../../codec/slots.ts';
-import { bytesOf, itemsOf, numberOf, textOf } from '../../../tools/console/replies.ts';
-import type { Ask } from '../../../tools/console/top/link.ts';
-import type { Node } from '../../node.ts';
+import type { Ask } from '../../../display/replies.ts';
+import { bytesOf, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
+import type { Node } from '../../node/node.ts';
 import type { Credentials } from '../caller.ts';
 import { withLocalClient } from './local_client.ts';
 import { keyName, shown } from './names.ts';

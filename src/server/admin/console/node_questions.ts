@@ -7,8 +7,8 @@
  */
 import { toError } from '../../../base/errors.ts';
 import { decodeNumber, decodeText } from '../../../kv/requests/field_codecs.ts';
-import type { Node } from '../../node.ts';
-import { FIRST_GROUP } from '../../node_options.ts';
+import type { Node } from '../../node/node.ts';
+import { FIRST_GROUP } from '../../options/node_options.ts';
 import { NodeMessage } from '../../peers/node_messages.ts';
 import type { Credentials } from '../caller.ts';
 import type { Answers, Topic } from './node_answers.ts';

@@ -1,10 +1,10 @@
 /** The console's first page: the nodes, the shards, the work in progress and the problems. */
 import { describeStored } from '../../../base/address.ts';
-import { describeWork, parseShardStatus } from '../../../tools/console/shard_replies.ts';
-import { formatFields } from '../../handlers/info.ts';
-import type { Node } from '../../node.ts';
+import { describeWork, parseShardStatus } from '../../../display/shard_replies.ts';
+import { shardRows, shardStatus } from '../../cluster/placement/shard_status.ts';
+import { formatFields } from '../../features/fields.ts';
+import type { Node } from '../../node/node.ts';
 import { versionFields } from '../../peers/member_versions.ts';
-import { shardRows, shardStatus } from '../../shards/shard_status.ts';
 import { type Caller, mayRun } from '../caller.ts';
 import type { NodeQuestions } from './node_questions.ts';
 import { problemsOf } from './problems.ts';

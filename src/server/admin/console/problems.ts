@@ -1,5 +1,5 @@
 /** Says what is wrong with a cluster: one sentence for each problem, with what to do and its place in the manual. */
-import { formatBytes, formatMs } from '../../../tools/console/top/figures.ts';
+import { formatBytes, formatMs } from '../../../display/figures.ts';
 import type { NodeView, Overview, Problem } from './views.ts';
 
 /** A node calls its disk slow only if the others are faster. The console also warns if all are slow, or there is only one. */

@@ -2,9 +2,9 @@
 import { toError } from '../../../base/errors.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import { utf8 } from '../../../codec/bytes.ts';
-import { formatterOf } from '../../../tools/console/prompt/command_formats.ts';
-import { isExec, keywordOf, type Words } from '../../../tools/console/prompt/session.ts';
-import { splitLine } from '../../../tools/console/prompt/split_line.ts';
+import { formatterOf } from '../../../display/command_formats.ts';
+import { splitLine } from '../../../display/split_line.ts';
+import { isExec, keywordOf, type Words } from '../../../display/words.ts';
 import type { LocalClient } from './local_client.ts';
 import type { PromptAnswer } from './views.ts';
 

@@ -4,11 +4,11 @@
  */
 import type { IncomingMessage } from 'node:http';
 import { EnvelopeError, toError } from '../../../base/errors.ts';
+import { fromLatin1 } from '../../../display/escape.ts';
+import { itemsOf, textOf } from '../../../display/replies.ts';
 import type { TlsIdentity } from '../../../io/network.ts';
-import { fromLatin1 } from '../../../tools/console/escape.ts';
-import { itemsOf, textOf } from '../../../tools/console/replies.ts';
-import type { Node } from '../../node.ts';
-import { clientRefusal } from '../../security.ts';
+import type { Node } from '../../node/node.ts';
+import { clientRefusal } from '../../options/security.ts';
 import { type Caller, callerOf, mayRun } from '../caller.ts';
 import type { Answer, Site } from '../http_port.ts';
 import { listKeys, readValuePage } from './browse.ts';

@@ -1,7 +1,8 @@
 /** The prompt's HELP: all commands by group, the commands of a group, or the syntax of one. */
+
+import { fill } from '../../../display/fill.ts';
+import { labelled } from '../../../display/format_reply.ts';
 import { HELP_GROUPS } from '../../../kinds/index.ts';
-import { fill } from '../fill.ts';
-import { labelled } from './format_reply.ts';
 import { ENTRIES, hint, VERBS } from './suggestions.ts';
 
 const GROUPS = new Map(Object.entries(HELP_GROUPS).map(([name, entries]) => [name, Object.keys(entries)]));

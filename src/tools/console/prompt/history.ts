@@ -2,8 +2,8 @@
 import { appendFileSync, chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { toError } from '../../../base/errors.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
-import { escapeText } from '../escape.ts';
-import { splitLine } from './split_line.ts';
+import { escapeText } from '../../../display/escape.ts';
+import { splitLine } from '../../../display/split_line.ts';
 
 export const HISTORY_LINES_MAX = 1000;
 const OWNER_ONLY = 0o600;

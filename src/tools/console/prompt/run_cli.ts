@@ -8,14 +8,15 @@ import { toError } from '../../../base/errors.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
 import { utf8 } from '../../../codec/bytes.ts';
-import { escapeText } from '../escape.ts';
-import { formatterOf } from './command_formats.ts';
-import { rawReply } from './format_reply.ts';
+import { formatterOf } from '../../../display/command_formats.ts';
+import { escapeText } from '../../../display/escape.ts';
+import { rawReply } from '../../../display/format_reply.ts';
+import { splitLine } from '../../../display/split_line.ts';
+import { keywordOf, type Words } from '../../../display/words.ts';
 import { help, overview } from './help.ts';
 import { History } from './history.ts';
 import { pipedLines } from './piped_lines.ts';
-import { keywordOf, Session, type Words } from './session.ts';
-import { splitLine } from './split_line.ts';
+import { Session } from './session.ts';
 import { typedLines } from './typed_lines.ts';
 
 export interface CliOptions {

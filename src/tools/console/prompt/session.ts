@@ -4,27 +4,19 @@
  * A new connection gets the same user, bucket and settings before it carries a command. A transaction cannot be
  * restored, so after losing one the session refuses commands until the user ends it. No command is sent twice.
  */
+
 import { type Address, formatAddress } from '../../../base/address.ts';
 import { Client, ClientError } from '../../../client/client.ts';
 import type { CommandParts } from '../../../client/command_connection.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import { escapeText } from '../../../display/escape.ts';
+import { isExec, keywordOf, type Words } from '../../../display/words.ts';
 import { DATABASES_MAX, parseDatabase } from '../../../protocol/databases.ts';
-import { escapeText } from '../escape.ts';
 import { listen } from './listen.ts';
 
-export type Words = readonly Uint8Array[];
 const DEFAULT = 'default';
-const KEYWORD_BYTES_MAX = 32;
-
-export function keywordOf(word: Uint8Array | undefined): string {
-  return word === undefined ? '' : fromUtf8(word.subarray(0, KEYWORD_BYTES_MAX)).toUpperCase();
-}
-
-export function isExec(words: Words): boolean {
-  return keywordOf(words[keywordOf(words[0]) === 'SESSION' ? 4 : 0]) === 'EXEC';
-}
 
 export class Session {
   readonly #address: Address;

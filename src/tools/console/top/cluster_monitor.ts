@@ -1,9 +1,9 @@
 /** Finds the members from one address, polls each independently, and routes commands to a healthy one. */
 import { type Address, parseAddress } from '../../../base/address.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
-import { textOf } from '../replies.ts';
-import { peakOf } from './figures.ts';
-import type { Ask } from './link.ts';
+import { peakOf } from '../../../display/figures.ts';
+import type { Ask } from '../../../display/replies.ts';
+import { textOf } from '../../../display/replies.ts';
 import { NodeMonitor } from './node_monitor.ts';
 import { Poll } from './poll.ts';
 import { type Traffic, UNKNOWN_TRAFFIC } from './traffic.ts';

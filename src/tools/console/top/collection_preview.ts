@@ -1,9 +1,9 @@
 /** The first members of a hash, list, set, sorted set or stream, as lines of text. */
 
 import type { ClientReply } from '../../../client/reply_reader.ts';
-import { escapeBytes } from '../escape.ts';
-import { bytesOf, itemsOf, numberOf } from '../replies.ts';
-import type { Ask } from './link.ts';
+import { escapeBytes } from '../../../display/escape.ts';
+import type { Ask } from '../../../display/replies.ts';
+import { bytesOf, itemsOf, numberOf } from '../../../display/replies.ts';
 
 type Rows = readonly (readonly ClientReply[])[];
 

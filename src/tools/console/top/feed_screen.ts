@@ -1,10 +1,10 @@
 /** The changes of one bucket, newest first. When the feed cannot keep up, it skips to the present and marks the gap. */
 import { toError } from '../../../base/errors.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
-import { escapeBytes } from '../escape.ts';
-import { bytesOf, itemsOf, numberOf, textOf } from '../replies.ts';
+import { escapeBytes } from '../../../display/escape.ts';
+import { formatTime } from '../../../display/figures.ts';
+import { bytesOf, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
-import { formatTime } from './figures.ts';
 import { type Line, type Size, type Span, span } from './layout.ts';
 import { Poll } from './poll.ts';
 import type { Guide, Screen, Ui } from './screen.ts';

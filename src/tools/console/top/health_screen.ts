@@ -1,6 +1,5 @@
 /** Traffic as sparklines, a row for each node, and the process, disk, repairs and problems of the selected one. */
 import { reasonOf } from '../../../client/error_reason.ts';
-import type { ClusterMonitor } from './cluster_monitor.ts';
 import {
   formatBytes,
   formatCount,
@@ -9,7 +8,8 @@ import {
   formatUptime,
   peakOf,
   sparkline,
-} from './figures.ts';
+} from '../../../display/figures.ts';
+import type { ClusterMonitor } from './cluster_monitor.ts';
 import { fitCells, type Line, paragraph, type Size, type Span, span } from './layout.ts';
 import type { NodeMonitor } from './node_monitor.ts';
 import type { Guide, Screen } from './screen.ts';

@@ -1,5 +1,5 @@
 /** The help that `?` opens: a screen's keys and columns, and the keys that work everywhere. */
-import { fill } from '../fill.ts';
+import { fill } from '../../../display/fill.ts';
 import { fitCells, type Line, type Size, span } from './layout.ts';
 import type { Guide, Screen } from './screen.ts';
 import { stepOf } from './selection.ts';

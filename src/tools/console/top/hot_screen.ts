@@ -1,10 +1,10 @@
 /** The hot keys and the big keys of all nodes together. */
 
 import type { ClientReply } from '../../../client/reply_reader.ts';
-import { escapeBytes, toLatin1 } from '../escape.ts';
-import { bytesOf, fieldsOf, itemsOf, numberOf, textOf } from '../replies.ts';
+import { escapeBytes, toLatin1 } from '../../../display/escape.ts';
+import { formatBytes, formatCount } from '../../../display/figures.ts';
+import { bytesOf, fieldsOf, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
-import { formatBytes, formatCount } from './figures.ts';
 import { type Line, paragraph, type Size, span } from './layout.ts';
 import type { NodeMonitor } from './node_monitor.ts';
 import { Poll } from './poll.ts';

@@ -1,12 +1,12 @@
 /** Edits and deletes a key. Both compare its revision, so neither overwrites a write made while the user was deciding. */
 import { EnvelopeError } from '../../../base/errors.ts';
 import { strictUtf8, utf8 } from '../../../codec/bytes.ts';
-import { hexOf, quote } from '../escape.ts';
-import { isJson, prettyJson } from '../json.ts';
-import { itemsOf, numberOf } from '../replies.ts';
-import { formatBytes } from './figures.ts';
+import { hexOf, quote } from '../../../display/escape.ts';
+import { formatBytes } from '../../../display/figures.ts';
+import { isJson, prettyJson } from '../../../display/json.ts';
+import type { Ask } from '../../../display/replies.ts';
+import { itemsOf, numberOf } from '../../../display/replies.ts';
 import { fitCells } from './layout.ts';
-import type { Ask } from './link.ts';
 import type { Ui } from './screen.ts';
 import { SHOWN_BYTES_MAX, type Value } from './value_pane.ts';
 

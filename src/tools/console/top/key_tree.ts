@@ -1,8 +1,8 @@
 /** The visible rows of the tree: buckets, folders and keys. A `more` row stands for a page that is not loaded yet. */
-import { escapeBytes, fromLatin1 } from '../escape.ts';
-import { itemsOf, textOf } from '../replies.ts';
+import { escapeBytes, fromLatin1 } from '../../../display/escape.ts';
+import { readKeyPage } from '../../../display/key_page.ts';
+import { itemsOf, textOf } from '../../../display/replies.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
-import { readKeyPage } from './key_page.ts';
 
 export type TreeRow = {
   readonly bucket: string;

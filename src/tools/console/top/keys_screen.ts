@@ -1,6 +1,6 @@
 /** The key tree on the left, and the selected key's value on the right or on the whole screen. */
 import { utf8 } from '../../../codec/bytes.ts';
-import { fromLatin1, toLatin1 } from '../escape.ts';
+import { fromLatin1, toLatin1 } from '../../../display/escape.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
 import { deleteKey, editKey } from './key_changes.ts';
 import { KeyTree, type TreeRow } from './key_tree.ts';

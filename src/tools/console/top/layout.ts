@@ -1,5 +1,5 @@
 /** Lines of styled text, measured in terminal cells. Spans may hold any text: `fitCells` escapes it before it is drawn. */
-import { escapeCharacter, escapeText } from '../escape.ts';
+import { escapeCharacter, escapeText } from '../../../display/escape.ts';
 
 export type Style = 'plain' | 'heading' | 'selected' | 'accent' | 'good' | 'bad';
 export interface Span {

@@ -6,9 +6,6 @@ import { type Attempt, Link } from '../../../client/link.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import { type AccessOptions, seamsFor } from '../../../client/seams.ts';
 
-/** @throws ClientError, also for an error reply. */
-export type Ask = (...parts: CommandParts) => Promise<ClientReply>;
-
 const POLICY = { dialMs: 5000, replyMs: 15_000, errorCodes: 'off' } as const;
 
 export class CommandQueue {

@@ -1,9 +1,9 @@
 /** The members, and changes of membership and leadership. */
 import { formatAddress, parseAddress } from '../../../base/address.ts';
 import { EnvelopeError } from '../../../base/errors.ts';
-import { numberOf } from '../replies.ts';
+import { formatCount } from '../../../display/figures.ts';
+import { numberOf } from '../../../display/replies.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
-import { formatCount } from './figures.ts';
 import { stateOf } from './health_screen.ts';
 import { type Line, paragraph, type Size } from './layout.ts';
 import type { Guide, Screen, Ui } from './screen.ts';

@@ -2,7 +2,7 @@
 import type { Address } from '../../../base/address.ts';
 import { EnvelopeError } from '../../../base/errors.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
-import { infoFieldsOf, textOf } from '../replies.ts';
+import { infoFieldsOf, textOf } from '../../../display/replies.ts';
 import { CommandQueue } from './link.ts';
 import { Poll } from './poll.ts';
 import { type Traffic, trafficBetween, UNKNOWN_TRAFFIC } from './traffic.ts';

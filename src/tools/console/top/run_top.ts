@@ -4,7 +4,7 @@ import type { Address } from '../../../base/address.ts';
 import { EnvelopeError } from '../../../base/errors.ts';
 import { reasonOf } from '../../../client/error_reason.ts';
 import type { AccessOptions } from '../../../client/seams.ts';
-import { escapeText } from '../escape.ts';
+import { escapeText } from '../../../display/escape.ts';
 import { App } from './app.ts';
 import { ClusterMonitor } from './cluster_monitor.ts';
 import { Display } from './display.ts';

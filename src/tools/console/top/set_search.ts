@@ -1,5 +1,5 @@
 /** Finds the vector sets. Nothing lists them, so this scans the keys of every bucket once, a little at each poll. */
-import { bytesOf, itemsOf, textOf } from '../replies.ts';
+import { bytesOf, itemsOf, textOf } from '../../../display/replies.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
 
 export interface VectorSet {

@@ -1,14 +1,15 @@
 /** The shards with their leaders and replicas, and each node's share of them. */
-import { textOf } from '../replies.ts';
+
+import { formatBytes } from '../../../display/figures.ts';
+import { textOf } from '../../../display/replies.ts';
 import {
   describeWork,
   type ListedShard,
   parseShardList,
   parseShardStatus,
   type ShardStatus,
-} from '../shard_replies.ts';
+} from '../../../display/shard_replies.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
-import { formatBytes } from './figures.ts';
 import { type Line, paragraph, type Size, type Style, span } from './layout.ts';
 import { Poll } from './poll.ts';
 import type { Guide, Screen } from './screen.ts';

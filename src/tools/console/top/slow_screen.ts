@@ -1,9 +1,9 @@
 /** The slow logs of all nodes as one list. */
 import { EnvelopeError, toError } from '../../../base/errors.ts';
-import { escapeBytes } from '../escape.ts';
-import { bytesOf, itemsOf, numberOf, textOf } from '../replies.ts';
+import { escapeBytes } from '../../../display/escape.ts';
+import { formatMs, formatTime } from '../../../display/figures.ts';
+import { bytesOf, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
-import { formatMs, formatTime } from './figures.ts';
 import { type Line, paragraph, type Size, span } from './layout.ts';
 import type { NodeMonitor } from './node_monitor.ts';
 import { Poll } from './poll.ts';

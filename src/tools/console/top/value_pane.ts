@@ -3,13 +3,13 @@
 import { toError } from '../../../base/errors.ts';
 import { reasonOf } from '../../../client/error_reason.ts';
 import { equalBytes, strictUtf8, utf8 } from '../../../codec/bytes.ts';
-import { escapeBytes, fromLatin1, hexOf, toLatin1 } from '../escape.ts';
-import { prettyJson } from '../json.ts';
-import { bytesOf, fieldsOf, itemsOf, numberOf, textOf } from '../replies.ts';
+import { escapeBytes, fromLatin1, hexOf, toLatin1 } from '../../../display/escape.ts';
+import { formatBytes, formatMs } from '../../../display/figures.ts';
+import { prettyJson } from '../../../display/json.ts';
+import type { Ask } from '../../../display/replies.ts';
+import { bytesOf, fieldsOf, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
 import { previewCollection } from './collection_preview.ts';
-import { formatBytes, formatMs } from './figures.ts';
 import { type Line, paragraph, type Size, span, wrap } from './layout.ts';
-import type { Ask } from './link.ts';
 import { stepOf } from './selection.ts';
 
 export const SHOWN_BYTES_MAX = 64 * 1024;

@@ -2,10 +2,10 @@
 
 import { ClientError } from '../../../client/client_error.ts';
 import { reasonOf } from '../../../client/error_reason.ts';
-import { escapeBytes, toLatin1 } from '../escape.ts';
-import { fieldsOf, itemsOf, textOf } from '../replies.ts';
+import { escapeBytes, toLatin1 } from '../../../display/escape.ts';
+import { formatBytes, formatCount } from '../../../display/figures.ts';
+import { fieldsOf, itemsOf, textOf } from '../../../display/replies.ts';
 import type { ClusterMonitor } from './cluster_monitor.ts';
-import { formatBytes, formatCount } from './figures.ts';
 import { type Line, type Size, type Span, span, table } from './layout.ts';
 import type { NodeMonitor } from './node_monitor.ts';
 import { Poll } from './poll.ts';

@@ -1,0 +1,116 @@
+/** Estimates what a write stores beyond the bytes of its log entry, so that it cannot jump over a disk's reserve. */
+
+import { CorruptionError, DiskError } from '../../base/errors.ts';
+import { PACKED_TALLIES } from '../operations/needs_space.ts';
+import { keysOf } from '../operations/operation.ts';
+import { CHUNKED_TAG, PLAIN_BITMAP_BYTES_MAX, stringLength } from '../records/chunked_strings.ts';
+import { kindOfValue } from '../records/kind.ts';
+import type { LiveKeys } from '../records/live_keys.ts';
+import {
+  type OfKey,
+  type Point,
+  type PointWrite,
+  type RequestOf,
+  TRANSACTION_VALUE_BYTES_MAX,
+  type Write,
+} from '../requests/request.ts';
+import type { StateMachine } from '../state_machine.ts';
+
+/** These build a value from other keys. Each has the position of its destination among its keys. */
+const BUILDING: ReadonlyMap<string, number> = new Map<PointWrite['type'], number>([
+  ['copy', 1],
+  ['copy-any', 1],
+  ['set-store', 0],
+  ['zset-store-combined', 0],
+  ['zset-store-range', 0],
+  ['sort-store', 0],
+  ['geo-store', 0],
+  ['bit-combine', 0],
+]);
+
+/** Up to this offset a write is assumed to create its value, which saves a lookup. */
+const UNCHECKED_PADDING_BYTES = 1024;
+
+/** Sources count as the applied state has them. */
+export function builtBytes(write: Write | Point, machine: StateMachine): number {
+  switch (write.type) {
+    case 'set':
+      return 0;
+    case 'packed-writes':
+      return PACKED_TALLIES.get(write.chunks)?.growingBytes ?? 0;
+    case 'transaction':
+      return write.success.reduce((sum, point) => sum + builtBytes(point, machine), 0);
+    case 'session-write':
+    case 'shard-session-write':
+    case 'lane-write':
+      return builtBytes(write.write, machine);
+    case 'txn-write':
+      return write.writes.reduce((sum, one) => sum + builtBytes(one, machine), 0);
+    case 'set-range':
+      return paddingBytes(write, write.offset, machine);
+    case 'bit-set':
+      return paddingBytes(write, write.offset / 8, machine);
+    case 'bit-set-v2':
+      return bitmapPaddingBytes(write, write.offset / 8, machine);
+    case 'bit-fields-change':
+      return paddingBytes(write, lastChangedByte(write), machine);
+    case 'bit-fields-change-v2':
+      return bitmapPaddingBytes(write, lastChangedByte(write), machine);
+    case 'bit-combine':
+      return write.operator === 'not' ? invertedBytes(write, machine) : bytesOfSources(write, machine);
+    default:
+      return BUILDING.has(write.type) ? bytesOfSources(write as Point, machine) : 0;
+  }
+}
+
+function lastChangedByte({ accesses }: Pick<RequestOf<'bit-fields-change'>, 'accesses'>): number {
+  return accesses.reduce((end, { type, offset }) => (type === 'get' ? end : Math.max(end, offset)), 0) / 8;
+}
+
+/** A longer bitmap is stored in chunks, without its zeros. */
+function bitmapPaddingBytes(key: OfKey, offset: number, machine: StateMachine): number {
+  return offset < PLAIN_BITMAP_BYTES_MAX.value ? paddingBytes(key, offset, machine) : 0;
+}
+
+/** The zeros that fill the gap between the end of a value and an offset. */
+function paddingBytes({ bucket, key }: OfKey, offset: number, machine: StateMachine): number {
+  if (offset <= UNCHECKED_PADDING_BYTES) return Math.ceil(offset);
+  return readBytes(machine, (keys) => {
+    const found = keys.find(bucket, key);
+    return found?.tag === CHUNKED_TAG ? 0 : Math.max(0, Math.ceil(offset) - (found?.length ?? 0));
+  });
+}
+
+/** The zeros that chunks leave out become ones. */
+function invertedBytes({ bucket, keys: names }: RequestOf<'bit-combine'>, machine: StateMachine): number {
+  return readBytes(machine, (keys) => {
+    const found = keys.find(bucket, names[1]);
+    return found === null ? 0 : stringLength(found);
+  });
+}
+
+function bytesOfSources(point: Point, machine: StateMachine): number {
+  const sources = keysOf(point).filter((_key, at) => at !== BUILDING.get(point.type));
+  return readBytes(machine, (keys) =>
+    sources.reduce((sum, { bucket, key }) => sum + bytesOfKey(keys, bucket, key), 0),
+  );
+}
+
+function readBytes(machine: StateMachine, count: (keys: LiveKeys) => number): number {
+  const { keys, view } = machine.reading();
+  try {
+    return Math.min(count(keys), TRANSACTION_VALUE_BYTES_MAX);
+  } catch (error) {
+    // Applying the write meets the same damage, and has it repaired.
+    if (error instanceof CorruptionError || error instanceof DiskError) return 0;
+    throw error;
+  } finally {
+    view.release();
+  }
+}
+
+function bytesOfKey(keys: LiveKeys, bucket: string, key: Uint8Array): number {
+  const found = keys.find(bucket, key);
+  if (found === null) return 0;
+  return kindOfValue(found).members?.copiedBytes(keys, { bucket, key }) ?? found.length;
+}

@@ -1,0 +1,155 @@
+/**
+ * Runs the commands of scripts in a shard that their coordinator has locked as a whole. The lock keeps its keys from changing, so
+ * any replica that has applied the lock can do this, on a fork and without the log. The coordinator logs the effects afterwards.
+ *
+ * | action    | effect                                                                    |
+ * | `call`    | executes a command of the current script                                  |
+ * | `undo`    | takes back the last write: another shard's part of that command has failed |
+ * | `keep`    | ends the script. Later ones see its writes, which are the result          |
+ * | `discard` | ends the script, and undoes its writes                                    |
+ * | `lane`    | answers a list of the lane's answer or refusal, if any, or `NEW_SESSION`  |
+ */
+
+import { assert } from '../../base/assert.ts';
+import { isWrite } from '../operations/operation.ts';
+import type { Intent } from '../records/shard_state.ts';
+import { OK } from '../requests/answers.ts';
+import type { RequestOf, Script, ScriptLane, Step } from '../requests/request.ts';
+import { failure, type Result } from '../requests/result.ts';
+import { isWork } from '../slices.ts';
+import type { StateMachine } from '../state_machine.ts';
+import type { EffectsEntry } from '../transactions/script_effects.ts';
+import type { ScriptLimits } from '../transactions/script_limits.ts';
+import { cancel, type Work } from '../work.ts';
+import { Workspace, type WorkspaceOptions } from './workspace.ts';
+
+export type Action = Omit<RequestOf<'txn-run'>, 'type' | 'txn' | 'sequence'>;
+export type Outcome = { readonly result: Result } | { readonly effects: EffectsEntry | null };
+
+/** The script is to run, and is its session's first write in this shard. Earlier versions read this as an empty list. */
+export const NEW_SESSION: Result = { type: 'nothing' };
+
+/** The transaction was aborted, or this replica can no longer show the locked state. */
+export class LockLost extends Error {}
+
+export interface LockedReplica extends Pick<WorkspaceOptions, 'mayFlush'> {
+  readonly stateMachine: StateMachine;
+  /** False while its store must not be read. */
+  readonly isReadable: () => boolean;
+}
+
+export class LockedShard {
+  readonly txn: string;
+  /** The number of actions so far. */
+  sequence = 0;
+  readonly #replica: LockedReplica;
+  readonly #intent: Intent;
+  readonly #options: WorkspaceOptions;
+  /** The state after the scripts that were kept. */
+  readonly #machine: StateMachine;
+  #workspace: Workspace | null = null;
+  /** The current script's writes. */
+  #writes: Exclude<Step, Script>[] = [];
+
+  /** Null unless the replica has applied the lock, and still holds it. */
+  static open(replica: LockedReplica, txn: string, limits: ScriptLimits): LockedShard | null {
+    const intent = replica.stateMachine.shard?.intents.get(txn);
+    return intent?.names === null && replica.isReadable()
+      ? new LockedShard(replica, txn, intent, limits)
+      : null;
+  }
+
+  private constructor(replica: LockedReplica, txn: string, intent: Intent, limits: ScriptLimits) {
+    const { shard } = replica.stateMachine;
+    const { revision: index, timeMs } = intent;
+    this.txn = txn;
+    this.#replica = replica;
+    this.#intent = intent;
+    this.#options = { index, timeMs, limits, mayPack: () => true, mayFlush: replica.mayFlush, isPart: true };
+    // The writes will take effect as of the lock's time, whatever ticks have followed it.
+    this.#machine = replica.stateMachine.fork({
+      nowMs: timeMs,
+      shard: shard && { ...shard, intents: new Map() },
+    });
+  }
+
+  get isHeld(): boolean {
+    const { stateMachine, isReadable } = this.#replica;
+    return stateMachine.shard?.intents.get(this.txn) === this.#intent && isReadable();
+  }
+
+  /** @throws LockLost, TooLarge, CorruptionError, DiskError */
+  *run(action: Action): Work<Outcome> {
+    const work = this.#act(action);
+    this.sequence++;
+    try {
+      // The fork reads through to the store. Once the lock is gone, it would see a mix of two states.
+      while (this.isHeld) {
+        const next = work.next();
+        if (next.done === true) return next.value;
+        yield next.value;
+      }
+    } finally {
+      cancel(work);
+    }
+    throw new LockLost();
+  }
+
+  *#act({ action, step, once }: Action): Work<Outcome> {
+    switch (action) {
+      case 'call':
+        assert(step !== undefined && step.type !== 'script', 'a call has a command');
+        return { result: yield* this.#call(step) };
+      case 'undo':
+        for (const write of this.#end().slice(0, -1)) yield* this.#call(write);
+        return { result: OK };
+      case 'keep':
+        return { effects: yield* this.#keep() };
+      case 'discard':
+        this.#end();
+        return { result: OK };
+      case 'lane':
+        assert(once !== undefined, 'the action names a lane');
+        return { result: this.#askLane(once) };
+    }
+  }
+
+  /** The script's effects are applied even if its lane then refuses the record. So the session is checked here, before it runs. */
+  #askLane(once: ScriptLane): Result {
+    const answer = this.#machine.answerInLane(once);
+    if (answer !== null) return { type: 'list', items: [answer] };
+    if (this.#machine.session(once.session) !== null) return { type: 'list', items: [] };
+    // The lock does not keep the shard from forgetting sessions, so the fork's index may be outdated.
+    const isProven = once.openIndex >= (this.#replica.stateMachine.shard?.sessionsIndex ?? 0);
+    return isProven ? NEW_SESSION : { type: 'list', items: [failure('session-unproven')] };
+  }
+
+  *#call(step: Exclude<Step, Script>): Work<Result> {
+    this.#workspace ??= new Workspace(this.#machine, this.#options);
+    const started = this.#workspace.call(step);
+    const result = isWork(started) ? yield* started : started;
+    yield this.#workspace.takeSteps();
+    if (isWrite(step) && result.type !== 'error') this.#writes.push(step);
+    return result;
+  }
+
+  *#keep(): Work<EffectsEntry | null> {
+    const { index, timeMs } = this.#options;
+    const [write, executed] = [this.#workspace?.toEntry() ?? null, this.#workspace?.toAttempt()];
+    this.#end();
+    if (write === null) return null;
+    const started = this.#machine.begin(
+      index,
+      { timeMs, write, ...(executed && { executed }) },
+      'not-wanted',
+    );
+    if (isWork(started)) yield* started;
+    return write;
+  }
+
+  /** Drops the current script's workspace, and returns its writes. */
+  #end(): Exclude<Step, Script>[] {
+    this.#workspace = null;
+    return this.#writes.splice(0);
+  }
+}

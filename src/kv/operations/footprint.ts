@@ -1,0 +1,120 @@
+/** The keys that a request touches, and whether a shard may execute it now. */
+
+import { hasKey, hasSlot, slotOf, slotOfRange } from '../../codec/slots.ts';
+import { type Holdings, isLocked, isShard, lockName } from '../records/shard_state.ts';
+import { isEvaluated, type OfKey, type Request, SYSTEM_BUCKET } from '../requests/request.ts';
+import { failure, type Reason, type Result } from '../requests/result.ts';
+import { SetInPayload } from '../requests/set_in_payload.ts';
+import { isPoint, keysOf } from './operation.ts';
+
+/** `all`: any key of the shard, or of the cluster. */
+export type Footprint = readonly OfKey[] | 'all';
+
+export const WRONG_SHARD = failure('wrong-shard');
+export const LOCKED = failure('locked');
+const NONE: Footprint = [];
+
+/**
+ * The requests that touch no client's key, or only keys that they have locked before. The leader has checked the keys of
+ * packed writes, on the very state that they are applied to. The search for big keys only estimates, so it ignores locks.
+ */
+const KEYLESS: ReadonlySet<Request['type']> = new Set([
+  'tick',
+  'packed-writes',
+  'script-kill',
+  'recall',
+  'key-sizes',
+  'session-open',
+  'session-close',
+  'session-touch',
+  'sessions-forget',
+  'shard-adopt',
+  'shard-mark',
+  'txn-continue',
+  'txn-run',
+  'txn-write',
+  'txn-commit',
+  'txn-finish',
+  'txn-inquire',
+  'txn-forget',
+  'member-list',
+  'member-add',
+  'member-remove',
+  'member-promote',
+  'member-transfer',
+]);
+
+export function footprintOf(request: Request): Footprint {
+  if (KEYLESS.has(request.type)) return NONE;
+  if (isPoint(request)) return request.bucket === SYSTEM_BUCKET ? NONE : keysOf(request);
+  switch (request.type) {
+    case 'script':
+      return keysOf(request);
+    case 'transaction':
+      return unionOf(request.guards, [...request.success, ...request.failure]);
+    case 'program':
+      return unionOf(request.guards, request.steps);
+    case 'session-write':
+    case 'shard-session-write':
+    case 'lane-write':
+      return footprintOf(request.write);
+    case 'txn-prepare':
+      return request.locks ?? 'all';
+    default:
+      return 'key' in request ? [request] : 'all';
+  }
+}
+
+function unionOf(guards: readonly OfKey[], steps: readonly Request[]): Footprint {
+  const keys = [...guards];
+  for (const step of steps) {
+    const footprint = footprintOf(step);
+    if (footprint === 'all') return 'all';
+    for (const key of footprint) keys.push(key);
+  }
+  return keys;
+}
+
+/** Returns `WRONG_SHARD` or `LOCKED` if the group must not execute the request in this state, otherwise null. */
+export function shardRefusal(state: Holdings, request: Request): Result | null {
+  // The most common write needs no list of keys.
+  if (request.type === 'set' && state.intents.size === 0 && hasSlot(state, slotOfSet(request))) return null;
+  if (request.type === 'shard-split' && !(request.at > state.first && request.at < state.end))
+    return WRONG_SHARD;
+  const footprint = footprintOf(request);
+  if (footprint === 'all') {
+    if (!isShard(state) || (request.type === 'txn-prepare' && request.end !== state.end)) return WRONG_SHARD;
+    const readsJournal = request.type === 'feed' && request.of !== undefined;
+    return state.intents.size > 0 && !readsJournal ? LOCKED : null;
+  }
+  // A script without keys may still touch some, so the first group leaves it to a shard.
+  if (!isShard(state) && isEvaluated(request)) return WRONG_SHARD;
+  for (const { key } of footprint) if (!hasKey(state, key)) return WRONG_SHARD;
+  if (state.intents.size === 0) return null;
+  // The holder of the whole shard may be running this very script, and will record that in its lane.
+  if (isEvaluated(request) && [...state.intents.values()].some(({ names }) => names === null)) return LOCKED;
+  return footprint.some((key) => isLocked(state, lockName(key))) ? LOCKED : null;
+}
+
+function slotOfSet(set: OfKey): number {
+  return set instanceof SetInPayload ? slotOfRange(set.payload, set.keyStart, set.keyEnd) : slotOf(set.key);
+}
+
+/** A footprint in the form that is quick to compare with many others. Null stands for `all`. */
+export type LockNames = ReadonlySet<string> | null;
+
+export function lockNamesOf(request: Request): LockNames {
+  const footprint = footprintOf(request);
+  return footprint === 'all' ? null : new Set(footprint.map(lockName));
+}
+
+export function overlap(one: LockNames, other: LockNames): boolean {
+  if (one === null || other === null) return one?.size !== 0 && other?.size !== 0;
+  const [fewer, more] = one.size < other.size ? [one, other] : [other, one];
+  for (const name of fewer) if (more.has(name)) return true;
+  return false;
+}
+
+export function hasReason(result: Result | null | undefined, reason: Reason): boolean {
+  return result?.type === 'error' && result.reason === reason;
+}

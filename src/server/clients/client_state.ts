@@ -1,0 +1,145 @@
+/** The state of a client connection that commands read and change: its user, name and settings. */
+
+import type { Rights } from '../../access/rights.ts';
+import { DEFAULT_USER } from '../../access/user.ts';
+import type { Connection } from '../../io/network.ts';
+import type { RequestBatch } from '../../kv/operations/request_batch.ts';
+import type { ReadTerms, Request } from '../../kv/requests/request.ts';
+import type { KeyCollector } from '../../kv/transactions/touched_keys.ts';
+import type { CommandParser } from '../../protocol/client_codec.ts';
+import type { Protocol } from '../../protocol/reply_writer.ts';
+import type { HostedGroup } from '../cluster/groups/hosted_group.ts';
+import { Pipeline } from '../cluster/pipeline.ts';
+import type { Done, Requester } from '../cluster/routing/router_job.ts';
+import type { Shards } from '../cluster/shards.ts';
+import type { Subscriber } from '../connection/subscriber.ts';
+import type { Tracker } from '../connection/tracker.ts';
+import type { MasterShare } from '../features/topology/master_share.ts';
+import type { Users } from '../features/users/users.ts';
+import { FIRST_GROUP } from '../options/node_options.ts';
+import type { LeaderWait } from './leader_wait.ts';
+
+export interface Login {
+  readonly name: string;
+  /** The password hash that matched, or null if no password was needed. */
+  readonly hash: string | null;
+}
+
+/** What commands read of a connection's input, whatever its protocol. */
+type Input = Pick<CommandParser, 'bucket' | 'used' | 'unreadBytes'>;
+
+export class ClientState<Parser extends Input = Input> {
+  readonly id: number;
+  readonly connection: Connection;
+  readonly parser: Parser;
+  readonly wait: LeaderWait;
+  readonly #pipeline: Pipeline;
+  /** When the client connected, on the monotonic clock. */
+  readonly connectedAtMs: number;
+  heardAtMs = Number.NEGATIVE_INFINITY;
+  group: HostedGroup;
+  protocol: Protocol = 2;
+  usesCodes = false;
+  /** The default consistency of reads. Undefined means linearizable. */
+  terms: ReadTerms | undefined;
+  name = '';
+  libraryName = '';
+  libraryVersion = '';
+  lastCommand = 'NULL';
+  hasAskedInfo = false;
+  isKilled = false;
+  /** The client has asked for the map of slots, as Redis' cluster clients do, so it follows MOVED. */
+  followsMoved = false;
+  /** Null unless the client came to the cluster port. */
+  share: MasterShare | null = null;
+  /** Null while the client must log in. */
+  rights: Rights | null = null;
+  login: Login | null = null;
+  /** The client is a proxy. Its certificate must lend its own clients no rights. */
+  isRelaying = false;
+  /** Null until the first subscription. */
+  subscriber: Subscriber | null = null;
+  /** A driver's subscriptions, each with a subscriber of its own. Null until the first. */
+  streamSubscribers: Set<Subscriber> | null = null;
+  /** Null unless CLIENT TRACKING is on. */
+  tracker: Tracker | null = null;
+  /** Set in a relay whose client tracks keys at the proxy. */
+  scriptKeys: KeyCollector | null = null;
+
+  constructor(
+    id: number,
+    connection: Connection,
+    parser: Parser,
+    wait: LeaderWait,
+    shards: Shards,
+    nowMs: number,
+  ) {
+    this.id = id;
+    this.connection = connection;
+    this.parser = parser;
+    this.wait = wait;
+    this.group = shards.first;
+    this.#pipeline = new Pipeline(shards);
+    this.connectedAtMs = nowMs;
+  }
+
+  get userName(): string {
+    return this.rights?.user.name ?? DEFAULT_USER;
+  }
+
+  get isSubscribed(): boolean {
+    return this.subscriber?.isSubscribed === true;
+  }
+
+  get mayKeepSubscriptions(): boolean {
+    if (this.subscriber === null || !this.isSubscribed) return true;
+    const { channel, pattern, shard } = this.subscriber.names;
+    const channels = [...channel.values(), ...shard.values()];
+    return (
+      this.rights?.checkChannels(channels) === null &&
+      this.rights.checkPatterns([...pattern.values()]) === null
+    );
+  }
+
+  /** Like `Pipeline.route`, in the group that the connection addresses or its shards. One batch at a time. */
+  route(batch: RequestBatch, done: Done, requester: Requester = this.wait): void {
+    this.#pipeline.group = this.group;
+    const task = this.share?.taskFor(batch, requester) ?? null;
+    if (task === null || this.group.group !== FIRST_GROUP) this.#pipeline.route(batch, done, requester);
+    else this.#pipeline.performOnEach(batch[0], task, done, requester);
+  }
+
+  /** See `Pipeline.resume`. */
+  resume(): void {
+    this.#pipeline.resume();
+  }
+
+  /** See `Pipeline.onUnknown`. For a write that did not go through `route`. */
+  onUnknown(write: Request): void {
+    this.#pipeline.onUnknown(write);
+  }
+
+  /** @param login Null logs the client out. */
+  logIn(login: Login | null, users: Users): void {
+    this.login = login;
+    this.review(users);
+  }
+
+  /** Sets the rights from the login, else from the certificate, else from `default` if that user needs no password. */
+  review(users: Users): void {
+    const certified = this.isRelaying ? null : (this.connection.tls?.name ?? null);
+    if (this.login === null && certified !== null && users.table.has(certified)) {
+      this.rights = users.rightsOf(certified);
+      return;
+    }
+    const rights = users.rightsOf(this.login?.name ?? DEFAULT_USER);
+    // Check the password again: the login may have used an outdated copy of the users.
+    const hashes = rights?.user.hashes;
+    this.rights = hashes === null || hashes?.includes(this.login?.hash ?? '') === true ? rights : null;
+  }
+}
+
+/** At the first port it is standalone. Otherwise clients would stop using SELECT and keys of several slots. */
+export function modeOf({ share }: ClientState): string {
+  return share === null ? 'standalone' : 'cluster';
+}

@@ -1,0 +1,338 @@
+/**
+ * The way from a client's requests to the routers, for all protocols. It holds a batch until every request has its result. Each
+ * shard gets its requests as one batch, in order, and the shards work in parallel. A request over several shards waits for those
+ * before it, and those after it wait for it.
+ *
+ * A replica may answer only a prefix, which bounds the memory of replies. The caller gets that prefix, and calls `resume` when it
+ * has room for more. Results that other shards have given beyond it are kept for then. `write_order.ts` keeps the order after a
+ * write of unknown outcome.
+ */
+
+import { addTo } from '../../base/add_to.ts';
+import { PeerRevision } from '../../base/peer_revision.ts';
+import { size } from '../../base/sizes.ts';
+import { footprintOf, hasReason } from '../../kv/operations/footprint.ts';
+import { isOnceWrite, isPoint, isWrite } from '../../kv/operations/operation.ts';
+import { type RequestBatch, valueBytes } from '../../kv/operations/request_batch.ts';
+import { SCRIPT_SPANS_SHARDS } from '../../kv/requests/division.ts';
+import { type Evaluated, isEvaluated, type Request } from '../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
+import type { Once } from '../../kv/shard/shard_sessions.ts';
+import { reportsRevision } from '../connection/command_class.ts';
+import { DEFAULT_TIMEOUTS } from '../options/node_options.ts';
+import type { Router } from './routing/router.ts';
+import { type Done, isStaleRead, isUnknown, type Requester } from './routing/router_job.ts';
+import { WriteOrder } from './routing/write_order.ts';
+import { Shard } from './shards/shard.ts';
+import { call, isError, type Target, type Task, withShardName } from './shards/shard_calls.ts';
+import type { Shards } from './shards.ts';
+import { readFor } from './transactions/shard_reads.ts';
+
+/** The pause before a request is sent again whose shard this node does not know yet. */
+const RETRY_MS = 5;
+/** While the kept results have more bytes than this, only the shard of the first request goes on. */
+const KEPT_BYTES_MAX = size('pipeline-kept-bytes', 8 * 1024 * 1024, 40);
+const NO_BATCH: RequestBatch = [];
+
+export class Pipeline {
+  readonly #shards: Shards;
+  readonly #order = new WriteOrder();
+  /** The group that the connection addresses. Only the first one can be split. */
+  group: Target;
+  #batch = NO_BATCH;
+  #done: Done = () => {};
+  /** Where the batch has gone, if it went whole. */
+  #target: Target;
+  #requester: Requester = { waitingSinceMs: 0, hasGivenUp: false };
+  /** The results so far, at the positions of their requests. */
+  #results: (Result | undefined)[] = [];
+  /** When the first request was first refused for a reason that soon passes. */
+  #refusedAtMs: number | null = null;
+  /** The batch's scripts that have turned out to need other shards than those of their keys. Null until there is one. */
+  #leaving: Set<Request> | null = null;
+
+  constructor(shards: Shards) {
+    this.#shards = shards;
+    this.group = shards.first;
+    this.#target = shards.first;
+  }
+
+  /** Calls `done` with the results of a non-empty prefix, possibly before returning. It drops the rest of an earlier batch. */
+  route(batch: RequestBatch, done: Done, requester: Requester): void {
+    if (this.#results.length > 0) this.#results = [];
+    this.#leaving = null;
+    this.#batch = batch;
+    this.#done = done;
+    this.#requester = requester;
+    this.resume();
+  }
+
+  /** Continues after a prefix, and calls the batch's `done` again. */
+  resume(): void {
+    const target = this.#isSplit() ? this.#onlyTarget() : this.group;
+    if (target === null) this.#advance();
+    else {
+      this.#target = target;
+      this.#order.route(target.router, this.#batch, this.#onWhole, this.#requester);
+    }
+  }
+
+  /** Like `route`, for a request that the task sends to some of its shards, each of which executes it by itself. */
+  performOnEach(request: Request, task: Task<Result>, done: Done, requester: Requester): void {
+    this.#perform(request, task, requester, (result) => {
+      if (isUnknown(result)) for (const router of this.#routersOf(request)) this.#order.onUnknown([router]);
+      done([result]);
+    });
+  }
+
+  /** Makes later commands wait for this write, whose outcome is unknown. */
+  onUnknown(write: Request): void {
+    this.#order.onUnknown(this.#routersOf(write));
+  }
+
+  #isSplit(): boolean {
+    return this.#shards.map.isSplit && this.group === this.#shards.first;
+  }
+
+  /** The routers of the groups that the request touches, in slot order. */
+  #routersOf(request: Request): Router[] {
+    const { map, first } = this.#shards;
+    if (!this.#isSplit()) return [this.group.router];
+    const footprint = footprintOf(request);
+    if (footprint === 'all') return map.all.map(({ router }) => router);
+    if (footprint.length === 0) return [(targetOf(this.#shards, request) ?? first).router];
+    const shards = new Set(footprint.map(({ key }) => map.ofKey(key)));
+    return [...shards].sort((a, b) => a.first - b.first).map(({ router }) => router);
+  }
+
+  /** The target that can take the whole batch as it is, as with cluster clients. Such a batch is not copied. */
+  #onlyTarget(): Target | null {
+    const shard = targetOf(this.#shards, this.#batch[0]);
+    if (this.#results.length > 0 || this.#leaving !== null || !(shard instanceof Shard)) return null;
+    for (const request of this.#batch)
+      if (targetOf(this.#shards, request) !== shard || this.#requestFor(shard, request) !== request)
+        return null;
+    return shard;
+  }
+
+  readonly #onWhole: Done = (results) => {
+    if (results.some(isError)) {
+      for (const [at, result] of results.entries()) this.#take(at, withShardName(this.#target, result));
+      this.#afterRound(results[0]);
+      return;
+    }
+    this.#batch = results.length === this.#batch.length ? NO_BATCH : this.#batch.slice(results.length);
+    this.#done(results);
+  };
+
+  #advance(): void {
+    if (this.#results[0] !== undefined) {
+      this.#answer();
+      return;
+    }
+    const parts = this.#divide();
+    if (parts.size === 0 && isEvaluated(this.#batch[0]) && this.#mayRunScripts) {
+      this.#runScripts();
+      return;
+    }
+    if (parts.size === 0) {
+      this.#perform(this.#batch[0], this.#span(this.#batch[0]), this.#requester, (result) => {
+        this.#take(0, result);
+        this.#afterRound(result);
+      });
+      return;
+    }
+    let left = parts.size;
+    let first: Result | undefined;
+    for (const [target, part] of parts) {
+      const onResults: Done = (results) => {
+        for (let at = 0; at < results.length; at++)
+          this.#take(part[at].at, withShardName(target, results[at]));
+        if (part[0].at === 0) [first] = results;
+        if (--left === 0) this.#afterRound(first);
+      };
+      const batch = part.map(({ request }) => request);
+      this.#order.route(target.router, batch, onResults, this.#requester);
+    }
+  }
+
+  get #mayRunScripts(): boolean {
+    return this.#shards.peers.commonRevision() >= PeerRevision.SpanningScripts;
+  }
+
+  /** Runs the first requests that are scripts over several shards. They may touch any key, so they wait for all fences. */
+  #runScripts(): void {
+    const { scripts, map } = this.#shards;
+    const requests: Evaluated[] = [];
+    for (const [at, request] of this.#batch.entries()) {
+      if (!isEvaluated(request) || this.#results[at] !== undefined || this.#targetOf(request) !== null) break;
+      requests.push(request);
+    }
+    const done: Done = (results) => {
+      for (const [at, result] of results.entries()) this.#take(at, result);
+      // A round's home decides the script, and that may be any shard.
+      if (results.some(isUnknown)) this.#order.onUnknownAnywhere(map.all.map(({ router }) => router));
+      this.#afterRound(results[0]);
+    };
+    const routers = this.#order.isSettled ? [] : map.all.map(({ router }) => router);
+    this.#order.fence(routers, this.#requester, (refusal) =>
+      refusal === null ? scripts.execute(requests, this.#requester, done) : done([refusal]),
+    );
+  }
+
+  #targetOf(request: Request): Target | null {
+    return this.#leaving?.has(request) === true ? null : targetOf(this.#shards, request);
+  }
+
+  /** Starts the task that answers a request over several shards, after the fences that they need. */
+  #perform(request: Request, task: Task<Result>, requester: Requester, end: (result: Result) => void): void {
+    const routers = this.#order.isSettled || isStaleRead(request) ? [] : this.#routersOf(request);
+    this.#order.fence(routers, requester, (refusal) => {
+      if (refusal === null) this.#shards.calls.start(task, end);
+      else end(refusal);
+    });
+  }
+
+  /** The unanswered requests of each shard, up to the first request that needs more than one. */
+  #divide(): Map<Target, { readonly at: number; readonly request: Request }[]> {
+    const parts = new Map<Target, { readonly at: number; readonly request: Request }[]>();
+    const keptBytes = this.#results.reduce(
+      (sum: number, result) => sum + (result ? valueBytes(result) : 0),
+      0,
+    );
+    let isAlone = false;
+    for (let at = 0; at < this.#batch.length; at++) {
+      if (this.#results[at] !== undefined) continue;
+      const target = this.#targetOf(this.#batch[at]);
+      const request = target instanceof Shard ? this.#requestFor(target, this.#batch[at]) : this.#batch[at];
+      if (target === null || request === null) break;
+      // A script that declares no key may well need other shards, so none of their requests may pass it.
+      isAlone ||= isEvaluated(request) && hasScriptWithoutKeys(request);
+      if (isAlone && parts.size > Number(parts.has(target))) break;
+      if (keptBytes <= KEPT_BYTES_MAX.value || at === 0 || parts.has(target))
+        addTo(parts, target, { at, request });
+    }
+    return parts;
+  }
+
+  #requestFor(shard: Shard, request: Request): Request | null {
+    if (!isWrite(request)) return reportsRevision(request.terms) ? null : readFor(shard, request);
+    if (request.type !== 'session-write') return request;
+    const once = this.#shards.sessions.proveLocally(request);
+    return once && { type: 'shard-session-write', ...once, write: request.write };
+  }
+
+  *#span(request: Request): Task<Result> {
+    const { first, sessions, reads, transactions } = this.#shards;
+    if (request.type === 'session-close') sessions.doubt(request.session);
+    const refusal = request.type === 'member-remove' ? this.#shards.refusalToRemove(request.id) : null;
+    if (refusal !== null) return errorResult('invalid', refusal);
+    if (request.type === 'session-close' || request.type === 'member-remove')
+      return yield* call(first, request);
+    if (isEvaluated(request)) return SCRIPT_SPANS_SHARDS;
+    if (!isWrite(request)) {
+      // WATCH needs no common moment, since EXEC checks all its revisions under locks.
+      const isWatch = request.type === 'revisions' || request.type === 'watch';
+      const needsLocks = isPoint(request) && !isStaleRead(request) && !isWatch;
+      return yield* needsLocks
+        ? transactions.execute(request, null, this.#requester)
+        : reads.execute(request, this.#requester);
+    }
+    if (isOnceWrite(request)) return yield* transactions.execute(request, null, this.#requester);
+    if (request.type === 'lane-write') {
+      const { type: _type, write, ...once } = request;
+      if (isOnceWrite(write)) return yield* transactions.execute(write, once, this.#requester);
+    }
+    if (request.type !== 'session-write')
+      return errorResult('invalid', `'${request.type}' cannot write several shards`);
+    const proof: Once | Result = yield* sessions.prove(request);
+    if ('type' in proof) return proof;
+    const target = targetOf(this.#shards, request);
+    if (target === null) return yield* transactions.execute(request.write, proof, this.#requester);
+    return yield* call(target, { type: 'shard-session-write', ...proof, write: request.write });
+  }
+
+  #take(at: number, result: Result): void {
+    const request = this.#batch[at];
+    if (isUnknown(result)) this.onUnknown(request);
+    // The first group may have refused it, after a split that this node has not applied yet.
+    if (isMisrouted(result)) this.#shards.map.learn(0);
+    if (result.type !== 'error') this.#results[at] = result;
+    else if (result.reason === 'leaves-shard') this.#leaving = (this.#leaving ?? new Set()).add(request);
+    else if (result.reason === 'session-unproven' && request.type === 'session-write')
+      this.#shards.sessions.doubt(request.session);
+    else if (!isMisrouted(result) && !(hasReason(result, 'locked') && isStaleRead(request)))
+      this.#results[at] = result;
+  }
+
+  /** @param first What the first request was answered, which may be a refusal that calls for another attempt. */
+  #afterRound(first: Result | undefined): void {
+    const { options, calls } = this.#shards;
+    if (hasReason(first, 'leaves-shard')) {
+      this.#advance();
+      return;
+    }
+    if (this.#results[0] === undefined) {
+      const nowMs = options.clock.monotonicMs();
+      this.#refusedAtMs ??= nowMs;
+      const { noLeaderMs, answerMs } = options.timeouts ?? DEFAULT_TIMEOUTS;
+      const isSplitting = first !== undefined && isMisrouted(first);
+      const isLate = nowMs >= this.#refusedAtMs + (isSplitting ? answerMs : noLeaderMs);
+      if (!isLate && !calls.isStopped) {
+        // A leader has answered, so the wait for the new shard's leader begins only now.
+        if (isSplitting) this.#requester.onProgress?.(nowMs);
+        calls.pause(RETRY_MS, () => this.#advance());
+        return;
+      }
+      this.#results[0] = first;
+    }
+    this.#answer();
+  }
+
+  #answer(): void {
+    let count = 0;
+    while (this.#results[count] !== undefined) count++;
+    this.#batch = this.#batch.slice(count);
+    this.#refusedAtMs = null;
+    this.#done(this.#results.splice(0, count) as Result[]);
+  }
+}
+
+/** Routes a request that the node makes for a client, outside the order of its connection. */
+export function routeAside(
+  shards: Shards,
+  group: Target,
+  request: Request,
+  done: (result: Result) => void,
+): void {
+  const pipeline = new Pipeline(shards);
+  pipeline.group = group;
+  pipeline.route([request], ([result]) => done(result), {
+    waitingSinceMs: shards.options.clock.monotonicMs(),
+    hasGivenUp: false,
+  });
+}
+
+/** Null if the request needs several shards, or work of this node. */
+export function targetOf({ map, first }: Shards, request: Request): Target | null {
+  if (request.type === 'session-close' || request.type === 'member-remove') return null;
+  const footprint = footprintOf(request);
+  if (footprint === 'all') return isEvaluated(request) && map.all.length === 1 ? map.all[0] : null;
+  if (footprint.length === 0) return isEvaluated(request) ? map.all[0] : first;
+  const shard = map.ofKey(footprint[0].key);
+  for (let at = 1; at < footprint.length; at++) if (map.ofKey(footprint[at].key) !== shard) return null;
+  return shard;
+}
+
+/** The keys of a transaction's guards and other commands say nothing about those of its script. */
+function hasScriptWithoutKeys(request: Evaluated): boolean {
+  const steps = request.type === 'program' ? request.steps : [request];
+  return (
+    footprintOf(request).length === 0 ||
+    steps.some((step) => step.type === 'script' && step.keys.length === 0)
+  );
+}
+
+function isMisrouted(result: Result): boolean {
+  return hasReason(result, 'wrong-shard');
+}

@@ -1,0 +1,127 @@
+/**
+ * The way from a coordinator to a shard that it has locked (`kv/evaluation/locked_shard.ts`). It uses its own node's replica if that has
+ * the lock. Otherwise each action is a `txn-run` request to the shard's leader, whose `LockServer` answers it.
+ */
+
+import { CorruptionError, DiskError, toError } from '../../../base/errors.ts';
+import { PeerRevision } from '../../../base/peer_revision.ts';
+import { sometimes } from '../../../base/rare.ts';
+import { type Action, LockedShard, LockLost, type Outcome } from '../../../kv/evaluation/locked_shard.ts';
+import { decodeWrite, encodeWrite } from '../../../kv/operations/write_codec.ts';
+import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
+import type { RequestOf } from '../../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { Slices } from '../../../kv/slices.ts';
+import type { EffectsEntry } from '../../../kv/transactions/script_effects.ts';
+import { DEFAULT_SCRIPT_LIMITS, TooLarge } from '../../../kv/transactions/script_limits.ts';
+import type { Work } from '../../../kv/work.ts';
+import type { NodeOptions } from '../../options/node_options.ts';
+import type { HostedGroup } from '../groups/hosted_group.ts';
+import type { Router } from '../routing/router.ts';
+
+/** @throws LockLost, TooLarge */
+export type LockAccess = (action: Action) => Work<Outcome>;
+
+const LOST: Result = { type: 'nothing' };
+
+/** Null if the replica has not applied the lock. */
+export function localAccess(
+  hosted: HostedGroup | null,
+  txn: string,
+  options: NodeOptions,
+): LockAccess | null {
+  const locked = hosted && open(hosted, txn, options);
+  return locked && ((action) => runOn(hosted, locked, action));
+}
+
+/** @param wake Called when an answer has arrived, so that the work need not wait any longer. */
+export function remoteAccess(router: Router, txn: string, wake: () => void): LockAccess {
+  let sequence = 0;
+  return function* ask(action) {
+    sometimes('a script calls a shard on another node');
+    const answers: Result[] = [];
+    router.route([{ type: 'txn-run', txn, sequence: sequence++, ...action }], (results) => {
+      answers.push(...results);
+      wake();
+    });
+    while (answers.length === 0) yield 'wait';
+    return outcomeOf(action, answers[0]);
+  };
+}
+
+export class LockServer {
+  readonly #hosted: HostedGroup;
+  readonly #options: NodeOptions;
+  readonly #onFailure: (error: Error) => void;
+  #locked: LockedShard | null = null;
+
+  constructor(hosted: HostedGroup, options: NodeOptions, onFailure: (error: Error) => void) {
+    this.#hosted = hosted;
+    this.#options = options;
+    this.#onFailure = onFailure;
+  }
+
+  /** Frees the fork once its lock is gone. */
+  review(): void {
+    if (this.#locked?.isHeld === false) this.#locked = null;
+  }
+
+  run(request: RequestOf<'txn-run'>, done: (result: Result) => void): void {
+    const { txn, sequence } = request;
+    if (sequence === 0) this.#locked = open(this.#hosted, txn, this.#options) ?? this.#locked;
+    const locked = this.#locked;
+    // Another leader may have had the earlier actions.
+    if (locked?.txn !== txn || locked.sequence !== sequence) done(LOST);
+    else this.#continue(new Slices(runOn(this.#hosted, locked, request)), done);
+  }
+
+  #continue(slices: Slices<Outcome>, done: (result: Result) => void): void {
+    let outcome: Outcome | 'unfinished';
+    try {
+      outcome = slices.next();
+    } catch (error) {
+      if (error instanceof TooLarge) done(errorResult('aborted', error.message));
+      else if (error instanceof LockLost) done(LOST);
+      else this.#onFailure(toError(error));
+      return;
+    }
+    if (outcome === 'unfinished') this.#options.clock.later(() => this.#continue(slices, done));
+    else if ('result' in outcome) done({ type: 'list', items: [outcome.result] });
+    else
+      done({
+        type: 'list',
+        items: [{ type: 'value', value: outcome.effects && encodeWrite(outcome.effects, 0) }],
+      });
+  }
+}
+
+/** The reverse of what `LockServer` answers. */
+function outcomeOf({ action }: Action, answer: Result): Outcome {
+  if (answer.type === 'error' && answer.code === 'aborted') throw new TooLarge(answer.message);
+  const [result] = itemsOf(answer);
+  if (result === undefined) throw new LockLost();
+  if (action !== 'keep') return { result };
+  const bytes = bytesOf(result);
+  return { effects: bytes && (decodeWrite(bytes).write as EffectsEntry) };
+}
+
+function open(
+  { stateMachine, replica }: HostedGroup,
+  txn: string,
+  { scriptLimits }: NodeOptions,
+): LockedShard | null {
+  const isReadable = (): boolean =>
+    !replica.isStopped && !replica.isInstalling && replica.maintenance.refusal === null;
+  const mayFlush = (): boolean => replica.commonRevision >= PeerRevision.Corrections;
+  return LockedShard.open({ stateMachine, isReadable, mayFlush }, txn, scriptLimits ?? DEFAULT_SCRIPT_LIMITS);
+}
+
+/** A later attempt may find the damage repaired, or ask another replica. */
+function* runOn({ store }: HostedGroup, locked: LockedShard, action: Action): Work<Outcome> {
+  try {
+    return yield* locked.run(action);
+  } catch (error) {
+    if (error instanceof CorruptionError) store.noteDamage(error);
+    throw error instanceof CorruptionError || error instanceof DiskError ? new LockLost() : error;
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * Holds the batches that a shard's leader cannot execute because a key is locked, in order of arrival. A waiting batch also keeps
+ * later transactions from locking its keys until it is done, so nothing starves.
+ *
+ * No deadlock arises: a transaction waits here only while it holds locks in lower shards alone (`cross_shard.ts`).
+ */
+import { sometimes } from '../../../base/rare.ts';
+import type { Clock } from '../../../io/clock.ts';
+import { hasReason, LOCKED, type LockNames, lockNamesOf, overlap } from '../../../kv/operations/footprint.ts';
+import type { BatchDone, BatchOutcome, Caller, RequestBatch } from '../../../kv/operations/request_batch.ts';
+import { isEvaluated } from '../../../kv/requests/request.ts';
+import type { HostedGroup } from '../groups/hosted_group.ts';
+import { isStaleRead } from '../routing/router_job.ts';
+import { hasPriority } from './priority.ts';
+
+interface Waiter {
+  readonly batch: RequestBatch;
+  readonly done: BatchDone;
+  readonly caller: Caller | null;
+  readonly names: LockNames;
+  readonly sinceMs: number;
+  /** The applied index at the last attempt. Infinite during an attempt. */
+  triedAt: number;
+}
+
+const BUSY: BatchOutcome = { results: [{ type: 'nothing' }], refusal: null };
+const STILL_LOCKED: BatchOutcome = { results: [], refusal: LOCKED };
+
+export class LockQueue {
+  readonly #group: Pick<HostedGroup, 'replica' | 'stateMachine'>;
+  readonly #clock: Clock;
+  readonly #waitMs: () => number;
+  readonly #waiters = new Set<Waiter>();
+
+  constructor(group: Pick<HostedGroup, 'replica' | 'stateMachine'>, clock: Clock, waitMs: () => number) {
+    this.#group = group;
+    this.#clock = clock;
+    this.#waitMs = waitMs;
+  }
+
+  get isEmpty(): boolean {
+    return this.#waiters.size === 0;
+  }
+
+  /** Like `Replica.execute`. */
+  execute(batch: RequestBatch, done: BatchDone, caller: Caller | null): void {
+    const { replica } = this.#group;
+    const [first] = batch;
+    if (first.type === 'txn-prepare' && this.#isReserved(first.txn, lockNamesOf(first), null)) {
+      this.#add(batch, done, caller, -1);
+      return;
+    }
+    const triedAt = replica.appliedIndex;
+    const onOutcome: BatchDone = (outcome) => {
+      if (this.#mustWait(outcome) && !isStaleRead(first)) this.#add(batch, done, caller, triedAt);
+      else done(outcome);
+    };
+    replica.execute(batch, onOutcome, caller);
+  }
+
+  /** Retries the batches whose keys may be free, and refuses those that have waited too long. */
+  review(): void {
+    if (this.#waiters.size === 0) return;
+    const { replica, stateMachine } = this.#group;
+    const nowMs = this.#clock.monotonicMs();
+    const waitMs = this.#waitMs();
+    for (const waiter of [...this.#waiters]) {
+      const [first] = waiter.batch;
+      if (waiter.triedAt === Number.POSITIVE_INFINITY || !this.#waiters.has(waiter)) continue;
+      if (
+        nowMs >= waiter.sinceMs + waitMs ||
+        !replica.isLeader ||
+        replica.isStopped ||
+        waiter.caller?.hasGivenUp === true
+      )
+        this.#end(waiter, STILL_LOCKED);
+      else if (replica.appliedIndex > waiter.triedAt && stateMachine.shardRefusal(first) !== LOCKED) {
+        if (first.type !== 'txn-prepare' || !this.#isReserved(first.txn, waiter.names, waiter))
+          this.#retry(waiter);
+      }
+    }
+  }
+
+  #mustWait({ results, refusal }: BatchOutcome): boolean {
+    const { replica } = this.#group;
+    return results.length === 0 && hasReason(refusal, 'locked') && replica.isLeader && !replica.isStopped;
+  }
+
+  /** Whether a batch before `self` waits for one of the transaction's keys. */
+  #isReserved(txn: string, names: LockNames, self: Waiter | null): boolean {
+    for (const waiter of this.#waiters) {
+      if (waiter === self) break;
+      // The retry may itself be held for the blocked client whose transaction this is.
+      if (waiter.triedAt === Number.POSITIVE_INFINITY && hasPriority(txn)) continue;
+      if (overlap(waiter.names, names)) return true;
+    }
+    return false;
+  }
+
+  #add(batch: RequestBatch, done: BatchDone, caller: Caller | null, triedAt: number): void {
+    const [first] = batch;
+    if (first.type === 'txn-prepare' && !first.waits) {
+      done(BUSY);
+      return;
+    }
+    sometimes('a request waits for a lock');
+    // A script may touch keys that it has not declared.
+    const names = isEvaluated(first) ? null : lockNamesOf(first);
+    this.#waiters.add({
+      batch,
+      done,
+      caller,
+      names,
+      sinceMs: this.#clock.monotonicMs(),
+      triedAt,
+    });
+    this.#group.replica.review();
+  }
+
+  #retry(waiter: Waiter): void {
+    const { replica } = this.#group;
+    const triedAt = replica.appliedIndex;
+    waiter.triedAt = Number.POSITIVE_INFINITY;
+    const onOutcome: BatchDone = (outcome) => {
+      waiter.triedAt = triedAt;
+      if (!this.#mustWait(outcome)) this.#end(waiter, outcome);
+      else if (replica.appliedIndex > triedAt) replica.review();
+    };
+    replica.execute(waiter.batch, onOutcome, waiter.caller);
+  }
+
+  #end(waiter: Waiter, outcome: BatchOutcome): void {
+    this.#waiters.delete(waiter);
+    if (this.#waiters.size > 0) this.#group.replica.review();
+    waiter.done(outcome);
+  }
+}

@@ -1,0 +1,214 @@
+/** The shards that one round of scripts has locked, as one store: it divides each command among them, and collects their writes. */
+
+import { addTo } from '../../../base/add_to.ts';
+import { assert } from '../../../base/assert.ts';
+import { sometimes } from '../../../base/rare.ts';
+import { SLOTS, slotOf } from '../../../codec/slots.ts';
+import type { CommandTarget } from '../../../kv/evaluation/evaluation.ts';
+import { type Action, NEW_SESSION } from '../../../kv/evaluation/locked_shard.ts';
+import { footprintOf } from '../../../kv/operations/footprint.ts';
+import { isLongRead, isPoint, isWrite, keysOf, operationOf } from '../../../kv/operations/operation.ts';
+import { itemsOf } from '../../../kv/requests/division.ts';
+import {
+  bytesOfFields,
+  type Evaluated,
+  type Point,
+  type Script,
+  type ScriptLane,
+  type Step,
+} from '../../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import type { IntentWrite } from '../../../kv/shard/intents.ts';
+import { recordOfScript } from '../../../kv/shard/lane_writes.ts';
+import { givenUp } from '../../../kv/transactions/lanes.ts';
+import type { Work } from '../../../kv/work.ts';
+import type { OutdatedMember } from '../../peers/member_versions.ts';
+import { upgradeRefusal } from '../routing/batch_frames.ts';
+import type { LockAccess } from '../shards/lock_access.ts';
+import type { Shard } from '../shards/shard.ts';
+import { isError } from '../shards/shard_calls.ts';
+import { divide } from './transaction_plan.ts';
+
+export interface Locked {
+  readonly shard: Shard;
+  /** The end of its slots when it was locked. */
+  readonly end: number;
+  readonly access: LockAccess;
+}
+
+/** A script needs a shard that is not locked: that of these slots, or all. */
+export class NotLocked extends Error {
+  readonly slots: readonly number[] | 'all';
+
+  constructor(slots: readonly number[] | 'all') {
+    super('a script needs a shard that is not locked');
+    this.slots = slots;
+  }
+}
+
+type Command = Exclude<Step, Script>;
+
+export class LockedShards implements CommandTarget {
+  readonly nowMs: number;
+  /** The writes of the scripts that were kept, and their size. */
+  readonly writes = new Map<Shard, IntentWrite[]>();
+  bytes = 0;
+  /** The requests that have run on it, in order. */
+  readonly executed = new Map<Evaluated, Result>();
+  readonly #all: readonly Locked[];
+  readonly #earliestMember: () => OutdatedMember | null;
+  /** Those in which the current script has written. */
+  readonly #written = new Set<Locked>();
+  /** Those in which it has executed any command. */
+  readonly #touched = new Set<Locked>();
+  /** The last record of each lane among `writes`. The shards show it only after the commit, and a repeat may be in this very round. */
+  readonly #lanes = new Map<string, { readonly number: number; readonly answer: Result }>();
+  readonly #inNewSession = new Set<ScriptLane>();
+
+  /** @param all In slot order. */
+  constructor(all: readonly Locked[], nowMs: number, earliestMember: () => OutdatedMember | null) {
+    this.#earliestMember = earliestMember;
+    this.#all = all;
+    this.nowMs = nowMs;
+  }
+
+  /** @throws NotLocked, LockLost, TooLarge */
+  *call(step: Command): Work<Result> {
+    // A refusal at the commit would fail all scripts of the round.
+    const refusal = upgradeRefusal(step, this.#earliestMember());
+    if (refusal !== null) return refusal;
+    const footprint = footprintOf(step);
+    if (footprint === 'all') return yield* this.#callAll(step);
+    const missing = footprint.map(({ key }) => slotOf(key)).filter((slot) => this.#find(slot) === undefined);
+    if (missing.length > 0) throw new NotLocked(missing);
+    if (footprint.length > 1 && isPoint(step)) return yield* this.#callParts(step);
+    return yield* this.#call(footprint.length === 0 ? this.#all[0] : this.#of(footprint[0].key), step);
+  }
+
+  /** What the lane answers in the shard of that slot, or null if the script is to run. */
+  *answerInLane(once: ScriptLane, slot: number): Work<Result | null> {
+    const earlier = this.#lanes.get(laneName(once));
+    if (earlier !== undefined && earlier.number >= once.number) {
+      sometimes('a script meets its repeat in one round');
+      return earlier.number > once.number ? givenUp(once.number, earlier.number) : earlier.answer;
+    }
+    const result = yield* resultOf(this.#ofSlot(slot), { action: 'lane', once });
+    if (result.type === NEW_SESSION.type) this.#inNewSession.add(once);
+    return itemsOf(result)[0] ?? null;
+  }
+
+  /** Keeps the answer of a script for which `answerInLane` had none, if a repeat needs it. */
+  record(
+    once: ScriptLane,
+    slot: number,
+    { result, hasWritten }: { result: Result; hasWritten: boolean },
+  ): void {
+    const record = recordOfScript(once, result, hasWritten);
+    if (record === null) return;
+    this.#lanes.set(laneName(once), { number: once.number, answer: result });
+    // The shard has accepted the proof. If it forgets other sessions before the commit, it must still take the record.
+    this.#add(
+      slot,
+      this.#inNewSession.has(once) ? { ...record, openIndex: Number.MAX_SAFE_INTEGER } : record,
+    );
+  }
+
+  /** Ends the current script, and returns whether it has written. */
+  *keep(): Work<boolean> {
+    let hasWritten = false;
+    for (const locked of this.#touched) {
+      const outcome = yield* locked.access({ action: this.#written.has(locked) ? 'keep' : 'discard' });
+      if (!('effects' in outcome) || outcome.effects === null) continue;
+      this.#add(locked.shard.first, outcome.effects);
+      hasWritten = true;
+    }
+    this.#touched.clear();
+    this.#written.clear();
+    return hasWritten;
+  }
+
+  /** Ends the current script, and undoes its writes. */
+  *discard(): Work<void> {
+    this.#written.clear();
+    yield* this.keep();
+  }
+
+  #add(slot: number, write: IntentWrite): void {
+    addTo(this.writes, this.#ofSlot(slot).shard, write);
+    this.bytes += bytesOfFields(write);
+  }
+
+  #find(slot: number): Locked | undefined {
+    return this.#all.find(({ shard, end }) => slot >= shard.first && slot < end);
+  }
+
+  #ofSlot(slot: number): Locked {
+    const locked = this.#find(slot);
+    assert(locked !== undefined, 'the shard of the slot is locked', { slot });
+    return locked;
+  }
+
+  #of(key: Uint8Array): Locked {
+    return this.#ofSlot(slotOf(key));
+  }
+
+  #call(locked: Locked, step: Command): Work<Result> {
+    this.#touched.add(locked);
+    if (isWrite(step)) this.#written.add(locked);
+    return resultOf(locked, { action: 'call', step });
+  }
+
+  /** A command that fails changes nothing, so the parts before a failed one are undone. */
+  *#callParts(point: Point): Work<Result> {
+    const written: Locked[] = [];
+    for (let division = divide(point, (key) => this.#of(key).shard); ; ) {
+      const results: Result[] = [];
+      for (const part of division.parts) {
+        const locked = this.#of(keysOf(part)[0].key);
+        const result = yield* this.#call(locked, part);
+        if (isError(result)) {
+          if (written.length > 0) sometimes('a script undoes a part of a command');
+          for (const earlier of written.reverse()) yield* earlier.access({ action: 'undo' });
+          return result;
+        }
+        if (isWrite(part)) written.push(locked);
+        results.push(result);
+      }
+      if ('join' in division) return division.join(results);
+      division = division.next(results);
+    }
+  }
+
+  /** Scans or empties a bucket. */
+  *#callAll(step: Command): Work<Result> {
+    if (this.#all.reduce((slots, { shard, end }) => slots + end - shard.first, 0) < SLOTS)
+      throw new NotLocked('all');
+    const { merge, finish, label } = operationOf(step);
+    if (isLongRead(step) && merge === null)
+      return errorResult('invalid', `'${label}' cannot read several shards`);
+    const results: Result[] = [];
+    for (const locked of this.#all) {
+      const result = yield* this.#call(locked, step);
+      if (isError(result)) return result;
+      results.push(result);
+    }
+    if (!isLongRead(step) || merge === null) return results[0];
+    // Merging in pairs copies each item only log(shards) times.
+    for (let at = 0; at + 1 < results.length; at += 2) {
+      results.push(merge(step, results[at], results[at + 1]));
+      if (isError(results[results.length - 1])) return results[results.length - 1];
+      yield itemsOf(results[results.length - 1]).length;
+    }
+    return finish(step, results[results.length - 1]);
+  }
+}
+
+function laneName({ session, lane }: ScriptLane): string {
+  return `${session} ${lane}`;
+}
+
+function* resultOf({ access }: Locked, action: Action): Work<Result> {
+  const outcome = yield* access(action);
+  assert('result' in outcome, 'only keeping a script gives effects');
+  return outcome.result;
+}

@@ -1,0 +1,234 @@
+/**
+ * Reads that ask several shards without locks: scans, feeds, WATCH and stale reads. Each shard shows one moment.
+ *
+ * A `shard-mark` follows each shard's read. It tells how far that shard's slots reached afterwards, which exposes a split
+ * that this node's map lacks, and gives the index for positions.
+ */
+
+import { maybe } from '../../../base/rare.ts';
+import { size } from '../../../base/sizes.ts';
+import { witness } from '../../../base/witness.ts';
+import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import { SLOTS } from '../../../codec/slots.ts';
+import { footprintOf, WRONG_SHARD } from '../../../kv/operations/footprint.ts';
+import { isPoint, keysOf, operationOf } from '../../../kv/operations/operation.ts';
+import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import { answerTooLong } from '../../../kv/requests/answers.ts';
+import { bytesOf, countOf, type Division, itemsOf } from '../../../kv/requests/division.ts';
+import { formatPosition, indexIn, type Mark, type Position } from '../../../kv/requests/position.ts';
+import type { LongRead, PointRead, Read, ReadTerms, RequestOf } from '../../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import type { Requester } from '../routing/router_job.ts';
+import type { Shard } from '../shards/shard.ts';
+import { isError, type Task } from '../shards/shard_calls.ts';
+import type { ShardMap } from '../shards/shard_map.ts';
+import { divide } from './transaction_plan.ts';
+
+/** This many shards are read at once, which bounds the memory of their answers. */
+const PARALLEL_MAX = size('shards-read-at-once', 16, 1);
+const FEED_PAGE_BYTES = ANSWER_BYTES_MAX / 4;
+/** The simulator may delay a scan by this long, so that splits overtake it. */
+const SLOW_SCAN_MS = 300;
+const NOT_A_POSITION = errorResult(
+  'invalid',
+  'the cluster has several shards: feed from $, or from a position that FEED has answered',
+);
+const DROPPED = errorResult(
+  'invalid',
+  'changes after this position are not kept any more, since the bucket was dropped: read the keys anew and feed from there',
+);
+
+/** A read of one shard, and the slots that this node takes the shard to have. */
+interface Part {
+  readonly shard: Shard;
+  readonly end: number;
+  readonly read: Read;
+}
+
+interface Answered {
+  readonly result: Result;
+  readonly mark: Mark;
+  readonly rootIndex: number;
+}
+
+/** The read as this shard can serve it here. A bound that its replica cannot check makes it linearizable, which meets any. */
+export function readFor(shard: Shard, read: Read): Read {
+  if (read.terms?.consistency !== 'stale') return read;
+  const { terms, ...plain } = { ...read, terms: read.terms };
+  witness?.onDerived(plain, read);
+  const { minPosition, minRevision, maxAgeMs } = terms;
+  const index =
+    minPosition === undefined ? (minRevision > 0 ? 'narrower' : 'none') : indexIn(minPosition, shard);
+  // A replica that has not applied a known split would answer for the slots of both halves.
+  if (index === 'narrower' || !shard.isCurrent || shard.state?.end !== shard.end) return plain;
+  // A scan needs a moment without locks. Only the leader's queue makes sure that one comes.
+  if (shard.state.intents.size > 0 && footprintOf(read) === 'all') return plain;
+  const own: ReadTerms = {
+    consistency: 'stale',
+    maxAgeMs,
+    minRevision: index === 'none' ? 0 : index,
+    answer: 'plain',
+  };
+  return { ...plain, terms: own };
+}
+
+export class ShardReads {
+  readonly #map: ShardMap;
+  /** Feeds start at each shard in turn, so that a busy one does not fill every page. */
+  #turn = 0;
+
+  constructor(map: ShardMap) {
+    this.#map = map;
+  }
+
+  /** A `wrong-shard` result means that the map was outdated. @param shards Those that a scan reads; at least one. */
+  *execute(read: Read, requester: Requester, shards = this.#map.all): Task<Result> {
+    if (read.type === 'feed') return yield* this.#feed(read, requester);
+    const marks: Mark[] = [];
+    const result = yield* isPoint(read) || 'key' in read
+      ? this.#readKeys(read, marks, requester)
+      : this.#scan(read, shards, marks, requester);
+    const { terms } = read;
+    if (isError(result) || terms?.consistency !== 'stale' || terms.answer === 'plain') return result;
+    return { type: 'list', items: [positionResult(marks), result] };
+  }
+
+  *#readKeys(read: Read, marks: Mark[], requester: Requester): Task<Result> {
+    const shardOf = (key: Uint8Array): Shard => this.#map.ofKey(key);
+    let division: Division = isPoint(read)
+      ? divide(read, shardOf)
+      : { parts: [read as Read as PointRead], join: ([one]) => one };
+    for (;;) {
+      const parts = division.parts.map((part) =>
+        partOf(shardOf(keysOf(part)[0].key), { ...part, ...(read.terms && { terms: read.terms }) } as Read),
+      );
+      const results: Result[] = [];
+      let bytes = 0;
+      const failure = yield* this.#ask(parts, requester, ({ result, mark }) => {
+        results.push(result);
+        // A shard may be read more than once. The position must cover its latest read.
+        const at = marks.findIndex(({ first }) => first === mark.first);
+        if (at < 0) marks.push(mark);
+        else if (mark.index > marks[at].index) marks[at] = mark;
+        bytes += answerBytes(result);
+        return bytes > ANSWER_BYTES_MAX ? answerTooLong() : null;
+      });
+      if (failure !== null) return failure;
+      if ('join' in division) return division.join(results);
+      division = division.next(results);
+    }
+  }
+
+  *#scan(read: LongRead & Read, shards: readonly Shard[], marks: Mark[], requester: Requester): Task<Result> {
+    const { merge, narrow, finish, label } = operationOf(read);
+    if (merge === null) return errorResult('invalid', `'${label}' cannot read several shards`);
+    // Merges results of equally many shards, so that each item is copied only log(shards) times.
+    const stack: Result[] = [];
+    const mergeLast = (): Result => {
+      const [one, other] = stack.splice(-2);
+      stack.push(isError(other) ? other : merge(read, one, other));
+      return stack[stack.length - 1];
+    };
+    const parts = shards.map((shard) => partOf(shard, read));
+    if (maybe('slow-scan')) yield { pauseMs: SLOW_SCAN_MS };
+    const take = ({ result, mark }: Answered): Result | null => {
+      stack.push(result);
+      for (let count = marks.push(mark); count % 2 === 0; count /= 2) mergeLast();
+      return stack.find(isError) ?? null;
+    };
+    const failure = yield* this.#ask(parts, requester, take, (whole) => {
+      const narrowed = stack.reduce(narrow, whole as LongRead) as Read;
+      if (narrowed !== whole) witness?.onDerived(narrowed, whole);
+      return narrowed;
+    });
+    if (failure !== null) return failure;
+    while (stack.length > 1) mergeLast();
+    return isError(stack[0]) ? stack[0] : finish(read, stack[0]);
+  }
+
+  *#feed(read: RequestOf<'feed'> & Read, requester: Requester): Task<Result> {
+    const { position: given, ...plain } = read;
+    const position = given ?? (read.since === null ? null : [{ first: 0, end: SLOTS, index: read.since }]);
+    const { all } = this.#map;
+    const marks = new Map<number, Mark>();
+    const parts: Part[] = [];
+    for (const shard of all) {
+      const index = position === null ? null : indexIn(position, shard);
+      if (index === 'none') return NOT_A_POSITION;
+      if (index === 'narrower') return WRONG_SHARD;
+      marks.set(shard.first, { first: shard.first, end: shard.end, index: index ?? 0 });
+      parts.push(partOf(shard, { ...plain, since: index }));
+    }
+    const start = this.#turn++ % parts.length;
+    const changes: Result[] = [];
+    let bytes = 0;
+    const failure = yield* this.#ask(
+      [...parts.slice(start), ...parts.slice(0, start)],
+      requester,
+      ({ result, mark, rootIndex }) => {
+        // Only before the first split did a revision mean the same in all shards.
+        if (given === undefined && (read.since ?? 0) > rootIndex) return NOT_A_POSITION;
+        const [through, page] = itemsOf(result);
+        // Each shard lists a drop at its own place, and a reader could not tell which of the other shards' changes it covers.
+        if (
+          itemsOf(page).some(
+            (change) => fromUtf8(bytesOf(itemsOf(change)[1]) ?? new Uint8Array(0)) === 'drop',
+          )
+        )
+          return DROPPED;
+        marks.set(mark.first, { ...mark, index: countOf(through) });
+        for (const change of itemsOf(page)) changes.push(change);
+        bytes += answerBytes(page);
+        return changes.length >= read.limit || bytes >= FEED_PAGE_BYTES ? 'enough' : null;
+      },
+    );
+    return (
+      failure ?? {
+        type: 'list',
+        items: [positionResult([...marks.values()]), { type: 'list', items: changes }],
+      }
+    );
+  }
+
+  /**
+   * Passes the answers to `take` in order, until it returns something. Returns the first error, or null.
+   * @param narrow Changes a part's read just before it is sent.
+   */
+  *#ask(
+    parts: readonly Part[],
+    requester: Requester,
+    take: (answered: Answered) => Result | 'enough' | null,
+    narrow = (read: Read): Read => read,
+  ): Task<Result | null> {
+    for (let from = 0; from < parts.length; from += PARALLEL_MAX.value) {
+      const batch = parts.slice(from, from + PARALLEL_MAX.value);
+      const answers = yield batch.map(({ shard, read }) => ({
+        target: shard,
+        batch: [narrow(read), { type: 'shard-mark', ...(read.terms && { terms: read.terms }) }],
+        requester: from === 0 ? requester : null,
+      }));
+      for (const [at, results] of answers.entries()) {
+        const error = results.find(isError);
+        if (error !== undefined) return error;
+        const [end, index, rootIndex] = itemsOf(results[1]).map(countOf);
+        const { shard, end: expected } = batch[at];
+        if (end !== expected) {
+          this.#map.learnEnd(end);
+          return WRONG_SHARD;
+        }
+        const taken = take({ result: results[0], mark: { first: shard.first, end, index }, rootIndex });
+        if (taken !== null) return taken === 'enough' ? null : taken;
+      }
+    }
+    return null;
+  }
+}
+
+function partOf(shard: Shard, read: Read): Part {
+  return { shard, end: shard.end, read: readFor(shard, read) };
+}
+
+function positionResult(marks: Position): Result {
+  return { type: 'value', value: utf8(formatPosition(marks.toSorted((a, b) => a.first - b.first))) };
+}

@@ -1,0 +1,167 @@
+/**
+ * Bounds the total memory of a node's client connections: incoming and executing commands, transactions, and unread replies.
+ *
+ * Memory counts as full from three quarters of the budget. Then long commands and long replies to reads are refused, and
+ * idle connections that hold much memory are closed. The reply to a write cannot be refused, so above the whole budget the
+ * largest connections are closed.
+ */
+import type { Clock } from '../../io/clock.ts';
+import type { Logger } from '../../io/logger.ts';
+import type { Connection } from '../../io/network.ts';
+import { isWrite } from '../../kv/operations/operation.ts';
+import { answerBytes, type RequestBatch } from '../../kv/operations/request_batch.ts';
+import { errorResult, type Result } from '../../kv/requests/result.ts';
+
+export interface MemoryHolder {
+  readonly heldBytes: number;
+  /** The value of `heldBytes` when this connection was last added to the total. */
+  countedBytes: number;
+  /** Whether the client has neither sent nor read anything since time `ms`, and is not waiting for the node. */
+  isIdleSince(ms: number): boolean;
+  /** Closes the connection at once and frees its memory. */
+  evict(): void;
+}
+
+/** Each connection may use this much even while memory is full. */
+export const ALLOWANCE_BYTES = 16 * 1024;
+export const MEMORY_FULL =
+  'overloaded: the memory for clients is used up, so long commands and answers are refused (memory-bytes)';
+const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
+const FULL_SHARE = 0.75;
+/** Below this share, a node reads the rest of a pipeline without waiting to see whether the client reads its replies. */
+const SPARE_SHARE = 0.25;
+const PROGRESS_MS = 2000;
+const REVIEW_MS = 100;
+const STALLED_MS = 10_000;
+const LOG_PAUSE_MS = 60_000;
+
+export class ClientMemory {
+  /** Number of connections evicted so far. */
+  evicted = 0;
+  /** The memory of all connections. It may be too high: a connection does not report that a short reply has left. */
+  #bytes = 0;
+  #reviewAtMs = 0;
+  #logAtMs = 0;
+  /** For each long pipeline, its connection's `sentBytes` when the last pause began. */
+  readonly #pauses = new WeakMap<MemoryHolder, { readonly sentBytes: number; isOver: boolean }>();
+  readonly #budget: { readonly clientBytesMax: number };
+  readonly #holders: () => Iterable<MemoryHolder>;
+  readonly #seams: { readonly clock: Clock; readonly logger: Logger };
+
+  constructor(
+    budget: { readonly clientBytesMax: number },
+    holders: () => Iterable<MemoryHolder>,
+    seams: { clock: Clock; logger: Logger },
+  ) {
+    this.#budget = budget;
+    this.#holders = holders;
+    this.#seams = seams;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** It shrinks as vector indexes grow. */
+  get bytesMax(): number {
+    return this.#budget.clientBytesMax;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes >= FULL_SHARE * this.bytesMax;
+  }
+
+  recount(): number {
+    for (const holder of this.#holders()) this.#count(holder);
+    return this.#bytes;
+  }
+
+  /** Recounts one connection. This may evict any connection. */
+  update(holder: MemoryHolder): void {
+    this.#count(holder);
+    if (this.isFull) this.#review();
+  }
+
+  /**
+   * For a client that goes on sending while it leaves its replies unread. It may read nothing before it has sent all, so it
+   * waits only as long as it is seen to read. Otherwise it is closed once memory is full.
+   * @param askAgain Called when a pause is over.
+   */
+  limitPipeline(
+    holder: MemoryHolder,
+    client: { readonly id: number; readonly connection: Connection },
+    askAgain: () => void,
+  ): 'read' | 'pause' {
+    this.#count(holder);
+    if (this.#bytes < SPARE_SHARE * this.bytesMax) return 'read';
+    const [last, { sentBytes = 0 }] = [this.#pauses.get(holder), client.connection];
+    if (last?.isOver === false) return 'pause';
+    if (last?.sentBytes !== sentBytes) {
+      const pause = { sentBytes, isOver: false };
+      this.#pauses.set(holder, pause);
+      this.#seams.clock.after(PROGRESS_MS, () => {
+        pause.isOver = true;
+        askAgain();
+      });
+      return 'pause';
+    }
+    if (!this.isFull || this.recount() < FULL_SHARE * this.bytesMax) return 'read';
+    this.#seams.logger.log('warn', 'pipeline-too-long', {
+      client: client.id,
+      remote: client.connection.remote,
+      bytes: holder.countedBytes,
+      why: 'the client sends commands without reading their replies, and the memory for clients is used up (memory-bytes)',
+    });
+    this.#evict(holder);
+    return 'read';
+  }
+
+  /** While memory is full, replaces long results of reads by an error. A read changes nothing, so refusing it late is safe. */
+  refuseLongReads(
+    batch: RequestBatch,
+    results: readonly Result[],
+    connection: Connection,
+  ): readonly Result[] {
+    if (!this.isFull) return results;
+    let room = ALLOWANCE_BYTES - connection.bufferedBytes;
+    return results.map((result, at) => {
+      const bytes = answerBytes(result);
+      if (!isWrite(batch[at]) && bytes > Math.max(room, MEMORY_FULL.length)) return NO_MEMORY;
+      room -= bytes;
+      return result;
+    });
+  }
+
+  #count(holder: MemoryHolder): void {
+    const { heldBytes } = holder;
+    this.#bytes += heldBytes - holder.countedBytes;
+    holder.countedBytes = heldBytes;
+  }
+
+  #review(): void {
+    const { clock, logger } = this.#seams;
+    const nowMs = clock.monotonicMs();
+    if (nowMs < this.#reviewAtMs && this.#bytes <= this.bytesMax) return;
+    this.#reviewAtMs = nowMs + REVIEW_MS;
+    const bytes = this.recount();
+    if (this.isFull && nowMs >= this.#logAtMs) {
+      this.#logAtMs = nowMs + LOG_PAUSE_MS;
+      logger.log('warn', 'client-memory-full', { bytes, bytes_max: this.bytesMax, evicted: this.evicted });
+    }
+    const candidates = [...this.#holders()].filter(
+      (holder) =>
+        bytes > this.bytesMax ||
+        (holder.countedBytes > ALLOWANCE_BYTES && holder.isIdleSince(nowMs - STALLED_MS)),
+    );
+    for (const holder of candidates.sort((a, b) => b.countedBytes - a.countedBytes)) {
+      if (!this.isFull) return;
+      this.#evict(holder);
+    }
+  }
+
+  #evict(holder: MemoryHolder): void {
+    holder.evict();
+    this.evicted++;
+    this.#count(holder);
+  }
+}

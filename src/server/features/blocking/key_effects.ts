@@ -1,0 +1,83 @@
+/** Says what a write may do to the elements of its keys, without executing it. Any doubt counts as both adding and taking. */
+
+import { isPoint, isWrite, keysOf } from '../../../kv/operations/operation.ts';
+import type { OfKey, Point, Write } from '../../../kv/requests/request.ts';
+
+export interface Effect {
+  /** A blocked client may find something afterwards. */
+  readonly adds: boolean;
+  /** A blocked client may find less afterwards. */
+  readonly takes: boolean;
+}
+
+/** A null key stands for all keys. */
+export type EffectVisitor = (key: OfKey | null, effect: Effect) => void;
+
+const ADDS: Effect = { adds: true, takes: false };
+const TAKES: Effect = { adds: false, takes: true };
+const BOTH: Effect = { adds: true, takes: true };
+const NEITHER: Effect = { adds: false, takes: false };
+
+const EFFECTS = new Map<string, Effect>();
+for (const [effect, types] of [
+  [ADDS, ['list-push', 'zset-add', 'stream-add']],
+  [TAKES, ['set', 'list-pop', 'list-pop-first', 'list-remove', 'list-trim']],
+  [TAKES, ['zset-pop', 'zset-pop-first', 'zset-remove', 'zset-remove-range']],
+  [TAKES, ['stream-deliver', 'stream-delete', 'stream-trim']],
+  [NEITHER, ['persist', 'stream-acknowledge', 'stream-claim', 'stream-auto-claim']],
+  [NEITHER, ['stream-create-consumer', 'stream-set-consumer']],
+] as const) {
+  for (const type of types) EFFECTS.set(type, effect).set(`${type}-v2`, effect);
+}
+
+export function visitEffects(write: Write, visit: EffectVisitor): void {
+  switch (write.type) {
+    case 'transaction':
+      for (const point of write.success) visitPoint(point, visit);
+      for (const point of write.failure) visitPoint(point, visit);
+      return;
+    case 'session-write':
+    case 'shard-session-write':
+    case 'lane-write':
+      visitEffects(write.write, visit);
+      return;
+    case 'txn-prepare':
+      // Later rounds may write any locked key, and may take from one that this round only reads.
+      if (write.locks === null) visit(null, BOTH);
+      else for (const key of write.locks) visit(key, ADDS);
+      for (const point of write.points) {
+        if (isWrite(point)) visitPoint(point, visit);
+        else for (const key of keysOf(point)) visit(key, TAKES);
+      }
+      return;
+    case 'packed-writes':
+      // It does not show its keys, and holding it would run a long script again.
+      visit(null, ADDS);
+      return;
+    case 'drop-bucket':
+    case 'drop-all':
+      visit(null, BOTH);
+      return;
+    default:
+      if (isPoint(write)) visitPoint(write, visit);
+  }
+}
+
+function visitPoint(point: Point, visit: EffectVisitor): void {
+  if (!isWrite(point)) return;
+  const keys = keysOf(point);
+  if (point.type === 'list-move') {
+    visit(keys[0], TAKES);
+    visit(keys[1], ADDS);
+    return;
+  }
+  // Queues often renew their expiry with each push.
+  const isRenewal = point.type === 'expire' && point.expiry.type === 'after' && point.expiry.ms > 0;
+  const effect = isRenewal ? NEITHER : (EFFECTS.get(point.type) ?? BOTH);
+  for (const key of keys) visit(key, effect);
+}
+
+/** The keys whose elements end the wait of a blocking write. */
+export function awaitedKeys(request: Point): OfKey[] {
+  return request.type === 'list-move' ? keysOf(request).slice(0, 1) : keysOf(request);
+}

@@ -1,0 +1,121 @@
+/**
+ * Short SCAN cursors, for clients that store a cursor in a double. A scan resumes at a key, and a key of more than six bytes
+ * does not fit, so the node stores the key under a number. Numbers start at a random value, so that nodes do not share any.
+ * `cursor_exchange.ts` brings each cursor to the other nodes.
+ *
+ * A cursor that was used is needed only for a retry, so such cursors are evicted first: a fast scan does not evict the cursor
+ * of a slow one. Only its own user may use a cursor, since it would reveal the key to others.
+ */
+
+import type { Random } from '../../../io/random.ts';
+import { REMEMBERED_CURSORS, SCRIPT_CURSORS } from '../../../protocol/scan_cursor.ts';
+import type { CursorMemory } from '../../../script/script_cursors.ts';
+import { CURSOR_BYTES_MAX } from '../../options/memory_plan.ts';
+
+const CURSORS_MAX = 10_000;
+/** Used cursors keep a place for every this many unused ones, so that abandoned scans leave room for retries. */
+const UNUSED_PER_USED = 4;
+/** Memory of an entry, not counting its key. */
+const OVERHEAD_BYTES = 100;
+const START = new Uint8Array(0);
+
+/** The `share` of a scan of all slots. */
+export const ALL_SLOTS = 0;
+
+export interface Cursor {
+  readonly number: bigint;
+  readonly key: Uint8Array;
+  readonly user: string;
+  /** Names the slots that the scan covers: see `master_share.ts`. */
+  readonly share: number;
+}
+
+export class CursorTable implements CursorMemory {
+  /** These report what this node's clients and scripts do, not what it learns. */
+  onIssued: (cursor: Cursor) => void = () => {};
+  onUsed: (number: bigint) => void = () => {};
+  readonly #random: Random;
+  /** Both oldest first. */
+  readonly #unused = new Map<bigint, Cursor>();
+  readonly #used = new Map<bigint, Cursor>();
+  #bytes = 0;
+  #next: bigint | null = null;
+  #nextForScript: bigint | null = null;
+
+  constructor(random: Random) {
+    this.#random = random;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.#bytes === 0;
+  }
+
+  /** Oldest first. */
+  get unused(): Cursor[] {
+    return [...this.#unused.values()];
+  }
+
+  /** Returns the new cursor. */
+  remember(key: Uint8Array, user: string, share = ALL_SLOTS): bigint {
+    this.#next ??= REMEMBERED_CURSORS + BigInt(this.#random.below(2 ** 30)) * 2n ** 21n;
+    return this.#issue({ number: this.#next++, key, user, share });
+  }
+
+  rememberForScript(key: Uint8Array, user: string): bigint {
+    this.#nextForScript ??= SCRIPT_CURSORS + BigInt(this.#random.below(2 ** 30)) * 2n ** 14n;
+    return this.#issue({ number: this.#nextForScript++, key, user, share: ALL_SLOTS });
+  }
+
+  learn(number: bigint, key: Uint8Array, user: string, share = ALL_SLOTS): void {
+    // Copy the key, since it may be a view that would keep a whole network frame alive.
+    if (this.get(number) === undefined) this.#add({ number, key: new Uint8Array(key), user, share });
+  }
+
+  get(number: bigint): Cursor | undefined {
+    return this.#unused.get(number) ?? this.#used.get(number);
+  }
+
+  /**
+   * Returns the key at which a scan of all slots continues. Null if the cursor was evicted, is unknown here, or belongs to
+   * another user. A cursor of fewer slots has passed keys of the others, so that scan begins again.
+   */
+  find(number: bigint, user: string): Uint8Array | null {
+    const found = this.get(number);
+    if (found?.user !== user) return null;
+    if (this.markUsed(number)) this.onUsed(number);
+    return found.share === ALL_SLOTS ? found.key : START;
+  }
+
+  /** Returns whether the cursor was known and unused. */
+  markUsed(number: bigint): boolean {
+    const found = this.#unused.get(number);
+    if (found !== undefined) this.#used.set(number, found);
+    return this.#unused.delete(number);
+  }
+
+  #issue(cursor: Cursor): bigint {
+    this.#add(cursor);
+    this.onIssued(cursor);
+    return cursor.number;
+  }
+
+  #add(cursor: Cursor): void {
+    const [unused, used] = [this.#unused, this.#used];
+    unused.set(cursor.number, cursor);
+    this.#bytes += bytesOfCursor(cursor);
+    while (this.#bytes > CURSOR_BYTES_MAX || unused.size + used.size > CURSORS_MAX) {
+      const cursors = used.size * UNUSED_PER_USED >= unused.size ? used : unused;
+      const [oldest] = cursors.values();
+      cursors.delete(oldest.number);
+      this.#bytes -= bytesOfCursor(oldest);
+    }
+  }
+}
+
+export function bytesOfCursor({ key }: Cursor): number {
+  return key.length + OVERHEAD_BYTES;
+}

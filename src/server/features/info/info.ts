@@ -1,0 +1,173 @@
+/** The INFO command: this node's own fields, then sections with Redis' field names for Redis tools. */
+
+import { BOUNDS_MS } from '../../../base/histogram.ts';
+import { printable } from '../../../protocol/arguments.ts';
+import { databaseOfBucket } from '../../../protocol/databases.ts';
+import { REDIS_VERSION } from '../../../protocol/redis_version.ts';
+import type { ClientState } from '../../clients/client_state.ts';
+import { modeOf } from '../../clients/client_state.ts';
+import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
+import { hostedGroups } from '../../cluster/placement/shard_status.ts';
+import { ROLE } from '../../connection/hello.ts';
+import type { FrontDoor, Handler } from '../../front/front_door.ts';
+import { type Fields, formatFields } from '../fields.ts';
+import { replicationFields } from '../topology/replication.ts';
+
+export const info: Handler = (args, client, door) => {
+  const asked = new Set(args.map((word) => printable(word).toLowerCase()));
+  const isAll = asked.size === 0 || ['all', 'default', 'everything'].some((word) => asked.has(word));
+  // Many clients send one plain INFO when they connect, so the first one does not start a key count.
+  if (asked.size === 0 ? client.hasAskedInfo : isAll || asked.has('keyspace')) door.keyCounts.refresh();
+  const isRedisClient =
+    door.limits.answers === 'redis' ||
+    client.isRelaying ||
+    (!client.hasAskedInfo && door.sentinel.peers.askers.hasAsked(client.connection, client.connectedAtMs));
+  client.hasAskedInfo = true;
+  const [own, redis] = [door.node.status(), redisSections(client, door)];
+  // Our section and the Replication section both define `role`. A reply contains only one of the two.
+  const hasRedisRole = !asked.has('envelopedb') && (isAll ? isRedisClient : asked.has('replication'));
+  if (hasRedisRole) redis.Replication = { role: ROLE, ...redis.Replication };
+  const { role, ...withoutRole } = own;
+  const all = [
+    ['EnvelopeDB', hasRedisRole ? { ...withoutRole, raft_role: role } : own] as const,
+    ...Object.entries(redis).filter(([name]) => isAll || asked.has(name.toLowerCase())),
+  ];
+  if (door.limits.answers === 'redis' && !isAll && !asked.has('envelopedb')) all.shift();
+  // Some clients take the first field of this reply for the role.
+  else if (hasRedisRole) all.push(...all.splice(0, 1));
+  const texts = all.map(([name, fields]) => `# ${name}\r\n${formatFields(fields)}`);
+  return { type: 'verbatim', text: texts.join('\r\n') };
+};
+
+function redisSections(client: ClientState, door: FrontDoor): Record<string, Fields> {
+  const { node, counts } = door;
+  const { subscriptions } = door.pubsub;
+  const seconds = Math.floor((door.clock.monotonicMs() - door.startedAtMs) / 1000);
+  const counted = countedGroups(client, door);
+  const usage = node.options.processUsage?.();
+  return {
+    Server: {
+      redis_version: REDIS_VERSION,
+      redis_mode: modeOf(client),
+      ...(node.options.version && { envelopedb_version: node.options.version }),
+      ...(usage && { os: usage.os, process_id: usage.id }),
+      arch_bits: 64,
+      run_id: hexId(node.options.id, door.startedAtWallMs),
+      tcp_port: door.portOf(client),
+      server_time_usec: Math.floor(1000 * door.clock.wallMs()),
+      uptime_in_seconds: seconds,
+      uptime_in_days: Math.floor(seconds / 86_400),
+    },
+    Clients: {
+      connected_clients: door.listedClients.length,
+      maxclients: node.connections.limit,
+      blocked_clients: door.blocked.count,
+      tracking_clients: door.tracking.clients,
+      pubsub_clients: subscriptions.subscribers,
+    },
+    Memory: {
+      ...(usage && {
+        ...sizeFields('used_memory', usage.memoryBytes),
+        ...sizeFields('used_memory_rss', usage.memoryBytes),
+        ...sizeFields('used_memory_peak', Math.max(usage.peakBytes, usage.memoryBytes)),
+        ...sizeFields('total_system_memory', usage.machineBytes),
+        mem_fragmentation_ratio: '1.00',
+      }),
+      number_of_cached_scripts: door.scripts.size,
+      ...sizeFields('maxmemory', 0),
+      maxmemory_policy: 'noeviction',
+    },
+    Persistence: {
+      loading: 0,
+      async_loading: 0,
+      rdb_bgsave_in_progress: 0,
+      aof_enabled: 1,
+      aof_rewrite_in_progress: 0,
+      aof_last_write_status: node.first.log.outOfSpace === null ? 'ok' : 'err',
+    },
+    Stats: {
+      total_connections_received: counts.clients,
+      total_commands_processed: counts.commands,
+      instantaneous_ops_per_sec: door.commandRate.measure(counts.commands),
+      total_net_input_bytes: counts.bytesIn,
+      total_net_output_bytes: counts.bytesOut,
+      total_error_replies: counts.errors,
+      rejected_connections: counts.rejected,
+      request_latency_ms: requestLatency(door),
+      evicted_clients: door.memory.evicted,
+      expired_keys: counted.reduce((sum, { stateMachine }) => sum + stateMachine.expiredKeys, 0),
+      evicted_keys: 0,
+      keyspace_hits: counts.hits,
+      keyspace_misses: counts.misses,
+      pubsub_channels: subscriptions.sizeOf('channel'),
+      pubsub_patterns: subscriptions.sizeOf('pattern'),
+      pubsubshard_channels: subscriptions.sizeOf('shard'),
+      cross_slot_scripts: counts.crossSlotScripts,
+      cross_shard_scripts: node.shards.scripts.seen.count,
+      cross_shard_digests: node.shards.scripts.seen.describe(),
+    },
+    Replication: { ...replicationFields(client, door), master_replid: hexId(0, node.shards.peers.cluster) },
+    CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },
+    Commandstats: commandStatistics(door),
+    Cluster: {
+      cluster_enabled: 1,
+      cluster_port: door.clusterPorts.own,
+      nodes_without_cluster_port: door.clusterPorts.lacking.join(' ') || 'none',
+    },
+    Keyspace: client.rights?.seesAll === true ? keyspace(door, counted) : {},
+  };
+}
+
+/** Forty hexadecimal digits, as Redis' ids have. */
+function hexId(...numbers: readonly [number, number]): string {
+  return numbers.map((number) => Math.floor(number).toString(16).padStart(20, '0')).join('');
+}
+
+/** A size in bytes, and as Redis prints it for people: `1.50M`. */
+function sizeFields(name: string, bytes: number): Fields {
+  const power = Math.floor(Math.log2(Math.max(1, bytes)) / 10);
+  const human = power === 0 ? `${bytes}B` : `${(bytes / 1024 ** power).toFixed(2)}${'KMGTP'[power - 1]}`;
+  return { [name]: bytes, [`${name}_human`]: human };
+}
+
+/** Cumulative counts of reads and writes by latency bound: `0.1=12,0.25=40,...,inf=97`. */
+function requestLatency({ statistics }: FrontDoor): string {
+  const counts = statistics.all
+    .filter(({ isRequest }) => isRequest)
+    .map(({ durations }) => durations.cumulative());
+  return [...BOUNDS_MS, 'inf']
+    .map((bound, at) => `${bound}=${counts.reduce((sum, one) => sum + one[at], 0)}`)
+    .join();
+}
+
+function commandStatistics({ statistics }: FrontDoor): Fields {
+  const fields: Record<string, string> = {};
+  for (const { name, durations, errors } of statistics.all) {
+    if (durations.count === 0) continue;
+    const usec = Math.round(1000 * durations.sumMs);
+    const rejected = errors.get('rejected') ?? 0;
+    const failed = [...errors.values()].reduce((sum, count) => sum + count, 0) - rejected;
+    fields[`cmdstat_${name}`] =
+      `calls=${durations.count},usec=${usec},usec_per_call=${(usec / durations.count).toFixed(2)},rejected_calls=${rejected},failed_calls=${failed}`;
+  }
+  return fields;
+}
+
+/** The replicas whose keys INFO counts. Cluster clients add up the masters' counts, so a master counts only what it leads. */
+function countedGroups({ share }: ClientState, { node }: FrontDoor): HostedGroup[] {
+  const isMaster = share !== null && node.shards.map.isSplit;
+  return hostedGroups(node.shards).filter(({ replica }) => !isMaster || replica.isLeader);
+}
+
+function keyspace({ keyCounts, limits }: FrontDoor, groups: readonly HostedGroup[]): Fields {
+  const counts = keyCounts.sumOf(groups.map(({ replica }) => replica));
+  const databases = [...counts].flatMap(([bucket, { keys, expiring }]) => {
+    const number = databaseOfBucket(bucket, limits.databases);
+    return number === null ? [] : { number, keys, expiring };
+  });
+  return Object.fromEntries(
+    databases
+      .sort((one, other) => one.number - other.number)
+      .map(({ number, keys, expiring }) => [`db${number}`, `keys=${keys},expires=${expiring},avg_ttl=0`]),
+  );
+}

@@ -1,0 +1,189 @@
+/**
+ * `MEMBER CANSTOP`: decides whether every group, split or not, keeps a working majority without one node.
+ *
+ * An open connection does not prove that a voter can stand in: it may be fetching a snapshot, or have a hung disk. So the
+ * node asks all members for the state of their replicas. A voter counts once it has the entries that were committed when the
+ * check began. Both messages travel in snapshot frames, where earlier versions ignore unknown types.
+ */
+
+import { PeerRevision } from '../../../base/peer_revision.ts';
+import * as field from '../../../kv/requests/field_codecs.ts';
+import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
+import type { GroupId, Index } from '../../../log/entry.ts';
+import { isJoint } from '../../../raft/configuration.ts';
+import { DEFAULT_TIMING } from '../../../raft/core.ts';
+import type { NodeId } from '../../../raft/message.ts';
+import { isMajority } from '../../../raft/quorum.ts';
+import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
+import type { Task } from '../../cluster/shards/shard_calls.ts';
+import type { ShardContext } from '../../cluster/shards/shard_context.ts';
+import { FIRST_GROUP } from '../../options/node_options.ts';
+import { NodeMessage } from '../../peers/node_messages.ts';
+
+const ASK_EVERY_MS = 50;
+/** A voter has this many election timeouts to answer and to catch up. */
+const PATIENCE_TIMEOUTS = 2;
+const SHARDS_NAMED_MAX = 8;
+const numbers = field.list(field.number);
+
+/** What one node says of itself. It lists only the replicas that work. */
+interface Standing {
+  readonly reaches: readonly NodeId[];
+  readonly replicas: readonly (readonly number[])[];
+}
+
+class Check {
+  readonly reaches = new Map<NodeId, readonly NodeId[]>();
+  readonly #durable = new Map<NodeId, ReadonlyMap<GroupId, Index>>();
+  /** The highest commit index in the nodes' first answers. Later ones would move the goal under load. */
+  readonly #committed = new Map<GroupId, Index>();
+
+  take(node: NodeId, { reaches, replicas }: Standing): void {
+    for (const [group, commitIndex] of this.reaches.has(node) ? [] : replicas)
+      this.#committed.set(group, Math.max(commitIndex, this.#committed.get(group) ?? 0));
+    this.reaches.set(node, reaches);
+    this.#durable.set(node, new Map(replicas.map(([group, , durableIndex]) => [group, durableIndex])));
+  }
+
+  hasCaughtUp(node: NodeId, group: GroupId): boolean {
+    return (this.#durable.get(node)?.get(group) ?? -1) >= (this.#committed.get(group) ?? 0);
+  }
+}
+
+interface Voting {
+  readonly group: GroupId;
+  /** Null if they are not known. */
+  readonly voters: readonly NodeId[] | null;
+  readonly isChanging: boolean;
+}
+
+export class StopCheck {
+  /** The node is shutting down, so no group can count on it. */
+  isStopping = false;
+  readonly #shards: ShardContext;
+  readonly #groups: ReadonlyMap<GroupId, HostedGroup>;
+  readonly #checks = new Map<number, Check>();
+
+  constructor(shards: ShardContext, groups: ReadonlyMap<GroupId, HostedGroup>) {
+    this.#shards = shards;
+    this.#groups = groups;
+  }
+
+  /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
+  /** A question is `[type, check]`. Its answer adds the peers that the sender reaches, and `[group, commit index, durable index]` of each replica. */
+  onMessage(from: NodeId, [type, id, reaches, replicas]: readonly unknown[]): void {
+    if (type === NodeMessage.StopQuestion) {
+      const standing = this.#standing();
+      this.#send(from, [NodeMessage.StopAnswer, field.decodeNumber(id), standing.reaches, standing.replicas]);
+    } else if (type === NodeMessage.StopAnswer) {
+      const standing = { reaches: numbers.decode(reaches), replicas: field.list(numbers).decode(replicas) };
+      this.#checks.get(field.decodeNumber(id))?.take(from, standing);
+    }
+  }
+
+  /** Returns OK, or an error that says which groups would lose their majority. */
+  *run(node: NodeId): Task<Result> {
+    const { options, peers, settings, calls } = this.#shards;
+    const { clock, random, timing = DEFAULT_TIMING } = options;
+    // After this linearizable read, the members are up to date.
+    const failure = yield* settings.refresh();
+    if (failure !== null) return failure;
+    const members = this.#shards.nodes().map(({ id }) => id);
+    if (!members.includes(node)) return errorResult('invalid', `there is no node ${node}`);
+    const [id, check] = [random.below(2 ** 32), new Check()];
+    const deadlineMs = clock.monotonicMs() + PATIENCE_TIMEOUTS * timing.electionTimeoutMs;
+    this.#checks.set(id, check);
+    for (;;) {
+      const asked = members.filter((peer) => peers.isUp(peer) && !this.#isEarlier(peer));
+      for (const peer of asked) this.#send(peer, [NodeMessage.StopQuestion, id]);
+      yield { pauseMs: ASK_EVERY_MS };
+      check.take(options.id, this.#standing());
+      const problems = this.#problemsWithout(node, check);
+      const isSure = problems.length === 0 && asked.every((peer) => check.reaches.has(peer));
+      if (!isSure && clock.monotonicMs() < deadlineMs && !calls.isStopped) continue;
+      this.#checks.delete(id);
+      if (problems.length === 0) return { type: 'ok' };
+      return errorResult('invalid', `node ${node} must not be stopped now: ${problems.join('; ')}`);
+    }
+  }
+
+  #standing(): Standing {
+    const { peers } = this.#shards;
+    const working = [...this.#groups.values()].filter(({ replica }) => {
+      const { snapshots, lacksSpace } = replica.maintenance;
+      return !this.isStopping && replica.servesReads && !snapshots.isBusy && !lacksSpace;
+    });
+    return {
+      reaches: [...peers.linked()].filter((peer) => peers.isUp(peer)),
+      replicas: working.map(({ group, replica, log }) => [group, replica.raft.commitIndex, log.durableIndex]),
+    };
+  }
+
+  #votings(): Voting[] {
+    const fixed = [...this.#groups.values()].filter(({ group }) => shardOfGroup(group) === null);
+    return [
+      ...fixed.map(({ group, replica: { raft } }) => ({
+        group,
+        voters: raft.configuration.voters,
+        isChanging: raft.configurations.length > 1 || isJoint(raft.configuration),
+      })),
+      ...this.#shards.map.all.map(({ group, report, end }) => ({
+        group,
+        voters: report?.end === end ? report.voters : null,
+        isChanging: report?.isChanging === true,
+      })),
+    ];
+  }
+
+  /** One sentence for each problem, with the groups that have it. */
+  #problemsWithout(node: NodeId, check: Check): string[] {
+    const groupsByProblem = new Map<string, GroupId[]>();
+    for (const voting of this.#votings()) {
+      const problem = this.#problemOf(voting, node, check);
+      if (problem !== null)
+        groupsByProblem.set(problem, [...(groupsByProblem.get(problem) ?? []), voting.group]);
+    }
+    return [...groupsByProblem].map(([problem, groups]) => `${describeGroups(groups)} ${problem}`);
+  }
+
+  #problemOf({ group, voters, isChanging }: Voting, node: NodeId, check: Check): string | null {
+    if (voters === null) return 'must first report the members';
+    if (isChanging) return 'must first finish a change of members';
+    if (!voters.includes(node)) return null;
+    const others = voters.filter((id) => id !== node);
+    const fit = others.filter((id) => this.#isEarlier(id) || check.hasCaughtUp(id, group));
+    const couldLead = (leader: NodeId): boolean =>
+      isMajority(
+        voters,
+        (id) => fit.includes(id) && (id === leader || (check.reaches.get(leader)?.includes(id) ?? true)),
+      );
+    if (fit.some(couldLead)) return null;
+    const causes = others
+      .filter((id) => !fit.includes(id))
+      .map((id) => `node ${id} ${check.reaches.has(id) ? 'is not ready' : 'does not answer'}`);
+    if (isMajority(voters, (id) => fit.includes(id))) causes.push('the others do not reach each other');
+    return `would lose the majority (${[`voters ${voters.join()}`, ...causes].join(', ')})`;
+  }
+
+  /** A member of an earlier version cannot answer. It counts while it is connected, so that the check serves an upgrade. */
+  #isEarlier(peer: NodeId): boolean {
+    const { peers } = this.#shards;
+    return peers.isUp(peer) && peers.peerRevisionOf(peer) < PeerRevision.StopChecks;
+  }
+
+  #send(to: NodeId, message: unknown[]): void {
+    this.#shards.peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
+  }
+}
+
+function describeGroups(groups: readonly GroupId[]): string {
+  const shards = groups.flatMap((group) => shardOfGroup(group) ?? []);
+  const names = groups
+    .filter((group) => shardOfGroup(group) === null)
+    .map((group) => (group === FIRST_GROUP ? 'the cluster' : `group ${group}`));
+  const more = shards.length > SHARDS_NAMED_MAX ? ` and ${shards.length - SHARDS_NAMED_MAX} more` : '';
+  if (shards.length > 0)
+    names.push(`shard${shards.length > 1 ? 's' : ''} ${shards.slice(0, SHARDS_NAMED_MAX).join(' ')}${more}`);
+  return names.join(' and ');
+}

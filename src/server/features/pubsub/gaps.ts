@@ -1,0 +1,130 @@
+/**
+ * Notices when this node's subscribers may have missed a message. Libraries resynchronise when their connection ends, so the
+ * subscribers are then closed.
+ *
+ * Each process numbers its messages, and each frame has the number of its last one. That shows a gap as soon as the peer
+ * reaches this node again. For as long as it does not, a node with subscribers checks once a second:
+ * - If it hears from less than half of the voters, it is cut off itself.
+ * - Otherwise it asks the others for the last message that they have from each silent peer. A dead peer publishes no more, so
+ *   only one that still runs, or a message that it sent to some nodes only, shows as a gap.
+ */
+import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
+import type { Clock, Timer } from '../../../io/clock.ts';
+import { countOf, itemsOf } from '../../../kv/requests/division.ts';
+import type { Result } from '../../../kv/requests/result.ts';
+import type { NodeId } from '../../../raft/message.ts';
+
+const CHECK_MS = 1000;
+/** A working link carries a ping every second. */
+const SILENT_MS = 3000;
+
+export interface GapsOptions {
+  readonly id: NodeId;
+  readonly clock: Clock;
+  readonly peers: () => Iterable<NodeId>;
+  readonly voters: () => readonly NodeId[];
+  /** When data last arrived on a connection that the peer has opened. Its messages take those. */
+  readonly heardAtMs: (peer: NodeId) => number;
+  /** Collects all nodes' `lastMessageOf(peer)`. */
+  readonly askAbout: (peer: NodeId, done: (answers: readonly Result[]) => void) => void;
+  readonly onGap: (why: string) => void;
+}
+
+export class Gaps {
+  readonly #options: GapsOptions;
+  /** By sending process: the highest number that has arrived, or is known to be lost. */
+  readonly #numbers = new Map<number, number>();
+  /** By node: the process that sent its last message, and the time of that message's arrival. */
+  readonly #last = new Map<NodeId, { readonly sender: number; readonly atMs: number }>();
+  /** Since when this node has had subscribers. Null while it has none. */
+  #listeningSinceMs: number | null = null;
+  #timer: Timer | null = null;
+
+  constructor(options: GapsOptions) {
+    this.#options = options;
+  }
+
+  /** Call it when the node gets its first subscriber. */
+  start(): void {
+    this.#listeningSinceMs = this.#options.clock.monotonicMs();
+    this.#timer ??= this.#options.clock.after(CHECK_MS, this.#check);
+  }
+
+  /** Call it when the last subscriber has left. */
+  stop(): void {
+    this.#listeningSinceMs = null;
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  /** Takes `count` messages of a node, this one included, before they are delivered. The last has the number `last`. */
+  onMessages(from: NodeId, sender: number, last: number, count: number, nowMs: number): void {
+    const known = this.#numbers.get(sender) ?? 0;
+    if (last <= known) return;
+    this.#numbers.set(sender, last);
+    this.#last.set(from, { sender, atMs: nowMs });
+    if (last - count > known) this.#options.onGap(missed(last - count - known, from));
+  }
+
+  /** The list of its sender, its number and its age in milliseconds. It is empty if no message of that node has arrived. */
+  lastMessageOf(node: NodeId): Result {
+    const last = this.#last.get(node);
+    if (last === undefined) return { type: 'list', items: [] };
+    const ageMs = Math.floor(this.#options.clock.monotonicMs() - last.atMs);
+    const fields = [last.sender, this.#numbers.get(last.sender) ?? 0, ageMs];
+    return { type: 'list', items: fields.map((count) => ({ type: 'count', count })) };
+  }
+
+  /** Whether the messages up to an anchor have arrived, or were reported as a gap. */
+  hasReached(anchor: readonly Uint8Array[]): boolean {
+    return anchor.every((item) => {
+      const [sender, last] = fromUtf8(item).split(' ').map(Number);
+      return (this.#numbers.get(sender) ?? 0) >= last;
+    });
+  }
+
+  /** It does not wait for pending input, so a process that was frozen counts as cut off. */
+  readonly #check = (): void => {
+    const { id, clock, peers, voters, heardAtMs, askAbout, onGap } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const sinceMs = this.#listeningSinceMs ?? nowMs;
+    const isSilent = (node: NodeId): boolean =>
+      node !== id && nowMs - Math.max(heardAtMs(node), sinceMs) >= SILENT_MS;
+    this.#timer = clock.after(CHECK_MS, this.#check);
+    const silent = voters().filter(isSilent);
+    if (2 * silent.length > voters().length) {
+      onGap(`this node was cut off from the nodes ${silent.join(', ')}`);
+      return;
+    }
+    for (const peer of peers()) {
+      if (!isSilent(peer)) continue;
+      askAbout(peer, (answers) => {
+        for (const answer of answers) this.#onLastMessage(peer, answer);
+      });
+    }
+  };
+
+  #onLastMessage(peer: NodeId, answer: Result): void {
+    const { clock, heardAtMs, onGap } = this.#options;
+    const [sender, last = 0, ageMs] = itemsOf(answer).map(countOf);
+    const known = this.#numbers.get(sender) ?? 0;
+    const nowMs = clock.monotonicMs();
+    // If the peer is back, the message may still be on its way, and its own frames will tell.
+    if (last <= known || nowMs - heardAtMs(peer) < SILENT_MS) return;
+    if (nowMs - ageMs < (this.#listeningSinceMs ?? Number.POSITIVE_INFINITY)) return;
+    this.#numbers.set(sender, last);
+    onGap(missed(last - known, peer));
+  }
+}
+
+/** An **anchor** names the last message of each sending process, from answers of `lastMessageOf`. Another node can wait for those. */
+export function anchorOf(answers: readonly Result[]): Uint8Array[] {
+  return answers.flatMap((answer) => {
+    const [sender, last] = itemsOf(answer).map(countOf);
+    return last === undefined ? [] : [utf8(`${sender} ${last}`)];
+  });
+}
+
+function missed(count: number, node: NodeId): string {
+  return `this node has missed ${count} of the messages of node ${node}`;
+}

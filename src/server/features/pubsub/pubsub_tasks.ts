@@ -1,0 +1,123 @@
+/** The handlers of SUBSCRIBE, UNSUBSCRIBE and their variants, and of PUBSUB. */
+import { describeDenial } from '../../../access/rights.ts';
+import { nameOf } from '../../../kv/records/key_name.ts';
+import { bytesOf, countOf, itemsOf } from '../../../kv/requests/division.ts';
+import type { Result } from '../../../kv/requests/result.ts';
+import { plainAnswer } from '../../../protocol/answer.ts';
+import type { PubSubTaskName } from '../../../protocol/command.ts';
+import { codedReply, errorReply, failureReply, type Reply, replyOf } from '../../../protocol/reply.ts';
+import type { ClientState } from '../../clients/client_state.ts';
+import { ALLOWANCE_BYTES, MEMORY_FULL } from '../../connection/client_memory.ts';
+import { NO_AUTH } from '../../connection/hello.ts';
+import type { Scope } from '../../connection/subscriber.ts';
+import { Subscriber } from '../../connection/subscriber.ts';
+import type { TaskHandler } from '../../front/front_door.ts';
+import type { PubSub } from './pubsub.ts';
+import type { Question } from './question.ts';
+import { bytesOfSubscription } from './subscriptions.ts';
+
+export const SUBSCRIPTION_BYTES_MAX = 16 * 1024 * 1024;
+export const TOO_MANY = errorReply(
+  `the subscriptions of a connection take at most ${SUBSCRIPTION_BYTES_MAX} bytes (max subscription bytes)`,
+);
+const PREFIXES = { channel: '', pattern: 'p', shard: 's' };
+
+function subscribe(scope: Scope): TaskHandler {
+  const add = addSubscriptions(scope);
+  return (names, client, door, done) => {
+    // The cluster port's events come from this node alone, so it waits for no leader.
+    if (client.share !== null) return add(names, client, door, done);
+    door.notifications.prepare(scope, names, (failure) => {
+      // The user may have been changed meanwhile.
+      const denial =
+        scope === 'pattern' ? client.rights?.checkPatterns(names) : client.rights?.checkChannels(names);
+      if (failure !== null) done(plainAnswer(failure));
+      else if (denial === null) add(names, client, door, done);
+      else done(denial === undefined ? NO_AUTH : codedReply('NOPERM', describeDenial(denial)));
+    });
+  };
+}
+
+/** Subscribes to all names or to none. The reply is written in the same turn, so no message precedes it. */
+function addSubscriptions(scope: Scope): TaskHandler {
+  const word = replyOf(`${PREFIXES[scope]}subscribe`);
+  return (names, client, { clients, memory, pubsub }, done) => {
+    const session = clients.get(client);
+    if (session === undefined) return done(errorReply('the connection is closed'));
+    client.subscriber ??= new Subscriber(client, session, client.share === null ? 'first' : 'cluster');
+    const { subscriber } = client;
+    let { bytes } = subscriber;
+    for (const name of names)
+      if (!subscriber.names[scope].has(nameOf(name))) bytes += bytesOfSubscription(scope, name);
+    if (bytes > SUBSCRIPTION_BYTES_MAX) return done(TOO_MANY);
+    if (memory.isFull && bytes > Math.max(ALLOWANCE_BYTES, subscriber.bytes))
+      return done(failureReply('overloaded', MEMORY_FULL));
+    const pushes = names.map((name) => {
+      pubsub.subscriptions.add(subscriber, scope, name);
+      return [word, replyOf(name), replyOf(subscriber.countFor(scope))];
+    });
+    done({ type: 'pushes', pushes });
+  };
+}
+
+function unsubscribe(scope: Scope): TaskHandler {
+  const word = replyOf(`${PREFIXES[scope]}unsubscribe`);
+  return (given, { subscriber }, { pubsub }, done) => {
+    const names = given.length > 0 ? given : [...(subscriber?.names[scope].values() ?? [])];
+    const pushes = (names.length > 0 ? names : [null]).map((name) => {
+      if (subscriber !== null && name !== null) pubsub.subscriptions.remove(subscriber, scope, nameOf(name));
+      return [word, replyOf(name), replyOf(subscriber?.countFor(scope) ?? 0)];
+    });
+    done({ type: 'pushes', pushes });
+  };
+}
+
+/** At the cluster port only this node answers, since cluster clients ask every node and add up. */
+function ask(
+  pubsub: PubSub,
+  { share }: ClientState,
+  question: Question,
+  done: (answers: readonly Result[]) => void,
+): void {
+  if (share === null) pubsub.ask(question, done);
+  else pubsub.delivery.add(question, (answer) => done([answer]));
+}
+
+function countSubscribers(scope: Scope): TaskHandler {
+  return (names, client, { pubsub }, done) =>
+    ask(pubsub, client, { type: 'count', scope, names }, (answers) => {
+      const sumAt = (at: number): number => answers.reduce((sum, one) => sum + countOf(itemsOf(one)[at]), 0);
+      done(replyOf(names.flatMap((name, at) => [name, sumAt(at)])));
+    });
+}
+
+function listNames(scope: Scope, reply: (names: Uint8Array[]) => Reply): TaskHandler {
+  return ([pattern = null], client, { pubsub }, done) =>
+    ask(pubsub, client, { type: 'list', scope, pattern }, (answers) => {
+      const error = answers.find(({ type }) => type === 'error');
+      done(error === undefined ? reply(distinctNames(answers)) : plainAnswer(error));
+    });
+}
+
+function distinctNames(answers: readonly Result[]): Uint8Array[] {
+  const names = new Map<string, Uint8Array>();
+  for (const item of answers.flatMap(itemsOf)) {
+    const bytes = bytesOf(item);
+    if (bytes !== null) names.set(nameOf(bytes), bytes);
+  }
+  return [...names.values()];
+}
+
+export const PUBSUB_TASKS: Readonly<Record<PubSubTaskName, TaskHandler>> = {
+  subscribe: subscribe('channel'),
+  psubscribe: subscribe('pattern'),
+  ssubscribe: subscribe('shard'),
+  unsubscribe: unsubscribe('channel'),
+  punsubscribe: unsubscribe('pattern'),
+  sunsubscribe: unsubscribe('shard'),
+  'pubsub|numsub': countSubscribers('channel'),
+  'pubsub|shardnumsub': countSubscribers('shard'),
+  'pubsub|channels': listNames('channel', replyOf),
+  'pubsub|shardchannels': listNames('shard', replyOf),
+  'pubsub|numpat': listNames('pattern', ({ length }) => replyOf(length)),
+};

@@ -1,0 +1,71 @@
+/**
+ * ROLE, WAIT, WAITAOF and `INFO replication`, for clients that look for a master and its replicas.
+ *
+ * Every node accepts writes, and clients refuse to write to a replica, so every node calls itself the master. Every node
+ * also serves reads, so it lists the other members as its replicas.
+ */
+
+import { type Address, parseAddress } from '../../../base/address.ts';
+import { integerIn, NOT_AN_INTEGER } from '../../../protocol/arguments.ts';
+import { errorReply, type Reply, replyOf } from '../../../protocol/reply.ts';
+import type { ClientState } from '../../clients/client_state.ts';
+import { ROLE } from '../../connection/hello.ts';
+import type { FrontDoor, Handler } from '../../front/front_door.ts';
+import { clusterNodesOf } from './cluster_nodes.ts';
+
+export const role: Handler = (_none, client, door) => {
+  const offset = door.node.first.replica.appliedIndex;
+  const replicas = replicasOf(client, door).map(({ host, port }) => [host, String(port), String(offset)]);
+  return replyOf([ROLE, offset, replicas]);
+};
+
+/** A write is acknowledged only after a majority has synced it, so WAIT returns at once. */
+export const wait: Handler = (args, client, door) =>
+  refuseWait(args) ?? replyOf(syncedFollowers(client, door));
+
+/** One node of that majority stands for Redis' master, whichever node the client is connected to. */
+export const waitAof: Handler = ([local, ...args], client, door) => {
+  if (integerIn(local, 0, 1) === null) return errorReply('value is out of range, value must between 0 and 1');
+  return refuseWait(args) ?? replyOf([1, syncedFollowers(client, door)]);
+};
+
+function refuseWait(args: readonly Uint8Array[]): Reply | null {
+  const isBad = args.some((word) => integerIn(word, 0, Number.MAX_SAFE_INTEGER) === null);
+  return isBad ? errorReply(NOT_AN_INTEGER.message) : null;
+}
+
+/** One less than the smallest majority. */
+function syncedFollowers({ group }: ClientState, { node }: FrontDoor): number {
+  const { map, first } = node.shards;
+  const voters =
+    map.isSplit && group === first
+      ? map.all.map(({ report }) => report?.voters.length ?? 0)
+      : [group.replica.raft.configuration.voters.length];
+  return Math.floor(Math.min(...voters) / 2);
+}
+
+/** Reports this node's offset for every replica, since a read there sees every acknowledged write. */
+export function replicationFields(client: ClientState, door: FrontDoor): Record<string, string | number> {
+  const offset = door.node.first.replica.appliedIndex;
+  const replicas = replicasOf(client, door).map(({ host, port }, at) => [
+    `slave${at}`,
+    `ip=${host},port=${port},state=online,offset=${offset},lag=0`,
+  ]);
+  return { connected_slaves: replicas.length, ...Object.fromEntries(replicas), master_repl_offset: offset };
+}
+
+/** The other members that are reachable. */
+function replicasOf(client: ClientState, door: FrontDoor): Address[] {
+  const { node } = door;
+  // At the cluster port of a split cluster, the others are masters of other slots.
+  if (client.share !== null)
+    return node.shards.map.isSplit
+      ? []
+      : clusterNodesOf(client, door).filter((one) => !one.isSelf && !one.isFailed);
+  const { raft } = node.first.replica;
+  const unreachable = String(node.status().unreachable).split(' ').map(Number);
+  return raft.configuration.members.flatMap(({ id, address }) => {
+    const parsed = parseAddress(address);
+    return parsed.ok && id !== raft.id && !unreachable.includes(id) ? [parsed.value] : [];
+  });
+}

@@ -1,0 +1,473 @@
+/**
+ * One connection of the driver protocol (`docs/protocol.md`). It reads frames, starts a call or a stream for each, and writes
+ * the responses of a turn together, in the order in which they became ready.
+ *
+ * Memory is bounded by the calls in flight, by a limit on unread responses, and across clients by `client_memory.ts`.
+ */
+
+import { toError } from '../../../base/errors.ts';
+import { PendingMap } from '../../../base/pending_map.ts';
+import { size } from '../../../base/sizes.ts';
+import { joinInSlab } from '../../../codec/slab.ts';
+import type { Connection, ConnectionHandler } from '../../../io/network.ts';
+import { DEFAULT_BUCKET } from '../../../kv/requests/request.ts';
+import {
+  ErrorCode,
+  type Hello,
+  type Relay as RelayMessage,
+  type Request,
+} from '../../../wire/envelopedb_pb.ts';
+import { FIELDS_MAX, idIfTooManyFields } from '../../../wire/field_count.ts';
+import { Feature, FrameReader, PREAMBLE, PROTOCOL_VERSION } from '../../../wire/frame_reader.ts';
+import { decodeRequest, encodeResponse } from '../../../wire/messages.ts';
+import { ClientState } from '../../clients/client_state.ts';
+import { LeaderWait } from '../../clients/leader_wait.ts';
+import { ALLOWANCE_BYTES, MEMORY_FULL, type MemoryHolder } from '../../connection/client_memory.ts';
+import type { FrontDoor } from '../../front/front_door.ts';
+import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
+import { type Body, Call, errorBody } from '../calls/call.ts';
+import { type Problem, refusal } from '../calls/errors.ts';
+import { sessionMeaning } from '../calls/session_handles.ts';
+import { Relay } from '../relay/relay.ts';
+import { RelayPieces } from '../relay/relay_pieces.ts';
+import { Relays } from '../relay/relays.ts';
+import { CallExecutor, type DriverInput } from './call_executor.ts';
+import type { DriverHub, HubMember } from './driver_hub.ts';
+import { greet } from './greeting.ts';
+import { LockWaiters } from './lock_waiters.ts';
+import { readerOf, Stream, type StreamHost } from './streams.ts';
+import { SubscriptionStreams } from './subscription_streams.ts';
+
+const MIB = 1024 * 1024;
+const HELLO_BYTES_MAX = 16 * 1024;
+/** The session reads no more requests while this many calls, or bytes of them, are in flight. */
+const CALLS_MAX = size('driver-calls', 16_384, 4);
+const CALL_BYTES_MAX = 32 * MIB;
+const STREAMS_MAX = 16_384;
+/** The memory of a call or stream beside its frame. */
+const CALL_OVERHEAD_BYTES = 800;
+/** The session starts nothing while the client leaves this many bytes of responses unread. */
+const UNREAD_BYTES_MAX = 16 * MIB;
+/** Long replies go on only below this, so that other responses do not wait behind them. */
+const PIECES_BYTES_MAX = MIB;
+/** The session stops reading from the connection while this much input waits. */
+const WAITING_BYTES_MAX = 64 * 1024;
+/** The most requests that one turn of the event loop reads. */
+const TURN_REQUESTS = size('driver-turn-requests', 1024, 2);
+/** A client whose pings cannot be read hears from the node this often. */
+const PONG_MS = 500;
+const PONG: Body = { case: 'pong', value: {} };
+const NO_MEMORY: Problem = { code: ErrorCode.OVERLOADED, message: MEMORY_FULL };
+
+/** All that a client gets whose connection is not accepted. */
+export function refusalBytes(problem: Problem): Uint8Array {
+  return joinInSlab([PREAMBLE, encodeResponse({ body: errorBody(refusal(problem)) })]);
+}
+
+export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember, StreamHost {
+  countedBytes = 0;
+  readonly translator: StreamHost['translator'];
+  readonly progress: StreamHost['progress'];
+  readonly locks: LockWaiters;
+  readonly #connection: Connection;
+  readonly #door: FrontDoor;
+  readonly #hub: DriverHub;
+  readonly #client: ClientState<DriverInput>;
+  readonly #executor: CallExecutor;
+  readonly #frames = new FrameReader();
+  readonly #requestBytesMax: number;
+  readonly #calls = new PendingMap<Call | Relay>();
+  #callBytes = 0;
+  readonly #streams = new Map<number, Stream>();
+  #streamBytes = 0;
+  /** The reads that streams have asked for. They start in the next turn. */
+  readonly #streamReads: Call[] = [];
+  /** The frames that the next flush writes. */
+  #output: Uint8Array[] = [PREAMBLE];
+  #outputBytes = 0;
+  #wroteAtMs = 0;
+  /** `ending`: no more requests are read, and the connection closes when the calls are answered. */
+  #state: 'new' | 'greeting' | 'open' | 'ending' | 'closed' = 'new';
+  #hasInputEnded = false;
+  #isDestroyed = false;
+  #isPaused = false;
+  /** The last turn left whole requests unread. */
+  #hasBacklog = false;
+  #isTurnPlanned = false;
+  #wantsMaps = false;
+  /** Null unless the client is a proxy. */
+  #relays: Relays | null = null;
+  /** Null until the client subscribes. */
+  #subscriptions: SubscriptionStreams | null = null;
+
+  constructor(connection: Connection, door: FrontDoor, hub: DriverHub) {
+    const { clock, limits, node } = door;
+    const frames = this.#frames;
+    this.#connection = connection;
+    this.#door = door;
+    this.#hub = hub;
+    this.translator = hub.translator;
+    this.progress = hub.progress;
+    this.locks = new LockWaiters(node.shards, hub.translator);
+    this.#requestBytesMax = limits.valueBytes + limits.keyBytes + MIB;
+    const input = {
+      bucket: DEFAULT_BUCKET,
+      used: [],
+      get unreadBytes() {
+        return frames.unreadBytes;
+      },
+    };
+    const wait = new LeaderWait(clock, (node.options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs);
+    const id = ++door.counts.clients;
+    this.#client = new ClientState<DriverInput>(
+      id,
+      connection,
+      input,
+      wait,
+      node.shards,
+      clock.monotonicMs(),
+    );
+    this.#client.protocol = 3;
+    this.#client.review(door.users);
+    this.#executor = new CallExecutor(this.#client, door, this);
+    door.clients.set(this.#client, this);
+  }
+
+  get isStranger(): boolean {
+    return this.#client.rights === null;
+  }
+
+  get hasRoom(): boolean {
+    return this.#outputBytes + this.#connection.bufferedBytes < UNREAD_BYTES_MAX || this.#state === 'closed';
+  }
+
+  get heldBytes(): number {
+    if (this.#isDestroyed) return 0;
+    const output = this.#outputBytes + this.#connection.bufferedBytes;
+    const streams = this.#streamBytes + (this.#subscriptions?.heldBytes ?? 0);
+    return this.#callBytes + streams + this.#frames.unreadBytes + output;
+  }
+
+  isIdleSince(ms: number): boolean {
+    return (this.#calls.size === 0 || !this.hasRoom) && this.#client.heardAtMs < ms;
+  }
+
+  evict(): void {
+    this.#abandon();
+    this.#isDestroyed = true;
+    this.#connection.destroy();
+  }
+
+  /** Takes no more requests, and closes the connection when the calls in flight are answered. */
+  end(): void {
+    if (this.#state !== 'closed') this.#state = 'ending';
+    this.#endWaits();
+  }
+
+  /** Called at shutdown, after the routers have stopped. The driver repeats elsewhere what is left unanswered. */
+  leave(): void {
+    this.#close();
+  }
+
+  onData(bytes: Uint8Array): void {
+    if (this.#state === 'ending' || this.#state === 'closed') return;
+    this.#client.heardAtMs = this.nowMs();
+    this.#door.counts.bytesIn += bytes.length;
+    this.#frames.push(bytes);
+    // Evict idle connections first, so that this client is refused only if memory is still full.
+    if (this.#door.memory.isFull) this.#door.memory.update(this);
+    this.#proceed();
+  }
+
+  onDrain(): void {
+    this.#client.heardAtMs = this.nowMs();
+    this.wake();
+  }
+
+  onEnd(): void {
+    this.#hasInputEnded = true;
+    // The client's process may have ended, and must not be handed an element.
+    this.#endWaits();
+  }
+
+  onClose(): void {
+    const { clients, memory, backups, node } = this.#door;
+    this.#abandon();
+    this.#isDestroyed = true;
+    clients.delete(this.#client);
+    memory.update(this);
+    backups.close(this.#client);
+    node.connections.delete(this.#connection);
+  }
+
+  onTick(nowMs: number, mapFrame: ((client: ClientState) => Uint8Array) | null): void {
+    if (mapFrame !== null && this.#wantsMaps && this.hasRoom) this.#queue(mapFrame(this.#client));
+    const isDeaf = this.#frames.unreadBytes > 0 || this.#state === 'ending';
+    if (isDeaf && nowMs >= this.#wroteAtMs + PONG_MS && this.#connection.bufferedBytes === 0)
+      this.send(0, PONG);
+  }
+
+  nowMs(): number {
+    return this.#door.clock.monotonicMs();
+  }
+
+  /** Plans a turn. Results arrive inside the router or the replica, which the next requests must not re-enter. */
+  wake(): void {
+    if (this.#isTurnPlanned) return;
+    this.#isTurnPlanned = true;
+    this.#door.clock.later(this.#onTurn);
+  }
+
+  submit(call: Call): void {
+    this.#streamReads.push(call);
+    this.wake();
+  }
+
+  send(id: number, body: Body): void {
+    if (this.#state !== 'closed') this.#queue(encodeResponse({ id, body }));
+  }
+
+  onStreamEnd(stream: Stream): void {
+    if (this.#streams.delete(stream.id)) this.#streamBytes -= stream.bytes + CALL_OVERHEAD_BYTES;
+  }
+
+  #endWaits(): void {
+    for (const call of this.#calls.values()) if (call instanceof Relay) call.hurry();
+    this.#executor.waits.close();
+    this.wake();
+  }
+
+  readonly #onTurn = (): void => {
+    this.#isTurnPlanned = false;
+    this.#flush();
+    this.#proceed();
+  };
+
+  #proceed(): void {
+    try {
+      this.#readRequests();
+      if (this.#streamReads.length > 0)
+        for (const call of this.#streamReads.splice(0)) this.#executor.submit(call);
+      this.#executor.pump();
+      this.#subscriptions?.pump();
+      if (this.#relays !== null && this.#outputBytes + this.#connection.bufferedBytes < PIECES_BYTES_MAX)
+        this.#relays.pieces?.pump();
+      const isDone = this.#state === 'ending' && (this.#calls.size === 0 || !this.hasRoom);
+      if (isDone) this.#close();
+      this.#applyBackPressure();
+      this.#door.memory.update(this);
+    } catch (error) {
+      this.#door.node.onFailure(toError(error));
+    }
+  }
+
+  #mayRead(): boolean {
+    if (this.#state !== 'open') return this.#state === 'new';
+    const bytesMax = this.#door.memory.isFull ? ALLOWANCE_BYTES : CALL_BYTES_MAX;
+    return this.#calls.size < CALLS_MAX.value && this.#callBytes < bytesMax && this.hasRoom;
+  }
+
+  #applyBackPressure(): void {
+    if (this.#state === 'closed') return;
+    const isFull = this.#frames.unreadBytes > WAITING_BYTES_MAX && (!this.#mayRead() || this.#hasBacklog);
+    if (isFull === this.#isPaused) return;
+    this.#isPaused = isFull;
+    if (isFull) this.#connection.pause();
+    else this.#connection.resume();
+  }
+
+  #readRequests(): void {
+    this.#hasBacklog = false;
+    for (let count = 0; this.#mayRead(); count++) {
+      if (count === TURN_REQUESTS.value) {
+        this.#hasBacklog = true;
+        this.wake();
+        return;
+      }
+      const bytesMax = this.#state === 'new' ? HELLO_BYTES_MAX : this.#requestBytesMax;
+      const frame = this.#frames.next(bytesMax);
+      if (frame instanceof Uint8Array) this.#onFrame(frame);
+      else if (frame === 'too-long') this.#breakOff(`a frame is longer than ${bytesMax} bytes`);
+      else if (frame === 'bad-preamble') this.#breakOff('the first four bytes are not C1 45 44 0A');
+      else {
+        if (this.#door.memory.isFull && this.#frames.unreadBytes > ALLOWANCE_BYTES)
+          this.#refuse(0, NO_MEMORY);
+        else if (this.#hasInputEnded) this.#state = 'ending';
+        return;
+      }
+    }
+  }
+
+  #onFrame(frame: Uint8Array): void {
+    let request: Request;
+    try {
+      const id = idIfTooManyFields(frame);
+      if (id !== null) {
+        this.#refuse(id, {
+          code: ErrorCode.INVALID,
+          message: `the request has more than ${FIELDS_MAX} fields`,
+        });
+        return;
+      }
+      request = decodeRequest(frame);
+    } catch (error) {
+      this.#breakOff(`a frame is no request: ${toError(error).message}`);
+      return;
+    }
+    const { id, body } = request;
+    if (id === 0) this.#breakOff('a request has the id 0');
+    else if ((this.#state === 'new') !== (body.case === 'hello'))
+      this.#breakOff('the first request, and only the first, must be a hello');
+    else if (body.case === 'hello') this.#onHello(id, body.value);
+    else if (body.case === 'credit') {
+      this.#streams.get(id)?.addCredit(body.value.responses);
+      this.#subscriptions?.addCredit(id, body.value.responses);
+    } else if (body.case === 'cancel') {
+      this.#calls.get(id)?.cancel();
+      this.#executor.waits.cancel(id);
+      this.#streams.get(id)?.end();
+      this.#subscriptions?.end(id);
+      this.#relays?.stopListening(id);
+    } else if (this.#calls.has(id) || this.#streams.has(id) || this.#subscriptions?.has(id))
+      this.#breakOff(`the id ${id} is in use`);
+    else if (body.case === 'ping') this.send(id, PONG);
+    else if (frame.length > ALLOWANCE_BYTES && this.#door.memory.isFull) this.#refuse(id, NO_MEMORY, request);
+    else if (body.case === 'relay' && this.#relays !== null)
+      this.#startRelay(request, body.value, frame.length, this.#relays);
+    else if (body.case === 'listen' && this.#relays !== null)
+      this.#relays.listen(id, body.value, this, (one) => this.send(id, one));
+    else this.#start(request, frame.length);
+  }
+
+  #startRelay(request: Request, value: RelayMessage, bytes: number, relays: Relays): void {
+    const terms = { id: request.id, bytes };
+    const relay = new Relay(relays, request, value, (body) => this.#onCallDone(terms, body));
+    this.#calls.set(request.id, relay);
+    this.#callBytes += bytes + CALL_OVERHEAD_BYTES;
+    if (this.#hasInputEnded) relay.hurry();
+    relay.start();
+  }
+
+  #start(request: Request, bytes: number): void {
+    const { id, once, timeoutMs } = request;
+    const plain = this.translator.translate(request) ?? sessionMeaning(request, this.#client, this.#door);
+    if (plain === null) {
+      this.#startStream(request, bytes);
+      return;
+    }
+    const meaning = this.locks.inTurn(request, plain);
+    const arrivedAtMs = this.#client.heardAtMs;
+    const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : arrivedAtMs + timeoutMs;
+    const call = new Call({ id, once, arrivedAtMs, deadlineMs, bytes }, meaning, this.#onCallDone);
+    this.#calls.set(id, call);
+    this.#callBytes += bytes + CALL_OVERHEAD_BYTES;
+    this.#executor.submit(call);
+  }
+
+  readonly #onCallDone = ({ id, bytes }: Pick<Call, 'id' | 'bytes'>, body: Body): void => {
+    this.#calls.delete(id);
+    this.#callBytes -= bytes + CALL_OVERHEAD_BYTES;
+    this.send(id, body);
+  };
+
+  #startStream(request: Request, bytes: number): void {
+    const { id, body } = request;
+    if (body.case === 'subscribe') {
+      this.#subscriptions ??= new SubscriptionStreams(this.#client, this.#door, this);
+      this.#subscriptions.start(id, body.value);
+      return;
+    }
+    const reader = readerOf(request, this);
+    if (reader === null)
+      this.#refuse(id, { code: ErrorCode.PROTOCOL, message: 'this node does not know the request' });
+    else if (this.#streams.size >= STREAMS_MAX)
+      this.#refuse(id, {
+        code: ErrorCode.OVERLOADED,
+        message: `a connection has at most ${STREAMS_MAX} streams`,
+      });
+    else if (this.#door.memory.isFull && this.#streamBytes > ALLOWANCE_BYTES) this.#refuse(id, NO_MEMORY);
+    else {
+      const stream = new Stream({ id, bytes }, reader, this);
+      this.#streams.set(id, stream);
+      this.#streamBytes += bytes + CALL_OVERHEAD_BYTES;
+      stream.wake();
+    }
+  }
+
+  #onHello(id: number, hello: Hello): void {
+    const client = this.#client;
+    this.#state = 'greeting';
+    client.isRelaying = hello.features.includes(Feature.Relay);
+    client.review(this.#door.users);
+    greet(hello, client, this.#door, (problem) => {
+      if (this.#state !== 'greeting') return;
+      if (problem !== null) {
+        this.#refuse(id, problem);
+        this.end();
+        return;
+      }
+      this.#state = 'open';
+      this.#wantsMaps = hello.features.includes(Feature.ShardMap);
+      const pieces = hello.features.includes(Feature.RelayPieces)
+        ? new RelayPieces((to, body) => this.send(to, body))
+        : null;
+      if (client.isRelaying) this.#relays = new Relays(client, this.#door, this.#executor.claims, pieces);
+      const value = {
+        version: PROTOCOL_VERSION,
+        features: Object.values(Feature).filter((feature) => hello.features.includes(feature)),
+        user: client.userName,
+        nodeId: this.#door.node.options.id,
+        shardMap: this.#hub.join(this, client),
+        requestBytesMax: this.#requestBytesMax,
+        identity: BigInt(this.#door.node.options.identity ?? 0),
+      };
+      this.send(id, { case: 'welcome', value });
+    });
+  }
+
+  /** Refuses a request that became no call. Id 0 ends the connection. */
+  #refuse(id: number, problem: Problem, request?: Request): void {
+    this.#door.counts.errors++;
+    this.send(id, errorBody({ ...refusal(problem), mayHaveApplied: request?.once?.repeated === true }));
+    if (id === 0) this.#close();
+  }
+
+  #breakOff(message: string): void {
+    this.#refuse(0, { code: ErrorCode.PROTOCOL, message });
+  }
+
+  #queue(frame: Uint8Array): void {
+    this.#output.push(frame);
+    this.#outputBytes += frame.length;
+    this.wake();
+  }
+
+  #flush(): void {
+    if (this.#outputBytes === 0 || this.#state === 'closed') return;
+    this.#door.counts.bytesOut += this.#outputBytes;
+    this.#connection.write(joinInSlab(this.#output));
+    this.#output = [];
+    this.#outputBytes = 0;
+    this.#wroteAtMs = this.nowMs();
+  }
+
+  #close(): void {
+    if (this.#state === 'closed') return;
+    this.#flush();
+    this.#abandon();
+    this.#connection.close();
+  }
+
+  /** Drops the input, the streams and the calls that have not started. */
+  #abandon(): void {
+    this.#state = 'closed';
+    this.#frames.clear();
+    this.#client.wait.onClosed();
+    this.#hub.leave(this);
+    this.#relays?.stopListening();
+    this.#subscriptions?.endAll();
+    for (const call of this.#calls.values()) call.cancel();
+    this.#executor.waits.close();
+    for (const stream of this.#streams.values()) stream.end();
+  }
+}

@@ -1,0 +1,522 @@
+/**
+ * Executes one `Relay`: commands of a proxy's client, on a connection that exists only for this call. It uses the parts of a
+ * session, so the commands mean and answer what they do on a connection of their own.
+ *
+ * The proxy repeats a call until it has an answer. So the call's writes go into its lane as one request (`relay_plan.ts`), its
+ * messages carry an id, and a failure of the cluster is an error of the call, never a reply.
+ */
+
+import { PeerRevision } from '../../../base/peer_revision.ts';
+import { sometimes } from '../../../base/rare.ts';
+import { witness } from '../../../base/witness.ts';
+import type { Timer } from '../../../io/clock.ts';
+import { READ_IN_PARTS } from '../../../kinds/string/chunks.ts';
+import { isPoint, isWrite, operationOf } from '../../../kv/operations/operation.ts';
+import { inPiecesIfLong, isInPieces } from '../../../kv/reads/long_answer.ts';
+import { ANSWER_TOO_LONG } from '../../../kv/requests/answers.ts';
+import { DEFAULT_BUCKET, type Request } from '../../../kv/requests/request.ts';
+import type { PiecesResult, Result } from '../../../kv/requests/result.ts';
+import type { InLane } from '../../../kv/shard/lane_writes.ts';
+import type { Message } from '../../../kv/transactions/messages.ts';
+import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
+import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
+import type { ClientParser } from '../../../protocol/client_parser.ts';
+import { RESP_CODEC } from '../../../protocol/codecs.ts';
+import type { ClientCommand } from '../../../protocol/command.ts';
+import { errorReply, OK, type Reply } from '../../../protocol/reply.ts';
+import type { Protocol } from '../../../protocol/reply_writer.ts';
+import type * as wire from '../../../wire/envelopedb_pb.ts';
+import { ErrorCode, RelayStatus } from '../../../wire/envelopedb_pb.ts';
+import { ClientState } from '../../clients/client_state.ts';
+import { isFailure, LeaderWait } from '../../clients/leader_wait.ts';
+import { isUnknown } from '../../cluster/routing/router_job.ts';
+import { isBlocking } from '../../connection/command_class.ts';
+import type { Subscriber } from '../../connection/subscriber.ts';
+import { CursorLookup } from '../../features/cursors/cursor_lookup.ts';
+import type { FrontDoor } from '../../front/front_door.ts';
+import { TASKS } from '../../handlers/handlers.ts';
+import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
+import { type Body, errorBody } from '../calls/call.ts';
+import { isRepeatable, NOT_REPEATABLE, type Problem, problemOfResult, refusal } from '../calls/errors.ts';
+import { inLane, NO_SESSION, type SessionClaims } from '../calls/session_claims.ts';
+import { Conversation, isRequest, NO_FUNCTION } from '../conversation/conversation.ts';
+import { LongList } from '../conversation/long_list.ts';
+import { PendingBatch, type Slot } from '../conversation/pending_batch.ts';
+import type { MessageSink } from '../conversation/publisher.ts';
+import { Responder } from '../conversation/responder.ts';
+import { bucketOf, guardOf, learnScripts, watchedOf } from './relay_input.ts';
+import type { RelayPieces } from './relay_pieces.ts';
+import { areSimpleReads, divided, merged } from './relay_plan.ts';
+import { RelayWait } from './relay_wait.ts';
+
+/** What the relays of one connection share. */
+export interface RelayHost {
+  readonly door: FrontDoor;
+  /** The proxy's connection. It has the user, and the subscriptions. */
+  readonly client: ClientState;
+  readonly claims: SessionClaims;
+  /** Empty between calls. */
+  readonly parser: ClientParser;
+  /** Null if the proxy takes only whole replies. */
+  readonly pieces: RelayPieces | null;
+}
+
+type Answer = Extract<Body, { case: 'relayed' }>['value'];
+
+/** A call has no more commands than a batch, or than one transaction. */
+const UNITS_MAX = 4096;
+/** A publisher may die with the messages of an anchor, so the proxy must get a new one after this time. */
+const ANCHOR_WAIT_MS = 500;
+const ANCHOR_LOOK_MS = 50;
+const MALFORMED: Problem = {
+  code: ErrorCode.INVALID,
+  message: 'a relay has whole commands, and the state that a node has given',
+};
+const STOPPING: Problem = {
+  code: ErrorCode.UNAVAILABLE,
+  message: 'the node is stopping, or is not a member of the cluster',
+};
+const NOT_UPGRADED: Problem = {
+  code: ErrorCode.UNAVAILABLE,
+  message: 'the proxy needs a later version: upgrade all nodes first',
+};
+const NOT_RELAYED = /^(hello|auth|monitor|backup\|.*)$/;
+/** A retry that is refused in these ways may have been allowed before. */
+const CHANGEABLE_REFUSAL = new RegExp(`^(NOPERM |NOAUTH |NOSCRIPT |ERR ${NO_FUNCTION})`);
+const ENDED_EARLY: Problem = { code: ErrorCode.UNAVAILABLE, message: 'a long answer has ended early' };
+
+export class Relay implements MessageSink {
+  /** The reply waits for the messages, so that the node's death cannot lose them afterwards. */
+  readonly isBacklogged = true;
+  readonly mayPublish = true;
+  readonly #host: RelayHost;
+  readonly #request: wire.Request;
+  readonly #relay: wire.Relay;
+  readonly #done: (body: Body) => void;
+  readonly #client: ClientState<ClientParser>;
+  readonly #startedAtMs: number;
+  #conversation: Conversation;
+  #batch = new PendingBatch();
+  #bucket = '';
+  #wait: RelayWait | null = null;
+  /** The rest of the reply, if that comes in pieces. */
+  #list: LongList | null = null;
+  /** Set while the node waits for the messages up to the anchor. */
+  #pause: Timer | null = null;
+  #isHurried = false;
+  #messages = 0;
+  /** The proxy has told its client that the commands up to EXEC are queued, so they must not run by themselves. */
+  #refusedMulti: Reply | null = null;
+  /** The users and the cursors have been fetched. */
+  #isPrepared = false;
+  #hasFunctions = false;
+
+  constructor(host: RelayHost, request: wire.Request, relay: wire.Relay, done: (body: Body) => void) {
+    const { door, client, parser } = host;
+    const wait = new LeaderWait(door.clock, (door.node.options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs);
+    this.#host = host;
+    this.#request = request;
+    this.#relay = relay;
+    this.#done = done;
+    this.#startedAtMs = client.heardAtMs;
+    this.#client = new ClientState(
+      client.id,
+      client.connection,
+      parser,
+      wait,
+      door.node.shards,
+      client.connectedAtMs,
+    );
+    this.#client.isRelaying = true;
+    if (relay.tracks) this.#client.scriptKeys = new KeyCollector();
+    this.#conversation = new Conversation(this.#client, door, this);
+    wait.onProgress(this.#startedAtMs);
+  }
+
+  start(): void {
+    const { door, client } = this.#host;
+    if (door.node.commonRevision() < PeerRevision.SpanningScripts) this.#fail(NOT_UPGRADED);
+    else if (!door.pubsub.mayPublish) this.#fail(STOPPING);
+    else if (this.#relay.input.length === 0 && client.subscriber !== null) this.#catchUp(client.subscriber);
+    else {
+      const taken = this.#takeCommands();
+      if (taken === 'taken') this.#execute();
+      else if (taken === 'malformed') this.#fail(MALFORMED);
+      else if (taken === 'needs-sources') this.#answer({ status: RelayStatus.NEEDS_SOURCES });
+      else this.#prepare(taken);
+    }
+  }
+
+  /** The proxy no longer waits. A write that is not proposed yet is dropped. */
+  cancel(): void {
+    this.#client.wait.onClosed();
+    this.hurry();
+  }
+
+  /** Ends a wait, also one that has not begun, so that the proxy repeats the call elsewhere. */
+  hurry(): void {
+    this.#isHurried = true;
+    this.#wait?.end();
+    if (this.#list !== null) this.#host.pieces?.end(this.#list, null);
+    if (this.#pause === null) return;
+    this.#pause.cancel();
+    this.#pause = null;
+    this.#fail(STOPPING);
+  }
+
+  /** Takes a long answer from the `Responder`. No reply follows it. */
+  add(pieces: PiecesResult, protocol: Protocol): Uint8Array[] {
+    this.#list = new LongList(pieces, protocol, this.#host.door.node.pieces);
+    return [];
+  }
+
+  publish(message: Message, done: ((count: number) => void) | null): void {
+    const { once } = this.#request;
+    const id = once && `${this.#client.userName} ${once.session} ${once.number} ${this.#messages++}`;
+    this.#host.door.pubsub.publish({ id, ...message }, done);
+  }
+
+  #isRepeated(): boolean {
+    return this.#request.once?.repeated === true;
+  }
+
+  /** A relay without commands asks for the events that this node still owes the proxy, and for the messages up to its anchor. */
+  #catchUp(subscriber: Subscriber): void {
+    const { clock, notifications, pubsub } = this.#host.door;
+    this.#pause = null;
+    if (pubsub.gaps.hasReached(this.#relay.anchor))
+      notifications.catchUp(subscriber, (failure) =>
+        failure === null
+          ? pubsub.askForAnchor((anchor) => this.#answer({ anchor }))
+          : this.#failWith(failure),
+      );
+    else if (clock.monotonicMs() >= this.#startedAtMs + ANCHOR_WAIT_MS)
+      this.#answer({ status: RelayStatus.TIMED_OUT });
+    else this.#pause = clock.after(ANCHOR_LOOK_MS, () => this.#catchUp(subscriber));
+    if (this.#isHurried) this.hurry();
+  }
+
+  /** Parses and interprets the commands. Returns a command that needs something from other nodes first. */
+  #takeCommands(): 'taken' | 'malformed' | 'needs-sources' | ClientCommand {
+    const { door, client: proxy } = this.#host;
+    const { bucket, input, settings, resp3, watched, sources } = this.#relay;
+    const client = this.#client;
+    const { parser } = client;
+    const name = bucket === parser.bucket ? bucket : bucketOf(bucket);
+    if (name === null) return 'malformed';
+    parser.bucket = name;
+    client.rights = proxy.rights;
+    client.protocol = resp3 ? 3 : 2;
+    if (sources.length > 0) learnScripts(sources, client, door);
+    for (const one of watched) {
+      const guard = guardOf(one, door.limits);
+      if (guard === null) return 'malformed';
+      this.#conversation.watched.push(guard);
+    }
+    const outcome =
+      (settings.length > 0 ? this.#takeEach(settings, 'settings') : null) ??
+      this.#takeEach(input, 'commands');
+    this.#bucket = parser.bucket;
+    if (outcome === null && parser.isEmpty && !this.#conversation.isQueueing) return 'taken';
+    parser.reset();
+    return outcome ?? 'malformed';
+  }
+
+  #takeEach(
+    bytes: Uint8Array,
+    what: 'settings' | 'commands',
+  ): 'malformed' | 'needs-sources' | ClientCommand | null {
+    const { door } = this.#host;
+    const conversation = this.#conversation;
+    const client = this.#client;
+    const { parser } = client;
+    parser.push(bytes);
+    let units = 0;
+    for (let command = parser.next(); command !== null; command = parser.next()) {
+      const isSetting = command.verb === 'errors' || command.verb === 'consistency';
+      if ((command.verb === 'invalid' && command.fatal) || (what === 'settings' && !isSetting))
+        return 'malformed';
+      if (!conversation.isQueueing && ++units > UNITS_MAX) return 'malformed';
+      if (command.verb === 'fcall' && !this.#hasFunctions) return command;
+      if (!this.#isPrepared && this.#needsPeers(command)) return command;
+      const isMissing = command.verb === 'evalsha' && door.scripts.find(command.request.source) === null;
+      if (isMissing && this.#relay.sources.length === 0) return 'needs-sources';
+      if (what === 'settings') conversation.take(command);
+      else this.#add(command);
+    }
+    return null;
+  }
+
+  #needsPeers(command: ClientCommand): boolean {
+    if (!this.#conversation.hasFreshUsersFor(command)) return true;
+    return command.verb !== 'ask' && new CursorLookup(this.#client, this.#host.door).isNeeded(command);
+  }
+
+  #add(command: ClientCommand): void {
+    const conversation = this.#conversation;
+    const { protocol, usesCodes, parser, terms } = this.#client;
+    const { dialect, used } = parser;
+    const kind = conversation.classOf(command);
+    const taken = this.#relay.checksOnly
+      ? (conversation.refusalOf(command, used) ?? OK)
+      : (this.#refusedMulti ?? conversation.take(command));
+    const isForGroup = isRequest(taken);
+    const request = isForGroup ? taken : null;
+    const reply = isForGroup ? null : taken;
+    if (command.verb === 'exec') this.#refusedMulti = null;
+    else if (command.verb === 'multi' && !conversation.isQueueing) this.#refusedMulti = reply;
+    const counts = this.#host.door.statistics.of(used[0]);
+    witness?.onRelayed(this.#client.connection, this.#request.id, this.#batch.slots.length, request);
+    this.#batch.add({ command, dialect, protocol, usesCodes, counts, request, reply }, kind, terms);
+  }
+
+  /** Fetches the users, the functions and the command's cursors, and begins again. */
+  #prepare(command: ClientCommand): void {
+    const { door } = this.#host;
+    const again = (): void => {
+      this.#isPrepared = true;
+      this.#refusedMulti = null;
+      this.#batch = new PendingBatch();
+      this.#conversation = new Conversation(this.#client, door, this);
+      this.start();
+    };
+    const onConfirmed = (result: Result): void => {
+      if (result.type === 'error') this.#fail(problemOfResult(result, null));
+      else new CursorLookup(this.#client, door).start(command, () => door.clock.later(again));
+    };
+    this.#hasFunctions ||= command.verb === 'fcall';
+    if (command.verb !== 'fcall' && this.#conversation.hasFreshUsersFor(command)) onConfirmed({ type: 'ok' });
+    else door.confirm(command.verb === 'fcall' ? 'functions' : 'users', onConfirmed, this.#client.wait);
+  }
+
+  #execute(): void {
+    const { slots, requests } = this.#batch;
+    const { once } = this.#request;
+    const own = slots.filter(
+      ({ command, request, reply }) => request !== null || (reply === null && command.verb === 'task'),
+    );
+    const [first] = own;
+    if (
+      this.#isRepeated() &&
+      slots.some(({ reply }) => reply?.type === 'error' && CHANGEABLE_REFUSAL.test(reply.text))
+    )
+      this.#fail(NOT_REPEATABLE);
+    else if (once?.session === 0n && slots.some(needsMessageId)) this.#fail(NO_SESSION);
+    else if (first === undefined) this.#reply([]);
+    else if (own.length === 1 && first.request === null) this.#runTask(first.command);
+    else if (own.length === 1 && first.command.verb === 'ask' && first.command.waitMs > 0)
+      this.#startWait(first.command, requests[0]);
+    else if (own.length === 1 && isWrite(requests[0])) this.#write(first.command, requests[0]);
+    else if (own.length > requests.length || own.some(({ command }) => isBlocking(command)))
+      this.#answer({ status: RelayStatus.SINGLY });
+    else if (own.length === 1 || areSimpleReads(requests)) this.#read(requests);
+    else this.#writeTogether();
+  }
+
+  #read(reads: readonly Request[]): void {
+    this.#client.route(reads, (results) => {
+      const failed = results.findIndex(isFailure);
+      if (failed === 0) this.#failWith(results[0]);
+      else if (this.#host.pieces !== null && results.some((result, at) => needsPieces(reads[at], result)))
+        this.#readInPieces(reads[0]);
+      else
+        this.#reply(
+          this.#host.door.memory.refuseLongReads(
+            reads,
+            failed < 0 ? results : results.slice(0, failed),
+            this.#client.connection,
+          ),
+        );
+    });
+  }
+
+  /** A reply in pieces needs a call of its own. Most replies fit into a frame, so that is tried first. */
+  #readInPieces(read: Request): void {
+    if (this.#batch.slots.length > 1) this.#answer({ status: RelayStatus.SINGLY });
+    else this.#host.door.clock.later(() => this.#read([inPiecesIfLong(read)]));
+  }
+
+  #write(command: ClientCommand, write: Request): void {
+    const hasLane = this.#request.once !== undefined && this.#host.claims.hasLane(write);
+    const mayRepeat = hasLane || write.type === 'session-write' || isRepeatable(command);
+    if (this.#isRepeated() && !mayRepeat) this.#fail(NOT_REPEATABLE);
+    else
+      this.#route(write, mayRepeat, (result) => {
+        // The client takes a session's refusal as proof that nothing was executed, since it has sent the write only once.
+        if (this.#isRepeated() && write.type === 'session-write' && hasLostAnswer(result))
+          this.#fail(NOT_REPEATABLE);
+        else this.#reply([result]);
+      });
+  }
+
+  #writeTogether(): void {
+    const { slots } = this.#batch;
+    const write = merged(slots);
+    if (write === null) this.#answer({ status: RelayStatus.SINGLY });
+    else {
+      sometimes('relayed commands are executed as one request');
+      this.#route(write, true, (result) => {
+        const results = result.type === 'transaction' ? divided(slots, result.results) : null;
+        // An abort is the lane's answer. Any other failure does not show what an earlier attempt has done.
+        const isSettled =
+          (result.type === 'error' && result.code === 'aborted') ||
+          (!this.#isRepeated() && result.type !== 'transaction');
+        if (results !== null) this.#reply(results);
+        else if (isSettled) this.#answer({ status: RelayStatus.SINGLY });
+        else this.#fail(NOT_REPEATABLE);
+      });
+    }
+  }
+
+  /** Routes the write in its lane, if it has one. `done` gets only a result that is final. */
+  #route(write: Request, mayRepeat: boolean, done: (result: Result) => void): void {
+    const { once } = this.#request;
+    const { claims } = this.#host;
+    const send = (request: Request): void =>
+      this.#client.route([request], ([result]) => {
+        claims.onError(request, result);
+        if (isUnknown(result) && !mayRepeat) done(result);
+        else if (this.#isFinal(result, request !== write)) done(result);
+        else this.#failWith(result);
+      });
+    if (once === undefined || !claims.hasLane(write)) send(write);
+    else this.#claim(once, (place) => send(inLane(write, place, once)));
+  }
+
+  #claim(once: wire.Once, done: (place: InLane) => void): void {
+    this.#host.claims.claim(once, (answer) => ('code' in answer ? this.#fail(answer) : done(answer)));
+  }
+
+  #isFinal(result: Result, isInLane: boolean): boolean {
+    if (result.type !== 'error') return true;
+    if (isFailure(result) || (isInLane && isNotOpen(result))) return false;
+    // An earlier attempt may have got further.
+    return !this.#isRepeated() || result.code === 'invalid' || result.code === 'aborted';
+  }
+
+  #startWait(command: ClientCommand & { verb: 'ask' }, request: Request): void {
+    const { door, client: proxy } = this.#host;
+    const { once, timeoutMs } = this.#request;
+    const { used } = this.#client.parser;
+    const leftMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : Math.max(1, timeoutMs - this.#relay.spareMs);
+    const start = (place: InLane | null): void => {
+      this.#wait = new RelayWait(door, this.#client, {
+        request,
+        waitMs: Math.min(command.waitMs, leftMs),
+        deadlineMs: timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.#startedAtMs + timeoutMs,
+        anchor: this.#relay.anchor,
+        place,
+        isRepeated: this.#isRepeated(),
+        isAllowed: () => proxy.rights?.check(command, used) === null,
+        onAnchor: (anchor) => this.#answer({ status: RelayStatus.ANCHORED, anchor }),
+        done: (result, isTimedOut) => {
+          if (place !== null && result.type === 'error' && result.reason === 'session-unproven')
+            door.node.shards.sessions.doubt(place.session);
+          if (this.#isFinal(result, place !== null)) this.#reply([result], isTimedOut);
+          else this.#failWith(result);
+        },
+      });
+      if (this.#isHurried) this.#wait.end();
+      this.#wait.start();
+    };
+    if (once !== undefined && isWrite(request) && isPoint(request)) this.#claim(once, start);
+    else start(null);
+  }
+
+  #runTask(command: ClientCommand): void {
+    const { client, door } = this.#host;
+    if (command.verb !== 'task') return;
+    const finish = (reply: Reply): void => {
+      if (reply.type === 'error' && reply.code === 'unavailable') {
+        this.#fail({ code: ErrorCode.UNAVAILABLE, message: reply.text.replace(/^ERR /, '') });
+        return;
+      }
+      const { slots } = this.#batch;
+      const at = slots.findIndex((slot) => slot.command === command);
+      slots[at] = { ...slots[at], reply };
+      this.#reply([]);
+    };
+    const isSubscription = command.name.endsWith('subscribe');
+    if (NOT_RELAYED.test(command.name) || (isSubscription && !client.subscriber?.outlet))
+      finish(errorReply(`'${command.name}' does not work through the proxy: connect to a node`));
+    else if (this.#isRepeated() && !isRepeatable(command)) this.#fail(NOT_REPEATABLE);
+    else {
+      client.wait.onProgress(this.#startedAtMs);
+      TASKS[command.name](command.args, client, door, finish);
+    }
+  }
+
+  /** Publishes the messages of the executed prefix of the commands, and then replies. */
+  #reply(results: readonly Result[], isTimedOut = false): void {
+    const { publisher, executing } = this.#conversation;
+    if (!this.#batch.mayPublish) this.#sendReplies(results, isTimedOut);
+    else {
+      publisher.publish(this.#batch.slots, results, executing, (plain) => {
+        if (this.#host.door.node.first.router.isStopped) this.#fail(STOPPING, 'maybe');
+        else this.#sendReplies(plain, isTimedOut);
+      });
+    }
+  }
+
+  #sendReplies(results: readonly Result[], isTimedOut: boolean): void {
+    const { door } = this.#host;
+    const conversation = this.#conversation;
+    const { parser } = this.#client;
+    const isWatch = this.#batch.slots[0]?.command.verb === 'watch';
+    const ms = this.#wait === null ? door.clock.monotonicMs() - this.#startedAtMs : 0;
+    // Other calls have used the parser meanwhile. A SELECT in a transaction takes effect now.
+    parser.bucket = this.#bucket;
+    const responder = new Responder(RESP_CODEC, this.#client, conversation, door, this);
+    const replies =
+      this.#batch.slots.length === 0 ? [] : responder.answer(this.#batch, results, 'unsafe', ms);
+    const answer: Answer = { replies };
+    if (parser.bucket !== (this.#relay.bucket || DEFAULT_BUCKET)) answer.bucket = parser.bucket;
+    if (this.#client.scriptKeys?.hasScripts) answer.touched = this.#client.scriptKeys.take();
+    if (isWatch) answer.watched = conversation.watched.map(watchedOf);
+    if (isTimedOut) answer.status = RelayStatus.TIMED_OUT;
+    conversation.onClosed();
+    if (this.#list === null) this.#answer(answer);
+    else this.#sendPieces(replies[0], this.#list);
+  }
+
+  #sendPieces(head: Uint8Array, list: LongList): void {
+    this.#host.pieces?.start(this.#request.id, head, list, (last) =>
+      last === null ? this.#fail(ENDED_EARLY) : this.#answer({ replies: [last] }),
+    );
+    if (this.#isHurried) this.hurry();
+  }
+
+  #answer(value: Answer): void {
+    this.#done({ case: 'relayed', value });
+  }
+
+  /** The proxy repeats the call, unless its session has ended. */
+  #failWith(result: Result): void {
+    if (result.type !== 'error') return;
+    const problem = isNotOpen(result)
+      ? problemOfResult(result, null)
+      : { code: ErrorCode.UNAVAILABLE, message: result.message };
+    this.#fail(problem, isUnknown(result) ? 'maybe' : 'no');
+  }
+
+  #fail(problem: Problem, hasApplied: 'maybe' | 'no' = 'no'): void {
+    const isInDoubt = this.#isRepeated() && this.#request.once?.session !== 0n;
+    this.#done(
+      errorBody({
+        ...refusal(problem),
+        mayHaveApplied: hasApplied === 'maybe' || isInDoubt || problem === NOT_REPEATABLE,
+      }),
+    );
+  }
+}
+
+/** Whether the read was refused for a length that it may have in pieces. */
+function needsPieces(read: Request, result: Result): boolean {
+  if (result.type !== 'error' || isInPieces(read) || operationOf(read).list === null) return false;
+  return result.message === ANSWER_TOO_LONG || result.message.endsWith(READ_IN_PARTS);
+}
+
+/** A message's id contains the session. */
+function needsMessageId({ command: { verb }, reply }: Slot): boolean {
+  return reply?.type !== 'error' && ['publish', 'eval', 'evalsha', 'fcall'].includes(verb);
+}

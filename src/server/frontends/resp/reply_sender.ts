@@ -1,0 +1,154 @@
+/**
+ * Sends a connection's long answers, and the replies between them. It fetches the next piece when the connection has taken the last,
+ * so a slow client costs one piece of memory. The session executes no command meanwhile.
+ *
+ * RESP cannot take back the beginning of a list. If an answer ends early, the connection is therefore closed.
+ */
+
+import { sometimes } from '../../../base/rare.ts';
+import { joinInSlab } from '../../../codec/slab.ts';
+import type { Timer } from '../../../io/clock.ts';
+import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import { PIECE_BYTES } from '../../../kv/reads/long_answer.ts';
+import type { PiecesResult } from '../../../kv/requests/result.ts';
+import type { Protocol } from '../../../protocol/reply_writer.ts';
+import { ANSWER_LAPSE_MS } from '../../../replica/open_answers.ts';
+import type { ClientState } from '../../clients/client_state.ts';
+import type { MemoryHolder } from '../../connection/client_memory.ts';
+import type { FrontDoor } from '../../front/front_door.ts';
+import { LongList } from '../conversation/long_list.ts';
+
+/** The memory of an answer besides its unsent bytes, in pieces: the items as objects, and the cached nodes of its tree. */
+const HELD_PIECES = 6;
+const TOUCH_MS = ANSWER_LAPSE_MS / 10;
+/** How long a connection that is to close may go on with its long answers. */
+const CLOSING_MS = 1000;
+
+/** The items of a list whose header is sent before it, and the replies after it. */
+interface LongReply {
+  readonly list: LongList;
+  /** The bytes of the items that came with the result. */
+  readonly knownBytes: number;
+  readonly following: Uint8Array[];
+}
+
+export class ReplySender {
+  /** When the latest piece was written. */
+  activeAtMs = Number.NEGATIVE_INFINITY;
+  readonly #replies: LongReply[] = [];
+  readonly #client: ClientState;
+  readonly #door: FrontDoor;
+  readonly #session: MemoryHolder;
+  readonly #proceed: () => void;
+  readonly #holdsInputBack: () => boolean;
+  #isFetching = false;
+  #awaitsDrain = false;
+  #isStopped = false;
+  #touchedAtMs = 0;
+  #deadline: Timer | null = null;
+
+  /**
+   * @param proceed Lets the session go on. It calls `resume`.
+   * @param holdsInputBack Whether the session has stopped reading, and could buffer more replies. A client that sends its whole
+   * pipeline before it reads would then wait for ever, so the sender writes ahead.
+   */
+  constructor(
+    client: ClientState,
+    door: FrontDoor,
+    session: MemoryHolder,
+    proceed: () => void,
+    holdsInputBack: () => boolean,
+  ) {
+    this.#client = client;
+    this.#door = door;
+    this.#session = session;
+    this.#proceed = proceed;
+    this.#holdsInputBack = holdsInputBack;
+  }
+
+  get isBusy(): boolean {
+    return this.#replies.length > 0;
+  }
+
+  get heldBytes(): number {
+    if (!this.isBusy) return 0;
+    let bytes = HELD_PIECES * PIECE_BYTES.value;
+    for (const { knownBytes, following } of this.#replies)
+      bytes += following.reduce((sum, { length }) => sum + length, knownBytes);
+    return bytes;
+  }
+
+  /** Queues the items of a list, to be sent in a later turn. Returns the place for the replies after it. */
+  add(pieces: PiecesResult, protocol: Protocol): Uint8Array[] {
+    const list = new LongList(pieces, protocol, this.#door.node.pieces);
+    const knownBytes = answerBytes({ type: 'list', items: pieces.items });
+    const following: Uint8Array[] = [];
+    this.#replies.push({ list, knownBytes, following });
+    if (this.#isStopped) this.stop();
+    else if (this.#replies.length === 1) {
+      this.#awaitsDrain = false;
+      this.#continueLater();
+    }
+    return following;
+  }
+
+  /** Writes a push, which must not come inside a long answer. Returns how many bytes the client has not read. */
+  push(bytes: Uint8Array): number {
+    const { connection } = this.#client;
+    const following = this.#replies.at(-1)?.following;
+    if (following !== undefined) following.push(bytes);
+    else if (!this.#isStopped) connection.write(bytes);
+    return connection.bufferedBytes + this.heldBytes;
+  }
+
+  /** Fetches the next piece, if the connection can take it. */
+  resume(): void {
+    if (!this.isBusy || this.#isFetching) return;
+    if (this.#awaitsDrain && (!this.#holdsInputBack() || this.#door.memory.isFull)) return;
+    const [reply] = this.#replies;
+    this.#isFetching = true;
+    reply.list.next((bytes) => {
+      if (this.#isStopped) return;
+      if (bytes === null) this.#session.evict();
+      else this.#write(reply, bytes);
+    });
+  }
+
+  onDrain(): void {
+    this.#awaitsDrain = false;
+  }
+
+  /** The connection is to be closed, which a slow client must not delay. */
+  hurry(): void {
+    if (this.isBusy) this.#deadline ??= this.#door.clock.after(CLOSING_MS, () => this.#session.evict());
+  }
+
+  /** Frees the answers that are left, and all that come later. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#deadline?.cancel();
+    for (const { list } of this.#replies.splice(0)) list.close();
+  }
+
+  #write({ list, following }: LongReply, bytes: Uint8Array): void {
+    sometimes('an answer is sent in pieces');
+    const { clock, counts } = this.#door;
+    const { connection, group, wait } = this.#client;
+    counts.bytesOut += bytes.length;
+    this.#awaitsDrain = !connection.write(list.isDone ? joinInSlab([bytes, ...following]) : bytes);
+    if (list.isDone) this.#replies.shift()?.list.close();
+    this.activeAtMs = clock.monotonicMs();
+    // The commands after this one have not waited for a leader yet.
+    if (group.replica.leader !== null) wait.onProgress(this.activeAtMs);
+    if (this.activeAtMs >= this.#touchedAtMs + TOUCH_MS) {
+      this.#touchedAtMs = this.activeAtMs;
+      for (const waiting of this.#replies) waiting.list.touch();
+    }
+    this.#continueLater();
+  }
+
+  #continueLater(): void {
+    this.#isFetching = false;
+    this.#door.clock.later(this.#proceed);
+  }
+}

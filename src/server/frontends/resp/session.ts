@@ -1,0 +1,504 @@
+/**
+ * One client connection: reads commands, executes them in order, and replies in order. The session controls order and flow;
+ * the codec knows the bytes, and `conversation.ts` knows what each command means.
+ *
+ * Commands execute in batches (`pending_batch.ts`). One batch is in flight at a time, and commands that arrive meanwhile form the
+ * next one. So a client always reads its own earlier writes, and its writes take effect in the order sent.
+ *
+ * Memory is bounded by the size of a batch, by a limit on unread replies, and across clients by `client_memory.ts`.
+ * At that limit the session still reads, since most clients send a whole pipeline before they read any of its replies.
+ */
+
+import type { Rights } from '../../../access/rights.ts';
+import { toError } from '../../../base/errors.ts';
+import { sometimes } from '../../../base/rare.ts';
+import { size } from '../../../base/sizes.ts';
+import { witness } from '../../../base/witness.ts';
+import { joinInSlab } from '../../../codec/slab.ts';
+import type { Connection, ConnectionHandler } from '../../../io/network.ts';
+import { isPoint, isWrite } from '../../../kv/operations/operation.ts';
+import { isUnavailable } from '../../../kv/operations/request_batch.ts';
+import { inPiecesIfLong } from '../../../kv/reads/long_answer.ts';
+import type { Point, ReadTerms, Request } from '../../../kv/requests/request.ts';
+import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { plainAnswer } from '../../../protocol/answer.ts';
+import type { ClientCodec, CommandParser, RetryAdvice } from '../../../protocol/client_codec.ts';
+import type { Ask, ClientCommand } from '../../../protocol/command.ts';
+import { failureReply, type Reply } from '../../../protocol/reply.ts';
+import { ClientState } from '../../clients/client_state.ts';
+import { isFailure, LeaderWait } from '../../clients/leader_wait.ts';
+import { isUnknown } from '../../cluster/routing/router_job.ts';
+import { ALLOWANCE_BYTES, type MemoryHolder } from '../../connection/client_memory.ts';
+import { bytesOfCommand, type CommandClass, isBlocking } from '../../connection/command_class.ts';
+import type { MasterShare } from '../../features/topology/master_share.ts';
+import type { FrontDoor } from '../../front/front_door.ts';
+import { TASKS } from '../../handlers/handlers.ts';
+import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
+import { Conversation, isRequest } from '../conversation/conversation.ts';
+import { PendingBatch } from '../conversation/pending_batch.ts';
+import { Responder } from '../conversation/responder.ts';
+import { CommandReader } from './command_reader.ts';
+import { Preparation } from './preparation.ts';
+import { ReplySender } from './reply_sender.ts';
+
+/** The session executes no more commands while the client leaves this many bytes of replies unread. */
+const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
+/** The session stops reading from the connection while this much input waits for earlier commands to finish. */
+const WAITING_BYTES = size('session-waiting-bytes', 64 * 1024, 256);
+/** One turn of the event loop begins no further batch after this much input. */
+const TURN_BYTES = size('session-turn-bytes', 128 * 1024, 64);
+const LEAVING_BYTES_MAX = 1024 * 1024;
+
+const TASK_NOT_STARTED = failureReply('unavailable', 'the node is stopping');
+const TASK_INTERRUPTED = failureReply('unknown', 'unknown outcome: the node stops before this is done');
+const RIGHTS_CHANGED = errorResult('unavailable', 'the user was changed during the read: ask again');
+
+const INPUT_ENDED = errorResult(
+  'unavailable',
+  'a blocking command needs an open connection, and this one is closing',
+);
+
+export class Session implements ConnectionHandler, MemoryHolder {
+  countedBytes = 0;
+  readonly #connection: Connection;
+  readonly #door: FrontDoor;
+  readonly #client: ClientState<CommandParser>;
+  readonly #conversation: Conversation;
+  readonly #reader: CommandReader;
+  readonly #responder: Responder;
+  readonly #sender: ReplySender;
+  readonly #preparation: Preparation;
+  readonly #batch = new PendingBatch();
+  /** A parsed command that could not join the current batch. It will start the next one. */
+  #blocked: ClientCommand | null = null;
+  /** The user's rights at the time when the current batch was checked. */
+  #rights: Rights | null = null;
+  /** The result of fetching the users from the leader, if this batch required that. */
+  #confirmation: Result | null = null;
+  #inFlight: 'nothing' | 'request' | 'task' = 'nothing';
+  #isProceeding = false;
+  /** True while the session yields to the event loop, after much input that it answered at once (as inside MULTI). */
+  #isYielding = false;
+  #isPaused = false;
+  #ending: 'no' | 'after-answers' | 'closed' = 'no';
+  /** The connection has released its buffers. */
+  #isDestroyed = false;
+  #drainedAtMs = 0;
+  /** The earliest time at which the current batch could have started. Derived from other times, to save a clock read. */
+  #startedAtMs = 0;
+  #answeredAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(connection: Connection, door: FrontDoor, codec: ClientCodec, share: MasterShare | null = null) {
+    this.#connection = connection;
+    this.#door = door;
+    const client = new ClientState(
+      ++door.counts.clients,
+      connection,
+      codec.newParser(door.limits, door.commands),
+      new LeaderWait(door.clock, (door.node.options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs),
+      door.node.shards,
+      door.clock.monotonicMs(),
+    );
+    client.share = share;
+    client.review(door.users);
+    this.#client = client;
+    this.#conversation = new Conversation(client, door);
+    this.#reader = new CommandReader(client, this.#conversation);
+    this.#sender = new ReplySender(
+      client,
+      door,
+      this,
+      this.#proceed,
+      () => this.#isPaused && !this.#hasUnread(),
+    );
+    this.#responder = new Responder(codec, client, this.#conversation, door, this.#sender);
+    this.#preparation = new Preparation(client, door, this.#reader);
+    door.clients.set(client, this);
+  }
+
+  get isStranger(): boolean {
+    return this.#client.rights === null;
+  }
+
+  get heldBytes(): number {
+    if (this.#isDestroyed) return 0;
+    const blocked = this.#blocked === null ? 0 : bytesOfCommand(this.#blocked);
+    const commands = this.#batch.heldBytes + blocked + this.#conversation.heldBytes + this.#sender.heldBytes;
+    const { parser, subscriber } = this.#client;
+    return commands + parser.heldBytes + (subscriber?.bytes ?? 0) + this.#connection.bufferedBytes;
+  }
+
+  isIdleSince(ms: number): boolean {
+    const { parser, subscriber } = this.#client;
+    if (subscriber?.isListeningSince(ms) === true && parser.heldBytes <= ALLOWANCE_BYTES) return false;
+    return this.#inFlight === 'nothing' && this.#activeAtMs() < ms;
+  }
+
+  evict(): void {
+    this.#ending = 'closed';
+    this.#isDestroyed = true;
+    this.#client.wait.onClosed();
+    this.#door.blocked.release(this.#client, INPUT_ENDED);
+    this.#client.parser.abandon();
+    this.#release();
+    this.#connection.destroy();
+  }
+
+  push(bytes: Uint8Array): number {
+    return this.#sender.push(bytes);
+  }
+
+  /** Takes no more commands, and closes the connection when the current batch is answered. */
+  end(): void {
+    this.#sender.hurry();
+    if (this.#ending !== 'no') return;
+    this.#ending = 'after-answers';
+    this.#door.blocked.release(this.#client, INPUT_ENDED);
+    if (this.#hasUnread()) this.#close();
+    else this.#door.clock.later(this.#proceed);
+  }
+
+  /** Whether a request is likely soon: the client was active in the `busyMs` before `sinceMs`, and sent nothing since. */
+  isExpected(sinceMs: number, busyMs: number): boolean {
+    if (this.#ending !== 'no' || this.#client.heardAtMs >= sinceMs) return false;
+    return Math.max(this.#client.heardAtMs, this.#answeredAtMs) >= sinceMs - busyMs;
+  }
+
+  /** Called at shutdown, after the routers have stopped. Answers or refuses every command received, then closes. */
+  leave(): void {
+    this.#reader.input = 'cut';
+    // Refusing each command of a very long pipeline would hold up the stop.
+    if (this.#client.parser.unreadBytes > LEAVING_BYTES_MAX) this.#client.parser.abandon();
+    if (this.#inFlight === 'task') this.#onTaskDone(TASK_INTERRUPTED);
+    this.#proceed();
+    this.#close();
+  }
+
+  onData(bytes: Uint8Array): void {
+    if (this.#ending !== 'no') return;
+    this.#client.heardAtMs = this.#door.clock.monotonicMs();
+    this.#door.counts.bytesIn += bytes.length;
+    this.#reader.push(bytes);
+    // Evict idle connections first, so that this client is refused only if memory is still full.
+    if (this.#door.memory.isFull) this.#door.memory.update(this);
+    this.#proceed();
+  }
+
+  onDrain(): void {
+    this.#drainedAtMs = this.#door.clock.monotonicMs();
+    if (this.#inFlight === 'nothing') this.#noteProgress(this.#drainedAtMs);
+    this.#sender.onDrain();
+    this.#proceed();
+  }
+
+  /** The client has finished sending but may still read, so its commands are executed and answered. */
+  onEnd(): void {
+    if (this.#reader.input === 'open') this.#reader.input = 'ended';
+    this.#client.wait.onInputEnded();
+    // A client that was killed looks the same, and must not take an element.
+    this.#door.blocked.release(this.#client, INPUT_ENDED);
+    this.#proceed();
+  }
+
+  onClose(): void {
+    this.#ending = 'closed';
+    this.#isDestroyed = true;
+    this.#door.feedWaits.cancel(this.#client);
+    this.#door.blocked.release(this.#client, INPUT_ENDED);
+    this.#client.wait.onClosed();
+    this.#release();
+    this.#door.clients.delete(this.#client);
+    this.#door.memory.update(this);
+    this.#door.backups.close(this.#client);
+    this.#door.node.connections.delete(this.#connection);
+  }
+
+  #activeAtMs(): number {
+    return Math.max(this.#client.heardAtMs, this.#answeredAtMs, this.#drainedAtMs, this.#sender.activeAtMs);
+  }
+
+  #hasUnread(): boolean {
+    return this.#connection.bufferedBytes >= UNREAD_BYTES_MAX;
+  }
+
+  #mustWait(): boolean {
+    if (this.#sender.isBusy) return true;
+    return (
+      this.#inFlight !== 'nothing' || this.#hasUnread() || (this.#isYielding && this.#reader.input !== 'cut')
+    );
+  }
+
+  /** Collects and executes batches until one is in flight or the input is used up. */
+  readonly #proceed = (): void => {
+    if (this.#isProceeding) return;
+    this.#isProceeding = true;
+    try {
+      const { parser } = this.#client;
+      const restBytes = parser.unreadBytes - TURN_BYTES.value;
+      while (!this.#mustWait() && this.#ending !== 'closed') {
+        if (parser.unreadBytes < restBytes && this.#reader.input !== 'cut') {
+          this.#yieldTurn();
+          break;
+        }
+        if (this.#batch.slots.length === 0) this.#collect();
+        if (this.#batch.slots.length > 0) this.#execute();
+        else if (this.#blocked !== null && this.#ending === 'no') this.#prepare(this.#blocked);
+        else {
+          this.#conversation.publisher.refusal = null;
+          if (this.#reader.input !== 'open' || this.#ending === 'after-answers') this.#close();
+          break;
+        }
+      }
+      this.#applyBackPressure();
+      this.#sender.resume();
+      this.#door.memory.update(this);
+    } catch (error) {
+      this.#door.node.onFailure(toError(error));
+    }
+    this.#isProceeding = false;
+  };
+
+  #applyBackPressure(): void {
+    if (this.#ending === 'closed') return;
+    const hasBacklog = this.#mustWait() && this.#client.parser.unreadBytes > WAITING_BYTES.value;
+    const isFull =
+      hasBacklog &&
+      (!this.#hasUnread() || this.#door.memory.limitPipeline(this, this.#client, this.#proceed) === 'pause');
+    if (isFull === this.#isPaused) return;
+    this.#isPaused = isFull;
+    if (!isFull) this.#client.wait.onResume();
+    if (isFull) this.#connection.pause();
+    else this.#connection.resume();
+  }
+
+  #collect(): void {
+    const batch = this.#batch;
+    while (!batch.isFull && this.#ending === 'no') {
+      const { isFull } = this.#door.memory;
+      if (isFull && batch.heldBytes > ALLOWANCE_BYTES) return;
+      const command = this.#blocked ?? (isFull ? this.#reader.nextShort() : this.#reader.next());
+      if (command === null) return;
+      if (batch.slots.length === 0) this.#client.wait.onBatch(this.#client.parser.unreadBytes);
+      const kind = this.#conversation.classOf(command);
+      const mayJoin = kind === 'local' || this.#mayJoin(command, kind);
+      this.#blocked = mayJoin && !this.#preparation.isNeeded(command) ? null : command;
+      if (this.#blocked !== null) {
+        sometimes('a command waits for the next batch');
+        return;
+      }
+      this.#add(command, kind);
+    }
+  }
+
+  #mayJoin(command: ClientCommand, kind: CommandClass): boolean {
+    // Earlier replies must not wait with it.
+    if (kind === 'alone' && this.#batch.slots.length > 0 && isBlocking(command)) return false;
+    if (this.#batch.requests.length === 0 && this.#batch.mayPublish && kind !== 'publish') return false;
+    if (this.#batch.requests.length === 0 || kind === 'publish')
+      return this.#confirmation !== null || this.#conversation.hasFreshUsersFor(command);
+    const request = kind === 'alone' ? null : this.#conversation.preview(command);
+    return request !== null && this.#batch.accepts(request, kind, this.#termsOf(command));
+  }
+
+  #termsOf(command: ClientCommand): ReadTerms | undefined {
+    return command.verb === 'ask' && 'terms' in command.request ? command.request.terms : this.#client.terms;
+  }
+
+  #add(command: ClientCommand, kind: CommandClass): void {
+    // Nothing was parsed after this command, so the parser's state still belongs to it.
+    const { protocol, usesCodes, rights, parser } = this.#client;
+    const { dialect } = parser;
+    const counts = this.#door.statistics.of(parser.used[0]);
+    if (this.#batch.slots.length === 0) this.#startedAtMs = this.#activeAtMs();
+    const taken = this.#conversation.take(command);
+    const isForGroup = isRequest(taken);
+    // A subscriber's messages would come between the pieces.
+    const request = !isForGroup ? null : this.#client.isSubscribed ? taken : inPiecesIfLong(taken);
+    const reply = isForGroup ? null : taken;
+    witness?.onCommand(this.#client, request);
+    this.#client.tracker?.onCommand(command, request, this.#conversation.isQueueing);
+    this.#batch.add(
+      { command, dialect, protocol, usesCodes, counts, request, reply },
+      kind,
+      this.#termsOf(command),
+    );
+    if (isForGroup) this.#rights = rights;
+    else if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
+      this.#ending = 'after-answers';
+    else if ('wasCostly' in command) this.#yieldTurn();
+  }
+
+  #prepare(command: ClientCommand): void {
+    this.#inFlight = 'request';
+    this.#preparation.start(command, (confirmation, prepared) => {
+      this.#blocked = prepared;
+      this.#inFlight = 'nothing';
+      this.#confirmation = confirmation;
+      if (!this.#isProceeding) this.#door.clock.later(this.#proceed);
+    });
+  }
+
+  #execute(): void {
+    const { slots, requests } = this.#batch;
+    const { command, reply } = slots[slots.length - 1];
+    const request = requests.at(0);
+    const refusal = this.#confirmation?.type === 'error' ? this.#confirmation : null;
+    this.#confirmation = null;
+    if (command.verb === 'task' && reply === null) {
+      if (refusal === null) this.#runTask(command);
+      else this.#onTaskDone(plainAnswer(refusal));
+      return;
+    }
+    if (request === undefined || refusal !== null) {
+      if (this.#batch.hasMaxCommands) this.#yieldTurn();
+      if (refusal !== null && !this.#door.users.wasConfirmed)
+        this.#conversation.publisher.refusal = plainAnswer(refusal);
+      this.#answer(refusal === null ? [] : requests.map(() => refusal));
+      return;
+    }
+    this.#inFlight = 'request';
+    if (command.verb === 'ask' && command.waitMs > 0 && request.type === 'feed') {
+      this.#door.feedWaits.start(request, {
+        client: this.#client,
+        deadlineMs: this.#door.clock.monotonicMs() + command.waitMs,
+        isEnding: () => this.#ending !== 'no',
+        done: this.#onResults,
+      });
+    } else if (command.verb === 'ask' && command.waitMs > 0 && reply === null && isPoint(request))
+      this.#block(command, request);
+    else if (this.#batch.isBegun) this.#client.resume();
+    else this.#client.route(requests, this.#onResults);
+  }
+
+  #block(command: Ask, request: Point): void {
+    const client = this.#client;
+    if (this.#reader.input === 'ended' || this.#ending !== 'no') {
+      this.#onUnblocked(INPUT_ENDED);
+      return;
+    }
+    this.#door.blocked.start(request, command.waitMs, {
+      client,
+      // Nothing is parsed while the command waits, so `used` stays its own.
+      refusal: () => (client.rights?.check(command, client.parser.used) === null ? null : RIGHTS_CHANGED),
+      done: (result, attemptMs) => {
+        this.#startedAtMs = attemptMs;
+        if (isUnknown(result)) client.onUnknown(request);
+        this.#onUnblocked(result);
+      },
+    });
+  }
+
+  /** Redis does not answer a blocked client that leaves. BullMQ leaves that way, and would report an answer as an error. */
+  #onUnblocked(result: Result): void {
+    if (result === INPUT_ENDED && this.#batch.slots[0].dialect === 'resp') this.#close();
+    this.#onResults([result]);
+  }
+
+  #yieldTurn(): void {
+    this.#isYielding = true;
+    this.#door.clock.later(() => {
+      this.#isYielding = false;
+      this.#proceed();
+    });
+  }
+
+  #runTask({ name, args }: Extract<ClientCommand, { verb: 'task' }>): void {
+    if (this.#reader.input === 'cut') {
+      this.#onTaskDone(TASK_NOT_STARTED);
+      return;
+    }
+    this.#inFlight = 'task';
+    TASKS[name](args, this.#client, this.#door, (reply) => {
+      // Drop the reply if `leave` has already answered this command at shutdown.
+      if (this.#inFlight === 'task') this.#onTaskDone(reply);
+    });
+  }
+
+  #onTaskDone(reply: Reply): void {
+    if (reply.type !== 'error') this.#noteProgress(this.#door.clock.monotonicMs());
+    const { slots } = this.#batch;
+    // HELLO is answered in the protocol that it selects.
+    slots[slots.length - 1] = { ...slots[slots.length - 1], reply, protocol: this.#client.protocol };
+    this.#onResults([]);
+  }
+
+  readonly #onResults = (results: readonly Result[]): void => {
+    this.#inFlight = 'nothing';
+    const { rights, parser } = this.#client;
+    const { requests } = this.#batch;
+    this.#conversation.publisher.reviewRefusal(requests, results);
+    // Stale reads and feeds may wait for a long time, so the user's rights may have changed meanwhile.
+    if (rights !== this.#rights && requests.some(isStaleOrFeed))
+      this.#answer(requests.map(() => RIGHTS_CHANGED));
+    else this.#answer(this.#door.memory.refuseLongReads(requests, results, this.#connection));
+    const hasInput = this.#blocked !== null || parser.unreadBytes > 0 || this.#reader.input !== 'open';
+    // Continue later, so that the next batch does not re-enter the router or the replica.
+    if ((this.#batch.slots.length > 0 || hasInput) && !this.#isProceeding)
+      this.#door.clock.later(this.#proceed);
+  };
+
+  /** Publishes the messages of the executed prefix of the batch, and then replies. */
+  #answer(results: readonly Result[]): void {
+    const { publisher, executing } = this.#conversation;
+    if (!this.#batch.mayPublish) {
+      publisher.onResults(this.#batch.requests, results);
+      this.#reply(results);
+      return;
+    }
+    let isLater = false;
+    this.#inFlight = 'request';
+    publisher.publish(this.#batch.slots, results, executing, (plain) => {
+      this.#inFlight = 'nothing';
+      this.#reply(plain);
+      if (isLater) this.#door.clock.later(this.#proceed);
+    });
+    isLater = true;
+  }
+
+  /** Sends the replies for the executed prefix of the batch, in one write. */
+  #reply(results: readonly Result[]): void {
+    this.#answeredAtMs = this.#door.clock.monotonicMs();
+    if (results.length > 0) {
+      if (isFailure(results[results.length - 1])) this.#client.wait.onFailure();
+      else this.#noteProgress(this.#answeredAtMs);
+    }
+    const ms = this.#answeredAtMs - this.#startedAtMs;
+    const answers = this.#responder.answer(this.#batch, results, this.#retryAdvice(results), ms);
+    if (this.#ending === 'closed') return;
+    this.#connection.write(joinInSlab(answers));
+    if (this.#batch.slots.length === 0) this.#client.tracker?.onAnswered();
+    this.#door.memory.update(this);
+    if (this.#ending === 'after-answers' && this.#batch.slots.length === 0 && !this.#sender.isBusy)
+      this.#close();
+  }
+
+  /** go-redis repeats a whole pipeline if the first reply invites a retry. That is safe only if none of it can take effect. */
+  #retryAdvice(results: readonly Result[]): RetryAdvice {
+    if (!results.every(isUnavailable) || results.length !== this.#batch.requests.length) return 'unsafe';
+    if (this.#blocked !== null || !this.#client.parser.isEmpty) return 'unsafe';
+    if (this.#batch.slots.some(({ command }) => command.verb === 'publish')) return 'unsafe';
+    return this.#client.group.replica.leader === null ? 'after-election' : 'now';
+  }
+
+  /** A reply given without a leader, such as that of a stale read, does not restart the wait for a leader. */
+  #noteProgress(nowMs: number): void {
+    if (this.#client.group.replica.leader !== null) this.#client.wait.onProgress(nowMs);
+  }
+
+  #close(): void {
+    if (this.#ending === 'closed') return;
+    this.#ending = 'closed';
+    this.#release();
+    this.#connection.close();
+  }
+
+  #release(): void {
+    this.#conversation.onClosed();
+    this.#sender.stop();
+    this.#door.pubsub.subscriptions.removeAll(this.#client.subscriber);
+  }
+}
+
+function isStaleOrFeed(request: Request): boolean {
+  return !isWrite(request) && (request.type === 'feed' || request.terms?.consistency === 'stale');
+}

@@ -1,0 +1,413 @@
+/**
+ * One node: recovers its files, hosts its groups and opens its ports. The same class runs on real I/O in production and on
+ * simulated I/O in `sim`.
+ *
+ * Start order: term and vote, log, tables, replica, ports. So no request reaches a node before it has recovered. Damage that
+ * other replicas cannot repair, or a failed disk, stops the node (`onFailure`) before it can give a wrong answer.
+ */
+
+import { formatAddress } from '../../base/address.ts';
+import { assert } from '../../base/assert.ts';
+import { type Outcome, toError } from '../../base/errors.ts';
+import { utf8 } from '../../codec/bytes.ts';
+import type { Timer } from '../../io/clock.ts';
+import { shardOfGroup } from '../../kv/shard/shard_group.ts';
+import type { GroupId } from '../../log/entry.ts';
+import type { GroupLog } from '../../log/group_log.ts';
+import type { Log } from '../../log/log.ts';
+import { ResidentBudget } from '../../lsm/resident_budget.ts';
+import type { Store } from '../../lsm/store.ts';
+import { DEFAULT_TIMING } from '../../raft/core.ts';
+import { BackfillPace } from '../../replica/backfill_pace.ts';
+import type { HardStateFile } from '../../replica/hard_state_file.ts';
+import { MessageEncoder } from '../../replica/message_codec.ts';
+import { ResultBudget } from '../../replica/recent_results.ts';
+import type { Replica } from '../../replica/replica.ts';
+import { type Flush, Turns } from '../../replica/turns.ts';
+import { ConnectionLimit } from '../clients/connection_limit.ts';
+import { DiskMonitor } from '../cluster/disk/disk_monitor.ts';
+import { fitToDisk } from '../cluster/disk/disk_plan.ts';
+import { encodeDiskReport } from '../cluster/disk/disk_report.ts';
+import { hostGroup, type SharedParts } from '../cluster/groups/host_group.ts';
+import type { HostedGroup } from '../cluster/groups/hosted_group.ts';
+import { type NodeParts, openParts, releaseParts } from '../cluster/groups/node_opening.ts';
+import { PieceExchange } from '../cluster/piece_exchange.ts';
+import { ShardReadiness } from '../cluster/placement/shard_readiness.ts';
+import { degradedShards, shardsWithoutLeader } from '../cluster/placement/shard_status.ts';
+import type { Router } from '../cluster/routing/router.ts';
+import { Shards } from '../cluster/shards.ts';
+import { KeyWatches } from '../features/blocking/key_watches.ts';
+import { setUser } from '../features/users/user_commands.ts';
+import { FrontDoor } from '../front/front_door.ts';
+import { HEAP_GROWTH, memoryPlan } from '../options/memory_plan.ts';
+import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from '../options/node_options.ts';
+import { VectorMemory } from '../options/vector_memory.ts';
+import { Peers } from '../peers/peers.ts';
+import { Listeners } from './listeners.ts';
+import { type NotReady, nodeStatus, ONLY_RESERVE, whyNotReady } from './node_status.ts';
+import { Shutdown } from './shutdown.ts';
+
+export type { NodeOptions } from '../options/node_options.ts';
+
+export class Node {
+  readonly replica: Replica;
+  readonly groupLog: GroupLog;
+  readonly store: Store;
+  readonly hardState: HardStateFile;
+  readonly diskMonitor: DiskMonitor;
+  readonly #options: NodeOptions;
+  readonly #log: Log;
+  readonly #groups = new Map<GroupId, HostedGroup>();
+  /** Those of the hosted groups, and of the shards that lie on other nodes. */
+  readonly #routers = new Map<GroupId, Router>();
+  readonly #shards: Shards;
+  readonly #shardReadiness: ShardReadiness;
+  readonly #peers: Peers;
+  readonly #door: FrontDoor;
+  readonly #listeners: Listeners;
+  /** The membership that was logged last. */
+  #loggedMembers = '';
+  /** Closes the links to removed members, after a delay that lets them learn of their removal. */
+  #unlinkTimer: Timer | null = null;
+  #shutdown: Shutdown | null = null;
+  #stopped = false;
+
+  /** Recovers and starts a node. Calls `done` once the node listens. */
+  static open(given: NodeOptions, done: (outcome: Outcome<Node>) => void): void {
+    const fitted = fitToDisk(given);
+    let residents: ResidentBudget;
+    try {
+      residents = new ResidentBudget(memoryPlan(fitted).resident_set / HEAP_GROWTH);
+    } catch (error) {
+      given.clock.later(() => done({ ok: false, error: toError(error) }));
+      return;
+    }
+    const monitor = new DiskMonitor({ ...given, runBuilder: given.store?.runBuilder ?? undefined });
+    const { disk, runBuilder } = monitor;
+    const store = {
+      ...fitted.store,
+      residents,
+      space: monitor.reserve.shared,
+      ...(runBuilder && { runBuilder }),
+    };
+    const options = { ...fitted, disk, store };
+    openParts(options, (parts) => {
+      if (!parts.ok) {
+        monitor.stop();
+        done(parts);
+        return;
+      }
+      try {
+        const node = new Node(options, parts.value, monitor);
+        node.#start();
+        done({ ok: true, value: node });
+      } catch (error) {
+        monitor.stop();
+        releaseParts(parts.value);
+        done({ ok: false, error: toError(error) });
+      }
+    });
+  }
+
+  private constructor(options: NodeOptions, { log, groups }: NodeParts, diskMonitor: DiskMonitor) {
+    const vectorMemory = new VectorMemory(options);
+    this.#options = options;
+    this.diskMonitor = diskMonitor;
+    this.#log = log;
+    const onFailure = (error: Error): void => this.#fail(error);
+    const firstParts = groups.find(({ group }) => group === FIRST_GROUP);
+    assert(firstParts !== undefined, 'every node has the files of the first group');
+    const peers = new Peers(options, this.#groups, this.#routers, firstParts, onFailure);
+    this.#peers = peers;
+    log.onFailure = onFailure;
+    log.onRest = () => {
+      for (const { store } of this.#groups.values()) store.rest();
+    };
+    const cursors = () => this.#door.cursors;
+    const watches = new KeyWatches({
+      id: options.id,
+      clock: options.clock,
+      groups: this.#groups,
+      send: (to, message) => peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message }),
+    });
+    const pieces = new PieceExchange(options, peers, onFailure);
+    const shared: SharedParts = {
+      openAnswers: pieces.answers,
+      resultBudget: new ResultBudget(),
+      options,
+      log,
+      peers,
+      diskMonitor,
+      encoder: new MessageEncoder(),
+      vectorMemory,
+      watches,
+      backfillPace: new BackfillPace(options.vectors?.backfillPauseMs),
+      cursors,
+      audienceOf: (message) => this.#door.pubsub.subscriptions.audienceOf(message),
+      onFailure,
+      first: () => first,
+      onCrossSlot: () => this.#door.counts.crossSlotScripts++,
+      prepareSplit: (parent, entry, at) => {
+        this.#markSharded();
+        return this.#shards.prepareSplit(parent, entry, at);
+      },
+      turns: new Turns(options.clock, (what) => this.#flush(what), onFailure),
+    };
+    for (const parts of groups.filter(({ group }) => shardOfGroup(group) === null)) {
+      const hosted = hostGroup(parts, shared);
+      hosted.replica.onLeaderChange = () => {
+        hosted.router.onLeaderChange();
+        if (parts.group !== FIRST_GROUP) return;
+        this.#door.onLeaderChange();
+        peers.onLeaderChange();
+      };
+      hosted.replica.onMembersChange = () => this.#onMembersChange();
+      this.#groups.set(parts.group, hosted);
+      this.#routers.set(parts.group, hosted.router);
+    }
+    const found = this.#groups.get(FIRST_GROUP);
+    assert(found !== undefined, 'every node hosts the first group');
+    const first: HostedGroup = found;
+    this.store = first.store;
+    this.hardState = first.hardState;
+    this.groupLog = first.log;
+    this.replica = first.replica;
+    const shards = new Shards({
+      shared,
+      groups: this.#groups,
+      routers: this.#routers,
+    });
+    this.#shards = shards;
+    this.#shardReadiness = new ShardReadiness(shards);
+    peers.onLinkUp = (peer) => {
+      shards.gossip.onPeerReset(peer);
+      this.#door.onLinkUp(peer);
+    };
+    this.#door = new FrontDoor({
+      options,
+      vectorMemory,
+      first,
+      groups: this.#groups,
+      shards,
+      connections: new ConnectionLimit(options.connectionsMax ?? CONNECTIONS_MAX, {
+        max: options.descriptorsMax ?? Number.POSITIVE_INFINITY,
+        shards: () => shards.map.all.length,
+      }),
+      watches,
+      pieces,
+      peers,
+      syncs: diskMonitor,
+      port: () => this.port,
+      commonRevision: () => peers.commonRevision(),
+      status: () => this.status(),
+      onFailure,
+    });
+    const { pubsub } = this.#door;
+    peers.onTally = (peer, tally) => pubsub.onTally(peer, tally);
+    peers.onLinkAdmitted = (peer) => pubsub.onPeerUp(peer);
+    peers.onLinkDown = (peer) => pubsub.onPeerDown(peer);
+    this.#listeners = new Listeners({
+      pubsub,
+      door: this.#door,
+      peers,
+      groups: this.#groups,
+      routers: this.#routers,
+      shards,
+      diskMonitor,
+      watches,
+      pieces,
+    });
+    shards.gossip.hasUsers = this.#door.users.revision > 0;
+    this.#door.users.onChange = () => {
+      shards.gossip.hasUsers = true;
+      this.#door.reviewClients();
+      this.#listeners.watchStrangers();
+    };
+    first.stateMachine.onSystemChange = () => {
+      this.#door.users.load();
+      shards.onSystemChange();
+      if (shards.map.isSplit) this.#markSharded();
+    };
+    shards.open(groups.filter(({ group }) => shardOfGroup(group) !== null));
+    if (shards.map.isSplit) this.#markSharded();
+    this.#peers.linkMembers();
+  }
+
+  get groups(): ReadonlyMap<GroupId, HostedGroup> {
+    return this.#groups;
+  }
+
+  /** The port that the node listens on, or 0 until it is open. */
+  get port(): number {
+    return this.#listeners.port;
+  }
+
+  /** Clients must log in, as far as this node knows. */
+  get needsLogin(): boolean {
+    return !this.#door.users.isOpen;
+  }
+
+  /** Like `ACL SETUSER` without a login, for the program that runs the node. */
+  setUser(name: string, rules: readonly string[], done: (error: Error | null) => void): void {
+    setUser([name, ...rules].map(utf8), this.#door, (reply) =>
+      done(reply.type === 'error' ? new Error(reply.text) : null),
+    );
+  }
+
+  /** The node has stopped or is shutting down. */
+  get isStopped(): boolean {
+    return this.#stopped || this.#shutdown !== null;
+  }
+
+  /** The fields of the node's INFO section. */
+  status(): Record<string, string | number> {
+    return nodeStatus(this.#door, this.#peers, this.diskMonitor, this.whyNotReady());
+  }
+
+  /** Empty if the node is ready for clients. */
+  whyNotReady(): NotReady[] {
+    if (this.isStopped) return ['stopping'];
+    const { status } = this.diskMonitor;
+    const reasons = new Set(
+      [...this.#groups.values()].flatMap((hosted) =>
+        whyNotReady(hosted, status).filter(
+          (why) => shardOfGroup(hosted.group) === null || why === 'disk full',
+        ),
+      ),
+    );
+    if (this.#shardReadiness.isCatchingUp) reasons.add('catching up');
+    if (reasons.size === 0) this.#shardReadiness.onReady();
+    return [...reasons];
+  }
+
+  /** The answer of /readyz. A degraded or leaderless shard is so on every node alike, so it is named but is no reason. */
+  readiness(): { readonly isReady: boolean; readonly text: string } {
+    const reasons = this.whyNotReady();
+    const down = shardsWithoutLeader(this.#shards);
+    const lines: string[] = reasons.length === 0 ? ['ok'] : [...reasons];
+    const degraded = degradedShards(this.#shards);
+    if (this.diskMonitor.reserve.level === 'short') lines.push(`disk full: ${ONLY_RESERVE}`);
+    if (down.length > 0) lines.push(`shards without a leader: ${down.join(' ')}`);
+    if (degraded.length > 0) lines.push(`degraded shards: ${degraded.join(' ')}`);
+    return { isReady: reasons.length === 0, text: lines.join('\n') };
+  }
+
+  /** For the admin port; not a stable interface. */
+  get internals(): {
+    readonly door: FrontDoor;
+    readonly log: Log;
+    readonly peers: Peers;
+    readonly shards: Shards;
+  } {
+    return { door: this.#door, log: this.#log, peers: this.#peers, shards: this.#shards };
+  }
+
+  /**
+   * Shuts down gracefully: transfers leadership, answers pending requests (both within a time limit), syncs the log and
+   * closes the files. If the node is already stopping, `done` is called at once.
+   */
+  stop(done: (error: Error | null) => void): void {
+    if (this.isStopped) {
+      done(null);
+      return;
+    }
+    const { clock, logger, timing = DEFAULT_TIMING } = this.#options;
+    this.#shutdown = new Shutdown({
+      groups: [...this.#groups.values()],
+      routers: this.#routers,
+      clock,
+      logger,
+      handOverMs: timing.electionTimeoutMs,
+      listeners: this.#listeners,
+      done: () => this.#close(done),
+    });
+    this.#shards.drain();
+    this.#shutdown.start();
+  }
+
+  #close(done: (error: Error | null) => void): void {
+    this.#shutDown('in-order');
+    this.#log.close((error) => {
+      for (const { store, hardState } of this.#groups.values()) {
+        store.close();
+        hardState.close();
+      }
+      done(error);
+    });
+  }
+
+  #start(): void {
+    const { members, id, logger } = this.#options;
+    const address = this.#options.listen ?? members[id - 1];
+    assert(address !== undefined, 'a node has an address', { id });
+    this.#listeners.start(address);
+    this.#peers.start();
+    this.diskMonitor.reserve.onChange = () => {
+      for (const { replica } of this.#groups.values()) replica.maintenance.onSpaceChange();
+    };
+    this.diskMonitor.start({
+      configuration: () => this.replica.raft.configuration,
+      isUp: (peer) => this.#peers.isUp(peer),
+      isWriteStalled: () => [...this.#groups.values()].some(({ store }) => !store.writable),
+      send: (to, report) =>
+        this.#peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message: encodeDiskReport(report) }),
+    });
+    const nodes = this.replica.raft.configuration.members.length;
+    logger.log('info', 'node-started', { node: id, address: formatAddress(address), nodes });
+  }
+
+  /** A release without shards would serve an empty first group from this directory, so make it refuse to start. */
+  #markSharded(): void {
+    this.hardState.markSharded((error) => {
+      if (error !== null) this.#fail(error);
+    });
+  }
+
+  #flush(what: Flush): void {
+    if (this.#stopped) return;
+    // Send first, so that the followers write in parallel with this node.
+    this.#peers.flush();
+    if (what === 'messages-and-log') this.#log.flush();
+  }
+
+  #onMembersChange(): void {
+    if (this.#stopped) return;
+    const { clock, logger, id, timing = DEFAULT_TIMING } = this.#options;
+    const { voters, outgoing, learners } = this.replica.raft.configuration;
+    const members = { voters: voters.join(' '), outgoing: outgoing.join(' '), learners: learners.join(' ') };
+    // This runs when a configuration entry is appended and again when it commits. Log it only once.
+    if (Object.values(members).join() !== this.#loggedMembers) {
+      this.#loggedMembers = Object.values(members).join();
+      logger.log('info', 'members-changed', { node: id, ...members });
+    }
+    this.#peers.linkMembers();
+    this.#unlinkTimer ??= clock.after(timing.electionTimeoutMs, () => {
+      this.#unlinkTimer = null;
+      this.#peers.unlinkRemoved();
+    });
+  }
+
+  #fail(error: Error): void {
+    if (this.#stopped) return;
+    this.#options.logger.log('error', 'node-failed', { node: this.#options.id, why: error.message });
+    this.#shutDown('at-once');
+    this.#options.onFailure(error);
+  }
+
+  #shutDown(how: 'in-order' | 'at-once'): void {
+    this.#stopped = true;
+    this.#shutdown?.cancel();
+    this.#unlinkTimer?.cancel();
+    this.#listeners.stop();
+    this.diskMonitor.stop();
+    this.#door.logins.stop();
+    this.#door.backups.stop();
+    for (const router of this.#routers.values()) router.stop();
+    for (const { replica } of this.#groups.values()) replica.stop();
+    this.#shards.stop();
+    this.#door.stop();
+    this.#peers.close(how);
+    this.#listeners.closeConnections(how);
+    if (how === 'at-once') for (const { store } of this.#groups.values()) store.close();
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * Divides a node's memory budget. Memtables, caches and the resident set have bounds of their own; clients and vector indexes
+ * share the rest.
+ */
+import { EnvelopeError } from '../../base/errors.ts';
+import { CACHE_BYTES_DEFAULT } from '../../log/log.ts';
+import { blockCacheBytesOf, DEFAULTS } from '../../lsm/store_options.ts';
+import { SCRIPT_CACHE_BYTES } from '../../script/script_cache.ts';
+import type { NodeOptions } from './node_options.ts';
+
+const MIB = 1024 * 1024;
+export const MEMORY_BYTES = 1024 * MIB;
+export const CURSOR_BYTES_MAX = 16 * MIB;
+/** Enough for one client with the longest transaction and the longest answer. */
+export const CLIENT_BYTES_MIN = 96 * MIB;
+
+/** V8 lets the heap grow to this multiple of its live objects (`cli/heap.ts`), so resident records are planned with it. */
+export const HEAP_GROWTH = 3;
+/** A larger resident set must be asked for, since garbage collections pause longer with it. */
+const DERIVED_RESIDENT_BYTES_MAX = 128 * MIB;
+
+export type MemoryPlan = Readonly<
+  Record<
+    'memtables' | 'block_cache' | 'log_cache' | 'cursors' | 'scripts' | 'resident_set' | 'clients',
+    number
+  >
+>;
+type Planned = Pick<NodeOptions, 'memoryBytes' | 'store' | 'log' | 'groups'>;
+
+/** @throws EnvelopeError `INVALID` when the budget leaves too little for clients. */
+export function memoryPlan({ memoryBytes, store = {}, log, groups }: Planned): MemoryPlan {
+  const { memtableBytes, immutableMemtablesMax } = { ...DEFAULTS, ...store };
+  const stores = groups?.length ?? 1;
+  const fixed = {
+    memtables: stores * memtableBytes * (immutableMemtablesMax + 1),
+    block_cache: stores * blockCacheBytesOf(store),
+    log_cache: log?.cacheBytes ?? CACHE_BYTES_DEFAULT,
+    cursors: CURSOR_BYTES_MAX,
+    scripts: SCRIPT_CACHE_BYTES,
+  };
+  const taken = Object.values(fixed).reduce((sum, bytes) => sum + bytes);
+  const residentSet = HEAP_GROWTH * (store.residentBytes ?? derivedResidentBytes(memoryBytes, taken));
+  // Without an explicit budget clients get a fixed share, so that large memtables never prevent a start.
+  const clients = memoryBytes === undefined ? MEMORY_BYTES : memoryBytes - taken - residentSet;
+  if (clients >= CLIENT_BYTES_MIN) return { ...fixed, resident_set: residentSet, clients };
+  throw new EnvelopeError(
+    'INVALID',
+    `memtables and caches leave too little for clients: raise memory-bytes by ${Math.ceil((CLIENT_BYTES_MIN - clients) / MIB)} MiB or more`,
+  );
+}
+
+/** In proportion to the budget, and in whole MiB. It takes at most half of what clients can spare, so it never prevents a start. */
+function derivedResidentBytes(memoryBytes: number | undefined, takenBytes: number): number {
+  if (memoryBytes === undefined) return DEFAULTS.residentBytes;
+  const spareBytes = Math.max(0, memoryBytes - takenBytes - CLIENT_BYTES_MIN);
+  const bytes = Math.min(
+    (memoryBytes / MEMORY_BYTES) * DEFAULTS.residentBytes,
+    spareBytes / 2 / HEAP_GROWTH,
+    DERIVED_RESIDENT_BYTES_MAX,
+  );
+  return MIB * Math.floor(bytes / MIB);
+}

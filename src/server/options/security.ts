@@ -1,0 +1,90 @@
+/** The rules for accepting connections, and the exchange by which nodes prove that they know the cluster secret. */
+import type { Connection } from '../../io/network.ts';
+import type { Secrets } from '../../io/secrets.ts';
+import type { NodeId } from '../../raft/message.ts';
+
+/**
+ * The stages in which a running cluster enables peer authentication, one rolling restart each. `accept`: verify a peer's
+ * proof. `send`: also send a proof. `require`: also refuse peers without one.
+ */
+export const STAGES = ['accept', 'send', 'require'] as const;
+export type Stage = (typeof STAGES)[number];
+
+/** TLS itself, in both directions, is configured in the node's `Network`. */
+export interface SecurityOptions {
+  /** Default: `nothing`. */
+  readonly clientsNeed?: 'nothing' | 'tls' | 'certificate';
+  readonly peersNeed?: 'nothing' | 'certificate';
+  readonly clusterSecret?: { readonly secret: string; readonly stage: Stage };
+  /** A second port, at which clients need TLS. */
+  readonly tlsPort?: number;
+}
+
+/** How many bytes a connection may send, and how long it may stay open, before it has authenticated. */
+export const STRANGER_BYTES_MAX = 16 * 1024;
+export const STRANGER_MS = 10_000;
+
+const NONCE_BYTES = 16;
+
+/** Returns why a client is refused, or null. */
+export function clientRefusal(
+  { tls }: Pick<Connection, 'tls'>,
+  { clientsNeed = 'nothing' }: SecurityOptions,
+): string | null {
+  if (clientsNeed === 'nothing') return null;
+  if (tls === undefined) return 'TLS is required on this port';
+  return clientsNeed === 'certificate' && tls.name === null ? 'a client certificate is required' : null;
+}
+
+/** Returns why a peer is refused, or null. */
+export function peerRefusal(
+  { tls }: Connection,
+  secret: 'proved' | 'not-proved',
+  { peersNeed, clusterSecret }: SecurityOptions,
+): string | null {
+  if (peersNeed === 'certificate' && tls?.isNode !== true)
+    return "the dialling node has shown no node's certificate: see --tls-peers and --tls-peer-name";
+  if (clusterSecret?.stage === 'require' && secret !== 'proved')
+    return 'the dialling node has not proved the cluster secret: see --cluster-secret-file';
+  return null;
+}
+
+/**
+ * One side of the challenge-response on one connection. Both sides send a nonce and sign both nonces. The dialler signs
+ * first, so an attacker who dials gets no signature for offline guessing. A signature includes its side and the dialled
+ * node, so it cannot be replayed elsewhere.
+ */
+export class SecretExchange {
+  readonly nonce: string;
+  /** Null until the other side's nonce arrives. */
+  otherNonce: string | null = null;
+  readonly #secrets: Secrets;
+  readonly #secret: string;
+  readonly #side: 'dialler' | 'acceptor';
+  readonly #dialled: NodeId;
+
+  constructor(secrets: Secrets, secret: string, side: 'dialler' | 'acceptor', dialled: NodeId) {
+    this.nonce = secrets.random(NONCE_BYTES);
+    this.#secrets = secrets;
+    this.#secret = secret;
+    this.#side = side;
+    this.#dialled = dialled;
+  }
+
+  get proof(): string {
+    return this.#sign(this.#side, this.nonce, this.otherNonce);
+  }
+
+  accepts(proof: string): boolean {
+    const expected = this.#sign(
+      this.#side === 'dialler' ? 'acceptor' : 'dialler',
+      this.otherNonce,
+      this.nonce,
+    );
+    return this.otherNonce !== null && this.#secrets.isSame(proof, expected);
+  }
+
+  #sign(side: string, own: string | null, other: string | null): string {
+    return this.#secrets.sign(this.#secret, JSON.stringify([side, this.#dialled, own, other]));
+  }
+}
