@@ -13,8 +13,8 @@ import { type Entry, EntryKind } from '../../src/log/entry.ts';
 import type { Message } from '../../src/raft/message.ts';
 import { decodeMessage } from '../../src/replica/message_codec.ts';
 import { decodeSnapshotMessage, isAboutDigests } from '../../src/replica/transfer/codec.ts';
-import { decodeDiskReport } from '../../src/server/cluster/disk/disk_report.ts';
-import { decodePulse } from '../../src/server/cluster/shards/shard_report.ts';
+import { DiskMessage, decodeDiskReport } from '../../src/server/cluster/disk/disk_report.ts';
+import { decodePulse, ShardMessage } from '../../src/server/cluster/shards/shard_report.ts';
 import { nodeMessageName } from '../../src/server/peers/node_messages.ts';
 import type { PeerFrame } from '../../src/server/peers/peer_protocol.ts';
 import type { MessageKind } from './record.ts';
@@ -67,13 +67,13 @@ function labelContent(frame: PeerFrame): MessageLabel {
     case 'raft':
       return labelRaftMessage(decodeMessage(frame.message));
     case 'snapshot': {
-      const report = decodeDiskReport(frame.message);
-      if (report !== null) {
+      if (frame.message[0] === DiskMessage.DiskReport) {
+        const report = decodeDiskReport(frame.message);
         const text = `syncs take up to ${report.peakMs} ms${report.isSick ? ', the disk is sick' : ''}`;
         return { kind: 'control', isReply: false, term: 0, name: 'disk-report', text };
       }
-      const pulse = decodePulse(frame.message);
-      if (pulse !== null) {
+      if (frame.message[0] === ShardMessage.Pulse) {
+        const pulse = decodePulse(frame.message);
         const text = pulse.reports
           .map((one) => `slots ${formatSlots(one)} on ${one.voters}, ${one.state}`)
           .join('; ');

@@ -1,7 +1,7 @@
 import { EnvelopeError } from './errors.ts';
 
 /**
- * The peer revision that brought each feature. A node announces its own in each hello and pong, and is sent nothing newer. A leader
+ * The peer revision that brought each **capability**. A node announces its own in each hello and pong, and is sent nothing newer. A leader
  * proposes a new kind of entry only once every member knows it. Revision 0 announces none.
  */
 export const PeerRevision = {
@@ -58,6 +58,8 @@ export const PeerRevision = {
   NarrowPaths: 18,
 } as const;
 
+export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];
+
 /** The peer revision of this release: the highest of `PeerRevision`. */
 export const PEER_REVISION = 18;
 /** Files hold nothing newer than this revision, unless they carry a later one as their **mark**. */
@@ -70,4 +72,14 @@ export function assertKnownMark(path: string, mark: number, known = PEER_REVISIO
     'FORMAT',
     `${path} holds data of peer revision ${mark}, and this version reads up to ${known}: use the version that wrote it, or a later one`,
   );
+}
+
+/** Whether a node of that peer revision has the capability. */
+export function knows(revision: number, capability: Capability): boolean {
+  return revision >= capability;
+}
+
+/** Whether all members have the capability, so that a request or a log entry may use it. Without a common revision, none may. */
+export function mayUse(cluster: { readonly commonRevision?: () => number }, capability: Capability): boolean {
+  return knows(cluster.commonRevision?.() ?? 0, capability);
 }

@@ -1,6 +1,6 @@
 /** The commands that a node answers from what it knows about itself, its connections and its users. */
 
-import { PeerRevision } from '../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import { EVENTS_SETTING, parseFlags } from '../kv/events/event_flags.ts';
 import { nameOf } from '../kv/records/key_name.ts';
 import { integerIn, invalid, isWord, printable } from './arguments.ts';
@@ -303,9 +303,8 @@ export const NODE_COMMANDS = commandsOnly({
 });
 
 /** The cluster stores the setting for keyspace events, so a command about it alone is a request. */
-function parseConfigGet(args: readonly Uint8Array[], { commonRevision }: CommandContext): ClientCommand {
-  const isStored =
-    args.length === 1 && namesEvents(args[0]) && (commonRevision?.() ?? 0) >= PeerRevision.Notifications;
+function parseConfigGet(args: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const isStored = args.length === 1 && namesEvents(args[0]) && mayUse(context, PeerRevision.Notifications);
   return isStored ? ask({ type: 'get-notified' }) : { verb: 'node', name: 'config|get', args };
 }
 

@@ -8,7 +8,7 @@
  * may be left out, as may ELSE, and both lists may be empty.
  */
 
-import { PeerRevision } from '../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import { fromUtf8 } from '../codec/bytes.ts';
 import { isPoint } from '../kv/operations/operation.ts';
 import type { Guard, Point } from '../kv/requests/request.ts';
@@ -188,8 +188,9 @@ function parseCommands(words: Words, parse: ParseCommand): Point[] | Invalid {
   return points;
 }
 
-function parseWatch(keys: readonly Uint8Array[], { bucket, commonRevision }: CommandContext): ClientCommand {
-  if ((commonRevision?.() ?? 0) < PeerRevision.WatchOfMissingKeys)
+function parseWatch(keys: readonly Uint8Array[], context: CommandContext): ClientCommand {
+  const { bucket } = context;
+  if (!mayUse(context, PeerRevision.WatchOfMissingKeys))
     return { verb: 'watch', request: { type: 'revisions', bucket, keys } };
   return { verb: 'watch', request: { type: 'watch', bucket, keys, since: null } };
 }

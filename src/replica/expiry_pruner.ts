@@ -4,7 +4,7 @@
  * Pruning starts after a quiet interval and pauses under load, so that it does not compete with clients. The position is not
  * stored: a new leader starts from the beginning.
  */
-import { PeerRevision } from '../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import type { Write } from '../kv/requests/request.ts';
 import type { StateMachine } from '../kv/state_machine.ts';
 import type { Index } from '../log/entry.ts';
@@ -37,7 +37,7 @@ export class ExpiryPruner {
 
   /** Call once per turn on the leader. */
   review(nowMs: number): void {
-    const { stateMachine, commonRevision, propose } = this.#options;
+    const { stateMachine, propose } = this.#options;
     const isQuiet = stateMachine.appliedIndex <= this.#quietUntil;
     if (nowMs >= this.#intervalEndMs) {
       this.#intervalEndMs = nowMs + INTERVAL_MS;
@@ -46,7 +46,7 @@ export class ExpiryPruner {
       if (isQuiet && this.#from === null && stateMachine.isWorthPruning()) this.#from = START;
     }
     if (this.#from === null || this.#isProposing || !isQuiet || !this.#wasQuiet) return;
-    if (commonRevision() < PeerRevision.ErasingEntries) return;
+    if (!mayUse(this.#options, PeerRevision.ErasingEntries)) return;
     this.#isProposing = true;
     propose({ type: 'tick', pruneFrom: this.#from }, (result) => {
       this.#isProposing = false;

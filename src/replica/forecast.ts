@@ -9,7 +9,7 @@
  */
 
 import { CorruptionError, DiskError } from '../base/errors.ts';
-import { PeerRevision } from '../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../base/peer_revision.ts';
 import { maybe, sometimes } from '../base/rare.ts';
 import { size } from '../base/sizes.ts';
 import { type Effects, evaluate } from '../kv/evaluation/evaluation.ts';
@@ -139,13 +139,12 @@ export class Forecast {
   }
 
   get #maySpan(): boolean {
-    return (this.#options.commonRevision?.() ?? PeerRevision.SpanningScripts) >= PeerRevision.SpanningScripts;
+    return mayUse(this.#options, PeerRevision.SpanningScripts);
   }
 
-  readonly #mayFlush = (): boolean => (this.#options.commonRevision?.() ?? 0) >= PeerRevision.Corrections;
+  readonly #mayFlush = (): boolean => mayUse(this.#options, PeerRevision.Corrections);
 
-  readonly #mayPack = (): boolean =>
-    (this.#options.commonRevision?.() ?? PeerRevision.PackedWrites) >= PeerRevision.PackedWrites;
+  readonly #mayPack = (): boolean => mayUse(this.#options, PeerRevision.PackedWrites);
 
   /** A script has run, or a slice of a long entry was applied. */
   onBusy(): void {

@@ -1,12 +1,3 @@
-/**
- * A node's view of the group's time. The leader derives it from its own clocks (`steady_time.ts`), writes it into each entry
- * and attaches it to Raft messages. Voters attach it to their votes, so a new leader continues from the group's time
- * whatever its own wall clock says.
- *
- * A tick is an entry that only carries the time. The leader proposes one when a read waits for it, or to delete expired
- * keys.
- */
-import { PeerRevision } from '../base/peer_revision.ts';
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Logger } from '../io/logger.ts';
@@ -43,7 +34,7 @@ export interface GroupTimeOptions {
   readonly isInTheWay: () => boolean;
   readonly propose: (write: Write, done: Done) => void;
   readonly planTurn: () => void;
-  readonly commonRevision?: (() => number) | undefined;
+  readonly commonRevision: () => number;
   readonly backfillPace?: BackfillPace | undefined;
 }
 
@@ -86,11 +77,8 @@ export class GroupTime {
     this.#options = options;
     this.#steady = new SteadyTime(options);
     this.#alarm = new ClockAlarm(options.logger, { node: options.id });
-    this.#pruner = new ExpiryPruner({ ...options, commonRevision: this.commonRevision });
+    this.#pruner = new ExpiryPruner(options);
   }
-
-  /** The protocol revision that all members understand. It decides which entry types may be proposed. */
-  readonly commonRevision = (): number => this.#options.commonRevision?.() ?? PeerRevision.ErasingEntries;
 
   /** Milliseconds since 1970. Never goes back while this node leads. */
   nowMs(): number {

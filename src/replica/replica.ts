@@ -230,7 +230,7 @@ export class Replica {
 
   /** The highest peer revision that all members know. */
   get commonRevision(): number {
-    return this.#options.commonRevision?.() ?? 0;
+    return this.#options.commonRevision();
   }
 
   get raft(): RaftView {

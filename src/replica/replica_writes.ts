@@ -129,7 +129,7 @@ export class ReplicaWrites {
       const payload = lendEncodedWrite(
         decided?.refusal === null ? decided.request : write,
         timeMs,
-        time.commonRevision,
+        this.#options.commonRevision,
         origin,
       );
       refusal = this.#hasSpaceFor(write, payload.length)

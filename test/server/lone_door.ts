@@ -13,6 +13,7 @@ export function loneDoor(later: (task: () => void) => void, router: object, stor
     options: { clock: { monotonicMs: () => 0, wallMs: () => 0, later } },
     first,
     vectorMemory: { clientBytesMax: 2 ** 30 },
+    bus: { on() {}, answer() {} },
     watches: { post: {} },
     shards: { first, map: { isSplit: false, all: [] } },
     onFailure: (error: Error) => {

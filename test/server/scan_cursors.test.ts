@@ -33,9 +33,9 @@ function scan(page: (cursor: string, at: number) => [string, string[]]): string[
 
 /** Loses the messages that bring new cursors to a node, as if its client were always faster. */
 function dropNews(rig: ShardRig, id: number): void {
-  const { cursorExchange } = rig.machine(id).node?.internals.door ?? expect.unreachable();
-  const onMessage = cursorExchange.onMessage.bind(cursorExchange);
-  cursorExchange.onMessage = (from, message) => message[0] === 60 || onMessage(from, message);
+  const { bus } = rig.machine(id).node?.internals.peers ?? expect.unreachable();
+  const deliver = bus.deliver.bind(bus);
+  bus.deliver = (from, message) => message[0] === 60 || deliver(from, message);
 }
 
 describe('a scan whose pages go to different nodes', () => {

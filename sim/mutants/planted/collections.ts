@@ -35,8 +35,8 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     name: 'remote-waiter-never-woken',
     what: 'a leader does not call the waiters of other nodes',
     file: 'src/server/features/blocking/line_post.ts',
-    find: '    else send(to, encodeLineMessage(message));',
-    replace: "    else if (message.type !== 'call') send(to, encodeLineMessage(message));",
+    find: '    else bus.send(to, encodeLineMessage(message));',
+    replace: "    else if (message.type !== 'call') bus.send(to, encodeLineMessage(message));",
   },
   {
     name: 'newest-waiter-first',

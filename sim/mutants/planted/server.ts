@@ -211,9 +211,9 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'other-disks-taken-for-fast',
     what: 'a leader with a slow disk transfers leadership even if all other disks are as slow',
-    file: 'src/server/node/peer_inbox.ts',
-    find: 'if (report !== null) diskMonitor.onReport(from, report);',
-    replace: '',
+    file: 'src/server/cluster/disk/disk_monitor.ts',
+    find: 'this.#onReport(from, decodeDiskReport(message))',
+    replace: 'void [from, message]',
   },
   {
     name: 'refused-clients-count',

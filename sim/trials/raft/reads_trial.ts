@@ -5,6 +5,7 @@
  * Each answer must include everything that was committed when the read was requested, less its allowed staleness, and must
  * reach the requested revision. After the faults end, every read must be answered.
  */
+import { PEER_REVISION } from '../../../src/base/peer_revision.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { silentLogger } from '../../../src/io/logger.ts';
 import type { StaleTerms } from '../../../src/kv/requests/request.ts';
@@ -141,6 +142,7 @@ class ReadsTrial {
       },
       clock,
       time: new GroupTime({
+        commonRevision: () => PEER_REVISION,
         id: 1,
         clock,
         logger: silentLogger,

@@ -5,7 +5,7 @@
 
 import { assert } from '../../base/assert.ts';
 import { interned } from '../../base/interned.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import type { Operation } from '../../kv/operations/operation.ts';
 import type { Request } from '../../kv/requests/request.ts';
 import type { CommandContext } from '../../protocol/command.ts';
@@ -41,8 +41,8 @@ export function spaceFor(request: { readonly type: string; readonly share?: numb
   return isVersion2(request) ? new AnswerSpace(request.share) : null;
 }
 
-export function knowsVersion2({ commonRevision }: CommandContext): boolean {
-  return (commonRevision?.() ?? 0) >= PeerRevision.SecondVersions;
+export function knowsVersion2(context: CommandContext): boolean {
+  return mayUse(context, PeerRevision.SecondVersions);
 }
 
 const NAMES = new Map<string, string>();

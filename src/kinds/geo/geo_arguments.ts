@@ -1,6 +1,6 @@
 /** Parses positions, units, and the options of the commands that search an area. The error messages are Redis'. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import {
   checkKeys,
   type Invalid,
@@ -151,7 +151,7 @@ function commandOf(options: Options, key: Uint8Array, context: CommandContext, v
   if (destination === undefined)
     return checkKeys([key], context) ?? ask({ type: 'geo-search', key, ...search, extras: [...extras] });
   const keys = [destination, key];
-  const isRadius = verb !== 'GEOSEARCHSTORE' && (context.commonRevision?.() ?? 0) >= PeerRevision.Corrections;
+  const isRadius = verb !== 'GEOSEARCHSTORE' && mayUse(context, PeerRevision.Corrections);
   return (
     checkKeys(keys, context) ??
     ask({ type: 'geo-store', keys, ...search, stored, ...(isRadius && { isRadius }) })

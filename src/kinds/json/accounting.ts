@@ -6,7 +6,7 @@
  * request counts only a share of a document that its entry has already written.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import type { LiveKeys } from '../../kv/records/live_keys.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { OfKey } from '../../kv/requests/request.ts';
@@ -33,8 +33,8 @@ const QUOTED_NAME = /"[^"\\]*"|'[^'\\]*'/g;
 type Run<Request> = (keys: LiveKeys, request: Request, effort: Effort) => Work<Result>;
 
 /** Whether a request with these paths may be marked as narrow. */
-export function areNarrow(paths: readonly string[], { commonRevision }: ProtocolLimits): boolean {
-  if ((commonRevision?.() ?? 0) < PeerRevision.NarrowPaths) return false;
+export function areNarrow(paths: readonly string[], context: ProtocolLimits): boolean {
+  if (!mayUse(context, PeerRevision.NarrowPaths)) return false;
   return !paths.some((path) => WIDE.test(path.replace(QUOTED_NAME, '')));
 }
 

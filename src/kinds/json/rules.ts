@@ -1,6 +1,6 @@
 /** Which rules a `JSON.*` request follows. The request says so, since what a log entry writes and answers must never change. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
 import type { ProtocolLimits } from '../../protocol/command.ts';
 import type { Definition } from '../../protocol/definition.ts';
@@ -30,8 +30,8 @@ export function withCorrection(first: Definition): Definition[] {
   );
 }
 
-export function knowsCorrections({ commonRevision }: ProtocolLimits): boolean {
-  return (commonRevision?.() ?? 0) >= PeerRevision.Corrections;
+export function knowsCorrections(context: ProtocolLimits): boolean {
+  return mayUse(context, PeerRevision.Corrections);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Commands on named keys of any kind. They ask the value's `ValueKind` for whatever differs between kinds. */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { equalBytes, utf8 } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
 import { kindOfValue, type Members } from '../../kv/records/kind.ts';
@@ -323,8 +323,8 @@ function laterMembersOf(keys: LiveKeys, { bucket, key }: OfKey): Members | undef
   return kind !== null && kind.peerRevision > PeerRevision.CopiedMembers ? kind.members : undefined;
 }
 
-function knowsMembers({ commonRevision }: CommandContext): boolean {
-  return (commonRevision?.() ?? 0) >= PeerRevision.CopiedMembers;
+function knowsMembers(context: CommandContext): boolean {
+  return mayUse(context, PeerRevision.CopiedMembers);
 }
 
 function parseCopy([key, to, ...options]: readonly Uint8Array[], context: CommandContext): ClientCommand {
@@ -350,7 +350,7 @@ function parseCopy([key, to, ...options]: readonly Uint8Array[], context: Comman
 
 function divisionFlags(context: CommandContext): Pick<Target, 'namesEvents' | 'keepsMark'> {
   if (knowsCorrections(context)) return { namesEvents: true, keepsMark: true };
-  return (context.commonRevision?.() ?? 0) >= PeerRevision.Notifications ? { namesEvents: true } : {};
+  return mayUse(context, PeerRevision.Notifications) ? { namesEvents: true } : {};
 }
 
 function parseFrequency(args: readonly Uint8Array[], context: CommandContext): ClientCommand {

@@ -3,7 +3,7 @@
  * not depend on which encodings a replica can read. That cannot pause, so a large payload goes to `restore_packed.ts`.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { utf8 } from '../../codec/bytes.ts';
 import { parseInteger } from '../../kv/integer.ts';
@@ -92,7 +92,7 @@ function parse(
   if (ms < 0) return invalid('Invalid TTL value, must be >= 0');
   const expiry = ms > 0 ? [[utf8(options.expiryVerb), key, time]] : [];
   const budget = { expandedBytes: BYTES_MAX, items: ITEMS_MAX };
-  const mayPack = (context.commonRevision?.() ?? 0) >= PeerRevision.Corrections;
+  const mayPack = mayUse(context, PeerRevision.Corrections);
   const isLong = payload.length > (mayPack ? PARSED_BYTES_MAX.value : BYTES_MAX);
   const commands = checkKeys([key], context) ?? (isLong ? TOO_LARGE : commandsOf(key, payload, budget));
   const isPacked = mayPack && commands === TOO_LARGE;

@@ -3,7 +3,7 @@
  * Nothing is written before `save`.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import {
   BITMAP_BYTES_MAX,
@@ -24,8 +24,8 @@ export const BITMAP_TOO_LONG = `string exceeds maximum allowed size of ${BITMAP_
 const EMPTY: Uint8Array = new Uint8Array(0);
 
 /** Whether all members know strings in chunks. */
-export function knowsChunks({ commonRevision }: ProtocolLimits): boolean {
-  return (commonRevision?.() ?? 0) >= PeerRevision.ChunkedBitmaps;
+export function knowsChunks(context: ProtocolLimits): boolean {
+  return mayUse(context, PeerRevision.ChunkedBitmaps);
 }
 
 export class ChunkedString {

@@ -17,7 +17,7 @@
  */
 
 import { EnvelopeError, toError } from '../../base/errors.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { knows, PeerRevision } from '../../base/peer_revision.ts';
 import { copyRange, fromUtf8, utf8 } from '../../codec/bytes.ts';
 import { packIntoSharedBuffer } from '../../codec/message_pack.ts';
 import { unpack } from '../../codec/message_pack_reader.ts';
@@ -133,8 +133,8 @@ function opCodeIn(payload: Uint8Array): number {
 }
 
 function opCodeOf(write: Write, revision: number): number {
-  if (revision >= PeerRevision.ErasingEntries && mayErase(write)) return OpCode.Erasing;
-  return revision >= PeerRevision.ChecksumDigests ? OpCode.Checksummed : OpCode.Other;
+  if (knows(revision, PeerRevision.ErasingEntries) && mayErase(write)) return OpCode.Erasing;
+  return knows(revision, PeerRevision.ChecksumDigests) ? OpCode.Checksummed : OpCode.Other;
 }
 
 /**

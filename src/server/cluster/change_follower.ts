@@ -3,7 +3,7 @@
  * whichever node leads, so it passes on each committed change once, also through a failover or a split.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import type { Clock, Timer } from '../../io/clock.ts';
 import { changeOf, type FollowedChange, isLastPage } from '../../kv/reads/change_pages.ts';
@@ -65,7 +65,7 @@ export class ChangeFollower {
   }
 
   get isPossible(): boolean {
-    return this.#options.shards.peers.commonRevision() >= PeerRevision.Notifications;
+    return mayUse(this.#options.shards.peers, PeerRevision.Notifications);
   }
 
   /** After `done(null)`, which may come at once, every change that is committed later is passed on. */

@@ -9,7 +9,7 @@
  */
 
 import { addTo } from '../../base/add_to.ts';
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../base/peer_revision.ts';
 import { size } from '../../base/sizes.ts';
 import { footprintOf, hasReason } from '../../kv/operations/footprint.ts';
 import { isOnceWrite, isPoint, isWrite } from '../../kv/operations/operation.ts';
@@ -157,7 +157,7 @@ export class Pipeline {
   }
 
   get #mayRunScripts(): boolean {
-    return this.#shards.peers.commonRevision() >= PeerRevision.SpanningScripts;
+    return mayUse(this.#shards.peers, PeerRevision.SpanningScripts);
   }
 
   /** Runs the first requests that are scripts over several shards. They may touch any key, so they wait for all fences. */

@@ -63,7 +63,7 @@ export class Shards implements ShardContext {
   readonly #balancer: Balancer;
   readonly #startedAtMs: number;
   #timer: Timer | null = null;
-  #isDraining = false;
+  isDraining = false;
 
   constructor(parts: ShardsOptions) {
     const { shared, groups, routers } = parts;
@@ -138,7 +138,7 @@ export class Shards implements ShardContext {
   /** Takes a Raft message for a group that this node does not host. */
   onStrayMessage(group: GroupId, from: NodeId, message: TimedMessage): void {
     const shard = this.learnGroup(group);
-    if (shard !== null && !this.#isDraining) this.#replicas.onStrayMessage(shard, from, message);
+    if (shard !== null && !this.isDraining) this.#replicas.onStrayMessage(shard, from, message);
   }
 
   nodes(): NodeState[] {
@@ -173,8 +173,7 @@ export class Shards implements ShardContext {
 
   /** The node is shutting down: it takes no more replicas or steps. */
   drain(): void {
-    this.#isDraining = true;
-    this.stopCheck.isStopping = true;
+    this.isDraining = true;
   }
 
   /** Call it after the routers and replicas have stopped. */
@@ -231,7 +230,7 @@ export class Shards implements ShardContext {
       for (const shard of due) this.#review(shard, nowMs);
       this.gossip.pulse();
       this.#upkeep.review(due, nowMs);
-      if (!this.#isDraining) this.#balancer.review(nowMs);
+      if (!this.isDraining) this.#balancer.review(nowMs);
       this.#planPulse();
     } catch (error) {
       this.#parts.shared.onFailure(toError(error));
@@ -247,6 +246,6 @@ export class Shards implements ShardContext {
     if (replica.isAsleep && !replica.isLeader && leader !== null) {
       if (nowMs - this.peers.watch.heardAtMs(leader) >= electionTimeoutMs) replica.review();
     } else this.#replicas.fitJournal(shard);
-    if (this.gossip.hasLeft(shard) && !this.#isDraining) this.#replicas.remove(shard);
+    if (this.gossip.hasLeft(shard) && !this.isDraining) this.#replicas.remove(shard);
   }
 }

@@ -47,6 +47,7 @@ import { Users } from '../features/users/users.ts';
 import { HttpRefusals } from '../frontends/conversation/http_refusals.ts';
 import { DEFAULT_SLOW_LOG, type NodeOptions, secretsOf } from '../options/node_options.ts';
 import type { VectorMemory } from '../options/vector_memory.ts';
+import type { Bus } from '../peers/bus.ts';
 
 export interface NodeView {
   readonly options: NodeOptions;
@@ -58,6 +59,7 @@ export interface NodeView {
   readonly watches: KeyWatches;
   readonly pieces: PieceExchange;
   readonly peers: PubSubOptions['peers'];
+  readonly bus: Bus;
   readonly syncs: SyncSource;
   readonly port: () => number;
   /** The peer revision that every member is known to understand. */
@@ -109,8 +111,7 @@ export class FrontDoor {
   readonly scriptChecks: ScriptChecks;
   /** Each client with its session. `end` closes a session after its pending replies. `push` writes between two replies. */
   readonly clients = new Map<ClientState, MemoryHolder & { end(): void; push?(bytes: Uint8Array): number }>();
-  /** Set by `admin/console/node_questions.ts`. */
-  onConsoleMessage: ((from: NodeId, message: readonly unknown[]) => void) | null = null;
+
   readonly startedAtMs: number;
   readonly startedAtWallMs: number;
   readonly commandRate: RateMeter;
@@ -146,8 +147,8 @@ export class FrontDoor {
     this.accessLog = new AccessLog(clock, options.logger);
     this.httpRefusals = new HttpRefusals(options);
     this.cursors = new CursorTable(options.random);
-    this.cursorExchange = new CursorExchange(this.cursors, { clock, peers: node.peers });
-    this.clusterPorts = new ClusterPorts(options, node.peers);
+    this.cursorExchange = new CursorExchange(this.cursors, node.bus, clock);
+    this.clusterPorts = new ClusterPorts(options, node.bus);
     this.keyCounts = new KeyCounts(() => replicasWithKeys(node.shards), clock);
     this.slowLog = new SlowLog(clock, options.slowLog ?? DEFAULT_SLOW_LOG);
     this.traffic = new Traffic(clock);
@@ -248,14 +249,6 @@ export class FrontDoor {
     this.clusterPorts.onLinkUp(peer);
     this.sentinel.peers.onLinkUp(peer);
     this.cursorExchange.onLinkUp(peer);
-  }
-
-  /** Takes a message of a `snapshot` frame, and ignores unknown types. @throws EnvelopeError `FORMAT` */
-  onPeerMessage(from: NodeId, message: readonly unknown[]): void {
-    this.clusterPorts.onMessage(from, message);
-    this.sentinel.peers.onMessage(from, message);
-    this.cursorExchange.onMessage(from, message);
-    this.onConsoleMessage?.(from, message);
   }
 
   /** The clients that CLIENT LIST shows. */

@@ -17,7 +17,6 @@ import { secretsOf } from '../options/node_options.ts';
 import { clientRefusal, peerRefusal, SecretExchange, type SecurityOptions } from '../options/security.ts';
 import { type Answer, PeerAcceptor } from '../peers/peer_acceptor.ts';
 import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from '../peers/peer_protocol.ts';
-import type { Peers } from '../peers/peers.ts';
 import { deliverFrame, type Recipients } from './peer_inbox.ts';
 import { StrangerWatch } from './stranger_watch.ts';
 
@@ -34,7 +33,6 @@ interface PortRules extends SecurityOptions {
 
 export interface ListenersOptions extends Recipients {
   readonly door: FrontDoor;
-  readonly peers: Peers;
 }
 
 export class Listeners {
@@ -242,7 +240,6 @@ export class Listeners {
   #onPeerFrame(connection: Connection, from: NodeId, frame: PeerFrame, answer: Answer): void {
     if (this.#isStopped) return;
     try {
-      if (frame.kind === 'snapshot') this.#parts.door.onPeerMessage(from, frame.message);
       deliverFrame(this.#parts, from, frame, answer);
     } catch (error) {
       if (!isFormatError(error)) {

@@ -27,7 +27,6 @@ import { type Flush, Turns } from '../../replica/turns.ts';
 import { ConnectionLimit } from '../clients/connection_limit.ts';
 import { DiskMonitor } from '../cluster/disk/disk_monitor.ts';
 import { fitToDisk } from '../cluster/disk/disk_plan.ts';
-import { encodeDiskReport } from '../cluster/disk/disk_report.ts';
 import { hostGroup, type SharedParts } from '../cluster/groups/host_group.ts';
 import type { HostedGroup } from '../cluster/groups/hosted_group.ts';
 import { type NodeParts, openParts, releaseParts } from '../cluster/groups/node_opening.ts';
@@ -128,9 +127,9 @@ export class Node {
       id: options.id,
       clock: options.clock,
       groups: this.#groups,
-      send: (to, message) => peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message }),
+      bus: peers.bus,
     });
-    const pieces = new PieceExchange(options, peers, onFailure);
+    const pieces = new PieceExchange(options, peers.bus, onFailure);
     const shared: SharedParts = {
       openAnswers: pieces.answers,
       resultBudget: new ResultBudget(),
@@ -196,6 +195,7 @@ export class Node {
       watches,
       pieces,
       peers,
+      bus: peers.bus,
       syncs: diskMonitor,
       port: () => this.port,
       commonRevision: () => peers.commonRevision(),
@@ -203,19 +203,16 @@ export class Node {
       onFailure,
     });
     const { pubsub } = this.#door;
+    peers.onPubSub = (peer, frame, answer) => pubsub.onQuestions(peer, frame, answer);
     peers.onTally = (peer, tally) => pubsub.onTally(peer, tally);
     peers.onLinkAdmitted = (peer) => pubsub.onPeerUp(peer);
     peers.onLinkDown = (peer) => pubsub.onPeerDown(peer);
     this.#listeners = new Listeners({
-      pubsub,
       door: this.#door,
       peers,
       groups: this.#groups,
       routers: this.#routers,
       shards,
-      diskMonitor,
-      watches,
-      pieces,
     });
     shards.gossip.hasUsers = this.#door.users.revision > 0;
     this.#door.users.onChange = () => {
@@ -347,10 +344,8 @@ export class Node {
     };
     this.diskMonitor.start({
       configuration: () => this.replica.raft.configuration,
-      isUp: (peer) => this.#peers.isUp(peer),
+      bus: this.#peers.bus,
       isWriteStalled: () => [...this.#groups.values()].some(({ store }) => !store.writable),
-      send: (to, report) =>
-        this.#peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message: encodeDiskReport(report) }),
     });
     const nodes = this.replica.raft.configuration.members.length;
     logger.log('info', 'node-started', { node: id, address: formatAddress(address), nodes });
@@ -408,6 +403,7 @@ export class Node {
     this.#door.stop();
     this.#peers.close(how);
     this.#listeners.closeConnections(how);
+    this.#peers.bus.stop();
     if (how === 'at-once') for (const { store } of this.#groups.values()) store.close();
   }
 }

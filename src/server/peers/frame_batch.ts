@@ -4,7 +4,7 @@
  *
  * Raft's frames wait for the `flush` of the replicas' turn (`replica/turns.ts`). Planning another would cost a pass of the event loop.
  */
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { knows, PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
 import { FRAME_HEADER_BYTES, writeFrame, writeFrameInParts, writeFrameInPlace } from '../../codec/frame.ts';
@@ -98,7 +98,7 @@ export class FrameBatch {
     if (
       bundle.hasLongPart ||
       bundle.length >= BUNDLE_BYTES.value ||
-      this.peerRevision < PeerRevision.Bundles
+      !knows(this.peerRevision, PeerRevision.Bundles)
     ) {
       const parts = bundle.takeParts();
       if (start > 0) {

@@ -1,33 +1,28 @@
 /**
- * The types of the messages between nodes that belong to no Raft group. They travel in `snapshot` frames, where all versions
- * ignore unknown types, and begin far above the types of `replica/transfer/codec.ts`. See docs/formats.md, "Snapshot messages".
+ * The types of the messages on the bus. Each part of a node declares its own, and docs/formats.md lists them all.
  */
-export const NodeMessage = {
-  DiskReport: 32,
-  Pulse: 33,
-  Revisions: 34,
-  KeysWatch: 40,
-  KeysWritten: 41,
-  StopQuestion: 44,
-  StopAnswer: 45,
-  PieceRead: 50,
-  Piece: 51,
-  PieceTouch: 52,
-  PieceClose: 53,
-  CursorNews: 60,
-  CursorQuestion: 61,
-  CursorAnswer: 62,
-  ClusterPort: 63,
-  Sentinel: 64,
-  LineJoin: 70,
-  LineCall: 71,
-  LineComing: 72,
-  LineLeave: 73,
-  ConsoleQuestion: 80,
-  ConsoleAnswer: 81,
-} as const;
+import { assert } from '../../base/assert.ts';
+
+/** Its type, and then its fields: anything that MessagePack can encode. */
+export type NodeMessage = readonly unknown[];
+
+/** Lower types belong to the Raft groups (`replica/transfer/codec.ts`), whose frames the bus shares. */
+const FIRST_TYPE = 32;
+const NAMES = new Map<unknown, string>();
+
+/** Reserves these types. A released one keeps its meaning for ever. */
+export function messageTypes<const Types extends Readonly<Record<string, number>>>(types: Types): Types {
+  for (const [name, type] of Object.entries(types)) {
+    assert(type >= FIRST_TYPE && !NAMES.has(type), `a message has a type of its own, from ${FIRST_TYPE} on`, {
+      name,
+      type,
+    });
+    NAMES.set(type, name);
+  }
+  return types;
+}
 
 /** The name of a type, or undefined for one that a later version may send. */
 export function nodeMessageName(type: unknown): string | undefined {
-  return Object.entries(NodeMessage).find(([, number]) => number === type)?.[0];
+  return NAMES.get(type);
 }

@@ -3,7 +3,7 @@
  * return on this connection. All other frames go out on this node's own link to the peer.
  */
 
-import { PeerRevision } from '../../base/peer_revision.ts';
+import { knows, PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import type { Clock } from '../../io/clock.ts';
 import type { Logger, LogLevel } from '../../io/logger.ts';
@@ -213,7 +213,7 @@ export class PeerAcceptor implements ConnectionHandler {
     const refusal = this.#options.refusalOf(frame);
     if (refusal === null) {
       this.#from = frame.from;
-      this.#takesAnswers = frame.revision >= PeerRevision.AnswersInPlace;
+      this.#takesAnswers = knows(frame.revision, PeerRevision.AnswersInPlace);
       this.#answers.peerRevision = frame.revision;
       this.#options.onGreeted(frame.from);
       return;
@@ -228,7 +228,7 @@ export class PeerAcceptor implements ConnectionHandler {
     else this.#options.onTurnedAway(frame, why);
     this.#isOpen = false;
     if (holds === 'for-good') this.#connection.write(encodePeerFrame({ kind: 'refused', why }));
-    else if (frame.revision >= PeerRevision.TurnedAway)
+    else if (knows(frame.revision, PeerRevision.TurnedAway))
       this.#connection.write(encodePeerFrame({ kind: 'turned-away', why }));
     this.#connection.close();
   }

@@ -10,8 +10,6 @@
  */
 
 import { maybe, sometimes } from '../../base/rare.ts';
-import { isEmptyPulse } from '../cluster/shards/shard_report.ts';
-import { NodeMessage } from './node_messages.ts';
 import { PeerLink, type PeerLinkOptions } from './peer_link.ts';
 import type { PeerFrame } from './peer_protocol.ts';
 
@@ -75,12 +73,8 @@ export class PeerLinks {
   }
 }
 
-/**
- * Matches Raft messages without entries (they contain no byte string), empty pulses and disk reports. If a report came late, the leader
- * would think that only its own disk is slow.
- */
+/** Matches Raft messages without entries (they contain no byte string), and the urgent messages of the bus. */
 function isUrgent(frame: PeerFrame): boolean {
-  if (frame.kind === 'snapshot')
-    return frame.message[0] === NodeMessage.DiskReport || isEmptyPulse(frame.message);
+  if (frame.kind === 'snapshot') return frame.isUrgent === true;
   return frame.kind === 'raft' && !frame.message.some((field) => field instanceof Uint8Array);
 }

@@ -100,7 +100,13 @@ export type PeerFrame =
       /** False if more results of the same batch follow. */
       readonly isLast: boolean;
     }
-  | { readonly kind: 'snapshot'; readonly group: number; readonly message: Fields }
+  /** A group's transfer of state, or a message of the bus. `isUrgent` only chooses the link, and is not sent. */
+  | {
+      readonly kind: 'snapshot';
+      readonly group: number;
+      readonly message: Fields;
+      readonly isUrgent?: boolean;
+    }
   /** Messages and other questions about subscribers, and their answers; see `server/pubsub`. */
   | {
       readonly kind: 'pubsub';

@@ -3,25 +3,26 @@
 import { isSameAddress, isSameStored, parseAddress, storedAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
-import { PeerRevision, UNMARKED_REVISION } from '../../base/peer_revision.ts';
+import { knows, PeerRevision, UNMARKED_REVISION } from '../../base/peer_revision.ts';
 import { rarely } from '../../base/rare.ts';
 import type { Address } from '../../io/network.ts';
 import { decodeList, decodeNumber } from '../../kv/requests/field_codecs.ts';
 import { shardOfGroup } from '../../kv/shard/shard_group.ts';
+import type { StateMachine } from '../../kv/state_machine.ts';
 import type { GroupId } from '../../log/entry.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { type Member, memberOf } from '../../raft/configuration.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import type { NodeId } from '../../raft/message.ts';
-import type { GroupParts, HostedGroup } from '../cluster/groups/hosted_group.ts';
-import type { Router } from '../cluster/routing/router.ts';
+import type { Replica } from '../../replica/replica.ts';
 import { FIRST_GROUP, type NodeOptions, secretsOf } from '../options/node_options.ts';
 import { SecretExchange } from '../options/security.ts';
+import { Bus } from './bus.ts';
 import { CommonRevision } from './common_revision.ts';
 import { clusterChecksum, describeClusterMismatch } from './founders.ts';
 import { IdentityRegistry } from './identity_registry.ts';
 import { lastReadOf } from './last_read.ts';
-import { markFiles } from './mark_files.ts';
+import { type MarkedFiles, markFiles } from './mark_files.ts';
 import type { OutdatedMember } from './member_versions.ts';
 import {
   decodeVersion,
@@ -30,8 +31,8 @@ import {
   UNANNOUNCED,
   type UpgradeStage,
 } from './member_versions.ts';
-import { NodeMessage } from './node_messages.ts';
-import type { Refusal } from './peer_acceptor.ts';
+import { messageTypes } from './node_messages.ts';
+import type { Answer, Refusal } from './peer_acceptor.ts';
 import { PeerLinks } from './peer_links.ts';
 import type { Response } from './peer_protocol.ts';
 import {
@@ -45,6 +46,21 @@ import {
 import { PeerWatch } from './peer_watch.ts';
 import { Upgrade } from './upgrade.ts';
 
+const MessageType = messageTypes({ Revisions: 34 });
+
+/** What the links need of a group on this node. */
+interface LinkedGroup extends MarkedFiles {
+  readonly group: GroupId;
+  readonly replica: Replica;
+  readonly stateMachine: StateMachine;
+}
+
+/** What the links tell the router that forwards a group's batches. */
+interface Forwarder {
+  onResponse(from: NodeId, response: Response): void;
+  onPeerDown(peer: NodeId, lastRead: number | null): void;
+}
+
 export class Peers {
   /** The number that all nodes of this cluster share. */
   readonly cluster: number;
@@ -52,15 +68,18 @@ export class Peers {
   readonly revision: number;
   readonly watch: PeerWatch;
   readonly upgrade: Upgrade;
+  readonly bus: Bus;
   /** Called when the link to a peer is new, so that earlier frames may have been lost. */
   onLinkUp: (peer: NodeId) => void = () => {};
   /** Called when the peer has admitted that link. */
   onLinkAdmitted: (peer: NodeId) => void = () => {};
   onLinkDown: (peer: NodeId) => void = () => {};
+  /** Pub/sub has frames of its own. */
+  onPubSub: (peer: NodeId, frame: PeerFrame & { kind: 'pubsub' }, answer: Answer) => void = () => {};
   onTally: (peer: NodeId, tally: Tally) => void = () => {};
   readonly #options: NodeOptions;
-  readonly #groups: ReadonlyMap<GroupId, HostedGroup>;
-  readonly #routers: ReadonlyMap<GroupId, Router>;
+  readonly #groups: ReadonlyMap<GroupId, LinkedGroup>;
+  readonly #routers: ReadonlyMap<GroupId, Forwarder>;
   readonly #onFailure: (error: Error) => void;
   readonly #links = new Map<NodeId, PeerLinks>();
   readonly #identities: IdentityRegistry;
@@ -79,9 +98,9 @@ export class Peers {
    */
   constructor(
     options: NodeOptions,
-    groups: ReadonlyMap<GroupId, HostedGroup>,
-    routers: ReadonlyMap<GroupId, Router>,
-    first: GroupParts,
+    groups: ReadonlyMap<GroupId, LinkedGroup>,
+    routers: ReadonlyMap<GroupId, Forwarder>,
+    first: MarkedFiles,
     onFailure: (error: Error) => void,
   ) {
     const { id, members, listen, address = members[id - 1] ?? listen, cluster } = options;
@@ -89,6 +108,8 @@ export class Peers {
     this.#options = options;
     this.#groups = groups;
     this.#routers = routers;
+    this.bus = new Bus(this, options.clock);
+    this.bus.on(MessageType.Revisions, (from, message) => this.#onRevisions(from, message));
     this.#onFailure = onFailure;
     this.#identities = new IdentityRegistry(options.disk, options.directory, options.clock, onFailure);
     this.revision = options.peerRevision ?? PEER_REVISION;
@@ -217,9 +238,8 @@ export class Peers {
     );
   }
 
-  /** Takes a peer's version and the revisions that it knows, and ignores messages of other types. @throws EnvelopeError `FORMAT` */
-  onMessage(from: NodeId, [type, rows, common = 0, version, mark, hold]: readonly unknown[]): void {
-    if (type !== NodeMessage.Revisions) return;
+  /** Takes a peer's version and the revisions that it knows. @throws EnvelopeError `FORMAT` */
+  #onRevisions(from: NodeId, [, rows, common = 0, version, mark, hold]: readonly unknown[]): void {
     this.#versions.set(from, decodeVersion(version));
     for (const [id, revision] of decodeList(rows).map(decodeList)) {
       const link = this.#links.get(decodeNumber(id));
@@ -246,13 +266,13 @@ export class Peers {
     );
     const { common, mark, hold } = this.upgrade;
     const message = [
-      NodeMessage.Revisions,
+      MessageType.Revisions,
       rows,
       common || this.#common.presumed,
       this.#options.version || UNANNOUNCED,
     ];
     if (this.revision > UNMARKED_REVISION) message.push(mark, hold);
-    this.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
+    this.bus.send(to, message);
   }
 
   /** The identity of a member's data directory, or 0 if this node does not know it. */
@@ -342,7 +362,7 @@ export class Peers {
         `node ${from} checks for node ${to} at the address of node ${id}: one of the two has moved`,
       );
     }
-    if (revision < PeerRevision.Shards && this.#firstGroup.stateMachine.shard !== null)
+    if (!knows(revision, PeerRevision.Shards) && this.#firstGroup.stateMachine.shard !== null)
       return temporaryRefusal(
         `node ${from} runs a version without shards, and this cluster has some: upgrade it`,
       );
@@ -412,7 +432,7 @@ export class Peers {
     return this.#options.members.map(storedAddress).join(',');
   }
 
-  get #firstGroup(): HostedGroup {
+  get #firstGroup(): LinkedGroup {
     const group = this.#groups.get(FIRST_GROUP);
     assert(group !== undefined, 'every node hosts the first group');
     return group;
@@ -513,6 +533,7 @@ export class Peers {
         this.#sendRevisions(peer);
         for (const { replica } of this.#groups.values()) replica.onPeerReset(peer);
         this.onLinkUp(peer);
+        this.bus.onLinkUp(peer);
       },
       onDown: (lastRead) => {
         for (const { replica } of this.#groups.values()) {

@@ -2,14 +2,14 @@
  * Lets the console of one node ask all nodes about themselves, over the links between them. The others need no admin port.
  *
  * A question names one of a few read-only topics, and the caller's credentials: the hash that its password has matched, and the name
- * in its certificate. Each node checks them again, since the asking node's users may be outdated. The answer is JSON. Both travel in
- * `snapshot` frames, whose unknown types an earlier version ignores: such a node stays silent.
+ * in its certificate. Each node checks them again, since the asking node's users may be outdated. The answer is JSON. A node of an earlier version stays silent.
  */
+
 import { toError } from '../../../base/errors.ts';
-import { decodeNumber, decodeText } from '../../../kv/requests/field_codecs.ts';
+import { decodeText } from '../../../kv/requests/field_codecs.ts';
 import type { Node } from '../../node/node.ts';
-import { FIRST_GROUP } from '../../options/node_options.ts';
-import { NodeMessage } from '../../peers/node_messages.ts';
+import type { Bus, Query } from '../../peers/bus.ts';
+import { messageTypes } from '../../peers/node_messages.ts';
 import type { Credentials } from '../caller.ts';
 import type { Answers, Topic } from './node_answers.ts';
 
@@ -24,16 +24,25 @@ export type NodeAnswer<Value> = { readonly id: number } & (
 /** As it travels. */
 type Outcome = { readonly value: unknown } | { readonly why: string };
 
+const MessageType = messageTypes({ ConsoleQuestion: 80, ConsoleAnswer: 81 });
+const ABOUT_ITSELF: Query<string> = {
+  question: MessageType.ConsoleQuestion,
+  answer: MessageType.ConsoleAnswer,
+  decode: ([json]) => decodeText(json),
+};
+
 export class NodeQuestions {
   readonly #node: Node;
-  /** By node and number of the question. */
-  readonly #waiting = new Map<string, (json: string) => void>();
-  /** Starts at the time, so that no answer to a question of an earlier process fits. */
-  #nextNumber = Date.now();
+  readonly #bus: Bus;
 
   constructor(node: Node) {
     this.#node = node;
-    node.internals.door.onConsoleMessage = (from, message) => this.#onMessage(from, message);
+    this.#bus = node.internals.peers.bus;
+    this.#bus.answer(ABOUT_ITSELF, ([topic, credentials], reply) => {
+      void this.#answer(decodeText(topic), decodeText(credentials)).then((outcome) => {
+        if (!node.isStopped) reply([JSON.stringify(outcome)]);
+      });
+    });
   }
 
   /** One answer for each member. Never rejects. @param caller Ignored by the topics that run no command. */
@@ -46,8 +55,7 @@ export class NodeQuestions {
     const ids = [...new Set([self, ...configuration.members.map(({ id }) => id)])].sort((a, b) => a - b);
     return Promise.all(
       ids.map(async (id): Promise<NodeAnswer<Answers[Asked]>> => {
-        if (id !== self && !this.#node.internals.peers.isUp(id))
-          return { id, state: 'down', why: 'it is unreachable' };
+        if (id !== self && !this.#bus.isUp(id)) return { id, state: 'down', why: 'it is unreachable' };
         const outcome = await (id === self
           ? this.#answer(topic, credentials)
           : this.#ask(id, topic, credentials));
@@ -59,19 +67,11 @@ export class NodeQuestions {
   }
 
   async #ask(to: number, topic: Topic, credentials: string): Promise<Outcome | null> {
-    const number = this.#nextNumber++;
-    const key = `${to} ${number}`;
-    let timer: NodeJS.Timeout | undefined;
-    const json = await new Promise<string>((resolve) => {
-      this.#waiting.set(key, resolve);
-      // After a pause of this process, the answer may be waiting in the socket.
-      timer = setTimeout(() => setImmediate(resolve, 'null'), WAIT_MS).unref();
-      this.#send(to, [NodeMessage.ConsoleQuestion, number, topic, credentials]);
+    const answers = await new Promise<ReadonlyMap<number, string>>((done) => {
+      this.#bus.ask(ABOUT_ITSELF, { to: [to], fields: [topic, credentials], waitMs: WAIT_MS, done });
     });
-    clearTimeout(timer);
-    this.#waiting.delete(key);
     try {
-      return JSON.parse(json) as Outcome | null;
+      return JSON.parse(answers.get(to) ?? 'null') as Outcome | null;
     } catch {
       return null;
     }
@@ -85,22 +85,5 @@ export class NodeQuestions {
     } catch (error) {
       return { why: toError(error).message };
     }
-  }
-
-  /** @throws EnvelopeError `FORMAT` */
-  #onMessage(from: number, [type, number, text, credentials]: readonly unknown[]): void {
-    if (type === NodeMessage.ConsoleAnswer)
-      this.#waiting.get(`${from} ${decodeNumber(number)}`)?.(decodeText(text));
-    else if (type === NodeMessage.ConsoleQuestion) {
-      const head = [NodeMessage.ConsoleAnswer, decodeNumber(number)];
-      void this.#answer(decodeText(text), decodeText(credentials)).then((outcome) =>
-        this.#send(from, [...head, JSON.stringify(outcome)]),
-      );
-    }
-  }
-
-  #send(to: number, message: readonly unknown[]): void {
-    const node = this.#node;
-    if (!node.isStopped) node.internals.peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
   }
 }

@@ -10,6 +10,7 @@
  *
  * The same checks and reports serve `disk_reserve.ts`, which watches the free space.
  */
+
 import { rarely } from '../../../base/rare.ts';
 import type { Timer } from '../../../io/clock.ts';
 import type { Disk } from '../../../io/disk.ts';
@@ -19,9 +20,11 @@ import type { RaftTiming } from '../../../raft/core.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import { isQuorum } from '../../../raft/quorum.ts';
 import { type DiskStatus, HEALTHY_DISKS } from '../../../replica/disk_status.ts';
+import type { Bus } from '../../peers/bus.ts';
 import type { LoggedProblem } from '../../peers/ongoing_problems.ts';
 import { DiskProbe } from './disk_probe.ts';
 import type { DiskReport } from './disk_report.ts';
+import { DiskMessage, decodeDiskReport, encodeDiskReport } from './disk_report.ts';
 import { DiskReserve, type DiskReserveOptions } from './disk_reserve.ts';
 import { MeteredBuilder } from './metered_builder.ts';
 import { MeteredDisk } from './metered_disk.ts';
@@ -34,10 +37,9 @@ export interface DiskMonitorOptions extends DiskReserveOptions {
 
 export interface MonitoredNode {
   readonly configuration: () => Configuration;
-  readonly isUp: (peer: NodeId) => boolean;
+  readonly bus: Bus;
   /** Whether a store blocks writes until a flush or a compaction ends. */
   readonly isWriteStalled: () => boolean;
-  readonly send: (to: NodeId, report: DiskReport) => void;
 }
 
 const TICK_MS = 50;
@@ -95,7 +97,7 @@ export class DiskMonitor {
     this.runBuilder = runBuilder && new MeteredBuilder(runBuilder, this.#meter);
     this.#probe = new DiskProbe(this.disk, directory);
     this.reserve = new DiskReserve(options, {
-      isUp: (peer) => this.#node?.isUp(peer) === true,
+      isUp: (peer) => this.#node?.bus.isUp(peer) === true,
       levelOf: (peer) => this.#reports.get(peer)?.space ?? 'ample',
     });
     this.status = { ...HEALTHY_DISKS, space: this.reserve };
@@ -104,6 +106,7 @@ export class DiskMonitor {
 
   start(node: MonitoredNode): void {
     this.#node = node;
+    node.bus.on(DiskMessage.DiskReport, (from, message) => this.#onReport(from, decodeDiskReport(message)));
     this.#probe.open();
     this.reserve.measure();
     this.#wake();
@@ -119,7 +122,7 @@ export class DiskMonitor {
     this.#meter.onTimedSync = listener;
   }
 
-  onReport(from: NodeId, report: DiskReport): void {
+  #onReport(from: NodeId, report: DiskReport): void {
     this.#reports.set(from, { ...report, untilMs: this.#nowMs + REPORT_LIFE_MS });
     this.reserve.hasShortPeer ||= report.space === 'short';
     this.#wake();
@@ -225,7 +228,10 @@ export class DiskMonitor {
   #isQuorum(holds: (id: NodeId) => boolean): boolean {
     const node = this.#node;
     if (node === null) return false;
-    return isQuorum(node.configuration(), (id) => (id === this.#options.id || node.isUp(id)) && holds(id));
+    return isQuorum(
+      node.configuration(),
+      (id) => (id === this.#options.id || node.bus.isUp(id)) && holds(id),
+    );
   }
 
   #report(peakMs: number): void {
@@ -237,8 +243,9 @@ export class DiskMonitor {
     if (node === null || !(isDue || isNews)) return;
     this.#reported = { peakMs, isSick, space };
     this.#nextReportMs = this.#nowMs + REPORT_EVERY_MS;
+    // If a report came late, the leader would think that only its own disk is slow.
     for (const { id } of node.configuration().members)
-      if (id !== this.#options.id) node.send(id, this.#reported);
+      if (id !== this.#options.id) node.bus.send(id, encodeDiskReport(this.#reported), 'urgent');
   }
 
   #log(state: DiskStatus['state']): void {

@@ -1,12 +1,13 @@
 /**
  * The report that a node sends to its peers while its disk has noticeable waits or little space:
- * `[32, peakMs, isSick, space]`. It travels in a snapshot frame, where all versions ignore unknown types and fields.
- * See docs/formats.md, "Peer frames".
+ * `[32, peakMs, isSick, space]`.
  */
 
 import { EnvelopeError } from '../../../base/errors.ts';
 import { SPACE_LEVELS, type SpaceLevel } from '../../../lsm/free_space.ts';
-import { NodeMessage } from '../../peers/node_messages.ts';
+import { messageTypes, type NodeMessage } from '../../peers/node_messages.ts';
+
+export const DiskMessage = messageTypes({ DiskReport: 32 });
 
 export interface DiskReport {
   /** See `SyncMeter.peakMs`. */
@@ -18,15 +19,11 @@ export interface DiskReport {
 }
 
 export function encodeDiskReport({ peakMs, isSick, space }: DiskReport): unknown[] {
-  return [NodeMessage.DiskReport, Math.ceil(peakMs), isSick, SPACE_LEVELS.indexOf(space)];
+  return [DiskMessage.DiskReport, Math.ceil(peakMs), isSick, SPACE_LEVELS.indexOf(space)];
 }
 
-/**
- * @returns null for any other message.
- * @throws EnvelopeError `FORMAT`
- */
-export function decodeDiskReport([type, peakMs, isSick, space]: readonly unknown[]): DiskReport | null {
-  if (type !== NodeMessage.DiskReport) return null;
+/** @throws EnvelopeError `FORMAT` */
+export function decodeDiskReport([, peakMs, isSick, space]: NodeMessage): DiskReport {
   if (
     typeof peakMs !== 'number' ||
     !Number.isSafeInteger(peakMs) ||

@@ -1,7 +1,7 @@
 /** Assembles the state machine, the replica and the router of one group from its opened files. */
 
 import { storedAddress } from '../../../base/address.ts';
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { withFields } from '../../../io/logger.ts';
 import { COMMAND_TABLE } from '../../../kinds/index.ts';
 import type { Interpreter } from '../../../kv/evaluation/evaluation.ts';
@@ -137,7 +137,7 @@ export function hostGroup(
       const fields = encodeSnapshotMessage(message);
       peers.send(to, { kind: 'snapshot', group, message: fields });
     },
-    isEarlier: (peer) => peers.peerRevisionOf(peer) < PeerRevision.Batches,
+    isEarlier: (peer) => !knows(peers.peerRevisionOf(peer), PeerRevision.Batches),
     commonRevision: () => peers.commonRevision(),
     turns: shared.turns,
     onFailure,

@@ -6,7 +6,7 @@
  * proposed it yet (`received_batches.ts`). Reads may always be sent again.
  */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
@@ -68,10 +68,10 @@ export class ForwardedBatches {
   send(job: Job, batch: RequestBatch, leader: NodeId): boolean {
     const { send, peerRevisionOf, group, replica } = this.#options;
     const id = this.#nextId++;
-    const isWhole = peerRevisionOf(leader) >= PeerRevision.Batches;
+    const isWhole = knows(peerRevisionOf(leader), PeerRevision.Batches);
     const term = isWriting(job) ? replica.leaderTerm : undefined;
     const abandoned = batch[0].type === 'tick' ? this.#abandoned : undefined;
-    const sent = peerRevisionOf(leader) >= PeerRevision.SharedSources ? withSharedSources(batch) : batch;
+    const sent = knows(peerRevisionOf(leader), PeerRevision.SharedSources) ? withSharedSources(batch) : batch;
     const frame = isWhole
       ? batchFrame(group, id, sent, term, abandoned, job.origin ?? undefined)
       : requestFrame(group, id, batch);

@@ -11,7 +11,7 @@
  * writes is before it in the log, or will never be in it.
  */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { witness } from '../../../base/witness.ts';
 import type { Timer } from '../../../io/clock.ts';
@@ -129,7 +129,7 @@ export class ReceivedBatches {
 
   #executeUnlessLate(batch: RequestBatch, done: BatchDone, caller: Caller): void {
     if (caller.hasGivenUp) done({ results: [], refusal: CALLER_GONE });
-    else if (caller.origin && this.#options.commonRevision() < PeerRevision.Origins)
+    else if (caller.origin && !mayUse(this.#options, PeerRevision.Origins))
       done({ results: [], refusal: NO_ORIGINS });
     else executeOnReplica(this.#options, batch, done, caller);
   }

@@ -15,7 +15,7 @@
  */
 
 import { assert } from '../../../base/assert.ts';
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { knows, mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { rarely, sometimes } from '../../../base/rare.ts';
 import type { Timer } from '../../../io/clock.ts';
@@ -261,7 +261,7 @@ export class Router {
   /** Returns false if the job was neither sent nor answered. */
   #forward(job: Job, leader: NodeId): boolean {
     const { peerRevisionOf, earliestMember } = this.#options;
-    if (peerRevisionOf(leader) < PeerRevision.MixedBatches) job.batch = unmixedPrefix(job.batch);
+    if (!knows(peerRevisionOf(leader), PeerRevision.MixedBatches)) job.batch = unmixedPrefix(job.batch);
     const batch = prefixUnderstoodBy(peerRevisionOf(leader), job.batch);
     if (batch.length === 0) {
       const refused = upgradeRefusal(job.batch[0], earliestMember());
@@ -270,7 +270,7 @@ export class Router {
     }
     this.#beginAttempt(job, null);
     // An entry without its origin would be recalled as not executed, and sent again.
-    if (job.origin !== null && peerRevisionOf(leader) < PeerRevision.Origins) {
+    if (job.origin !== null && !knows(peerRevisionOf(leader), PeerRevision.Origins)) {
       // A new link learns the leader's revision after a round trip.
       if (peerRevisionOf(leader) === 0) return false;
       // An older leader logs no origins. Without one, a lost answer is reported as unknown.
@@ -283,11 +283,11 @@ export class Router {
 
   /** @param predictions See `Origin`. */
   #beginAttempt(job: Job, predictions: Result[] | null): void {
-    const { replica, commonRevision } = this.#options;
+    const { replica } = this.#options;
     const hasOrigin =
       job.mayHaveOrigin &&
       job.batch.some(needsOrigin) &&
-      commonRevision() >= PeerRevision.Origins &&
+      mayUse(this.#options, PeerRevision.Origins) &&
       !replica.isAlone;
     if (hasOrigin) job.origin = this.#origins.next(replica.decidedIndex, predictions);
   }

@@ -4,7 +4,7 @@
  */
 
 import { CorruptionError, DiskError, toError } from '../../../base/errors.ts';
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { type Action, LockedShard, LockLost, type Outcome } from '../../../kv/evaluation/locked_shard.ts';
 import { decodeWrite, encodeWrite } from '../../../kv/operations/write_codec.ts';
@@ -112,7 +112,7 @@ function open(
 ): LockedShard | null {
   const isReadable = (): boolean =>
     !replica.isStopped && !replica.isInstalling && replica.maintenance.refusal === null;
-  const mayFlush = (): boolean => replica.commonRevision >= PeerRevision.Corrections;
+  const mayFlush = (): boolean => knows(replica.commonRevision, PeerRevision.Corrections);
   return LockedShard.open({ stateMachine, isReadable, mayFlush }, txn, scriptLimits ?? DEFAULT_SCRIPT_LIMITS);
 }
 

@@ -18,6 +18,8 @@ export interface ShardContext {
   readonly sessions: SessionProofs;
   /** The zone of each node that has sent a pulse. */
   readonly gossip: { readonly zones: ReadonlyMap<NodeId, string> };
+  /** The node is shutting down, so no group can count on it. */
+  readonly isDraining: boolean;
   /** The members of the cluster. */
   nodes(): NodeState[];
 }

@@ -2,15 +2,23 @@
  * Spreads the reports of the shards that this node leads, and takes in those of its peers. So every node knows all shards
  * and their leaders without asking any group, and notices when a shard has removed it.
  */
+
 import type { ShardState } from '../../../kv/records/shard_state.ts';
 import { isJoint } from '../../../raft/configuration.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import { BACKLOG_MAX } from '../../../replica/replay_policy.ts';
-import { FIRST_GROUP } from '../../options/node_options.ts';
 import type { HostedGroup } from '../groups/hosted_group.ts';
 import type { Shard } from './shard.ts';
 import type { ShardContext } from './shard_context.ts';
-import { encodePulse, membersIn, type Pulse, type ShardReport } from './shard_report.ts';
+import {
+  decodePulse,
+  encodePulse,
+  isEmptyPulse,
+  membersIn,
+  type Pulse,
+  ShardMessage,
+  type ShardReport,
+} from './shard_report.ts';
 import { measureShard, type ShardSize } from './shard_size.ts';
 
 /** A shard is measured at most once in this many pulses. */
@@ -38,6 +46,7 @@ export class ShardGossip {
 
   constructor(shards: ShardContext) {
     this.#shards = shards;
+    shards.peers.bus.on(ShardMessage.Pulse, (from, message) => this.#onPulse(from, decodePulse(message)));
     this.zones.set(shards.options.id, shards.options.zone ?? '');
     this.catchingUp.add(shards.options.id);
   }
@@ -96,14 +105,14 @@ export class ShardGossip {
     this.#changed.clear();
     for (const peer of peers.linked()) {
       const isSent = (this.#informed.has(peer) ? messages : [pulseOf(map.all)]).every((message) =>
-        peers.send(peer, { kind: 'snapshot', group: FIRST_GROUP, message }),
+        peers.bus.send(peer, message, isEmptyPulse(message) ? 'urgent' : 'in-order'),
       );
       if (isSent) this.#informed.add(peer);
       else this.#informed.delete(peer);
     }
   }
 
-  onPulse(from: NodeId, { zone, reports, process, hasUsers, isCatchingUp }: Pulse): void {
+  #onPulse(from: NodeId, { zone, reports, process, hasUsers, isCatchingUp }: Pulse): void {
     const { map } = this.#shards;
     this.zones.set(from, zone);
     this.hasUsers ||= hasUsers;

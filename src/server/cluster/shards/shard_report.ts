@@ -1,5 +1,5 @@
 /**
- * What a shard's leader tells all nodes, and the pulse that carries it: `[33, zone, reports, process, …]` in a snapshot frame. Each node
+ * What a shard's leader tells all nodes, and the pulse that carries it: `[33, zone, reports, process, …]`. Each node
  * of a sharded cluster sends a pulse to every peer several times per election timeout, with the reports that have changed.
  */
 
@@ -7,7 +7,9 @@ import { SLOTS, type SlotRange } from '../../../codec/slots.ts';
 import * as field from '../../../kv/requests/field_codecs.ts';
 import type { Index, Term } from '../../../log/entry.ts';
 import type { NodeId } from '../../../raft/message.ts';
-import { NodeMessage } from '../../peers/node_messages.ts';
+import { messageTypes, type NodeMessage } from '../../peers/node_messages.ts';
+
+export const ShardMessage = messageTypes({ Pulse: 33 });
 
 export interface ShardReport extends SlotRange {
   readonly term: Term;
@@ -58,7 +60,7 @@ const FIELDS = field.fieldList({
 
 export function encodePulse({ zone, reports, process, hasUsers, isCatchingUp }: Pulse): unknown[] {
   return [
-    NodeMessage.Pulse,
+    ShardMessage.Pulse,
     zone,
     reports.map((report) => field.encodeFields({ ...report, type: '' }, FIELDS)),
     process,
@@ -67,13 +69,8 @@ export function encodePulse({ zone, reports, process, hasUsers, isCatchingUp }: 
   ];
 }
 
-/**
- * @returns null for any other message.
- * @throws EnvelopeError `FORMAT`
- */
-export function decodePulse(message: readonly unknown[]): Pulse | null {
-  const [type, zone, encoded, process, hasUsers, isCatchingUp] = message;
-  if (type !== NodeMessage.Pulse) return null;
+/** @throws EnvelopeError `FORMAT` */
+export function decodePulse([, zone, encoded, process, hasUsers, isCatchingUp]: NodeMessage): Pulse {
   const reports = field
     .decodeList(encoded)
     .map((raw) => field.decodeFields('', FIELDS, field.decodeList(raw)) as ShardReport);
@@ -88,8 +85,8 @@ export function decodePulse(message: readonly unknown[]): Pulse | null {
   };
 }
 
-export function isEmptyPulse([type, , reports]: readonly unknown[]): boolean {
-  return type === NodeMessage.Pulse && Array.isArray(reports) && reports.length === 0;
+export function isEmptyPulse([, , reports]: readonly unknown[]): boolean {
+  return Array.isArray(reports) && reports.length === 0;
 }
 
 export function membersIn({ voters, learners, leaving }: ShardReport): NodeId[] {

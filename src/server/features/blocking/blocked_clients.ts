@@ -8,7 +8,7 @@
  */
 
 import { addTo } from '../../../base/add_to.ts';
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import type { Timer } from '../../../io/clock.ts';
 import type { Random } from '../../../io/random.ts';
@@ -102,7 +102,7 @@ export class BlockedClients {
     const waiter: Waiter = {
       from,
       request,
-      isInLine: isWrite(request) && this.#options.commonRevision() >= PeerRevision.WaitingLines,
+      isInLine: isWrite(request) && mayUse(this.#options, PeerRevision.WaitingLines),
       queues: [],
       sinceMs: clock.monotonicMs(),
       isAttempting: false,
@@ -326,7 +326,7 @@ export class BlockedClients {
   #onReady(waiter: Waiter): void {
     if (!waiter.isInLine) for (const queue of waiter.queues) this.#checks.plan(queue, 'leader');
     // After a downgrade the leader may keep no lines.
-    else if (this.#options.commonRevision() < PeerRevision.WaitingLines && this.#isSleeping(waiter))
+    else if (!mayUse(this.#options, PeerRevision.WaitingLines) && this.#isSleeping(waiter))
       this.#attempt(waiter);
   }
 

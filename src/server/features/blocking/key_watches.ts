@@ -3,7 +3,7 @@
  * the key's leader to watch for it: it may have no replica, and a follower learns of a commit only with the next heartbeat. Such a
  * watch lapses unless it is renewed.
  *
- * Both messages travel in `snapshot` frames, whose unknown types every node ignores: `[type, names]`.
+ * Both messages are `[type, names]`.
  */
 
 import { addTo } from '../../../base/add_to.ts';
@@ -15,8 +15,10 @@ import type { GroupId, Index } from '../../../log/entry.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { FIRST_GROUP } from '../../options/node_options.ts';
-import { NodeMessage } from '../../peers/node_messages.ts';
+import { messageTypes } from '../../peers/node_messages.ts';
 import { LinePost, type LinePostOptions } from './line_post.ts';
+
+const MessageType = messageTypes({ KeysWatch: 40, KeysWritten: 41 });
 
 const LAPSE_MS = 5000;
 /** Keeps a frame short, even if the keys are long. */
@@ -34,7 +36,7 @@ export function watchName(group: GroupId, storeKey: Uint8Array): string {
 }
 
 export class KeyWatches {
-  /** The messages about waiters that stand in line take the same frames. */
+  /** Carries the messages about waiters that stand in line. */
   readonly post: LinePost;
   /** The keys that this node's clients wait for. */
   local: ReadonlyMap<string, unknown> = new Map();
@@ -52,6 +54,12 @@ export class KeyWatches {
   constructor(options: KeyWatchOptions) {
     this.#options = options;
     this.post = new LinePost(options);
+    options.bus.on(MessageType.KeysWatch, (from, [, names]) =>
+      this.#onWatch(from, decodeList(names).map(decodeText)),
+    );
+    options.bus.on(MessageType.KeysWritten, (_from, [, names]) => {
+      for (const name of decodeList(names).map(decodeText)) this.onWritten(name, 'leader');
+    });
   }
 
   /** Called while entry `index` is applied, so it must be cheap and must not read the store. */
@@ -66,24 +74,14 @@ export class KeyWatches {
   }
 
   watchAt(peer: NodeId, names: readonly string[]): void {
-    this.#send(peer, NodeMessage.KeysWatch, names);
+    this.#send(peer, MessageType.KeysWatch, names);
   }
 
-  /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
-  onMessage(from: NodeId, message: readonly unknown[]): void {
-    const [type, list] = message;
-    this.post.onMessage(from, message);
-    if (this.#isStopped || (type !== NodeMessage.KeysWatch && type !== NodeMessage.KeysWritten)) return;
+  #onWatch(from: NodeId, names: readonly string[]): void {
     const { clock } = this.#options;
-    for (const name of decodeList(list).map(decodeText)) {
-      if (type === NodeMessage.KeysWritten) this.onWritten(name, 'leader');
-      else {
-        this.#remote.set(
-          name,
-          (this.#remote.get(name) ?? new Map()).set(from, clock.monotonicMs() + LAPSE_MS),
-        );
-        this.#lapseTimer ??= clock.after(LAPSE_MS, this.#dropLapsed);
-      }
+    for (const name of names) {
+      this.#remote.set(name, (this.#remote.get(name) ?? new Map()).set(from, clock.monotonicMs() + LAPSE_MS));
+      this.#lapseTimer ??= clock.after(LAPSE_MS, this.#dropLapsed);
     }
   }
 
@@ -103,7 +101,7 @@ export class KeyWatches {
       this.onWritten(name, 'nearest');
       for (const peer of this.#remote.get(name)?.keys() ?? []) addTo(byPeer, peer, name);
     }
-    for (const [peer, names] of byPeer) this.#send(peer, NodeMessage.KeysWritten, names);
+    for (const [peer, names] of byPeer) this.#send(peer, MessageType.KeysWritten, names);
     this.#isReportPlanned = this.#written.size > 0;
     if (this.#isReportPlanned) clock.after(1, this.#report);
   };
@@ -120,6 +118,6 @@ export class KeyWatches {
 
   #send(to: NodeId, type: number, names: readonly string[]): void {
     for (let at = 0; at < names.length; at += FRAME_NAMES)
-      this.#options.send(to, [type, names.slice(at, at + FRAME_NAMES)]);
+      this.#options.bus.send(to, [type, names.slice(at, at + FRAME_NAMES)]);
   }
 }

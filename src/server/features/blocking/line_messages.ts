@@ -1,6 +1,6 @@
 /**
- * The messages between the node of a blocked client (`tickets.ts`) and the leaders of its keys (`waiting_lines.ts`). They travel in
- * `snapshot` frames, on the link that also carries the node's forwarded batches, and so keep their order with those.
+ * The messages between the node of a blocked client (`tickets.ts`) and the leaders of its keys (`waiting_lines.ts`). The bus keeps
+ * their order with the node's forwarded batches.
  */
 
 import { isPoint } from '../../../kv/operations/operation.ts';
@@ -8,7 +8,9 @@ import { nested } from '../../../kv/operations/request_codec.ts';
 import { decodeNumber } from '../../../kv/requests/field_codecs.ts';
 import type { Point } from '../../../kv/requests/request.ts';
 import type { GroupId } from '../../../log/entry.ts';
-import { NodeMessage } from '../../peers/node_messages.ts';
+import { messageTypes } from '../../peers/node_messages.ts';
+
+export const LineMessageType = messageTypes({ LineJoin: 70, LineCall: 71, LineComing: 72, LineLeave: 73 });
 
 /** A ticket names one blocking command among those of its node. */
 export type LineMessage = { readonly group: GroupId; readonly ticket: number } & (
@@ -27,14 +29,13 @@ const TYPES = ['join', 'call', 'coming', 'leave'] as const;
 const requestField = nested(isPoint, 'a line of blocked clients');
 
 export function encodeLineMessage(message: LineMessage): unknown[] {
-  const head = [NodeMessage.LineJoin + TYPES.indexOf(message.type), message.group, message.ticket];
+  const head = [LineMessageType.LineJoin + TYPES.indexOf(message.type), message.group, message.ticket];
   return message.type === 'join' ? [...head, message.ageMs, requestField.encode(message.request)] : head;
 }
 
-/** Returns null for a message of another type. @throws EnvelopeError `FORMAT` */
-export function decodeLineMessage(fields: readonly unknown[]): LineMessage | null {
-  const type = typeof fields[0] === 'number' ? TYPES[fields[0] - NodeMessage.LineJoin] : undefined;
-  if (type === undefined) return null;
+/** @throws EnvelopeError `FORMAT` */
+export function decodeLineMessage(fields: readonly unknown[]): LineMessage {
+  const type = TYPES[Number(fields[0]) - LineMessageType.LineJoin];
   const [group, ticket] = [decodeNumber(fields[1]), decodeNumber(fields[2])];
   if (type !== 'join') return { type, group, ticket };
   // The request is kept, and must not be a view of the frame.

@@ -5,14 +5,15 @@ import type { GroupId } from '../../../log/entry.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from '../../options/node_options.ts';
-import { decodeLineMessage, encodeLineMessage, type LineMessage } from './line_messages.ts';
+import type { Bus } from '../../peers/bus.ts';
+import { decodeLineMessage, encodeLineMessage, type LineMessage, LineMessageType } from './line_messages.ts';
 import { WaiterGate } from './waiter_gate.ts';
 import { WaitingLines } from './waiting_lines.ts';
 
 export interface LinePostOptions {
   readonly id: NodeId;
   readonly clock: Clock;
-  readonly send: (to: NodeId, message: readonly unknown[]) => void;
+  readonly bus: Bus;
 }
 
 export class LinePost {
@@ -23,6 +24,8 @@ export class LinePost {
 
   constructor(options: LinePostOptions) {
     this.#options = options;
+    for (const type of Object.values(LineMessageType))
+      options.bus.on(type, (from, message) => this.#deliver(from, decodeLineMessage(message)));
   }
 
   /** Makes the lines of a new replica, and returns the gate for its writes. */
@@ -42,15 +45,9 @@ export class LinePost {
   }
 
   send(to: NodeId, message: LineMessage): void {
-    const { id, send } = this.#options;
+    const { id, bus } = this.#options;
     if (to === id) this.#deliver(id, message);
-    else send(to, encodeLineMessage(message));
-  }
-
-  /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
-  onMessage(from: NodeId, fields: readonly unknown[]): void {
-    const message = decodeLineMessage(fields);
-    if (message !== null) this.#deliver(from, message);
+    else bus.send(to, encodeLineMessage(message));
   }
 
   #deliver(from: NodeId, message: LineMessage): void {

@@ -4,50 +4,57 @@
  * A node sends its new cursors to all peers, so they outlive it, and sends the unused ones again over each new link. No reply
  * waits for that. So a client may be faster than the message: a node that does not know a cursor asks its peers before it
  * refuses. Cursors are not logged, which keeps a scan a read.
- *
- * The messages travel in `snapshot` frames, whose unknown types every node ignores: see docs/formats.md.
  */
 
 import { PeerRevision } from '../../../base/peer_revision.ts';
-import type { Clock, Timer } from '../../../io/clock.ts';
+import type { Clock } from '../../../io/clock.ts';
 import { decodeBytes, decodeList, decodeNumber, decodeText } from '../../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../../raft/message.ts';
-import { FIRST_GROUP } from '../../options/node_options.ts';
-import { NodeMessage } from '../../peers/node_messages.ts';
-import type { Peers } from '../../peers/peers.ts';
+import type { Bus, Query } from '../../peers/bus.ts';
+import { messageTypes } from '../../peers/node_messages.ts';
 import { bytesOfCursor, type Cursor, type CursorTable } from './cursor_table.ts';
+
+const MessageType = messageTypes({ CursorNews: 60, CursorQuestion: 61, CursorAnswer: 62 });
 
 /** One message has the latest cursors that fit into this. Peers ask for the others. */
 const NEWS_BYTES_MAX = 512 * 1024;
 const WAIT_MS = 1000;
 
-interface Question {
-  readonly numbers: readonly bigint[];
-  /** The peers whose answer is awaited. */
-  readonly pending: Set<NodeId>;
-  readonly timer: Timer;
-  readonly done: () => void;
-}
+/** The question has the numbers of cursors, and the answer those that its sender knows. */
+const LOOKUP: Query<unknown> = {
+  question: MessageType.CursorQuestion,
+  answer: MessageType.CursorAnswer,
+  decode: ([rows]) => rows,
+};
 
-export interface CursorExchangeOptions {
-  readonly clock: Clock;
-  readonly peers: Pick<Peers, 'linked' | 'isUp' | 'peerRevisionOf' | 'send'>;
+interface Lookup {
+  readonly numbers: readonly bigint[];
+  readonly end: () => void;
 }
 
 export class CursorExchange {
   readonly #table: CursorTable;
-  readonly #options: CursorExchangeOptions;
+  readonly #bus: Bus;
+  readonly #clock: Clock;
   /** The news that are not sent yet. A script's loop uses most of its cursors before then. */
   readonly #issued = new Map<bigint, Cursor>();
   #used: number[] = [];
   #isSendPlanned = false;
-  readonly #questions = new Map<number, Question>();
+  readonly #lookups = new Set<Lookup>();
   #nextId = 0;
   #isStopped = false;
 
-  constructor(table: CursorTable, options: CursorExchangeOptions) {
+  constructor(table: CursorTable, bus: Bus, clock: Clock) {
     this.#table = table;
-    this.#options = options;
+    this.#bus = bus;
+    this.#clock = clock;
+    bus.answer(LOOKUP, ([numbers], reply) =>
+      reply([encodeLatest(decodeNumbers(numbers).flatMap((number) => table.get(number) ?? []))]),
+    );
+    bus.on(MessageType.CursorNews, (_from, [, issued, used]) => {
+      for (const number of decodeNumbers(used)) table.markUsed(number);
+      this.#learn(issued);
+    });
     table.onIssued = (cursor) => {
       this.#issued.set(cursor.number, cursor);
       this.#planSend();
@@ -60,83 +67,64 @@ export class CursorExchange {
 
   /** Puts those of the cursors that a peer knows into the table. Calls `done` once, possibly before returning. */
   fetch(numbers: readonly bigint[], done: () => void): void {
-    const { peers, clock } = this.#options;
-    const linked = [...peers.linked()];
-    const up = linked.filter((peer) => peers.isUp(peer));
+    const bus = this.#bus;
+    const up = bus.peers.filter((peer) => bus.isUp(peer));
     // A node that has just started waits for its links.
     const asked =
-      up.length === 0
-        ? linked
-        : up.filter((peer) => peers.peerRevisionOf(peer) >= PeerRevision.SharedCursors);
+      up.length === 0 ? bus.peers : up.filter((peer) => bus.knows(peer, PeerRevision.SharedCursors));
     if (asked.length === 0 || this.#isStopped) {
       done();
       return;
     }
-    const id = this.#nextId++;
-    const timer = clock.after(WAIT_MS, () => this.#end(id));
-    this.#questions.set(id, { numbers, pending: new Set(asked), timer, done });
-    for (const peer of asked) this.#send(peer, [NodeMessage.CursorQuestion, id, numbers.map(Number)]);
+    const end = (): void => {
+      if (!this.#lookups.delete(lookup)) return;
+      cancel();
+      done();
+    };
+    const lookup = { numbers, end };
+    this.#lookups.add(lookup);
+    const cancel = bus.ask(LOOKUP, {
+      id: this.#nextId++,
+      to: asked,
+      fields: [numbers.map(Number)],
+      waitMs: WAIT_MS,
+      onAnswer: (_from, rows) => this.#learn(rows),
+      done: end,
+    });
   }
 
   onLinkUp(peer: NodeId): void {
     const { unused } = this.#table;
-    if (unused.length > 0) this.#send(peer, [NodeMessage.CursorNews, encodeLatest(unused), []]);
-    for (const [id, { numbers, pending }] of this.#questions)
-      if (pending.has(peer)) this.#send(peer, [NodeMessage.CursorQuestion, id, numbers.map(Number)]);
-  }
-
-  /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
-  onMessage(from: NodeId, [type, first, second]: readonly unknown[]): void {
-    if (type === NodeMessage.CursorQuestion) {
-      const known = decodeNumbers(second).flatMap((number) => this.#table.get(number) ?? []);
-      this.#send(from, [NodeMessage.CursorAnswer, decodeNumber(first), encodeLatest(known)]);
-    } else if (type === NodeMessage.CursorNews) {
-      for (const number of decodeNumbers(second)) this.#table.markUsed(number);
-      this.#learn(first);
-    } else if (type === NodeMessage.CursorAnswer) {
-      this.#questions.get(decodeNumber(first))?.pending.delete(from);
-      this.#learn(second);
-    }
+    if (unused.length > 0) this.#bus.send(peer, [MessageType.CursorNews, encodeLatest(unused), []]);
   }
 
   stop(): void {
     this.#sendNews();
     this.#isStopped = true;
-    for (const id of [...this.#questions.keys()]) this.#end(id);
+    for (const { end } of this.#lookups) end();
   }
 
   #learn(rows: unknown): void {
     const table = this.#table;
     for (const [number, key, user, share] of decodeList(rows).map(decodeList))
       table.learn(decodeCursorNumber(number), decodeBytes(key), decodeText(user), decodeNumber(share));
-    for (const [id, { numbers, pending }] of [...this.#questions])
-      if (pending.size === 0 || numbers.every((number) => table.get(number) !== undefined)) this.#end(id);
-  }
-
-  #end(id: number): void {
-    const question = this.#questions.get(id);
-    this.#questions.delete(id);
-    question?.timer.cancel();
-    question?.done();
+    for (const { numbers, end } of [...this.#lookups])
+      if (numbers.every((number) => table.get(number) !== undefined)) end();
   }
 
   #planSend(): void {
-    if (!this.#isSendPlanned) this.#options.clock.later(this.#sendNews);
+    if (!this.#isSendPlanned) this.#clock.later(this.#sendNews);
     this.#isSendPlanned = true;
   }
 
   readonly #sendNews = (): void => {
     this.#isSendPlanned = false;
     if (this.#issued.size + this.#used.length === 0) return;
-    const news = [NodeMessage.CursorNews, encodeLatest([...this.#issued.values()]), this.#used];
+    const news = [MessageType.CursorNews, encodeLatest([...this.#issued.values()]), this.#used];
     this.#issued.clear();
     this.#used = [];
-    for (const peer of this.#options.peers.linked()) this.#send(peer, news);
+    for (const peer of this.#bus.peers) this.#bus.send(peer, news);
   };
-
-  #send(to: NodeId, message: readonly unknown[]): void {
-    if (!this.#isStopped) this.#options.peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
-  }
 }
 
 function encodeLatest(cursors: readonly Cursor[]): unknown[] {

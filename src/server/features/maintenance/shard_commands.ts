@@ -3,7 +3,7 @@
  * cluster then does the work, and SHARD STATUS shows what is left of it.
  */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { formatSlots, SLOTS } from '../../../codec/slots.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
@@ -86,7 +86,7 @@ export function tooOld({ peers, map, first, options }: Shards): string | null {
     const revision = id === options.id ? PeerRevision.Shards : peers.lastPeerRevisionOf(id);
     if (revision === null)
       return `the version of node ${id} is not known, since it is unreachable: start it or remove it first`;
-    if (revision < PeerRevision.Shards)
+    if (!knows(revision, PeerRevision.Shards))
       return `node ${id} runs an earlier version that has no shards: upgrade all nodes first`;
   }
   return null;

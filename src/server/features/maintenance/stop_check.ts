@@ -3,10 +3,10 @@
  *
  * An open connection does not prove that a voter can stand in: it may be fetching a snapshot, or have a hung disk. So the
  * node asks all members for the state of their replicas. A voter counts once it has the entries that were committed when the
- * check began. Both messages travel in snapshot frames, where earlier versions ignore unknown types.
+ * check began.
  */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import * as field from '../../../kv/requests/field_codecs.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
@@ -19,7 +19,8 @@ import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import type { Task } from '../../cluster/shards/shard_calls.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';
 import { FIRST_GROUP } from '../../options/node_options.ts';
-import { NodeMessage } from '../../peers/node_messages.ts';
+import type { Query } from '../../peers/bus.ts';
+import { messageTypes } from '../../peers/node_messages.ts';
 
 const ASK_EVERY_MS = 50;
 /** A voter has this many election timeouts to answer and to catch up. */
@@ -32,6 +33,18 @@ interface Standing {
   readonly reaches: readonly NodeId[];
   readonly replicas: readonly (readonly number[])[];
 }
+
+const MessageType = messageTypes({ StopQuestion: 44, StopAnswer: 45 });
+
+/** The answer has the peers that its sender reaches, and `[group, commit index, durable index]` of each replica. */
+const STANDING: Query<Standing> = {
+  question: MessageType.StopQuestion,
+  answer: MessageType.StopAnswer,
+  decode: ([reaches, replicas]) => ({
+    reaches: numbers.decode(reaches),
+    replicas: field.list(numbers).decode(replicas),
+  }),
+};
 
 class Check {
   readonly reaches = new Map<NodeId, readonly NodeId[]>();
@@ -59,27 +72,16 @@ interface Voting {
 }
 
 export class StopCheck {
-  /** The node is shutting down, so no group can count on it. */
-  isStopping = false;
   readonly #shards: ShardContext;
   readonly #groups: ReadonlyMap<GroupId, HostedGroup>;
-  readonly #checks = new Map<number, Check>();
 
   constructor(shards: ShardContext, groups: ReadonlyMap<GroupId, HostedGroup>) {
     this.#shards = shards;
     this.#groups = groups;
-  }
-
-  /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
-  /** A question is `[type, check]`. Its answer adds the peers that the sender reaches, and `[group, commit index, durable index]` of each replica. */
-  onMessage(from: NodeId, [type, id, reaches, replicas]: readonly unknown[]): void {
-    if (type === NodeMessage.StopQuestion) {
-      const standing = this.#standing();
-      this.#send(from, [NodeMessage.StopAnswer, field.decodeNumber(id), standing.reaches, standing.replicas]);
-    } else if (type === NodeMessage.StopAnswer) {
-      const standing = { reaches: numbers.decode(reaches), replicas: field.list(numbers).decode(replicas) };
-      this.#checks.get(field.decodeNumber(id))?.take(from, standing);
-    }
+    shards.peers.bus.answer(STANDING, (_none, reply) => {
+      const { reaches, replicas } = this.#standing();
+      reply([reaches, replicas]);
+    });
   }
 
   /** Returns OK, or an error that says which groups would lose their majority. */
@@ -92,17 +94,25 @@ export class StopCheck {
     const members = this.#shards.nodes().map(({ id }) => id);
     if (!members.includes(node)) return errorResult('invalid', `there is no node ${node}`);
     const [id, check] = [random.below(2 ** 32), new Check()];
-    const deadlineMs = clock.monotonicMs() + PATIENCE_TIMEOUTS * timing.electionTimeoutMs;
-    this.#checks.set(id, check);
+    const patienceMs = PATIENCE_TIMEOUTS * timing.electionTimeoutMs;
+    const deadlineMs = clock.monotonicMs() + patienceMs;
+
     for (;;) {
       const asked = members.filter((peer) => peers.isUp(peer) && !this.#isEarlier(peer));
-      for (const peer of asked) this.#send(peer, [NodeMessage.StopQuestion, id]);
+      // All rounds have one id, so that a slow answer counts in a later one.
+      const cancel = peers.bus.ask(STANDING, {
+        id,
+        to: asked,
+        waitMs: patienceMs,
+        onAnswer: (from, standing) => check.take(from, standing),
+      });
       yield { pauseMs: ASK_EVERY_MS };
+      cancel();
       check.take(options.id, this.#standing());
       const problems = this.#problemsWithout(node, check);
       const isSure = problems.length === 0 && asked.every((peer) => check.reaches.has(peer));
       if (!isSure && clock.monotonicMs() < deadlineMs && !calls.isStopped) continue;
-      this.#checks.delete(id);
+
       if (problems.length === 0) return { type: 'ok' };
       return errorResult('invalid', `node ${node} must not be stopped now: ${problems.join('; ')}`);
     }
@@ -112,7 +122,7 @@ export class StopCheck {
     const { peers } = this.#shards;
     const working = [...this.#groups.values()].filter(({ replica }) => {
       const { snapshots, lacksSpace } = replica.maintenance;
-      return !this.isStopping && replica.servesReads && !snapshots.isBusy && !lacksSpace;
+      return !this.#shards.isDraining && replica.servesReads && !snapshots.isBusy && !lacksSpace;
     });
     return {
       reaches: [...peers.linked()].filter((peer) => peers.isUp(peer)),
@@ -169,11 +179,7 @@ export class StopCheck {
   /** A member of an earlier version cannot answer. It counts while it is connected, so that the check serves an upgrade. */
   #isEarlier(peer: NodeId): boolean {
     const { peers } = this.#shards;
-    return peers.isUp(peer) && peers.peerRevisionOf(peer) < PeerRevision.StopChecks;
-  }
-
-  #send(to: NodeId, message: unknown[]): void {
-    this.#shards.peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
+    return peers.isUp(peer) && !knows(peers.peerRevisionOf(peer), PeerRevision.StopChecks);
   }
 }
 

@@ -5,7 +5,7 @@
  * All of a node's questions take one path to each peer, in order, and none is repeated. A message thus arrives at most once,
  * and after the earlier messages of its connection. Subscribers that may have missed one are closed (`gaps.ts`).
  */
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { Queue } from '../../../base/queue.ts';
 import type { Timer } from '../../../io/clock.ts';
 import type { Random } from '../../../io/random.ts';
@@ -133,7 +133,7 @@ export class PubSub {
     const nowMs = clock.monotonicMs();
     const { published } = this.counts;
     if (question.type === 'publish') this.gaps.onMessages(id, this.#sender, published, 1, nowMs);
-    const revision = question.type === 'last' ? PeerRevision.NumberedMessages : PeerRevision.PubSub;
+    const needed = question.type === 'last' ? PeerRevision.NumberedMessages : PeerRevision.PubSub;
     const poll: Poll | null = done && {
       answers: [],
       deadlineMs: nowMs + WAIT_MS,
@@ -148,7 +148,7 @@ export class PubSub {
       published,
     );
     for (const peer of peers.linked()) {
-      if (!peers.isUp(peer) || peers.peerRevisionOf(peer) < revision) continue;
+      if (!peers.isUp(peer) || !knows(peers.peerRevisionOf(peer), needed)) continue;
       const queue = this.#queueOf(peer);
       const waiting = queue.isSilentSince(nowMs - WAIT_MS) ? null : poll;
       const asked = variantFor?.(peer) ?? question;
@@ -267,7 +267,8 @@ export class PubSub {
     this.#isSendPlanned = false;
     if (this.#isStopped) return;
     for (const [peer, queue] of this.#queues) {
-      if (peers.peerRevisionOf(peer) >= PeerRevision.NumberedMessages) queue.announce(this.counts.published);
+      if (knows(peers.peerRevisionOf(peer), PeerRevision.NumberedMessages))
+        queue.announce(this.counts.published);
       for (;;) {
         const id = this.#nextId++;
         const frame = queue.takeFrame(id, clock.monotonicMs());

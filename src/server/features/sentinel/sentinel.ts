@@ -6,6 +6,7 @@
  * Each node announces a new leader to its own subscribers of `+switch-master`, as each sentinel does. That bypasses
  * `pubsub/delivery.ts`, because the addresses in the message depend on the connection.
  */
+
 import type { Address } from '../../../base/address.ts';
 import { Queue } from '../../../base/queue.ts';
 import { utf8 } from '../../../codec/bytes.ts';
@@ -22,7 +23,7 @@ import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { memberAddress } from '../../connection/member_address.ts';
 import type { Subscriber } from '../../connection/subscriber.ts';
 import type { NodeOptions } from '../../options/node_options.ts';
-import type { Peers } from '../../peers/peers.ts';
+import type { Bus } from '../../peers/bus.ts';
 import { Subscriptions, type Topic } from '../pubsub/subscriptions.ts';
 import { SentinelPeers } from './sentinel_peers.ts';
 
@@ -34,7 +35,7 @@ const MESSAGE_COST = 20;
 interface SentinelNode {
   readonly options: NodeOptions;
   readonly first: HostedGroup;
-  readonly peers: Pick<Peers, 'linked' | 'isUp' | 'send'>;
+  readonly bus: Bus;
   readonly port: () => number;
 }
 
@@ -54,7 +55,7 @@ export class Sentinel {
   #timer: Timer | null = null;
 
   constructor(node: SentinelNode, clientSubscriptions: Subscriptions) {
-    this.peers = new SentinelPeers(node.options, node.peers);
+    this.peers = new SentinelPeers(node.options, node.bus);
     this.#node = node;
     this.#clientSubscriptions = clientSubscriptions;
   }
@@ -65,14 +66,14 @@ export class Sentinel {
 
   /** A question should wait for a leader, or its client would be sent to a node that has just died. */
   get expectsElection(): boolean {
-    const { first, peers } = this.#node;
+    const { first, bus } = this.#node;
     const { leader, isLeader } = first.replica;
-    return leader === null ? !first.router.isLongLeaderless : !isLeader && !peers.isUp(leader);
+    return leader === null ? !first.router.isLongLeaderless : !isLeader && !bus.isUp(leader);
   }
 
   /** Answers SENTINEL. A node that is cut off refuses, so that the client asks the next. */
   answer(args: readonly Uint8Array[], connection: Connection, port: 'client' | 'sentinel'): Reply {
-    const { options, first, peers } = this.#node;
+    const { options, first, bus } = this.#node;
     const { members } = first.replica.raft.configuration;
     if (!members.some(({ id }) => id === options.id))
       return errorReply('this node is not a member of the cluster');
@@ -83,7 +84,7 @@ export class Sentinel {
     if (master === null || address === null || first.router.isLongLeaderless)
       return failureReply('unavailable', 'no leader');
     const replicas = members
-      .filter(({ id }) => id !== master.id && (id === options.id || peers.isUp(id)))
+      .filter(({ id }) => id !== master.id && (id === options.id || bus.isUp(id)))
       .flatMap((member) => this.#addressOf(member, connection) ?? []);
     const sentinels = members.flatMap((member) => {
       const other = member.id === options.id ? null : this.#addressOf(member, connection);

@@ -2,32 +2,34 @@
  * What the sentinels of a cluster share. A client asks one node, connects to the master that it names, and listens at any of
  * them. So the master must learn which host has asked, and every node under which name.
  *
- * The message is `[64, sentinel port or 0, names, host or null]`, in a `snapshot` frame.
+ * The message is `[64, sentinel port or 0, names, host or null]`.
  */
+
 import type { Connection } from '../../../io/network.ts';
 import { decodeList, decodeNumber, decodeText } from '../../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../../raft/message.ts';
-import { FIRST_GROUP, type NodeOptions } from '../../options/node_options.ts';
-import { NodeMessage } from '../../peers/node_messages.ts';
-import type { Peers } from '../../peers/peers.ts';
+import type { NodeOptions } from '../../options/node_options.ts';
+import type { Bus } from '../../peers/bus.ts';
+import { messageTypes, type NodeMessage } from '../../peers/node_messages.ts';
 import { hostOf, SentinelAskers } from './sentinel_askers.ts';
+
+const MessageType = messageTypes({ Sentinel: 64 });
 
 /** Each name costs each subscriber a message at a switch. */
 const NAMES_MAX = 32;
-
-type Links = Pick<Peers, 'linked' | 'send'>;
 
 export class SentinelPeers {
   readonly askers = new SentinelAskers();
   /** The names that clients have asked any node for, the most recent last. */
   readonly askedNames = new Set<string>();
   readonly #options: NodeOptions;
-  readonly #links: Links;
+  readonly #bus: Bus;
   readonly #ports = new Map<NodeId, number>();
 
-  constructor(options: NodeOptions, links: Links) {
+  constructor(options: NodeOptions, bus: Bus) {
     this.#options = options;
-    this.#links = links;
+    this.#bus = bus;
+    bus.on(MessageType.Sentinel, (from, message) => this.#onMessage(from, message));
   }
 
   /** Null unless the peer has announced a sentinel port. */
@@ -38,7 +40,7 @@ export class SentinelPeers {
   onNameAsked(name: string): void {
     const isNew = !this.askedNames.has(name);
     this.#remember(name);
-    if (isNew) for (const peer of this.#links.linked()) this.#send(peer, [name], null);
+    if (isNew) for (const peer of this.#bus.peers) this.#send(peer, [name], null);
   }
 
   onAddressAsked(connection: Connection, master: NodeId): void {
@@ -51,9 +53,7 @@ export class SentinelPeers {
     if (this.#options.sentinelPort || this.askedNames.size > 0) this.#send(peer, [...this.askedNames], null);
   }
 
-  /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
-  onMessage(from: NodeId, [type, port, names, host]: readonly unknown[]): void {
-    if (type !== NodeMessage.Sentinel) return;
+  #onMessage(from: NodeId, [, port, names, host]: NodeMessage): void {
     this.#ports.set(from, decodeNumber(port));
     for (const name of decodeList(names)) this.#remember(decodeText(name));
     if (host !== null) this.askers.onAsked(decodeText(host), this.#options.clock.monotonicMs());
@@ -67,7 +67,6 @@ export class SentinelPeers {
   }
 
   #send(to: NodeId, names: readonly string[], host: string | null): void {
-    const message = [NodeMessage.Sentinel, this.#options.sentinelPort ?? 0, names, host];
-    this.#links.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
+    this.#bus.send(to, [MessageType.Sentinel, this.#options.sentinelPort ?? 0, names, host]);
   }
 }

@@ -4,40 +4,41 @@
  * like any other.
  *
  * The ports are advertised only while no reachable member lacks one, since a client must find masters of one kind. A node
- * with a cluster port announces it over each new link, and asks for the peer's: `[63, port or 0, asks]`, in a `snapshot` frame.
+ * with a cluster port announces it over each new link, and asks for the peer's: `[63, port or 0, asks]`.
  */
 
 import { PeerRevision } from '../../../base/peer_revision.ts';
 import { decodeNumber } from '../../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../../raft/message.ts';
-import { FIRST_GROUP, type NodeOptions } from '../../options/node_options.ts';
-import { NodeMessage } from '../../peers/node_messages.ts';
-import type { Peers } from '../../peers/peers.ts';
+import type { NodeOptions } from '../../options/node_options.ts';
+import type { Bus } from '../../peers/bus.ts';
+import { messageTypes, type NodeMessage } from '../../peers/node_messages.ts';
+
+const MessageType = messageTypes({ ClusterPort: 63 });
 
 const NONE = 0;
-
-type Links = Pick<Peers, 'linked' | 'isUp' | 'peerRevisionOf' | 'send'>;
 
 export class ClusterPorts {
   /** 0 if this node has none. */
   readonly own: number;
   readonly #id: NodeId;
-  readonly #peers: Links;
+  readonly #bus: Bus;
   readonly #announced = new Map<NodeId, number>();
 
-  constructor({ id, clusterPort = NONE }: Pick<NodeOptions, 'id' | 'clusterPort'>, peers: Links) {
+  constructor({ id, clusterPort = NONE }: Pick<NodeOptions, 'id' | 'clusterPort'>, bus: Bus) {
     this.own = clusterPort;
     this.#id = id;
-    this.#peers = peers;
+    this.#bus = bus;
+    bus.on(MessageType.ClusterPort, (from, message) => this.#onAnnounced(from, message));
   }
 
   /** The reachable members that are known to have no cluster port. */
   get lacking(): NodeId[] {
-    const peers = this.#peers;
-    const others = [...peers.linked()].filter(
+    const bus = this.#bus;
+    const others = bus.peers.filter(
       (peer) =>
-        peers.isUp(peer) &&
-        (peers.peerRevisionOf(peer) < PeerRevision.ClusterPorts ||
+        bus.isUp(peer) &&
+        (!bus.knows(peer, PeerRevision.ClusterPorts) ||
           // Only a node with a cluster port is sure to announce itself unasked.
           (this.#announced.get(peer) ?? this.own) === NONE),
     );
@@ -59,15 +60,12 @@ export class ClusterPorts {
     if (this.own !== NONE || this.#announced.has(peer)) this.#announce(peer, 'and-ask');
   }
 
-  /** Ignores messages of other types. @throws EnvelopeError `FORMAT` */
-  onMessage(from: NodeId, [type, port, asks]: readonly unknown[]): void {
-    if (type !== NodeMessage.ClusterPort) return;
+  #onAnnounced(from: NodeId, [, port, asks]: NodeMessage): void {
     this.#announced.set(from, decodeNumber(port));
     if (asks === true) this.#announce(from, 'only');
   }
 
   #announce(to: NodeId, how: 'and-ask' | 'only'): void {
-    const message = [NodeMessage.ClusterPort, this.own, how === 'and-ask'];
-    this.#peers.send(to, { kind: 'snapshot', group: FIRST_GROUP, message });
+    this.#bus.send(to, [MessageType.ClusterPort, this.own, how === 'and-ask']);
   }
 }

@@ -1,6 +1,6 @@
 /** Checks that the session of a driver's write is open, and puts the write into its lane (`kv/transactions/lanes.ts`). */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { witness } from '../../../base/witness.ts';
 import { isOnceWrite } from '../../../kv/operations/operation.ts';
 import { type Evaluated, isEvaluated, type OnceWrite, type Request } from '../../../kv/requests/request.ts';
@@ -46,7 +46,7 @@ export class SessionClaims {
   hasLane(request: Request): request is OnceWrite | Evaluated {
     if (!isEvaluated(request)) return isOnceWrite(request);
     if (request.type === 'script' && request.mode === 'read') return false;
-    return this.#shards.peers.commonRevision() >= PeerRevision.SpanningScripts;
+    return mayUse(this.#shards.peers, PeerRevision.SpanningScripts);
   }
 
   /** Calls `done` once, possibly before returning. */

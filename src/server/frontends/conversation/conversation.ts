@@ -5,7 +5,7 @@
 
 import { describeDenial, type Rights } from '../../../access/rights.ts';
 import { assert, unreachable } from '../../../base/assert.ts';
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { isRequestType, isStep, isWrite } from '../../../kv/operations/operation.ts';
 import {
   DEFAULT_BUCKET,
@@ -299,7 +299,7 @@ export class Conversation {
 
   #bindScript(script: Script): Script {
     const { cursors, node } = this.#door;
-    const reportsKeys = this.#scriptListener() !== null && node.commonRevision() >= PeerRevision.Corrections;
+    const reportsKeys = this.#scriptListener() !== null && mayUse(node, PeerRevision.Corrections);
     return withCursors(reportsKeys ? { ...script, reportsKeys } : script, this.#client.userName, cursors);
   }
 

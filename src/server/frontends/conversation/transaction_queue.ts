@@ -4,7 +4,7 @@
  */
 
 import type { Rights } from '../../../access/rights.ts';
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { isPoint, isStep } from '../../../kv/operations/operation.ts';
 import { countOf } from '../../../kv/requests/division.ts';
 import {
@@ -46,9 +46,9 @@ export class TransactionQueue {
   /** EXEC needs its request twice: to see whether it fits into the batch, and to send it. */
   #built: { readonly rights: Rights; readonly request: Transaction | Evaluated } | null = null;
 
-  constructor({ keyBytes, valueBytes, commonRevision }: ProtocolLimits) {
-    this.#sources = (commonRevision?.() ?? 0) >= PeerRevision.SharedSources ? new WeakMap() : null;
-    this.#bytesMax = keyBytes + valueBytes + SPARE_BYTES;
+  constructor(limits: ProtocolLimits) {
+    this.#sources = mayUse(limits, PeerRevision.SharedSources) ? new WeakMap() : null;
+    this.#bytesMax = limits.keyBytes + limits.valueBytes + SPARE_BYTES;
   }
 
   get bytes(): number {

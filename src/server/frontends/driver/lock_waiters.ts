@@ -5,7 +5,7 @@
  * A place is removed when its waiter acquires the lock, cancels, disconnects, or does not follow up on an answer. If this
  * node cannot remove it, the place lapses and the waiters after it do so.
  */
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { fromUtf8 } from '../../../codec/bytes.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -97,9 +97,8 @@ export class LockWaiters implements TurnHost {
 
   /** An earlier node would read the stored answer of a repeated `Put` as a refusal. So there is no queue until all are new. */
   get #isUpgraded(): boolean {
-    return (
-      (this.#shards.peers.earliestMember()?.revision ?? PeerRevision.LockQueues) >= PeerRevision.LockQueues
-    );
+    const earliest = this.#shards.peers.earliestMember();
+    return earliest === null || knows(earliest.revision, PeerRevision.LockQueues);
   }
 
   /** The connection may be gone, so this bypasses its executor. If the request fails, the place lapses. */

@@ -6,7 +6,7 @@
  * messages carry an id, and a failure of the cluster is an error of the call, never a reply.
  */
 
-import { PeerRevision } from '../../../base/peer_revision.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
 import type { Timer } from '../../../io/clock.ts';
@@ -135,7 +135,7 @@ export class Relay implements MessageSink {
 
   start(): void {
     const { door, client } = this.#host;
-    if (door.node.commonRevision() < PeerRevision.SpanningScripts) this.#fail(NOT_UPGRADED);
+    if (!mayUse(door.node, PeerRevision.SpanningScripts)) this.#fail(NOT_UPGRADED);
     else if (!door.pubsub.mayPublish) this.#fail(STOPPING);
     else if (this.#relay.input.length === 0 && client.subscriber !== null) this.#catchUp(client.subscriber);
     else {
