@@ -2,12 +2,12 @@
 
 import { encodeCommand } from '../../src/client/command_connection.ts';
 import { fromUtf8 } from '../../src/codec/bytes.ts';
-import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { footprintOf } from '../../src/kv/operations/footprint.ts';
 import { isWrite } from '../../src/kv/operations/operation.ts';
 import { DEFAULT_BUCKET } from '../../src/kv/requests/request.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
 import { type ClientCommand, DEFAULT_LIMITS } from '../../src/protocol/command.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 
 export interface Effects {
   /** Why the playground does not send the command, or null. */

@@ -128,8 +128,8 @@ export async function startNode(options: HostOptions): Promise<Node> {
     );
   });
   setStopper(stopperOf(node, logger));
-  shrinkHeapUnderPressure(node.internals.door.memory);
-  const { limit: connections } = node.internals.door.node.connections;
+  shrinkHeapUnderPressure(node.internals.clients.memory);
+  const { limit: connections } = node.internals.clients.connections;
   if (openFiles !== null && connections < connectionsWanted)
     logger.log('warn', 'connections-limited', { connections, open_files: openFiles });
   await listening(node);

@@ -11,8 +11,8 @@ import { utf8 } from '../codec/bytes.ts';
 import type { Logger } from '../io/logger.ts';
 import { lockToRead } from '../io/node/directory_lock.ts';
 import { nodeSecrets } from '../io/node/secrets.ts';
-import { COMMAND_TABLE } from '../kinds/index.ts';
 import { quotedWord } from '../protocol/quoted_word.ts';
+import { COMMAND_TABLE } from '../server/features/command_table.ts';
 import type { Node } from '../server/node/node.ts';
 
 /** This file holds one line: the user's name and rules, with hashed passwords. */

@@ -10,7 +10,7 @@ import { PeerRevision } from '../base/peer_revision.ts';
 import { type Encodings, type Item, Replies, Words } from '../codec/collection_values.ts';
 import type { Encoding } from '../codec/encoding.ts';
 import { nextTurn } from '../io/node/timers.ts';
-import { COMMAND_TABLE } from '../kinds/index.ts';
+import { DATA_COMMANDS } from '../kinds/index.ts';
 import {
   isCollectionScan,
   isPoint,
@@ -40,7 +40,7 @@ const COMMAND_BYTES_MAX = VALUE_BYTES_MAX + 3 * DEFAULT_LIMITS.keyBytes;
 
 const CONTEXT = {
   ...DEFAULT_LIMITS,
-  commands: COMMAND_TABLE,
+  commands: DATA_COMMANDS,
   commonRevision: () => PeerRevision.SecondVersions,
 };
 

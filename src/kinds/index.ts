@@ -5,7 +5,6 @@
  * To add a kind, give it a folder and add it to `BUILT_IN`. `test/kinds/tally.ts` is a small example.
  */
 
-import { assert } from '../base/assert.ts';
 import { CORE_OPERATIONS } from '../kv/core_operations.ts';
 import { installOperation } from '../kv/operations/operation.ts';
 import { installValueKind } from '../kv/records/kind.ts';
@@ -15,16 +14,14 @@ import { SHARD_SESSION_OPERATIONS } from '../kv/shard/shard_sessions.ts';
 import { SPLIT_OPERATIONS } from '../kv/shard/split.ts';
 import { READINESS } from '../kv/transactions/readiness.ts';
 import { WATCH } from '../kv/transactions/watch.ts';
-import type { Help } from '../protocol/command.ts';
 import { CommandTable } from '../protocol/command_table.ts';
-import type { Documented, Kind, VerbOf } from '../protocol/definition.ts';
+import type { Kind, VerbOf } from '../protocol/definition.ts';
 import { FEED_COMMAND } from '../protocol/feed_command.ts';
 import { MEMBER_COMMAND } from '../protocol/member_commands.ts';
-import { NODE_COMMANDS } from '../protocol/node_commands.ts';
-import { PUBSUB_COMMANDS, STAMP } from '../protocol/pubsub_commands.ts';
 import { READ_COMMANDS } from '../protocol/read_terms.ts';
 import { SCRIPT_COMMANDS } from '../protocol/script_commands.ts';
 import { SESSION_COMMAND } from '../protocol/session_commands.ts';
+import { STAMP } from '../protocol/stamp.ts';
 import { TRANSACTION_COMMANDS } from '../protocol/transaction_commands.ts';
 import { ACROSS_SHARDS } from './collection/across_shards.ts';
 import { GEO } from './geo/index.ts';
@@ -54,7 +51,7 @@ const BUILT_IN = [
   JSON_DOCUMENT,
   VECTOR_SET,
   { definitions: [...BUCKETS, TRANSACTION_COMMANDS, SESSION_COMMAND, SCRIPT_COMMANDS] },
-  { definitions: [READ_COMMANDS, MEMBER_COMMAND, NODE_COMMANDS, PUBSUB_COMMANDS, STAMP] },
+  { definitions: [READ_COMMANDS, MEMBER_COMMAND, STAMP] },
 ] satisfies Kind[];
 
 /** The verbs that the simulator's specification must name one by one. */
@@ -75,46 +72,16 @@ export const DATA_TYPES: readonly Kind[] = [
   TIMED_HASH,
 ];
 
-const DUMP = dumpCommand(() => ({ kinds: KINDS, commands: COMMAND_TABLE }));
-const RESTORE_PACKED = restorePacked(() => COMMAND_TABLE);
+const DUMP = dumpCommand(() => ({ kinds: KINDS, commands: DATA_COMMANDS }));
+const RESTORE_PACKED = restorePacked(() => DATA_COMMANDS);
 const ALL: readonly Kind[] = [
   ...BUILT_IN,
   ...DATA_TYPES,
   { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS, DUMP, RESTORE, RESTORE_PACKED, KEY_SIZES] },
 ];
 
-/** COMMAND and ACL CAT list these verbs first, in the order of earlier versions. New commands follow, and need no place here. */
-const LISTED_FIRST = `
-  GET SET SETX SETNX GETSET SETEX PSETEX GETDEL GETEX GETREV APPEND STRLEN TYPE GETRANGE SETRANGE DEL UNLINK
-  EXISTS TOUCH RENAME RENAMENX COPY OBJECT MEMORY INCRBYFLOAT INCR DECR INCRBY DECRBY MGET MSET MSETNX
-  EXPIRE PEXPIRE EXPIREAT PEXPIREAT TTL PTTL EXPIRETIME PEXPIRETIME PERSIST JGET JSET JDEL JINCR VADD VREM
-  VSETATTR VSIM VCARD VDIM VEMB VGETATTR VISMEMBER VINFO VLINKS VRANDMEMBER VRANGE VINDEX VSEARCH SCAN KEYS
-  RANDOMKEY RANGE FEED DBSIZE LIST DROP FLUSHDB FLUSHALL EVAL EVALSHA EVAL_RO EVALSHA_RO READ CONSISTENCY
-  ERRORS MULTI EXEC DISCARD WATCH UNWATCH TXN SESSION USE SELECT GROUP MEMBER HELLO AUTH MERGE FLUSH INFO
-  ROLE TIME WAIT CONFIG SLOWLOG BACKUP CLIENT CLUSTER SCRIPT ACL READONLY READWRITE ASKING PING ECHO COMMAND
-  RESET QUIT`
-  .trim()
-  .split(/\s+/);
-
-const described = ALL.flatMap((kind) => kind.definitions.flatMap(({ commands }) => commands));
-const byVerb = Object.fromEntries(described);
-assert(Object.keys(byVerb).length === described.length, 'each verb has one definition');
-
-/** The built-in commands. */
-export const COMMANDS = {
-  ...Object.fromEntries(LISTED_FIRST.map((verb) => [verb, byVerb[verb]])),
-  ...byVerb,
-} as Readonly<Record<Verb, Documented>>;
-
-export const COMMAND_TABLE: CommandTable = new CommandTable(COMMANDS);
-
-/** The usage and summary of each built-in command: by verb, and by group and verb. */
-export const HELP: Record<string, Help> = {};
-export const HELP_GROUPS: Record<string, Record<string, Help>> = {};
-for (const [verb, { group, help }] of described) {
-  HELP[verb] = help;
-  HELP_GROUPS[group] = { ...HELP_GROUPS[group], [verb]: help };
-}
+/** The commands that need no node. `server/features/command_table.ts` has them all. */
+export const DATA_COMMANDS: CommandTable = new CommandTable({});
 
 export const KINDS: Kind[] = [];
 
@@ -128,16 +95,12 @@ for (const core of [
   WATCH,
 ])
   installOperation(core);
-for (const kind of ALL) install(kind);
+for (const kind of ALL) addKind(kind);
 
-/** Adds a kind that is not built in. Call it before the first store is opened. */
+/** Call it before the first store is opened. A node knows the commands of a later kind only through `NodeOptions.commands`. */
 export function addKind(kind: Kind): void {
-  install(kind);
   for (const [verb, command] of kind.definitions.flatMap(({ commands }) => commands))
-    COMMAND_TABLE.add(verb, command);
-}
-
-function install(kind: Kind): void {
+    DATA_COMMANDS.add(verb, command);
   if (kind.value !== undefined) installValueKind(kind.value);
   for (const { operation } of kind.definitions) if (operation !== null) installOperation(operation);
   KINDS.push(kind);

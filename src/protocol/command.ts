@@ -43,12 +43,12 @@ export type ClientCommand =
   /** A command that the node answers immediately from its local state. The user must be allowed to read `about`. */
   | {
       readonly verb: 'node';
-      readonly name: NodeCommandName;
+      readonly name: string;
       readonly args: readonly Uint8Array[];
       readonly about?: OfKey;
     }
   /** A command that the node answers asynchronously. The connection waits for the reply. */
-  | { readonly verb: 'task'; readonly name: TaskName; readonly args: readonly Uint8Array[] }
+  | TaskCommand
   | { readonly verb: 'publish'; readonly message: Message }
   | { readonly verb: 'reset' | 'quit' }
   /** A command whose reply the parser already knows. `subcommand` is in lower case, for access rules. */
@@ -73,44 +73,23 @@ export type ClientCommand =
       readonly code?: FailureCode;
     };
 
-export type NodeCommandName =
-  | 'info'
-  | 'role'
-  | 'sentinel'
-  | 'time'
-  | 'wait'
-  | 'waitaof'
-  | 'shard|list'
-  | 'object|freq'
-  | `latency|${'latest' | 'history' | 'reset' | 'graph' | 'doctor' | 'histogram'}`
-  | `traffic|${'keys' | 'slots' | 'walk'}`
-  | `slowlog|${'get' | 'len' | 'reset'}`
-  | `config|${'get' | 'set'}`
-  | `client|${'id' | 'getname' | 'setname' | 'setinfo' | 'info' | 'list' | 'kill' | 'no-evict' | 'no-touch' | 'unblock'}`
-  | `client|${'caching' | 'getredir' | 'trackinginfo'}`
-  | `cluster|${'slots' | 'shards' | 'nodes' | 'info' | 'keyslot' | 'myid' | 'myshardid' | 'replicas'}`
-  | `script|${'load' | 'exists' | 'flush'}`
-  | `acl|${'log' | 'whoami' | 'cat' | 'genpass'}`;
+export interface TaskTraits {
+  /**
+   * How recent the node's copy of the users must be when it checks the rights. `current`: it asks the leader first. `known`: the
+   * leader has confirmed the copy at some time. By default any copy will do, so the command needs no leader.
+   */
+  readonly users?: 'current' | 'known';
+  /** A second run does no harm, so drivers and the proxy repeat it after a failure. */
+  readonly isRepeatable?: true;
+  /** It needs a connection to the node, so it is not relayed. */
+  readonly isDirect?: true;
+}
 
-export type PubSubTaskName =
-  | `${'' | 'p' | 's'}${'subscribe' | 'unsubscribe'}`
-  | `pubsub|${'channels' | 'numsub' | 'numpat' | 'shardchannels' | 'shardnumsub'}`;
-
-export type TaskName =
-  | PubSubTaskName
-  | `script|${'load' | 'kill'}`
-  | `function|${'load' | 'list' | 'stats' | 'delete' | 'flush' | 'dump' | 'restore'}`
-  | 'client|tracking'
-  | 'traffic|bigkeys'
-  | 'monitor'
-  | 'hello'
-  | 'auth'
-  | 'merge'
-  | 'flush'
-  | `member|${'drain' | 'canstop' | 'finishupgrade'}`
-  | `shard|${'status' | 'split' | 'move' | 'rebalance' | 'set'}`
-  | `backup|${'open' | 'shards' | 'hold' | 'lock' | 'unlock' | 'read' | 'digest'}`
-  | `acl|${'setuser' | 'deluser' | 'getuser' | 'list' | 'users' | 'dryrun'}`;
+export interface TaskCommand extends TaskTraits {
+  readonly verb: 'task';
+  readonly name: string;
+  readonly args: readonly Uint8Array[];
+}
 
 /** How to reply with a result. `deleted`: the text dialect replies OK instead of a count. `page`: the reply has a SCAN cursor. */
 export type AnswerForm = 'plain' | 'deleted' | 'page';
@@ -200,7 +179,8 @@ export interface ProtocolLimits {
   readonly databases?: number | undefined;
   /** Default: `envelopedb`. */
   readonly answers?: Answers | undefined;
-  readonly tap?: WordTap;
+  /** MONITOR sets it when the node starts. */
+  tap?: WordTap;
 }
 
 /** Selects Redis' answer or ours where they differ. Programs written for EnvelopeDB rely on ours. */

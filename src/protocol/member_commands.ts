@@ -43,15 +43,15 @@ function member(args: readonly Uint8Array[]): ClientCommand {
   if (isWord(subcommand, 'DRAIN'))
     return args.length === 1
       ? wrongCount('MEMBER DRAIN')
-      : { verb: 'task', name: 'member|drain', args: args.slice(1) };
+      : { verb: 'task', name: 'member|drain', args: args.slice(1), users: 'current' };
   if (isWord(subcommand, 'CANSTOP'))
     return args.length > 2
       ? wrongCount('MEMBER CANSTOP')
-      : { verb: 'task', name: 'member|canstop', args: args.slice(1) };
+      : { verb: 'task', name: 'member|canstop', args: args.slice(1), users: 'current' };
   if (isWord(subcommand, 'FINISHUPGRADE'))
     return args.length > 1
       ? wrongCount('MEMBER FINISHUPGRADE')
-      : { verb: 'task', name: 'member|finishupgrade', args: [] };
+      : { verb: 'task', name: 'member|finishupgrade', args: [], users: 'current' };
   for (const [word, type] of OF_ID) {
     if (!isWord(subcommand, word)) continue;
     if (args.length !== 2) return wrongCount(`MEMBER ${word}`);

@@ -110,7 +110,7 @@ export class OwnCommands {
   }
 
   #changeTracking(args: readonly Uint8Array[], done: Answer): void {
-    const asked = askedTracking(args, this.#client, this.#parts);
+    const asked = askedTracking(args, this.#client, () => this.#parts.listedClients);
     if (asked === 'off') {
       this.#endTracking();
       done(OK);
@@ -208,7 +208,7 @@ export class OwnCommands {
     const parts = this.#parts;
     const { scripts, options } = parts;
     if (name in CLIENT_HANDLERS)
-      return CLIENT_HANDLERS[name as keyof typeof CLIENT_HANDLERS](args, this.#client, parts);
+      return CLIENT_HANDLERS[name as keyof typeof CLIENT_HANDLERS](args, this.#client, { registry: parts });
     if (name in TRACKING_HANDLERS)
       return TRACKING_HANDLERS[name as keyof typeof TRACKING_HANDLERS](args, this.#client);
     if (name.startsWith('client|'))

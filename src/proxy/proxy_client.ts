@@ -3,46 +3,24 @@
 import { DEFAULT_USER } from '../access/user.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
 import { concatBytes } from '../codec/bytes.ts';
-import type { Connection } from '../io/network.ts';
 import { DEFAULT_BUCKET } from '../kv/requests/request.ts';
-import type { Protocol } from '../protocol/reply_writer.ts';
-import type { Tracker } from '../server/connection/tracker.ts';
+import type { ClientParser } from '../protocol/client_parser.ts';
+import { ConnectionState } from '../server/connection/connection_state.ts';
 import type { ListedClient } from '../server/features/client_list/client_line.ts';
-import type { CommandInput } from './command_input.ts';
 import type { Login } from './logins.ts';
 import type { Subscriptions } from './subscriptions.ts';
 
-export class ProxyClient implements ListedClient {
-  readonly id: number;
-  readonly connection: Connection;
-  readonly parser: CommandInput['parser'];
-  readonly connectedAtMs: number;
-  heardAtMs = Number.NEGATIVE_INFINITY;
-  protocol: Protocol = 2;
-  usesCodes = false;
-  name = '';
-  libraryName = '';
-  libraryVersion = '';
-  lastCommand = 'NULL';
-  isKilled = false;
+export class ProxyClient extends ConnectionState<ClientParser> implements ListedClient {
   /** Null until the first command that needs one. */
   login: Login | null = null;
   /** Null until the first subscription. */
   subscriber: Subscriptions | null = null;
-  /** Null unless CLIENT TRACKING is on. */
-  tracker: Tracker | null = null;
+
   /** The last CONSISTENCY command has allowed stale reads. */
   readsStale = false;
   /** The last ERRORS and CONSISTENCY commands that have changed a setting. */
   readonly #settings = new Map<string, Uint8Array>();
   #joinedSettings: Uint8Array | null = null;
-
-  constructor(id: number, connection: Connection, input: CommandInput, nowMs: number) {
-    this.id = id;
-    this.connection = connection;
-    this.parser = input.parser;
-    this.connectedAtMs = nowMs;
-  }
 
   get userName(): string {
     return this.login?.credentials.user || DEFAULT_USER;
@@ -76,10 +54,8 @@ export class ProxyClient implements ListedClient {
     this.#joinedSettings = this.#settings.size === 0 ? null : concatBytes([...this.#settings.values()]);
   }
 
-  reset(): void {
-    this.parser.bucket = DEFAULT_BUCKET;
-    this.protocol = 2;
-    this.name = '';
+  override reset(): void {
+    super.reset();
     this.readsStale = false;
     this.setSetting('errors', null);
     this.setSetting('consistency', null);

@@ -3,6 +3,7 @@
 import { declaredKeys } from '../kv/transactions/touched_keys.ts';
 import type { ClientCommand } from '../protocol/command.ts';
 import { codedReply, errorReply, failureReply, OK, type Reply } from '../protocol/reply.ts';
+import { breaksIfRefused, DISCARD_WITHOUT_MULTI } from '../server/connection/multi.ts';
 import { replyWhileSubscribed } from '../server/connection/subscribed_mode.ts';
 import { TRACKING_HANDLERS } from '../server/features/tracking/tracking_commands.ts';
 import type { Relayed } from '../wire/envelopedb_pb.ts';
@@ -66,7 +67,7 @@ export class ProxyConversation {
       case 'exec':
         return this.#withLevel(block.exec(parsed));
       case 'discard':
-        if (!block.isOpen) return errorReply('DISCARD without MULTI');
+        if (!block.isOpen) return DISCARD_WITHOUT_MULTI;
         block.end();
         return OK;
       case 'group':
@@ -85,11 +86,9 @@ export class ProxyConversation {
     return OK;
   }
 
-  /** A pipelining client sends EXEC before it sees this error. The transaction must not run partly or unwatched. */
   refuse({ command }: Parsed, reply: Reply): Reply {
-    const isWatch = command.verb === 'watch' || (command.verb === 'invalid' && command.unwatched === true);
     if (command.verb === 'exec') this.#block.end();
-    else if (isWatch || this.#block.isOpen) this.#block.refuse();
+    else if (breaksIfRefused(command, this.#block)) this.#block.refuse();
     return reply;
   }
 

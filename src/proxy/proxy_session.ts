@@ -7,7 +7,6 @@
  */
 
 import { assert } from '../base/assert.ts';
-import { toError } from '../base/errors.ts';
 import { size } from '../base/sizes.ts';
 import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
@@ -18,7 +17,9 @@ import type { Result } from '../kv/requests/result.ts';
 import { plainAnswer } from '../protocol/answer.ts';
 import { RESP_CODEC } from '../protocol/codecs.ts';
 import { errorReply, type FailureCode, failureReply, type Reply } from '../protocol/reply.ts';
-import { ALLOWANCE_BYTES, MEMORY_FULL, type MemoryHolder } from '../server/connection/client_memory.ts';
+import { UNREAD_BYTES_MAX, WAITING_BYTES_MAX } from '../server/connection/back_pressure.ts';
+import { ALLOWANCE_BYTES, MEMORY_FULL } from '../server/connection/client_memory.ts';
+import { CommandLoop, type LoopedSession } from '../server/connection/command_loop.ts';
 import { countError } from '../server/connection/command_statistics.ts';
 import { NO_AUTH } from '../server/connection/hello.ts';
 import { UNREAD_MESSAGE_BYTES_MAX } from '../server/connection/subscriber.ts';
@@ -33,23 +34,19 @@ import type { ProxyParts } from './proxy_parts.ts';
 import { Round } from './round.ts';
 import { Unit } from './unit.ts';
 
-/** The session executes no more commands while the client leaves this many bytes of replies unread. It still reads them. */
-const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
-/** The session stops reading from the connection while this much input waits for earlier commands to finish. */
-const WAITING_BYTES_MAX = 64 * 1024;
-/** One turn of the event loop begins no further round after this much input. */
 const TURN_BYTES = size('proxy-turn-bytes', 128 * 1024, 64);
 const ARRAY = new Uint8Array([0x2a]);
 const SENT = new Uint8Array(0);
 const NO_MEMORY = failureReply('overloaded', MEMORY_FULL);
 
-export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner, OwnCommandsHost {
+export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner, OwnCommandsHost {
   countedBytes = 0;
   readBytes = 0;
   readonly client: ProxyClient;
   readonly clock: Clock;
   readonly timeoutMs: number;
   readonly #connection: Connection;
+  readonly #loop: CommandLoop;
   readonly #proxy: ProxyParts;
   readonly #input: CommandInput;
   readonly #own: OwnCommands;
@@ -75,9 +72,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
   #ending: 'no' | 'after-answers' | 'closed' = 'no';
   /** The connection has released its buffers. */
   #isDestroyed = false;
-  #isProceeding = false;
-  #isYielding = false;
-  #isPaused = false;
+
   #activeAtMs: number;
 
   constructor(connection: Connection, proxy: ProxyParts) {
@@ -87,7 +82,14 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     this.timeoutMs = proxy.timeoutMs;
     this.#activeAtMs = this.clock.monotonicMs();
     this.#input = new CommandInput(proxy.limits, proxy.commands);
-    this.client = new ProxyClient(++proxy.counts.clients, connection, this.#input, this.#activeAtMs);
+    this.client = new ProxyClient(++proxy.counts.clients, connection, this.#input.parser, this.#activeAtMs);
+    this.#loop = new CommandLoop(this, this.client, {
+      clock: this.clock,
+      memory: proxy.memory,
+      turnBytes: TURN_BYTES,
+      waitingBytes: { value: WAITING_BYTES_MAX },
+      onFailure: proxy.options.onFailure,
+    });
     this.#own = new OwnCommands(this.client, proxy, this);
     this.#conversation = new ProxyConversation(this.client, proxy);
   }
@@ -107,6 +109,10 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
 
   get isOpen(): boolean {
     return this.#ending !== 'closed';
+  }
+
+  get isBusy(): boolean {
+    return this.#busy > 0;
   }
 
   get isBlocked(): boolean {
@@ -141,7 +147,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     if (this.#ending !== 'no') return;
     this.#ending = 'after-answers';
     if (this.isBlocked) this.#parts[0].unblock();
-    this.clock.later(this.#proceed);
+    this.clock.later(this.#loop.proceed);
   }
 
   unblock(answer: Result): boolean {
@@ -156,21 +162,21 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     this.#activeAtMs = this.client.heardAtMs = this.clock.monotonicMs();
     this.#proxy.counts.bytesIn += bytes.length;
     this.#input.push(bytes);
-    this.#proceed();
+    this.#loop.proceed();
   }
 
   onDrain(): void {
     this.#longReplyBytes = 0;
     this.#activeAtMs = this.clock.monotonicMs();
     this.#resumeParts();
-    this.#proceed();
+    this.#loop.proceed();
   }
 
   /** The client may still read, so its commands are answered. But one that was killed looks the same, and must take no element. */
   onEnd(): void {
     this.#hasInputEnded = true;
     if (this.isBlocked) this.#close();
-    else this.#proceed();
+    else this.#loop.proceed();
   }
 
   onClose(): void {
@@ -227,7 +233,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     const round = this.#round;
     this.#sendReplies(round.takeAnswered());
     this.#heldReplyBytes = round.replyBytes;
-    this.#applyBackPressure();
+    this.#loop.applyBackPressure();
     this.#proxy.memory.update(this);
     for (const part of [...this.#stalled]) {
       const heldBytes = part.next === round.units[0] ? 0 : this.#heldReplyBytes;
@@ -236,58 +242,16 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     }
   }
 
-  /** Collects and executes rounds until one is in flight or the input is used up. */
-  readonly #proceed = (): void => {
-    if (this.#isProceeding) return;
-    this.#isProceeding = true;
-    try {
-      const { parser } = this.client;
-      const restBytes = parser.unreadBytes - TURN_BYTES.value;
-      while (this.#busy === 0 && !this.#isYielding && this.#ending !== 'closed' && !this.#hasUnread) {
-        if (parser.unreadBytes < restBytes) {
-          this.#yieldTurn();
-          break;
-        }
-        if (this.#ending === 'no') this.#collect();
-        if (this.#round.units.length > 0) this.#execute();
-        else if (this.#next !== null && !(this.#next instanceof Unit) && this.#ending === 'no')
-          this.#executeOwn(this.#next);
-        else {
-          if (this.#hasInputEnded || this.#ending === 'after-answers') this.#close();
-          break;
-        }
-      }
-      this.#applyBackPressure();
-      this.#proxy.memory.update(this);
-    } catch (error) {
-      this.#proxy.options.onFailure(toError(error));
+  step(): boolean {
+    if (this.#ending === 'no') this.#collect();
+    if (this.#round.units.length > 0) this.#execute();
+    else if (this.#next !== null && !(this.#next instanceof Unit) && this.#ending === 'no')
+      this.#executeOwn(this.#next);
+    else {
+      if (this.#hasInputEnded || this.#ending === 'after-answers') this.#close();
+      return false;
     }
-    this.#isProceeding = false;
-  };
-
-  #yieldTurn(): void {
-    this.#isYielding = true;
-    this.clock.later(() => {
-      this.#isYielding = false;
-      this.#proceed();
-    });
-  }
-
-  get #hasUnread(): boolean {
-    return this.#connection.bufferedBytes >= UNREAD_BYTES_MAX;
-  }
-
-  #applyBackPressure(): void {
-    const hasBacklog = this.#ending !== 'closed' && this.client.parser.unreadBytes > WAITING_BYTES_MAX;
-    const isFull =
-      hasBacklog &&
-      (this.#hasUnread
-        ? this.#proxy.memory.limitPipeline(this, this.client, this.#proceed) === 'pause'
-        : this.#busy > 0 || this.#isYielding);
-    if (isFull === this.#isPaused) return;
-    this.#isPaused = isFull;
-    if (isFull) this.#connection.pause();
-    else this.#connection.resume();
+    return true;
   }
 
   #collect(): void {
@@ -392,7 +356,7 @@ export class ProxySession implements ConnectionHandler, MemoryHolder, PartOwner,
     // Continue later, so that the next round does not re-enter the engine.
     const hasWork =
       this.#next !== null || !this.client.parser.isEmpty || this.#hasInputEnded || this.#ending !== 'no';
-    if (hasWork && !this.#isProceeding) this.clock.later(this.#proceed);
+    if (hasWork && !this.#loop.isRunning) this.clock.later(this.#loop.proceed);
     else this.#proxy.memory.update(this);
   }
 

@@ -4,85 +4,67 @@
  */
 
 import type { ProtocolLimits } from '../protocol/command.ts';
-import { codedReply, errorReply, OK, QUEUED, type Reply } from '../protocol/reply.ts';
+import { QUEUED, type Reply } from '../protocol/reply.ts';
+import { DISCARDED, EXEC_WITHOUT_MULTI, Multi } from '../server/connection/multi.ts';
 import type { Watched } from '../wire/envelopedb_pb.ts';
 import type { Parsed } from './command_input.ts';
 import { Unit } from './unit.ts';
 
-const DISCARDED = codedReply('EXECABORT', 'Transaction discarded because of previous errors.');
 const SPARE_BYTES = 512 * 1024;
 /** The memory of a queued command or a watched key, beside its bytes. */
 const OVERHEAD_BYTES = 128;
 
-export class TransactionBlock {
-  bytes = 0;
-  readonly #bytesMax: number;
-  /** From MULTI on. */
-  #commands: Parsed[] = [];
+/** Its commands begin with MULTI. */
+export class TransactionBlock extends Multi<Parsed, Watched> {
   #sources: Uint8Array[] = [];
-  #watched: Watched[] = [];
-  /** A command was refused, so EXEC will fail. */
-  #isBroken = false;
 
-  constructor({ keyBytes, valueBytes }: ProtocolLimits) {
-    this.#bytesMax = keyBytes + valueBytes + SPARE_BYTES;
-  }
-
-  get isOpen(): boolean {
-    return this.#commands.length > 0;
+  constructor(limits: ProtocolLimits) {
+    super(limits, SPARE_BYTES);
   }
 
   open(multi: Parsed): Reply {
-    if (this.isOpen) return errorReply('MULTI calls can not be nested');
-    this.#commands.push(multi);
-    return OK;
+    if (!this.isOpen) this.commands.push(multi);
+    return this.begin();
   }
 
   /** @param source That of the command's script. */
   add(parsed: Parsed, source: Uint8Array | null): Reply {
-    if (!this.#fits(parsed.bytes.length))
-      return errorReply(`the transaction is longer than ${this.#bytesMax} bytes (max transaction bytes)`);
-    if (this.#isBroken) return QUEUED;
+    const refusal = this.count(OVERHEAD_BYTES + parsed.bytes.length);
+    if (this.isBroken) return refusal ?? QUEUED;
     if (source !== null) this.#sources.push(source);
-    this.#commands.push(parsed);
+    this.commands.push(parsed);
     return QUEUED;
   }
 
   watch(watched: readonly Watched[]): void {
     for (const one of watched)
-      if (this.#fits(one.key.length)) this.#watched.push({ ...one, key: one.key.slice() });
+      if (this.count(OVERHEAD_BYTES + one.key.length) === null)
+        this.watched.push({ ...one, key: one.key.slice() });
   }
 
-  refuse(): void {
-    this.#isBroken = true;
-    this.#commands.length = Math.min(1, this.#commands.length);
-    this.#sources = [];
-    this.#watched = [];
-    this.bytes = 0;
+  override refuse(): void {
+    super.refuse();
+    this.free();
   }
 
   /** Returns what a node is to execute, or the reply. */
   exec(exec: Parsed): Unit | Reply {
-    if (!this.isOpen) return errorReply('EXEC without MULTI');
-    const unit = this.#isBroken
+    if (!this.isOpen) return EXEC_WITHOUT_MULTI;
+    const unit = this.isBroken
       ? DISCARDED
-      : new Unit([...this.#commands, exec], this.#sources, this.#watched);
+      : new Unit([...this.commands, exec], this.#sources, [...this.watched]);
     this.end();
     return unit;
   }
 
   end(): void {
-    this.#commands = [];
-    this.#sources = [];
-    this.#watched = [];
-    this.#isBroken = false;
-    this.bytes = 0;
+    this.free();
+    this.isOpen = false;
+    this.isBroken = false;
   }
 
-  #fits(bytes: number): boolean {
-    this.bytes += OVERHEAD_BYTES + bytes;
-    if (this.bytes <= this.#bytesMax) return true;
-    this.refuse();
-    return false;
+  protected override free(): void {
+    super.free();
+    this.#sources = [];
   }
 }

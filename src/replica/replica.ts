@@ -48,7 +48,7 @@ import { RecentResults, ResultBudget } from './recent_results.ts';
 import { LEADER_DISK_HUNG, LEADER_OUT_OF_SPACE, LEADER_REFETCHING, NOT_LEADER } from './refusal.ts';
 import { checkLogContinuesTables } from './repair/log_damage.ts';
 import { ReplayPolicy } from './replay_policy.ts';
-import type { Done, RaftView, ReplicaOptions } from './replica_options.ts';
+import type { Done, RaftView, ReplicaOptions, WriteGate } from './replica_options.ts';
 import { ReplicaReads } from './replica_reads.ts';
 import { ReplicaWrites } from './replica_writes.ts';
 import { ShardSleep } from './shard/sleep.ts';
@@ -231,6 +231,11 @@ export class Replica {
   /** The highest peer revision that all members know. */
   get commonRevision(): number {
     return this.#options.commonRevision();
+  }
+
+  /** Call it before the first write. */
+  useGate(gate: WriteGate): void {
+    this.#writes.gate = gate;
   }
 
   get raft(): RaftView {
@@ -434,7 +439,7 @@ export class Replica {
     this.#outbox.stop();
     this.maintenance.stop();
     this.#writes.queue.stop();
-    this.#options.gate?.stop();
+    this.#writes.gate?.stop();
     this.#proposals.stop();
     this.#recent.stop();
     this.#administrator.stop();
@@ -493,7 +498,7 @@ export class Replica {
     if (this.isLeader) this.ownEntries.onLeading(this.#raft.term);
     if (this.appliedIndex < this.#raft.commitIndex) this.#apply(nowMs);
     this.#writes.queue.onApplied();
-    this.#options.gate?.onApplied();
+    this.#writes.gate?.onApplied();
     this.maintenance.review(nowMs);
     this.#reads.review(this.#readStates, nowMs);
     this.#time.review(nowMs);

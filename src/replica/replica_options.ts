@@ -88,7 +88,6 @@ export interface ReplicaOptions {
   readonly turns: Turns;
   /** Called for each script that a split might slow down, because it does not keep to the slot of its first key. */
   readonly onCrossSlot?: () => void;
-  readonly gate?: WriteGate;
   /** Set if the group is a shard. */
   readonly shard?: ShardHooks | undefined;
   /**

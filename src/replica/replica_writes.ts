@@ -29,7 +29,7 @@ import {
   NOT_LEADER,
   refusalResult,
 } from './refusal.ts';
-import type { ReplicaOptions } from './replica_options.ts';
+import type { ReplicaOptions, WriteGate } from './replica_options.ts';
 import type { ReplicaReads } from './replica_reads.ts';
 import { ShardAdmission } from './shard/admission.ts';
 import { type Decided, decideGuards, hasMissingGuards } from './watch_guards.ts';
@@ -48,6 +48,7 @@ interface ReplicaWritesParts extends Pick<MixedBatchesOptions, 'read' | 'confirm
 
 export class ReplicaWrites {
   readonly queue: MixedBatches;
+  gate: WriteGate | null = null;
   readonly #options: ReplicaOptions;
   readonly #parts: ReplicaWritesParts;
   readonly #admission: ShardAdmission;
@@ -72,7 +73,8 @@ export class ReplicaWrites {
 
   /** Call it for each client's batch that writes. Returns its callback, which waits while a vector index lags behind the batch. */
   admit(batch: RequestBatch, answer: BatchDone, caller: Caller | null): BatchDone {
-    const { backfillPace, answerTimeoutMs, gate } = this.#options;
+    const { backfillPace, answerTimeoutMs } = this.#options;
+    const { gate } = this;
     const done = gate?.watch(batch, answer, caller) ?? answer;
     const { pressure } = this.#parts.maintenance.vectors;
     backfillPace?.onClientWrite();
@@ -112,7 +114,8 @@ export class ReplicaWrites {
       return;
     }
     if (maybe('unasked-transfer')) this.#parts.transferLeadership(null);
-    const { log, clock, answerTimeoutMs, gate } = this.#options;
+    const { log, clock, answerTimeoutMs } = this.#options;
+    const { gate } = this;
     const { raft, proposals, time, counts, planTurn } = this.#parts;
     const first = log.lastIndex + 1;
     const timeMs = atMs ?? time.nowMs();

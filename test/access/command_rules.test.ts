@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { allows, leafCommands } from '../../src/access/command_rules.ts';
 import { applyRules, changeUser, ruleProblem, shownUser, type User } from '../../src/access/user.ts';
-import { COMMAND_TABLE } from '../../src/kinds/index.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { command } from '../redis/transcript.ts';
 import { ServerRig } from '../server/rig.ts';
 

@@ -70,8 +70,8 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'embedded/backup',
   ],
   display: ['base', 'codec', 'protocol', 'client'],
-  'tools/console': ['display', 'kinds', 'base', 'codec', 'protocol', 'client'],
-  'tools/exchange': ['kinds', 'base', 'codec', 'protocol', 'client'],
+  'tools/console': ['server', 'display', 'kinds', 'base', 'codec', 'protocol', 'client'],
+  'tools/exchange': ['server', 'kinds', 'base', 'codec', 'protocol', 'client'],
   'tools/live_backup': [
     'base',
     'io',
@@ -211,4 +211,10 @@ describe('the core', () => {
     }
     expect(found).toEqual([]);
   });
+});
+
+it('asks for a capability only through `knows` and `mayUse`', () => {
+  expect(files.filter(({ text }) => / (>=|<)\s+PeerRevision\./.test(text)).map(({ path }) => path)).toEqual(
+    [],
+  );
 });

@@ -16,6 +16,18 @@ const EXCHANGE_MS = 40;
 /** Drawn delays would differ as soon as one checkout sent fewer frames, and with them times and revisions. */
 const FIXED_DELAY_US = { min: 10, max: 10 };
 
+/** Features contribute to these replies, whose order must not depend on them. */
+const DESCRIBING = [
+  'COMMAND',
+  'COMMAND DOCS',
+  'ACL CAT slow',
+  'CONFIG GET *',
+  'INFO all',
+  'INFO replication',
+  'CLIENT LIST',
+  'ROLE',
+];
+
 const [checkout, count = '100000', firstSeed = '1'] = process.argv.slice(2);
 if (checkout === undefined) {
   console.error('usage: npm run compare -- CHECKOUT [EXCHANGES [FIRST_SEED]]');
@@ -46,6 +58,10 @@ function compareClusters(seed: number): void {
     rig.network.setFaults({ latencyUs: FIXED_DELAY_US, fragmentPermille: 0, mergePermille: 0 });
     for (const { disk } of rig.machines) disk.setFaults({ syncUs: FIXED_DELAY_US });
     rig.run(3000);
+  }
+  for (const line of seed <= 4 ? DESCRIBING : []) {
+    const [theirs, ours] = rigs.map((rig) => rig.connect(nodes).ask(`${line}\r\n`, EXCHANGE_MS));
+    compareLines(theirs, ours, `seed ${seed}: ${line}`);
   }
   let session = '1';
   for (let sent = 0; sent < EXCHANGES_PER_CLUSTER; sent += EXCHANGES_PER_CONNECTION) {

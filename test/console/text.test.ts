@@ -8,7 +8,7 @@ import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import { quote } from '../../src/display/escape.ts';
 import { prettyJson } from '../../src/display/json.ts';
 import { splitLine } from '../../src/display/split_line.ts';
-import { COMMAND_TABLE, HELP_GROUPS } from '../../src/kinds/index.ts';
+import { COMMAND_TABLE, HELP_GROUPS } from '../../src/server/features/command_table.ts';
 import { FOLDED_GROUPS, help, overview } from '../../src/tools/console/prompt/help.ts';
 import { History } from '../../src/tools/console/prompt/history.ts';
 import { pipedLines } from '../../src/tools/console/prompt/piped_lines.ts';

@@ -1,4 +1,5 @@
 /** Everything generic works for a kind that `src` has never heard of (`tally.ts`). */
+
 import { Readable } from 'node:stream';
 import { describe, expect, it, vi } from 'vitest';
 import { type ClientReply, ReplyReader } from '../../src/client/reply_reader.ts';
@@ -7,6 +8,7 @@ import { addKind } from '../../src/kinds/index.ts';
 import { keysIn, memberRange } from '../../src/kv/records/collections.ts';
 import { StateMachine } from '../../src/kv/state_machine.ts';
 import type { Words } from '../../src/protocol/kind_exchange.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { requireSuccess } from '../../src/tools/exchange/bucket_link.ts';
 import { formatJson } from '../../src/tools/exchange/json_format.ts';
 import { readBucket } from '../../src/tools/exchange/read_bucket.ts';
@@ -17,6 +19,8 @@ import { ServerRig } from '../server/rig.ts';
 import { TALLY } from './tally.ts';
 
 addKind(TALLY);
+for (const [verb, command] of TALLY.definitions.flatMap(({ commands }) => commands))
+  COMMAND_TABLE.add(verb, command);
 
 /** Three nodes, and a client of a follower, so that every request is forwarded. */
 function start() {

@@ -1,6 +1,6 @@
 /** No command within the limits stalls a node. `steady_term.ts` says how long a stall must be to count. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { COMMAND_TABLE } from '../../src/kinds/index.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { IS_LONG } from '../long.ts';
 import type { ProcessCluster } from './cluster.ts';
 import { extremesOf, LIMIT_CASES, type LimitCase } from './limit_cases.ts';

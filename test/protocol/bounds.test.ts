@@ -2,9 +2,9 @@
 
 import { describe, expect, it } from 'vitest';
 import { concatBytes, utf8 } from '../../src/codec/bytes.ts';
-import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { type ClientCommand, DEFAULT_LIMITS } from '../../src/protocol/command.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { PING, readable } from './readable.ts';
 
 const WORDS_MAX = 131_072;

@@ -2,11 +2,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
 import { makeCommand } from '../../src/protocol/command_table.ts';
 import { formatCursor } from '../../src/protocol/scan_cursor.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { runs } from '../long.ts';
 import { CONTEXT, readable } from './readable.ts';
 

@@ -1,6 +1,6 @@
 import { fromUtf8 } from '../../src/codec/bytes.ts';
-import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { type ClientCommand, type CommandContext, DEFAULT_LIMITS } from '../../src/protocol/command.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 
 export const CONTEXT: CommandContext = { ...DEFAULT_LIMITS, commands: COMMAND_TABLE, bucket: 'b', used: [] };
 export const PING = { verb: 'say', name: 'ping', reply: { type: 'simple', text: 'PONG' } };

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import type { ClientCommand, ProtocolLimits } from '../../src/protocol/command.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { runs } from '../long.ts';
 import { readable } from './readable.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
-import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { type ClientCommand, DEFAULT_LIMITS, type ProtocolLimits } from '../../src/protocol/command.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { PING, readable } from './readable.ts';
 
 function parse(text: string, limits: ProtocolLimits = DEFAULT_LIMITS): unknown[] {
@@ -46,8 +46,8 @@ const table: readonly (readonly [string, unknown])[] = [
   ['LIST BUCKETS\n', { type: 'list-buckets' }],
   ['list buckets\n', { type: 'list-buckets' }],
   ['LIST THINGS\n', invalid('syntax error')],
-  ['MERGE\n', { verb: 'task', name: 'merge', args: [] }],
-  ['FLUSH\n', { verb: 'task', name: 'flush', args: [] }],
+  ['MERGE\n', { verb: 'task', name: 'merge', args: [], isRepeatable: true }],
+  ['FLUSH\n', { verb: 'task', name: 'flush', args: [], isRepeatable: true }],
   ['PING\r\n', PING],
   ['QUIT\n', { verb: 'quit' }],
   ['DBSIZE\n', { type: 'count' }],

@@ -29,7 +29,7 @@ function named(reply: unknown): unknown {
 
 function expectNothingHeld(rig: ProxyRig): void {
   rig.run(1000);
-  for (const { node } of rig.machines) expect(node?.internals.door.node.pieces.answers.size ?? 0).toBe(0);
+  for (const { node } of rig.machines) expect(node?.internals.pieces.answers.size ?? 0).toBe(0);
   expect(rig.proxy.memory.recount()).toBe(0);
   rig.expectNoFailure();
 }

@@ -1,11 +1,11 @@
 /** A request across shards takes effect once, also if its repeat arrives while a node still has the first copy. */
 import { describe, expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { COMMAND_TABLE } from '../../src/kinds/index.ts';
 import type { Evaluated, ScriptLane } from '../../src/kv/requests/request.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { ClientParser } from '../../src/protocol/client_parser.ts';
 import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { keyIn, ShardRig } from '../shards/rig.ts';
 import { ProxyRig } from './rig.ts';
 

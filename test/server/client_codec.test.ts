@@ -7,8 +7,7 @@ import { DEFAULT_BUCKET, type Request } from '../../src/kv/requests/request.ts';
 import { errorResult, type Result } from '../../src/kv/requests/result.ts';
 import type { ClientCodec } from '../../src/protocol/client_codec.ts';
 import type { FoundCommand } from '../../src/protocol/command.ts';
-import { Session } from '../../src/server/frontends/resp/session.ts';
-import { loneDoor } from './lone_door.ts';
+import { loneFrontends } from './lone_frontends.ts';
 
 /** The frame `G k` reads the one-byte key `k`, and `D k` deletes it. Each reply is a JSON array. */
 const PAIRS: ClientCodec = {
@@ -60,16 +59,16 @@ function connect(execute: (request: Request) => Result) {
   const write = (bytes: Uint8Array): void => {
     seen.written += fromUtf8(bytes);
   };
-  const door = loneDoor(() => {}, { route });
+  const { clients, openSession } = loneFrontends(() => {}, { route });
   return {
     seen,
-    door,
-    session: new Session({ bufferedBytes: 0, write } as unknown as Connection, door, PAIRS),
+    clients,
+    session: openSession({ bufferedBytes: 0, write } as unknown as Connection, PAIRS),
   };
 }
 
 it('batches commands, orders replies and keeps statistics for a custom codec', () => {
-  const { seen, door, session } = connect((request) =>
+  const { seen, clients, session } = connect((request) =>
     request.type === 'get' ? { type: 'value', value: request.key } : { type: 'count', count: 1 },
   );
   session.onData(utf8('GaGbDaG'));
@@ -78,7 +77,7 @@ it('batches commands, orders replies and keeps statistics for a custom codec', (
     runs: [['get', 'get', 'delete'], ['get']],
     written: '["a"]["b"]["integer"]["c"]',
   });
-  expect(door.statistics.all.map(({ name, durations }) => `${name} ${durations.count}`)).toEqual([
+  expect(clients.statistics.all.map(({ name, durations }) => `${name} ${durations.count}`)).toEqual([
     'get 3',
     'del 1',
   ]);

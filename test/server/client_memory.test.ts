@@ -3,7 +3,6 @@ import { describe, expect, it } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
-import { Session } from '../../src/server/frontends/resp/session.ts';
 import { ServerRig } from './rig.ts';
 
 const LONG = 'v'.repeat(20_000);
@@ -12,7 +11,7 @@ const FULL = /^-ERR overloaded: the memory for clients is used up/;
 /** @param shares The unread bytes of each client, as shares of the budget. */
 function withUnread(...shares: number[]) {
   const rig = new ServerRig(1);
-  const { door } = (rig.machine(rig.leader()).node ?? expect.fail()).internals;
+  const { clients, frontends } = (rig.machine(rig.leader()).node ?? expect.fail()).internals;
   const client = rig.connect(1);
   client.ask(`SET long ${LONG}\n`);
   const readers = shares.map((share) => {
@@ -23,17 +22,17 @@ function withUnread(...shares: number[]) {
       write: (bytes: Uint8Array) => {
         expect(fromUtf8(bytes)).toBe('+PONG\r\n');
         reader.answers++;
-        reader.bufferedBytes = Math.floor(share * door.memory.bytesMax);
+        reader.bufferedBytes = Math.floor(share * clients.memory.bytesMax);
       },
       destroy: () => {
         reader.isDestroyed = true;
       },
     };
-    const session = new Session(reader as unknown as Connection, door, RESP_CODEC);
+    const session = frontends.openSession(reader as unknown as Connection, RESP_CODEC);
     session.onData(utf8('PING\n'));
     return Object.assign(reader, { session });
   });
-  return { rig, door, client, readers, closed: () => readers.map(({ isDestroyed }) => isDestroyed) };
+  return { rig, clients, client, readers, closed: () => readers.map(({ isDestroyed }) => isDestroyed) };
 }
 
 describe('when the memory for clients is full', () => {
@@ -83,10 +82,10 @@ describe('when the memory for clients is full', () => {
 });
 
 it('the memory of a connection is counted until it closes', () => {
-  const { rig, door, client } = withUnread();
+  const { rig, clients, client } = withUnread();
   client.ask(`MULTI\nSET k ${LONG}\nSET k ${LONG}`);
-  expect(door.memory.bytes).toBeGreaterThan(2 * LONG.length);
+  expect(clients.memory.bytes).toBeGreaterThan(2 * LONG.length);
   client.end();
   rig.run(2000);
-  expect(door.memory.bytes).toBe(0);
+  expect(clients.memory.bytes).toBe(0);
 });

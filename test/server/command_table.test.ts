@@ -8,10 +8,11 @@ import { commandsIn } from '../../sim/model/request.ts';
 import { FAMILIES } from '../../sim/model/table.ts';
 import { leafCommands } from '../../src/access/command_rules.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { COMMAND_TABLE, COMMANDS, type Verb } from '../../src/kinds/index.ts';
+import type { Verb } from '../../src/kinds/index.ts';
 import { isPoint, isWrite, keysOf } from '../../src/kv/operations/operation.ts';
 import { ask } from '../../src/protocol/command.ts';
 import { CommandTable, makeCommand } from '../../src/protocol/command_table.ts';
+import { COMMAND_TABLE, COMMANDS } from '../../src/server/features/command_table.ts';
 import { CONTEXT } from '../protocol/readable.ts';
 import { ServerRig } from './rig.ts';
 

@@ -5,8 +5,7 @@ import type { Connection } from '../../src/io/network.ts';
 import type { RequestBatch } from '../../src/kv/operations/request_batch.ts';
 import { errorResult, type Result } from '../../src/kv/requests/result.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
-import { Session } from '../../src/server/frontends/resp/session.ts';
-import { loneDoor } from './lone_door.ts';
+import { loneFrontends } from './lone_frontends.ts';
 import { ServerRig, type TestClient } from './rig.ts';
 
 const GROUPS = [1, 2] as const;
@@ -261,9 +260,8 @@ describe('a session at shutdown', () => {
       close: () => closed++,
     };
     const store = { merge: (done: (error: Error | null) => void) => merges.push(done) };
-    const session = new Session(
+    const session = loneFrontends((task) => later.push(task), { route: refuse }, store).openSession(
       connection as unknown as Connection,
-      loneDoor((task) => later.push(task), { route: refuse }, store),
       RESP_CODEC,
     );
     session.onData(utf8('PING\nMERGE\nSET k 1\nMERGE\nPING\n'));

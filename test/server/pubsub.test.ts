@@ -1,5 +1,7 @@
 /** Pub/sub on three simulated nodes. `test/kinds/pubsub/redis.test.ts` compares the replies with those of Redis. */
+
 import { describe, expect, it, vi } from 'vitest';
+import { PUBSUB } from '../../src/server/features/pubsub/index.ts';
 import { keyIn, type ShardClient, ShardRig } from '../shards/rig.ts';
 import { command, RawDriver } from './driver/raw_driver.ts';
 
@@ -158,9 +160,11 @@ describe('a plain PUBLISH', () => {
 
   it('is dropped if later messages have overtaken it on a new connection', () => {
     const { client, heard, internals, follower, other } = cluster();
-    const received = vi.spyOn(internals(other).door.pubsub, 'onQuestions');
+    const received = vi.spyOn(internals(other).features.partsOf(PUBSUB).pubsub, 'onQuestions');
     for (const text of ['1', '2']) client.ask(`PUBLISH c ${text}`);
-    internals(other).door.pubsub.onQuestions(follower, received.mock.calls[0][1], () => {});
+    internals(other)
+      .features.partsOf(PUBSUB)
+      .pubsub.onQuestions(follower, received.mock.calls[0][1], () => {});
     expect(heard()).toEqual(['1', '2']);
   });
 });

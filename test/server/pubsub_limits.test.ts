@@ -1,9 +1,10 @@
 /** Slow subscribers, slow peers, and many subscriptions. Subscribers are sessions on connections that the test controls. */
+
 import { expect, it, vi } from 'vitest';
 import { fromUtf8, utf8 } from '../../src/codec/bytes.ts';
 import type { Connection } from '../../src/io/network.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
-import { Session } from '../../src/server/frontends/resp/session.ts';
+import { PUBSUB } from '../../src/server/features/pubsub/index.ts';
 import { ShardRig } from '../shards/rig.ts';
 
 const MIB = 1024 * 1024;
@@ -13,7 +14,9 @@ const message = (payload: Uint8Array) =>
 function start(nodes = 1) {
   const events: string[] = [];
   const rig = new ShardRig(nodes, { logger: { log: (_level, event) => void events.push(event) } });
-  const { door, peers } = (rig.machine(rig.leader()).node ?? expect.fail()).internals;
+  const { clients, frontends, features, peers, shards } = (rig.machine(rig.leader()).node ?? expect.fail())
+    .internals;
+  const { pubsub } = features.partsOf(PUBSUB);
   const connect = (line: string) => {
     const connection = {
       bufferedBytes: 0,
@@ -28,26 +31,35 @@ function start(nodes = 1) {
         connection.isDestroyed = true;
       },
     };
-    const session = new Session(connection as unknown as Connection, door, RESP_CODEC);
+    const session = frontends.openSession(connection as unknown as Connection, RESP_CODEC);
     const send = (text: string): void => session.onData(utf8(`${text}\n`));
     send(line);
     return Object.assign(connection, { send });
   };
-  return { rig, door, peers, events, connect, client: rig.client(rig.leader()) };
+  return {
+    rig,
+    clients,
+    pubsub,
+    clock: shards.options.clock,
+    peers,
+    events,
+    connect,
+    client: rig.client(rig.leader()),
+  };
 }
 
 const names = (count: number, prefix: string): string =>
   Array.from({ length: count }, (_none, at) => `${prefix}${at}`).join(' ');
 
 it('a subscriber that does not read is counted, then cut off and logged', () => {
-  const { door, events, connect, client } = start();
+  const { clients, events, connect, client } = start();
   const [slow, quick] = [connect('SUBSCRIBE c'), connect('SUBSCRIBE c')];
   slow.bufferedBytes = 31 * MIB;
   client.ask('PUBLISH c 1');
-  expect([slow.isDestroyed, door.memory.bytes > 31 * MIB]).toEqual([false, true]);
+  expect([slow.isDestroyed, clients.memory.bytes > 31 * MIB]).toEqual([false, true]);
   slow.bufferedBytes = 32 * MIB;
   client.ask('PUBLISH c 2');
-  expect([slow.isDestroyed, quick.isDestroyed, door.memory.bytes < MIB]).toEqual([true, false, true]);
+  expect([slow.isDestroyed, quick.isDestroyed, clients.memory.bytes < MIB]).toEqual([true, false, true]);
   expect([
     client.ask('PUBLISH c 3'),
     events.filter((event) => event === 'subscriber-cut-off').length,
@@ -55,12 +67,12 @@ it('a subscriber that does not read is counted, then cut off and logged', () => 
 });
 
 it('full memory closes a stalled subscriber, spares an idle one, and refuses many new subscriptions', () => {
-  const { rig, door, connect } = start();
+  const { rig, clients, connect } = start();
   const [idle, stalled] = [connect(`SUBSCRIBE ${names(200, 'c')}`), connect('SUBSCRIBE c')];
   stalled.bufferedBytes = 20_000;
   rig.run(11_000);
   const busy = connect('PING');
-  busy.bufferedBytes = 0.8 * door.memory.bytesMax;
+  busy.bufferedBytes = 0.8 * clients.memory.bytesMax;
   busy.send('PING');
   expect([idle.isDestroyed, stalled.isDestroyed]).toEqual([false, true]);
   expect(connect(`SUBSCRIBE ${names(200, 'c')}`).text).toMatch(/^-ERR overloaded/);
@@ -75,13 +87,13 @@ it('a connection has a bounded number of subscriptions', () => {
 });
 
 it('a message for many subscribers goes out in slices, and once to one that subscribes anew meanwhile', () => {
-  const { rig, door, connect, client } = start();
+  const { rig, clock, connect, client } = start();
   const all = Array.from({ length: 1000 }, () => connect('SUBSCRIBE c'));
   const reached = () => all.filter(({ text }) => text.includes('payload')).length;
   let reachedInFirstTurn = 0;
   all[0].onWrite = () => {
     all[0].onWrite = () => {};
-    door.clock.later(() => {
+    clock.later(() => {
       reachedInFirstTurn = reached();
       all[0].send('UNSUBSCRIBE c\nSUBSCRIBE c');
     });
@@ -92,17 +104,17 @@ it('a message for many subscribers goes out in slices, and once to one that subs
 });
 
 it('a peer that does not answer is sent one window, and misses what exceeds its queue', () => {
-  const { rig, door, peers, events } = start(3);
+  const { rig, pubsub, peers, events } = start(3);
   const send = vi.spyOn(peers, 'send');
   const slow = (rig.leader() % 3) + 1;
   rig.machine(slow).process.pause();
   const revisionOf = peers.peerRevisionOf.bind(peers);
   vi.spyOn(peers, 'peerRevisionOf').mockImplementation((peer) => (peer === slow ? revisionOf(peer) : 10));
   const payload = new Uint8Array(MIB / 4);
-  for (let count = 0; count < 130; count++) door.pubsub.publish(message(payload), null);
+  for (let count = 0; count < 130; count++) pubsub.publish(message(payload), null);
   rig.run(100);
   expect(send.mock.calls.filter(([, { kind }]) => kind === 'pubsub')).toHaveLength(2);
-  expect([door.pubsub.counts.dropped, events.includes('messages-dropped')]).toEqual([3, true]);
+  expect([pubsub.counts.dropped, events.includes('messages-dropped')]).toEqual([3, true]);
   rig.run(5000);
-  expect([door.pubsub.counts.dropped, door.pubsub.isBacklogged]).toEqual([128, false]);
+  expect([pubsub.counts.dropped, pubsub.isBacklogged]).toEqual([128, false]);
 });

@@ -5,8 +5,8 @@ import type { Connection } from '../../src/io/network.ts';
 import type { RequestBatch } from '../../src/kv/operations/request_batch.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
 import { RESP_CODEC } from '../../src/protocol/codecs.ts';
-import { Session } from '../../src/server/frontends/resp/session.ts';
-import { loneDoor } from './lone_door.ts';
+import type { Session } from '../../src/server/frontends/resp/session.ts';
+import { loneFrontends } from './lone_frontends.ts';
 import { ServerRig } from './rig.ts';
 
 const MIB = 1024 * 1024;
@@ -39,9 +39,8 @@ class Waiting {
       this.run = run;
       this.#done = done;
     };
-    this.session = new Session(
+    this.session = loneFrontends((task) => this.#later.push(task), { route }).openSession(
       this.connection as unknown as Connection,
-      loneDoor((task) => this.#later.push(task), { route }),
       RESP_CODEC,
     );
   }

@@ -1,4 +1,9 @@
 /** A healed cluster whose clients have left holds nothing for them, and reports no problem. Without a fault it never warns of one. */
+
+import { BLOCKING } from '../../../src/server/features/blocking/index.ts';
+import { MONITOR } from '../../../src/server/features/monitor/index.ts';
+import { PUBSUB } from '../../../src/server/features/pubsub/index.ts';
+import { TRACKING } from '../../../src/server/features/tracking/index.ts';
 import type { Endpoint } from '../../env/network/endpoint.ts';
 import { WORKER_FAILURE } from '../../world/audit/sim_workers.ts';
 import type { Failure } from '../../world/result.ts';
@@ -34,21 +39,22 @@ export function leftoverOf({ world, hasTrueClocks, pastFaults }: RunState): Fail
     !pastFaults.has('member') && world.inService().length === world.members.committed.members.length;
   for (const { id, node } of world.inService()) {
     if (node === null) continue;
-    const { door } = node.internals;
-    const { blocked, pubsub, monitors, tracking, memory, clients } = door;
+    const { features, pieces } = node.internals;
+    const { memory, sessions: clients } = node.internals.clients;
+    const { pubsub } = features.partsOf(PUBSUB);
     const groups = [...node.groups.values()];
     const status = node.status();
     const wrong =
       isWhole && hasTrueClocks ? Object.keys(HEALTHY).filter((name) => status[name] !== HEALTHY[name]) : [];
     const held = {
-      'blocked clients': blocked.count,
+      'blocked clients': features.partsOf(BLOCKING).blocked.count,
       subscribers: pubsub.subscriptions.subscribers,
-      monitors: Number(monitors.isOn),
-      trackers: tracking.clients,
+      monitors: Number(features.partsOf(MONITOR).monitors.isOn),
+      trackers: features.partsOf(TRACKING).tracking.clients,
       channels: SCOPES.reduce((sum, scope) => sum + pubsub.subscriptions.sizeOf(scope), 0),
       'bytes of waiting messages': pubsub.delivery.waitingBytes,
       snapshots: groups.reduce((sum, { store }) => sum + store.statistics().snapshots, 0),
-      'open answers': door.node.pieces.answers.size,
+      'open answers': pieces.answers.size,
       'clients without a connection': [...clients.keys()].filter(
         ({ connection }) => (connection as Endpoint).isClosed,
       ).length,
@@ -80,7 +86,5 @@ function isHalfOpen({ isClosed, peer }: Endpoint): boolean {
 
 /** A node that counts memory for vector indexes. */
 export function vectorHolderOf({ world }: RunState): number | undefined {
-  return world
-    .inService()
-    .find(({ node }) => node !== null && node.internals.door.node.vectorMemory.bytes !== 0)?.id;
+  return world.inService().find(({ node }) => node !== null && node.internals.vectorMemory.bytes !== 0)?.id;
 }

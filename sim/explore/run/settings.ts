@@ -125,7 +125,7 @@ const TUNING = {
 function limitClientMemory({ world }: Audited): Actor {
   let bytesMax = SMALL_MEMORY_BYTES;
   world.lifecycle.hooks.onOpen = (_machine, node) => {
-    Object.defineProperty(node.internals.door.memory, 'bytesMax', { get: () => bytesMax });
+    Object.defineProperty(node.internals.clients.memory, 'bytesMax', { get: () => bytesMax });
   };
   return {
     onCalm: () => {

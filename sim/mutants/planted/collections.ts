@@ -171,7 +171,7 @@ export const COLLECTION_MUTANTS: readonly Mutant[] = [
     file: 'src/server/frontends/conversation/conversation.ts',
     find: "    if (['say', 'use', 'unwatch', 'node', 'publish'].includes(",
     replace:
-      "    if (command.verb === 'publish') {\n      this.#door.pubsub.publish(command.message, null);\n      return queue.add({ verb: 'say', reply: { type: 'integer', value: 0 } }, used);\n    }\n    if (['say', 'use', 'unwatch', 'node', 'publish'].includes(",
+      "    if (command.verb === 'publish') {\n      this.publisher.publish([{ command, request: null, reply: null }], [], [], () => {});\n      return queue.add({ verb: 'say', reply: { type: 'integer', value: 0 } }, used);\n    }\n    if (['say', 'use', 'unwatch', 'node', 'publish'].includes(",
   },
   {
     name: 'messages-reversed',

@@ -181,9 +181,9 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     name: 'discard-keeps-watches',
     what: 'DISCARD does not end the watches',
     file: 'src/server/frontends/conversation/conversation.ts',
-    find: "without MULTI');\n        this.#endTransaction();\n",
+    find: 'DISCARD_WITHOUT_MULTI;\n        this.#endTransaction();\n',
     replace:
-      "without MULTI');\n        const { watched } = this.#queue();\n        this.#endTransaction();\n        this.#queue().watched.push(...watched);\n",
+      'DISCARD_WITHOUT_MULTI;\n        const { watched } = this.#queue();\n        this.#endTransaction();\n        this.#queue().watched.push(...watched);\n',
   },
   {
     name: 'newcomers-unheard',
@@ -191,7 +191,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     file: 'src/server/node/listeners.ts',
     find: '    if (this.#isStopped) return;\n    try {\n',
     replace:
-      "    if (this.#isStopped) return;\n    const isQuestion = frame.kind === 'batch' || frame.kind === 'request';\n    if (isQuestion && from > 3 && this.#node.options.members.length <= 3) return;\n    try {\n",
+      "    if (this.#isStopped) return;\n    const isQuestion = frame.kind === 'batch' || frame.kind === 'request';\n    if (isQuestion && from > 3 && this.#parts.options.members.length <= 3) return;\n    try {\n",
   },
   {
     name: 'earlier-ids-of-a-new-life',
@@ -297,8 +297,8 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'backup-holds-for-ever',
     what: 'a node keeps the tables of a backup after its client disconnects',
-    file: 'src/server/frontends/resp/session.ts',
-    find: '    this.#door.backups.close(this.#client);\n',
+    file: 'src/server/features/backup/index.ts',
+    find: '    clientGone: ({ backups }, client) => backups.close(client),\n',
     replace: '',
   },
   {

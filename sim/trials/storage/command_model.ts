@@ -1,11 +1,11 @@
 /** The reference model as `command_trial.ts` needs it: one log, its sessions, and the translation to the state machine's terms. */
 import { ReplyReader } from '../../../src/client/reply_reader.ts';
-import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
 import type { Result } from '../../../src/kv/requests/result.ts';
 import { answer } from '../../../src/protocol/answer.ts';
 import { type Ask, DEFAULT_LIMITS } from '../../../src/protocol/command.ts';
 import { makeCommand } from '../../../src/protocol/command_table.ts';
 import { writeReply } from '../../../src/protocol/reply_writer.ts';
+import { COMMAND_TABLE } from '../../../src/server/features/command_table.ts';
 import { PEER_REVISION } from '../../../src/server/peers/peer_protocol.ts';
 import { Draft, type Records } from '../../model/database.ts';
 import { execute } from '../../model/execute.ts';

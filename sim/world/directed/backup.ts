@@ -134,7 +134,9 @@ class BackupTest {
     );
     run.waitFor(
       'a node that lets go of its tables',
-      () => source.node !== null && source.node.internals.door.backups.size <= this.#interruptions,
+      () =>
+        source.node !== null &&
+        Number(source.node.internals.features.consoleFields().backups) <= this.#interruptions,
     );
     return index;
   }

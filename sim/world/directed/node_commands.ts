@@ -1,5 +1,5 @@
 /** Checks the commands that a node answers by itself (docs/redis.md), and that each command's help matches its arity. */
-import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
+import { COMMAND_TABLE } from '../../../src/server/features/command_table.ts';
 import { type Answer, describeAnswer } from '../../spec/answer.ts';
 import type { Machine } from '../machine.ts';
 import { PORT } from '../members.ts';

@@ -8,7 +8,6 @@ import type { IncomingMessage } from 'node:http';
 import { type Address, isLoopback } from '../../base/address.ts';
 import type { TlsIdentity } from '../../io/network.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
-import type { FrontDoor } from '../front/front_door.ts';
 import type { Node } from '../node/node.ts';
 import { clientRefusal } from '../options/security.ts';
 import { callerOf, mayRun } from './caller.ts';
@@ -61,7 +60,7 @@ export class AdminServer {
       return [isReady ? 200 : 503, text];
     }
     if (this.#names !== null && !isKnownHost(request.headers, this.#names)) return UNKNOWN_HOST;
-    const refusal = await refusalOf(request, identity, node.internals.door);
+    const refusal = await refusalOf(request, identity, node);
     if (refusal !== null) return refusal;
     if (node.isStopped) return [503, 'stopping'];
     if (path === '/metrics')
@@ -73,16 +72,16 @@ export class AdminServer {
 async function refusalOf(
   request: IncomingMessage,
   tls: TlsIdentity | undefined,
-  door: FrontDoor,
+  node: Node,
 ): Promise<Answer | null> {
-  const why = clientRefusal({ tls }, door.node.options.security ?? {});
+  const why = clientRefusal({ tls }, node.internals.shards.options.security ?? {});
   if (why !== null) return [403, why];
-  const caller = await callerOf(request, tls, door);
+  const caller = await callerOf(request, tls, node);
   if (caller === null)
     return [
       401,
       'a user and its password are required',
       { 'www-authenticate': 'Basic realm="envelopedb", charset="UTF-8"' },
     ];
-  return mayRun(caller, 'info', door) ? null : [403, 'this user may not ask INFO'];
+  return mayRun(caller, 'info', node) ? null : [403, 'this user may not ask INFO'];
 }

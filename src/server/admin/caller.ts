@@ -1,4 +1,5 @@
 /** Finds out who sends an HTTP request, by the rules of the client port. */
+
 import type { IncomingMessage } from 'node:http';
 import type { Rights } from '../../access/rights.ts';
 import { DEFAULT_USER } from '../../access/user.ts';
@@ -6,8 +7,9 @@ import { formatAddress } from '../../base/address.ts';
 import type { TlsIdentity } from '../../io/network.ts';
 import { printable } from '../../protocol/arguments.ts';
 import type { Login } from '../clients/client_state.ts';
+import { USERS } from '../features/users/index.ts';
 import { checkPassword } from '../features/users/login_commands.ts';
-import type { FrontDoor } from '../front/front_door.ts';
+import type { Node } from '../node/node.ts';
 
 export interface Caller {
   readonly rights: Rights;
@@ -24,9 +26,10 @@ export type Credentials = Pick<Caller, 'login' | 'certified'>;
 export async function callerOf(
   { headers, socket }: IncomingMessage,
   tls: TlsIdentity | undefined,
-  door: FrontDoor,
+  node: Node,
 ): Promise<Caller | null> {
-  const { users } = door;
+  const parts = node.internals.features.partsOf(USERS);
+  const { users, refusals } = parts;
   const certified = tls?.name ?? null;
   const remote = formatAddress({ host: socket.remoteAddress ?? 'unknown', port: socket.remotePort ?? 0 });
   const named = (name: string, login: Login | null): Caller | null => {
@@ -42,14 +45,15 @@ export async function callerOf(
   }
   const name = basic.toString('utf8', 0, colon) || DEFAULT_USER;
   const claim = { name, password: basic.subarray(colon + 1), remote, isAbandoned: () => socket.destroyed };
-  const login = await new Promise<Login | null>((resolve) => checkPassword(door, claim, resolve));
+  const login = await new Promise<Login | null>((resolve) => checkPassword(parts, claim, resolve));
   if (login !== null) return named(name, login);
-  door.logDenied(remote, 'HTTP', printable(basic.subarray(0, colon)));
+  refusals.onStranger(remote, 'HTTP', printable(basic.subarray(0, colon)));
   return null;
 }
 
 /** Only for commands without keys. @param name As in access rules: `info`, `shard|list`. */
-export function mayRun({ rights }: Pick<Caller, 'rights'>, name: string, { commands }: FrontDoor): boolean {
+export function mayRun({ rights }: Pick<Caller, 'rights'>, name: string, node: Node): boolean {
+  const { commands } = node.internals.features.partsOf(USERS);
   const verb = commands.all.find((one) => one.name === name.split('|')[0]);
   const row = verb?.subcommands?.all.find((one) => one.name === name) ?? verb;
   return row !== undefined && rights.check({ verb: 'node', name: 'info', args: [] }, [row]) === null;

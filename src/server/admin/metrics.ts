@@ -3,10 +3,12 @@
 import { AggregatorRegistry, Registry } from 'prom-client';
 import type { PageCache } from '../../io/node/page_cache.ts';
 import type { NodeTls } from '../../io/node/tls.ts';
+import type { Clients } from '../clients/clients.ts';
 import { hostedGroups, SHARD_STATES, shardRows } from '../cluster/placement/shard_status.ts';
 import type { CommandStatistics } from '../connection/command_statistics.ts';
+import { CURSORS } from '../features/cursors/index.ts';
 import { by, Families } from '../features/families.ts';
-import type { FrontDoor } from '../front/front_door.ts';
+import { SCRIPTS } from '../features/scripts/index.ts';
 import type { Node } from '../node/node.ts';
 import { NOT_READY } from '../node/node_status.ts';
 import { HEAP_GROWTH, memoryPlan } from '../options/memory_plan.ts';
@@ -44,7 +46,8 @@ export class Metrics {
       [{ version: this.#sources.version, node: node.replica.raft.id }, 1],
     ]);
     versions(out, node);
-    clients(out, node.internals.door);
+    clients(out, node.internals.clients);
+    node.internals.features.metrics(out);
     consensus(out, node, totals, this.#sources);
     shards(out, node);
     health(out, node, totals, this.#sources);
@@ -54,7 +57,7 @@ export class Metrics {
       Math.floor(((this.#tls?.expiresAtMs ?? Number.POSITIVE_INFINITY) - Date.now()) / 1000),
     );
     tables(out, totals);
-    memory(out, node.internals.door, totals, this.#sources);
+    memory(out, node, totals, this.#sources);
     totals.release();
     return await AggregatorRegistry.aggregate([out.all, this.#process.collect()]).metrics();
   }
@@ -91,10 +94,9 @@ function versions(out: Families, { internals: { peers } }: Node): void {
   );
 }
 
-function clients(out: Families, door: FrontDoor): void {
-  const { counts, node } = door;
-  requests(out, door.statistics);
-  out.counter('slow_requests_total', 'Entries made in the slow log', door.slowLog.count);
+function clients(out: Families, { counts, connections, statistics, memory }: Clients): void {
+  requests(out, statistics);
+
   out.counter(
     'keyspace_lookups_total',
     'Answers to GET',
@@ -105,24 +107,11 @@ function clients(out: Families, door: FrontDoor): void {
     'Traffic with clients',
     by('direction', { received: counts.bytesIn, sent: counts.bytesOut }),
   );
-  out.gauge('connections', 'Open connections, those of other nodes included', node.connections.size);
-  out.gauge('connections_max', 'Limit on open connections', node.connections.limit);
+  out.gauge('connections', 'Open connections, those of other nodes included', connections.size);
+  out.gauge('connections_max', 'Limit on open connections', connections.limit);
   out.counter('connections_accepted_total', 'Clients admitted', counts.clients);
   out.counter('connections_rejected_total', 'Connections past the limit', counts.rejected);
-  out.counter('connections_evicted_total', 'Clients closed to free memory', door.memory.evicted);
-  out.gauge('backups', 'Backups being read', door.backups.size);
-  const { subscriptions, delivery, counts: messages } = door.pubsub;
-  out.gauge('subscribers', 'Clients with a subscription', subscriptions.subscribers);
-  out.counter(
-    'subscribers_cut_off_total',
-    'Subscribers closed for not reading, or for a missed message',
-    delivery.counts.cutOff,
-  );
-  out.counter(
-    'messages_total',
-    'Pub/sub messages: published here, delivered to a subscriber here, dropped for a slow or lost peer',
-    by('event', { ...messages, delivered: delivery.counts.delivered }),
-  );
+  out.counter('connections_evicted_total', 'Clients closed to free memory', memory.evicted);
 }
 
 function consensus(
@@ -260,7 +249,7 @@ function health(out: Families, node: Node, totals: GroupTotals, { events }: Metr
     'How long the oldest pending sync has waited, or syncs usually take if that is longer',
     node.diskMonitor.waitMs / 1000,
   );
-  const space = node.internals.door.node.options.diskSpace?.();
+  const space = node.internals.shards.options.diskSpace?.();
   out.gauge('disk_free_bytes', 'Space left for the data directory', space?.freeBytes ?? []);
   out.gauge('disk_size_bytes', 'Size of the file system of the data directory', space?.totalBytes ?? []);
   out.gauge(
@@ -334,20 +323,25 @@ function tables(out: Families, totals: GroupTotals): void {
   out.counter('scrubbed_bytes_total', 'Table bytes checked for damage', totals.storeCounter('scrubbedBytes'));
 }
 
-function memory(out: Families, door: FrontDoor, totals: GroupTotals, { pageCache }: MetricSources): void {
+function memory(out: Families, node: Node, totals: GroupTotals, { pageCache }: MetricSources): void {
+  const { shards, clients, features, vectorMemory } = node.internals;
   const pages = pageCache?.statistics();
-  const planned = memoryPlan(door.node.options);
-  const plan = { ...planned, clients: door.memory.bytesMax, vectors: planned.clients - door.memory.bytesMax };
+  const planned = memoryPlan(shards.options);
+  const plan = {
+    ...planned,
+    clients: clients.memory.bytesMax,
+    vectors: planned.clients - clients.memory.bytesMax,
+  };
   // All groups share the resident set.
-  const { residentBytes, residentEvictions } = door.node.first.store.statistics();
+  const { residentBytes, residentEvictions } = shards.first.store.statistics();
   const used = {
     memtables: totals.storeGauge('memtableBytes'),
     block_cache: totals.storeGauge('blockCacheBytes'),
-    cursors: door.cursors.bytes,
-    scripts: door.scripts.bytes,
+    cursors: features.partsOf(CURSORS).cursors.bytes,
+    scripts: features.partsOf(SCRIPTS).scripts.bytes,
     resident_set: HEAP_GROWTH * residentBytes,
-    clients: door.memory.recount(),
-    vectors: door.node.vectorMemory.bytes,
+    clients: clients.memory.recount(),
+    vectors: vectorMemory.bytes,
   };
   out.gauge(
     'memory_budget_bytes',

@@ -1,23 +1,22 @@
 /** The state of a client connection that commands read and change: its user, name and settings. */
 
 import type { Rights } from '../../access/rights.ts';
-import { DEFAULT_USER } from '../../access/user.ts';
+import { DEFAULT_USER, type UserTable } from '../../access/user.ts';
 import type { Connection } from '../../io/network.ts';
 import type { RequestBatch } from '../../kv/operations/request_batch.ts';
 import type { ReadTerms, Request } from '../../kv/requests/request.ts';
+import type { Result } from '../../kv/requests/result.ts';
 import type { KeyCollector } from '../../kv/transactions/touched_keys.ts';
-import type { CommandParser } from '../../protocol/client_codec.ts';
-import type { Protocol } from '../../protocol/reply_writer.ts';
+import type { ClientCommand } from '../../protocol/command.ts';
 import type { HostedGroup } from '../cluster/groups/hosted_group.ts';
 import { Pipeline } from '../cluster/pipeline.ts';
 import type { Done, Requester } from '../cluster/routing/router_job.ts';
+import type { Task } from '../cluster/shards/shard_calls.ts';
 import type { Shards } from '../cluster/shards.ts';
+import { ConnectionState, type ParserState } from '../connection/connection_state.ts';
 import type { Subscriber } from '../connection/subscriber.ts';
-import type { Tracker } from '../connection/tracker.ts';
-import type { MasterShare } from '../features/topology/master_share.ts';
-import type { Users } from '../features/users/users.ts';
-import { FIRST_GROUP } from '../options/node_options.ts';
-import type { LeaderWait } from './leader_wait.ts';
+import { DEFAULT_TIMEOUTS, FIRST_GROUP } from '../options/node_options.ts';
+import { LeaderWait } from './leader_wait.ts';
 
 export interface Login {
   readonly name: string;
@@ -25,33 +24,32 @@ export interface Login {
   readonly hash: string | null;
 }
 
-/** What commands read of a connection's input, whatever its protocol. */
-type Input = Pick<CommandParser, 'bucket' | 'used' | 'unreadBytes'>;
+export interface KnownUsers {
+  readonly table: UserTable;
+  rightsOf(name: string): Rights | null;
+}
 
-export class ClientState<Parser extends Input = Input> {
-  readonly id: number;
-  readonly connection: Connection;
-  readonly parser: Parser;
+/** Limits the commands on all keys to those that this node leads: see `features/topology/master_share.ts`. */
+export interface Share {
+  select(command: ClientCommand, name: string, user: string): void;
+  taskFor(batch: RequestBatch, requester: Requester): Task<Result> | null;
+}
+
+export class ClientState<Parser extends ParserState = ParserState> extends ConnectionState<Parser> {
   readonly wait: LeaderWait;
   readonly #pipeline: Pipeline;
-  /** When the client connected, on the monotonic clock. */
-  readonly connectedAtMs: number;
-  heardAtMs = Number.NEGATIVE_INFINITY;
+
   group: HostedGroup;
-  protocol: Protocol = 2;
-  usesCodes = false;
+
   /** The default consistency of reads. Undefined means linearizable. */
   terms: ReadTerms | undefined;
-  name = '';
-  libraryName = '';
-  libraryVersion = '';
-  lastCommand = 'NULL';
+
   hasAskedInfo = false;
-  isKilled = false;
+
   /** The client has asked for the map of slots, as Redis' cluster clients do, so it follows MOVED. */
   followsMoved = false;
   /** Null unless the client came to the cluster port. */
-  share: MasterShare | null = null;
+  share: Share | null = null;
   /** Null while the client must log in. */
   rights: Rights | null = null;
   login: Login | null = null;
@@ -61,8 +59,7 @@ export class ClientState<Parser extends Input = Input> {
   subscriber: Subscriber | null = null;
   /** A driver's subscriptions, each with a subscriber of its own. Null until the first. */
   streamSubscribers: Set<Subscriber> | null = null;
-  /** Null unless CLIENT TRACKING is on. */
-  tracker: Tracker | null = null;
+
   /** Set in a relay whose client tracks keys at the proxy. */
   scriptKeys: KeyCollector | null = null;
 
@@ -70,17 +67,15 @@ export class ClientState<Parser extends Input = Input> {
     id: number,
     connection: Connection,
     parser: Parser,
-    wait: LeaderWait,
+
     shards: Shards,
     nowMs: number,
   ) {
-    this.id = id;
-    this.connection = connection;
-    this.parser = parser;
-    this.wait = wait;
+    super(id, connection, parser, nowMs);
+    const { clock, timeouts = DEFAULT_TIMEOUTS } = shards.options;
+    this.wait = new LeaderWait(clock, timeouts.noLeaderMs);
     this.group = shards.first;
     this.#pipeline = new Pipeline(shards);
-    this.connectedAtMs = nowMs;
   }
 
   get userName(): string {
@@ -120,13 +115,13 @@ export class ClientState<Parser extends Input = Input> {
   }
 
   /** @param login Null logs the client out. */
-  logIn(login: Login | null, users: Users): void {
+  logIn(login: Login | null, users: KnownUsers): void {
     this.login = login;
     this.review(users);
   }
 
   /** Sets the rights from the login, else from the certificate, else from `default` if that user needs no password. */
-  review(users: Users): void {
+  review(users: KnownUsers): void {
     const certified = this.isRelaying ? null : (this.connection.tls?.name ?? null);
     if (this.login === null && certified !== null && users.table.has(certified)) {
       this.rights = users.rightsOf(certified);

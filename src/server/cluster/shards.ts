@@ -12,7 +12,6 @@ import type { NodeId } from '../../raft/message.ts';
 import { isMajority } from '../../raft/quorum.ts';
 import type { TimedMessage } from '../../replica/message_codec.ts';
 import type { ShardHooks } from '../../replica/replica_options.ts';
-import { StopCheck } from '../features/maintenance/stop_check.ts';
 import type { NodeOptions } from '../options/node_options.ts';
 import type { Peers } from '../peers/peers.ts';
 import { interpreterOf, type SharedParts } from './groups/host_group.ts';
@@ -55,7 +54,7 @@ export class Shards implements ShardContext {
   readonly scripts: ScriptRounds;
   readonly reads: ShardReads;
   readonly gossip: ShardGossip;
-  readonly stopCheck: StopCheck;
+
   readonly #parts: ShardsOptions;
   readonly #replicas: ShardReplicas;
   readonly #upkeep: ShardUpkeep;
@@ -99,7 +98,7 @@ export class Shards implements ShardContext {
     });
     this.reads = new ShardReads(this.map);
     this.gossip = new ShardGossip(this);
-    this.stopCheck = new StopCheck(this, groups);
+
     this.#upkeep = new ShardUpkeep(this);
     this.#schedule = new ReviewSchedule(this);
     this.#balancer = new Balancer(this);

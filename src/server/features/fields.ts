@@ -7,3 +7,8 @@ export function formatFields(fields: Fields): string {
     .map(([name, value]) => `${name}:${value}\r\n`)
     .join('');
 }
+
+/** Forty hexadecimal digits, as Redis' ids have. */
+export function hexId(...numbers: readonly [number, number]): string {
+  return numbers.map((number) => Math.floor(number).toString(16).padStart(20, '0')).join('');
+}

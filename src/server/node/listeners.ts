@@ -3,20 +3,23 @@
 import { toError } from '../../base/errors.ts';
 import type { Address, Connection, ConnectionHandler, Listener } from '../../io/network.ts';
 import { CODECS, RESP_CODEC } from '../../protocol/codecs.ts';
+import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { errorReply } from '../../protocol/reply.ts';
 import type { NodeId } from '../../raft/message.ts';
 import { ErrorCode } from '../../wire/envelopedb_pb.ts';
 import { PREAMBLE as DRIVER_PREAMBLE } from '../../wire/frame_reader.ts';
-import { SentinelSession } from '../features/sentinel/sentinel_session.ts';
-import { MasterShare } from '../features/topology/master_share.ts';
-import type { FrontDoor, NodeView } from '../front/front_door.ts';
-import { DriverHub } from '../frontends/driver/driver_hub.ts';
+import type { Clients } from '../clients/clients.ts';
+import type { ConnectionLimit } from '../clients/connection_limit.ts';
+import type { OwnPort } from '../features/feature.ts';
+import type { Refusals } from '../features/users/refusals.ts';
+import type { Users } from '../features/users/users.ts';
 import { DriverSession, refusalBytes } from '../frontends/driver/driver_session.ts';
 import { Session } from '../frontends/resp/session.ts';
-import { secretsOf } from '../options/node_options.ts';
+import { type NodeOptions, secretsOf } from '../options/node_options.ts';
 import { clientRefusal, peerRefusal, SecretExchange, type SecurityOptions } from '../options/security.ts';
 import { type Answer, PeerAcceptor } from '../peers/peer_acceptor.ts';
 import { frameBytesMax, isFormatError, type PeerFrame, PREAMBLE } from '../peers/peer_protocol.ts';
+import type { Frontends } from './frontends.ts';
 import { deliverFrame, type Recipients } from './peer_inbox.ts';
 import { StrangerWatch } from './stranger_watch.ts';
 
@@ -28,20 +31,28 @@ const CLIENTS_MAX_REACHED = 'max number of clients reached';
 
 interface PortRules extends SecurityOptions {
   readonly isClusterPort?: true;
-  readonly isSentinelPort?: true;
+  /** Set if the port is a feature's. */
+  readonly own?: OwnPort;
 }
 
 export interface ListenersOptions extends Recipients {
-  readonly door: FrontDoor;
+  readonly options: NodeOptions;
+  readonly clients: Clients;
+  readonly frontends: Frontends;
+  readonly ownPorts: readonly OwnPort[];
+  readonly users: Pick<Users, 'isOpen'>;
+  readonly refusals: Refusals;
+  readonly onFailure: (error: Error) => void;
 }
 
 export class Listeners {
   /** Number of connections accepted so far. */
   accepted = 0;
   readonly #parts: ListenersOptions;
-  readonly #node: NodeView;
+  readonly #connections: ConnectionLimit;
   readonly #strangers: StrangerWatch;
-  readonly #drivers: DriverHub;
+  /** The connections to the ports of features. */
+  readonly #needNoLogin = new WeakSet<Connection>();
   /** The first one listens on the node's own address. */
   readonly #listeners: Listener[] = [];
   /** When each connection that has sent nothing yet was accepted. The key is the connection's temporary handler. */
@@ -49,12 +60,10 @@ export class Listeners {
   #isStopped = false;
 
   constructor(parts: ListenersOptions) {
-    const { node, clock } = parts.door;
     this.#parts = parts;
-    this.#node = node;
-    this.#drivers = new DriverHub(parts.door);
-    this.#strangers = new StrangerWatch(clock, () =>
-      [...node.connections].filter((one) => this.#isStranger(one)),
+    this.#connections = parts.clients.connections;
+    this.#strangers = new StrangerWatch(parts.options.clock, () =>
+      [...this.#connections].filter((one) => this.#isStranger(one)),
     );
   }
 
@@ -64,17 +73,18 @@ export class Listeners {
   }
 
   start(address: Address): void {
-    const { security = {}, clusterPort, sentinelPort } = this.#node.options;
+    const { security = {}, clusterPort } = this.#parts.options;
     this.#listen(address, security);
     if (clusterPort) this.#listen({ ...address, port: clusterPort }, { ...security, isClusterPort: true });
-    if (sentinelPort) this.#listen({ ...address, port: sentinelPort }, { ...security, isSentinelPort: true });
+    for (const own of this.#parts.ownPorts)
+      this.#listen({ ...address, port: own.port }, { ...security, own });
     const { tlsPort, clientsNeed } = security;
     if (tlsPort !== undefined)
       this.#listen(
         { ...address, port: tlsPort },
         { ...security, clientsNeed: clientsNeed === 'certificate' ? clientsNeed : 'tls' },
       );
-    if (this.#node.options.security !== undefined || this.#needsLogin) this.watchStrangers();
+    if (this.#parts.options.security !== undefined || this.#needsLogin) this.watchStrangers();
   }
 
   watchStrangers(): void {
@@ -83,7 +93,7 @@ export class Listeners {
 
   /** Whether a client that was active around `sinceMs` has sent no request since. */
   expectsRequests(sinceMs: number): boolean {
-    return [...this.#node.connections].some(({ handler }) =>
+    return [...this.#connections].some(({ handler }) =>
       handler instanceof Session
         ? handler.isExpected(sinceMs, BUSY_MS)
         : (this.#silentSinceMs.get(handler) ?? Number.NEGATIVE_INFINITY) >= sinceMs - BUSY_MS,
@@ -102,7 +112,7 @@ export class Listeners {
   }
 
   closeConnections(how: 'in-order' | 'at-once'): void {
-    for (const connection of this.#node.connections) {
+    for (const connection of this.#connections) {
       const { handler } = connection;
       if (how === 'at-once') connection.destroy();
       else if (handler instanceof PeerAcceptor) handler.close();
@@ -112,32 +122,32 @@ export class Listeners {
   }
 
   get #needsLogin(): boolean {
-    return !this.#parts.door.users.isOpen;
+    return !this.#parts.users.isOpen;
   }
 
   #isStranger(connection: Connection): boolean {
     const { handler, tls } = connection;
-    if (handler instanceof SentinelSession) return false;
+    if (this.#needNoLogin.has(connection)) return false;
     if (handler instanceof Session || handler instanceof DriverSession || handler instanceof PeerAcceptor)
       return handler.isStranger;
     return (
       (this.#needsLogin && (tls?.name ?? null) === null) ||
-      clientRefusal(connection, this.#node.options.security ?? {}) !== null
+      clientRefusal(connection, this.#parts.options.security ?? {}) !== null
     );
   }
 
   #listen(address: Address, rules: PortRules): void {
-    const { network, logger, id } = this.#node.options;
+    const { network, logger, id } = this.#parts.options;
     const onError = (error: Error): void => {
       // Failing to open a port is fatal. Failing to accept one connection is not.
-      if (this.port === 0) this.#node.onFailure(error);
+      if (this.port === 0) this.#parts.onFailure(error);
       else logger.log('warn', 'accept-failed', { node: id, why: error.message });
     };
     this.#listeners.push(network.listen(address, (one) => this.#onConnection(one, rules), onError));
   }
 
   #onConnection(connection: Connection, rules: PortRules): void {
-    const { connections, options } = this.#node;
+    const { options } = this.#parts;
     if (this.#isStopped) {
       connection.handler = this.#ignore(connection);
       connection.destroy();
@@ -147,46 +157,48 @@ export class Listeners {
       onData: (bytes) => {
         if (bytes.length === 0) return;
         connection.handler =
-          bytes[0] === PREAMBLE[0] && !rules.isSentinelPort
+          bytes[0] === PREAMBLE[0] && rules.own === undefined
             ? this.#acceptPeer(connection, rules)
             : this.#acceptClient(connection, bytes[0], rules);
         connection.handler.onData(bytes);
       },
       onEnd: () => connection.destroy(),
-      onClose: () => connections.delete(connection),
+      onClose: () => this.#connections.delete(connection),
     };
     connection.handler = handler;
     this.#silentSinceMs.set(handler, options.clock.monotonicMs());
     this.accepted++;
-    connections.add(connection);
+    this.#connections.add(connection);
   }
 
   /** The handler of a connection that is being closed. */
   #ignore(connection: Connection): ConnectionHandler {
-    return { onData: () => {}, onClose: () => this.#node.connections.delete(connection) };
+    return { onData: () => {}, onClose: () => this.#connections.delete(connection) };
   }
 
   #acceptClient(connection: Connection, firstByte: number, rules: PortRules): ConnectionHandler {
-    const { door } = this.#parts;
-    const { connections } = this.#node;
+    const { options, clients, frontends, refusals } = this.#parts;
     const isDriver = firstByte === DRIVER_PREAMBLE[0];
     let code: ErrorCode = ErrorCode.OVERLOADED;
-    let why = `too many connections: this node takes ${connections.limit} at a time`;
-    // Connections without a login must leave room for those with one.
-    const isCrowded = rules.isSentinelPort && 2 * door.sentinel.portConnections >= connections.limit;
-    if (!isCrowded && connections.admits(connection, 'client')) {
+    let why = `too many connections: this node takes ${this.#connections.limit} at a time`;
+    if (!rules.own?.isFull() && this.#connections.admits(connection, 'client')) {
       const refusal = clientRefusal(connection, rules);
-      if (refusal === null && rules.isSentinelPort) return new SentinelSession(connection, door);
-      if (refusal === null && isDriver) return new DriverSession(connection, door, this.#drivers);
-      if (refusal === null) {
-        const share = rules.isClusterPort ? new MasterShare(this.#node.shards, door.cursors) : null;
-        return new Session(connection, door, CODECS[door.limits.answers ?? 'envelopedb'], share);
+      if (refusal === null && rules.own !== undefined) {
+        this.#needNoLogin.add(connection);
+        return rules.own.accept(connection);
       }
-      door.logDenied(connection.remote, refusal);
+      if (refusal === null && isDriver) return frontends.openDriverSession(connection);
+      if (refusal === null)
+        return frontends.openSession(
+          connection,
+          CODECS[options.answers ?? 'envelopedb'],
+          rules.isClusterPort ? 'cluster' : 'first',
+        );
+      refusals.onStranger(connection.remote, refusal);
       code = ErrorCode.UNAUTHENTICATED;
       why = refusal;
     } else {
-      door.counts.rejected++;
+      clients.counts.rejected++;
       if (!isDriver) why = CLIENTS_MAX_REACHED;
     }
     connection.write(
@@ -199,11 +211,10 @@ export class Listeners {
   }
 
   #acceptPeer(connection: Connection, security: SecurityOptions): ConnectionHandler {
-    const { door, peers } = this.#parts;
-    const { connections, options, first } = this.#node;
-    const { id, clock, logger } = options;
-    if (!connections.admits(connection, 'peer')) {
-      door.counts.rejected++;
+    const { options, clients, peers, shards, refusals } = this.#parts;
+    const { id, clock, logger, limits = DEFAULT_LIMITS } = options;
+    if (!this.#connections.admits(connection, 'peer')) {
+      clients.counts.rejected++;
       connection.destroy();
       return this.#ignore(connection);
     }
@@ -215,12 +226,12 @@ export class Listeners {
         new SecretExchange(secretsOf(options), security.clusterSecret.secret, 'acceptor', id),
       // A standalone server that needs a login refuses all peers, or anybody could skip the login by posing as one.
       denialOf: (secret) =>
-        this.#needsLogin && first.replica.isAlone
+        this.#needsLogin && shards.first.replica.isAlone
           ? 'the dialled node has no peers'
           : peerRefusal(connection, secret, security),
-      onDenied: (why) => door.logDenied(connection.remote, why),
+      onDenied: (why) => refusals.onStranger(connection.remote, why),
       refusalOf: (hello) => peers.refusalOf(hello),
-      frameBytesMax: frameBytesMax(door.limits.valueBytes),
+      frameBytesMax: frameBytesMax(limits.valueBytes),
       clock,
       logger,
       onTurnedAway: ({ address }, why) => peers.watch.onRefused(address, why),
@@ -231,7 +242,7 @@ export class Listeners {
       onFrame: (from, frame, answer) => this.#onPeerFrame(connection, from, frame, answer),
       answerByLink: (to, response) => peers.send(to, response),
       onClose: (closed, from) => {
-        connections.delete(closed);
+        this.#connections.delete(closed);
         if (from !== null && !this.#isStopped) peers.onInboundClosed(from);
       },
     });
@@ -243,10 +254,10 @@ export class Listeners {
       deliverFrame(this.#parts, from, frame, answer);
     } catch (error) {
       if (!isFormatError(error)) {
-        this.#node.onFailure(toError(error));
+        this.#parts.onFailure(toError(error));
         return;
       }
-      const { logger, id } = this.#node.options;
+      const { logger, id } = this.#parts.options;
       logger.log('warn', 'peer-message-refused', { node: id, peer: from, why: error.message });
       connection.destroy();
     }

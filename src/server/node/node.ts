@@ -17,6 +17,7 @@ import type { GroupLog } from '../../log/group_log.ts';
 import type { Log } from '../../log/log.ts';
 import { ResidentBudget } from '../../lsm/resident_budget.ts';
 import type { Store } from '../../lsm/store.ts';
+import { type Commands, DEFAULT_LIMITS } from '../../protocol/command.ts';
 import { DEFAULT_TIMING } from '../../raft/core.ts';
 import { BackfillPace } from '../../replica/backfill_pace.ts';
 import type { HardStateFile } from '../../replica/hard_state_file.ts';
@@ -24,7 +25,7 @@ import { MessageEncoder } from '../../replica/message_codec.ts';
 import { ResultBudget } from '../../replica/recent_results.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { type Flush, Turns } from '../../replica/turns.ts';
-import { ConnectionLimit } from '../clients/connection_limit.ts';
+import { Clients } from '../clients/clients.ts';
 import { DiskMonitor } from '../cluster/disk/disk_monitor.ts';
 import { fitToDisk } from '../cluster/disk/disk_plan.ts';
 import { hostGroup, type SharedParts } from '../cluster/groups/host_group.ts';
@@ -35,13 +36,18 @@ import { ShardReadiness } from '../cluster/placement/shard_readiness.ts';
 import { degradedShards, shardsWithoutLeader } from '../cluster/placement/shard_status.ts';
 import type { Router } from '../cluster/routing/router.ts';
 import { Shards } from '../cluster/shards.ts';
-import { KeyWatches } from '../features/blocking/key_watches.ts';
+import { COMMAND_TABLE } from '../features/command_table.ts';
+import { CURSORS } from '../features/cursors/index.ts';
+import { PUBSUB } from '../features/pubsub/index.ts';
+import { RunningFeatures } from '../features/running_features.ts';
+import { USERS } from '../features/users/index.ts';
 import { setUser } from '../features/users/user_commands.ts';
-import { FrontDoor } from '../front/front_door.ts';
+import type { Users } from '../features/users/users.ts';
 import { HEAP_GROWTH, memoryPlan } from '../options/memory_plan.ts';
-import { CONNECTIONS_MAX, FIRST_GROUP, type NodeOptions } from '../options/node_options.ts';
+import { FIRST_GROUP, type NodeOptions } from '../options/node_options.ts';
 import { VectorMemory } from '../options/vector_memory.ts';
 import { Peers } from '../peers/peers.ts';
+import { assembleFrontends, type Frontends } from './frontends.ts';
 import { Listeners } from './listeners.ts';
 import { type NotReady, nodeStatus, ONLY_RESERVE, whyNotReady } from './node_status.ts';
 import { Shutdown } from './shutdown.ts';
@@ -62,7 +68,11 @@ export class Node {
   readonly #shards: Shards;
   readonly #shardReadiness: ShardReadiness;
   readonly #peers: Peers;
-  readonly #door: FrontDoor;
+  readonly #vectorMemory: VectorMemory;
+  readonly #pieces: PieceExchange;
+  readonly #features = new RunningFeatures();
+  readonly #clients: Clients;
+  readonly #frontends: Frontends;
   readonly #listeners: Listeners;
   /** The membership that was logged last. */
   #loggedMembers = '';
@@ -122,16 +132,13 @@ export class Node {
     log.onRest = () => {
       for (const { store } of this.#groups.values()) store.rest();
     };
-    const cursors = () => this.#door.cursors;
-    const watches = new KeyWatches({
-      id: options.id,
-      clock: options.clock,
-      groups: this.#groups,
-      bus: peers.bus,
-    });
-    const pieces = new PieceExchange(options, peers.bus, onFailure);
+    const features = this.#features;
+    const { events } = features;
+    const { commands = COMMAND_TABLE } = options;
+    this.#vectorMemory = vectorMemory;
+    this.#pieces = new PieceExchange(options, peers.bus, onFailure);
     const shared: SharedParts = {
-      openAnswers: pieces.answers,
+      openAnswers: this.#pieces.answers,
       resultBudget: new ResultBudget(),
       options,
       log,
@@ -139,13 +146,14 @@ export class Node {
       diskMonitor,
       encoder: new MessageEncoder(),
       vectorMemory,
-      watches,
+      commands,
       backfillPace: new BackfillPace(options.vectors?.backfillPauseMs),
-      cursors,
-      audienceOf: (message) => this.#door.pubsub.subscriptions.audienceOf(message),
+      cursors: () => features.partsOf(CURSORS).cursors,
+      audienceOf: (message) => features.partsOf(PUBSUB).pubsub.subscriptions.audienceOf(message),
       onFailure,
       first: () => first,
-      onCrossSlot: () => this.#door.counts.crossSlotScripts++,
+      onHosted: (hosted) => events.group(hosted),
+      onCrossSlot: () => this.#clients.counts.crossSlotScripts++,
       prepareSplit: (parent, entry, at) => {
         this.#markSharded();
         return this.#shards.prepareSplit(parent, entry, at);
@@ -157,7 +165,7 @@ export class Node {
       hosted.replica.onLeaderChange = () => {
         hosted.router.onLeaderChange();
         if (parts.group !== FIRST_GROUP) return;
-        this.#door.onLeaderChange();
+        events.leaderChange();
         peers.onLeaderChange();
       };
       hosted.replica.onMembersChange = () => this.#onMembersChange();
@@ -180,51 +188,26 @@ export class Node {
     this.#shardReadiness = new ShardReadiness(shards);
     peers.onLinkUp = (peer) => {
       shards.gossip.onPeerReset(peer);
-      this.#door.onLinkUp(peer);
+      events.linkUp(peer);
     };
-    this.#door = new FrontDoor({
-      options,
-      vectorMemory,
-      first,
-      groups: this.#groups,
-      shards,
-      connections: new ConnectionLimit(options.connectionsMax ?? CONNECTIONS_MAX, {
-        max: options.descriptorsMax ?? Number.POSITIVE_INFINITY,
-        shards: () => shards.map.all.length,
-      }),
-      watches,
-      pieces,
-      peers,
-      bus: peers.bus,
-      syncs: diskMonitor,
-      port: () => this.port,
-      commonRevision: () => peers.commonRevision(),
-      status: () => this.status(),
-      onFailure,
-    });
-    const { pubsub } = this.#door;
-    peers.onPubSub = (peer, frame, answer) => pubsub.onQuestions(peer, frame, answer);
-    peers.onTally = (peer, tally) => pubsub.onTally(peer, tally);
-    peers.onLinkAdmitted = (peer) => pubsub.onPeerUp(peer);
-    peers.onLinkDown = (peer) => pubsub.onPeerDown(peer);
+    const clients = new Clients({ shards, budget: vectorMemory, port: () => this.port, events });
+    this.#clients = clients;
+    this.#frontends = this.#startFeatures(commands);
+    const { users, refusals } = features.partsOf(USERS);
     this.#listeners = new Listeners({
-      door: this.#door,
+      options,
       peers,
       groups: this.#groups,
       routers: this.#routers,
       shards,
+      clients,
+      frontends: this.#frontends,
+      ownPorts: features.ports(),
+      users,
+      refusals,
+      onFailure,
     });
-    shards.gossip.hasUsers = this.#door.users.revision > 0;
-    this.#door.users.onChange = () => {
-      shards.gossip.hasUsers = true;
-      this.#door.reviewClients();
-      this.#listeners.watchStrangers();
-    };
-    first.stateMachine.onSystemChange = () => {
-      this.#door.users.load();
-      shards.onSystemChange();
-      if (shards.map.isSplit) this.#markSharded();
-    };
+    this.#followSystemValues(users);
     shards.open(groups.filter(({ group }) => shardOfGroup(group) !== null));
     if (shards.map.isSplit) this.#markSharded();
     this.#peers.linkMembers();
@@ -241,12 +224,12 @@ export class Node {
 
   /** Clients must log in, as far as this node knows. */
   get needsLogin(): boolean {
-    return !this.#door.users.isOpen;
+    return !this.#features.partsOf(USERS).users.isOpen;
   }
 
   /** Like `ACL SETUSER` without a login, for the program that runs the node. */
   setUser(name: string, rules: readonly string[], done: (error: Error | null) => void): void {
-    setUser([name, ...rules].map(utf8), this.#door, (reply) =>
+    setUser([name, ...rules].map(utf8), this.#features.partsOf(USERS), (reply) =>
       done(reply.type === 'error' ? new Error(reply.text) : null),
     );
   }
@@ -258,7 +241,7 @@ export class Node {
 
   /** The fields of the node's INFO section. */
   status(): Record<string, string | number> {
-    return nodeStatus(this.#door, this.#peers, this.diskMonitor, this.whyNotReady());
+    return nodeStatus(this.#shards, this.#clients, this.diskMonitor, this.whyNotReady());
   }
 
   /** Empty if the node is ready for clients. */
@@ -289,14 +272,18 @@ export class Node {
     return { isReady: reasons.length === 0, text: lines.join('\n') };
   }
 
-  /** For the admin port; not a stable interface. */
-  get internals(): {
-    readonly door: FrontDoor;
-    readonly log: Log;
-    readonly peers: Peers;
-    readonly shards: Shards;
-  } {
-    return { door: this.#door, log: this.#log, peers: this.#peers, shards: this.#shards };
+  /** For the admin port and the simulator; not a stable interface. */
+  get internals() {
+    return {
+      log: this.#log,
+      peers: this.#peers,
+      shards: this.#shards,
+      pieces: this.#pieces,
+      vectorMemory: this.#vectorMemory,
+      clients: this.#clients,
+      features: this.#features,
+      frontends: this.#frontends,
+    };
   }
 
   /**
@@ -331,6 +318,45 @@ export class Node {
       }
       done(error);
     });
+  }
+
+  #startFeatures(commands: Commands): Frontends {
+    const [options, peers] = [this.#options, this.#peers];
+    const { clock, limits = DEFAULT_LIMITS, answers } = options;
+    const services = {
+      options,
+      clock,
+      bus: peers.bus,
+      peers,
+      shards: this.#shards,
+      groups: this.#groups,
+      disk: this.diskMonitor,
+      clients: this.#clients,
+      commands,
+      limits: { ...limits, commonRevision: () => peers.commonRevision(), answers },
+      status: () => this.status(),
+      onFailure: (error: Error) => this.#fail(error),
+    };
+    this.#features.start(services);
+    // These groups have started before the features, which need the first.
+    for (const hosted of this.#groups.values()) this.#features.events.group(hosted);
+    return assembleFrontends(services, this.#features, this.#pieces);
+  }
+
+  /** The first group stores the users and the settings of the shards. */
+  #followSystemValues(users: Users): void {
+    const shards = this.#shards;
+    shards.gossip.hasUsers = users.revision > 0;
+    users.onChange = () => {
+      shards.gossip.hasUsers = true;
+      this.#clients.review(users);
+      this.#listeners.watchStrangers();
+    };
+    shards.first.stateMachine.onSystemChange = () => {
+      users.load();
+      shards.onSystemChange();
+      if (shards.map.isSplit) this.#markSharded();
+    };
   }
 
   #start(): void {
@@ -395,12 +421,11 @@ export class Node {
     this.#unlinkTimer?.cancel();
     this.#listeners.stop();
     this.diskMonitor.stop();
-    this.#door.logins.stop();
-    this.#door.backups.stop();
+    this.#features.events.stopping();
     for (const router of this.#routers.values()) router.stop();
     for (const { replica } of this.#groups.values()) replica.stop();
     this.#shards.stop();
-    this.#door.stop();
+    this.#features.events.stop();
     this.#peers.close(how);
     this.#listeners.closeConnections(how);
     this.#peers.bus.stop();

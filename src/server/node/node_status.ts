@@ -5,13 +5,13 @@ import { memberOf } from '../../raft/configuration.ts';
 import type { DiskStatus } from '../../replica/disk_status.ts';
 import { describeRefetch } from '../../replica/repair/log_damage.ts';
 import { SERVING_LAG_MAX } from '../../replica/replica.ts';
+import type { Clients } from '../clients/clients.ts';
 import type { DiskMonitor } from '../cluster/disk/disk_monitor.ts';
 import type { HostedGroup } from '../cluster/groups/hosted_group.ts';
 import { hostedGroups, shardInfo } from '../cluster/placement/shard_status.ts';
-import type { FrontDoor } from '../front/front_door.ts';
+import type { Shards } from '../cluster/shards.ts';
 import { versionFields } from '../peers/member_versions.ts';
 import { describeProblem, type LoggedProblem } from '../peers/ongoing_problems.ts';
-import type { Peers } from '../peers/peers.ts';
 
 type Status = Record<string, string | number>;
 
@@ -58,14 +58,15 @@ function sum<Item>(items: readonly Item[], figure: (item: Item) => number): numb
 }
 
 export function nodeStatus(
-  { node, memory }: FrontDoor,
-  peers: Peers,
+  shards: Shards,
+  { connections, memory }: Clients,
   disk: DiskMonitor,
   notReady: readonly NotReady[],
 ): Status {
-  const { replica, log, store } = node.first;
+  const { first, options, peers } = shards;
+  const { replica, log, store } = first;
   const { raft } = replica;
-  const groups = hostedGroups(node.shards);
+  const groups = hostedGroups(shards);
   const statistics = groups.map((group) => group.store.statistics());
   // All groups share the resident set.
   const { residentBytes, residentBytesMax, residentEvictions } = store.statistics();
@@ -74,13 +75,13 @@ export function nodeStatus(
   // Fields that cannot be summed describe the first group that has the problem.
   const { comparison } =
     maintenances.find((one) => (one.comparison?.divergedIndex ?? 0) > 0) ?? replica.maintenance;
-  const damaged = groups.find((group) => group.log.damagedCount > 0) ?? node.first;
+  const damaged = groups.find((group) => group.log.damagedCount > 0) ?? first;
   const outOfSpace = groups
     .map((group) => group.log.outOfSpace ?? group.store.outOfSpace)
     .find((error) => error !== null);
   const { configuration } = raft;
   const leader = raft.leader === null ? undefined : memberOf(configuration, raft.leader);
-  const space = node.options.diskSpace?.();
+  const space = options.diskSpace?.();
   return {
     node: raft.id,
     nodes: configuration.members.length,
@@ -115,7 +116,7 @@ export function nodeStatus(
     diverged_with: comparison?.divergedWith.join(' ') || 'none',
     odd_one_out: maintenances.find(({ repair }) => repair.phase !== 'none')?.repair.phase ?? 'none',
     clock_ahead_ms: replica.clockAheadMs,
-    connections: node.connections.size,
+    connections: connections.size,
     ...withProblem(peers.watch.status(), disk.problem),
     ...describeRefetch(damaged.replica.raft.refetchStatus, damaged.log),
     addresses: configuration.members.map(({ id, address }) => `${id}=${describeStored(address)}`).join(' '),
@@ -134,6 +135,6 @@ export function nodeStatus(
     common_peer_revision: peers.commonRevision(),
     held_peer_revision: peers.upgrade.hold,
     ...versionFields(peers.memberVersions(), peers.upgradeStage),
-    ...shardInfo(node.shards),
+    ...shardInfo(shards),
   };
 }

@@ -4,11 +4,11 @@
  */
 
 import { splitWords } from '../../client/split_words.ts';
-import { COMMAND_TABLE } from '../../kinds/index.ts';
 import { isWord, printable, WORDS_MAX } from '../../protocol/arguments.ts';
 import { DEFAULT_LIMITS } from '../../protocol/command.ts';
 import type { ExportRecord } from '../../protocol/kind_exchange.ts';
 import { unknownWord } from '../../protocol/quoted_word.ts';
+import { COMMAND_TABLE } from '../../server/features/command_table.ts';
 import type { Input } from './input.ts';
 import { definitionExchanges } from './read_kinds.ts';
 import { commandsOfEntry, type Entry, RecordError, requireUtf8, toBuffer, type Write } from './record.ts';

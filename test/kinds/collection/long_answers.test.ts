@@ -13,13 +13,13 @@ const range = (count: number) => Array.from({ length: count }, (_none, at) => `$
 const resp = (...commands: string[]) =>
   commands.map((command) => format(command.split(' '), 'resp')).join('');
 
-function doorOf(rig: ShardRig, id: number) {
-  const door = rig.machine(id).node?.internals.door;
-  if (door === undefined) throw new Error(`node ${id} is down`);
-  return door;
+function clientsOf(rig: ShardRig, id: number) {
+  const clients = rig.machine(id).node?.internals.clients;
+  if (clients === undefined) throw new Error(`node ${id} is down`);
+  return clients;
 }
 const openAnswers = (rig: ShardRig) =>
-  rig.machines.reduce((sum, { node }) => sum + (node?.internals.door.node.pieces.answers.size ?? 0), 0);
+  rig.machines.reduce((sum, { node }) => sum + (node?.internals.pieces.answers.size ?? 0), 0);
 
 /** A client that sends its commands and QUIT. The test decides when it reads. */
 class Reader {
@@ -190,7 +190,7 @@ describe('a client that does not read', () => {
         `RPOP ${key}`,
       ];
       const reader = new Reader(rig, id, resp(...around));
-      expect(doorOf(rig, id).memory.recount()).toBeLessThan(1.5 * MIB);
+      expect(clientsOf(rig, id).memory.recount()).toBeLessThan(1.5 * MIB);
       const writer = rig.client();
       const before = writer.ask(`LINDEX ${key} 99`);
       writer.ask(`LSET ${key} 99 changed`);
@@ -233,7 +233,7 @@ describe('a client that does not read', () => {
   });
 
   it('is refused while the memory for clients is used up', () => {
-    const isFull = vi.spyOn(doorOf(rig, stranger).memory, 'isFull', 'get').mockReturnValue(true);
+    const isFull = vi.spyOn(clientsOf(rig, stranger).memory, 'isFull', 'get').mockReturnValue(true);
     expect(new Reader(rig, stranger, read).readAll()).toMatch(/^-ERR overloaded/);
     isFull.mockRestore();
     expect(openAnswers(rig)).toBe(0);

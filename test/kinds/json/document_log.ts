@@ -3,7 +3,7 @@
 import { SimRandom } from '../../../sim/env/random.ts';
 import { utf8 } from '../../../src/codec/bytes.ts';
 import { crc32 } from '../../../src/codec/crc32.ts';
-import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
+import { DATA_COMMANDS } from '../../../src/kinds/index.ts';
 import { isPointWrite, operationOf } from '../../../src/kv/operations/operation.ts';
 import { encodeWrite } from '../../../src/kv/operations/write_codec.ts';
 import { LiveKeys } from '../../../src/kv/records/live_keys.ts';
@@ -24,7 +24,7 @@ export function request(
 ): Point {
   const [verb, ...args] = words.map((word) => utf8(String(word)));
   const limits = { ...DEFAULT_LIMITS, valueBytes: VALUE_BYTES_MAX, answers, commonRevision: () => revision };
-  const command = makeCommand(verb, args, { ...limits, commands: COMMAND_TABLE, bucket: 'b', used: [] });
+  const command = makeCommand(verb, args, { ...limits, commands: DATA_COMMANDS, bucket: 'b', used: [] });
   if (command.verb !== 'ask') throw new Error(`${words.join(' ')} is no request`);
   return command.request as Point;
 }

@@ -12,5 +12,5 @@ it("a driver gets a long list whole, where Redis' clients get it in pieces", () 
   client.ask(['RPUSH', 'list', ...keys.map(() => value)]);
   for (const call of [ask('getMany', { keys: keys.map(utf8) }), command('LRANGE list 0 -1')])
     expect(JSON.stringify(driver.call(call)).length).toBeGreaterThan(keys.length * value.length);
-  expect(rig.machine(1).node?.internals.door.node.pieces.answers.size).toBe(0);
+  expect(rig.machine(1).node?.internals.pieces.answers.size).toBe(0);
 });

@@ -6,7 +6,7 @@ import { Generator } from '../../../sim/model/generator.ts';
 import { commandsIn, type Request, wireOf } from '../../../sim/model/request.ts';
 import { Syntax } from '../../../sim/model/syntax.ts';
 import { TABLE } from '../../../sim/model/table.ts';
-import { COMMAND_TABLE } from '../../../src/kinds/index.ts';
+import { COMMAND_TABLE } from '../../../src/server/features/command_table.ts';
 
 /** The commands that the generator does not draw, by the start of their verb. The first reason that matches counts. */
 const EXCUSED: Readonly<Record<string, RegExp>> = {

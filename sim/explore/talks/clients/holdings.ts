@@ -219,7 +219,7 @@ function elsewhere(t: Talk): void {
 
 /** No option lets clients have less than 96 MiB, which a talk could not fill. */
 function withBudget({ state }: Talk, bytes: number, task: () => void): void {
-  const budget = state.world.machine(1).node?.internals.door.memory ?? {};
+  const budget = state.world.machine(1).node?.internals.clients.memory ?? {};
   state.onFault('setup');
   Object.defineProperty(budget, 'bytesMax', { value: bytes, configurable: true });
   task();

@@ -39,7 +39,7 @@ function perform(first: Talk, setup: Setup, check: TalkRow['check']): void {
   // A driver or an operator may still be connected.
   if (
     state.world.leader() !== 1 ||
-    state.world.machines.some(({ node }) => node?.internals.door.clients.size !== 0)
+    state.world.machines.some(({ node }) => node?.internals.clients.sessions.size !== 0)
   )
     return;
   const t = connect(first);

@@ -5,7 +5,6 @@
 
 import { assert } from '../../../../src/base/assert.ts';
 import { PeerRevision } from '../../../../src/base/peer_revision.ts';
-import { COMMAND_TABLE } from '../../../../src/kinds/index.ts';
 import { repairCollections } from '../../../../src/kinds/repair_collections.ts';
 import { isPoint, runPoint } from '../../../../src/kv/operations/operation.ts';
 import { emptyCatalogue, ownerKey, recordsIn } from '../../../../src/kv/records/collections.ts';
@@ -18,6 +17,7 @@ import { Draft } from '../../../../src/kv/transactions/draft.ts';
 import { finish } from '../../../../src/kv/work.ts';
 import { DEFAULT_LIMITS } from '../../../../src/protocol/command.ts';
 import { makeCommand } from '../../../../src/protocol/command_table.ts';
+import { COMMAND_TABLE } from '../../../../src/server/features/command_table.ts';
 import { bytesOf, groupsOf, textOf } from '../../../model/reply.ts';
 import { times } from '../helpers/lists.ts';
 import { preferring, type Talk, type Topic, talk } from '../talk.ts';

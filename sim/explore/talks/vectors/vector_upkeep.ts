@@ -51,13 +51,9 @@ function restart(client: VectorClient, own: VectorNode): void {
   const [{ t }, model] = [client, new VectorModel('kept', 'set-cosine-Q8')];
   const checkpoints = (): string[] => own.disk.files().filter((path) => CHECKPOINT.test(path));
   const expectMemory = (bytes: number): void => {
-    const { door } = own.node.internals;
+    const { vectorMemory, clients } = own.node.internals;
     t.compare(
-      [
-        door.node.vectorMemory.bytes,
-        own.node.replica.maintenance.vectors.totals.memoryBytes,
-        door.memory.bytesMax,
-      ],
+      [vectorMemory.bytes, own.node.replica.maintenance.vectors.totals.memoryBytes, clients.memory.bytesMax],
       [bytes, bytes, CLIENT_BYTES_MIN + Math.max(0, VECTOR_BYTES - bytes)],
     );
   };
@@ -251,7 +247,7 @@ function splitIndex(client: VectorClient, own: VectorNode): void {
     skipped: 2,
     'last-skipped': textLike(/^("d:.*\n){2}$/),
   });
-  client.t.compare(Number(report.get('memory-bytes')), own.node.internals.door.node.vectorMemory.bytes);
+  client.t.compare(Number(report.get('memory-bytes')), own.node.internals.vectorMemory.bytes);
   for (const tag of 'ab') {
     own.workers = 'stalled';
     const keys = times(8, (at) => `d:{${tag}}${at}`);

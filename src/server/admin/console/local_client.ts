@@ -2,14 +2,15 @@
  * Runs commands as a user, through an ordinary session whose connection never leaves the process. So the console gets
  * exactly the checks, limits and answers that the user would get at the client port.
  */
+
 import { ClientError } from '../../../client/client_error.ts';
 import { CommandConnection } from '../../../client/command_connection.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import type { Ask } from '../../../display/replies.ts';
 import type { Connection, ConnectionHandler } from '../../../io/network.ts';
 import { RESP_CODEC } from '../../../protocol/codecs.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
-import { Session } from '../../frontends/resp/session.ts';
+import { USERS } from '../../features/users/index.ts';
+import type { Node } from '../../node/node.ts';
 import type { Caller } from '../caller.ts';
 
 /** Shorter than the life of a connection to the admin port. */
@@ -25,7 +26,7 @@ export interface LocalClient {
 }
 
 export interface LocalClientOptions {
-  readonly door: FrontDoor;
+  readonly node: Node;
   readonly caller: Omit<Caller, 'rights'>;
   readonly bucket?: string;
   /** The connection ends when its replies together are longer. */
@@ -34,15 +35,16 @@ export interface LocalClientOptions {
 
 /** The session ends with `work`, or after `PATIENCE_MS`. @throws ClientError */
 export async function withLocalClient<Value>(
-  { door, caller, bucket = DEFAULT_BUCKET, replyBytesMax = Number.POSITIVE_INFINITY }: LocalClientOptions,
+  { node, caller, bucket = DEFAULT_BUCKET, replyBytesMax = Number.POSITIVE_INFINITY }: LocalClientOptions,
   work: (client: LocalClient) => Promise<Value>,
 ): Promise<Value> {
-  const { clock } = door;
+  const { shards, clients, features, frontends } = node.internals;
+  const { clock } = shards.options;
   const [near, far] = [new PipeEnd(caller), new PipeEnd(caller)];
   [near.other, far.other] = [far, near];
-  far.handler = new Session(far, door, RESP_CODEC);
-  const state = [...door.clients.keys()].findLast(({ connection }) => connection === far);
-  state?.logIn(caller.login, door.users);
+  far.handler = frontends.openSession(far, RESP_CODEC);
+  const state = [...clients.sessions.keys()].findLast(({ connection }) => connection === far);
+  state?.logIn(caller.login, features.partsOf(USERS).users);
   if (state !== undefined) state.name = 'console';
   let replyBytes = 0;
   const connect = (_address: unknown, handler: ConnectionHandler): Connection => {

@@ -1,9 +1,12 @@
 /** What a node says about itself when a console asks. Lists come from ordinary commands, run as the console's user. */
+
 import { BOUNDS_MS } from '../../../base/histogram.ts';
 import type { ClientReply } from '../../../client/reply_reader.ts';
 import { slotOf } from '../../../codec/slots.ts';
 import type { Ask } from '../../../display/replies.ts';
 import { bytesOf, itemsOf, numberOf, textOf } from '../../../display/replies.ts';
+import { INFO } from '../../features/info/index.ts';
+import { TRAFFIC } from '../../features/traffic/index.ts';
 import type { Node } from '../../node/node.ts';
 import type { Credentials } from '../caller.ts';
 import { withLocalClient } from './local_client.ts';
@@ -91,52 +94,57 @@ export async function answer(
   topic: string,
   { login, certified }: Credentials,
 ): Promise<Answers[Topic]> {
-  const { door } = node.internals;
+  const { shards, features } = node.internals;
   if (node.isStopped) throw new Error('it is stopping');
   if (topic === 'status') return statusOf(node);
   if (topic === 'sample') return sampleOf(node);
   if (topic === 'searching') {
-    const { isWalking, completedAtMs } = door.bigKeys;
-    return completedAtMs === null || (isWalking && door.clock.monotonicMs() - completedAtMs > WALK_FRESH_MS);
+    const { isWalking, completedAtMs } = features.partsOf(TRAFFIC).bigKeys;
+    return (
+      completedAtMs === null ||
+      (isWalking && shards.options.clock.monotonicMs() - completedAtMs > WALK_FRESH_MS)
+    );
   }
   if (!Object.hasOwn(LISTS, topic)) throw new Error('its version does not know this question');
   const caller = { login, certified, remote: REMOTE };
   const read = LISTS[topic as keyof Lists];
-  return await withLocalClient<Answers[Topic]>({ door, caller }, ({ ask }) =>
-    read(ask, door.node.options.id),
-  );
+  return await withLocalClient<Answers[Topic]>({ node, caller }, ({ ask }) => read(ask, shards.options.id));
 }
 
 function statusOf(node: Node): Answers['status'] {
-  const { door } = node.internals;
-  const { zone, processUsage } = door.node.options;
+  const { shards, clients, features } = node.internals;
+  const { zone, processUsage } = shards.options;
   return {
     ...node.status(),
     zone,
-    backups: door.backups.size,
-    clients: door.clients.size,
+    ...features.consoleFields(),
+    clients: clients.sessions.size,
     memory_bytes: processUsage?.().memoryBytes,
-    uptime_seconds: Math.floor((door.clock.monotonicMs() - door.startedAtMs) / 1000),
+    uptime_seconds: Math.floor(
+      (shards.options.clock.monotonicMs() - features.partsOf(INFO).startedAtMs) / 1000,
+    ),
   };
 }
 
-function sampleOf({ internals: { door, log }, diskMonitor }: Node): Sample {
-  const { processUsage, diskSpace } = door.node.options;
+function sampleOf({ internals: { shards, clients, features, log }, diskMonitor }: Node): Sample {
+  const { processUsage, diskSpace } = shards.options;
   const usage = processUsage?.();
-  const counts = door.statistics.all.filter((one) => one.isRequest).map((one) => one.durations.cumulative());
+  const counts = clients.statistics.all
+    .filter((one) => one.isRequest)
+    .map((one) => one.durations.cumulative());
   return {
-    startedAtMs: door.startedAtWallMs,
-    atMs: door.clock.monotonicMs(),
+    startedAtMs: features.partsOf(INFO).startedAtWallMs,
+    atMs: shards.options.clock.monotonicMs(),
     latencies: [...BOUNDS_MS, 0].map((_bound, at) => counts.reduce((sum, one) => sum + one[at], 0)),
-    errors: door.counts.errors,
+    errors: clients.counts.errors,
     syncs: log.syncDurations.count,
     syncSumMs: log.syncDurations.sumMs,
     diskWaitMs: diskMonitor.waitMs,
     cpuSeconds: usage === undefined ? 0 : usage.userSeconds + usage.systemSeconds,
     memoryBytes: usage?.memoryBytes ?? 0,
     freeBytes: diskSpace?.()?.freeBytes ?? null,
-    clients: door.clients.size,
-    slots: [...door.traffic.slotTotals],
+    clients: clients.sessions.size,
+    slots: [...features.partsOf(TRAFFIC).traffic.slotTotals],
   };
 }
 

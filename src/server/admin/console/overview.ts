@@ -13,7 +13,7 @@ import type { NodeView, Overview, ShardView } from './views.ts';
 export async function overviewOf(node: Node, questions: NodeQuestions, caller: Caller): Promise<Overview> {
   const answers = await questions.askAll('status');
   if (node.isStopped) throw new Error('the node is stopping');
-  const { door, peers, shards } = node.internals;
+  const { peers, shards } = node.internals;
   const { id: self, leader, configuration } = node.replica.raft;
   const versions = peers.memberVersions();
   const { upgrade } = versionFields(versions, peers.upgradeStage);
@@ -34,7 +34,7 @@ export async function overviewOf(node: Node, questions: NodeQuestions, caller: C
   const work = nodes.flatMap(({ id, fields }) =>
     fields.backups ? [`A backup is being read from node ${id}`] : [],
   );
-  if (shards.map.isSplit && mayRun(caller, 'shard|status', door)) {
+  if (shards.map.isSplit && mayRun(caller, 'shard|status', node)) {
     const status = parseShardStatus(formatFields(shardStatus(shards)));
     if (!status.isSettled) work.push(`Shards: ${describeWork(status)}`);
   }
@@ -44,7 +44,7 @@ export async function overviewOf(node: Node, questions: NodeQuestions, caller: C
     commonPeerRevision: peers.commonRevision(),
     upgrade,
     nodes,
-    shards: mayRun(caller, 'shard|list', door) ? shardViews(node) : null,
+    shards: mayRun(caller, 'shard|list', node) ? shardViews(node) : null,
     work,
     problems: problemsOf({ self, leader, upgrade, nodes }),
   };

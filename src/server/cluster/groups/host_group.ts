@@ -3,7 +3,6 @@
 import { storedAddress } from '../../../base/address.ts';
 import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { withFields } from '../../../io/logger.ts';
-import { COMMAND_TABLE } from '../../../kinds/index.ts';
 import type { Interpreter } from '../../../kv/evaluation/evaluation.ts';
 import { DEFAULT_JOURNAL_LIMITS, type JournalLimits } from '../../../kv/journal.ts';
 import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
@@ -13,7 +12,7 @@ import type { Message } from '../../../kv/transactions/messages.ts';
 import type { Work } from '../../../kv/work.ts';
 import type { Entry, GroupId } from '../../../log/entry.ts';
 import type { Log } from '../../../log/log.ts';
-import { DEFAULT_LIMITS } from '../../../protocol/command.ts';
+import { type Commands, DEFAULT_LIMITS } from '../../../protocol/command.ts';
 import { type Configuration, foundingConfiguration } from '../../../raft/configuration.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../../../raft/core.ts';
 import { DEFAULT_FLOW } from '../../../raft/flow.ts';
@@ -28,8 +27,7 @@ import { encodeSnapshotMessage } from '../../../replica/transfer/codec.ts';
 import { DEFAULT_SNAPSHOT_LIMITS, finishInstall } from '../../../replica/transfer/snapshots.ts';
 import type { Turns } from '../../../replica/turns.ts';
 import { luaInterpreter } from '../../../script/interpreter.ts';
-import type { KeyWatches } from '../../features/blocking/key_watches.ts';
-import type { CursorTable } from '../../features/cursors/cursor_table.ts';
+import type { CursorMemory } from '../../../script/script_cursors.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from '../../options/node_options.ts';
 import type { VectorMemory } from '../../options/vector_memory.ts';
 import type { Peers } from '../../peers/peers.ts';
@@ -54,12 +52,13 @@ export interface SharedParts {
   readonly diskMonitor: DiskMonitor;
   readonly backfillPace: BackfillPace;
   readonly vectorMemory: VectorMemory;
-  readonly watches: KeyWatches;
+  readonly commands: Commands;
   readonly openAnswers: OpenAnswers;
   readonly resultBudget: ResultBudget;
-  readonly cursors: () => CursorTable;
+  readonly cursors: () => CursorMemory;
   readonly audienceOf: (message: Message) => Work<number>;
   readonly first: () => HostedGroup;
+  readonly onHosted: (hosted: HostedGroup) => void;
   readonly onCrossSlot: () => void;
   /** See `ReplicaOptions.prepareSplit`. */
   readonly prepareSplit: (parent: HostedGroup, entry: Entry, at: number) => boolean;
@@ -96,13 +95,13 @@ export function hostGroup(
     members.length === 1 && shard === null ? 'throw' : 'wait',
     new StateDigest(options.digestWindowEntries),
   );
-  stateMachine.onKeyWritten = (key) => shared.watches.noteWrite(group, key, store.appliedIndex);
+
   const replica = new Replica({
     id,
     founders: foundersOf(group, options),
     onCrossSlot: shared.onCrossSlot,
     shard: shard?.hooks,
-    gate: shared.watches.post.open(group, () => hosted, options, onFailure),
+
     prepareSplit: (entry, at) => shared.prepareSplit(hosted, entry, at),
     addresses: options.addresses ?? new Map(),
     timing: options.timing ?? DEFAULT_TIMING,
@@ -144,12 +143,13 @@ export function hostGroup(
   });
   const router = shard?.router ?? makeRouter(group, replica, shared);
   const hosted: HostedGroup = { stateMachine, ...parts, log: groupLog, replica, router };
+  shared.onHosted(hosted);
   return hosted;
 }
 
-export function interpreterOf({ options, peers, cursors, audienceOf }: SharedParts): Interpreter {
+export function interpreterOf({ options, commands, peers, cursors, audienceOf }: SharedParts): Interpreter {
   return luaInterpreter({
-    commands: options.commands ?? COMMAND_TABLE,
+    commands,
     limits: {
       ...(options.limits ?? DEFAULT_LIMITS),
       answers: options.answers,

@@ -47,8 +47,6 @@ const TOO_MANY_KEYS = errorResult(
 export interface BlockedClientsOptions extends KeyLocatorOptions {
   readonly random: Random;
   readonly watches: KeyWatches;
-  /** The peer revision that every member is known to understand. */
-  readonly commonRevision: () => number;
 }
 
 export class BlockedClients {
@@ -102,7 +100,7 @@ export class BlockedClients {
     const waiter: Waiter = {
       from,
       request,
-      isInLine: isWrite(request) && mayUse(this.#options, PeerRevision.WaitingLines),
+      isInLine: isWrite(request) && mayUse(this.#options.shards.peers, PeerRevision.WaitingLines),
       queues: [],
       sinceMs: clock.monotonicMs(),
       isAttempting: false,
@@ -326,7 +324,7 @@ export class BlockedClients {
   #onReady(waiter: Waiter): void {
     if (!waiter.isInLine) for (const queue of waiter.queues) this.#checks.plan(queue, 'leader');
     // After a downgrade the leader may keep no lines.
-    else if (!mayUse(this.#options, PeerRevision.WaitingLines) && this.#isSleeping(waiter))
+    else if (!mayUse(this.#options.shards.peers, PeerRevision.WaitingLines) && this.#isSleeping(waiter))
       this.#attempt(waiter);
   }
 

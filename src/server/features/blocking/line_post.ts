@@ -30,12 +30,12 @@ export class LinePost {
 
   /** Makes the lines of a new replica, and returns the gate for its writes. */
   open(
-    group: GroupId,
-    hosted: () => HostedGroup,
+    hosted: HostedGroup,
     { timeouts = DEFAULT_TIMEOUTS }: NodeOptions,
     onFailure: (error: Error) => void,
   ): WaiterGate {
     const { clock } = this.#options;
+    const { group } = hosted;
     const lines = new WaitingLines({ clock, hosted, onFailure, send: (to, call) => this.send(to, call) });
     this.#lines.set(group, lines);
     const onStop = (): void => {

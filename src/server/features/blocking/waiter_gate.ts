@@ -31,7 +31,7 @@ const BUSY: BatchOutcome = { results: [{ type: 'nothing' }], refusal: null };
 export interface WaiterGateOptions {
   readonly clock: Clock;
   readonly lines: WaitingLines;
-  readonly hosted: () => HostedGroup;
+  readonly hosted: HostedGroup;
   /** A batch passes after it was held for this long. */
   readonly holdMsMax: number;
   readonly onStop: () => void;
@@ -104,7 +104,7 @@ export class WaiterGate implements WriteGate {
     if (lines.size === 0 || this.#usesPass(write, lines)) return null;
     const refusal = errorResult('unavailable', 'blocked clients are served first');
     const addedIndexes = [...lines].map(({ addedIndex }) => addedIndex);
-    const { term } = this.#options.hosted().replica.raft;
+    const { term } = this.#options.hosted.replica.raft;
     this.#holds.set(refusal, { lines: [...lines], addedIndexes, term });
     return refusal;
   }
@@ -161,7 +161,7 @@ export class WaiterGate implements WriteGate {
   #review(): void {
     if (this.#held.size === 0) return;
     const { clock, hosted, holdMsMax } = this.#options;
-    const { replica } = hosted();
+    const { replica } = hosted;
     const nowMs = clock.monotonicMs();
     for (const held of [...this.#held]) {
       const isLate = nowMs > held.sinceMs + holdMsMax;
@@ -190,7 +190,7 @@ export class WaiterGate implements WriteGate {
 
   #release(held: HeldBatch): void {
     const { batch, done, caller } = held;
-    const { replica } = this.#options.hosted();
+    const { replica } = this.#options.hosted;
     const [first] = batch;
     if (!isEvaluated(first) || !this.#released.has(first)) {
       this.#released.add(first);

@@ -33,7 +33,7 @@ const SWEEP_MS = 50;
 
 export interface WaitingLinesOptions {
   readonly clock: Clock;
-  readonly hosted: () => HostedGroup;
+  readonly hosted: HostedGroup;
   readonly send: (to: NodeId, message: LineMessage) => void;
   readonly onFailure: (error: Error) => void;
 }
@@ -89,7 +89,7 @@ export class WaitingLines {
   }
 
   spansShards({ request }: Place): boolean {
-    const { shard } = this.#options.hosted().stateMachine;
+    const { shard } = this.#options.hosted.stateMachine;
     return shard !== null && keysOf(request).some(({ key }) => !hasKey(shard, key));
   }
 
@@ -121,7 +121,7 @@ export class WaitingLines {
   /** Call it after each turn of the replica. */
   onApplied(): void {
     if (this.isEmpty) return;
-    const { replica, log } = this.#options.hosted();
+    const { replica, log } = this.#options.hosted;
     if (replica.isLeader && replica.raft.term !== this.#term) {
       // The entries of other leaders may add to any key.
       this.#term = replica.raft.term;
@@ -143,7 +143,7 @@ export class WaitingLines {
 
   #add(node: NodeId, { ticket, request, ageMs }: LineMessage & { type: 'join' }): Place {
     const { clock, hosted } = this.#options;
-    const { stateMachine, log } = hosted();
+    const { stateMachine, log } = hosted;
     const place: Place = {
       node,
       ticket,
@@ -216,7 +216,7 @@ export class WaitingLines {
   readonly #review = (): void => {
     this.#isPlanned = false;
     const { clock, hosted } = this.#options;
-    const { replica } = hosted();
+    const { replica } = hosted;
     const endMs = clock.monotonicMs() + TURN_MS;
     for (const line of replica.isLeader && !replica.isStopped ? this.#due : []) {
       if (clock.monotonicMs() > endMs) {
@@ -236,7 +236,7 @@ export class WaitingLines {
   /** Tries the next sleepers, after the called waiters whose pops the store does not show yet. */
   #tryPage(check: Check): void {
     const { line, places } = check;
-    const { stateMachine, router, replica } = this.#options.hosted();
+    const { stateMachine, router, replica } = this.#options.hosted;
     if (!replica.isLeader || replica.isStopped) {
       this.#endCheck(line, -1);
       return;
@@ -278,7 +278,7 @@ export class WaitingLines {
       const place = tried[at];
       if (flag.type !== 'flag' || !flag.value || !this.#isCallable(place)) continue;
       this.#markCalled(place);
-      send(place.node, { type: 'call', group: hosted().group, ticket: place.ticket });
+      send(place.node, { type: 'call', group: hosted.group, ticket: place.ticket });
     }
     if (flags.length < tried.length || check.next === check.places.length)
       this.#endCheck(check.line, check.appliedIndex);
@@ -310,7 +310,7 @@ export class WaitingLines {
       if (place.attemptIndex !== null || nowMs < place.calledAtMs + CALL_MS) continue;
       sometimes('a called client does not come in time');
       // A slow attempt stays called, so that it is not called twice, but it holds up nobody.
-      if (place.isComing) place.attemptIndex = this.#options.hosted().log.lastIndex;
+      if (place.isComing) place.attemptIndex = this.#options.hosted.log.lastIndex;
       else {
         this.#silent.add(place.node);
         this.#endCall(place);

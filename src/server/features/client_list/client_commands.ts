@@ -19,7 +19,11 @@ export interface ClientRegistry {
   unblock(client: ListedClient, answer: Result): boolean;
 }
 
-type Handler = (args: readonly Uint8Array[], client: ListedClient, door: ClientRegistry) => Reply;
+type Handler = (
+  args: readonly Uint8Array[],
+  client: ListedClient,
+  parts: { readonly registry: ClientRegistry },
+) => Reply;
 
 const TIMED_OUT: Result = { type: 'nothing' };
 const UNBLOCKED = errorResult('invalid', 'UNBLOCKED client unblocked via CLIENT UNBLOCK');
@@ -34,8 +38,8 @@ function setName(
   return refusal ?? OK;
 }
 
-function lines(clients: readonly ListedClient[], door: ClientRegistry): Reply {
-  return { type: 'verbatim', text: clients.map((client) => `${door.describe(client)}\n`).join('') };
+function lines(clients: readonly ListedClient[], registry: ClientRegistry): Reply {
+  return { type: 'verbatim', text: clients.map((client) => `${registry.describe(client)}\n`).join('') };
 }
 
 type Filter = (client: ListedClient) => boolean;
@@ -48,7 +52,7 @@ function typeFilter(word: Uint8Array): Filter | Reply {
   return (client) => type === (hasSubscriptions(client) ? 'pubsub' : 'normal');
 }
 
-function killFilter(name: string, word: Uint8Array, door: ClientRegistry): Filter | Reply {
+function killFilter(name: string, word: Uint8Array, registry: ClientRegistry): Filter | Reply {
   const [text, number] = [fromUtf8(word), integerIn(word, 1, Number.MAX_SAFE_INTEGER)];
   switch (name) {
     case 'ID':
@@ -56,24 +60,24 @@ function killFilter(name: string, word: Uint8Array, door: ClientRegistry): Filte
     case 'ADDR':
       return ({ connection }) => connection.remote === text;
     case 'LADDR':
-      return (client) => door.localAddressOf(client) === text;
+      return (client) => registry.localAddressOf(client) === text;
     case 'USER':
       return ({ userName }) => userName === text;
     case 'TYPE':
       return typeFilter(word);
     case 'MAXAGE':
       if (number === null) return errorReply('maxage should be greater than 0');
-      return ({ connectedAtMs }) => door.clock.monotonicMs() - connectedAtMs >= 1000 * number;
+      return ({ connectedAtMs }) => registry.clock.monotonicMs() - connectedAtMs >= 1000 * number;
     default:
       return SYNTAX_ERROR;
   }
 }
 
-const kill: Handler = (args, self, door) => {
+const kill: Handler = (args, self, { registry }) => {
   const isOldForm = args.length === 1;
   const words = isOldForm ? [utf8('ADDR'), args[0]] : args;
   if (words.length % 2 !== 0) return SYNTAX_ERROR;
-  let chosen = door.listedClients;
+  let chosen = registry.listedClients;
   let sparesSelf = !isOldForm;
   for (let at = 0; at < words.length; at += 2) {
     const [name, value] = [printable(words[at]).toUpperCase(), words[at + 1]];
@@ -81,38 +85,38 @@ const kill: Handler = (args, self, door) => {
       sparesSelf = isWord(value, 'YES');
       continue;
     }
-    const filter = killFilter(name, value, door);
+    const filter = killFilter(name, value, registry);
     if (typeof filter !== 'function') return filter;
     chosen = chosen.filter(filter);
   }
   if (sparesSelf) chosen = chosen.filter((client) => client !== self);
-  for (const client of chosen) door.kill(client);
+  for (const client of chosen) registry.kill(client);
   if (!isOldForm) return replyOf(chosen.length);
   return chosen.length === 0 ? errorReply('No such client') : OK;
 };
 
-const list: Handler = ([filter, ...values], _client, door) => {
-  const all = door.listedClients;
-  if (filter === undefined) return lines(all, door);
+const list: Handler = ([filter, ...values], _client, { registry }) => {
+  const all = registry.listedClients;
+  if (filter === undefined) return lines(all, registry);
   if (isWord(filter, 'TYPE') && values.length === 1) {
     const isOfType = typeFilter(values[0]);
-    return typeof isOfType === 'function' ? lines(all.filter(isOfType), door) : isOfType;
+    return typeof isOfType === 'function' ? lines(all.filter(isOfType), registry) : isOfType;
   }
   if (!isWord(filter, 'ID') || values.length === 0) return SYNTAX_ERROR;
   const ids = new Set(values.map(idOf));
   if (ids.has(null)) return errorReply('Invalid client ID');
   const named = all.filter(({ id }) => ids.has(id));
-  return lines(named, door);
+  return lines(named, registry);
 };
 
-const unblock: Handler = ([word, how], _client, door) => {
+const unblock: Handler = ([word, how], _client, { registry }) => {
   const isError = how !== undefined && isWord(how, 'ERROR');
   if (how !== undefined && !isError && !isWord(how, 'TIMEOUT'))
     return errorReply('CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
   const id = idOf(word);
   if (id === null) return errorReply(NOT_AN_INTEGER.message);
-  const client = door.listedClients.find((one) => one.id === id);
-  return replyOf(Number(client !== undefined && door.unblock(client, isError ? UNBLOCKED : TIMED_OUT)));
+  const client = registry.listedClients.find((one) => one.id === id);
+  return replyOf(Number(client !== undefined && registry.unblock(client, isError ? UNBLOCKED : TIMED_OUT)));
 };
 
 function idOf(word: Uint8Array): number | null {
@@ -132,7 +136,7 @@ export const CLIENT_HANDLERS = {
       return errorReply(`Unrecognized option '${printable(attribute)}'`);
     return setName(client, word === 'LIB-NAME' ? 'libraryName' : 'libraryVersion', value);
   },
-  'client|info': (_none, client, door) => lines([client], door),
+  'client|info': (_none, client, { registry }) => lines([client], registry),
   'client|list': list,
   'client|kill': kill,
   'client|unblock': unblock,

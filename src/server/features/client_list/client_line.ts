@@ -1,6 +1,6 @@
 /** A client as CLIENT LIST shows it, at a node or at a proxy. */
 
-import type { ClientState } from '../../clients/client_state.ts';
+import type { ConnectionState } from '../../connection/connection_state.ts';
 import type { Scope } from '../../connection/subscriber.ts';
 
 interface ListedSubscriber {
@@ -8,22 +8,8 @@ interface ListedSubscriber {
   readonly names: Readonly<Record<Scope, { readonly size: number }>>;
 }
 
-export interface ListedClient
-  extends Pick<
-    ClientState,
-    | 'id'
-    | 'connection'
-    | 'parser'
-    | 'connectedAtMs'
-    | 'heardAtMs'
-    | 'protocol'
-    | 'name'
-    | 'libraryName'
-    | 'libraryVersion'
-    | 'lastCommand'
-    | 'userName'
-    | 'tracker'
-  > {
+export interface ListedClient extends ConnectionState {
+  readonly userName: string;
   readonly subscriber: ListedSubscriber | null;
   readonly streamSubscribers?: Iterable<ListedSubscriber> | null;
 }

@@ -8,22 +8,38 @@ import type { ClientState } from '../../clients/client_state.ts';
 import { modeOf } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { hostedGroups } from '../../cluster/placement/shard_status.ts';
+import type { CommandStatistics } from '../../connection/command_statistics.ts';
 import { ROLE } from '../../connection/hello.ts';
-import type { FrontDoor, Handler } from '../../front/front_door.ts';
-import { type Fields, formatFields } from '../fields.ts';
-import { replicationFields } from '../topology/replication.ts';
+import type { Handler, Sections, Services } from '../feature.ts';
+import { type Fields, formatFields, hexId } from '../fields.ts';
+import type { KeyCounts } from './key_counts.ts';
+import type { RateMeter } from './rate_meter.ts';
 
-export const info: Handler = (args, client, door) => {
+interface InfoParts
+  extends Pick<Services, 'options' | 'clock' | 'shards' | 'clients' | 'limits' | 'status' | 'reports'> {
+  readonly keyCounts: KeyCounts;
+  readonly commandRate: RateMeter;
+  readonly startedAtMs: number;
+  readonly startedAtWallMs: number;
+  readonly redisClientTests: readonly ClientTest[];
+}
+
+export type ClientTest = (client: ClientState) => boolean;
+
+export const info: Handler<InfoParts> = (args, client, parts) => {
   const asked = new Set(args.map((word) => printable(word).toLowerCase()));
   const isAll = asked.size === 0 || ['all', 'default', 'everything'].some((word) => asked.has(word));
   // Many clients send one plain INFO when they connect, so the first one does not start a key count.
-  if (asked.size === 0 ? client.hasAskedInfo : isAll || asked.has('keyspace')) door.keyCounts.refresh();
+  if (asked.size === 0 ? client.hasAskedInfo : isAll || asked.has('keyspace')) parts.keyCounts.refresh();
   const isRedisClient =
-    door.limits.answers === 'redis' ||
+    parts.limits.answers === 'redis' ||
     client.isRelaying ||
-    (!client.hasAskedInfo && door.sentinel.peers.askers.hasAsked(client.connection, client.connectedAtMs));
+    (!client.hasAskedInfo && parts.redisClientTests.some((test) => test(client)));
   client.hasAskedInfo = true;
-  const [own, redis] = [door.node.status(), redisSections(client, door)];
+  const [own, redis] = [
+    parts.status(),
+    withFeatures(redisSections(client, parts), parts.reports.info(client)),
+  ];
   // Our section and the Replication section both define `role`. A reply contains only one of the two.
   const hasRedisRole = !asked.has('envelopedb') && (isAll ? isRedisClient : asked.has('replication'));
   if (hasRedisRole) redis.Replication = { role: ROLE, ...redis.Replication };
@@ -32,38 +48,51 @@ export const info: Handler = (args, client, door) => {
     ['EnvelopeDB', hasRedisRole ? { ...withoutRole, raft_role: role } : own] as const,
     ...Object.entries(redis).filter(([name]) => isAll || asked.has(name.toLowerCase())),
   ];
-  if (door.limits.answers === 'redis' && !isAll && !asked.has('envelopedb')) all.shift();
+  if (parts.limits.answers === 'redis' && !isAll && !asked.has('envelopedb')) all.shift();
   // Some clients take the first field of this reply for the role.
   else if (hasRedisRole) all.push(...all.splice(0, 1));
   const texts = all.map(([name, fields]) => `# ${name}\r\n${formatFields(fields)}`);
   return { type: 'verbatim', text: texts.join('\r\n') };
 };
 
-function redisSections(client: ClientState, door: FrontDoor): Record<string, Fields> {
-  const { node, counts } = door;
-  const { subscriptions } = door.pubsub;
-  const seconds = Math.floor((door.clock.monotonicMs() - door.startedAtMs) / 1000);
-  const counted = countedGroups(client, door);
-  const usage = node.options.processUsage?.();
+/** Null keeps a place for a feature's field. Other fields of features follow, and so do new sections. */
+type Layout = Record<string, Record<string, string | number | null>>;
+
+function withFeatures(layout: Layout, added: readonly Sections[]): Record<string, Fields> {
+  for (const [name, fields] of added.flatMap((sections) => Object.entries(sections)))
+    layout[name] = { ...layout[name], ...fields };
+  const filled = (fields: Layout[string]): Fields =>
+    Object.fromEntries(
+      Object.entries(fields).flatMap(([name, value]) => (value === null ? [] : [[name, value]])),
+    );
+  return Object.fromEntries(Object.entries(layout).map(([name, fields]) => [name, filled(fields)]));
+}
+
+function redisSections(client: ClientState, parts: InfoParts): Layout {
+  const { options, shards, clients } = parts;
+  const { counts, statistics } = clients;
+  const seconds = Math.floor((parts.clock.monotonicMs() - parts.startedAtMs) / 1000);
+  const counted = countedGroups(client, parts);
+  const usage = options.processUsage?.();
   return {
     Server: {
       redis_version: REDIS_VERSION,
       redis_mode: modeOf(client),
-      ...(node.options.version && { envelopedb_version: node.options.version }),
+      ...(options.version && { envelopedb_version: options.version }),
       ...(usage && { os: usage.os, process_id: usage.id }),
       arch_bits: 64,
-      run_id: hexId(node.options.id, door.startedAtWallMs),
-      tcp_port: door.portOf(client),
-      server_time_usec: Math.floor(1000 * door.clock.wallMs()),
+      run_id: hexId(options.id, parts.startedAtWallMs),
+      tcp_port: clients.portOf(client),
+      server_time_usec: Math.floor(1000 * parts.clock.wallMs()),
       uptime_in_seconds: seconds,
       uptime_in_days: Math.floor(seconds / 86_400),
     },
     Clients: {
-      connected_clients: door.listedClients.length,
-      maxclients: node.connections.limit,
-      blocked_clients: door.blocked.count,
-      tracking_clients: door.tracking.clients,
-      pubsub_clients: subscriptions.subscribers,
+      connected_clients: clients.listed.length,
+      maxclients: clients.connections.limit,
+      blocked_clients: null,
+      tracking_clients: null,
+      pubsub_clients: null,
     },
     Memory: {
       ...(usage && {
@@ -73,7 +102,7 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
         ...sizeFields('total_system_memory', usage.machineBytes),
         mem_fragmentation_ratio: '1.00',
       }),
-      number_of_cached_scripts: door.scripts.size,
+      number_of_cached_scripts: null,
       ...sizeFields('maxmemory', 0),
       maxmemory_policy: 'noeviction',
     },
@@ -83,44 +112,32 @@ function redisSections(client: ClientState, door: FrontDoor): Record<string, Fie
       rdb_bgsave_in_progress: 0,
       aof_enabled: 1,
       aof_rewrite_in_progress: 0,
-      aof_last_write_status: node.first.log.outOfSpace === null ? 'ok' : 'err',
+      aof_last_write_status: shards.first.log.outOfSpace === null ? 'ok' : 'err',
     },
     Stats: {
       total_connections_received: counts.clients,
       total_commands_processed: counts.commands,
-      instantaneous_ops_per_sec: door.commandRate.measure(counts.commands),
+      instantaneous_ops_per_sec: parts.commandRate.measure(counts.commands),
       total_net_input_bytes: counts.bytesIn,
       total_net_output_bytes: counts.bytesOut,
       total_error_replies: counts.errors,
       rejected_connections: counts.rejected,
-      request_latency_ms: requestLatency(door),
-      evicted_clients: door.memory.evicted,
+      request_latency_ms: requestLatency(statistics),
+      evicted_clients: clients.memory.evicted,
       expired_keys: counted.reduce((sum, { stateMachine }) => sum + stateMachine.expiredKeys, 0),
       evicted_keys: 0,
       keyspace_hits: counts.hits,
       keyspace_misses: counts.misses,
-      pubsub_channels: subscriptions.sizeOf('channel'),
-      pubsub_patterns: subscriptions.sizeOf('pattern'),
-      pubsubshard_channels: subscriptions.sizeOf('shard'),
-      cross_slot_scripts: counts.crossSlotScripts,
-      cross_shard_scripts: node.shards.scripts.seen.count,
-      cross_shard_digests: node.shards.scripts.seen.describe(),
+      pubsub_channels: null,
+      pubsub_patterns: null,
+      pubsubshard_channels: null,
     },
-    Replication: { ...replicationFields(client, door), master_replid: hexId(0, node.shards.peers.cluster) },
+    Replication: {},
     CPU: { ...(usage && { used_cpu_sys: usage.systemSeconds, used_cpu_user: usage.userSeconds }) },
-    Commandstats: commandStatistics(door),
-    Cluster: {
-      cluster_enabled: 1,
-      cluster_port: door.clusterPorts.own,
-      nodes_without_cluster_port: door.clusterPorts.lacking.join(' ') || 'none',
-    },
-    Keyspace: client.rights?.seesAll === true ? keyspace(door, counted) : {},
+    Commandstats: commandStatistics(statistics),
+    Cluster: {},
+    Keyspace: client.rights?.seesAll === true ? keyspace(parts, counted) : {},
   };
-}
-
-/** Forty hexadecimal digits, as Redis' ids have. */
-function hexId(...numbers: readonly [number, number]): string {
-  return numbers.map((number) => Math.floor(number).toString(16).padStart(20, '0')).join('');
 }
 
 /** A size in bytes, and as Redis prints it for people: `1.50M`. */
@@ -131,7 +148,7 @@ function sizeFields(name: string, bytes: number): Fields {
 }
 
 /** Cumulative counts of reads and writes by latency bound: `0.1=12,0.25=40,...,inf=97`. */
-function requestLatency({ statistics }: FrontDoor): string {
+function requestLatency(statistics: CommandStatistics): string {
   const counts = statistics.all
     .filter(({ isRequest }) => isRequest)
     .map(({ durations }) => durations.cumulative());
@@ -140,7 +157,7 @@ function requestLatency({ statistics }: FrontDoor): string {
     .join();
 }
 
-function commandStatistics({ statistics }: FrontDoor): Fields {
+function commandStatistics(statistics: CommandStatistics): Fields {
   const fields: Record<string, string> = {};
   for (const { name, durations, errors } of statistics.all) {
     if (durations.count === 0) continue;
@@ -154,12 +171,12 @@ function commandStatistics({ statistics }: FrontDoor): Fields {
 }
 
 /** The replicas whose keys INFO counts. Cluster clients add up the masters' counts, so a master counts only what it leads. */
-function countedGroups({ share }: ClientState, { node }: FrontDoor): HostedGroup[] {
-  const isMaster = share !== null && node.shards.map.isSplit;
-  return hostedGroups(node.shards).filter(({ replica }) => !isMaster || replica.isLeader);
+function countedGroups({ share }: ClientState, { shards }: InfoParts): HostedGroup[] {
+  const isMaster = share !== null && shards.map.isSplit;
+  return hostedGroups(shards).filter(({ replica }) => !isMaster || replica.isLeader);
 }
 
-function keyspace({ keyCounts, limits }: FrontDoor, groups: readonly HostedGroup[]): Fields {
+function keyspace({ keyCounts, limits }: InfoParts, groups: readonly HostedGroup[]): Fields {
   const counts = keyCounts.sumOf(groups.map(({ replica }) => replica));
   const databases = [...counts].flatMap(([bucket, { keys, expiring }]) => {
     const number = databaseOfBucket(bucket, limits.databases);

@@ -1,9 +1,18 @@
-/** The LATENCY commands. */
+/** The SLOWLOG and LATENCY commands. */
+
 import { BOUNDS_MS, type Histogram } from '../../../base/histogram.ts';
-import { printable } from '../../../protocol/arguments.ts';
-import { errorReply, type Reply, replyOf } from '../../../protocol/reply.ts';
-import type { Handler } from '../../front/front_door.ts';
+import { integerIn, printable } from '../../../protocol/arguments.ts';
+import { errorReply, OK, type Reply, replyOf } from '../../../protocol/reply.ts';
+import type { Clients } from '../../clients/clients.ts';
+import type { Handler } from '../feature.ts';
 import type { LatencyEvent, LatencyMonitor, Spikes } from './latency_monitor.ts';
+import type { SlowLog } from './slow_log.ts';
+
+export interface LatencyParts {
+  readonly latency: LatencyMonitor;
+  readonly slowLog: SlowLog;
+  readonly clients: Clients;
+}
 
 const ADVICE: Readonly<Record<LatencyEvent, string>> = {
   command:
@@ -16,6 +25,17 @@ const GRAPH_ROWS = 4;
 const GRAPH_COLUMNS = 80;
 
 export const LATENCY_HANDLERS = {
+  'slowlog|get': ([word], _client, { slowLog }) => {
+    const count = word === undefined ? 10 : integerIn(word, -1, Number.MAX_SAFE_INTEGER);
+    if (count === null) return errorReply('count should be greater than or equal to -1');
+    return replyOf(slowLog.entries.slice(0, count < 0 ? undefined : count));
+  },
+  'slowlog|len': (_none, _client, { slowLog }) => replyOf(slowLog.entries.length),
+  'slowlog|reset': (_none, _client, { slowLog }) => {
+    slowLog.reset();
+    return OK;
+  },
+
   'latency|latest': (_none, _client, { latency }) =>
     replyOf(
       [...latency.events].map(([event, { latest, highestMs }]) => {
@@ -36,7 +56,7 @@ export const LATENCY_HANDLERS = {
     return textReply(graphOf(event, spikes));
   },
   'latency|doctor': (_none, _client, { latency }) => textReply(reportOf(latency)),
-  'latency|histogram': (words, _client, { statistics }) => {
+  'latency|histogram': (words, _client, { clients: { statistics } }) => {
     const names = new Set(words.map((word) => printable(word).toLowerCase()));
     const items = statistics.all
       .filter(({ name, durations }) => durations.count > 0 && name !== 'unknown')
@@ -44,7 +64,7 @@ export const LATENCY_HANDLERS = {
       .flatMap(({ name, durations }) => [replyOf(name), histogramReply(durations)]);
     return { type: 'map', items };
   },
-} satisfies Record<string, Handler>;
+} satisfies Record<string, Handler<LatencyParts>>;
 
 /** An unknown name is an event without spikes. */
 function eventOf(word: Uint8Array): LatencyEvent {

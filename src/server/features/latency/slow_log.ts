@@ -5,17 +5,13 @@
 
 import type { Clock } from '../../../io/clock.ts';
 import type { Connection } from '../../../io/network.ts';
-import type { Request } from '../../../kv/requests/request.ts';
 import type { Plain } from '../../../protocol/reply.ts';
 import type { SlowLogLimits } from '../../options/node_options.ts';
+import type { AnsweredBatch } from '../feature.ts';
 
 const KEY_BYTES_MAX = 128;
 
-interface SlowBatch {
-  readonly name: string;
-  readonly request: Request | null;
-  readonly commands: number;
-  readonly ms: number;
+interface SlowBatch extends AnsweredBatch {
   /** It has a script that ran across shards. */
   readonly spansShards: boolean;
 }

@@ -15,8 +15,14 @@ import type { Task } from '../../cluster/shards/shard_calls.ts';
 import type { Settings } from '../../cluster/shards/shard_settings.ts';
 import { SHARDS_MAX } from '../../cluster/shards/shard_settings.ts';
 import type { Shards } from '../../cluster/shards.ts';
-import type { Handler, TaskHandler } from '../../front/front_door.ts';
+import type { Handler, TaskHandler } from '../feature.ts';
 import { formatFields } from '../fields.ts';
+import type { StopCheck } from './stop_check.ts';
+
+export interface ShardCommandParts {
+  readonly shards: Shards;
+  readonly stopCheck: StopCheck;
+}
 
 /** The changes to the settings, or why the command is refused. */
 type Edit = (args: readonly Uint8Array[], settings: Settings, shards: Shards) => Partial<Settings> | string;
@@ -29,8 +35,8 @@ const SETTINGS = {
 } as const;
 
 export const SHARD_HANDLERS = {
-  'shard|list': (_none, _client, { node }): Reply => {
-    const lines = shardRows(node.shards).map(({ shard, leader, voters, learners, bytes, state }) =>
+  'shard|list': (_none, _client, { shards }): Reply => {
+    const lines = shardRows(shards).map(({ shard, leader, voters, learners, bytes, state }) =>
       [
         shard.first,
         formatSlots(shard),
@@ -43,10 +49,10 @@ export const SHARD_HANDLERS = {
     );
     return { type: 'verbatim', text: lines.map((line) => `${line}\r\n`).join('') };
   },
-} satisfies Record<string, Handler>;
+} satisfies Record<string, Handler<ShardCommandParts>>;
 
 export const SHARD_TASKS = {
-  'shard|status': (_none, _client, { node: { shards } }, done) =>
+  'shard|status': (_none, _client, { shards }, done) =>
     shards.calls.start(shards.settings.refresh(), (failure) =>
       done(
         failure === null
@@ -61,16 +67,16 @@ export const SHARD_TASKS = {
   ),
   'shard|set': editing(set),
   'member|drain': editing(drain),
-  'member|canstop': ([word], _client, { node: { shards, options } }, done) => {
-    const id = word === undefined ? options.id : integerIn(word, 1, Number.MAX_SAFE_INTEGER);
+  'member|canstop': ([word], _client, { shards, stopCheck }, done) => {
+    const id = word === undefined ? shards.options.id : integerIn(word, 1, Number.MAX_SAFE_INTEGER);
     if (id === null) done(errorReply(`'${printable(word)}' is not the number of a node`));
-    else shards.calls.start(shards.stopCheck.run(id), (result) => done(plainAnswer(result)));
+    else shards.calls.start(stopCheck.run(id), (result) => done(plainAnswer(result)));
   },
-} satisfies Record<string, TaskHandler>;
+} satisfies Record<string, TaskHandler<ShardCommandParts>>;
 
-function editing(edit: Edit): TaskHandler {
-  return (args, client, { node: { shards, first } }, done) => {
-    if (client.group !== first) return done(errorReply('only group 1 can have shards'));
+function editing(edit: Edit): TaskHandler<ShardCommandParts> {
+  return (args, client, { shards }, done) => {
+    if (client.group !== shards.first) return done(errorReply('only group 1 can have shards'));
     const copied = args.map((word) => word.slice());
     const change: Task<Result> = shards.settings.change(
       (settings) => tooOld(shards) ?? edit(copied, settings, shards),

@@ -4,6 +4,7 @@
  * A parsed command no longer has its words. So while somebody monitors, the parsers report them here, and they are kept until the
  * command has passed its user's rights. Otherwise a command costs two tests of `isOn`.
  */
+
 import type { Rights } from '../../../access/rights.ts';
 import { utf8 } from '../../../codec/bytes.ts';
 import type { Clock } from '../../../io/clock.ts';
@@ -13,13 +14,11 @@ import type { Request } from '../../../kv/requests/request.ts';
 import type { ClientCommand, FoundCommand, ProtocolLimits, WordTap } from '../../../protocol/command.ts';
 import { codedReply, errorReply, OK, type Reply } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { MemoryHolder } from '../../connection/client_memory.ts';
+import type { ClientSession } from '../../clients/clients.ts';
 import { monitorLine, quoteCommand, quoteOutline } from './monitor_line.ts';
 
-export type Outlet = MemoryHolder & { push?(bytes: Uint8Array): number };
-
 interface Monitor {
-  readonly outlet: Outlet;
+  readonly outlet: ClientSession;
   /** The table row of MONITOR, and the rights that last allowed it. */
   readonly used: readonly FoundCommand[];
   rights: Rights | null;
@@ -41,15 +40,15 @@ export class Monitors implements WordTap {
   /** The quoted words of each parsed command, under its own list of table rows. */
   readonly #words = new WeakMap<readonly FoundCommand[], string>();
   readonly #seams: Seams;
-  readonly #onPushed: (outlet: Outlet) => void;
+  readonly #onPushed: (outlet: ClientSession) => void;
   #pending = '';
 
-  constructor(seams: Seams, onPushed: (outlet: Outlet) => void) {
+  constructor(seams: Seams, onPushed: (outlet: ClientSession) => void) {
     this.#seams = seams;
     this.#onPushed = onPushed;
   }
 
-  add(client: ClientState, outlet: Outlet | undefined): Reply {
+  add(client: ClientState, outlet: ClientSession | undefined): Reply {
     const { rights, parser } = client;
     if (outlet?.push === undefined) return errorReply('MONITOR needs a connection of its own to a node');
     if (!mayMonitor(rights, parser.used))
@@ -95,7 +94,7 @@ export class Monitors implements WordTap {
     }
   };
 
-  #close(client: ClientState, outlet: Outlet, why: 'slow' | 'rights'): void {
+  #close(client: ClientState, outlet: ClientSession, why: 'slow' | 'rights'): void {
     this.#seams.logger.log('warn', 'monitor-closed', { remote: client.connection.remote, why });
     this.remove(client);
     outlet.evict();

@@ -5,9 +5,11 @@
  * All of a node's questions take one path to each peer, in order, and none is repeated. A message thus arrives at most once,
  * and after the earlier messages of its connection. Subscribers that may have missed one are closed (`gaps.ts`).
  */
+
 import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { Queue } from '../../../base/queue.ts';
 import type { Timer } from '../../../io/clock.ts';
+import type { Connection } from '../../../io/network.ts';
 import type { Random } from '../../../io/random.ts';
 import { countOf } from '../../../kv/requests/division.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -53,6 +55,8 @@ export class PubSub {
   readonly subscriptions = new Subscriptions();
   readonly delivery: Delivery;
   readonly gaps: Gaps;
+  /** Called before the reply to a SUBSCRIBE or PSUBSCRIBE. */
+  onSubscribed: (connection: Connection) => void = () => {};
   /** Totals since the node started. A message is dropped once for each peer whose queue was full or abandoned. */
   readonly counts = { published: 0, dropped: 0 };
   readonly #options: PubSubOptions;

@@ -1,20 +1,28 @@
 /** The handlers of SUBSCRIBE, UNSUBSCRIBE and their variants, and of PUBSUB. */
+
 import { describeDenial } from '../../../access/rights.ts';
 import { nameOf } from '../../../kv/records/key_name.ts';
 import { bytesOf, countOf, itemsOf } from '../../../kv/requests/division.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
-import type { PubSubTaskName } from '../../../protocol/command.ts';
 import { codedReply, errorReply, failureReply, type Reply, replyOf } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
+import type { Clients } from '../../clients/clients.ts';
 import { ALLOWANCE_BYTES, MEMORY_FULL } from '../../connection/client_memory.ts';
 import { NO_AUTH } from '../../connection/hello.ts';
 import type { Scope } from '../../connection/subscriber.ts';
 import { Subscriber } from '../../connection/subscriber.ts';
-import type { TaskHandler } from '../../front/front_door.ts';
+import type { TaskHandler } from '../feature.ts';
+import type { Notifications } from './notifications.ts';
 import type { PubSub } from './pubsub.ts';
 import type { Question } from './question.ts';
 import { bytesOfSubscription } from './subscriptions.ts';
+
+export interface PubSubParts {
+  readonly pubsub: PubSub;
+  readonly notifications: Notifications;
+  readonly clients: Clients;
+}
 
 export const SUBSCRIPTION_BYTES_MAX = 16 * 1024 * 1024;
 export const TOO_MANY = errorReply(
@@ -22,27 +30,31 @@ export const TOO_MANY = errorReply(
 );
 const PREFIXES = { channel: '', pattern: 'p', shard: 's' };
 
-function subscribe(scope: Scope): TaskHandler {
+function subscribe(scope: Scope): TaskHandler<PubSubParts> {
   const add = addSubscriptions(scope);
-  return (names, client, door, done) => {
+  return (names, client, parts, answer) => {
+    const done = (reply: Reply): void => {
+      if (scope !== 'shard') parts.pubsub.onSubscribed(client.connection);
+      answer(reply);
+    };
     // The cluster port's events come from this node alone, so it waits for no leader.
-    if (client.share !== null) return add(names, client, door, done);
-    door.notifications.prepare(scope, names, (failure) => {
+    if (client.share !== null) return add(names, client, parts, done);
+    parts.notifications.prepare(scope, names, (failure) => {
       // The user may have been changed meanwhile.
       const denial =
         scope === 'pattern' ? client.rights?.checkPatterns(names) : client.rights?.checkChannels(names);
       if (failure !== null) done(plainAnswer(failure));
-      else if (denial === null) add(names, client, door, done);
+      else if (denial === null) add(names, client, parts, done);
       else done(denial === undefined ? NO_AUTH : codedReply('NOPERM', describeDenial(denial)));
     });
   };
 }
 
 /** Subscribes to all names or to none. The reply is written in the same turn, so no message precedes it. */
-function addSubscriptions(scope: Scope): TaskHandler {
+function addSubscriptions(scope: Scope): TaskHandler<PubSubParts> {
   const word = replyOf(`${PREFIXES[scope]}subscribe`);
-  return (names, client, { clients, memory, pubsub }, done) => {
-    const session = clients.get(client);
+  return (names, client, { clients: { sessions, memory }, pubsub }, done) => {
+    const session = sessions.get(client);
     if (session === undefined) return done(errorReply('the connection is closed'));
     client.subscriber ??= new Subscriber(client, session, client.share === null ? 'first' : 'cluster');
     const { subscriber } = client;
@@ -60,7 +72,7 @@ function addSubscriptions(scope: Scope): TaskHandler {
   };
 }
 
-function unsubscribe(scope: Scope): TaskHandler {
+function unsubscribe(scope: Scope): TaskHandler<PubSubParts> {
   const word = replyOf(`${PREFIXES[scope]}unsubscribe`);
   return (given, { subscriber }, { pubsub }, done) => {
     const names = given.length > 0 ? given : [...(subscriber?.names[scope].values() ?? [])];
@@ -83,7 +95,7 @@ function ask(
   else pubsub.delivery.add(question, (answer) => done([answer]));
 }
 
-function countSubscribers(scope: Scope): TaskHandler {
+function countSubscribers(scope: Scope): TaskHandler<PubSubParts> {
   return (names, client, { pubsub }, done) =>
     ask(pubsub, client, { type: 'count', scope, names }, (answers) => {
       const sumAt = (at: number): number => answers.reduce((sum, one) => sum + countOf(itemsOf(one)[at]), 0);
@@ -91,7 +103,7 @@ function countSubscribers(scope: Scope): TaskHandler {
     });
 }
 
-function listNames(scope: Scope, reply: (names: Uint8Array[]) => Reply): TaskHandler {
+function listNames(scope: Scope, reply: (names: Uint8Array[]) => Reply): TaskHandler<PubSubParts> {
   return ([pattern = null], client, { pubsub }, done) =>
     ask(pubsub, client, { type: 'list', scope, pattern }, (answers) => {
       const error = answers.find(({ type }) => type === 'error');
@@ -108,7 +120,7 @@ function distinctNames(answers: readonly Result[]): Uint8Array[] {
   return [...names.values()];
 }
 
-export const PUBSUB_TASKS: Readonly<Record<PubSubTaskName, TaskHandler>> = {
+export const PUBSUB_TASKS: Readonly<Record<string, TaskHandler<PubSubParts>>> = {
   subscribe: subscribe('channel'),
   psubscribe: subscribe('pattern'),
   ssubscribe: subscribe('shard'),

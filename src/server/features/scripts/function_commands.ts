@@ -1,4 +1,5 @@
 /** The FUNCTION commands. The error messages are Redis'. */
+
 import { librariesOfPayload, payloadOfLibraries } from '../../../kinds/rdb/payload.ts';
 import { OVER_BUDGET, RdbError } from '../../../kinds/rdb/rdb_input.ts';
 import { GLOB_REST_BYTES_MAX, Glob } from '../../../kv/reads/glob.ts';
@@ -11,16 +12,21 @@ import { checkScript } from '../../../protocol/script_commands.ts';
 import { FUNCTION_FLAGS, parseLibraryHead, scriptOfLibrary } from '../../../script/library_source.ts';
 import { bytesOf as bytesOfText, textOf } from '../../../script/values.ts';
 import { SYSTEM_VALUE_BYTES_MAX } from '../../cluster/system_value.ts';
-import type { TaskHandler } from '../../front/front_door.ts';
-import type { Library } from './functions.ts';
+import type { TaskHandler } from '../feature.ts';
+import type { Functions, Library } from './functions.ts';
 import type { ScriptChecks } from './script_checks.ts';
+
+export interface FunctionParts {
+  readonly functions: Functions;
+  readonly scriptChecks: ScriptChecks;
+}
 
 const POLICIES = ['APPEND', 'REPLACE', 'FLUSH'] as const;
 const RESTORED_LIBRARIES_MAX = 10_000;
 const TOO_LARGE = `a payload has at most ${RESTORED_LIBRARIES_MAX} libraries and ${SYSTEM_VALUE_BYTES_MAX} bytes (max library bytes)`;
 
 /** A cluster client sends its change to every master, so at the cluster port one that is made already succeeds. */
-const load: TaskHandler = (args, { share }, { functions, scriptChecks }, done) => {
+const load: TaskHandler<FunctionParts> = (args, { share }, { functions, scriptChecks }, done) => {
   const replaces = args.length === 2;
   if (replaces && !isWord(args[0], 'REPLACE'))
     return done(errorReply(`Unknown option given: ${printable(args[0])}`));
@@ -38,7 +44,12 @@ const load: TaskHandler = (args, { share }, { functions, scriptChecks }, done) =
   );
 };
 
-const restore: TaskHandler = ([payload, word], { share }, { functions, scriptChecks }, done) => {
+const restore: TaskHandler<FunctionParts> = (
+  [payload, word],
+  { share },
+  { functions, scriptChecks },
+  done,
+) => {
   const policy = word === undefined ? 'APPEND' : POLICIES.find((name) => isWord(word, name));
   if (policy === undefined)
     return done(errorReply('Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.'));
@@ -141,7 +152,7 @@ function replying(reply: Reply, done: (reply: Reply) => void): (result: Result) 
 /** A command that describes the latest libraries. */
 function describes(
   replyTo: (libraries: readonly Library[], args: readonly Uint8Array[]) => Reply,
-): TaskHandler {
+): TaskHandler<FunctionParts> {
   return (args, client, { functions }, done) =>
     functions.confirm((result) => replying(replyTo(functions.libraries, args), done)(result), client.wait);
 }
@@ -209,4 +220,4 @@ export const FUNCTION_TASKS = {
       return done(errorReply('FUNCTION FLUSH only supports SYNC|ASYNC option'));
     functions.change(() => [], replying(OK, done));
   },
-} satisfies Record<string, TaskHandler>;
+} satisfies Record<string, TaskHandler<FunctionParts>>;

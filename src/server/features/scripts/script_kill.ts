@@ -3,13 +3,13 @@
 import type { Result } from '../../../kv/requests/result.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import { codedReply, OK } from '../../../protocol/reply.ts';
-import type { TaskHandler } from '../../front/front_door.ts';
+import type { Services, TaskHandler } from '../feature.ts';
 
 const NOT_BUSY = codedReply('NOTBUSY', 'No scripts in execution right now.');
 
-export const killScript: TaskHandler = (_none, { group }, { node }, done) => {
-  const { map } = node.shards;
-  const targets = map.isSplit && group === node.first ? [...map.all] : [group];
+export const killScript: TaskHandler<Pick<Services, 'shards'>> = (_none, { group }, { shards }, done) => {
+  const { map } = shards;
+  const targets = map.isSplit && group === shards.first ? [...map.all] : [group];
   const results: Result[] = [];
   const onResult = ([result]: readonly Result[]): void => {
     if (results.push(result) < targets.length) return;

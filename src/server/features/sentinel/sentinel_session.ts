@@ -2,6 +2,7 @@
  * A connection to the sentinel port, which needs no login. It is no client session, so it cannot reach keys, users or the
  * messages of clients: it answers SENTINEL, subscribes to the sentinel's events, and takes what libraries send when they connect.
  */
+
 import { toError } from '../../../base/errors.ts';
 import type { Connection, ConnectionHandler } from '../../../io/network.ts';
 import { nameOf } from '../../../kv/records/key_name.ts';
@@ -16,8 +17,16 @@ import type { MemoryHolder } from '../../connection/client_memory.ts';
 import { helloReply, parseHello } from '../../connection/hello.ts';
 import { replyWhileSubscribed } from '../../connection/subscribed_mode.ts';
 import { Subscriber } from '../../connection/subscriber.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
+import type { Services } from '../feature.ts';
 import { bytesOfSubscription } from '../pubsub/subscriptions.ts';
+import type { Users } from '../users/users.ts';
+import type { Sentinel } from './sentinel.ts';
+
+interface SentinelParts extends Pick<Services, 'options' | 'clients' | 'commands' | 'onFailure'> {
+  readonly sentinel: Sentinel;
+  /** Confirming them ends when a leader has answered. */
+  readonly users: Pick<Users, 'confirm'>;
+}
 
 /** For a connection's input, unread replies and subscriptions together. */
 const HELD_BYTES_MAX = 32 * 1024;
@@ -30,22 +39,22 @@ export class SentinelSession implements ConnectionHandler {
   readonly id: number;
   readonly connection: Connection;
   protocol: Protocol = 2;
-  readonly #door: FrontDoor;
+  readonly #parts: SentinelParts;
   readonly #parser: CommandParser;
   readonly #subscriber: Subscriber;
   /** `waiting`: for a leader. */
   #state: 'reading' | 'waiting' | 'closed' = 'reading';
   #hasInputEnded = false;
 
-  constructor(connection: Connection, door: FrontDoor) {
-    this.id = ++door.counts.clients;
+  constructor(connection: Connection, parts: SentinelParts) {
+    this.id = ++parts.clients.counts.clients;
     this.connection = connection;
-    this.#door = door;
-    door.sentinel.portConnections++;
+    this.#parts = parts;
+    parts.sentinel.portConnections++;
     this.#parser = RESP_CODEC.newParser(DEFAULT_LIMITS, {
       all: [],
       find: (verb, start, end) => {
-        const found = door.commands.find(verb, start, end);
+        const found = parts.commands.find(verb, start, end);
         return found !== null && VERBS.test(found.name) ? found : null;
       },
     });
@@ -72,9 +81,9 @@ export class SentinelSession implements ConnectionHandler {
 
   onClose(): void {
     this.#state = 'closed';
-    this.#door.sentinel.subscriptions.removeAll(this.#subscriber);
-    this.#door.sentinel.portConnections--;
-    this.#door.node.connections.delete(this.connection);
+    this.#parts.sentinel.subscriptions.removeAll(this.#subscriber);
+    this.#parts.sentinel.portConnections--;
+    this.#parts.clients.connections.delete(this.connection);
   }
 
   get #heldBytes(): number {
@@ -87,23 +96,23 @@ export class SentinelSession implements ConnectionHandler {
         const command = this.#parser.next();
         if (command === null) break;
         const isQuestion = command.verb === 'node' && command.name === 'sentinel';
-        if (isQuestion && this.#door.sentinel.expectsElection) this.#awaitLeader(command);
+        if (isQuestion && this.#parts.sentinel.expectsElection) this.#awaitLeader(command);
         else this.#execute(command);
       }
       if (this.#state !== 'closed' && this.#heldBytes > HELD_BYTES_MAX) this.#execute(fatal(TOO_MUCH));
       if (this.#state === 'reading' && this.#hasInputEnded) this.#close();
     } catch (error) {
-      this.#door.node.onFailure(toError(error));
+      this.#parts.onFailure(toError(error));
     }
   }
 
   #awaitLeader(command: ClientCommand): void {
     this.#state = 'waiting';
-    this.#door.awaitLeader(() => {
+    this.#parts.users.confirm(() => {
       if (this.#state === 'closed') return;
       this.#state = 'reading';
       this.#execute(command);
-      this.#door.clock.later(() => this.#proceed());
+      this.#parts.options.clock.later(() => this.#proceed());
     });
   }
 
@@ -121,7 +130,7 @@ export class SentinelSession implements ConnectionHandler {
 
   #answer(command: ClientCommand): Reply {
     if (command.verb === 'invalid') return errorReply(`${command.message} (at the sentinel port)`);
-    const { sentinel } = this.#door;
+    const { sentinel } = this.#parts;
     const [{ name }] = this.#parser.used;
     const inMode =
       this.#subscriber.isSubscribed && this.protocol === 2 ? replyWhileSubscribed(command, name) : null;
@@ -159,13 +168,13 @@ export class SentinelSession implements ConnectionHandler {
   #hello(args: readonly Uint8Array[]): Reply {
     const asked = parseHello(args);
     if ('type' in asked) return asked;
-    const { serverName, answers } = this.#door.node.options;
+    const { serverName, answers } = this.#parts.options;
     this.protocol = asked.protocol ?? this.protocol;
     return helloReply(this, 'sentinel', serverName ?? answers);
   }
 
   #subscribe(verb: 'subscribe' | 'psubscribe', names: readonly Uint8Array[]): Reply {
-    const { sentinel } = this.#door;
+    const { sentinel } = this.#parts;
     const scope = verb === 'subscribe' ? 'channel' : 'pattern';
     const bytes = names.reduce((sum, name) => sum + bytesOfSubscription(scope, name), this.#heldBytes);
     if (bytes > HELD_BYTES_MAX) return errorReply(TOO_MUCH);
@@ -181,7 +190,7 @@ export class SentinelSession implements ConnectionHandler {
     const scope = verb === 'unsubscribe' ? 'channel' : 'pattern';
     const names = given.length > 0 ? given : [...this.#subscriber.names[scope].values()];
     const pushes = (names.length > 0 ? names : [null]).map((name) => {
-      if (name !== null) this.#door.sentinel.subscriptions.remove(this.#subscriber, scope, nameOf(name));
+      if (name !== null) this.#parts.sentinel.subscriptions.remove(this.#subscriber, scope, nameOf(name));
       return [verb, name, this.#subscriber.countFor(scope)].map(replyOf);
     });
     return { type: 'pushes', pushes };

@@ -4,17 +4,17 @@ import { SLOTS, slotOf } from '../../../codec/slots.ts';
 import { printable } from '../../../protocol/arguments.ts';
 import { codedReply, errorReply, replyOf } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { FrontDoor, Handler } from '../../front/front_door.ts';
+import type { Handler } from '../feature.ts';
 import { formatFields } from '../fields.ts';
-import { type ClusterNode, clusterNodesOf, nameOf } from './cluster_nodes.ts';
+import { type ClusterNode, clusterNodesOf, nameOf, type TopologyParts } from './cluster_nodes.ts';
 import { SHARD_CLUSTER_HANDLERS } from './split_cluster.ts';
 
 const DOWN = codedReply('CLUSTERDOWN', 'The cluster is down: no leader');
 
 /** Returns the members with the leader first, or an empty list if there is no leader. */
-function nodesOf(client: ClientState, door: FrontDoor): ClusterNode[] {
+function nodesOf(client: ClientState, parts: TopologyParts): ClusterNode[] {
   const { leader } = client.group.replica.raft;
-  const nodes = clusterNodesOf(client, door).map((node) =>
+  const nodes = clusterNodesOf(client, parts).map((node) =>
     node.id === leader ? { ...node, isFailed: false } : node,
   );
   return nodes.some(({ id }) => id === leader)
@@ -23,14 +23,14 @@ function nodesOf(client: ClientState, door: FrontDoor): ClusterNode[] {
 }
 
 const ONE_SHARD = {
-  'cluster|slots': (_none, client, door) => {
-    const nodes = nodesOf(client, door).filter(({ isFailed }) => !isFailed);
+  'cluster|slots': (_none, client, parts) => {
+    const nodes = nodesOf(client, parts).filter(({ isFailed }) => !isFailed);
     return nodes.length === 0
       ? DOWN
       : replyOf([[0, SLOTS - 1, ...nodes.map(({ host, port, name }) => [host, port, name, {}])]]);
   },
-  'cluster|shards': (_none, client, door) => {
-    const nodes = nodesOf(client, door).map(({ name, host, port, isFailed }, at) => ({
+  'cluster|shards': (_none, client, parts) => {
+    const nodes = nodesOf(client, parts).map(({ name, host, port, isFailed }, at) => ({
       id: name,
       port,
       ...(client.connection.tls && { 'tls-port': port }),
@@ -42,9 +42,9 @@ const ONE_SHARD = {
     }));
     return nodes.length === 0 ? DOWN : replyOf([{ slots: [0, SLOTS - 1], nodes }]);
   },
-  'cluster|nodes': (_none, client, door) => {
+  'cluster|nodes': (_none, client, parts) => {
     const { term } = client.group.replica.raft;
-    const lines = nodesOf(client, door).map(({ name, host, port, isSelf, isFailed }, at, [master]) => {
+    const lines = nodesOf(client, parts).map(({ name, host, port, isSelf, isFailed }, at, [master]) => {
       const flags = `${isSelf ? 'myself,' : ''}${at === 0 ? 'master' : 'slave'}${isFailed ? ',fail' : ''}`;
       const link = `${isFailed ? 'disconnected' : 'connected'}${at === 0 ? ` 0-${SLOTS - 1}` : ''}`;
       return `${name} ${host}:${port}@${port} ${flags} ${at === 0 ? '-' : master.name} 0 0 ${term} ${link}\n`;
@@ -67,11 +67,11 @@ const ONE_SHARD = {
     });
     return { type: 'verbatim', text };
   },
-} satisfies Record<string, Handler>;
+} satisfies Record<string, Handler<TopologyParts>>;
 
 /** The lines of CLUSTER NODES that name this master. */
-const replicas: Handler = ([word], client, door) => {
-  const nodes = mapHandler('cluster|nodes')([], client, door);
+const replicas: Handler<TopologyParts> = ([word], client, parts) => {
+  const nodes = mapHandler('cluster|nodes')([], client, parts);
   if (nodes.type !== 'verbatim') return nodes;
   const [name, rows] = [
     printable(word),
@@ -88,22 +88,22 @@ const replicas: Handler = ([word], client, door) => {
 
 export const CLUSTER_HANDLERS = {
   'cluster|keyslot': ([key]) => replyOf(slotOf(key)),
-  'cluster|myid': (_none, _client, { node }) => replyOf(nameOf(node.options.id)),
+  'cluster|myid': (_none, _client, { options }) => replyOf(nameOf(options.id)),
   // After a split each node appears as a shard of its own.
-  'cluster|myshardid': (_none, _client, { node }) =>
-    replyOf(nameOf(node.shards.map.isSplit ? node.options.id : 0)),
+  'cluster|myshardid': (_none, _client, { options, shards }) =>
+    replyOf(nameOf(shards.map.isSplit ? options.id : 0)),
   'cluster|replicas': replicas,
   'cluster|slots': mapHandler('cluster|slots'),
   'cluster|shards': mapHandler('cluster|shards'),
   'cluster|nodes': mapHandler('cluster|nodes'),
   'cluster|info': mapHandler('cluster|info'),
-} satisfies Record<string, Handler>;
+} satisfies Record<string, Handler<TopologyParts>>;
 
-function mapHandler(name: keyof typeof ONE_SHARD): Handler {
-  return (args, client, door) => {
-    const isSplit = door.node.shards.map.isSplit && client.group === door.node.first;
+function mapHandler(name: keyof typeof ONE_SHARD): Handler<TopologyParts> {
+  return (args, client, parts) => {
+    const isSplit = parts.shards.map.isSplit && client.group === parts.shards.first;
     // People and tools also read CLUSTER NODES and INFO, and might not follow MOVED.
     if (isSplit && (name === 'cluster|slots' || name === 'cluster|shards')) client.followsMoved = true;
-    return (isSplit ? SHARD_CLUSTER_HANDLERS : ONE_SHARD)[name](args, client, door);
+    return (isSplit ? SHARD_CLUSTER_HANDLERS : ONE_SHARD)[name](args, client, parts);
   };
 }

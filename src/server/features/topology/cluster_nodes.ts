@@ -1,8 +1,14 @@
 /** The members of a group, as Redis Cluster names and addresses its nodes. */
+
 import type { NodeId } from '../../../raft/message.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { memberAddress } from '../../connection/member_address.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
+import type { Services } from '../feature.ts';
+import type { ClusterPorts } from './cluster_ports.ts';
+
+export interface TopologyParts extends Pick<Services, 'options' | 'shards' | 'clients'> {
+  readonly clusterPorts: ClusterPorts;
+}
 
 const NAME_CHARACTERS = 40;
 
@@ -21,23 +27,23 @@ export function nameOf(id: NodeId): string {
 
 export function clusterNodesOf(
   { group, connection }: ClientState,
-  { node, clusterPorts }: FrontDoor,
+  { options, shards, clients, clusterPorts }: TopologyParts,
 ): ClusterNode[] {
   const { areAdvertised } = clusterPorts;
-  const unreachable = String(node.shards.peers.watch.status().unreachable).split(' ').map(Number);
+  const unreachable = String(shards.peers.watch.status().unreachable).split(' ').map(Number);
   return group.replica.raft.configuration.members.flatMap(({ id, address }) => {
-    const first = memberAddress(address, connection, node.port());
+    const first = memberAddress(address, connection, clients.firstPort);
     if (first === null) return [];
     const { host, port } = first;
     // A member that has not announced its cluster port is down, or about to. It probably keeps the same distance.
-    const clusterPort = clusterPorts.portOf(id) ?? port + clusterPorts.own - node.port();
+    const clusterPort = clusterPorts.portOf(id) ?? port + clusterPorts.own - clients.firstPort;
     return [
       {
         id,
         host,
         port: areAdvertised ? clusterPort : port,
         name: nameOf(id),
-        isSelf: id === node.options.id,
+        isSelf: id === options.id,
         isFailed: unreachable.includes(id),
       },
     ];

@@ -6,6 +6,7 @@
  * missed. So a cursor names who led which slots when its scan began. If that has changed, or the cursor is used at another
  * node, the scan begins again over all slots. It then returns some keys twice, which SCAN allows.
  */
+
 import { utf8 } from '../../../codec/bytes.ts';
 import { crc32 } from '../../../codec/crc32.ts';
 import { hasReason, WRONG_SHARD } from '../../../kv/operations/footprint.ts';
@@ -14,6 +15,7 @@ import { bytesOf, countOf, itemsOf } from '../../../kv/requests/division.ts';
 import type { LongRead, Read, Request, RequestOf } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
+import type { Share } from '../../clients/client_state.ts';
 import { NO_LEADER, type Requester } from '../../cluster/routing/router_job.ts';
 import type { Shard } from '../../cluster/shards/shard.ts';
 import { isError, type Task, withShardName } from '../../cluster/shards/shard_calls.ts';
@@ -47,7 +49,7 @@ interface Selected {
   readonly cursor: Cursor | null;
 }
 
-export class MasterShare {
+export class MasterShare implements Share {
   readonly #shards: Shards;
   readonly #cursors: CursorTable;
   /** The connection's latest command, if it is for this node's share. Such a command is the only request of its batch. */

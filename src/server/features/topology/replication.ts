@@ -10,23 +10,23 @@ import { integerIn, NOT_AN_INTEGER } from '../../../protocol/arguments.ts';
 import { errorReply, type Reply, replyOf } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { ROLE } from '../../connection/hello.ts';
-import type { FrontDoor, Handler } from '../../front/front_door.ts';
-import { clusterNodesOf } from './cluster_nodes.ts';
+import type { Handler } from '../feature.ts';
+import { clusterNodesOf, type TopologyParts } from './cluster_nodes.ts';
 
-export const role: Handler = (_none, client, door) => {
-  const offset = door.node.first.replica.appliedIndex;
-  const replicas = replicasOf(client, door).map(({ host, port }) => [host, String(port), String(offset)]);
+export const role: Handler<TopologyParts> = (_none, client, parts) => {
+  const offset = parts.shards.first.replica.appliedIndex;
+  const replicas = replicasOf(client, parts).map(({ host, port }) => [host, String(port), String(offset)]);
   return replyOf([ROLE, offset, replicas]);
 };
 
 /** A write is acknowledged only after a majority has synced it, so WAIT returns at once. */
-export const wait: Handler = (args, client, door) =>
-  refuseWait(args) ?? replyOf(syncedFollowers(client, door));
+export const wait: Handler<TopologyParts> = (args, client, parts) =>
+  refuseWait(args) ?? replyOf(syncedFollowers(client, parts));
 
 /** One node of that majority stands for Redis' master, whichever node the client is connected to. */
-export const waitAof: Handler = ([local, ...args], client, door) => {
+export const waitAof: Handler<TopologyParts> = ([local, ...args], client, parts) => {
   if (integerIn(local, 0, 1) === null) return errorReply('value is out of range, value must between 0 and 1');
-  return refuseWait(args) ?? replyOf([1, syncedFollowers(client, door)]);
+  return refuseWait(args) ?? replyOf([1, syncedFollowers(client, parts)]);
 };
 
 function refuseWait(args: readonly Uint8Array[]): Reply | null {
@@ -35,8 +35,8 @@ function refuseWait(args: readonly Uint8Array[]): Reply | null {
 }
 
 /** One less than the smallest majority. */
-function syncedFollowers({ group }: ClientState, { node }: FrontDoor): number {
-  const { map, first } = node.shards;
+function syncedFollowers({ group }: ClientState, { shards }: TopologyParts): number {
+  const { map, first } = shards;
   const voters =
     map.isSplit && group === first
       ? map.all.map(({ report }) => report?.voters.length ?? 0)
@@ -45,9 +45,12 @@ function syncedFollowers({ group }: ClientState, { node }: FrontDoor): number {
 }
 
 /** Reports this node's offset for every replica, since a read there sees every acknowledged write. */
-export function replicationFields(client: ClientState, door: FrontDoor): Record<string, string | number> {
-  const offset = door.node.first.replica.appliedIndex;
-  const replicas = replicasOf(client, door).map(({ host, port }, at) => [
+export function replicationFields(
+  client: ClientState,
+  parts: TopologyParts,
+): Record<string, string | number> {
+  const offset = parts.shards.first.replica.appliedIndex;
+  const replicas = replicasOf(client, parts).map(({ host, port }, at) => [
     `slave${at}`,
     `ip=${host},port=${port},state=online,offset=${offset},lag=0`,
   ]);
@@ -55,15 +58,15 @@ export function replicationFields(client: ClientState, door: FrontDoor): Record<
 }
 
 /** The other members that are reachable. */
-function replicasOf(client: ClientState, door: FrontDoor): Address[] {
-  const { node } = door;
+function replicasOf(client: ClientState, parts: TopologyParts): Address[] {
+  const { shards } = parts;
   // At the cluster port of a split cluster, the others are masters of other slots.
   if (client.share !== null)
-    return node.shards.map.isSplit
+    return shards.map.isSplit
       ? []
-      : clusterNodesOf(client, door).filter((one) => !one.isSelf && !one.isFailed);
-  const { raft } = node.first.replica;
-  const unreachable = String(node.status().unreachable).split(' ').map(Number);
+      : clusterNodesOf(client, parts).filter((one) => !one.isSelf && !one.isFailed);
+  const { raft } = shards.first.replica;
+  const unreachable = String(shards.peers.watch.status().unreachable).split(' ').map(Number);
   return raft.configuration.members.flatMap(({ id, address }) => {
     const parsed = parseAddress(address);
     return parsed.ok && id !== raft.id && !unreachable.includes(id) ? [parsed.value] : [];

@@ -4,51 +4,43 @@
  *
  * A proxy tracks its clients' keys itself. Its connection has a broadcast, and gets each key on its stream of messages.
  */
-import type { Clock } from '../../../io/clock.ts';
+
 import type { FollowedChange } from '../../../kv/reads/change_pages.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { ChangeFollower } from '../../cluster/change_follower.ts';
-import type { Shards } from '../../cluster/shards.ts';
-import type { ClientMemory, MemoryHolder } from '../../connection/client_memory.ts';
 import { UNREAD_MESSAGE_BYTES_MAX } from '../../connection/subscriber.ts';
 import type { TrackingOptions } from '../../connection/tracker.ts';
-import type { NodeOptions } from '../../options/node_options.ts';
+import type { Services } from '../feature.ts';
 import { invalidationFor, Trackers } from './trackers.ts';
+
+type TrackingNeeds = Pick<Services, 'options' | 'shards' | 'clients'>;
 
 /** A cache is at most about this stale. It is long enough for a failover. */
 const SILENCE_MS = 4000;
 const FLUSH: FollowedChange = { id: '', name: 'flush', bucket: '', key: new Uint8Array(0), channels: 0 };
 
-/** What tracking uses of the node's front door. */
-interface Door {
-  readonly node: { readonly shards: Shards; readonly options: Pick<NodeOptions, 'logger'> };
-  readonly clock: Clock;
-  readonly memory: ClientMemory;
-  readonly clients: ReadonlyMap<ClientState, MemoryHolder & { push?(bytes: Uint8Array): number }>;
-}
-
 export class Tracking {
-  readonly #door: Door;
+  readonly #parts: TrackingNeeds;
   readonly #trackers: Trackers<ClientState, FollowedChange>;
   readonly #follower: ChangeFollower;
 
-  constructor(door: Door) {
-    this.#door = door;
+  constructor(parts: TrackingNeeds) {
+    this.#parts = parts;
     this.#trackers = new Trackers({
-      clock: door.clock,
+      clock: parts.options.clock,
       maySee: ({ rights }, change) => rights?.mayRead(change) === true,
       send: (target, keys) => this.#send(target, keys),
       evict: (client) => {
-        const session = door.clients.get(client);
+        const session = parts.clients.sessions.get(client);
         session?.evict();
-        if (session !== undefined) door.memory.update(session);
+        if (session !== undefined) parts.clients.memory.update(session);
       },
     });
     this.#follower = new ChangeFollower({
       of: 'keys',
-      shards: door.node.shards,
-      clock: door.clock,
+      shards: parts.shards,
+      clock: parts.options.clock,
       silenceMs: SILENCE_MS,
       isNeeded: () => this.#trackers.size > 0,
       isBusy: () => this.#trackers.waitingChanges > 0,
@@ -56,7 +48,7 @@ export class Tracking {
       onUnknownChanges: () => this.#tell([FLUSH]),
       onGap: (why) => {
         const clients = this.#trackers.size;
-        if (clients > 0) door.node.options.logger.log('warn', 'tracking-closed', { clients, why });
+        if (clients > 0) parts.options.logger.log('warn', 'tracking-closed', { clients, why });
         this.#trackers.closeAll();
       },
     });
@@ -74,7 +66,8 @@ export class Tracking {
     done: (failure: Result | null) => void,
   ): void {
     this.#follower.join((failure) => {
-      if (failure === null && this.#door.clients.has(client)) this.#trackers.turnOn(client, options, target);
+      if (failure === null && this.#parts.clients.sessions.has(client))
+        this.#trackers.turnOn(client, options, target);
       done(failure);
     });
   }
@@ -99,7 +92,7 @@ export class Tracking {
   }
 
   #send(target: ClientState, keys: readonly Uint8Array[] | null): boolean {
-    const session = this.#door.clients.get(target);
+    const session = this.#parts.clients.sessions.get(target);
     const outlet = target.subscriber?.outlet;
     let unreadBytes = 0;
     if (session?.push !== undefined) {
@@ -110,7 +103,7 @@ export class Tracking {
       else for (const name of keys) outlet({ scope: 'write', name });
       unreadBytes = session.heldBytes;
     } else return false;
-    this.#door.memory.update(session);
+    this.#parts.clients.memory.update(session);
     return unreadBytes <= UNREAD_MESSAGE_BYTES_MAX;
   }
 }

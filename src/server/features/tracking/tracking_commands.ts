@@ -1,10 +1,16 @@
 /** CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO. The error messages are Redis'. */
+
 import { plainAnswer } from '../../../protocol/answer.ts';
 import { integerIn, isWord, NOT_AN_INTEGER, printable } from '../../../protocol/arguments.ts';
 import { errorReply, OK, type Reply, replyOf, SYNTAX_ERROR } from '../../../protocol/reply.ts';
 import type { Tracker, TrackingOptions } from '../../connection/tracker.ts';
-import type { TaskHandler } from '../../front/front_door.ts';
+import type { Services, TaskHandler } from '../feature.ts';
 import type { TrackingClient } from './trackers.ts';
+import type { Tracking } from './tracking.ts';
+
+interface TrackingParts extends Pick<Services, 'shards' | 'clients'> {
+  readonly tracking: Tracking;
+}
 
 const SWITCHES = ['BCAST', 'OPTIN', 'OPTOUT', 'NOLOOP'];
 const FLAG_OF_MODE = { all: [], in: ['optin'], out: ['optout'], broadcast: ['bcast'] };
@@ -14,35 +20,36 @@ const PREFIXES_MAX = 256;
 type Client = Pick<TrackingClient, 'tracker'>;
 type Handler = (args: readonly Uint8Array[], client: Client) => Reply;
 
-export const clientTracking: TaskHandler = (args, client, door, done) => {
-  const asked = askedTracking(args, client, door);
+export const clientTracking: TaskHandler<TrackingParts> = (
+  args,
+  client,
+  { tracking, clients, shards },
+  done,
+) => {
+  const asked = askedTracking(args, client, () => clients.listed);
   if (asked === 'off') {
-    door.tracking.turnOff(client);
+    tracking.turnOff(client);
     return done(OK);
   }
   if ('type' in asked) return done(asked);
   const { options, target } = asked;
   const isProxy = target === client && Boolean(client.subscriber?.outlet);
-  if (!isProxy && [client, target].some((one) => door.clients.get(one)?.push === undefined))
+  if (!isProxy && [client, target].some((one) => clients.sessions.get(one)?.push === undefined))
     return done(errorReply('CLIENT TRACKING needs a connection of a Redis client to a node'));
-  if (client.group !== door.node.first)
-    return done(errorReply('CLIENT TRACKING works only in the first group'));
-  door.tracking.turnOn(client, options, target, (failure) =>
-    done(failure === null ? OK : plainAnswer(failure)),
-  );
+  if (client.group !== shards.first) return done(errorReply('CLIENT TRACKING works only in the first group'));
+  tracking.turnOn(client, options, target, (failure) => done(failure === null ? OK : plainAnswer(failure)));
 };
 
 /** Returns the client's options after CLIENT TRACKING, with the connection that gets its invalidations, or an error. */
 export function askedTracking<Listed extends Client & { readonly id: number }>(
   [state, ...words]: readonly Uint8Array[],
   client: Listed,
-  registry: { readonly listedClients: readonly Listed[] },
+  listed: () => readonly Listed[],
 ): { options: TrackingOptions; target: Listed } | 'off' | Reply {
   const options = isWord(state, 'ON') || isWord(state, 'OFF') ? parseOptions(words) : SYNTAX_ERROR;
   if ('type' in options) return options;
   if (isWord(state, 'OFF')) return 'off';
-  const target =
-    options.redirect === 0 ? client : registry.listedClients.find(({ id }) => id === options.redirect);
+  const target = options.redirect === 0 ? client : listed().find(({ id }) => id === options.redirect);
   if (target === undefined) return errorReply('The client ID you want redirect to does not exist');
   const before = client.tracker?.options ?? { ...options, prefixes: [] };
   const modes = new Set([before.mode, options.mode]);

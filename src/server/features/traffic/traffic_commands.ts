@@ -1,10 +1,20 @@
 /** TRAFFIC and OBJECT FREQ. A user sees only the keys that it may read. */
+
 import { fromUtf8 } from '../../../codec/bytes.ts';
 import type { OfKey } from '../../../kv/requests/request.ts';
 import { integerIn } from '../../../protocol/arguments.ts';
 import { errorReply, failureReply, type Plain, type Reply, replyOf } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { FrontDoor, Handler, TaskHandler } from '../../front/front_door.ts';
+import type { Handler, Services, TaskHandler } from '../feature.ts';
+import { mayNameKeys, type Users } from '../users/users.ts';
+import type { BigKeys } from './big_keys.ts';
+import type { Traffic } from './traffic.ts';
+
+export interface TrafficParts extends Pick<Services, 'clock' | 'shards'> {
+  readonly users: Users;
+  readonly traffic: Traffic;
+  readonly bigKeys: BigKeys;
+}
 
 const DEFAULT_COUNT = 10;
 const COUNT_MAX = 1000;
@@ -14,17 +24,12 @@ const USERS_UNKNOWN = failureReply(
   'this node cannot confirm your rights, since it reaches no leader',
 );
 
-/** Whether the node's copy of the users is as recent as a stale scan needs it. */
-export function mayNameKeys({ users, node }: Pick<FrontDoor, 'users' | 'node'>): boolean {
-  return users.isTrusted(node.shards.map.isSplit ? 'request' : 'stale-read');
-}
-
 export const TRAFFIC_HANDLERS = {
-  'traffic|keys': ([word], client, door) => {
-    if (!mayNameKeys(door)) return USERS_UNKNOWN;
+  'traffic|keys': ([word], client, parts) => {
+    if (!mayNameKeys(parts)) return USERS_UNKNOWN;
     const count = countOf(word);
     if (count === null) return BAD_COUNT;
-    return readableRows(door.traffic.hottest(), count, client, ({ readsPerSecond, writesPerSecond }) => [
+    return readableRows(parts.traffic.hottest(), count, client, ({ readsPerSecond, writesPerSecond }) => [
       Math.round(readsPerSecond),
       Math.round(writesPerSecond),
     ]);
@@ -35,11 +40,13 @@ export const TRAFFIC_HANDLERS = {
       running: Number(isWalking),
       'age-ms': completedAtMs === null ? null : Math.round(clock.monotonicMs() - completedAtMs),
     }),
-  'object|freq': ([key, bucket], _client, door) =>
-    mayNameKeys(door) ? replyOf(door.traffic.operationsOn({ bucket: fromUtf8(bucket), key })) : USERS_UNKNOWN,
-} satisfies Record<string, Handler>;
+  'object|freq': ([key, bucket], _client, parts) =>
+    mayNameKeys(parts)
+      ? replyOf(parts.traffic.operationsOn({ bucket: fromUtf8(bucket), key }))
+      : USERS_UNKNOWN,
+} satisfies Record<string, Handler<TrafficParts>>;
 
-export const trafficBigKeys: TaskHandler = ([word], client, { bigKeys }, done) => {
+export const trafficBigKeys: TaskHandler<TrafficParts> = ([word], client, { bigKeys }, done) => {
   const count = countOf(word);
   if (count === null) done(BAD_COUNT);
   else

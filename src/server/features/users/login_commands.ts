@@ -1,5 +1,7 @@
 /** AUTH and HELLO. */
 
+import type { LoginQueues } from '../../../access/login_queues.ts';
+import type { Passwords } from '../../../access/passwords.ts';
 import { DEFAULT_USER } from '../../../access/user.ts';
 import { fromUtf8 } from '../../../codec/bytes.ts';
 import type { Result } from '../../../kv/requests/result.ts';
@@ -9,38 +11,47 @@ import { errorReply, OK, type Reply } from '../../../protocol/reply.ts';
 import type { ClientState, Login } from '../../clients/client_state.ts';
 import { modeOf } from '../../clients/client_state.ts';
 import { helloReply, NO_AUTH, parseHello, WRONG_PASSWORD } from '../../connection/hello.ts';
-import type { FrontDoor, TaskHandler } from '../../front/front_door.ts';
 import { secretsOf } from '../../options/node_options.ts';
+import type { Services, TaskHandler } from '../feature.ts';
+import type { Refusals } from './refusals.ts';
+import type { Users } from './users.ts';
+
+export interface LoginParts extends Pick<Services, 'options' | 'shards' | 'clients'> {
+  readonly users: Users;
+  readonly passwords: Passwords;
+  readonly logins: LoginQueues;
+  readonly refusals: Refusals;
+}
 
 /** Do not reword this message: Redis clients recognize the error by its text. */
 const NEEDLESS = errorReply('AUTH <password> called without any password configured for the default user');
 
-export const auth: TaskHandler = (args, client, door, done) => {
-  const { users, node } = door;
+export const auth: TaskHandler<LoginParts> = (args, client, parts, done) => {
+  const { users, shards } = parts;
   const check = (confirmed: Result): void => {
     if (confirmed.type === 'error' && users.revision === 0) done(plainAnswer(confirmed));
     else if (args.length === 1 && users.isOpen) done(NEEDLESS);
-    else logIn(args, client, door, done);
+    else logIn(args, client, parts, done);
   };
   // Ask the leader, since another node may have just created the user. Without a leader use the local copy, because
   // operators then need INFO.
-  if (users.revision > 0 && node.first.replica.leader === null) check({ type: 'ok' });
+  if (users.revision > 0 && shards.first.replica.leader === null) check({ type: 'ok' });
   else users.confirm(check, client.wait);
 };
 
 function logIn(
   args: readonly Uint8Array[],
   client: ClientState,
-  door: FrontDoor,
+  parts: LoginParts,
   done: (reply: Reply) => void,
 ): void {
   const name = args.length === 1 ? DEFAULT_USER : fromUtf8(args[0]);
   const { remote } = client.connection;
-  const isAbandoned = (): boolean => !door.clients.has(client);
-  checkPassword(door, { name, password: args[args.length - 1], remote, isAbandoned }, (login) => {
+  const isAbandoned = (): boolean => !parts.clients.sessions.has(client);
+  checkPassword(parts, { name, password: args[args.length - 1], remote, isAbandoned }, (login) => {
     const username = args.length === 1 ? name : printable(args[0]);
-    if (login !== null) client.logIn(login, door.users);
-    else door.noteRefusal(client, { reason: 'auth', context: 'toplevel', object: 'AUTH', username });
+    if (login !== null) client.logIn(login, parts.users);
+    else parts.refusals.onClient(client, { reason: 'auth', context: 'toplevel', object: 'AUTH', username });
     done(login === null ? WRONG_PASSWORD : OK);
   });
 }
@@ -54,11 +65,11 @@ interface LoginAttempt {
 
 /** Calls `done` with the login, or with null for a wrong password. A delay after a wrong password slows down guessing. */
 export function checkPassword(
-  door: FrontDoor,
+  parts: LoginParts,
   { name, password, remote, isAbandoned }: LoginAttempt,
   done: (login: Login | null) => void,
 ): void {
-  const { users, passwords } = door;
+  const { users, passwords } = parts;
   const host = remote.replace(/:\d+$/, '');
   let matched: string | null = null;
   // Checked again at the end, because the user may change while the password is hashed.
@@ -66,9 +77,9 @@ export function checkPassword(
     const hashes = users.rightsOf(name)?.user.hashes;
     return hashes === null || (matched !== null && hashes?.includes(matched) === true);
   };
-  door.logins.add(`${host} ${name}`, {
+  parts.logins.add(`${host} ${name}`, {
     // A password that was wrong may be right once the users have changed.
-    guess: `${users.revision} ${secretsOf(door.node.options).sha256(password)}`,
+    guess: `${users.revision} ${secretsOf(parts.options).sha256(password)}`,
     isAbandoned,
     check: (report) =>
       passwords.match(password, users.rightsOf(name)?.user.hashes ?? [], (hash) => {
@@ -80,7 +91,7 @@ export function checkPassword(
 }
 
 /** A HELLO that fails changes nothing. */
-export const hello: TaskHandler = (args, client, door, done) => {
+export const hello: TaskHandler<LoginParts> = (args, client, parts, done) => {
   const asked = parseHello(args);
   if ('type' in asked) {
     done(asked);
@@ -93,8 +104,8 @@ export const hello: TaskHandler = (args, client, door, done) => {
     }
     client.protocol = asked.protocol ?? client.protocol;
     client.name = asked.name ?? client.name;
-    done(helloReply(client, modeOf(client), door.node.options.serverName ?? door.limits.answers));
+    done(helloReply(client, modeOf(client), parts.options.serverName ?? parts.options.answers));
   };
   if (asked.login === undefined) greet(client.rights === null ? NO_AUTH : OK);
-  else auth(asked.login, client, door, greet);
+  else auth(asked.login, client, parts, greet);
 };

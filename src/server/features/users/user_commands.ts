@@ -1,6 +1,8 @@
 /** The ACL commands. The session confirms the users with the leader before it runs any of these tasks. */
-import type { AccessEntry } from '../../../access/access_log.ts';
+
+import type { AccessEntry, AccessLog } from '../../../access/access_log.ts';
 import { leafCommands } from '../../../access/command_rules.ts';
+import type { Passwords } from '../../../access/passwords.ts';
 import { CATEGORIES } from '../../../access/redis_names.ts';
 import { describeDenial, Rights } from '../../../access/rights.ts';
 import {
@@ -20,8 +22,15 @@ import { makeCommand } from '../../../protocol/command_table.ts';
 import { BLANKS_ADVICE, hasOtherBlank } from '../../../protocol/quoted_word.ts';
 import { errorReply, OK, type Plain, type Reply, replyOf } from '../../../protocol/reply.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { FrontDoor, Handler, TaskHandler } from '../../front/front_door.ts';
 import { secretsOf } from '../../options/node_options.ts';
+import type { Handler, Services, TaskHandler } from '../feature.ts';
+import type { Users } from './users.ts';
+
+export interface UserParts extends Pick<Services, 'options' | 'clock' | 'commands' | 'limits'> {
+  readonly users: Users;
+  readonly passwords: Passwords;
+  readonly accessLog: AccessLog;
+}
 
 const PASSWORD_BITS = 256;
 const PASSWORD_BITS_MAX = 4096;
@@ -29,7 +38,7 @@ const LOG_ENTRIES = 10;
 
 export function setUser(
   [word, ...words]: readonly Uint8Array[],
-  { users, passwords, commands }: FrontDoor,
+  { users, passwords, commands }: UserParts,
   done: (reply: Reply) => void,
 ): void {
   const name = fromUtf8(word);
@@ -54,7 +63,7 @@ export function setUser(
 }
 
 export const USER_TASKS = {
-  'acl|setuser': (args, _client, door, done) => setUser(args, door, done),
+  'acl|setuser': (args, _client, parts, done) => setUser(args, parts, done),
   'acl|deluser': (words, _client, { users }, done) => {
     const names = words.map(fromUtf8);
     if (names.includes(DEFAULT_USER)) done(errorReply(`The '${DEFAULT_USER}' user cannot be removed`));
@@ -70,9 +79,9 @@ export const USER_TASKS = {
   },
   'acl|list': (_none, _client, { users, commands }, done) =>
     done(replyOf([...users.table.values()].map((user) => formatUser(shownUser(user, commands))).sort())),
-  'acl|dryrun': (args, client, door, done) => done(dryRun(args, client, door)),
+  'acl|dryrun': (args, client, parts, done) => done(dryRun(args, client, parts)),
   'acl|users': (_none, _client, { users }, done) => done(replyOf([...users.table.keys()])),
-} satisfies Record<string, TaskHandler>;
+} satisfies Record<string, TaskHandler<UserParts>>;
 
 export const USER_HANDLERS = {
   'acl|whoami': (_none, { userName }) => replyOf(userName),
@@ -84,11 +93,11 @@ export const USER_HANDLERS = {
       leafCommands(commands).flatMap(({ name, categories }) => (categories.includes(category) ? [name] : [])),
     );
   },
-  'acl|genpass': ([word], _client, { node }) => {
+  'acl|genpass': ([word], _client, { options }) => {
     const bits = word === undefined ? PASSWORD_BITS : integerIn(word, 1, PASSWORD_BITS_MAX);
     if (bits === null) return errorReply(`ACL GENPASS takes a number of bits from 1 to ${PASSWORD_BITS_MAX}`);
     return replyOf(
-      secretsOf(node.options)
+      secretsOf(options)
         .random(Math.ceil(bits / 8))
         .slice(0, Math.ceil(bits / 4)),
     );
@@ -105,15 +114,15 @@ export const USER_HANDLERS = {
       items: accessLog.entries.slice(0, count).map((entry) => describeEntry(entry, clock.wallMs())),
     };
   },
-} satisfies Record<string, Handler>;
+} satisfies Record<string, Handler<UserParts>>;
 
 /** Checks a command against a user's rights, without executing it. */
 function dryRun(
   [name, verb, ...args]: readonly Uint8Array[],
   { parser }: ClientState,
-  door: FrontDoor,
+  parts: UserParts,
 ): Reply {
-  const { users, commands, limits } = door;
+  const { users, commands, limits } = parts;
   const user = users.table.get(fromUtf8(name));
   if (user === undefined) return errorReply(`User '${printable(name)}' not found`);
   if (commands.find(verb) === null) return errorReply(`Command '${printable(verb)}' not found`);

@@ -5,6 +5,7 @@
  * requests. So it also confirms its copy with the leader: before its first request, then once a second while requests
  * arrive. A request waits if the last confirmation is older than `TRUSTED_MS`.
  */
+
 import { Rights } from '../../../access/rights.ts';
 import {
   DEFAULT_USER,
@@ -20,6 +21,7 @@ import type { Clock } from '../../../io/clock.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
+import type { Shards } from '../../cluster/shards.ts';
 import { revisionIn, SystemValue } from '../../cluster/system_value.ts';
 
 const REFRESH_MS = 1000;
@@ -150,4 +152,9 @@ export class Users {
     }
     this.onChange();
   }
+}
+
+/** Whether the node's copy of the users is as recent as a stale scan needs it. */
+export function mayNameKeys({ users, shards }: { readonly users: Users; readonly shards: Shards }): boolean {
+  return users.isTrusted(shards.map.isSplit ? 'request' : 'stale-read');
 }

@@ -6,7 +6,6 @@ import type { ClientCommand, FoundCommand } from '../../../protocol/command.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import type { ErrorInit, ResponseInit } from '../../../wire/encoders.ts';
 import type { Once } from '../../../wire/envelopedb_pb.ts';
-import type { TaskHandler } from '../../front/front_door.ts';
 
 export type Body = NonNullable<ResponseInit['body']>;
 
@@ -20,7 +19,7 @@ export interface Meaning {
   /** Runs in place of the command's request, once the user's rights allow the command. */
   readonly substitute?: Request | undefined;
   /** Runs in place of the handler of a command that is a task. */
-  readonly task?: TaskHandler;
+  readonly task?: (args: readonly Uint8Array[], done: (reply: Reply) => void) => void;
 }
 
 export interface CallTerms {

@@ -30,10 +30,6 @@ const PREFIX_CODES = new Map<string, ErrorCode>([
   ['NOPERM', ErrorCode.DENIED],
 ]);
 
-/** Tasks that change nothing that a second run could disturb. */
-const REPEATABLE_TASK =
-  /^(acl\|(getuser|list|users)|shard\|status|script\|load|function\|(list|stats)|merge|flush|traffic\|bigkeys|pubsub\|\w+)$/;
-
 export interface Problem {
   readonly code: ErrorCode;
   readonly message: string;
@@ -66,7 +62,7 @@ export function problemOfResult(result: Result & { message: string }, request: R
 
 /** Whether running the command twice could change something twice. */
 export function mayWrite(command: ClientCommand): boolean {
-  if (command.verb === 'task') return !REPEATABLE_TASK.test(command.name);
+  if (command.verb === 'task') return command.isRepeatable !== true;
   if (!('request' in command)) return command.verb === 'publish';
   const { request } = command;
   if (request.type === 'script') return request.mode === 'write';

@@ -1,25 +1,23 @@
 /**
  * Interprets the commands of one connection: checks the user's rights, tracks MULTI, USE and similar state, builds the
- * request for the group, and turns its result into a reply. `session.ts` controls order and flow.
+ * request for the group, and turns its result into a reply. Its frontend controls order and flow.
  */
 
 import { describeDenial, type Rights } from '../../../access/rights.ts';
 import { assert, unreachable } from '../../../base/assert.ts';
-import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { isRequestType, isStep, isWrite } from '../../../kv/operations/operation.ts';
-import {
-  DEFAULT_BUCKET,
-  type Guard,
-  isEvaluated,
-  type Request,
-  type Script,
-} from '../../../kv/requests/request.ts';
+import { type Guard, isEvaluated, type Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { shardOfGroup } from '../../../kv/shard/shard_group.ts';
-import { type ScriptListener, takeTouchedKeys } from '../../../kv/transactions/touched_keys.ts';
 import { renumbered } from '../../../kv/transactions/transaction.ts';
+import type { GroupId } from '../../../log/entry.ts';
 import { answer, type Dialect } from '../../../protocol/answer.ts';
-import { type ClientCommand, type FoundCommand, nameOf } from '../../../protocol/command.ts';
+import {
+  type ClientCommand,
+  type FoundCommand,
+  nameOf,
+  type ProtocolLimits,
+} from '../../../protocol/command.ts';
 import { formatTerms, withConsistency } from '../../../protocol/read_terms.ts';
 import {
   codedReply,
@@ -30,38 +28,55 @@ import {
   type Reply,
   replyOf,
 } from '../../../protocol/reply.ts';
-import { unknownCursor } from '../../../protocol/scan_cursor.ts';
-import { takeCursors, withCursors } from '../../../script/script_cursors.ts';
-import { textOf } from '../../../script/values.ts';
 import type { ClientState } from '../../clients/client_state.ts';
+import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
+import type { Requester } from '../../cluster/routing/router_job.ts';
+import type { Shards } from '../../cluster/shards.ts';
 import { type CommandClass, classOf, reportsRevision, showsKeys } from '../../connection/command_class.ts';
 import { NO_AUTH } from '../../connection/hello.ts';
+import {
+  breaksIfRefused,
+  DISCARD_WITHOUT_MULTI,
+  DISCARDED,
+  EXEC_WITHOUT_MULTI,
+} from '../../connection/multi.ts';
 import { replyWhileSubscribed } from '../../connection/subscribed_mode.ts';
-import { movedReply } from '../../features/topology/split_cluster.ts';
-import { mayNameKeys } from '../../features/traffic/traffic_commands.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
-import { HANDLERS } from '../../handlers/handlers.ts';
+import type { Dispatch } from '../../features/running_features.ts';
+import type { Refusals } from '../../features/users/refusals.ts';
+import { mayNameKeys, type Users } from '../../features/users/users.ts';
+import type { Binder } from './binder.ts';
+import type { HttpRefusals } from './http_refusals.ts';
 import { type MessageSink, Publisher, withStamp } from './publisher.ts';
-import { withSeeds } from './seeds.ts';
 import { TransactionQueue } from './transaction_queue.ts';
 import { WatchRenewal } from './watch_renewal.ts';
 
-type Asking = Extract<ClientCommand, { request: unknown }>;
 type Exec = Extract<ClientCommand, { verb: 'exec' }>;
-
-const NO_SCRIPT = codedReply('NOSCRIPT', 'No matching script. Please use EVAL.');
-export const NO_FUNCTION = 'Function not found';
-const DISCARDED = codedReply('EXECABORT', 'Transaction discarded because of previous errors.');
 
 /** Tells a request from a reply by its `type`, since no type value is used by both. */
 export function isRequest(value: Request | Reply | null): value is Request {
   return value !== null && isRequestType(value.type);
 }
 
+export interface ConversationParts {
+  readonly shards: Shards;
+  readonly groups: ReadonlyMap<GroupId, HostedGroup>;
+  readonly limits: ProtocolLimits;
+  readonly counts: Record<'hits' | 'misses', number>;
+  readonly features: Dispatch;
+  readonly binder: Binder;
+  readonly users: Users;
+  readonly refusals: Refusals;
+  readonly httpRefusals: HttpRefusals;
+  readonly movedReply: (request: Request, client: ClientState) => Reply | null;
+}
+
+/** @param sink Takes the client's messages. Default: the node's pub/sub. */
+export type OpenConversation = (client: ClientState, sink?: MessageSink) => Conversation;
+
 export class Conversation {
   readonly publisher: Publisher;
   readonly #client: ClientState;
-  readonly #door: FrontDoor;
+  readonly #parts: ConversationParts;
   readonly #renewal: WatchRenewal;
   /** Null if nothing is watched or queued. */
   #transaction: TransactionQueue | null = null;
@@ -69,17 +84,15 @@ export class Conversation {
   readonly #executing: TransactionQueue[] = [];
   #executingBytes = 0;
 
-  constructor(client: ClientState, door: FrontDoor, sink: MessageSink = door.pubsub) {
+  constructor(client: ClientState, parts: ConversationParts, sink: MessageSink) {
     this.#client = client;
-    this.#door = door;
-    this.#renewal = new WatchRenewal(client, door, () => this.#transaction);
+    this.#parts = parts;
+    this.#renewal = new WatchRenewal(client, parts.shards, () => this.#transaction);
     this.publisher = new Publisher(sink);
   }
 
   onClosed(): void {
     this.#renewal.stop();
-    this.#door.tracking.turnOff(this.#client);
-    this.#door.monitors.remove(this.#client);
   }
 
   /** Memory of the watched and tracked keys, and of queued commands. */
@@ -124,23 +137,21 @@ export class Conversation {
     client.lastCommand = used[0]?.name ?? client.lastCommand;
     const refusal = this.refusalOf(command, used);
     if (refusal !== null) {
-      // A pipelining client sends EXEC before it sees this error. The transaction must not run partly or unwatched.
-      const isWatch = command.verb === 'watch' || (command.verb === 'invalid' && command.unwatched === true);
       if (command.verb === 'exec') this.#endTransaction();
-      else if (isWatch || this.isQueueing) this.#queue().refuse();
+      else if (breaksIfRefused(command, this.#transaction)) this.#queue().refuse();
       return refusal;
     }
     const inMode =
       client.isSubscribed && client.protocol === 2 ? replyWhileSubscribed(command, used[0].name) : null;
     if (inMode !== null) return inMode;
-    if (this.#door.monitors.isOn) this.#door.monitors.onCommand(client, command);
+    this.#parts.features.events.command(client, command);
     switch (command.verb) {
       case 'multi':
         return this.#queue().open(client.parser.bucket);
       case 'exec':
         return this.#exec(command);
       case 'discard':
-        if (!this.isQueueing) return errorReply('DISCARD without MULTI');
+        if (!this.isQueueing) return DISCARD_WITHOUT_MULTI;
         this.#endTransaction();
         return OK;
       case 'reset':
@@ -151,12 +162,12 @@ export class Conversation {
     if (this.isQueueing) return this.#enqueue(command, used);
     if (!('request' in command))
       return command.verb === 'task' || command.verb === 'publish' ? null : this.#answerLocal(command);
-    const bound = this.#bind(command);
+    const bound = this.#parts.binder.bind(this.#client, command);
     if (!isRequest(bound)) return bound;
     client.share?.select(command, used[0].name, client.userName);
     const moved =
       (client.followsMoved || client.share !== null) && this.#transaction === null && command.verb !== 'watch'
-        ? movedReply(bound, client, this.#door)
+        ? this.#parts.movedReply(bound, client)
         : null;
     if (moved !== null) return moved;
     const request = this.#rights().restrict(bound);
@@ -173,26 +184,22 @@ export class Conversation {
 
   /** Whether this node's copy of the users is recent enough to check the command's rights. */
   hasFreshUsersFor(command: ClientCommand): boolean {
-    const { users, node } = this.#door;
-    if (
-      command.verb === 'publish' ||
-      (command.verb === 'task' && /^([ps]?subscribe|pubsub|monitor)/.test(command.name))
-    ) {
+    const { users, shards } = this.#parts;
+    if (command.verb === 'publish' || (command.verb === 'task' && command.users === 'known')) {
       if (users.wasConfirmed) users.keepFresh();
       return users.wasConfirmed;
     }
     if ((command.verb === 'task' || command.verb === 'node') && showsKeys(command.name))
-      return mayNameKeys(this.#door);
-    if (command.verb === 'task')
-      return !/^(acl\||function\||shard\||member\||backup\|(open|shards|hold))/.test(command.name);
+      return mayNameKeys(this.#parts);
+    if (command.verb === 'task') return command.users !== 'current';
     // While no user exists, other groups and shards do not depend on the first group.
-    if (users.revision === 0 && this.#client.group !== node.first) return true;
+    if (users.revision === 0 && this.#client.group !== shards.first) return true;
     if (
       users.revision === 0 &&
       users.wasConfirmed &&
-      node.shards.map.isSplit &&
-      !node.shards.gossip.hasUsers &&
-      node.first.replica.leader === null
+      shards.map.isSplit &&
+      !shards.gossip.hasUsers &&
+      shards.first.replica.leader === null
     )
       return true;
     if (!('request' in command)) return command.verb !== 'exec' || users.isTrusted('request');
@@ -202,15 +209,31 @@ export class Conversation {
     const terms =
       isWrite(request) || command.verb === 'watch' ? undefined : (request.terms ?? this.#client.terms);
     // A shard's data may be newer than this node's copy of the users.
-    const isStale = terms?.consistency === 'stale' && !node.shards.map.isSplit;
+    const isStale = terms?.consistency === 'stale' && !shards.map.isSplit;
     return users.isTrusted(isStale ? 'stale-read' : 'request');
   }
 
+  /** Confirms this node's copy of the users, or that of the functions and, if it is old, that of the users. */
+  confirm(
+    what: 'users' | 'functions',
+    done: (result: Result) => void,
+    requester: Requester | null = null,
+  ): void {
+    const { users, binder } = this.#parts;
+    if (what === 'users') users.confirm(done, requester);
+    else
+      binder.confirmFunctions(
+        (result) =>
+          result.type === 'error' || users.isTrusted('request')
+            ? done(result)
+            : users.confirm(done, requester),
+        requester,
+      );
+  }
+
   replyTo(dialect: Dialect, command: ClientCommand, request: Request, answered: Result): Reply {
-    const { counts, cursors } = this.#door;
-    const result = isEvaluated(request)
-      ? takeCursors(request, takeTouchedKeys(request, answered, this.#scriptListener()), cursors)
-      : answered;
+    const { counts, binder } = this.#parts;
+    const result = isEvaluated(request) ? binder.unwrap(this.#client, request, answered) : answered;
     if (command.verb === 'exec') return this.#onExecuted(dialect, result);
     if (command.verb === 'watch') {
       if (result.type === 'list') {
@@ -223,7 +246,7 @@ export class Conversation {
       if (result.value === null) counts.misses++;
       else counts.hits++;
     } else if (result.type === 'script-error' && result.denial !== undefined)
-      this.#door.noteRefusal(this.#client, {
+      this.#parts.refusals.onClient(this.#client, {
         ...result.denial,
         context: 'lua',
         username: this.#client.userName,
@@ -238,7 +261,7 @@ export class Conversation {
     };
   }
 
-  readonly #remember = (key: Uint8Array): bigint => this.#door.cursors.remember(key, this.#client.userName);
+  readonly #remember = (key: Uint8Array): bigint => this.#parts.binder.remember(this.#client, key);
 
   #rights(): Rights {
     assert(this.#client.rights !== null, 'a connection without a user was refused');
@@ -248,7 +271,7 @@ export class Conversation {
   refusalOf(command: ClientCommand, used: readonly FoundCommand[]): Reply | null {
     const client = this.#client;
     if (command.verb === 'invalid') {
-      if (command.isHttp === true) this.#door.httpRefusals.onRefused(client.connection);
+      if (command.isHttp === true) this.#parts.httpRefusals.onRefused(client.connection);
       return command.code === undefined
         ? errorReply(command.message)
         : failureReply(command.code, command.message);
@@ -256,7 +279,7 @@ export class Conversation {
     if (client.rights === null) return ['auth', 'hello', 'quit'].includes(used[0].name) ? null : NO_AUTH;
     const denial = client.rights.check(command, used);
     if (denial === null) return null;
-    this.#door.noteRefusal(client, {
+    this.#parts.refusals.onClient(client, {
       ...denial,
       context: this.isQueueing ? 'multi' : 'toplevel',
       username: client.userName,
@@ -264,51 +287,8 @@ export class Conversation {
     return codedReply('NOPERM', describeDenial(denial));
   }
 
-  /** Fills in what only this node knows: the key of a cursor, the source of a script. */
-  #bind(command: Asking): Request | Reply {
-    const { cursors, scripts, node } = this.#door;
-    switch (command.verb) {
-      case 'scan-on': {
-        const from = cursors.find(command.cursor, this.#client.userName);
-        return from === null ? errorReply(unknownCursor(command.cursor)) : { ...command.request, from };
-      }
-      case 'evalsha': {
-        const source = scripts.find(command.request.source);
-        if (source === null) return NO_SCRIPT;
-        return this.#bindScript({ ...command.request, source });
-      }
-      case 'fcall':
-        return this.#bindFunction(command.request);
-      case 'eval':
-        scripts.add(command.request.source);
-        return this.#bindScript(command.request);
-      default:
-        return withSeeds(command.request, node.options.random);
-    }
-  }
-
-  /** The caller has confirmed this node's copy of the functions. */
-  #bindFunction(call: Script): Request | Reply {
-    const found = this.#door.functions.find(textOf(call.source));
-    if (found === undefined) return errorReply(NO_FUNCTION);
-    if (found.mayWrite && call.mode === 'read')
-      return errorReply('Can not execute a script with write flag using *_ro command.');
-    const mode = found.mayWrite ? 'write' : 'read';
-    return this.#bindScript({ ...call, source: found.source, args: [call.source, ...call.args], mode });
-  }
-
-  #bindScript(script: Script): Script {
-    const { cursors, node } = this.#door;
-    const reportsKeys = this.#scriptListener() !== null && mayUse(node, PeerRevision.Corrections);
-    return withCursors(reportsKeys ? { ...script, reportsKeys } : script, this.#client.userName, cursors);
-  }
-
-  #scriptListener(): ScriptListener | null {
-    return this.#client.tracker ?? this.#client.scriptKeys;
-  }
-
   #queue(): TransactionQueue {
-    this.#transaction ??= new TransactionQueue(this.#door.limits);
+    this.#transaction ??= new TransactionQueue(this.#parts.limits);
     return this.#transaction;
   }
 
@@ -321,7 +301,7 @@ export class Conversation {
     if (['say', 'use', 'unwatch', 'node', 'publish'].includes(command.verb)) return queue.add(command, used);
     const request =
       'request' in command && command.verb !== 'watch' && !('terms' in command.request)
-        ? this.#bind(command)
+        ? this.#parts.binder.bind(this.#client, command)
         : null;
     if (isRequest(request) && isStep(request)) {
       return queue.add(
@@ -337,7 +317,7 @@ export class Conversation {
 
   #exec({ once }: Exec): Request | Reply {
     const queue = this.#transaction;
-    if (queue === null || !queue.isOpen) return errorReply('EXEC without MULTI');
+    if (queue === null || !queue.isOpen) return EXEC_WITHOUT_MULTI;
     let refusal = queue.isBroken ? DISCARDED : null;
     const write = queue.requestFor(this.#rights());
     // The user's rights may have changed since the commands were queued and the keys watched.
@@ -351,7 +331,7 @@ export class Conversation {
     this.#executingBytes += queue.bytes;
     if (once === null || write.type !== 'transaction') return write;
     const publishes = queue.commands.some(({ command }) => command.verb === 'publish');
-    const stamped = publishes ? withStamp(write, this.#door.node.options.random.below(2 ** 32)) : write;
+    const stamped = publishes ? withStamp(write, this.#parts.shards.options.random.below(2 ** 32)) : write;
     return this.#rights().restrict({ type: 'session-write', ...once, write: stamped });
   }
 
@@ -390,17 +370,14 @@ export class Conversation {
   #reset(): Reply {
     const client = this.#client;
     this.#endTransaction();
-    client.parser.bucket = DEFAULT_BUCKET;
-    client.group = this.#door.node.first;
-    client.protocol = 2;
-    client.usesCodes = false;
+    client.reset();
+    client.group = this.#parts.shards.first;
+
     client.terms = undefined;
-    client.name = '';
+
     client.followsMoved = false;
-    this.#door.pubsub.subscriptions.removeAll(client.subscriber);
-    this.#door.tracking.turnOff(client);
-    this.#door.monitors.remove(client);
-    client.logIn(null, this.#door.users);
+    this.#parts.features.events.clientReset(client);
+    client.logIn(null, this.#parts.users);
     return { type: 'simple', text: 'RESET' };
   }
 
@@ -412,7 +389,7 @@ export class Conversation {
       case 'publish':
         return this.publisher.takeReply(command);
       case 'node':
-        return HANDLERS[command.name](command.args, client, this.#door);
+        return this.#parts.features.answer(command.name, command.args, client);
       case 'use':
         client.parser.bucket = command.bucket;
         return OK;
@@ -420,7 +397,7 @@ export class Conversation {
         this.#endTransaction();
         return OK;
       case 'group': {
-        const found = this.#door.node.groups.get(command.group);
+        const found = this.#parts.groups.get(command.group);
         if (found === undefined || shardOfGroup(command.group) !== null)
           return errorReply(`this node does not host group ${command.group}`);
         // A watched revision is valid only in the group that it was read from.

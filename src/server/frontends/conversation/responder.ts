@@ -3,34 +3,47 @@
 import { errorResult, type PiecesResult, type Result } from '../../../kv/requests/result.ts';
 import { ValueList } from '../../../kv/requests/value_list.ts';
 import type { ClientCodec, RetryAdvice } from '../../../protocol/client_codec.ts';
+import type { Protocol } from '../../../protocol/reply_writer.ts';
 import type { ClientState } from '../../clients/client_state.ts';
+import type { Clients } from '../../clients/clients.ts';
+import type { PieceExchange } from '../../cluster/piece_exchange.ts';
 import { MEMORY_FULL } from '../../connection/client_memory.ts';
 import { countError } from '../../connection/command_statistics.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
-import type { ReplySender } from '../resp/reply_sender.ts';
+import type { Dispatch } from '../../features/running_features.ts';
 import type { Conversation } from './conversation.ts';
 import type { PendingBatch } from './pending_batch.ts';
 
 const NO_MEMORY = errorResult('overloaded', MEMORY_FULL);
 
+export interface ResponderParts {
+  readonly clients: Clients;
+  readonly features: Dispatch;
+  readonly pieces: PieceExchange;
+}
+
+export interface LongAnswerSender {
+  /** Takes the items of a list whose header is written. Returns the place for the replies after it. */
+  add(pieces: PiecesResult, protocol: Protocol): Uint8Array[];
+}
+
 export class Responder {
   readonly #codec: ClientCodec;
   readonly #client: ClientState;
   readonly #conversation: Conversation;
-  readonly #door: FrontDoor;
-  readonly #sender: Pick<ReplySender, 'add'>;
+  readonly #parts: ResponderParts;
+  readonly #sender: LongAnswerSender;
 
   constructor(
     codec: ClientCodec,
     client: ClientState,
     conversation: Conversation,
-    door: FrontDoor,
-    sender: Pick<ReplySender, 'add'>,
+    parts: ResponderParts,
+    sender: LongAnswerSender,
   ) {
     this.#codec = codec;
     this.#client = client;
     this.#conversation = conversation;
-    this.#door = door;
+    this.#parts = parts;
     this.#sender = sender;
   }
 
@@ -40,7 +53,8 @@ export class Responder {
    * @param ms How long the batch took.
    */
   answer(batch: PendingBatch, results: readonly Result[], retry: RetryAdvice, ms: number): Uint8Array[] {
-    const { counts: totals, slowLog, latency, traffic } = this.#door;
+    const totals = this.#parts.clients.counts;
+    const { events } = this.#parts.features;
     const answers: Uint8Array[] = [];
     let output = answers;
     let next = 0;
@@ -51,11 +65,11 @@ export class Responder {
       if (request !== null && next === results.length) break;
       answered++;
       const result = request === null ? null : results[next++];
-      if (request !== null && result !== null) traffic.onAnswered(request, result);
+      if (request !== null && result !== null) events.result(request, result);
       let pieces = result && piecesIn(result);
-      const isRefused = pieces !== null && this.#door.memory.isFull;
+      const isRefused = pieces !== null && this.#parts.clients.memory.isFull;
       if (isRefused) {
-        for (const source of pieces?.sources ?? []) this.#door.node.pieces.close(source);
+        for (const source of pieces?.sources ?? []) this.#parts.pieces.close(source);
         pieces = null;
       }
       const reply =
@@ -74,19 +88,16 @@ export class Responder {
       if (pieces !== null) output = this.#sender.add(pieces, slot.protocol);
     }
     totals.commands += answered;
-    if (slowLog.isSlow(ms) || latency.isSpike(ms)) this.#logSlow(batch, answered, ms);
+    this.#report(batch, answered, ms);
     batch.removeAnswered(answered, next, longest);
     return answers;
   }
 
-  #logSlow({ slots }: PendingBatch, commands: number, ms: number): void {
+  #report({ slots }: PendingBatch, commands: number, ms: number): void {
     const { command, counts, request } = slots.find((slot) => slot.request !== null) ?? slots[commands - 1];
-    const { slowLog, latency, node } = this.#door;
-    const spansShards = request !== null && node.shards.scripts.seen.has(request);
+
     if (command.verb === 'ask' && command.waitMs > 0) return;
-    latency.add('command', ms);
-    if (slowLog.isSlow(ms))
-      slowLog.add(this.#client, { name: counts.name, request, commands, ms, spansShards });
+    this.#parts.features.events.batch(this.#client, { name: counts.name, request, commands, ms });
   }
 }
 

@@ -18,7 +18,8 @@ import {
 } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { ClientCommand, FoundCommand, ProtocolLimits } from '../../../protocol/command.ts';
-import { errorReply, OK, QUEUED, type Reply } from '../../../protocol/reply.ts';
+import { OK, QUEUED, type Reply } from '../../../protocol/reply.ts';
+import { Multi } from '../../connection/multi.ts';
 
 export interface QueuedCommand {
   readonly command: ClientCommand;
@@ -32,31 +33,18 @@ const NODE_ANSWER_BYTES = 64 * 1024;
 /** The memory counted for each key or value in a command's argument list, on top of its bytes. */
 const LISTED_BYTES = 48;
 
-export class TransactionQueue {
-  readonly watched: Guard[] = [];
-  readonly commands: QueuedCommand[] = [];
+export class TransactionQueue extends Multi<QueuedCommand, Guard> {
   /** The bucket in use at MULTI, or null before MULTI. */
   bucketBefore: string | null = null;
-  /** A command was refused, so EXEC will fail. */
-  isBroken = false;
-  readonly #bytesMax: number;
-  #bytes = 0;
+
   /** The queue's copies of the scripts' sources. Null while a leader may need each source as often as it is used. */
   readonly #sources: WeakMap<Uint8Array, Uint8Array> | null;
   /** EXEC needs its request twice: to see whether it fits into the batch, and to send it. */
   #built: { readonly rights: Rights; readonly request: Transaction | Evaluated } | null = null;
 
   constructor(limits: ProtocolLimits) {
+    super(limits, SPARE_BYTES);
     this.#sources = mayUse(limits, PeerRevision.SharedSources) ? new WeakMap() : null;
-    this.#bytesMax = limits.keyBytes + limits.valueBytes + SPARE_BYTES;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  get isOpen(): boolean {
-    return this.bucketBefore !== null;
   }
 
   get isWatching(): boolean {
@@ -64,9 +52,8 @@ export class TransactionQueue {
   }
 
   open(bucket: string): Reply {
-    if (this.isOpen) return errorReply('MULTI calls can not be nested');
-    this.bucketBefore = bucket;
-    return OK;
+    this.bucketBefore ??= bucket;
+    return this.begin();
   }
 
   /** @param found What the `watch` or `revisions` request has answered for each key. */
@@ -107,35 +94,27 @@ export class TransactionQueue {
     return QUEUED;
   }
 
-  /** Commands on named keys go into the log unchanged. With a script or a scan among them, the leader evaluates them first. */
   requestFor(rights: Rights): Transaction | Evaluated {
     if (this.#built?.rights === rights) return this.#built.request;
     const steps: Step[] = [];
     for (const { command } of this.commands)
       if (command.verb === 'ask' && isStep(command.request)) steps.push(rights.restrict(command.request));
-    const guards = this.watched;
-    const request: Transaction | Evaluated = steps.every(isPoint)
-      ? { type: 'transaction', guards, success: steps, failure: [] }
-      : { type: 'program', guards, steps };
+    const request = requestOfSteps(this.watched, steps);
     this.#built = { rights, request };
     return request;
   }
 
-  refuse(): void {
-    this.isBroken = true;
-  }
-
   #count(bytes: number): Reply | null {
     this.#built = null;
-    this.#bytes += COMMAND_OVERHEAD_BYTES + bytes;
-    if (this.#bytes <= this.#bytesMax) return null;
-    // The transaction will never execute, so free its memory now.
-    this.watched.length = 0;
-    this.commands.length = 0;
-    this.#bytes = 0;
-    this.refuse();
-    return errorReply(`the transaction is longer than ${this.#bytesMax} bytes (max transaction bytes)`);
+    return this.count(COMMAND_OVERHEAD_BYTES + bytes);
   }
+}
+
+/** Commands on named keys go into the log unchanged. With a script or a scan among them, the leader evaluates them first. */
+export function requestOfSteps(guards: readonly Guard[], steps: readonly Step[]): Transaction | Evaluated {
+  return steps.every(isPoint)
+    ? { type: 'transaction', guards, success: steps, failure: [] }
+    : { type: 'program', guards, steps };
 }
 
 /** Makes a deep copy. A small command is a view of a network chunk, and must not keep the whole chunk alive while queued. */

@@ -9,7 +9,7 @@ import { countOf, itemsOf } from '../../../kv/requests/division.ts';
 import type { Guard, RequestOf } from '../../../kv/requests/request.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { routeAside } from '../../cluster/pipeline.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
+import type { Shards } from '../../cluster/shards.ts';
 import type { TransactionQueue } from './transaction_queue.ts';
 
 const RENEWAL_MS = 250;
@@ -24,15 +24,15 @@ interface Watch {
 
 export class WatchRenewal {
   readonly #client: ClientState;
-  readonly #door: FrontDoor;
+  readonly #shards: Shards;
   readonly #current: () => TransactionQueue | null;
   #isPlanned = false;
   #timer: Timer | null = null;
   #isStopped = false;
 
-  constructor(client: ClientState, door: FrontDoor, current: () => TransactionQueue | null) {
+  constructor(client: ClientState, shards: Shards, current: () => TransactionQueue | null) {
     this.#client = client;
-    this.#door = door;
+    this.#shards = shards;
     this.#current = current;
   }
 
@@ -40,7 +40,7 @@ export class WatchRenewal {
   plan(): void {
     if (this.#isPlanned || this.#isStopped) return;
     this.#isPlanned = true;
-    this.#timer = this.#door.clock.after(RENEWAL_MS, () => {
+    this.#timer = this.#shards.options.clock.after(RENEWAL_MS, () => {
       const queue = this.#current();
       const reads = queue === null ? [] : readsFor(queue.watched);
       if (queue === null || reads.length === 0) this.#isPlanned = false;
@@ -55,7 +55,7 @@ export class WatchRenewal {
   }
 
   #renew(queue: TransactionQueue, reads: readonly (readonly Watch[])[], next: number): void {
-    const { clock, node } = this.#door;
+    const { clock } = this.#shards.options;
     if (this.#isStopped || next === reads.length || queue !== this.#current()) {
       this.#isPlanned = false;
       this.plan();
@@ -69,7 +69,7 @@ export class WatchRenewal {
       keys: watches.map(({ guard }) => guard.key),
       since,
     };
-    routeAside(node.shards, this.#client.group, read, (result) => {
+    routeAside(this.#shards, this.#client.group, read, (result) => {
       for (const [position, item] of itemsOf(result).entries())
         if (item.type === 'list') queue.renew(watches[position].at, countOf(item.items[0]));
       clock.later(() => this.#renew(queue, reads, next + 1));

@@ -14,10 +14,10 @@ import type { Ask, FoundCommand } from '../../../protocol/command.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import { ErrorCode, type Once as WireOnce } from '../../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../../clients/client_state.ts';
+import type { Clients } from '../../clients/clients.ts';
 import { isStaleRead } from '../../cluster/routing/router_job.ts';
 import { countError } from '../../connection/command_statistics.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
-import { TASKS } from '../../handlers/handlers.ts';
+import type { Dispatch } from '../../features/running_features.ts';
 import { type Body, type Call, errorBody } from '../calls/call.ts';
 import {
   errorOfCall,
@@ -28,10 +28,10 @@ import {
   problemOfResult,
 } from '../calls/errors.ts';
 import { inLane, NO_SESSION, SessionClaims } from '../calls/session_claims.ts';
-import { Conversation, isRequest } from '../conversation/conversation.ts';
-import { NOT_A_MEMBER } from '../conversation/publisher.ts';
+import { type Conversation, isRequest, type OpenConversation } from '../conversation/conversation.ts';
+import { type MessageSink, NOT_A_MEMBER } from '../conversation/publisher.ts';
 import { CallQueues, type QueueListener, type Routed } from './call_queues.ts';
-import { CallWaits } from './call_waits.ts';
+import { type CallWaitParts, CallWaits } from './call_waits.ts';
 import { wireValueOf } from './responses.ts';
 
 const LATE: Problem = { code: ErrorCode.TIMEOUT, message: 'the time was up before the request started' };
@@ -58,9 +58,16 @@ export interface DriverInput {
 
 export type Outlet = Pick<QueueListener, 'hasRoom' | 'wake'>;
 
+export interface ExecutorParts extends CallWaitParts {
+  readonly clients: Clients;
+  readonly features: Dispatch;
+  readonly pubsub: MessageSink;
+  readonly openConversation: OpenConversation;
+}
+
 export class CallExecutor implements QueueListener {
   readonly #client: ClientState<DriverInput>;
-  readonly #door: FrontDoor;
+  readonly #parts: ExecutorParts;
   readonly #outlet: Outlet;
   readonly #conversation: Conversation;
   readonly #queues: CallQueues;
@@ -74,14 +81,14 @@ export class CallExecutor implements QueueListener {
   readonly claims: SessionClaims;
   readonly waits: CallWaits;
 
-  constructor(client: ClientState<DriverInput>, door: FrontDoor, outlet: Outlet) {
+  constructor(client: ClientState<DriverInput>, parts: ExecutorParts, outlet: Outlet) {
     this.#client = client;
-    this.#door = door;
+    this.#parts = parts;
     this.#outlet = outlet;
-    this.#conversation = new Conversation(client, door);
-    this.#queues = new CallQueues(door.node.shards, this);
-    this.waits = new CallWaits(client, door);
-    this.claims = new SessionClaims(client, door.node.shards, () => this.wake());
+    this.#conversation = parts.openConversation(client);
+    this.#queues = new CallQueues(parts.shards, this);
+    this.waits = new CallWaits(client, parts);
+    this.claims = new SessionClaims(client, parts.shards, () => this.wake());
   }
 
   get hasRoom(): boolean {
@@ -115,7 +122,8 @@ export class CallExecutor implements QueueListener {
   }
 
   onResults(calls: readonly Routed[], given: readonly Result[]): void {
-    const { memory, clock, slowLog, latency, statistics, traffic, node } = this.#door;
+    const { clock, clients, features } = this.#parts;
+    const { memory, statistics } = clients;
     const client = this.#client;
     const nowMs = clock.monotonicMs();
     const results = memory.isFull
@@ -129,7 +137,7 @@ export class CallExecutor implements QueueListener {
       const call = calls[at];
       const { request, rights } = call;
       const result = takeMessages(request, results[at], this.#publisherFor(request));
-      traffic.onAnswered(request, result);
+      features.events.result(request, result);
       if (rights !== client.rights && !isWrite(request)) this.#fail(call, RIGHTS_CHANGED);
       else if (result.type !== 'error' && result.type !== 'script-error')
         this.#finish(call, this.#bodyOf(call, result), nowMs);
@@ -141,15 +149,8 @@ export class CallExecutor implements QueueListener {
       }
     }
     const [{ arrivedAtMs, meaning, request }] = calls;
-    latency.add('command', nowMs - arrivedAtMs);
-    if (!slowLog.isSlow(nowMs - arrivedAtMs)) return;
-    slowLog.add(client, {
-      name: statistics.of(meaning.used[0]).name,
-      request: request.type === 'lane-write' ? request.write : request,
-      commands: results.length,
-      ms: nowMs - arrivedAtMs,
-      spansShards: node.shards.scripts.seen.has(request),
-    });
+    const { name } = statistics.of(meaning.used[0]);
+    features.events.batch(client, { name, request, commands: results.length, ms: nowMs - arrivedAtMs });
   }
 
   /** A script in a lane may be repeated at another node. Its messages get ids, so that nodes drop the copies. */
@@ -162,7 +163,7 @@ export class CallExecutor implements QueueListener {
 
   /** Publishes a script's message. While messages pile up, the connection starts no more requests. */
   readonly #publish = (message: Message): void => {
-    const { pubsub } = this.#door;
+    const { pubsub } = this.#parts;
     const waits = pubsub.isBacklogged;
     if (waits) this.#backloggedMessages++;
     pubsub.publish(message, waits ? this.#onPublished : null);
@@ -174,7 +175,7 @@ export class CallExecutor implements QueueListener {
 
   /** A driver can ask another node. So a node that is removed or cut off does not make each of its calls wait for a leader. */
   #isCutOff(): boolean {
-    const { first, map } = this.#door.node.shards;
+    const { first, map } = this.#parts.shards;
     return first.router.isLongLeaderless && map.all.every(({ router }) => router.isLongLeaderless);
   }
 
@@ -183,9 +184,9 @@ export class CallExecutor implements QueueListener {
     this.#unconfirmed = [];
     this.#isConfirming = true;
     const what = calls.some(({ meaning }) => meaning.command.verb === 'fcall') ? 'functions' : 'users';
-    this.#door.confirm(what, (result) => {
+    this.#conversation.confirm(what, (result) => {
       // Continue later, so that the calls do not re-enter the router or the replica.
-      this.#door.clock.later(() => {
+      this.#parts.clock.later(() => {
         this.#isConfirming = false;
         for (const call of calls)
           if (result.type === 'error') this.#fail(call, problemOfResult(result, null));
@@ -213,9 +214,9 @@ export class CallExecutor implements QueueListener {
     else if (taken !== null && once !== undefined && this.claims.hasLane(taken))
       this.#admitOnce(call, once, taken);
     else if (once?.repeated === true && !isRepeatable(command)) this.#fail(call, NOT_REPEATABLE);
-    else if (command.verb === 'publish' && !this.#door.pubsub.mayPublish) this.#reply(call, NOT_A_MEMBER);
+    else if (command.verb === 'publish' && !this.#parts.pubsub.mayPublish) this.#reply(call, NOT_A_MEMBER);
     else if (command.verb === 'publish')
-      this.#door.pubsub.publish(command.message, (count) => {
+      this.#parts.pubsub.publish(command.message, (count) => {
         this.#reply(call, { type: 'integer', value: count });
         this.wake();
       });
@@ -265,21 +266,24 @@ export class CallExecutor implements QueueListener {
     const call = this.#tasks.shift();
     const command = call?.meaning.command;
     if (call === null || command?.verb !== 'task') return;
-    const nowMs = this.#door.clock.monotonicMs();
+    const nowMs = this.#parts.clock.monotonicMs();
     if (this.mayStart(call, nowMs)) {
       this.#isTaskRunning = true;
       this.#client.wait.onProgress(nowMs);
-      (call.meaning.task ?? TASKS[command.name])(command.args, this.#client, this.#door, (reply) => {
+      const done = (reply: Reply): void => {
         this.#isTaskRunning = false;
         this.#reply(call, reply);
         this.wake();
-      });
+      };
+      const { task } = call.meaning;
+      if (task === undefined) this.#parts.features.runTask(command.name, command.args, this.#client, done);
+      else task(command.args, done);
     }
     this.wake();
   }
 
   #bodyOf({ meaning: { command, respond }, request }: Routed, result: Result): Body {
-    const { counts } = this.#door;
+    const { counts } = this.#parts.clients;
     if (request.type === 'get-revision' && respond !== null)
       counts[result.type === 'list' ? 'hits' : 'misses']++;
     if (respond !== null) return respond(result);
@@ -293,20 +297,20 @@ export class CallExecutor implements QueueListener {
 
   #reply(call: Call, reply: Reply): void {
     if (reply.type === 'error') this.#fail(call, problemOfReply(reply));
-    else this.#finish(call, { case: 'reply', value: wireValueOf(reply) }, this.#door.clock.monotonicMs());
+    else this.#finish(call, { case: 'reply', value: wireValueOf(reply) }, this.#parts.clock.monotonicMs());
   }
 
   #fail(call: Call, problem: Problem): void {
-    const { statistics, counts, clock } = this.#door;
+    const { statistics, counts } = this.#parts.clients;
     if (!call.isCancelled) {
       countError(statistics.of(call.meaning.used[0]), COUNTED_AS.get(problem.code));
       counts.errors++;
     }
-    this.#finish(call, errorBody(errorOfCall(call, problem)), clock.monotonicMs());
+    this.#finish(call, errorBody(errorOfCall(call, problem)), this.#parts.clock.monotonicMs());
   }
 
   #finish(call: Call, body: Body, nowMs: number): void {
-    const { statistics, counts } = this.#door;
+    const { statistics, counts } = this.#parts.clients;
     statistics.of(call.meaning.used[0]).durations.add(nowMs - call.arrivedAtMs);
     counts.commands++;
     call.done(call, body);

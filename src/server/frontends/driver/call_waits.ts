@@ -8,11 +8,9 @@ import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { InLane } from '../../../kv/shard/lane_writes.ts';
 import type { Ask } from '../../../protocol/command.ts';
 import { ClientState } from '../../clients/client_state.ts';
-import { LeaderWait } from '../../clients/leader_wait.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
-import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
+import type { Shards } from '../../cluster/shards.ts';
 import type { Call } from '../calls/call.ts';
-import { RelayWait } from '../relay/relay_wait.ts';
+import { RelayWait, type WaitParts } from '../relay/relay_wait.ts';
 
 const ENDED = errorResult('unavailable', 'the wait was ended');
 /** "Now" would be later at each repeat, so entries could be skipped. */
@@ -25,21 +23,25 @@ export interface Waiting {
   readonly place: InLane | null;
 }
 
+export interface CallWaitParts extends WaitParts {
+  readonly shards: Shards;
+}
+
 export class CallWaits {
   readonly #client: ClientState;
-  readonly #door: FrontDoor;
+  readonly #parts: CallWaitParts;
   /** By the id of their call. */
   readonly #waits = new Map<number, RelayWait>();
   #isClosed = false;
 
-  constructor(client: ClientState, door: FrontDoor) {
+  constructor(client: ClientState, parts: CallWaitParts) {
     this.#client = client;
-    this.#door = door;
+    this.#parts = parts;
   }
 
   /** Calls `done` once, possibly before returning. */
   start(call: Call, { command, request, place }: Waiting, done: (result: Result) => void): void {
-    const { clock, node } = this.#door;
+    const { clock, shards } = this.#parts;
     const owner = this.#client;
     const nowMs = clock.monotonicMs();
     if (this.#isClosed || nowMs >= call.deadlineMs) {
@@ -47,21 +49,21 @@ export class CallWaits {
       return;
     }
     // The node knows a waiter by its client, and a connection may have many waiters.
-    const leaderWait = new LeaderWait(clock, (node.options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs);
+
     const client = new ClientState(
       owner.id,
       owner.connection,
       owner.parser,
-      leaderWait,
-      node.shards,
+
+      shards,
       owner.connectedAtMs,
     );
-    leaderWait.onProgress(nowMs);
+    client.wait.onProgress(nowMs);
     const finish = (result: Result): void => {
       this.#waits.delete(call.id);
       done(result);
     };
-    const wait = new RelayWait(this.#door, client, {
+    const wait = new RelayWait(this.#parts, client, {
       request,
       // The answer must arrive before the caller gives up, or an element would be taken for nobody.
       waitMs: Math.min(command.waitMs, (call.deadlineMs - nowMs) / 2),

@@ -1,10 +1,12 @@
 /** What the driver connections of a node share: the translator, the watch for streams, and the map of shards. */
-import type { Timer } from '../../../io/clock.ts';
+
+import type { Clock, Timer } from '../../../io/clock.ts';
+import type { Commands, ProtocolLimits } from '../../../protocol/command.ts';
 import type { ResponseInit } from '../../../wire/encoders.ts';
 import { encodeResponse } from '../../../wire/messages.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import { clusterNodesOf } from '../../features/topology/cluster_nodes.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
+import type { Shards } from '../../cluster/shards.ts';
+import type { ClusterNode } from '../../features/topology/cluster_nodes.ts';
 import { ProgressWatch } from './progress_watch.ts';
 import { Translator } from './translator.ts';
 
@@ -17,19 +19,27 @@ export interface HubMember {
   onTick(nowMs: number, mapFrame: ((client: ClientState) => Uint8Array) | null): void;
 }
 
+export interface HubParts {
+  readonly clock: Clock;
+  readonly shards: Shards;
+  readonly limits: ProtocolLimits;
+  readonly commands: Commands;
+  readonly nodesFor: (client: ClientState) => readonly ClusterNode[];
+}
+
 export class DriverHub {
   readonly translator: Translator;
   readonly progress: ProgressWatch;
-  readonly #door: FrontDoor;
+  readonly #parts: HubParts;
   readonly #members = new Set<HubMember>();
   #timer: Timer | null = null;
   /** The members and leaders that the connections were last sent. Empty if they may have been sent different ones. */
   #announced = '';
 
-  constructor(door: FrontDoor) {
-    this.#door = door;
-    this.translator = new Translator(door.limits, door.commands);
-    this.progress = new ProgressWatch(door.node.shards);
+  constructor(parts: HubParts) {
+    this.#parts = parts;
+    this.translator = new Translator(parts.limits, parts.commands);
+    this.progress = new ProgressWatch(parts.shards);
   }
 
   /** Subscribes the connection to changes of the shard map, and returns the current map. */
@@ -37,7 +47,7 @@ export class DriverHub {
     const state = this.#describe();
     this.#announced = this.#members.size === 0 || state === this.#announced ? state : '';
     this.#members.add(member);
-    this.#timer ??= this.#door.clock.after(TICK_MS, this.#tick);
+    this.#timer ??= this.#parts.clock.after(TICK_MS, this.#tick);
     return this.#mapFor(client);
   }
 
@@ -49,7 +59,7 @@ export class DriverHub {
   }
 
   readonly #tick = (): void => {
-    const { clock } = this.#door;
+    const { clock } = this.#parts;
     this.#timer = clock.after(TICK_MS, this.#tick);
     const state = this.#describe();
     const hasChanged = state !== this.#announced;
@@ -68,8 +78,8 @@ export class DriverHub {
   };
 
   #mapFor(client: ClientState): ShardMap {
-    const { peers } = this.#door.node.shards;
-    const nodes = clusterNodesOf(client, this.#door).map(({ id, host, port }) => ({
+    const { peers } = this.#parts.shards;
+    const nodes = this.#parts.nodesFor(client).map(({ id, host, port }) => ({
       id,
       host,
       port,
@@ -79,13 +89,13 @@ export class DriverHub {
   }
 
   #shards(): { firstSlot: number; leader: number }[] {
-    const { map, first } = this.#door.node.shards;
+    const { map, first } = this.#parts.shards;
     if (!map.isSplit) return [{ firstSlot: 0, leader: first.replica.leader ?? 0 }];
     return map.all.map((shard) => ({ firstSlot: shard.first, leader: shard.leader ?? 0 }));
   }
 
   #describe(): string {
-    const { members } = this.#door.node.first.replica.raft.configuration;
+    const { members } = this.#parts.shards.first.replica.raft.configuration;
     const leaders = this.#shards().map(({ firstSlot, leader }) => `${firstSlot}:${leader}`);
     return [...members.map(({ id, address }) => `${id}@${address}`), ...leaders].join();
   }

@@ -9,8 +9,10 @@ import { toError } from '../../../base/errors.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { size } from '../../../base/sizes.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
+import type { Clock } from '../../../io/clock.ts';
 import type { Connection, ConnectionHandler } from '../../../io/network.ts';
 import { DEFAULT_BUCKET } from '../../../kv/requests/request.ts';
+import type { Commands, ProtocolLimits } from '../../../protocol/command.ts';
 import {
   ErrorCode,
   type Hello,
@@ -20,23 +22,25 @@ import {
 import { FIELDS_MAX, idIfTooManyFields } from '../../../wire/field_count.ts';
 import { Feature, FrameReader, PREAMBLE, PROTOCOL_VERSION } from '../../../wire/frame_reader.ts';
 import { decodeRequest, encodeResponse } from '../../../wire/messages.ts';
-import { ClientState } from '../../clients/client_state.ts';
-import { LeaderWait } from '../../clients/leader_wait.ts';
+import type { ClientState, KnownUsers } from '../../clients/client_state.ts';
+import type { Clients } from '../../clients/clients.ts';
+import type { Shards } from '../../cluster/shards.ts';
+import { BackPressure, UNREAD_BYTES_MAX, WAITING_BYTES_MAX } from '../../connection/back_pressure.ts';
 import { ALLOWANCE_BYTES, MEMORY_FULL, type MemoryHolder } from '../../connection/client_memory.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
-import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
+import type { Dispatch } from '../../features/running_features.ts';
 import { type Body, Call, errorBody } from '../calls/call.ts';
 import { type Problem, refusal } from '../calls/errors.ts';
+import type { SessionClaims } from '../calls/session_claims.ts';
 import { sessionMeaning } from '../calls/session_handles.ts';
 import { Relay } from '../relay/relay.ts';
 import { RelayPieces } from '../relay/relay_pieces.ts';
-import { Relays } from '../relay/relays.ts';
-import { CallExecutor, type DriverInput } from './call_executor.ts';
+import type { Relays } from '../relay/relays.ts';
+import type { CallExecutor, DriverInput, Outlet } from './call_executor.ts';
 import type { DriverHub, HubMember } from './driver_hub.ts';
 import { greet } from './greeting.ts';
 import { LockWaiters } from './lock_waiters.ts';
 import { readerOf, Stream, type StreamHost } from './streams.ts';
-import { SubscriptionStreams } from './subscription_streams.ts';
+import type { SubscriptionStreams } from './subscription_streams.ts';
 
 const MIB = 1024 * 1024;
 const HELLO_BYTES_MAX = 16 * 1024;
@@ -46,12 +50,8 @@ const CALL_BYTES_MAX = 32 * MIB;
 const STREAMS_MAX = 16_384;
 /** The memory of a call or stream beside its frame. */
 const CALL_OVERHEAD_BYTES = 800;
-/** The session starts nothing while the client leaves this many bytes of responses unread. */
-const UNREAD_BYTES_MAX = 16 * MIB;
 /** Long replies go on only below this, so that other responses do not wait behind them. */
 const PIECES_BYTES_MAX = MIB;
-/** The session stops reading from the connection while this much input waits. */
-const WAITING_BYTES_MAX = 64 * 1024;
 /** The most requests that one turn of the event loop reads. */
 const TURN_REQUESTS = size('driver-turn-requests', 1024, 2);
 /** A client whose pings cannot be read hears from the node this often. */
@@ -64,13 +64,27 @@ export function refusalBytes(problem: Problem): Uint8Array {
   return joinInSlab([PREAMBLE, encodeResponse({ body: errorBody(refusal(problem)) })]);
 }
 
+export interface DriverParts {
+  readonly clock: Clock;
+  readonly shards: Shards;
+  readonly limits: ProtocolLimits;
+  readonly commands: Commands;
+  readonly clients: Clients;
+  readonly users: KnownUsers;
+  readonly features: Dispatch;
+  readonly newExecutor: (client: ClientState<DriverInput>, outlet: Outlet) => CallExecutor;
+  readonly newRelays: (client: ClientState, claims: SessionClaims, pieces: RelayPieces | null) => Relays;
+  readonly newSubscriptions: (client: ClientState, host: StreamHost & Outlet) => SubscriptionStreams;
+  readonly onFailure: (error: Error) => void;
+}
+
 export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember, StreamHost {
   countedBytes = 0;
   readonly translator: StreamHost['translator'];
   readonly progress: StreamHost['progress'];
   readonly locks: LockWaiters;
   readonly #connection: Connection;
-  readonly #door: FrontDoor;
+  readonly #parts: DriverParts;
   readonly #hub: DriverHub;
   readonly #client: ClientState<DriverInput>;
   readonly #executor: CallExecutor;
@@ -90,7 +104,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   #state: 'new' | 'greeting' | 'open' | 'ending' | 'closed' = 'new';
   #hasInputEnded = false;
   #isDestroyed = false;
-  #isPaused = false;
+  readonly #backPressure: BackPressure;
   /** The last turn left whole requests unread. */
   #hasBacklog = false;
   #isTurnPlanned = false;
@@ -100,15 +114,15 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   /** Null until the client subscribes. */
   #subscriptions: SubscriptionStreams | null = null;
 
-  constructor(connection: Connection, door: FrontDoor, hub: DriverHub) {
-    const { clock, limits, node } = door;
+  constructor(connection: Connection, parts: DriverParts, hub: DriverHub) {
+    const { limits, shards, clients } = parts;
     const frames = this.#frames;
     this.#connection = connection;
-    this.#door = door;
+    this.#parts = parts;
     this.#hub = hub;
     this.translator = hub.translator;
     this.progress = hub.progress;
-    this.locks = new LockWaiters(node.shards, hub.translator);
+    this.locks = new LockWaiters(shards, hub.translator);
     this.#requestBytesMax = limits.valueBytes + limits.keyBytes + MIB;
     const input = {
       bucket: DEFAULT_BUCKET,
@@ -117,20 +131,11 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
         return frames.unreadBytes;
       },
     };
-    const wait = new LeaderWait(clock, (node.options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs);
-    const id = ++door.counts.clients;
-    this.#client = new ClientState<DriverInput>(
-      id,
-      connection,
-      input,
-      wait,
-      node.shards,
-      clock.monotonicMs(),
-    );
+    this.#backPressure = new BackPressure(connection);
+    this.#client = clients.add<DriverInput>(connection, input, this);
     this.#client.protocol = 3;
-    this.#client.review(door.users);
-    this.#executor = new CallExecutor(this.#client, door, this);
-    door.clients.set(this.#client, this);
+    this.#client.review(parts.users);
+    this.#executor = parts.newExecutor(this.#client, this);
   }
 
   get isStranger(): boolean {
@@ -172,10 +177,10 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   onData(bytes: Uint8Array): void {
     if (this.#state === 'ending' || this.#state === 'closed') return;
     this.#client.heardAtMs = this.nowMs();
-    this.#door.counts.bytesIn += bytes.length;
+    this.#parts.clients.counts.bytesIn += bytes.length;
     this.#frames.push(bytes);
     // Evict idle connections first, so that this client is refused only if memory is still full.
-    if (this.#door.memory.isFull) this.#door.memory.update(this);
+    if (this.#parts.clients.memory.isFull) this.#parts.clients.memory.update(this);
     this.#proceed();
   }
 
@@ -191,13 +196,9 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   }
 
   onClose(): void {
-    const { clients, memory, backups, node } = this.#door;
     this.#abandon();
     this.#isDestroyed = true;
-    clients.delete(this.#client);
-    memory.update(this);
-    backups.close(this.#client);
-    node.connections.delete(this.#connection);
+    this.#parts.clients.remove(this.#client, this);
   }
 
   onTick(nowMs: number, mapFrame: ((client: ClientState) => Uint8Array) | null): void {
@@ -208,14 +209,14 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   }
 
   nowMs(): number {
-    return this.#door.clock.monotonicMs();
+    return this.#parts.clock.monotonicMs();
   }
 
   /** Plans a turn. Results arrive inside the router or the replica, which the next requests must not re-enter. */
   wake(): void {
     if (this.#isTurnPlanned) return;
     this.#isTurnPlanned = true;
-    this.#door.clock.later(this.#onTurn);
+    this.#parts.clock.later(this.#onTurn);
   }
 
   submit(call: Call): void {
@@ -255,25 +256,22 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
       const isDone = this.#state === 'ending' && (this.#calls.size === 0 || !this.hasRoom);
       if (isDone) this.#close();
       this.#applyBackPressure();
-      this.#door.memory.update(this);
+      this.#parts.clients.memory.update(this);
     } catch (error) {
-      this.#door.node.onFailure(toError(error));
+      this.#parts.onFailure(toError(error));
     }
   }
 
   #mayRead(): boolean {
     if (this.#state !== 'open') return this.#state === 'new';
-    const bytesMax = this.#door.memory.isFull ? ALLOWANCE_BYTES : CALL_BYTES_MAX;
+    const bytesMax = this.#parts.clients.memory.isFull ? ALLOWANCE_BYTES : CALL_BYTES_MAX;
     return this.#calls.size < CALLS_MAX.value && this.#callBytes < bytesMax && this.hasRoom;
   }
 
   #applyBackPressure(): void {
     if (this.#state === 'closed') return;
     const isFull = this.#frames.unreadBytes > WAITING_BYTES_MAX && (!this.#mayRead() || this.#hasBacklog);
-    if (isFull === this.#isPaused) return;
-    this.#isPaused = isFull;
-    if (isFull) this.#connection.pause();
-    else this.#connection.resume();
+    this.#backPressure.set(isFull ? 'pause' : 'read');
   }
 
   #readRequests(): void {
@@ -290,7 +288,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
       else if (frame === 'too-long') this.#breakOff(`a frame is longer than ${bytesMax} bytes`);
       else if (frame === 'bad-preamble') this.#breakOff('the first four bytes are not C1 45 44 0A');
       else {
-        if (this.#door.memory.isFull && this.#frames.unreadBytes > ALLOWANCE_BYTES)
+        if (this.#parts.clients.memory.isFull && this.#frames.unreadBytes > ALLOWANCE_BYTES)
           this.#refuse(0, NO_MEMORY);
         else if (this.#hasInputEnded) this.#state = 'ending';
         return;
@@ -331,7 +329,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     } else if (this.#calls.has(id) || this.#streams.has(id) || this.#subscriptions?.has(id))
       this.#breakOff(`the id ${id} is in use`);
     else if (body.case === 'ping') this.send(id, PONG);
-    else if (frame.length > ALLOWANCE_BYTES && this.#door.memory.isFull) this.#refuse(id, NO_MEMORY, request);
+    else if (frame.length > ALLOWANCE_BYTES && this.#parts.clients.memory.isFull)
+      this.#refuse(id, NO_MEMORY, request);
     else if (body.case === 'relay' && this.#relays !== null)
       this.#startRelay(request, body.value, frame.length, this.#relays);
     else if (body.case === 'listen' && this.#relays !== null)
@@ -350,7 +349,9 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
 
   #start(request: Request, bytes: number): void {
     const { id, once, timeoutMs } = request;
-    const plain = this.translator.translate(request) ?? sessionMeaning(request, this.#client, this.#door);
+    const plain =
+      this.translator.translate(request) ??
+      sessionMeaning(request, this.#client, this.#parts.commands, this.#parts.shards.options.random);
     if (plain === null) {
       this.#startStream(request, bytes);
       return;
@@ -373,7 +374,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
   #startStream(request: Request, bytes: number): void {
     const { id, body } = request;
     if (body.case === 'subscribe') {
-      this.#subscriptions ??= new SubscriptionStreams(this.#client, this.#door, this);
+      this.#subscriptions ??= this.#parts.newSubscriptions(this.#client, this);
       this.#subscriptions.start(id, body.value);
       return;
     }
@@ -385,7 +386,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
         code: ErrorCode.OVERLOADED,
         message: `a connection has at most ${STREAMS_MAX} streams`,
       });
-    else if (this.#door.memory.isFull && this.#streamBytes > ALLOWANCE_BYTES) this.#refuse(id, NO_MEMORY);
+    else if (this.#parts.clients.memory.isFull && this.#streamBytes > ALLOWANCE_BYTES)
+      this.#refuse(id, NO_MEMORY);
     else {
       const stream = new Stream({ id, bytes }, reader, this);
       this.#streams.set(id, stream);
@@ -398,8 +400,8 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
     const client = this.#client;
     this.#state = 'greeting';
     client.isRelaying = hello.features.includes(Feature.Relay);
-    client.review(this.#door.users);
-    greet(hello, client, this.#door, (problem) => {
+    client.review(this.#parts.users);
+    greet(hello, client, this.#parts, (problem) => {
       if (this.#state !== 'greeting') return;
       if (problem !== null) {
         this.#refuse(id, problem);
@@ -411,15 +413,15 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
       const pieces = hello.features.includes(Feature.RelayPieces)
         ? new RelayPieces((to, body) => this.send(to, body))
         : null;
-      if (client.isRelaying) this.#relays = new Relays(client, this.#door, this.#executor.claims, pieces);
+      if (client.isRelaying) this.#relays = this.#parts.newRelays(client, this.#executor.claims, pieces);
       const value = {
         version: PROTOCOL_VERSION,
         features: Object.values(Feature).filter((feature) => hello.features.includes(feature)),
         user: client.userName,
-        nodeId: this.#door.node.options.id,
+        nodeId: this.#parts.shards.options.id,
         shardMap: this.#hub.join(this, client),
         requestBytesMax: this.#requestBytesMax,
-        identity: BigInt(this.#door.node.options.identity ?? 0),
+        identity: BigInt(this.#parts.shards.options.identity ?? 0),
       };
       this.send(id, { case: 'welcome', value });
     });
@@ -427,7 +429,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
 
   /** Refuses a request that became no call. Id 0 ends the connection. */
   #refuse(id: number, problem: Problem, request?: Request): void {
-    this.#door.counts.errors++;
+    this.#parts.clients.counts.errors++;
     this.send(id, errorBody({ ...refusal(problem), mayHaveApplied: request?.once?.repeated === true }));
     if (id === 0) this.#close();
   }
@@ -444,7 +446,7 @@ export class DriverSession implements ConnectionHandler, MemoryHolder, HubMember
 
   #flush(): void {
     if (this.#outputBytes === 0 || this.#state === 'closed') return;
-    this.#door.counts.bytesOut += this.#outputBytes;
+    this.#parts.clients.counts.bytesOut += this.#outputBytes;
     this.#connection.write(joinInSlab(this.#output));
     this.#output = [];
     this.#outputBytes = 0;

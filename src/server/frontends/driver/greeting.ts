@@ -1,19 +1,20 @@
 /** Checks a driver's Hello. */
+
 import { DEFAULT_USER } from '../../../access/user.ts';
 import { utf8 } from '../../../codec/bytes.ts';
+import type { Clock } from '../../../io/clock.ts';
 import type { Reply } from '../../../protocol/reply.ts';
 import { ErrorCode, type Hello } from '../../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import { refuseName } from '../../connection/hello.ts';
-import { auth } from '../../features/users/login_commands.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
+import type { Dispatch } from '../../features/running_features.ts';
 import { type Problem, problemOfReply } from '../calls/errors.ts';
 
 /** Logs the client in. Calls `done` once, possibly before returning, with null on success. */
 export function greet(
   hello: Hello,
   client: ClientState,
-  door: FrontDoor,
+  { clock, features }: { readonly clock: Clock; readonly features: Dispatch },
   done: (problem: Problem | null) => void,
 ): void {
   const { version, user, password, clientName, libraryName, libraryVersion } = hello;
@@ -28,9 +29,10 @@ export function greet(
   client.name = clientName;
   client.libraryName = libraryName;
   client.libraryVersion = libraryVersion;
-  client.wait.onProgress(door.clock.monotonicMs());
+  client.wait.onProgress(clock.monotonicMs());
   if (version < 1) done({ code: ErrorCode.PROTOCOL, message: 'the hello names no version: the lowest is 1' });
-  else if (password !== undefined) auth([utf8(user || DEFAULT_USER), password], client, door, finish);
+  else if (password !== undefined)
+    features.runTask('auth', [utf8(user || DEFAULT_USER), password], client, finish);
   else if (client.rights !== null && (user === '' || user === client.userName)) done(null);
   else done({ code: ErrorCode.UNAUTHENTICATED, message: `user '${user || DEFAULT_USER}' needs a password` });
 }

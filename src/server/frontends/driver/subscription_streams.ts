@@ -12,11 +12,12 @@ import { failureReply, OK, type Reply } from '../../../protocol/reply.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { ErrorCode } from '../../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import { ALLOWANCE_BYTES, MEMORY_FULL } from '../../connection/client_memory.ts';
+import { ALLOWANCE_BYTES, type ClientMemory, MEMORY_FULL } from '../../connection/client_memory.ts';
 import { Subscriber, UNREAD_MESSAGE_BYTES_MAX } from '../../connection/subscriber.ts';
+import type { Notifications } from '../../features/pubsub/notifications.ts';
+import type { PubSub } from '../../features/pubsub/pubsub.ts';
 import { SUBSCRIPTION_BYTES_MAX, TOO_MANY } from '../../features/pubsub/pubsub_tasks.ts';
 import { bytesOfSubscription } from '../../features/pubsub/subscriptions.ts';
-import type { FrontDoor, TaskHandler } from '../../front/front_door.ts';
 import { type Body, Call, errorBody, type Failure } from '../calls/call.ts';
 import { type Problem, problemOfReply, refusal } from '../calls/errors.ts';
 import type { Outlet } from './call_executor.ts';
@@ -55,9 +56,15 @@ interface Subscription {
   rights: Rights | null;
 }
 
+export interface SubscriptionParts {
+  readonly memory: ClientMemory;
+  readonly pubsub: PubSub;
+  readonly notifications: Notifications;
+}
+
 export class SubscriptionStreams {
   readonly #client: ClientState;
-  readonly #door: FrontDoor;
+  readonly #parts: SubscriptionParts;
   readonly #host: StreamHost & Outlet;
   readonly #all = new Map<number, Subscription>();
   /** Those that may have both messages and credit. */
@@ -66,9 +73,9 @@ export class SubscriptionStreams {
   #bytes = 0;
   #messageBytes = 0;
 
-  constructor(client: ClientState, door: FrontDoor, host: StreamHost & Outlet) {
+  constructor(client: ClientState, parts: SubscriptionParts, host: StreamHost & Outlet) {
     this.#client = client;
-    this.#door = door;
+    this.#parts = parts;
     this.#host = host;
     client.streamSubscribers = this.#subscribers;
   }
@@ -115,8 +122,8 @@ export class SubscriptionStreams {
     this.#all.set(id, one);
     this.#subscribers.add(subscriber);
     this.#bytes += bytes;
-    const task: TaskHandler = (names, _client, door, done) =>
-      door.notifications.prepare(scope, names, (failure) =>
+    const task = (names: readonly Uint8Array[], done: (reply: Reply) => void): void =>
+      this.#parts.notifications.prepare(scope, names, (failure) =>
         done(failure === null ? this.#add(one, names) : plainAnswer(failure)),
       );
     const terms = { id, once: undefined, arrivedAtMs: this.#host.nowMs(), deadlineMs: Infinity, bytes };
@@ -149,7 +156,7 @@ export class SubscriptionStreams {
     this.#all.delete(id);
     this.#subscribers.delete(one.subscriber);
     this.#ready.delete(one);
-    this.#door.pubsub.subscriptions.removeAll(one.subscriber);
+    this.#parts.pubsub.subscriptions.removeAll(one.subscriber);
     if (!one.isStarting) this.#bytes -= one.bytes;
     this.#messageBytes -= one.messageBytes;
     one.messages.clear();
@@ -164,7 +171,7 @@ export class SubscriptionStreams {
   }
 
   #add(one: Subscription, names: readonly Uint8Array[]): Reply {
-    const { memory, pubsub } = this.#door;
+    const { memory, pubsub } = this.#parts;
     if (memory.isFull && this.#bytes > ALLOWANCE_BYTES) return failureReply('overloaded', MEMORY_FULL);
     if (this.#isLive(one))
       for (const name of names) pubsub.subscriptions.add(one.subscriber, one.scope, name);
@@ -185,7 +192,7 @@ export class SubscriptionStreams {
   #keep(one: Subscription, { channel, payload }: Message): void {
     const bytes = bytesOf({ channel, payload });
     if (one.messageBytes + bytes > UNREAD_MESSAGE_BYTES_MAX) {
-      this.#door.pubsub.delivery.counts.cutOff++;
+      this.#parts.pubsub.delivery.counts.cutOff++;
       this.#fail(one, BEHIND);
       return;
     }

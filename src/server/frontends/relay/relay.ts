@@ -22,36 +22,47 @@ import { hasLostAnswer, isNotOpen } from '../../../kv/transactions/sessions.ts';
 import { KeyCollector } from '../../../kv/transactions/touched_keys.ts';
 import type { ClientParser } from '../../../protocol/client_parser.ts';
 import { RESP_CODEC } from '../../../protocol/codecs.ts';
-import type { ClientCommand } from '../../../protocol/command.ts';
+import type { ClientCommand, Commands, ProtocolLimits } from '../../../protocol/command.ts';
 import { errorReply, OK, type Reply } from '../../../protocol/reply.ts';
 import type { Protocol } from '../../../protocol/reply_writer.ts';
+import type { ScriptCache } from '../../../script/script_cache.ts';
 import type * as wire from '../../../wire/envelopedb_pb.ts';
 import { ErrorCode, RelayStatus } from '../../../wire/envelopedb_pb.ts';
 import { ClientState } from '../../clients/client_state.ts';
-import { isFailure, LeaderWait } from '../../clients/leader_wait.ts';
+import { isFailure } from '../../clients/leader_wait.ts';
 import { isUnknown } from '../../cluster/routing/router_job.ts';
+import type { Shards } from '../../cluster/shards.ts';
 import { isBlocking } from '../../connection/command_class.ts';
 import type { Subscriber } from '../../connection/subscriber.ts';
-import { CursorLookup } from '../../features/cursors/cursor_lookup.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
-import { TASKS } from '../../handlers/handlers.ts';
-import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
+import type { Notifications } from '../../features/pubsub/notifications.ts';
+import type { PubSub } from '../../features/pubsub/pubsub.ts';
 import { type Body, errorBody } from '../calls/call.ts';
 import { isRepeatable, NOT_REPEATABLE, type Problem, problemOfResult, refusal } from '../calls/errors.ts';
 import { inLane, NO_SESSION, type SessionClaims } from '../calls/session_claims.ts';
-import { Conversation, isRequest, NO_FUNCTION } from '../conversation/conversation.ts';
+import { NO_FUNCTION } from '../conversation/binder.ts';
+import { type Conversation, isRequest, type OpenConversation } from '../conversation/conversation.ts';
 import { LongList } from '../conversation/long_list.ts';
 import { PendingBatch, type Slot } from '../conversation/pending_batch.ts';
 import type { MessageSink } from '../conversation/publisher.ts';
-import { Responder } from '../conversation/responder.ts';
+import { Responder, type ResponderParts } from '../conversation/responder.ts';
 import { bucketOf, guardOf, learnScripts, watchedOf } from './relay_input.ts';
 import type { RelayPieces } from './relay_pieces.ts';
 import { areSimpleReads, divided, merged } from './relay_plan.ts';
-import { RelayWait } from './relay_wait.ts';
+import { RelayWait, type WaitParts } from './relay_wait.ts';
+
+export interface RelayParts extends ResponderParts, WaitParts {
+  readonly shards: Shards;
+  readonly limits: ProtocolLimits;
+  readonly commands: Commands;
+  readonly scripts: ScriptCache;
+  readonly pubsub: PubSub;
+  readonly notifications: Notifications;
+  readonly openConversation: OpenConversation;
+}
 
 /** What the relays of one connection share. */
 export interface RelayHost {
-  readonly door: FrontDoor;
+  readonly parts: RelayParts;
   /** The proxy's connection. It has the user, and the subscriptions. */
   readonly client: ClientState;
   readonly claims: SessionClaims;
@@ -80,7 +91,6 @@ const NOT_UPGRADED: Problem = {
   code: ErrorCode.UNAVAILABLE,
   message: 'the proxy needs a later version: upgrade all nodes first',
 };
-const NOT_RELAYED = /^(hello|auth|monitor|backup\|.*)$/;
 /** A retry that is refused in these ways may have been allowed before. */
 const CHANGEABLE_REFUSAL = new RegExp(`^(NOPERM |NOAUTH |NOSCRIPT |ERR ${NO_FUNCTION})`);
 const ENDED_EARLY: Problem = { code: ErrorCode.UNAVAILABLE, message: 'a long answer has ended early' };
@@ -112,31 +122,24 @@ export class Relay implements MessageSink {
   #hasFunctions = false;
 
   constructor(host: RelayHost, request: wire.Request, relay: wire.Relay, done: (body: Body) => void) {
-    const { door, client, parser } = host;
-    const wait = new LeaderWait(door.clock, (door.node.options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs);
+    const { parts, client, parser } = host;
+
     this.#host = host;
     this.#request = request;
     this.#relay = relay;
     this.#done = done;
     this.#startedAtMs = client.heardAtMs;
-    this.#client = new ClientState(
-      client.id,
-      client.connection,
-      parser,
-      wait,
-      door.node.shards,
-      client.connectedAtMs,
-    );
+    this.#client = new ClientState(client.id, client.connection, parser, parts.shards, client.connectedAtMs);
     this.#client.isRelaying = true;
     if (relay.tracks) this.#client.scriptKeys = new KeyCollector();
-    this.#conversation = new Conversation(this.#client, door, this);
-    wait.onProgress(this.#startedAtMs);
+    this.#conversation = parts.openConversation(this.#client, this);
+    this.#client.wait.onProgress(this.#startedAtMs);
   }
 
   start(): void {
-    const { door, client } = this.#host;
-    if (!mayUse(door.node, PeerRevision.SpanningScripts)) this.#fail(NOT_UPGRADED);
-    else if (!door.pubsub.mayPublish) this.#fail(STOPPING);
+    const { parts, client } = this.#host;
+    if (!mayUse(parts.shards.peers, PeerRevision.SpanningScripts)) this.#fail(NOT_UPGRADED);
+    else if (!parts.pubsub.mayPublish) this.#fail(STOPPING);
     else if (this.#relay.input.length === 0 && client.subscriber !== null) this.#catchUp(client.subscriber);
     else {
       const taken = this.#takeCommands();
@@ -166,14 +169,14 @@ export class Relay implements MessageSink {
 
   /** Takes a long answer from the `Responder`. No reply follows it. */
   add(pieces: PiecesResult, protocol: Protocol): Uint8Array[] {
-    this.#list = new LongList(pieces, protocol, this.#host.door.node.pieces);
+    this.#list = new LongList(pieces, protocol, this.#host.parts.pieces);
     return [];
   }
 
   publish(message: Message, done: ((count: number) => void) | null): void {
     const { once } = this.#request;
     const id = once && `${this.#client.userName} ${once.session} ${once.number} ${this.#messages++}`;
-    this.#host.door.pubsub.publish({ id, ...message }, done);
+    this.#host.parts.pubsub.publish({ id, ...message }, done);
   }
 
   #isRepeated(): boolean {
@@ -182,7 +185,7 @@ export class Relay implements MessageSink {
 
   /** A relay without commands asks for the events that this node still owes the proxy, and for the messages up to its anchor. */
   #catchUp(subscriber: Subscriber): void {
-    const { clock, notifications, pubsub } = this.#host.door;
+    const { clock, notifications, pubsub } = this.#host.parts;
     this.#pause = null;
     if (pubsub.gaps.hasReached(this.#relay.anchor))
       notifications.catchUp(subscriber, (failure) =>
@@ -198,7 +201,7 @@ export class Relay implements MessageSink {
 
   /** Parses and interprets the commands. Returns a command that needs something from other nodes first. */
   #takeCommands(): 'taken' | 'malformed' | 'needs-sources' | ClientCommand {
-    const { door, client: proxy } = this.#host;
+    const { parts, client: proxy } = this.#host;
     const { bucket, input, settings, resp3, watched, sources } = this.#relay;
     const client = this.#client;
     const { parser } = client;
@@ -207,9 +210,9 @@ export class Relay implements MessageSink {
     parser.bucket = name;
     client.rights = proxy.rights;
     client.protocol = resp3 ? 3 : 2;
-    if (sources.length > 0) learnScripts(sources, client, door);
+    if (sources.length > 0) learnScripts(sources, client, parts);
     for (const one of watched) {
-      const guard = guardOf(one, door.limits);
+      const guard = guardOf(one, parts.limits);
       if (guard === null) return 'malformed';
       this.#conversation.watched.push(guard);
     }
@@ -226,7 +229,7 @@ export class Relay implements MessageSink {
     bytes: Uint8Array,
     what: 'settings' | 'commands',
   ): 'malformed' | 'needs-sources' | ClientCommand | null {
-    const { door } = this.#host;
+    const { parts } = this.#host;
     const conversation = this.#conversation;
     const client = this.#client;
     const { parser } = client;
@@ -239,7 +242,7 @@ export class Relay implements MessageSink {
       if (!conversation.isQueueing && ++units > UNITS_MAX) return 'malformed';
       if (command.verb === 'fcall' && !this.#hasFunctions) return command;
       if (!this.#isPrepared && this.#needsPeers(command)) return command;
-      const isMissing = command.verb === 'evalsha' && door.scripts.find(command.request.source) === null;
+      const isMissing = command.verb === 'evalsha' && parts.scripts.find(command.request.source) === null;
       if (isMissing && this.#relay.sources.length === 0) return 'needs-sources';
       if (what === 'settings') conversation.take(command);
       else this.#add(command);
@@ -249,7 +252,7 @@ export class Relay implements MessageSink {
 
   #needsPeers(command: ClientCommand): boolean {
     if (!this.#conversation.hasFreshUsersFor(command)) return true;
-    return command.verb !== 'ask' && new CursorLookup(this.#client, this.#host.door).isNeeded(command);
+    return this.#host.parts.features.prepare(this.#client, command) !== null;
   }
 
   #add(command: ClientCommand): void {
@@ -265,28 +268,35 @@ export class Relay implements MessageSink {
     const reply = isForGroup ? null : taken;
     if (command.verb === 'exec') this.#refusedMulti = null;
     else if (command.verb === 'multi' && !conversation.isQueueing) this.#refusedMulti = reply;
-    const counts = this.#host.door.statistics.of(used[0]);
+    const counts = this.#host.parts.clients.statistics.of(used[0]);
     witness?.onRelayed(this.#client.connection, this.#request.id, this.#batch.slots.length, request);
     this.#batch.add({ command, dialect, protocol, usesCodes, counts, request, reply }, kind, terms);
   }
 
   /** Fetches the users, the functions and the command's cursors, and begins again. */
   #prepare(command: ClientCommand): void {
-    const { door } = this.#host;
+    const { parts } = this.#host;
     const again = (): void => {
       this.#isPrepared = true;
       this.#refusedMulti = null;
       this.#batch = new PendingBatch();
-      this.#conversation = new Conversation(this.#client, door, this);
+      this.#conversation = parts.openConversation(this.#client, this);
       this.start();
     };
     const onConfirmed = (result: Result): void => {
+      const fetch = parts.features.prepare(this.#client, command);
       if (result.type === 'error') this.#fail(problemOfResult(result, null));
-      else new CursorLookup(this.#client, door).start(command, () => door.clock.later(again));
+      else if (fetch === null) parts.clock.later(again);
+      else fetch(() => parts.clock.later(again));
     };
     this.#hasFunctions ||= command.verb === 'fcall';
     if (command.verb !== 'fcall' && this.#conversation.hasFreshUsersFor(command)) onConfirmed({ type: 'ok' });
-    else door.confirm(command.verb === 'fcall' ? 'functions' : 'users', onConfirmed, this.#client.wait);
+    else
+      this.#conversation.confirm(
+        command.verb === 'fcall' ? 'functions' : 'users',
+        onConfirmed,
+        this.#client.wait,
+      );
   }
 
   #execute(): void {
@@ -321,7 +331,7 @@ export class Relay implements MessageSink {
         this.#readInPieces(reads[0]);
       else
         this.#reply(
-          this.#host.door.memory.refuseLongReads(
+          this.#host.parts.clients.memory.refuseLongReads(
             reads,
             failed < 0 ? results : results.slice(0, failed),
             this.#client.connection,
@@ -333,7 +343,7 @@ export class Relay implements MessageSink {
   /** A reply in pieces needs a call of its own. Most replies fit into a frame, so that is tried first. */
   #readInPieces(read: Request): void {
     if (this.#batch.slots.length > 1) this.#answer({ status: RelayStatus.SINGLY });
-    else this.#host.door.clock.later(() => this.#read([inPiecesIfLong(read)]));
+    else this.#host.parts.clock.later(() => this.#read([inPiecesIfLong(read)]));
   }
 
   #write(command: ClientCommand, write: Request): void {
@@ -395,12 +405,12 @@ export class Relay implements MessageSink {
   }
 
   #startWait(command: ClientCommand & { verb: 'ask' }, request: Request): void {
-    const { door, client: proxy } = this.#host;
+    const { parts, client: proxy } = this.#host;
     const { once, timeoutMs } = this.#request;
     const { used } = this.#client.parser;
     const leftMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : Math.max(1, timeoutMs - this.#relay.spareMs);
     const start = (place: InLane | null): void => {
-      this.#wait = new RelayWait(door, this.#client, {
+      this.#wait = new RelayWait(parts, this.#client, {
         request,
         waitMs: Math.min(command.waitMs, leftMs),
         deadlineMs: timeoutMs === 0 ? Number.POSITIVE_INFINITY : this.#startedAtMs + timeoutMs,
@@ -411,7 +421,7 @@ export class Relay implements MessageSink {
         onAnchor: (anchor) => this.#answer({ status: RelayStatus.ANCHORED, anchor }),
         done: (result, isTimedOut) => {
           if (place !== null && result.type === 'error' && result.reason === 'session-unproven')
-            door.node.shards.sessions.doubt(place.session);
+            parts.shards.sessions.doubt(place.session);
           if (this.#isFinal(result, place !== null)) this.#reply([result], isTimedOut);
           else this.#failWith(result);
         },
@@ -424,7 +434,7 @@ export class Relay implements MessageSink {
   }
 
   #runTask(command: ClientCommand): void {
-    const { client, door } = this.#host;
+    const { client, parts } = this.#host;
     if (command.verb !== 'task') return;
     const finish = (reply: Reply): void => {
       if (reply.type === 'error' && reply.code === 'unavailable') {
@@ -437,12 +447,12 @@ export class Relay implements MessageSink {
       this.#reply([]);
     };
     const isSubscription = command.name.endsWith('subscribe');
-    if (NOT_RELAYED.test(command.name) || (isSubscription && !client.subscriber?.outlet))
+    if (command.isDirect || (isSubscription && !client.subscriber?.outlet))
       finish(errorReply(`'${command.name}' does not work through the proxy: connect to a node`));
     else if (this.#isRepeated() && !isRepeatable(command)) this.#fail(NOT_REPEATABLE);
     else {
       client.wait.onProgress(this.#startedAtMs);
-      TASKS[command.name](command.args, client, door, finish);
+      parts.features.runTask(command.name, command.args, client, finish);
     }
   }
 
@@ -452,21 +462,21 @@ export class Relay implements MessageSink {
     if (!this.#batch.mayPublish) this.#sendReplies(results, isTimedOut);
     else {
       publisher.publish(this.#batch.slots, results, executing, (plain) => {
-        if (this.#host.door.node.first.router.isStopped) this.#fail(STOPPING, 'maybe');
+        if (this.#host.parts.shards.first.router.isStopped) this.#fail(STOPPING, 'maybe');
         else this.#sendReplies(plain, isTimedOut);
       });
     }
   }
 
   #sendReplies(results: readonly Result[], isTimedOut: boolean): void {
-    const { door } = this.#host;
+    const { parts } = this.#host;
     const conversation = this.#conversation;
     const { parser } = this.#client;
     const isWatch = this.#batch.slots[0]?.command.verb === 'watch';
-    const ms = this.#wait === null ? door.clock.monotonicMs() - this.#startedAtMs : 0;
+    const ms = this.#wait === null ? parts.clock.monotonicMs() - this.#startedAtMs : 0;
     // Other calls have used the parser meanwhile. A SELECT in a transaction takes effect now.
     parser.bucket = this.#bucket;
-    const responder = new Responder(RESP_CODEC, this.#client, conversation, door, this);
+    const responder = new Responder(RESP_CODEC, this.#client, conversation, parts, this);
     const replies =
       this.#batch.slots.length === 0 ? [] : responder.answer(this.#batch, results, 'unsafe', ms);
     const answer: Answer = { replies };

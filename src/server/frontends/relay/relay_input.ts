@@ -6,11 +6,11 @@ import { keysOf } from '../../../kv/operations/operation.ts';
 import { DEFAULT_BUCKET, type Guard, type Point } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { checkKeys, parseName } from '../../../protocol/arguments.ts';
-import type { ProtocolLimits } from '../../../protocol/command.ts';
+import type { Commands, ProtocolLimits } from '../../../protocol/command.ts';
 import { checkScript } from '../../../protocol/script_commands.ts';
+import type { ScriptCache } from '../../../script/script_cache.ts';
 import type { Watched } from '../../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
 
 /** Null if the name is not valid. */
 export function bucketOf(name: string): string | null {
@@ -46,7 +46,7 @@ export function anchorResultOf(anchor: readonly Uint8Array[], request: Point): R
 export function learnScripts(
   sources: readonly Uint8Array[],
   { rights }: ClientState,
-  { commands, scripts }: FrontDoor,
+  { commands, scripts }: { readonly commands: Commands; readonly scripts: ScriptCache },
 ): void {
   const loaders = commands.all
     .flatMap((one) => one.subcommands?.all ?? [one])

@@ -14,6 +14,7 @@ import {
 } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { Slot } from '../conversation/pending_batch.ts';
+import { requestOfSteps } from '../conversation/transaction_queue.ts';
 
 /** Whether the requests are reads that a replica takes as one batch. */
 export function areSimpleReads(requests: readonly Request[]): boolean {
@@ -29,9 +30,7 @@ export function merged(slots: readonly Slot[]): Transaction | Evaluated | null {
     if (own === null) return null;
     for (const step of own) steps.push(step);
   }
-  const request: Transaction | Evaluated = steps.every(isPoint)
-    ? { type: 'transaction', guards: [], success: steps, failure: [] }
-    : { type: 'program', guards: [], steps };
+  const request = requestOfSteps([], steps);
   witness?.onMerged(
     request,
     slots.flatMap((slot) => slot.request ?? []),

@@ -7,6 +7,7 @@
  */
 
 import { sometimes } from '../../../base/rare.ts';
+import type { Clock } from '../../../io/clock.ts';
 import { isPoint, isPointWrite, operationOf } from '../../../kv/operations/operation.ts';
 import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
 import type { Point, PointWrite, Request } from '../../../kv/requests/request.ts';
@@ -15,7 +16,7 @@ import type { InLane } from '../../../kv/shard/lane_writes.ts';
 import { isEmptyAnswer } from '../../../kv/transactions/readiness.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
+import type { Waits } from '../../features/blocking/index.ts';
 import { anchorResultOf } from './relay_input.ts';
 
 const ENDED = errorResult('unavailable', 'the wait was ended');
@@ -37,25 +38,30 @@ export interface RelayWaitOptions {
   readonly done: (result: Result, isTimedOut: boolean) => void;
 }
 
+export interface WaitParts {
+  readonly clock: Clock;
+  readonly waits: Waits;
+}
+
 export class RelayWait {
-  readonly #door: FrontDoor;
+  readonly #parts: WaitParts;
   readonly #client: ClientState;
   readonly #options: RelayWaitOptions;
   readonly #endMs: number;
   #isEnded = false;
 
-  constructor(door: FrontDoor, client: ClientState, options: RelayWaitOptions) {
-    this.#door = door;
+  constructor(parts: WaitParts, client: ClientState, options: RelayWaitOptions) {
+    this.#parts = parts;
     this.#client = client;
     this.#options = options;
-    this.#endMs = door.clock.monotonicMs() + options.waitMs;
+    this.#endMs = parts.clock.monotonicMs() + options.waitMs;
   }
 
   start(): void {
     const { request, place, isRepeated, isAllowed, done } = this.#options;
-    const { feedWaits, clock } = this.#door;
+    const { waits, clock } = this.#parts;
     if (request.type === 'feed') {
-      feedWaits.start(request, {
+      waits.feedWaits.start(request, {
         client: this.#client,
         deadlineMs: this.#endMs,
         isEnding: () => this.#isEnded,
@@ -74,7 +80,7 @@ export class RelayWait {
 
   end(): void {
     this.#isEnded = true;
-    this.#door.blocked.release(this.#client, ENDED);
+    this.#parts.waits.blocked.release(this.#client, ENDED);
   }
 
   #anchorAndBlock(request: Point): void {
@@ -100,8 +106,8 @@ export class RelayWait {
       return;
     }
     const write = place !== null && isPointWrite(request) ? request : null;
-    const waitMs = Math.max(1, this.#endMs - this.#door.clock.monotonicMs());
-    this.#door.blocked.start(request, waitMs, {
+    const waitMs = Math.max(1, this.#endMs - this.#parts.clock.monotonicMs());
+    this.#parts.waits.blocked.start(request, waitMs, {
       client: this.#client,
       hasGivenUp: this.#hasGivenUp,
       ...(place && write && { wrap: () => trialOf(write, place) }),
@@ -109,14 +115,14 @@ export class RelayWait {
       done: (result) => {
         if (!isEmptyAnswer(result)) done(result, false);
         else if (place === null || write === null || !isRepeated) done(result, true);
-        else this.#door.clock.later(() => this.#close(write, place, result));
+        else this.#parts.clock.later(() => this.#close(write, place, result));
       },
     });
   }
 
   #close(write: PointWrite, place: InLane, timedOut: Result): void {
     sometimes('a repeated pop closes its lane');
-    this.#client.wait.onProgress(this.#door.clock.monotonicMs());
+    this.#client.wait.onProgress(this.#parts.clock.monotonicMs());
     this.#route({ type: 'lane-write', ...place, write }, (result) =>
       isEmptyAnswer(result) ? this.#options.done(timedOut, true) : this.#options.done(result, false),
     );
@@ -125,7 +131,7 @@ export class RelayWait {
   readonly #hasGivenUp = (): boolean =>
     this.#isEnded ||
     this.#client.wait.hasGivenUp ||
-    this.#door.clock.monotonicMs() >= this.#options.deadlineMs;
+    this.#parts.clock.monotonicMs() >= this.#options.deadlineMs;
 
   #route(request: Request, done: (result: Result) => void): void {
     const hasGivenUp = this.#hasGivenUp;

@@ -5,14 +5,13 @@ import type * as wire from '../../../wire/envelopedb_pb.ts';
 import type { ClientState } from '../../clients/client_state.ts';
 import type { MemoryHolder } from '../../connection/client_memory.ts';
 import { Subscriber } from '../../connection/subscriber.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
 import type { Body } from '../calls/call.ts';
 import type { SessionClaims } from '../calls/session_claims.ts';
-import type { RelayHost } from './relay.ts';
+import type { RelayHost, RelayParts } from './relay.ts';
 import type { RelayPieces } from './relay_pieces.ts';
 
 export class Relays implements RelayHost {
-  readonly door: FrontDoor;
+  readonly parts: RelayParts;
   readonly client: ClientState;
   readonly claims: SessionClaims;
   readonly parser: ClientParser;
@@ -20,12 +19,12 @@ export class Relays implements RelayHost {
   /** The id of the `Listen` request, or 0. */
   #listeningId = 0;
 
-  constructor(client: ClientState, door: FrontDoor, claims: SessionClaims, pieces: RelayPieces | null) {
+  constructor(client: ClientState, parts: RelayParts, claims: SessionClaims, pieces: RelayPieces | null) {
     this.pieces = pieces;
-    this.door = door;
+    this.parts = parts;
     this.client = client;
     this.claims = claims;
-    this.parser = new ClientParser(door.limits, door.commands);
+    this.parser = new ClientParser(parts.limits, parts.commands);
   }
 
   /** Replaces the connection's earlier stream, and ends its subscriptions and its tracking. */
@@ -43,8 +42,7 @@ export class Relays implements RelayHost {
   stopListening(id = this.#listeningId): void {
     if (id !== this.#listeningId) return;
     this.#listeningId = 0;
-    this.door.tracking.turnOff(this.client);
-    this.door.pubsub.subscriptions.removeAll(this.client.subscriber);
+    this.parts.features.events.clientReset(this.client);
     this.client.subscriber = null;
   }
 }

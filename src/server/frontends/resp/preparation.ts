@@ -1,34 +1,34 @@
 /** Fetches from other nodes what a connection's next command needs before it can begin a batch: functions, cursors, users or a leader. */
+
 import type { Result } from '../../../kv/requests/result.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import type { ClientState } from '../../clients/client_state.ts';
-import { CursorLookup } from '../../features/cursors/cursor_lookup.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
+import type { Fetch } from '../../features/feature.ts';
+import type { Dispatch } from '../../features/running_features.ts';
+import type { Conversation } from '../conversation/conversation.ts';
 import type { CommandReader } from './command_reader.ts';
 
 export class Preparation {
   readonly #client: ClientState;
-  readonly #door: FrontDoor;
+  readonly #conversation: Conversation;
+  readonly #features: Dispatch;
   readonly #reader: CommandReader;
-  readonly #cursors: CursorLookup;
+
   /** The functions were confirmed after the input up to here had arrived. So a pipeline of calls needs one confirmation. */
   #confirmedBytes = 0;
-  /** The SENTINEL command that has had its wait for a leader. */
+  /** The last command that has waited for a feature. None waits twice. */
   #waited: ClientCommand | null = null;
 
-  constructor(client: ClientState, door: FrontDoor, reader: CommandReader) {
+  constructor(client: ClientState, conversation: Conversation, features: Dispatch, reader: CommandReader) {
     this.#client = client;
-    this.#door = door;
+    this.#conversation = conversation;
+    this.#features = features;
     this.#reader = reader;
-    this.#cursors = new CursorLookup(client, door);
   }
 
   /** Whether the command, which was parsed last, needs more than the users. */
   isNeeded(command: ClientCommand): boolean {
-    return (
-      command.verb !== 'ask' &&
-      (this.#needsFunctions(command) || this.#cursors.isNeeded(command) || this.#needsLeader(command))
-    );
+    return command.verb !== 'ask' && (this.#needsFunctions(command) || this.#fetchFor(command) !== null);
   }
 
   /** @param done Gets the result of confirming the users, if any, and the command to go on with. */
@@ -42,21 +42,20 @@ export class Preparation {
         done(null, { verb: 'invalid', message: result.message, code: 'unavailable', fatal: false });
       else done(result, command);
     };
-    if (this.#needsFunctions(command)) this.#door.confirm('functions', onFunctions, wait);
-    else if (this.#cursors.isNeeded(command)) this.#cursors.start(command, () => done(null, command));
-    else if (this.#needsLeader(command)) {
+    const fetch = this.#fetchFor(command);
+    if (this.#needsFunctions(command)) this.#conversation.confirm('functions', onFunctions, wait);
+    else if (fetch !== null) {
       this.#waited = command;
-      this.#door.awaitLeader(() => done(null, command), wait);
-    } else this.#door.confirm('users', (result) => done(result, command), wait);
+      fetch(() => done(null, command));
+    } else this.#conversation.confirm('users', (result) => done(result, command), wait);
   }
 
   get #parsedBytes(): number {
     return this.#reader.receivedBytes - this.#client.parser.unreadBytes;
   }
 
-  #needsLeader(command: ClientCommand): boolean {
-    if (command.verb !== 'node' || command.name !== 'sentinel') return false;
-    return command !== this.#waited && this.#client.rights !== null && this.#door.sentinel.expectsElection;
+  #fetchFor(command: ClientCommand): Fetch | null {
+    return command === this.#waited ? null : this.#features.prepare(this.#client, command);
   }
 
   #needsFunctions({ verb }: ClientCommand): boolean {

@@ -7,15 +7,16 @@
 
 import { sometimes } from '../../../base/rare.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
-import type { Timer } from '../../../io/clock.ts';
+import type { Clock, Timer } from '../../../io/clock.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { PIECE_BYTES } from '../../../kv/reads/long_answer.ts';
 import type { PiecesResult } from '../../../kv/requests/result.ts';
 import type { Protocol } from '../../../protocol/reply_writer.ts';
 import { ANSWER_LAPSE_MS } from '../../../replica/open_answers.ts';
 import type { ClientState } from '../../clients/client_state.ts';
+import type { Clients } from '../../clients/clients.ts';
+import type { PieceExchange } from '../../cluster/piece_exchange.ts';
 import type { MemoryHolder } from '../../connection/client_memory.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
 import { LongList } from '../conversation/long_list.ts';
 
 /** The memory of an answer besides its unsent bytes, in pieces: the items as objects, and the cached nodes of its tree. */
@@ -32,12 +33,18 @@ interface LongReply {
   readonly following: Uint8Array[];
 }
 
+export interface SenderParts {
+  readonly clock: Clock;
+  readonly clients: Clients;
+  readonly pieces: PieceExchange;
+}
+
 export class ReplySender {
   /** When the latest piece was written. */
   activeAtMs = Number.NEGATIVE_INFINITY;
   readonly #replies: LongReply[] = [];
   readonly #client: ClientState;
-  readonly #door: FrontDoor;
+  readonly #parts: SenderParts;
   readonly #session: MemoryHolder;
   readonly #proceed: () => void;
   readonly #holdsInputBack: () => boolean;
@@ -54,13 +61,13 @@ export class ReplySender {
    */
   constructor(
     client: ClientState,
-    door: FrontDoor,
+    parts: SenderParts,
     session: MemoryHolder,
     proceed: () => void,
     holdsInputBack: () => boolean,
   ) {
     this.#client = client;
-    this.#door = door;
+    this.#parts = parts;
     this.#session = session;
     this.#proceed = proceed;
     this.#holdsInputBack = holdsInputBack;
@@ -80,7 +87,7 @@ export class ReplySender {
 
   /** Queues the items of a list, to be sent in a later turn. Returns the place for the replies after it. */
   add(pieces: PiecesResult, protocol: Protocol): Uint8Array[] {
-    const list = new LongList(pieces, protocol, this.#door.node.pieces);
+    const list = new LongList(pieces, protocol, this.#parts.pieces);
     const knownBytes = answerBytes({ type: 'list', items: pieces.items });
     const following: Uint8Array[] = [];
     this.#replies.push({ list, knownBytes, following });
@@ -104,7 +111,7 @@ export class ReplySender {
   /** Fetches the next piece, if the connection can take it. */
   resume(): void {
     if (!this.isBusy || this.#isFetching) return;
-    if (this.#awaitsDrain && (!this.#holdsInputBack() || this.#door.memory.isFull)) return;
+    if (this.#awaitsDrain && (!this.#holdsInputBack() || this.#parts.clients.memory.isFull)) return;
     const [reply] = this.#replies;
     this.#isFetching = true;
     reply.list.next((bytes) => {
@@ -120,7 +127,7 @@ export class ReplySender {
 
   /** The connection is to be closed, which a slow client must not delay. */
   hurry(): void {
-    if (this.isBusy) this.#deadline ??= this.#door.clock.after(CLOSING_MS, () => this.#session.evict());
+    if (this.isBusy) this.#deadline ??= this.#parts.clock.after(CLOSING_MS, () => this.#session.evict());
   }
 
   /** Frees the answers that are left, and all that come later. */
@@ -132,9 +139,9 @@ export class ReplySender {
 
   #write({ list, following }: LongReply, bytes: Uint8Array): void {
     sometimes('an answer is sent in pieces');
-    const { clock, counts } = this.#door;
+    const { clock, clients } = this.#parts;
     const { connection, group, wait } = this.#client;
-    counts.bytesOut += bytes.length;
+    clients.counts.bytesOut += bytes.length;
     this.#awaitsDrain = !connection.write(list.isDone ? joinInSlab([bytes, ...following]) : bytes);
     if (list.isDone) this.#replies.shift()?.list.close();
     this.activeAtMs = clock.monotonicMs();
@@ -149,6 +156,6 @@ export class ReplySender {
 
   #continueLater(): void {
     this.#isFetching = false;
-    this.#door.clock.later(this.#proceed);
+    this.#parts.clock.later(this.#proceed);
   }
 }

@@ -5,16 +5,15 @@
  * Commands execute in batches (`pending_batch.ts`). One batch is in flight at a time, and commands that arrive meanwhile form the
  * next one. So a client always reads its own earlier writes, and its writes take effect in the order sent.
  *
- * Memory is bounded by the size of a batch, by a limit on unread replies, and across clients by `client_memory.ts`.
- * At that limit the session still reads, since most clients send a whole pipeline before they read any of its replies.
+ * Memory is bounded by the size of a batch, by `command_loop.ts`, and across clients by `client_memory.ts`.
  */
 
 import type { Rights } from '../../../access/rights.ts';
-import { toError } from '../../../base/errors.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
 import { joinInSlab } from '../../../codec/slab.ts';
+import type { Clock } from '../../../io/clock.ts';
 import type { Connection, ConnectionHandler } from '../../../io/network.ts';
 import { isPoint, isWrite } from '../../../kv/operations/operation.ts';
 import { isUnavailable } from '../../../kv/operations/request_batch.ts';
@@ -23,29 +22,25 @@ import type { Point, ReadTerms, Request } from '../../../kv/requests/request.ts'
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import { plainAnswer } from '../../../protocol/answer.ts';
 import type { ClientCodec, CommandParser, RetryAdvice } from '../../../protocol/client_codec.ts';
-import type { Ask, ClientCommand } from '../../../protocol/command.ts';
+import type { Ask, ClientCommand, Commands, ProtocolLimits, TaskCommand } from '../../../protocol/command.ts';
 import { failureReply, type Reply } from '../../../protocol/reply.ts';
-import { ClientState } from '../../clients/client_state.ts';
-import { isFailure, LeaderWait } from '../../clients/leader_wait.ts';
+import type { ClientState, Share } from '../../clients/client_state.ts';
+import { isFailure } from '../../clients/leader_wait.ts';
 import { isUnknown } from '../../cluster/routing/router_job.ts';
-import { ALLOWANCE_BYTES, type MemoryHolder } from '../../connection/client_memory.ts';
+import { WAITING_BYTES_MAX } from '../../connection/back_pressure.ts';
+import { ALLOWANCE_BYTES } from '../../connection/client_memory.ts';
 import { bytesOfCommand, type CommandClass, isBlocking } from '../../connection/command_class.ts';
-import type { MasterShare } from '../../features/topology/master_share.ts';
-import type { FrontDoor } from '../../front/front_door.ts';
-import { TASKS } from '../../handlers/handlers.ts';
-import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
-import { Conversation, isRequest } from '../conversation/conversation.ts';
+import { CommandLoop, type LoopedSession } from '../../connection/command_loop.ts';
+import type { Waits } from '../../features/blocking/index.ts';
+import type { Users } from '../../features/users/users.ts';
+import { type Conversation, isRequest, type OpenConversation } from '../conversation/conversation.ts';
 import { PendingBatch } from '../conversation/pending_batch.ts';
-import { Responder } from '../conversation/responder.ts';
+import { Responder, type ResponderParts } from '../conversation/responder.ts';
 import { CommandReader } from './command_reader.ts';
 import { Preparation } from './preparation.ts';
 import { ReplySender } from './reply_sender.ts';
 
-/** The session executes no more commands while the client leaves this many bytes of replies unread. */
-const UNREAD_BYTES_MAX = 16 * 1024 * 1024;
-/** The session stops reading from the connection while this much input waits for earlier commands to finish. */
-const WAITING_BYTES = size('session-waiting-bytes', 64 * 1024, 256);
-/** One turn of the event loop begins no further batch after this much input. */
+const WAITING_BYTES = size('session-waiting-bytes', WAITING_BYTES_MAX, 256);
 const TURN_BYTES = size('session-turn-bytes', 128 * 1024, 64);
 const LEAVING_BYTES_MAX = 1024 * 1024;
 
@@ -58,10 +53,21 @@ const INPUT_ENDED = errorResult(
   'a blocking command needs an open connection, and this one is closing',
 );
 
-export class Session implements ConnectionHandler, MemoryHolder {
+export interface SessionParts extends ResponderParts {
+  readonly clock: Clock;
+  readonly limits: ProtocolLimits;
+  readonly commands: Commands;
+  readonly users: Users;
+  readonly waits: Waits;
+  readonly openConversation: OpenConversation;
+  readonly onFailure: (error: Error) => void;
+}
+
+export class Session implements ConnectionHandler, LoopedSession {
   countedBytes = 0;
   readonly #connection: Connection;
-  readonly #door: FrontDoor;
+  readonly #loop: CommandLoop;
+  readonly #parts: SessionParts;
   readonly #client: ClientState<CommandParser>;
   readonly #conversation: Conversation;
   readonly #reader: CommandReader;
@@ -76,10 +82,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   /** The result of fetching the users from the leader, if this batch required that. */
   #confirmation: Result | null = null;
   #inFlight: 'nothing' | 'request' | 'task' = 'nothing';
-  #isProceeding = false;
-  /** True while the session yields to the event loop, after much input that it answered at once (as inside MULTI). */
-  #isYielding = false;
-  #isPaused = false;
+
   #ending: 'no' | 'after-answers' | 'closed' = 'no';
   /** The connection has released its buffers. */
   #isDestroyed = false;
@@ -88,32 +91,40 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #startedAtMs = 0;
   #answeredAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(connection: Connection, door: FrontDoor, codec: ClientCodec, share: MasterShare | null = null) {
+  constructor(connection: Connection, parts: SessionParts, codec: ClientCodec, share: Share | null = null) {
     this.#connection = connection;
-    this.#door = door;
-    const client = new ClientState(
-      ++door.counts.clients,
-      connection,
-      codec.newParser(door.limits, door.commands),
-      new LeaderWait(door.clock, (door.node.options.timeouts ?? DEFAULT_TIMEOUTS).noLeaderMs),
-      door.node.shards,
-      door.clock.monotonicMs(),
-    );
+    this.#parts = parts;
+    const { clock, clients, limits, commands, onFailure } = parts;
+    const client = clients.add(connection, codec.newParser(limits, commands), this);
     client.share = share;
-    client.review(door.users);
+    client.review(parts.users);
     this.#client = client;
-    this.#conversation = new Conversation(client, door);
+    this.#loop = new CommandLoop(this, client, {
+      clock,
+      memory: clients.memory,
+      turnBytes: TURN_BYTES,
+      waitingBytes: WAITING_BYTES,
+      onFailure,
+    });
+    this.#conversation = parts.openConversation(client);
     this.#reader = new CommandReader(client, this.#conversation);
     this.#sender = new ReplySender(
       client,
-      door,
+      parts,
       this,
-      this.#proceed,
-      () => this.#isPaused && !this.#hasUnread(),
+      this.#loop.proceed,
+      () => this.#loop.isPaused && !this.#loop.hasUnread,
     );
-    this.#responder = new Responder(codec, client, this.#conversation, door, this.#sender);
-    this.#preparation = new Preparation(client, door, this.#reader);
-    door.clients.set(client, this);
+    this.#responder = new Responder(codec, client, this.#conversation, parts, this.#sender);
+    this.#preparation = new Preparation(client, this.#conversation, parts.features, this.#reader);
+  }
+
+  get isOpen(): boolean {
+    return this.#ending !== 'closed';
+  }
+
+  get isBusy(): boolean {
+    return this.#sender.isBusy || this.#inFlight !== 'nothing';
   }
 
   get isStranger(): boolean {
@@ -138,7 +149,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#ending = 'closed';
     this.#isDestroyed = true;
     this.#client.wait.onClosed();
-    this.#door.blocked.release(this.#client, INPUT_ENDED);
+    this.#parts.waits.blocked.release(this.#client, INPUT_ENDED);
     this.#client.parser.abandon();
     this.#release();
     this.#connection.destroy();
@@ -153,9 +164,9 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#sender.hurry();
     if (this.#ending !== 'no') return;
     this.#ending = 'after-answers';
-    this.#door.blocked.release(this.#client, INPUT_ENDED);
-    if (this.#hasUnread()) this.#close();
-    else this.#door.clock.later(this.#proceed);
+    this.#parts.waits.blocked.release(this.#client, INPUT_ENDED);
+    if (this.#loop.hasUnread) this.#close();
+    else this.#parts.clock.later(this.#loop.proceed);
   }
 
   /** Whether a request is likely soon: the client was active in the `busyMs` before `sinceMs`, and sent nothing since. */
@@ -170,25 +181,25 @@ export class Session implements ConnectionHandler, MemoryHolder {
     // Refusing each command of a very long pipeline would hold up the stop.
     if (this.#client.parser.unreadBytes > LEAVING_BYTES_MAX) this.#client.parser.abandon();
     if (this.#inFlight === 'task') this.#onTaskDone(TASK_INTERRUPTED);
-    this.#proceed();
+    this.#loop.finish();
     this.#close();
   }
 
   onData(bytes: Uint8Array): void {
     if (this.#ending !== 'no') return;
-    this.#client.heardAtMs = this.#door.clock.monotonicMs();
-    this.#door.counts.bytesIn += bytes.length;
+    this.#client.heardAtMs = this.#parts.clock.monotonicMs();
+    this.#parts.clients.counts.bytesIn += bytes.length;
     this.#reader.push(bytes);
     // Evict idle connections first, so that this client is refused only if memory is still full.
-    if (this.#door.memory.isFull) this.#door.memory.update(this);
-    this.#proceed();
+    if (this.#parts.clients.memory.isFull) this.#parts.clients.memory.update(this);
+    this.#loop.proceed();
   }
 
   onDrain(): void {
-    this.#drainedAtMs = this.#door.clock.monotonicMs();
+    this.#drainedAtMs = this.#parts.clock.monotonicMs();
     if (this.#inFlight === 'nothing') this.#noteProgress(this.#drainedAtMs);
     this.#sender.onDrain();
-    this.#proceed();
+    this.#loop.proceed();
   }
 
   /** The client has finished sending but may still read, so its commands are executed and answered. */
@@ -196,85 +207,48 @@ export class Session implements ConnectionHandler, MemoryHolder {
     if (this.#reader.input === 'open') this.#reader.input = 'ended';
     this.#client.wait.onInputEnded();
     // A client that was killed looks the same, and must not take an element.
-    this.#door.blocked.release(this.#client, INPUT_ENDED);
-    this.#proceed();
+    this.#parts.waits.blocked.release(this.#client, INPUT_ENDED);
+    this.#loop.proceed();
   }
 
   onClose(): void {
     this.#ending = 'closed';
     this.#isDestroyed = true;
-    this.#door.feedWaits.cancel(this.#client);
-    this.#door.blocked.release(this.#client, INPUT_ENDED);
+    this.#parts.waits.feedWaits.cancel(this.#client);
+    this.#parts.waits.blocked.release(this.#client, INPUT_ENDED);
     this.#client.wait.onClosed();
     this.#release();
-    this.#door.clients.delete(this.#client);
-    this.#door.memory.update(this);
-    this.#door.backups.close(this.#client);
-    this.#door.node.connections.delete(this.#connection);
+    this.#parts.clients.remove(this.#client, this);
   }
 
   #activeAtMs(): number {
     return Math.max(this.#client.heardAtMs, this.#answeredAtMs, this.#drainedAtMs, this.#sender.activeAtMs);
   }
 
-  #hasUnread(): boolean {
-    return this.#connection.bufferedBytes >= UNREAD_BYTES_MAX;
-  }
-
-  #mustWait(): boolean {
-    if (this.#sender.isBusy) return true;
-    return (
-      this.#inFlight !== 'nothing' || this.#hasUnread() || (this.#isYielding && this.#reader.input !== 'cut')
-    );
-  }
-
-  /** Collects and executes batches until one is in flight or the input is used up. */
-  readonly #proceed = (): void => {
-    if (this.#isProceeding) return;
-    this.#isProceeding = true;
-    try {
-      const { parser } = this.#client;
-      const restBytes = parser.unreadBytes - TURN_BYTES.value;
-      while (!this.#mustWait() && this.#ending !== 'closed') {
-        if (parser.unreadBytes < restBytes && this.#reader.input !== 'cut') {
-          this.#yieldTurn();
-          break;
-        }
-        if (this.#batch.slots.length === 0) this.#collect();
-        if (this.#batch.slots.length > 0) this.#execute();
-        else if (this.#blocked !== null && this.#ending === 'no') this.#prepare(this.#blocked);
-        else {
-          this.#conversation.publisher.refusal = null;
-          if (this.#reader.input !== 'open' || this.#ending === 'after-answers') this.#close();
-          break;
-        }
-      }
-      this.#applyBackPressure();
-      this.#sender.resume();
-      this.#door.memory.update(this);
-    } catch (error) {
-      this.#door.node.onFailure(toError(error));
+  step(): boolean {
+    if (this.#batch.slots.length === 0) this.#collect();
+    if (this.#batch.slots.length > 0) this.#execute();
+    else if (this.#blocked !== null && this.#ending === 'no') this.#prepare(this.#blocked);
+    else {
+      this.#conversation.publisher.refusal = null;
+      if (this.#reader.input !== 'open' || this.#ending === 'after-answers') this.#close();
+      return false;
     }
-    this.#isProceeding = false;
-  };
+    return true;
+  }
 
-  #applyBackPressure(): void {
-    if (this.#ending === 'closed') return;
-    const hasBacklog = this.#mustWait() && this.#client.parser.unreadBytes > WAITING_BYTES.value;
-    const isFull =
-      hasBacklog &&
-      (!this.#hasUnread() || this.#door.memory.limitPipeline(this, this.#client, this.#proceed) === 'pause');
-    if (isFull === this.#isPaused) return;
-    this.#isPaused = isFull;
-    if (!isFull) this.#client.wait.onResume();
-    if (isFull) this.#connection.pause();
-    else this.#connection.resume();
+  afterSteps(): void {
+    this.#sender.resume();
+  }
+
+  onResume(): void {
+    this.#client.wait.onResume();
   }
 
   #collect(): void {
     const batch = this.#batch;
     while (!batch.isFull && this.#ending === 'no') {
-      const { isFull } = this.#door.memory;
+      const { isFull } = this.#parts.clients.memory;
       if (isFull && batch.heldBytes > ALLOWANCE_BYTES) return;
       const command = this.#blocked ?? (isFull ? this.#reader.nextShort() : this.#reader.next());
       if (command === null) return;
@@ -308,7 +282,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     // Nothing was parsed after this command, so the parser's state still belongs to it.
     const { protocol, usesCodes, rights, parser } = this.#client;
     const { dialect } = parser;
-    const counts = this.#door.statistics.of(parser.used[0]);
+    const counts = this.#parts.clients.statistics.of(parser.used[0]);
     if (this.#batch.slots.length === 0) this.#startedAtMs = this.#activeAtMs();
     const taken = this.#conversation.take(command);
     const isForGroup = isRequest(taken);
@@ -325,7 +299,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     if (isForGroup) this.#rights = rights;
     else if (command.verb === 'quit' || (command.verb === 'invalid' && command.fatal))
       this.#ending = 'after-answers';
-    else if ('wasCostly' in command) this.#yieldTurn();
+    else if ('wasCostly' in command) this.#loop.yieldTurn();
   }
 
   #prepare(command: ClientCommand): void {
@@ -334,7 +308,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       this.#blocked = prepared;
       this.#inFlight = 'nothing';
       this.#confirmation = confirmation;
-      if (!this.#isProceeding) this.#door.clock.later(this.#proceed);
+      if (!this.#loop.isRunning) this.#parts.clock.later(this.#loop.proceed);
     });
   }
 
@@ -350,17 +324,17 @@ export class Session implements ConnectionHandler, MemoryHolder {
       return;
     }
     if (request === undefined || refusal !== null) {
-      if (this.#batch.hasMaxCommands) this.#yieldTurn();
-      if (refusal !== null && !this.#door.users.wasConfirmed)
+      if (this.#batch.hasMaxCommands) this.#loop.yieldTurn();
+      if (refusal !== null && !this.#parts.users.wasConfirmed)
         this.#conversation.publisher.refusal = plainAnswer(refusal);
       this.#answer(refusal === null ? [] : requests.map(() => refusal));
       return;
     }
     this.#inFlight = 'request';
     if (command.verb === 'ask' && command.waitMs > 0 && request.type === 'feed') {
-      this.#door.feedWaits.start(request, {
+      this.#parts.waits.feedWaits.start(request, {
         client: this.#client,
-        deadlineMs: this.#door.clock.monotonicMs() + command.waitMs,
+        deadlineMs: this.#parts.clock.monotonicMs() + command.waitMs,
         isEnding: () => this.#ending !== 'no',
         done: this.#onResults,
       });
@@ -376,7 +350,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
       this.#onUnblocked(INPUT_ENDED);
       return;
     }
-    this.#door.blocked.start(request, command.waitMs, {
+    this.#parts.waits.blocked.start(request, command.waitMs, {
       client,
       // Nothing is parsed while the command waits, so `used` stays its own.
       refusal: () => (client.rights?.check(command, client.parser.used) === null ? null : RIGHTS_CHANGED),
@@ -394,28 +368,20 @@ export class Session implements ConnectionHandler, MemoryHolder {
     this.#onResults([result]);
   }
 
-  #yieldTurn(): void {
-    this.#isYielding = true;
-    this.#door.clock.later(() => {
-      this.#isYielding = false;
-      this.#proceed();
-    });
-  }
-
-  #runTask({ name, args }: Extract<ClientCommand, { verb: 'task' }>): void {
+  #runTask({ name, args }: TaskCommand): void {
     if (this.#reader.input === 'cut') {
       this.#onTaskDone(TASK_NOT_STARTED);
       return;
     }
     this.#inFlight = 'task';
-    TASKS[name](args, this.#client, this.#door, (reply) => {
+    this.#parts.features.runTask(name, args, this.#client, (reply) => {
       // Drop the reply if `leave` has already answered this command at shutdown.
       if (this.#inFlight === 'task') this.#onTaskDone(reply);
     });
   }
 
   #onTaskDone(reply: Reply): void {
-    if (reply.type !== 'error') this.#noteProgress(this.#door.clock.monotonicMs());
+    if (reply.type !== 'error') this.#noteProgress(this.#parts.clock.monotonicMs());
     const { slots } = this.#batch;
     // HELLO is answered in the protocol that it selects.
     slots[slots.length - 1] = { ...slots[slots.length - 1], reply, protocol: this.#client.protocol };
@@ -430,11 +396,11 @@ export class Session implements ConnectionHandler, MemoryHolder {
     // Stale reads and feeds may wait for a long time, so the user's rights may have changed meanwhile.
     if (rights !== this.#rights && requests.some(isStaleOrFeed))
       this.#answer(requests.map(() => RIGHTS_CHANGED));
-    else this.#answer(this.#door.memory.refuseLongReads(requests, results, this.#connection));
+    else this.#answer(this.#parts.clients.memory.refuseLongReads(requests, results, this.#connection));
     const hasInput = this.#blocked !== null || parser.unreadBytes > 0 || this.#reader.input !== 'open';
     // Continue later, so that the next batch does not re-enter the router or the replica.
-    if ((this.#batch.slots.length > 0 || hasInput) && !this.#isProceeding)
-      this.#door.clock.later(this.#proceed);
+    if ((this.#batch.slots.length > 0 || hasInput) && !this.#loop.isRunning)
+      this.#parts.clock.later(this.#loop.proceed);
   };
 
   /** Publishes the messages of the executed prefix of the batch, and then replies. */
@@ -450,14 +416,14 @@ export class Session implements ConnectionHandler, MemoryHolder {
     publisher.publish(this.#batch.slots, results, executing, (plain) => {
       this.#inFlight = 'nothing';
       this.#reply(plain);
-      if (isLater) this.#door.clock.later(this.#proceed);
+      if (isLater) this.#parts.clock.later(this.#loop.proceed);
     });
     isLater = true;
   }
 
   /** Sends the replies for the executed prefix of the batch, in one write. */
   #reply(results: readonly Result[]): void {
-    this.#answeredAtMs = this.#door.clock.monotonicMs();
+    this.#answeredAtMs = this.#parts.clock.monotonicMs();
     if (results.length > 0) {
       if (isFailure(results[results.length - 1])) this.#client.wait.onFailure();
       else this.#noteProgress(this.#answeredAtMs);
@@ -467,7 +433,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
     if (this.#ending === 'closed') return;
     this.#connection.write(joinInSlab(answers));
     if (this.#batch.slots.length === 0) this.#client.tracker?.onAnswered();
-    this.#door.memory.update(this);
+    this.#parts.clients.memory.update(this);
     if (this.#ending === 'after-answers' && this.#batch.slots.length === 0 && !this.#sender.isBusy)
       this.#close();
   }
@@ -495,7 +461,7 @@ export class Session implements ConnectionHandler, MemoryHolder {
   #release(): void {
     this.#conversation.onClosed();
     this.#sender.stop();
-    this.#door.pubsub.subscriptions.removeAll(this.#client.subscriber);
+    this.#parts.features.events.clientReset(this.#client);
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { fill } from '../../../display/fill.ts';
 import { labelled } from '../../../display/format_reply.ts';
-import { HELP_GROUPS } from '../../../kinds/index.ts';
+import { HELP_GROUPS } from '../../../server/features/command_table.ts';
 import { ENTRIES, hint, VERBS } from './suggestions.ts';
 
 const GROUPS = new Map(Object.entries(HELP_GROUPS).map(([name, entries]) => [name, Object.keys(entries)]));

@@ -1,7 +1,7 @@
 /** Completion and hints, derived from the command table. */
 import { fromUtf8, utf8 } from '../../../codec/bytes.ts';
 import { splitLine } from '../../../display/split_line.ts';
-import { COMMAND_TABLE, HELP, HELP_GROUPS } from '../../../kinds/index.ts';
+import { COMMAND_TABLE, HELP, HELP_GROUPS } from '../../../server/features/command_table.ts';
 
 export const ENTRIES = new Map<string, readonly [syntax: string, summary: string]>([
   ...Object.entries(HELP),

@@ -1,6 +1,6 @@
 /** Tells which keys a command of Redis' stream may have written, so that only those are compared again. It may name too many. */
 
-import { COMMAND_TABLE } from '../../../kinds/index.ts';
+import { COMMAND_TABLE } from '../../../server/features/command_table.ts';
 import { fitsHere } from '../from_redis/read_keys.ts';
 import type { StreamCommand } from './read_commands.ts';
 import { upper } from './translate.ts';

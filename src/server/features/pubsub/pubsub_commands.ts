@@ -1,26 +1,16 @@
-/** The commands of pub/sub. None is logged: `server/pubsub` executes them. */
+/** The commands of pub/sub. None is logged. */
 
-import { PeerRevision } from '../base/peer_revision.ts';
-import { GLOB_REST_BYTES_MAX, splitGlob } from '../kv/reads/glob.ts';
-import * as field from '../kv/requests/field_codecs.ts';
-import type { Message } from '../kv/transactions/messages.ts';
-import { checkValue, type Invalid, invalid } from './arguments.ts';
-import type { Description, ProtocolLimits, PubSubTaskName } from './command.ts';
-import { ANY, commandsOnly, define, family, fast } from './definition.ts';
-import type { Reply } from './reply.ts';
-
-declare module '../kv/requests/request.ts' {
-  interface PointReads {
-    /**
-     * Answers its `seed`, and reads nothing. A session's transaction that publishes ends with one, so that the node can tell
-     * a stored answer from a new one. The key only keeps the request in a shard of the transaction.
-     */
-    stamp: OfKeys & { readonly seed: number };
-  }
-}
+import { GLOB_REST_BYTES_MAX, splitGlob } from '../../../kv/reads/glob.ts';
+import type { Message } from '../../../kv/transactions/messages.ts';
+import { checkValue, type Invalid, invalid } from '../../../protocol/arguments.ts';
+import type { Description, ProtocolLimits, TaskTraits } from '../../../protocol/command.ts';
+import { ANY, type Documented, family, fast } from '../../../protocol/definition.ts';
+import type { Reply } from '../../../protocol/reply.ts';
 
 const PUBSUB = { access: 'connection', categories: ['pubsub'], keys: 'none' } as const;
 const COMMAND = { group: 'channels', ...PUBSUB } as const;
+const JOINS: TaskTraits = { users: 'known' };
+const LISTS: TaskTraits = { users: 'known', isRepeatable: true };
 const HELP: Reply = {
   type: 'array',
   items: [
@@ -45,11 +35,11 @@ const checkPatterns: Check = (names, limits) =>
     ? invalid(`a pattern has at most ${GLOB_REST_BYTES_MAX} bytes from its first wildcard on`)
     : null);
 
-function task(name: PubSubTaskName, check: Check, least: number, most = ANY): Description {
+function task(name: string, traits: TaskTraits, check: Check, least: number, most = ANY): Description {
   return {
     ...PUBSUB,
     args: [least, most],
-    parse: (args, context) => check(args, context) ?? { verb: 'task', name, args },
+    parse: (args, context) => check(args, context) ?? { verb: 'task', name, args, ...traits },
   };
 }
 
@@ -66,15 +56,8 @@ function publish(scope: Message['scope']): Description {
   };
 }
 
-export const STAMP = define('stamp', {
-  is: 'point-read',
-  fields: { ...field.ofKeys, seed: field.number },
-  peerRevision: PeerRevision.PubSub,
-  run: (_keys, { seed }) => ({ type: 'count', count: seed }),
-});
-
 /** Shard channels are declared as keys, as in Redis, because cluster clients choose a node by them. */
-export const PUBSUB_COMMANDS = commandsOnly({
+export const PUBSUB_COMMANDS: Readonly<Record<string, Documented>> = {
   PUBLISH: {
     ...COMMAND,
     ...publish('channel'),
@@ -82,22 +65,22 @@ export const PUBSUB_COMMANDS = commandsOnly({
   },
   SUBSCRIBE: {
     ...COMMAND,
-    ...task('subscribe', checkChannels, 1),
+    ...task('subscribe', JOINS, checkChannels, 1),
     help: ['channel...', 'Receives the messages of channels'],
   },
   UNSUBSCRIBE: {
     ...COMMAND,
-    ...task('unsubscribe', checkChannels, 0),
+    ...task('unsubscribe', {}, checkChannels, 0),
     help: ['[channel...]', 'Leaves these channels, or all'],
   },
   PSUBSCRIBE: {
     ...COMMAND,
-    ...task('psubscribe', checkPatterns, 1),
+    ...task('psubscribe', JOINS, checkPatterns, 1),
     help: ['pattern...', 'Receives the messages of all channels that match'],
   },
   PUNSUBSCRIBE: {
     ...COMMAND,
-    ...task('punsubscribe', checkChannels, 0),
+    ...task('punsubscribe', {}, checkChannels, 0),
     help: ['[pattern...]', 'Leaves these patterns, or all'],
   },
   SPUBLISH: {
@@ -108,13 +91,13 @@ export const PUBSUB_COMMANDS = commandsOnly({
   },
   SSUBSCRIBE: {
     ...COMMAND,
-    ...task('ssubscribe', checkChannels, 1),
+    ...task('ssubscribe', JOINS, checkChannels, 1),
     keys: 'all',
     help: ['channel...', 'Receives the messages of shard channels'],
   },
   SUNSUBSCRIBE: {
     ...COMMAND,
-    ...task('sunsubscribe', checkChannels, 0),
+    ...task('sunsubscribe', {}, checkChannels, 0),
     keys: 'all',
     help: ['[channel...]', 'Leaves these shard channels, or all'],
   },
@@ -125,11 +108,11 @@ export const PUBSUB_COMMANDS = commandsOnly({
       'The subscriptions at all nodes',
     ],
     ...family('connection', {
-      CHANNELS: task('pubsub|channels', checkPatterns, 0, 1),
-      NUMSUB: task('pubsub|numsub', checkChannels, 0),
-      NUMPAT: task('pubsub|numpat', checkChannels, 0, 0),
-      SHARDCHANNELS: task('pubsub|shardchannels', checkPatterns, 0, 1),
-      SHARDNUMSUB: task('pubsub|shardnumsub', checkChannels, 0),
+      CHANNELS: task('pubsub|channels', LISTS, checkPatterns, 0, 1),
+      NUMSUB: task('pubsub|numsub', LISTS, checkChannels, 0),
+      NUMPAT: task('pubsub|numpat', LISTS, checkChannels, 0, 0),
+      SHARDCHANNELS: task('pubsub|shardchannels', LISTS, checkPatterns, 0, 1),
+      SHARDNUMSUB: task('pubsub|shardnumsub', LISTS, checkChannels, 0),
       HELP: {
         ...PUBSUB,
         categories: [],
@@ -138,4 +121,4 @@ export const PUBSUB_COMMANDS = commandsOnly({
       },
     }),
   },
-});
+};

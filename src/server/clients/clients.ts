@@ -1,0 +1,129 @@
+/** The clients of a node, whatever their protocol: their sessions, their memory and what they have done. */
+
+import { DEFAULT_USER } from '../../access/user.ts';
+import type { Connection } from '../../io/network.ts';
+import type { Shards } from '../cluster/shards.ts';
+import { ClientMemory, type MemoryHolder } from '../connection/client_memory.ts';
+import { CommandStatistics } from '../connection/command_statistics.ts';
+import type { ParserState } from '../connection/connection_state.ts';
+import { CONNECTIONS_MAX } from '../options/node_options.ts';
+import { ClientState, type KnownUsers } from './client_state.ts';
+import { ConnectionLimit } from './connection_limit.ts';
+
+export interface ClientSession extends MemoryHolder {
+  /** Closes the connection after its pending replies. */
+  end(): void;
+  /** Writes between two replies, and returns the unread bytes. A driver's session cannot. */
+  push?(bytes: Uint8Array): number;
+}
+
+export interface ClientEvents {
+  /** The node is closing the client's connection, which may take as long as its pending replies. */
+  clientKilled(client: ClientState): void;
+  /** The client's connection has closed. */
+  clientGone(client: ClientState): void;
+  /** The client's user was changed. */
+  rightsChange(client: ClientState): void;
+}
+
+export interface ClientsOptions {
+  readonly shards: Shards;
+  readonly budget: { readonly clientBytesMax: number };
+  /** The node's first port. */
+  readonly port: () => number;
+  readonly events: ClientEvents;
+}
+
+export class Clients {
+  readonly sessions = new Map<ClientState, ClientSession>();
+  readonly connections: ConnectionLimit;
+  readonly memory: ClientMemory;
+  readonly statistics = new CommandStatistics();
+  /** Totals since the node started. */
+  readonly counts = {
+    clients: 0,
+    rejected: 0,
+    commands: 0,
+    errors: 0,
+    hits: 0,
+    misses: 0,
+    crossSlotScripts: 0,
+    bytesIn: 0,
+    bytesOut: 0,
+  };
+  readonly #options: ClientsOptions;
+
+  constructor(options: ClientsOptions) {
+    const { shards, budget } = options;
+    const { connectionsMax = CONNECTIONS_MAX, descriptorsMax = Number.POSITIVE_INFINITY } = shards.options;
+    this.#options = options;
+    this.connections = new ConnectionLimit(connectionsMax, {
+      max: descriptorsMax,
+      shards: () => shards.map.all.length,
+    });
+    this.memory = new ClientMemory(budget, () => this.sessions.values(), shards.options);
+  }
+
+  get firstPort(): number {
+    return this.#options.port();
+  }
+
+  /** The cluster port for a client that came to it, otherwise the first port. */
+  portOf({ share }: ClientState): number {
+    return share === null ? this.firstPort : (this.#options.shards.options.clusterPort ?? 0);
+  }
+
+  /** The clients that CLIENT LIST shows. */
+  get listed(): ClientState[] {
+    return [...this.sessions.keys()].filter(({ isKilled }) => !isKilled);
+  }
+
+  /** The new client has no rights until its `review`. */
+  add<Parser extends ParserState>(
+    connection: Connection,
+    parser: Parser,
+    session: ClientSession,
+  ): ClientState<Parser> {
+    const { shards } = this.#options;
+    const client = new ClientState(
+      ++this.counts.clients,
+      connection,
+      parser,
+      shards,
+      shards.options.clock.monotonicMs(),
+    );
+    this.sessions.set(client, session);
+    return client;
+  }
+
+  /** Call it when the connection has closed, and the session holds no more memory. */
+  remove(client: ClientState, session: ClientSession): void {
+    this.sessions.delete(client);
+    this.memory.update(session);
+    this.#options.events.clientGone(client);
+    this.connections.delete(client.connection);
+  }
+
+  /** Closes the connection after its pending replies. It is unlisted at once, however long the client keeps its end open. */
+  kill(client: ClientState): void {
+    client.isKilled = true;
+    this.#options.events.clientKilled(client);
+    this.sessions.get(client)?.end();
+  }
+
+  /**
+   * Updates every client's rights after the users changed. Closes clients whose user or password was removed. An anonymous
+   * client stays connected, and may have to log in. A subscriber that has lost one of its channels is closed.
+   */
+  review(users: KnownUsers): void {
+    for (const client of this.sessions.keys()) {
+      const { userName, rights } = client;
+      client.review(users);
+      if (client.rights !== rights) this.#options.events.rightsChange(client);
+      const isLoggedOut = client.rights === null && typeof client.login?.hash === 'string';
+      const isRenamed = userName !== DEFAULT_USER && userName !== client.userName;
+      if (!isLoggedOut && !isRenamed && (client.rights === rights || client.mayKeepSubscriptions)) continue;
+      this.kill(client);
+    }
+  }
+}

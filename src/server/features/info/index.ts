@@ -1,0 +1,40 @@
+/** INFO, with the fields that other features declare, and the small commands that describe the node. */
+
+import { ANY, fast } from '../../../protocol/definition.ts';
+import { ADMIN, constant, familyWithHelp, immediateCommand, PLAIN } from '../../../protocol/node_commands.ts';
+import { replyOf, timeReply } from '../../../protocol/reply.ts';
+import { replicasWithKeys } from '../../cluster/placement/shard_status.ts';
+import { feature } from '../feature.ts';
+import { type ClientTest, info } from './info.ts';
+import { KeyCounts } from './key_counts.ts';
+import { RateMeter } from './rate_meter.ts';
+
+export const INFO = feature({
+  needs: ['options', 'clock', 'shards', 'clients', 'limits', 'status', 'reports'],
+  start: ({ clock, shards }) => ({
+    keyCounts: new KeyCounts(() => replicasWithKeys(shards), clock),
+    commandRate: new RateMeter(clock),
+    startedAtMs: clock.monotonicMs(),
+    startedAtWallMs: clock.wallMs(),
+    /** Other features add to these. A client that passes one gets Redis' `role` in its first INFO. */
+    redisClientTests: [] as ClientTest[],
+  }),
+  commands: {
+    INFO: {
+      group: 'server',
+      help: ['[section...]', 'The state of this node'],
+      ...immediateCommand('info', { access: 'admin', categories: ['dangerous'] }, 0, ANY),
+    },
+    MODULE: {
+      group: 'server',
+      help: ['LIST', 'An empty list; there are no modules'],
+      ...familyWithHelp('MODULE', 'admin', { LIST: constant('module|list', ADMIN, replyOf([])) }),
+    },
+    TIME: {
+      group: 'server',
+      help: ['', 'The wall clock of this node'],
+      ...immediateCommand('time', fast(PLAIN)),
+    },
+  },
+  handlers: { info, time: (_none, _client, { clock }) => timeReply(clock.wallMs()) },
+});

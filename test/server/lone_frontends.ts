@@ -1,0 +1,48 @@
+/** A node's frontends and features without users, over a router and a store that the test provides. */
+
+import { DEFAULT_LIMITS } from '../../src/protocol/command.ts';
+import { Clients } from '../../src/server/clients/clients.ts';
+import type { PieceExchange } from '../../src/server/cluster/piece_exchange.ts';
+import type { Shards } from '../../src/server/cluster/shards.ts';
+import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
+import type { Services } from '../../src/server/features/feature.ts';
+import { RunningFeatures } from '../../src/server/features/running_features.ts';
+import { USERS } from '../../src/server/features/users/index.ts';
+import { assembleFrontends } from '../../src/server/node/frontends.ts';
+
+export function loneFrontends(later: (task: () => void) => void, router: object, store: object = {}) {
+  const first = {
+    group: 1,
+    router,
+    store: { flushedIndex: 0, ...store },
+    replica: { leader: 1 },
+    stateMachine: { read: () => ({ type: 'nothing' }) },
+  };
+  const clock = { monotonicMs: () => 0, wallMs: () => 0, later };
+  const bus = { on() {}, answer() {} };
+  const options = { clock };
+  const shards = { options, first, peers: { bus }, map: { isSplit: false, all: [] } } as unknown as Shards;
+  const features = new RunningFeatures();
+  const clients = new Clients({
+    shards,
+    budget: { clientBytesMax: 2 ** 30 },
+    port: () => 0,
+    events: features.events,
+  });
+  const services = {
+    options,
+    clock,
+    shards,
+    clients,
+    peers: {},
+    bus,
+    commands: COMMAND_TABLE,
+    limits: { ...DEFAULT_LIMITS },
+    onFailure: (error: Error) => {
+      throw error;
+    },
+  } as unknown as Services;
+  features.start(services);
+  features.partsOf(USERS).users.isTrusted = () => true;
+  return { clients, ...assembleFrontends(services, features, {} as PieceExchange) };
+}
