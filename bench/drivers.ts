@@ -2,6 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { count } from '../sim/cli/arguments.ts';
+import { median } from '../sim/percentile.ts';
 import { format } from '../sim/world/clients/dialect.ts';
 import type { LoadReport } from '../test/drivers/toolchain.ts';
 import { usableToolchains } from '../test/drivers/toolchains.ts';
@@ -236,8 +237,4 @@ function rateOf({ operations, seconds }: Pick<LoadReport, 'operations' | 'second
 
 function errorsOf(reports: readonly LoadReport[]): number {
   return reports.reduce((sum, { errors }) => sum + errors, 0);
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1];
 }

@@ -2,8 +2,10 @@
  * `npm run bench -- failover`: kills the leader of three nodes under load, 50 times, and measures the time until a write is
  * acknowledged again. The killed node restarts before the next round.
  */
+
+import { percentile } from '../sim/percentile.ts';
 import { eventually, ProcessCluster } from '../test/process/cluster.ts';
-import { percentile, SteadyLoad } from './steady_load.ts';
+import { SteadyLoad } from './steady_load.ts';
 import { formatTable } from './table.ts';
 
 const KILLS = 50;
@@ -43,8 +45,7 @@ export async function benchFailover(): Promise<void> {
       await caughtUp(cluster, leader);
     }
     await load.stop();
-    const sorted = outagesMs.sort((a, b) => a - b);
-    const cell = (share: number): string => percentile(sorted, share).toFixed(0);
+    const cell = (share: number): string => percentile(outagesMs, share).toFixed(0);
     process.stdout.write(
       formatTable([
         [`leader killed under load, ${KILLS} times`, 'min ms', 'p50 ms', 'p90 ms', 'p99 ms', 'max ms'],

@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { ClassicLevel } from 'classic-level';
+import { median, percentile } from '../sim/percentile.ts';
 import { BUILT_INDEX } from './built.ts';
 import { RunQueue } from './engine/run_queue.ts';
 import { formatTable } from './table.ts';
@@ -122,12 +123,11 @@ async function drain(queue: Queue, jobs: readonly string[], ms: number): Promise
   const { user, system } = process.cpuUsage(cpu);
   await inBatches(jobs.slice(times.length), (batch) => queue.drop(batch));
   const steps = times.length;
-  times.sort((a, b) => a - b);
   return {
     steps,
-    p50Us: 1000 * (times[Math.floor(steps / 2)] ?? 0),
-    p99Us: 1000 * (times[Math.floor(0.99 * steps)] ?? 0),
-    maxMs: times[steps - 1] ?? 0,
+    p50Us: 1000 * median(times),
+    p99Us: 1000 * percentile(times, 0.99),
+    maxMs: percentile(times, 1),
     threadMaxMs: runQueue === null ? null : threadMaxMs,
     cpuUs: (user + system) / steps,
   };

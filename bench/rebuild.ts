@@ -3,9 +3,10 @@
  * Measures the transfer rate and the writers' latency.
  */
 import { rmSync, statSync } from 'node:fs';
+import { percentile } from '../sim/percentile.ts';
 import { Client } from '../src/client/client.ts';
 import { eventually, ProcessCluster } from '../test/process/cluster.ts';
-import { percentile, SteadyLoad } from './steady_load.ts';
+import { SteadyLoad } from './steady_load.ts';
 import { formatTable } from './table.ts';
 
 const MB = 1e6;

@@ -1,4 +1,6 @@
 /** Measures a server under load, interleaves the rows of a benchmark, and takes medians. */
+
+import { percentile } from '../sim/percentile.ts';
 import { type AnyScript, type LoadResult, withLoad } from './load.ts';
 import { memoryBytes, processorUs, type Server } from './servers.ts';
 
@@ -85,10 +87,6 @@ export function cellsOf(figures: Figures): string[] {
   return FIGURES.map((figure) =>
     Number.isNaN(figures[figure]) ? '' : figures[figure].toFixed(COLUMNS[figure][1]),
   );
-}
-
-export function percentile(values: readonly number[], share: number): number {
-  return Float64Array.from(values).sort()[Math.min(values.length - 1, Math.floor(values.length * share))];
 }
 
 function mean(values: readonly number[]): number {

@@ -47,10 +47,7 @@ export class SteadyLoad {
 
   /** Latencies of the writes that were answered between the two times. */
   latenciesBetween(fromMs: number, toMs: number): number[] {
-    return this.answers
-      .filter(({ atMs }) => atMs >= fromMs && atMs < toMs)
-      .map(({ latencyMs }) => latencyMs)
-      .sort((a, b) => a - b);
+    return this.answers.filter(({ atMs }) => atMs >= fromMs && atMs < toMs).map(({ latencyMs }) => latencyMs);
   }
 
   async #run(writer: number, port: number): Promise<void> {
@@ -76,9 +73,4 @@ export class SteadyLoad {
     }
     client?.close();
   }
-}
-
-/** @param sorted Ascending. @param share Between 0 and 1. */
-export function percentile(sorted: readonly number[], share: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? Number.NaN;
 }

@@ -1,5 +1,6 @@
 /** Formats the engine benchmark's results as tables. */
 import { availableParallelism } from 'node:os';
+import { median } from '../../sim/percentile.ts';
 import { formatTable } from '../table.ts';
 import type { Memory } from './child.ts';
 import type { ContenderName, Statistics } from './contender.ts';
@@ -62,7 +63,7 @@ function describeMachine(): string {
 function formatRates({ measured, workloads, keys, rounds }: Report): string {
   const stores = [...measured.keys()];
   const rivals = RIVALS.filter((name) => stores.includes(name));
-  const rate = (name: ContenderName, workload: WorkloadName): number | null =>
+  const rate = (name: ContenderName, workload: WorkloadName): number =>
     median((measured.get(name)?.outcomes.get(workload) ?? []).map(perSecond));
   const title = `${keys} keys, ${KEY_BYTES} + ${VALUE_BYTES} bytes, ${rounds} rounds; operations/s`;
   const rows = workloads.map((workload) => [
@@ -92,10 +93,10 @@ function formatProcessorTimes({ measured, workloads }: Report): string {
 function formatLatencies({ measured, workloads }: Report): string {
   const rows = workloads.flatMap((workload) =>
     [...measured].flatMap(([name, { outcomes }]) => {
-      const of = (which: WorkloadName, field: keyof NonNullable<Outcome['latencies']>): number | null =>
+      const of = (which: WorkloadName, field: keyof NonNullable<Outcome['latencies']>): number =>
         median((outcomes.get(which) ?? []).flatMap(({ latencies }) => latencies?.[field] ?? []));
       const p99 = of(workload, 'p99Us');
-      if (p99 === null) return [];
+      if (Number.isNaN(p99)) return [];
       return [
         [
           `${workload}, ${name}`,
@@ -160,20 +161,14 @@ export function perSecond({ operations, ms }: Outcome): number {
   return (1000 * operations) / ms;
 }
 
-function ratio(own: number | null, other: number | null): string {
-  return own === null || other === null ? '' : `${(own / other).toFixed(2)}x`;
+function ratio(own: number, other: number): string {
+  return Number.isNaN(own / other) ? '' : `${(own / other).toFixed(2)}x`;
 }
 
-function percent(part: number | null, whole: number): string {
-  return part === null ? '' : `${((100 * part) / whole).toFixed(1)} %`;
+function percent(part: number, whole: number): string {
+  return Number.isNaN(part) ? '' : `${((100 * part) / whole).toFixed(1)} %`;
 }
 
 function number(value: number | null, digits: number): string {
-  return value === null ? '' : value.toFixed(digits);
-}
-
-/** Null for an empty list. */
-function median(values: readonly number[]): number | null {
-  const sorted = [...values].sort((a, b) => a - b);
-  return sorted[Math.floor(sorted.length / 2)] ?? null;
+  return value === null || Number.isNaN(value) ? '' : value.toFixed(digits);
 }

@@ -1,4 +1,6 @@
 /** The engine benchmark's workloads, named as in LevelDB's `db_bench`. They run in the store's process. */
+
+import { median, percentile } from '../../sim/percentile.ts';
 import type { Contender, Direction } from './contender.ts';
 import {
   type Draw,
@@ -263,21 +265,15 @@ async function readTimed(
   }
   await ending;
   const ms = performance.now() - start;
-  reads.sort((a, b) => a - b);
-  away.sort((a, b) => a - b);
   return {
     operations: reads.length,
     ms,
     latencies: {
-      p50Us: 1000 * quantile(reads, 0.5),
-      p99Us: 1000 * quantile(reads, 0.99),
-      awayP99Ms: quantile(away, 0.99),
-      awayMaxMs: away[away.length - 1] ?? 0,
+      p50Us: 1000 * median(reads),
+      p99Us: 1000 * percentile(reads, 0.99),
+      awayP99Ms: percentile(away, 0.99),
+      awayMaxMs: percentile(away, 1),
       awayOwnMaxMs: runQueue === null ? null : awayOwnMaxMs,
     },
   };
-}
-
-function quantile(sorted: readonly number[], part: number): number {
-  return sorted[Math.min(sorted.length - 1, Math.floor(part * sorted.length))] ?? 0;
 }

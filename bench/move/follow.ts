@@ -3,10 +3,10 @@
  * of that key in the node. The pause lasts from the last write until the tool has ended.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { percentile } from '../../sim/percentile.ts';
 import { Client } from '../../src/client/client.ts';
 import type { CommandParts } from '../../src/client/command_connection.ts';
 import { type Server, startCluster } from '../servers.ts';
-import { percentile } from '../steady_load.ts';
 import { HOST, ImportRun, megabytes, Pipe, SAMPLE_MS, startSource } from './programs.ts';
 
 export const FOLLOW_HEADER = [
@@ -111,7 +111,6 @@ async function write(redis: Server, { keys, rate }: FollowOptions, pause: AbortS
   return (1000 * sent) / (performance.now() - startMs);
 }
 
-/** In ascending order. */
 async function sampleLags(node: Server, seconds: number): Promise<number[]> {
   const client = await Client.connect({ host: HOST, port: node.ports[0] });
   const startMs = performance.now();
@@ -122,5 +121,5 @@ async function sampleLags(node: Server, seconds: number): Promise<number[]> {
     lags.push(performance.now() - (clock === null ? startMs : Number(Buffer.from(clock).toString())));
   }
   client.close();
-  return lags.sort((a, b) => a - b);
+  return lags;
 }

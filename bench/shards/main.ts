@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { count } from '../../sim/cli/arguments.ts';
+import { median } from '../../sim/percentile.ts';
 import { writePlot } from '../plot.ts';
 import { formatTable } from '../table.ts';
 import {
@@ -56,8 +57,8 @@ async function scale(sizes: readonly number[], plots: string | undefined): Promi
   const rates: number[] = [];
   const idle: string[] = [];
   measureScaling(sizes, (nodes, rate, shares) => {
-    const [median, most] = [shares.length >> 1, shares.length - 1].map((at) => (100 * shares[at]).toFixed(1));
-    idle.push(`${median} % idle load, ${most} % at most`);
+    const [typical, most] = [median(shares), Math.max(...shares)].map((share) => (100 * share).toFixed(1));
+    idle.push(`${typical} % idle load, ${most} % at most`);
     rates.push(rate);
     process.stderr.write(`${nodes} simulated nodes: ${Math.round(rate)} writes a second\n`);
   });

@@ -1,5 +1,6 @@
 /** The benchmarks of shards that run real processes. Each returns rows of what, figure and aim. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { median } from '../../sim/percentile.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import { slotOf } from '../../src/codec/slots.ts';
 import { eventually } from '../../test/process/cluster.ts';
@@ -36,10 +37,6 @@ function keysIn({ first, last }: { first: number; last: number }, count: number)
     if (slot >= first && slot <= last) keys.push(`key:${n}`);
   }
   return keys;
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1];
 }
 
 async function withCluster<T>(

@@ -32,15 +32,12 @@ export function measureScaling(
   }
 }
 
-/** The share of its core that each node spends without any client, in ascending order. */
+/** The share of its core that each node spends without any client. */
 function measureIdle(rig: ShardRig): number[] {
   rig.run(2 * IDLE_MS);
   const before = rig.machines.map(({ process }) => process.tasks);
   rig.run(IDLE_MS);
-  const shares = rig.machines.map(
-    ({ process }, at) => ((process.tasks - before[at]) * CALLBACK_US) / 1000 / IDLE_MS,
-  );
-  return shares.sort((a, b) => a - b);
+  return rig.machines.map(({ process }, at) => ((process.tasks - before[at]) * CALLBACK_US) / 1000 / IDLE_MS);
 }
 
 function measure(rig: ShardRig): number {

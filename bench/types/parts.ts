@@ -2,7 +2,8 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Figures, measureInTurns, measureScript, percentile } from '../rounds.ts';
+import { percentile } from '../../sim/percentile.ts';
+import { type Figures, measureInTurns, measureScript } from '../rounds.ts';
 import type { Server } from '../servers.ts';
 import { additionOf, exchangeOf, fill, memberOf, randomBelow, sendAll, VALUE } from './commands.ts';
 

@@ -3,7 +3,7 @@
  * affects them alike. Each uses the lowest effort that reaches the target recall.
  */
 
-import { percentile } from '../steady_load.ts';
+import { median } from '../../sim/percentile.ts';
 import { type Contestant, lowestEffort, type Pass, RECALL_AIM, type Timing } from './contestant.ts';
 import { type DataSet, readTruth } from './data.ts';
 import { startEmbedded } from './embedded.ts';
@@ -36,12 +36,10 @@ function start(name: ContestantName, data: DataSet, python: string): Promise<Con
 }
 
 function medianOf({ passes }: Entry): Timing {
-  const median = (figure: keyof Timing) =>
-    percentile(
-      passes.map((pass) => pass[figure]).sort((a, b) => a - b),
-      0.5,
-    );
-  return { seconds: median('seconds'), processorSeconds: median('processorSeconds') };
+  return {
+    seconds: median(passes.map((pass) => pass.seconds)),
+    processorSeconds: median(passes.map((pass) => pass.processorSeconds)),
+  };
 }
 
 function rateCells(operations: number, own: Timing, baseline: Timing | undefined): string[] {

@@ -4,8 +4,8 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { percentile } from '../../sim/percentile.ts';
 import type { Client } from '../../src/client/client.ts';
-import { percentile } from '../steady_load.ts';
 import type { DataSet } from './data.ts';
 import { ask, askField, connectTo, POLL_MS, prepareFill, startNode } from './node.ts';
 import { announce } from './progress.ts';
@@ -19,7 +19,7 @@ const VALUE = 'v'.repeat(100);
 const SETTLE_MS = 5000;
 const BASELINE_MS = 10_000;
 
-/** Writes until `work` is done. Returns the latencies in milliseconds, ascending. */
+/** Writes until `work` is done. Returns the latencies in milliseconds. */
 async function writeDuring(writers: readonly Client[], work: Promise<void>): Promise<number[]> {
   const startMs = performance.now();
   const writes: Promise<number>[] = [];
@@ -35,7 +35,7 @@ async function writeDuring(writers: readonly Client[], work: Promise<void>): Pro
     }
   }, 1);
   await work.finally(() => clearInterval(timer));
-  return (await Promise.all(writes)).sort((a, b) => a - b);
+  return Promise.all(writes);
 }
 
 async function buildIndex(client: Client, dimensions: number): Promise<void> {

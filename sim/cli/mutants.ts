@@ -10,6 +10,7 @@ import { runInParallel } from '../mutants/in_parallel.ts';
 import { MUTANTS } from '../mutants/index.ts';
 import type { Mutant } from '../mutants/mutant.ts';
 import { type Hunt, Hunter, type HuntLimits, MutantDoesNotRun } from '../mutants/runner.ts';
+import { median } from '../percentile.ts';
 import { count, refuse, UsageError } from './arguments.ts';
 import { generatedCommand } from './generated.ts';
 
@@ -153,7 +154,7 @@ function formatHunt({ mutant, found, seeds, seconds, check, shrunk }: Hunt, widt
 
 function summarize(hunts: readonly Hunt[], seconds: number): string {
   const found = hunts.filter((hunt) => hunt.found);
-  const seeds = found.map((hunt) => hunt.seeds).sort((a, b) => a - b);
-  const median = seeds.length === 0 ? '-' : String(seeds[seeds.length >> 1]);
-  return `${found.length} of ${hunts.length} found, median at seed ${median}, in ${seconds.toFixed(0)} s\n`;
+  const seeds = found.map((hunt) => hunt.seeds);
+  const medianSeed = seeds.length === 0 ? '-' : median(seeds);
+  return `${found.length} of ${hunts.length} found, median at seed ${medianSeed}, in ${seconds.toFixed(0)} s\n`;
 }

@@ -1,4 +1,6 @@
 /** Formats the results of a draw of generated bugs. */
+
+import { median } from '../../percentile.ts';
 import type { GeneratedMutant } from './generate.ts';
 import type { Verdict } from './verdict.ts';
 
@@ -23,9 +25,9 @@ export function formatScoreboard(judged: readonly Judged[], equivalent: number):
   const byRig = verdicts.filter(({ killedBy }) => killedBy === 'simulator');
   const byTests = verdicts.filter(({ killedBy }) => killedBy === 'tests');
   const survivors = judged.filter(({ verdict }) => verdict.killedBy === null);
-  const seeds = byRig.map((verdict) => verdict.seeds).sort((a, b) => a - b);
-  const median = seeds.length === 0 ? '-' : seeds[seeds.length >> 1];
-  const found = `found by the simulator: ${byRig.length}, median at seed ${median}; by tests alone: ${byTests.length}`;
+  const seeds = byRig.map((verdict) => verdict.seeds);
+  const medianSeed = seeds.length === 0 ? '-' : median(seeds);
+  const found = `found by the simulator: ${byRig.length}, median at seed ${medianSeed}; by tests alone: ${byTests.length}`;
   const lines = [`generated bugs: ${judged.length}; ${found}; survived: ${survivors.length}`];
   if (equivalent > 0) lines.push(`known to be equivalent, and not hunted: ${equivalent}`);
   const checks = new Map<string, number>();
