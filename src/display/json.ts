@@ -1,20 +1,21 @@
 /** Reads JSON token by token, so that big numbers, escapes and repeated names stay exactly as they were written. */
 import { strictUtf8 } from '../codec/bytes.ts';
+import { endOfString, INVALID } from '../codec/json_tokens.ts';
 import { fill } from './fill.ts';
 
 /** Limits the nesting of pretty-printed JSON, because the total indentation grows with the square of the depth. */
 const DEPTH_MAX = 64;
 const BRIEF_NUMBERS_MAX = 8;
 
-/** Yields each token and the offset after it. It does not validate. */
+/** Yields each token and the offset after it. It stops at an invalid string, and validates nothing else. */
 function* tokensOf(text: string, start: number): Generator<readonly [token: string, end: number]> {
   const next = /["{}[\],:]|[^"{}[\],:\s]+/g;
   next.lastIndex = start;
   for (let match = next.exec(text); match !== null; match = next.exec(text)) {
     if (match[0] === '"') {
-      let at = next.lastIndex;
-      while (at < text.length && text[at] !== '"') at += text[at] === '\\' ? 2 : 1;
-      next.lastIndex = at + 1;
+      const end = endOfString(text, match.index);
+      if (end === INVALID) return;
+      next.lastIndex = end;
     }
     yield [text.slice(match.index, next.lastIndex), next.lastIndex];
   }

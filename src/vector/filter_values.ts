@@ -3,6 +3,8 @@
  * There are no booleans: true is 1 and false is 0. No operator fails: a value that is not numeric counts as 0.
  * Unlike in Redis, `<` and its relatives order text.
  */
+import { compareCodePoints } from '../codec/compare_code_points.ts';
+
 export type Scalar = number | string | null;
 /** An array comes from the attributes, a `Tuple` from the expression. */
 export type Value = Scalar | Tuple | readonly unknown[];
@@ -87,14 +89,6 @@ function order(a: Value, b: Value): number {
 /** Whether it is a string that does not read as a number. */
 function isText(value: Value): boolean {
   return typeof value === 'string' && Number.isNaN(readNumber(value) ?? Number.NaN);
-}
-
-/** The order of UTF-8 bytes. JavaScript's `<` would put an emoji before U+E000. */
-function compareCodePoints(a: string, b: string): number {
-  if (a === b) return 0;
-  let at = 0;
-  while (a.charCodeAt(at) === b.charCodeAt(at)) at++;
-  return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
 }
 
 function isIn(part: Value, whole: Value): boolean {

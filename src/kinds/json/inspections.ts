@@ -1,6 +1,7 @@
 /** The `JSON.*` commands that describe each value that a path selects: its type, its length, its names, the index of an element. */
 
 import { utf8 } from '../../codec/bytes.ts';
+import { decodeString } from '../../codec/json_tokens.ts';
 import { type LiveKeys, Refused } from '../../kv/records/live_keys.ts';
 import { NO_VALUE, ZERO } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -17,7 +18,6 @@ import { integersOf, keyAndTexts, LEGACY_ROOT, numberResult, READ, READS } from 
 import { Document, NO_DOCUMENT, noSuchPath, operandOf, WHOLE, wrongPathType } from './document.ts';
 import {
   areEqual,
-  decodeString,
   type Effort,
   isJsonNumber,
   isJsonString,

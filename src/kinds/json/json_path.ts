@@ -6,9 +6,10 @@
  */
 import { size } from '../../base/sizes.ts';
 import { utf8 } from '../../codec/bytes.ts';
+import { endOfString } from '../../codec/json_tokens.ts';
 import { errorResult, type Result } from '../../kv/requests/result.ts';
 import type { Work } from '../../kv/work.ts';
-import { compact, endOfString, type Step, scanJson } from './json_scan.ts';
+import { compact, type Step, scanJson } from './json_scan.ts';
 
 /** How many components of a path are parsed before the parser yields. */
 const CHUNK_STEPS = size('json-path-chunk-steps', 1024, 2);

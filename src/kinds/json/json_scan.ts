@@ -3,6 +3,18 @@
  * (RFC 8259), but builds no values and uses no stack for nesting. Of members with the same name the last counts, as there.
  */
 import { size } from '../../base/sizes.ts';
+import {
+  COLON,
+  COMMA,
+  endOfString,
+  INVALID,
+  isSpace,
+  OPEN_ARRAY,
+  OPEN_OBJECT,
+  QUOTE,
+  skipSpace,
+  stringAt,
+} from '../../codec/json_tokens.ts';
 import type { Work } from '../../kv/work.ts';
 
 export type Step = string | number;
@@ -33,15 +45,9 @@ export interface Scan {
   parent: Parent | null;
 }
 
-const [TAB, LF, CR, SPACE, QUOTE, COMMA, COLON, BACKSLASH] = codesOf('\t\n\r ",:\\');
-const [OPEN_ARRAY, OPEN_OBJECT] = codesOf('[{');
 /** The ASCII distance from an opening bracket to its closing one. */
 const TO_CLOSING = 2;
-const [LETTER_U] = codesOf('u');
-const ESCAPED = tableOf('"\\/bfnrt');
-const HEX_DIGITS = tableOf('0123456789abcdefABCDEF');
 const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
-const INVALID = -1;
 
 const CHUNK_CHARACTERS = size('json-chunk-characters', 16 * 1024, 4);
 export const CHARACTERS_PER_COST = 64;
@@ -78,26 +84,6 @@ export function* compact(text: string): Work<string> {
     yield (at - start) / CHARACTERS_PER_COST;
   }
   return chunks.join('');
-}
-
-/** The offset after the closing quote of the string at `start`, or -1 if the string is invalid. */
-export function endOfString(text: string, start: number): number {
-  for (let at = start + 1; at < text.length; ) {
-    const code = text.charCodeAt(at);
-    if (code === QUOTE) return at + 1;
-    if (code < SPACE) break;
-    at = code === BACKSLASH ? endOfEscape(text, at) : at + 1;
-    if (at === INVALID) break;
-  }
-  return INVALID;
-}
-
-/** A string is scanned without a pause, and may consist of millions of escapes. A regular expression takes ten times as long. */
-function endOfEscape(text: string, start: number): number {
-  const code = text.charCodeAt(start + 1);
-  if (code !== LETTER_U) return ESCAPED[code] === 1 ? start + 2 : INVALID;
-  for (let at = start + 2; at < start + 6; at++) if (HEX_DIGITS[text.charCodeAt(at)] !== 1) return INVALID;
-  return start + 6;
 }
 
 class Scanner {
@@ -219,33 +205,7 @@ class Scanner {
   }
 }
 
-function stringAt(text: string, start: number, end: number): string {
-  const raw = text.slice(start + 1, end - 1);
-  return raw.includes('\\') ? (JSON.parse(text.slice(start, end)) as string) : raw;
-}
-
 function endOfMatch(pattern: RegExp, text: string, start: number): number {
   pattern.lastIndex = start;
   return pattern.test(text) ? pattern.lastIndex : INVALID;
-}
-
-function skipSpace(text: string, from: number): number {
-  let at = from;
-  while (at < text.length && isSpace(text.charCodeAt(at))) at++;
-  return at;
-}
-
-function isSpace(code: number): boolean {
-  return code === SPACE || code === LF || code === CR || code === TAB;
-}
-
-/** Has a 1 at the code of each of these ASCII characters. */
-function tableOf(characters: string): Uint8Array {
-  const table = new Uint8Array(128);
-  for (const code of codesOf(characters)) table[code] = 1;
-  return table;
-}
-
-function codesOf(characters: string): number[] {
-  return [...characters].map((character) => character.charCodeAt(0));
 }

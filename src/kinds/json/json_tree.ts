@@ -3,10 +3,10 @@
  * So numbers keep digits that JavaScript would lose, and a large part that no path enters costs no memory.
  */
 
+import { decodeString, endOfString } from '../../codec/json_tokens.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import { UNREPORTED_COST } from '../../kv/slices.ts';
 import { finish, type Work } from '../../kv/work.ts';
-import { endOfString } from './json_scan.ts';
 
 /** A long container that is opened piece by piece: see `lazy_containers.ts`. */
 interface Lazy<Step> {
@@ -296,10 +296,6 @@ export function isJsonString(value: Json): value is string {
   return typeof value === 'string' && value[0] === '"';
 }
 
-export function decodeString(text: string): string {
-  return text.includes('\\') ? (JSON.parse(text) as string) : text.slice(1, -1);
-}
-
 /** Below, at or above zero. NaN unless both are numbers, or both are strings. */
 export function compareScalars(one: Json, other: Json, effort: Effort): number {
   if (typeof one !== 'string' || typeof other !== 'string') return Number.NaN;
@@ -310,13 +306,6 @@ export function compareScalars(one: Json, other: Json, effort: Effort): number {
   if (!isJsonNumber(one) || !isJsonNumber(other)) return Number.NaN;
   const isLong = (text: string): boolean => /^-?\d{16,400}$/.test(text);
   return isLong(one) && isLong(other) ? order(BigInt(one), BigInt(other)) : order(Number(one), Number(other));
-}
-
-/** The order of the texts' UTF-8 bytes. `<` would put a surrogate pair before U+E000. */
-export function compareCodePoints(one: string, other: string): number {
-  let at = 0;
-  while (at < one.length && one.charCodeAt(at) === other.charCodeAt(at)) at++;
-  return (one.codePointAt(at) ?? -1) - (other.codePointAt(at) ?? -1);
 }
 
 /** Both must be opened whole. @param numbers `by-type`: 3 and 3.0 differ. */

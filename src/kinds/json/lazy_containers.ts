@@ -4,9 +4,9 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import { decodeString } from '../../codec/json_tokens.ts';
 import type { Work } from '../../kv/work.ts';
 import {
-  decodeString,
   type Effort,
   type Json,
   type LazyArray,

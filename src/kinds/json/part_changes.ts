@@ -1,6 +1,7 @@
 /** What the editing `JSON.*` commands do to the values that their path has selected. */
 
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { decodeString } from '../../codec/json_tokens.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import { bytesOf } from '../../kv/requests/division.ts';
 import { VALUE_BYTES_MAX } from '../../kv/requests/request.ts';
@@ -11,7 +12,6 @@ import { printFloat } from './floats.ts';
 import {
   type Container,
   cutElements,
-  decodeString,
   type Effort,
   isArray,
   isJsonNumber,

@@ -2,14 +2,14 @@
 
 import type { RE2JS } from 're2js';
 import { size } from '../../base/sizes.ts';
+import { compareCodePoints } from '../../codec/compare_code_points.ts';
+import { decodeString } from '../../codec/json_tokens.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import {
   areEqual,
   type Container,
-  compareCodePoints,
   compareScalars,
-  decodeString,
   type Effort,
   isArray,
   isJsonString,

@@ -1,8 +1,9 @@
 /** The order in which RedisJSON changes the selected places, and the order in which that leaves an object's members. */
 
+import { compareCodePoints } from '../../codec/compare_code_points.ts';
 import type { Work } from '../../kv/work.ts';
 import type { Step } from './json_scan.ts';
-import { compareCodePoints, type Effort, type Json, type JsonObject } from './json_tree.ts';
+import type { Effort, Json, JsonObject } from './json_tree.ts';
 
 /** Names come first, ascending. Indexes and names that look like one follow, descending. */
 export function compareSteps(one: Step, other: Step): number {

@@ -1,6 +1,7 @@
 /** The option FORMAT of JSON.GET and JSON.ARRPOP, which answers with RESP3's own types instead of JSON text. */
 
 import { utf8 } from '../../codec/bytes.ts';
+import { decodeString } from '../../codec/json_tokens.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import { NO_VALUE } from '../../kv/requests/answers.ts';
 import * as field from '../../kv/requests/field_codecs.ts';
@@ -10,7 +11,7 @@ import { type Invalid, invalid } from '../../protocol/arguments.ts';
 import { AnswerList, valueResult } from '../collection/answer_list.ts';
 import { numberResult } from './command_parts.ts';
 import type { Document } from './document.ts';
-import { COMPACT, decodeString, isObject, type Json, typeOfJson } from './json_tree.ts';
+import { COMPACT, isObject, type Json, typeOfJson } from './json_tree.ts';
 
 /** EXPAND1 leaves strings, arrays and objects as JSON text. */
 const FORMATS = ['EXPAND1', 'EXPAND'] as const;

@@ -1,10 +1,10 @@
 /** RedisJSON keeps values and not their text, so `1e2` comes back as `100.0`. This rewrites a text as RedisJSON would print it. */
 
 import { size } from '../../base/sizes.ts';
+import { endOfString } from '../../codec/json_tokens.ts';
 import { Refused } from '../../kv/records/live_keys.ts';
 import type { Work } from '../../kv/work.ts';
 import { type FloatType, printFloat, roundTo } from './floats.ts';
-import { endOfString } from './json_scan.ts';
 
 const MAY_CHANGE = /\\[u/]|\d[.eE]|-0|\d{19}/;
 const NUMBER = /[-\d.eE+]+/y;

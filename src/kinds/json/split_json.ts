@@ -1,9 +1,20 @@
 /** Divides the text of an object or array into spans (`spans.ts`), in one pass that can pause. */
 
 import { size } from '../../base/sizes.ts';
+import {
+  CLOSE_ARRAY,
+  CLOSE_OBJECT,
+  COLON,
+  COMMA,
+  decodeString,
+  endOfString,
+  OPEN_ARRAY,
+  OPEN_OBJECT,
+  QUOTE,
+  SPACE,
+} from '../../codec/json_tokens.ts';
 import type { Work } from '../../kv/work.ts';
-import { endOfString } from './json_scan.ts';
-import { CONTAINER_WEIGHT, decodeString } from './json_tree.ts';
+import { CONTAINER_WEIGHT } from './json_tree.ts';
 import { LEVELS_MAX, LongContainer, Span, type SpanItems } from './spans.ts';
 
 /** A span ends after this many characters. A command pays for the length of one span, and a little for each of the others. */
@@ -16,9 +27,6 @@ const FRAGMENTATION_MAX = 8;
 
 const SPANS_PER_STEP = 16;
 const CHARACTERS_PER_COST = 48;
-const [SPACE, QUOTE, COMMA, COLON, OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [...' ",:[]{}'].map(
-  (character) => character.charCodeAt(0),
-);
 /** A list of this many names is searched faster than a set is made. */
 const LISTED_NAMES_MAX = 12;
 

@@ -5,6 +5,17 @@
  * syntax. Fields stay source text, so that numbers keep every digit.
  */
 import { toError } from '../../base/errors.ts';
+import {
+  BACKSLASH,
+  CLOSE_ARRAY,
+  CLOSE_OBJECT,
+  COLON,
+  COMMA,
+  LF,
+  OPEN_ARRAY,
+  OPEN_OBJECT,
+  QUOTE,
+} from '../../codec/json_tokens.ts';
 import { printable } from '../../protocol/arguments.ts';
 import { countLineEnds, type Input } from './input.ts';
 import { RecordError, requireUtf8 } from './record.ts';
@@ -15,9 +26,6 @@ export interface JsonObject {
   /** The JSON text of each field, by name. */
   readonly fields: ReadonlyMap<string, string>;
 }
-
-const [QUOTE, BACKSLASH, COLON, COMMA, LF] = Buffer.from('"\\:,\n');
-const [OPEN_OBJECT, CLOSE_OBJECT, OPEN_ARRAY, CLOSE_ARRAY] = Buffer.from('{}[]');
 
 /** @throws RecordError */
 export async function* jsonObjects(input: Input): AsyncGenerator<JsonObject> {
