@@ -10,6 +10,7 @@ const MODULES = join(HERE, '..', 'node_modules');
 /** The bundle holds code of these packages, so it must come with their licences. */
 const LICENCES = [
   'preact/LICENSE',
+  'marked/LICENSE',
   'echarts/LICENSE',
   'echarts/NOTICE',
   'echarts/licenses/LICENSE-d3',
