@@ -2,7 +2,7 @@
 // statements go, `maybe('...')` is false. It also binds the code's constants.
 // The simulator's own part of the package keeps them. An argument names another directory than `dist`.
 import { readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { bindConstants } from './bind_constants.mjs';
 
@@ -11,6 +11,8 @@ const built = join(dist, 'src');
 let marks = 0;
 for (const path of readdirSync(built, { recursive: true, encoding: 'utf8' })) {
   if (!path.endsWith('.js') || path.endsWith('rare.js')) continue;
+  // The simulator's report embeds the palette's text, and knows only the exports as they were written.
+  if (path.startsWith(join('display', 'page', sep))) continue;
   const file = join(built, path);
   const source = readFileSync(file, 'utf8');
   // The line stays, empty: source maps go on meaning the same.

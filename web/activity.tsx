@@ -1,7 +1,6 @@
 /** What is the cluster doing? Plots of each node with the elections marked, and a heat map of slots over time. */
 import type { EChartsCoreOption } from 'echarts/core';
 import { useMemo } from 'preact/hooks';
-import { currentPalette, type Palette } from '../sim/report/page/palette.js';
 import { SLOTS } from '../src/codec/slots.ts';
 import {
   formatBytes,
@@ -11,6 +10,7 @@ import {
   formatTime,
   peakOf,
 } from '../src/display/figures.ts';
+import { currentPalette, type Palette } from '../src/display/page/palette.js';
 import { FIGURES, type Figure, type Plots } from '../src/server/admin/console/views.ts';
 import { useCall } from './api.ts';
 import { Chart } from './chart.tsx';

@@ -1,7 +1,7 @@
 /** The console's frame: the header, the login, and the view that the address names. */
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { applyTheme } from '../sim/playground/page/theme.ts';
+import { applyTheme } from '../src/display/page/theme.js';
 import type { Identity } from '../src/server/admin/console/views.ts';
 import { Activity } from './activity.tsx';
 import { type CallError, call, hasLogin, setLogin, useCall } from './api.ts';

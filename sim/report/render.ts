@@ -1,18 +1,18 @@
 /**
  * Renders a recorded run as one self-contained HTML file. Its content security policy forbids all fetches.
  *
- * The modules in `page/` need no bundler. Their top-level names are unique, so they are concatenated in dependency order,
+ * The modules of the page need no bundler. Their top-level names are unique, so they are concatenated in dependency order,
  * without `import` and `export`.
  */
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { assert } from '../../src/base/assert.ts';
 import { ROOT } from '../root.ts';
 import type { RunRecord } from './record.ts';
 
 const ENTRY = 'main.js';
 /** A whole import statement of the forms that the page uses. */
-const IMPORT = /^import \{[^}]*\} from '\.\/([\w.]+)';\n/gm;
+const IMPORT = /^import \{[^}]*\} from '(\.[\w./]+)';\n/gm;
 const EXPORT = /^export (?=(?:async )?(?:function|class|const|let) )/gm;
 
 export function renderReport(record: RunRecord): string {
@@ -42,7 +42,7 @@ export function bundlePage(): string {
     if (done.has(name)) return;
     done.add(name);
     const text = readPart(name);
-    for (const [, imported] of text.matchAll(IMPORT)) add(imported);
+    for (const [, imported] of text.matchAll(IMPORT)) add(join(dirname(name), imported));
     texts.push(text.replaceAll(IMPORT, '').replaceAll(EXPORT, ''));
   };
   add(ENTRY);

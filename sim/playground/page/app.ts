@@ -1,5 +1,6 @@
 /** The playground's page: connects the controls to a `Player`, draws it on each frame, and keeps the address current. */
 import { toError } from '../../../src/base/errors.ts';
+import { applyTheme, prefersStillness } from '../../../src/display/page/theme.js';
 import { byId, element } from '../../report/page/dom.js';
 import type { Action } from '../actions.ts';
 import { COMMAND_CHARACTERS_MAX, SEED_CHARACTERS_MAX, SESSION_US_MAX } from '../limits.ts';
@@ -13,7 +14,6 @@ import { FAULT_BUTTONS } from './fault_buttons.ts';
 import { drawSidebar } from './sidebar.ts';
 import { Stage } from './stage.ts';
 import { STRIP_US, Strip } from './strip.ts';
-import { applyTheme, prefersStillness } from './theme.ts';
 
 /** The most time that a frame spends on the simulation. */
 const SLICE_MS = 25;

@@ -1,6 +1,7 @@
 /** The inside of a node's box: its role, election timer and term, the end of its log, its tables, and what ails it. */
+
+import { type Palette, termColour } from '../../../src/display/page/palette.js';
 import { element } from '../../report/page/dom.js';
-import { type Palette, termColour } from '../../report/page/palette.js';
 import { SHARDS_MAX } from '../limits.ts';
 import { ENTRIES_SHOWN, type NodeView, type ReplicaView } from '../node_view.ts';
 import { WORLD_OPTIONS } from '../world_options.ts';

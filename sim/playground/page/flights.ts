@@ -1,11 +1,12 @@
 /** Draws the messages in flight on the stage, in the report's colours. Those that carry something have a label. */
+
+import type { Palette } from '../../../src/display/page/palette.js';
+import { prefersStillness } from '../../../src/display/page/theme.js';
 import { arrowText } from '../../report/page/draw_events.js';
 import { FONT_BOLD, widthOf } from '../../report/page/draw_text.js';
-import type { Palette } from '../../report/page/palette.js';
 import type { MessageRecord } from '../../report/record.ts';
 import { LATENCY_US } from '../world_options.ts';
 import { type Box, between, overlap, type Point } from './places.ts';
-import { prefersStillness } from './theme.ts';
 
 export interface FlightScene {
   readonly nowUs: number;

@@ -1,6 +1,7 @@
 /** The picture of the cluster now: a box for each node, the links with their scissors, the clients and the messages. */
+
+import type { Palette } from '../../../src/display/page/palette.js';
 import { byId, element, fitCanvas } from '../../report/page/dom.js';
-import type { Palette } from '../../report/page/palette.js';
 import type { Action } from '../actions.ts';
 import type { Cluster } from '../cluster.ts';
 import { FOUNDERS, NODES_MAX } from '../limits.ts';

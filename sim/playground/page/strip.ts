@@ -1,4 +1,6 @@
 /** The recent past as a space-time diagram. The report's code draws it, in lower lanes. */
+
+import type { Palette } from '../../../src/display/page/palette.js';
 import { groupItems } from '../../report/page/culling.js';
 import { fitCanvas } from '../../report/page/dom.js';
 import { drawMarks, drawMessages, visibleMessages } from '../../report/page/draw_events.js';
@@ -7,7 +9,6 @@ import { drawOperations } from '../../report/page/draw_operations.js';
 import { AXIS_HEIGHT, hit, type Scene, sceneTime, sceneX } from '../../report/page/geometry.js';
 import { buildItems, type Item } from '../../report/page/items.js';
 import { type LaneBox, type Layout, stack } from '../../report/page/layout.js';
-import type { Palette } from '../../report/page/palette.js';
 import { hideTip, showTip } from '../../report/page/tip.js';
 import type { Lane, MessageRecord } from '../../report/record.ts';
 import { NODES_MAX } from '../limits.ts';

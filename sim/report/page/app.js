@@ -1,4 +1,6 @@
 /** The report page: shows a recorded run, and handles the mouse, keys and buttons. */
+
+import { currentPalette } from '../../../src/display/page/palette.js';
 import { groupItems } from './culling.js';
 import { detailsOf } from './details.js';
 import { byId, element, fitCanvas } from './dom.js';
@@ -21,7 +23,6 @@ import { buildItems } from './items.js';
 import { layOut } from './layout.js';
 import { buildLines } from './lines.js';
 import { drawOverview } from './overview.js';
-import { currentPalette } from './palette.js';
 import { makeSwitches } from './switches.js';
 import { Table } from './table.js';
 import { hideTip, showTip } from './tip.js';

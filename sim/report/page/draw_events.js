@@ -1,13 +1,14 @@
 /** Draws the events: messages as arrows, and marks. */
+
+import { termColour } from '../../../src/display/page/palette.js';
 import { FONT, FONT_SMALL, widthOf } from './draw_text.js';
 import { AXIS_HEIGHT, pointOf, rectOf, sceneX, sceneY, segmentOf } from './geometry.js';
 import { LabelRoom } from './labels.js';
-import { termColour } from './palette.js';
 
 /**
  * @typedef {import('./geometry.js').Scene} Scene
  * @typedef {import('./geometry.js').Segment} Segment
- * @typedef {import('./palette.js').Palette} Palette
+ * @typedef {import('../../../src/display/page/palette.js').Palette} Palette
  * @typedef {import('./items.js').Item} Item
  * @typedef {import('./items.js').MessageItem} MessageItem
  * @typedef {import('./items.js').MarkItem} MarkItem

@@ -1,13 +1,14 @@
 /** Draws the background: lanes, roles and terms, spans, the axis and the lane names. */
+
+import { termColour } from '../../../src/display/page/palette.js';
 import { FONT, FONT_BOLD, FONT_SMALL, fitText, textInBar, widthOf } from './draw_text.js';
 import { AXIS_HEIGHT, rectOf, sceneX, sceneY } from './geometry.js';
 import { spanLabel } from './items.js';
-import { hatching, termColour } from './palette.js';
 import { formatTick, niceStep, ticks } from './units.js';
 
 /**
  * @typedef {import('./geometry.js').Scene} Scene
- * @typedef {import('./palette.js').Palette} Palette
+ * @typedef {import('../../../src/display/page/palette.js').Palette} Palette
  * @typedef {import('./items.js').SpanItem} SpanItem
  */
 
@@ -323,4 +324,37 @@ function drawFault(context, scene, palette, item) {
   context.fillStyle = palette.ink;
   context.font = FONT_SMALL;
   textInBar(context, spanLabel(item.record), rect, scene.gutter, scene.width);
+}
+
+/**
+ * A hatching, as a fill.
+ * @param {CanvasRenderingContext2D} context
+ * @param {string} colour
+ * @param {'rising' | 'falling'} way
+ */
+function hatching(context, colour, way) {
+  const size = 8;
+  const tile = document.createElement('canvas');
+  const ratio = window.devicePixelRatio || 1;
+  tile.width = size * ratio;
+  tile.height = size * ratio;
+  const pen = tile.getContext('2d');
+  if (pen === null) return colour;
+  pen.scale(ratio, ratio);
+  pen.strokeStyle = colour;
+  pen.lineWidth = 1.6;
+  pen.beginPath();
+  for (const shift of [-size, 0, size]) {
+    if (way === 'rising') {
+      pen.moveTo(shift - 2, size + 2);
+      pen.lineTo(shift + size + 2, -2);
+    } else {
+      pen.moveTo(shift - 2, -2);
+      pen.lineTo(shift + size + 2, size + 2);
+    }
+  }
+  pen.stroke();
+  const pattern = context.createPattern(tile, 'repeat');
+  pattern?.setTransform(new DOMMatrix().scale(1 / ratio));
+  return pattern ?? colour;
 }

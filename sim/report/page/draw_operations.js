@@ -5,7 +5,7 @@ import { outcomeText } from './items.js';
 
 /**
  * @typedef {import('./geometry.js').Scene} Scene
- * @typedef {import('./palette.js').Palette} Palette
+ * @typedef {import('../../../src/display/page/palette.js').Palette} Palette
  * @typedef {import('./items.js').OperationItem} OperationItem
  * @typedef {{ item: OperationItem, rect: import('./geometry.js').Rect }} Bar
  */

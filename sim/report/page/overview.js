@@ -1,11 +1,12 @@
 /** An overview strip of the whole run: leaders, faults and traffic, with a draggable window for the view. */
+
+import { termColour } from '../../../src/display/page/palette.js';
 import { isFinding } from './filter.js';
-import { termColour } from './palette.js';
 import { clamp } from './units.js';
 
 /**
  * @typedef {import('./geometry.js').Scene} Scene
- * @typedef {import('./palette.js').Palette} Palette
+ * @typedef {import('../../../src/display/page/palette.js').Palette} Palette
  */
 
 const TRAFFIC_HEIGHT = 16;

@@ -1,8 +1,11 @@
-/** Gives the style sheet the report's colours, so that both pages look alike. */
-import { currentPalette, type Palette, termColour } from '../../report/page/palette.js';
+/**
+ * Gives `base.css` the palette's colours, so that the console and the playground look like the simulator's report.
+ * It is JavaScript because `src` is compiled without the browser's types.
+ */
+import { currentPalette, termColour } from './palette.js';
 
 /** Applies the light or dark palette, whichever the visitor's system prefers. */
-export function applyTheme(): Palette {
+export function applyTheme() {
   const palette = currentPalette();
   const { paper, lane, gutter, ink, faint, line, accent, bad, good, warn, kinds } = palette;
   const terms = Object.fromEntries(
@@ -14,6 +17,6 @@ export function applyTheme(): Palette {
   return palette;
 }
 
-export function prefersStillness(): boolean {
+export function prefersStillness() {
   return matchMedia('(prefers-reduced-motion: reduce)').matches;
 }

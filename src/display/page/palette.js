@@ -1,4 +1,7 @@
-/** Colours for the light and dark themes. Each kind has the same hue in both. */
+/**
+ * Colours for the light and dark themes. Each kind has the same hue in both.
+ * The simulator's report embeds this file as it is, so it must stay plain JavaScript.
+ */
 
 /**
  * @typedef {object} Palette
@@ -86,37 +89,4 @@ export function termColour(palette, term, strength) {
   }
   const lightness = { full: 42, soft: 91, wash: 96 }[strength];
   return `hsl(${hue} ${strength === 'full' ? 60 : 55}% ${lightness}%)`;
-}
-
-/**
- * A hatching, as a fill.
- * @param {CanvasRenderingContext2D} context
- * @param {string} colour
- * @param {'rising' | 'falling'} way
- */
-export function hatching(context, colour, way) {
-  const size = 8;
-  const tile = document.createElement('canvas');
-  const ratio = window.devicePixelRatio || 1;
-  tile.width = size * ratio;
-  tile.height = size * ratio;
-  const pen = tile.getContext('2d');
-  if (pen === null) return colour;
-  pen.scale(ratio, ratio);
-  pen.strokeStyle = colour;
-  pen.lineWidth = 1.6;
-  pen.beginPath();
-  for (const shift of [-size, 0, size]) {
-    if (way === 'rising') {
-      pen.moveTo(shift - 2, size + 2);
-      pen.lineTo(shift + size + 2, -2);
-    } else {
-      pen.moveTo(shift - 2, -2);
-      pen.lineTo(shift + size + 2, size + 2);
-    }
-  }
-  pen.stroke();
-  const pattern = context.createPattern(tile, 'repeat');
-  pattern?.setTransform(new DOMMatrix().scale(1 / ratio));
-  return pattern ?? colour;
 }
