@@ -1,5 +1,9 @@
 //! The error of every call: a code to branch on, and whether a write may have taken effect.
 
+use std::io;
+
+use tokio_rustls::rustls;
+
 use crate::proto::{self, ErrorCode};
 
 /// The result of a call.
@@ -120,5 +124,13 @@ impl From<proto::Error> for Error {
             ErrorCode::Protocol => Code::Protocol,
         };
         Self { code, message: error.message, may_have_applied: error.may_have_applied, retryable: error.retryable }
+    }
+}
+
+/// Converts the error of a socket. Another attempt may succeed, unless TLS has refused the connection.
+pub(crate) fn io_error(error: io::Error) -> Error {
+    match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
+        Some(refusal) => Error::new(Code::Connection, format!("TLS failed: {refusal}")),
+        None => Error::lost(error.to_string()),
     }
 }

@@ -3,6 +3,7 @@
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
+use crate::error::io_error;
 use crate::{Code, Error, Result};
 
 /// Each side sends this before its first frame.
@@ -37,7 +38,7 @@ impl Parser {
             self.buffer = Vec::new();
         }
         self.buffer.reserve(READ_BYTES);
-        match input.read_buf(&mut self.buffer).await.map_err(crate::transport::io_error)? {
+        match input.read_buf(&mut self.buffer).await.map_err(io_error)? {
             0 => Err(Error::lost("the node closed the connection")),
             _ => Ok(()),
         }

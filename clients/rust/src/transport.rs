@@ -2,7 +2,6 @@
 
 use std::fmt::Display;
 use std::future::poll_fn;
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::task::Poll;
@@ -15,8 +14,9 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
+use crate::error::io_error;
 use crate::frame::{self, PREAMBLE, Parser};
 use crate::proto::{Hello, Request, Response, Welcome, request, response};
 use crate::routing::{COLLECTIONS, SUBSCRIPTIONS};
@@ -144,13 +144,6 @@ impl Dialer {
 pub async fn write(output: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> Result<()> {
     output.write_all(bytes).await.map_err(io_error)?;
     output.flush().await.map_err(io_error)
-}
-
-pub fn io_error(error: io::Error) -> Error {
-    match error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-        Some(refusal) => Error::new(Code::Connection, format!("TLS failed: {refusal}")),
-        None => Error::lost(error.to_string()),
-    }
 }
 
 fn tls_config(files: &TlsFiles) -> Result<ClientConfig> {
