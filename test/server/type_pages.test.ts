@@ -64,3 +64,16 @@ it.each(readdirSync('docs/types'))('answers the examples of docs/types/%s as sho
   rig.run(2000);
   expect(screens.map((lines) => lines.join('\n'))).toEqual(examples);
 });
+
+it('selects what the table of JSON paths says', () => {
+  const page = readFileSync('docs/types/json.md', 'utf8');
+  const rows = [...page.matchAll(/^\| `(\$.*?)` \|.*\| `(.*)` \|$/gm)];
+  expect(rows).not.toEqual([]);
+  const rig = startCluster();
+  typeExample(rig, 1, examplesOf(page)[0]);
+  const client = rig.connect(1);
+  for (const [, path, answer] of rows)
+    expect(client.ask(encodeCommand(['JSON.GET', 'shop', path])), path).toBe(
+      `$${answer.length}\r\n${answer}\r\n`,
+    );
+});
