@@ -38,6 +38,7 @@ const TRACKED = [
   'sim',
   'src',
   'web',
+  'CHANGELOG.md',
   'LICENSE',
   'README.md',
   'tsconfig.json',
@@ -185,6 +186,7 @@ describe('the package with install scripts blocked', () => {
     const installed = readdirSync(join(project, 'node_modules/envelopedb')).sort();
     expect(installed).toEqual([
       '.dockerignore',
+      'CHANGELOG.md',
       'LICENSE',
       'README.md',
       'deploy',
