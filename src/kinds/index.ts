@@ -15,7 +15,7 @@ import { SPLIT_OPERATIONS } from '../kv/shard/split.ts';
 import { READINESS } from '../kv/transactions/readiness.ts';
 import { WATCH } from '../kv/transactions/watch.ts';
 import { CommandTable } from '../protocol/command_table.ts';
-import type { Kind, VerbOf } from '../protocol/definition.ts';
+import type { Kind } from '../protocol/definition.ts';
 import { FEED_COMMAND } from '../protocol/feed_command.ts';
 import { MEMBER_COMMAND } from '../protocol/member_commands.ts';
 import { READ_COMMANDS } from '../protocol/read_terms.ts';
@@ -54,9 +54,6 @@ const BUILT_IN = [
   { definitions: [READ_COMMANDS, MEMBER_COMMAND, STAMP] },
 ] satisfies Kind[];
 
-/** The verbs that the simulator's specification must name one by one. */
-export type Verb = VerbOf<(typeof BUILT_IN)[number]>;
-
 /** Redis' data types. The simulator has a separate model of them. */
 export const DATA_TYPES: readonly Kind[] = [
   HASH,
@@ -80,7 +77,7 @@ const ALL: readonly Kind[] = [
   { definitions: [...ACROSS_SHARDS, ...NOTIFICATIONS, DUMP, RESTORE, RESTORE_PACKED, KEY_SIZES] },
 ];
 
-/** The commands that need no node. `server/features/command_table.ts` has them all. */
+/** The commands that make requests, without those of a connection or a feature. `server/features/command_table.ts` has them all. */
 export const DATA_COMMANDS: CommandTable = new CommandTable({});
 
 export const KINDS: Kind[] = [];

@@ -1,7 +1,7 @@
 /**
  * The interface between a session and a wire protocol. A codec turns bytes into commands and replies into bytes. Order, batches,
  * access rules and memory limits are the same for every codec. Drivers need no order, and have their own session in
- * `server/driver`.
+ * `server/frontends/driver`.
  */
 import type { Dialect } from './answer.ts';
 import type { ClientCommand, Commands, FoundCommand, ProtocolLimits } from './command.ts';

@@ -46,6 +46,8 @@ export type ClientCommand =
       readonly name: string;
       readonly args: readonly Uint8Array[];
       readonly about?: OfKey;
+      /** See `TaskTraits`. */
+      readonly showsKeys?: true;
     }
   /** A command that the node answers asynchronously. The connection waits for the reply. */
   | TaskCommand
@@ -79,6 +81,8 @@ export interface TaskTraits {
    * leader has confirmed the copy at some time. By default any copy will do, so the command needs no leader.
    */
   readonly users?: 'current' | 'known';
+  /** Its reply names keys, so that copy must be as recent as for a stale scan. */
+  readonly showsKeys?: true;
   /** A second run does no harm, so drivers and the proxy repeat it after a failure. */
   readonly isRepeatable?: true;
   /** It needs a connection to the node, so it is not relayed. */

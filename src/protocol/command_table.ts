@@ -1,5 +1,5 @@
 /**
- * Looks commands up by verb, for both dialects. `kinds/index.ts` fills the table.
+ * Looks commands up by verb, for both dialects. `server/features/command_table.ts` fills the table.
  *
  * `parse` turns arguments into a request. The request's operation (`kv/operations/operation.ts`) then decides whether it may be pipelined with
  * its neighbours or join a transaction.

@@ -17,41 +17,36 @@ import { unknownWord } from './quoted_word.ts';
 /** A command that HELP and COMMAND DOCS describe. */
 export type Documented = Description & Required<Pick<Description, 'group' | 'help'>>;
 
-export interface Definition<Verb extends string = string> {
+export interface Definition {
   /** How the commands are encoded and executed. Null if they use another definition's operation, or need none. */
   readonly operation: Operation | null;
-  readonly commands: readonly (readonly [Verb, Documented])[];
+  readonly commands: readonly (readonly [string, Documented])[];
 }
 
 /** All that one folder of `src/kinds` adds to the database. */
-export interface Kind<Verb extends string = string> {
+export interface Kind {
   /** Describes the data type's stored values. Omitted if its commands work on values of other types. */
   readonly value?: ValueKind;
-  readonly definitions: readonly Definition<Verb>[];
+  readonly definitions: readonly Definition[];
   /** How to export and import the values. Required for every stored type except strings. */
   readonly exchange?: KindExchange;
 }
 
-/** The verbs of a kind's commands, as a type. */
-export type VerbOf<Some extends Kind> = Some['definitions'][number]['commands'][number][0];
-
-export function define<Type extends Request['type'], Verb extends string = never>(
+export function define<Type extends Request['type']>(
   type: Type,
   {
     commands,
     ...spec
-  }: NoInfer<OperationSpec<RequestOf<Type>>> & { readonly commands?: Record<Verb, Documented> },
-): Definition<NoInfer<Verb>> {
+  }: NoInfer<OperationSpec<RequestOf<Type>>> & { readonly commands?: Record<string, Documented> },
+): Definition {
   return {
     operation: operation(type, spec as unknown as OperationSpec<RequestOf<Type>>),
     commands: commands === undefined ? [] : commandsOnly(commands).commands,
   };
 }
 
-export function commandsOnly<Verb extends string>(
-  commands: Record<Verb, Documented>,
-): Definition<NoInfer<Verb>> {
-  return { operation: null, commands: Object.entries(commands) as [Verb, Documented][] };
+export function commandsOnly(commands: Record<string, Documented>): Definition {
+  return { operation: null, commands: Object.entries(commands) as [string, Documented][] };
 }
 
 /** As a command's maximum number of arguments, this means no limit. */

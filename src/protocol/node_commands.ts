@@ -16,8 +16,19 @@ export const PLAIN: Access = { access: 'connection', categories: [] };
 export const SCRIPTING: Access = { access: 'connection', categories: ['scripting'] };
 
 /** Its handler answers at once. `least` and `most` bound the number of arguments. */
-export function immediateCommand(name: string, access: Access, least = 0, most = least): Description {
-  return { ...access, keys: 'none', args: [least, most], parse: (args) => ({ verb: 'node', name, args }) };
+export function immediateCommand(
+  name: string,
+  { access, categories = [access], ...traits }: Access & Pick<TaskTraits, 'showsKeys'>,
+  least = 0,
+  most = least,
+): Description {
+  return {
+    access,
+    categories,
+    keys: 'none',
+    args: [least, most],
+    parse: (args) => ({ verb: 'node', name, args, ...traits }),
+  };
 }
 
 /** Its handler may answer later, and the connection waits for that. MULTI refuses it. */

@@ -15,7 +15,6 @@ export class ProxyClient extends ConnectionState<ClientParser> implements Listed
   login: Login | null = null;
   /** Null until the first subscription. */
   subscriber: Subscriptions | null = null;
-
   /** The last CONSISTENCY command has allowed stale reads. */
   readsStale = false;
   /** The last ERRORS and CONSISTENCY commands that have changed a setting. */

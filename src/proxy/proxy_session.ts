@@ -72,7 +72,6 @@ export class ProxySession implements ConnectionHandler, LoopedSession, PartOwner
   #ending: 'no' | 'after-answers' | 'closed' = 'no';
   /** The connection has released its buffers. */
   #isDestroyed = false;
-
   #activeAtMs: number;
 
   constructor(connection: Connection, proxy: ProxyParts) {

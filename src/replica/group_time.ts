@@ -1,3 +1,11 @@
+/**
+ * A node's view of the group's time. The leader derives it from its own clocks (`steady_time.ts`), writes it into each entry
+ * and attaches it to Raft messages. Voters attach it to their votes, so a new leader continues from the group's time
+ * whatever its own wall clock says.
+ *
+ * A tick is an entry that only carries the time. The leader proposes one when a read waits for it, or to delete expired
+ * keys.
+ */
 import { maybe, rarely, sometimes } from '../base/rare.ts';
 import type { Clock } from '../io/clock.ts';
 import type { Logger } from '../io/logger.ts';

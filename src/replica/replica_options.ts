@@ -83,7 +83,7 @@ export interface ReplicaOptions {
   readonly sendSnapshot: (to: NodeId, message: SnapshotMessage) => void;
   /** The peer is not known to speak revision 3 of the protocol. */
   readonly isEarlier: (peer: NodeId) => boolean;
-  /** The revision of the protocol that every member is known to understand; absent: this node's own. */
+  /** The revision of the protocol that every member is known to understand. */
   readonly commonRevision: () => number;
   readonly turns: Turns;
   /** Called for each script that a split might slow down, because it does not keep to the slot of its first key. */

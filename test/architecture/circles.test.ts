@@ -68,14 +68,12 @@ it('the web console imports nothing from the tools or the simulator', () => {
 
 it.each([
   'backup',
-  'config',
-  'latency',
-  'monitor',
+
   'sentinel',
 ])('only the list of features imports %s', (name) => {
   const folder = `src/server/features/${name}/`;
-  const entering = importsIn('src', [STATIC, OTHER]).filter(
-    ([from, to]) => to.startsWith(folder) && !from.startsWith(folder),
-  );
+  const entering = ['src', 'sim', 'web']
+    .flatMap((root) => importsIn(root))
+    .filter(([from, to]) => to.startsWith(folder) && !from.startsWith(folder));
   expect(entering).toEqual([['src/server/features/list.ts', `${folder}index.ts`]]);
 });

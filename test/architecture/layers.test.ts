@@ -70,8 +70,8 @@ const ALLOWED: Readonly<Record<string, readonly string[]>> = {
     'embedded/backup',
   ],
   display: ['base', 'codec', 'protocol', 'client'],
-  'tools/console': ['server', 'display', 'kinds', 'base', 'codec', 'protocol', 'client'],
-  'tools/exchange': ['server', 'kinds', 'base', 'codec', 'protocol', 'client'],
+  'tools/console': ['display', 'kinds', 'base', 'codec', 'protocol', 'client'],
+  'tools/exchange': ['kinds', 'base', 'codec', 'protocol', 'client'],
   'tools/live_backup': [
     'base',
     'io',
@@ -180,8 +180,9 @@ describe('the layers', () => {
       for (const specifier of file.imports) {
         if (!specifier.startsWith('.')) continue;
         const target = relative(SRC, resolve(dirname(join(SRC, file.path)), specifier));
-        // The one exception: node options import the real secrets implementation as their default.
+        // Node options import the real secrets implementation as their default.
         if (`${file.path} ${target}` === 'server/options/node_options.ts io/node/secrets.ts') continue;
+        if (file.layer.startsWith('tools/') && target === 'server/features/command_table.ts') continue;
         const layer = layerOf(target);
         if (layer !== file.layer && !allowed.includes(layer)) wrong.push(`${file.path} imports ${target}`);
       }

@@ -39,6 +39,7 @@ const TRACKED = [
   'src',
   'web',
   'CHANGELOG.md',
+  'CONTRIBUTING.md',
   'LICENSE',
   'README.md',
   'tsconfig.json',
@@ -187,6 +188,7 @@ describe('the package with install scripts blocked', () => {
     expect(installed).toEqual([
       '.dockerignore',
       'CHANGELOG.md',
+      'CONTRIBUTING.md',
       'LICENSE',
       'README.md',
       'deploy',

@@ -54,6 +54,19 @@ describe('a question on the bus', () => {
     expect(ends).toEqual([{ 2: 20 }, {}]);
   });
 
+  it('hands an answer that comes after its end to the late receiver', () => {
+    const { rig, busOf, ask } = cluster(2);
+    const late: number[] = [];
+    busOf(1).answer(
+      TIMES_ID,
+      () => {},
+      (answer) => late.push(answer),
+    );
+    ask()();
+    rig.run(100);
+    expect(late).toEqual([20]);
+  });
+
   it('is repeated over a new link', () => {
     const { rig, busOf, serve, ask, ends } = cluster(1);
     ask({ to: [3] });

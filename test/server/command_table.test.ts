@@ -7,7 +7,6 @@ import { bytesOf, textOf } from '../../sim/model/reply.ts';
 import { commandsIn } from '../../sim/model/request.ts';
 import { FAMILIES } from '../../sim/model/table.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import type { Verb } from '../../src/kinds/index.ts';
 import { isPoint, isWrite, keysOf } from '../../src/kv/operations/operation.ts';
 import { ask } from '../../src/protocol/command.ts';
 import { CommandTable, makeCommand } from '../../src/protocol/command_table.ts';
@@ -55,7 +54,7 @@ describe('the command table', () => {
       const generator = new Generator({ random: new SimRandom(`${seed}`), latest, families, without: [] });
       const drawn = Array.from({ length: 200 }, () => commandsIn(generator.request('store').action));
       for (const [verb, ...args] of drawn.flat()) {
-        const { access, keys } = COMMANDS[verb as Verb];
+        const { access, keys } = COMMANDS[verb];
         const command = makeCommand(utf8(verb), args.map(bytesOf), { ...CONTEXT, used: [] });
         if (command.verb !== 'ask') throw new Error(`${verb} ${args} is no request`);
         const { request } = command;

@@ -1,13 +1,16 @@
+import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { leafCommands } from '../../src/access/command_rules.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
-import { makeCommand } from '../../src/protocol/command_table.ts';
+import { CommandTable, makeCommand } from '../../src/protocol/command_table.ts';
 import { OK } from '../../src/protocol/reply.ts';
 import type { ClientState } from '../../src/server/clients/client_state.ts';
-import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
+import { COMMAND_TABLE, COMMANDS } from '../../src/server/features/command_table.ts';
 import { type Feature, feature, type Services } from '../../src/server/features/feature.ts';
 import { FEATURES, RunningFeatures } from '../../src/server/features/running_features.ts';
 import { CONTEXT } from '../protocol/readable.ts';
+import { CLOCKS } from './clocks.ts';
+import { ServerRig } from './rig.ts';
 
 const start = () => ({});
 
@@ -17,11 +20,11 @@ function started(...features: Feature[]) {
   return running;
 }
 
-it('gives a feature only what it needs, what those that it uses have started, and its own state', () => {
+it('gives a feature only what it needs, and the state of those that it uses', () => {
   const low = feature({ needs: ['bus'], start: () => ({ one: 1 }) });
   const middle = feature({ uses: [low], start: ({ one }) => ({ two: one + 1 }) });
-  const high = feature({ needs: ['clock'], uses: [middle], start: ({ two }) => ({ three: two + 1 }) });
-  expect(started(high).partsOf(high)).toEqual({ clock: 'the clock', two: 2, three: 3 });
+  const high = feature({ needs: ['clock'], uses: [middle], start: (given) => ({ given }) });
+  expect(started(high).stateOf(high)).toEqual({ given: { clock: 'the clock', two: 2 } });
 });
 
 it('passes an event once to each feature that listens, in the order of their starts', () => {
@@ -51,4 +54,21 @@ it('has a handler for each row of the command table, and a row for each handler'
   ]);
   // MULTI turns the task SCRIPT LOAD into that one.
   expect(new Set(declared)).toEqual(new Set([...parsed, 'node script|load']));
+});
+
+it('runs the feature that CONTRIBUTING.md shows', () => {
+  const inItsFolder = readFileSync('test/server/clocks.ts', 'utf8')
+    .replace(/^.*\n/, '')
+    .replaceAll('../../src/server/features/', '../')
+    .replaceAll('../../src/server/', '../../')
+    .replaceAll('../../src/', '../../../');
+  expect(readFileSync('CONTRIBUTING.md', 'utf8')).toContain(inItsFolder);
+  const rig = new ServerRig(3, { commands: new CommandTable({ ...COMMANDS, ...CLOCKS.commands }) });
+  const client = rig.connect(rig.leader());
+  for (const { node } of rig.machines) {
+    const { features, options, peers } = (node ?? expect.fail()).internals;
+    features.start({ options, clock: options.clock, bus: peers.bus } as Services, [CLOCKS]);
+  }
+  expect(client.ask('INFO server\r\n')).toMatch(/^wall_ms:\d+/m);
+  expect(client.ask('CLOCKS\r\n').match(/^:\d$/gm)?.sort()).toEqual([':1', ':2', ':3']);
 });

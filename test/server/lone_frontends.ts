@@ -43,6 +43,6 @@ export function loneFrontends(later: (task: () => void) => void, router: object,
     },
   } as unknown as Services;
   features.start(services);
-  features.partsOf(USERS).users.isTrusted = () => true;
+  features.stateOf(USERS).users.isTrusted = () => true;
   return { clients, ...assembleFrontends(services, features, {} as PieceExchange) };
 }

@@ -160,10 +160,10 @@ describe('a plain PUBLISH', () => {
 
   it('is dropped if later messages have overtaken it on a new connection', () => {
     const { client, heard, internals, follower, other } = cluster();
-    const received = vi.spyOn(internals(other).features.partsOf(PUBSUB).pubsub, 'onQuestions');
+    const received = vi.spyOn(internals(other).features.stateOf(PUBSUB).pubsub, 'onQuestions');
     for (const text of ['1', '2']) client.ask(`PUBLISH c ${text}`);
     internals(other)
-      .features.partsOf(PUBSUB)
+      .features.stateOf(PUBSUB)
       .pubsub.onQuestions(follower, received.mock.calls[0][1], () => {});
     expect(heard()).toEqual(['1', '2']);
   });

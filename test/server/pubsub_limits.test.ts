@@ -16,7 +16,7 @@ function start(nodes = 1) {
   const rig = new ShardRig(nodes, { logger: { log: (_level, event) => void events.push(event) } });
   const { clients, frontends, features, peers, shards } = (rig.machine(rig.leader()).node ?? expect.fail())
     .internals;
-  const { pubsub } = features.partsOf(PUBSUB);
+  const { pubsub } = features.stateOf(PUBSUB);
   const connect = (line: string) => {
     const connection = {
       bufferedBytes: 0,

@@ -155,7 +155,7 @@ describe('a backup of shards', () => {
     tellers.forEach(transfer);
     // The nodes hold their tables at different times, so only the lock makes those one moment.
     for (const { id, node, clock } of rig.machines) {
-      const source = node?.internals.features.partsOf(BACKUP).backups ?? expect.fail();
+      const source = node?.internals.features.stateOf(BACKUP).backups ?? expect.fail();
       const hold = source.hold.bind(source);
       source.hold = (client, args, done) => {
         const copies = args.map((word) => word.slice());
@@ -214,7 +214,7 @@ describe('a backup of shards', () => {
   it('refuses the shards of another cluster at the address of a member', () => {
     const rig = split(2, 'SHARD SET REPLICAS 1');
     const backups = new Backups(rig);
-    const { backups: source } = rig.machine(2).node?.internals.features.partsOf(BACKUP) ?? expect.fail();
+    const { backups: source } = rig.machine(2).node?.internals.features.stateOf(BACKUP) ?? expect.fail();
     // A node of another cluster may have the same shards, but never this backup's lock.
     source.hold = (_client, args, done) => {
       const held = args.map((word) => ({ shard: Number(fromUtf8(word)), index: 9, tables: [], locks: [] }));

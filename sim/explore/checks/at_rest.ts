@@ -41,16 +41,16 @@ export function leftoverOf({ world, hasTrueClocks, pastFaults }: RunState): Fail
     if (node === null) continue;
     const { features, pieces } = node.internals;
     const { memory, sessions: clients } = node.internals.clients;
-    const { pubsub } = features.partsOf(PUBSUB);
+    const { pubsub } = features.stateOf(PUBSUB);
     const groups = [...node.groups.values()];
     const status = node.status();
     const wrong =
       isWhole && hasTrueClocks ? Object.keys(HEALTHY).filter((name) => status[name] !== HEALTHY[name]) : [];
     const held = {
-      'blocked clients': features.partsOf(BLOCKING).blocked.count,
+      'blocked clients': features.stateOf(BLOCKING).blocked.count,
       subscribers: pubsub.subscriptions.subscribers,
-      monitors: Number(features.partsOf(MONITOR).monitors.isOn),
-      trackers: features.partsOf(TRACKING).tracking.clients,
+      monitors: Number(features.stateOf(MONITOR).monitors.isOn),
+      trackers: features.stateOf(TRACKING).tracking.clients,
       channels: SCOPES.reduce((sum, scope) => sum + pubsub.subscriptions.sizeOf(scope), 0),
       'bytes of waiting messages': pubsub.delivery.waitingBytes,
       snapshots: groups.reduce((sum, { store }) => sum + store.statistics().snapshots, 0),

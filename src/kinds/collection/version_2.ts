@@ -18,10 +18,10 @@ export type Version = 1 | 2;
 type Version2<Type extends string> = `${Type}${typeof SUFFIX}`;
 
 /** The entry, and the second version of its operation. Both run the same function, which asks `isVersion2`. */
-export function inTwoVersions<Verb extends string>(
-  first: Definition<Verb>,
+export function inTwoVersions(
+  first: Definition,
   peerRevision: Operation['peerRevision'] = PeerRevision.SecondVersions,
-): Definition<Verb>[] {
+): Definition[] {
   const { operation } = first;
   assert(operation !== null, 'only an operation has versions');
   const type = interned(operation.type + SUFFIX) as Request['type'];

@@ -359,6 +359,7 @@ function parseFrequency(args: readonly Uint8Array[], context: CommandContext): C
     checkKeys(args, context) ?? {
       verb: 'node',
       name: 'object|freq',
+      showsKeys: true,
       args: [args[0], utf8(context.bucket)],
       about,
     }

@@ -40,7 +40,7 @@ const CHECKSUM_BYTES_PER_STEP = 64;
 const CANNOT_READ = 'DUMP cannot read this value; use envelopedb export';
 const TOO_LARGE = `a dumped value has at most ${VALUE_BYTES_MAX} bytes; use envelopedb export (max value bytes)`;
 
-export function dumpCommand(installed: Installed): Definition<'DUMP'> {
+export function dumpCommand(installed: Installed): Definition {
   return define('dump-payload', {
     commands: {
       DUMP: {

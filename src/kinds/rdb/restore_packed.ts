@@ -52,7 +52,7 @@ const CHUNK_BYTES = size('payload-chunk-bytes', 16 * 1024, 7);
 const BYTES_PER_STEP = 128;
 const COMMAND_STEPS = 10;
 
-export function restorePacked(commands: () => Commands): Definition<never> {
+export function restorePacked(commands: () => Commands): Definition {
   return define('restore-payload-v2', {
     is: 'point-write',
     fields: {

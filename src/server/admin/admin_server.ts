@@ -74,14 +74,14 @@ async function refusalOf(
   tls: TlsIdentity | undefined,
   node: Node,
 ): Promise<Answer | null> {
-  const why = clientRefusal({ tls }, node.internals.shards.options.security ?? {});
+  const why = clientRefusal({ tls }, node.internals.options.security ?? {});
   if (why !== null) return [403, why];
-  const caller = await callerOf(request, tls, node);
+  const caller = await callerOf(request, tls, node.internals);
   if (caller === null)
     return [
       401,
       'a user and its password are required',
       { 'www-authenticate': 'Basic realm="envelopedb", charset="UTF-8"' },
     ];
-  return mayRun(caller, 'info', node) ? null : [403, 'this user may not ask INFO'];
+  return mayRun(caller, 'info', node.internals.commands) ? null : [403, 'this user may not ask INFO'];
 }

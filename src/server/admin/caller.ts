@@ -6,10 +6,12 @@ import { DEFAULT_USER } from '../../access/user.ts';
 import { formatAddress } from '../../base/address.ts';
 import type { TlsIdentity } from '../../io/network.ts';
 import { printable } from '../../protocol/arguments.ts';
+import type { Commands } from '../../protocol/command.ts';
 import type { Login } from '../clients/client_state.ts';
+import type { RunningFeatures } from '../features/running_features.ts';
 import { USERS } from '../features/users/index.ts';
 import { checkPassword } from '../features/users/login_commands.ts';
-import type { Node } from '../node/node.ts';
+import type { NodeOptions } from '../options/node_options.ts';
 
 export interface Caller {
   readonly rights: Rights;
@@ -26,9 +28,9 @@ export type Credentials = Pick<Caller, 'login' | 'certified'>;
 export async function callerOf(
   { headers, socket }: IncomingMessage,
   tls: TlsIdentity | undefined,
-  node: Node,
+  { options, features }: { readonly options: NodeOptions; readonly features: RunningFeatures },
 ): Promise<Caller | null> {
-  const parts = node.internals.features.partsOf(USERS);
+  const parts = { options, ...features.stateOf(USERS) };
   const { users, refusals } = parts;
   const certified = tls?.name ?? null;
   const remote = formatAddress({ host: socket.remoteAddress ?? 'unknown', port: socket.remotePort ?? 0 });
@@ -52,8 +54,7 @@ export async function callerOf(
 }
 
 /** Only for commands without keys. @param name As in access rules: `info`, `shard|list`. */
-export function mayRun({ rights }: Pick<Caller, 'rights'>, name: string, node: Node): boolean {
-  const { commands } = node.internals.features.partsOf(USERS);
+export function mayRun({ rights }: Pick<Caller, 'rights'>, name: string, commands: Commands): boolean {
   const verb = commands.all.find((one) => one.name === name.split('|')[0]);
   const row = verb?.subcommands?.all.find((one) => one.name === name) ?? verb;
   return row !== undefined && rights.check({ verb: 'node', name: 'info', args: [] }, [row]) === null;

@@ -96,7 +96,6 @@ function versions(out: Families, { internals: { peers } }: Node): void {
 
 function clients(out: Families, { counts, connections, statistics, memory }: Clients): void {
   requests(out, statistics);
-
   out.counter(
     'keyspace_lookups_total',
     'Answers to GET',
@@ -249,7 +248,7 @@ function health(out: Families, node: Node, totals: GroupTotals, { events }: Metr
     'How long the oldest pending sync has waited, or syncs usually take if that is longer',
     node.diskMonitor.waitMs / 1000,
   );
-  const space = node.internals.shards.options.diskSpace?.();
+  const space = node.internals.options.diskSpace?.();
   out.gauge('disk_free_bytes', 'Space left for the data directory', space?.freeBytes ?? []);
   out.gauge('disk_size_bytes', 'Size of the file system of the data directory', space?.totalBytes ?? []);
   out.gauge(
@@ -337,8 +336,8 @@ function memory(out: Families, node: Node, totals: GroupTotals, { pageCache }: M
   const used = {
     memtables: totals.storeGauge('memtableBytes'),
     block_cache: totals.storeGauge('blockCacheBytes'),
-    cursors: features.partsOf(CURSORS).cursors.bytes,
-    scripts: features.partsOf(SCRIPTS).scripts.bytes,
+    cursors: features.stateOf(CURSORS).cursors.bytes,
+    scripts: features.stateOf(SCRIPTS).scripts.bytes,
     resident_set: HEAP_GROWTH * residentBytes,
     clients: clients.memory.recount(),
     vectors: vectorMemory.bytes,

@@ -38,14 +38,10 @@ export interface Share {
 export class ClientState<Parser extends ParserState = ParserState> extends ConnectionState<Parser> {
   readonly wait: LeaderWait;
   readonly #pipeline: Pipeline;
-
   group: HostedGroup;
-
   /** The default consistency of reads. Undefined means linearizable. */
   terms: ReadTerms | undefined;
-
   hasAskedInfo = false;
-
   /** The client has asked for the map of slots, as Redis' cluster clients do, so it follows MOVED. */
   followsMoved = false;
   /** Null unless the client came to the cluster port. */
@@ -59,18 +55,10 @@ export class ClientState<Parser extends ParserState = ParserState> extends Conne
   subscriber: Subscriber | null = null;
   /** A driver's subscriptions, each with a subscriber of its own. Null until the first. */
   streamSubscribers: Set<Subscriber> | null = null;
-
   /** Set in a relay whose client tracks keys at the proxy. */
   scriptKeys: KeyCollector | null = null;
 
-  constructor(
-    id: number,
-    connection: Connection,
-    parser: Parser,
-
-    shards: Shards,
-    nowMs: number,
-  ) {
+  constructor(id: number, connection: Connection, parser: Parser, shards: Shards, nowMs: number) {
     super(id, connection, parser, nowMs);
     const { clock, timeouts = DEFAULT_TIMEOUTS } = shards.options;
     this.wait = new LeaderWait(clock, timeouts.noLeaderMs);

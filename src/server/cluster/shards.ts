@@ -54,7 +54,6 @@ export class Shards implements ShardContext {
   readonly scripts: ScriptRounds;
   readonly reads: ShardReads;
   readonly gossip: ShardGossip;
-
   readonly #parts: ShardsOptions;
   readonly #replicas: ShardReplicas;
   readonly #upkeep: ShardUpkeep;
@@ -98,7 +97,6 @@ export class Shards implements ShardContext {
     });
     this.reads = new ShardReads(this.map);
     this.gossip = new ShardGossip(this);
-
     this.#upkeep = new ShardUpkeep(this);
     this.#schedule = new ReviewSchedule(this);
     this.#balancer = new Balancer(this);

@@ -33,15 +33,10 @@ export function classOf(command: ClientCommand): CommandClass {
     case 'group':
       return 'alone';
     case 'node':
-      return showsKeys(command.name) ? 'alone' : 'local';
+      return command.showsKeys ? 'alone' : 'local';
     default:
       return 'local';
   }
-}
-
-/** The node answers these by itself, but they show keys, so its copy of the users must be recent. */
-export function showsKeys(name: string): boolean {
-  return name === 'traffic|keys' || name === 'traffic|bigkeys' || name === 'object|freq';
 }
 
 /** Whether the command waits for something to take or read, as BLPOP does. */

@@ -99,8 +99,8 @@ export class CommandLoop {
   applyBackPressure(): void {
     const { memory, waitingBytes } = this.#options;
     const session = this.#session;
-    const hasBacklog =
-      this.#client.parser.unreadBytes > waitingBytes.value && session.isOpen && this.#mustWait();
+    if (!session.isOpen) return;
+    const hasBacklog = this.#client.parser.unreadBytes > waitingBytes.value && this.#mustWait();
     const wanted = !hasBacklog
       ? 'read'
       : this.hasUnread

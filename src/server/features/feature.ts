@@ -59,7 +59,7 @@ export interface Events extends ClientEvents {
   result(request: Request, result: Result): void;
   /** Leaves out the batches that wait on purpose. */
   batch(client: ClientState, batch: AnsweredBatch): void;
-  /** The client's subscriptions and other modes end, by RESET or because its session closes. It may come more than once. */
+  /** The client's subscriptions and other modes end, by RESET, as a RESP session closes, or as a proxy stops listening. */
   clientReset(client: ClientState): void;
   /** A replica has started on this node. */
   group(hosted: HostedGroup): void;

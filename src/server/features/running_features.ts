@@ -58,11 +58,11 @@ export class RunningFeatures {
     for (const feature of features) this.#start(feature, { ...services, reports });
   }
 
-  /** For the node's assembly and its admin port. A feature names others in `uses` instead. */
-  partsOf<Parts>(feature: Feature<object, Parts>): Parts {
+  /** What its `start` has returned, for the node's assembly and its admin port. A feature names others in `uses` instead. */
+  stateOf<Own extends object>(feature: Feature<Own>): Own {
     const running = this.#running.get(feature);
     assert(running !== undefined, 'a feature starts before it is used');
-    return running.parts;
+    return running.own as Own;
   }
 
   answer(name: string, args: readonly Uint8Array[], client: ClientState): Reply {

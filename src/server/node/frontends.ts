@@ -43,12 +43,12 @@ export function assembleFrontends(
   features: RunningFeatures,
   pieces: PieceExchange,
 ): Frontends {
-  const { users, refusals } = features.partsOf(USERS);
-  const { pubsub, notifications } = features.partsOf(PUBSUB);
-  const { scripts, functions } = features.partsOf(SCRIPTS);
-  const { cursors } = features.partsOf(CURSORS);
-  const waits = features.partsOf(BLOCKING);
-  const topology = features.partsOf(TOPOLOGY);
+  const { users, refusals } = features.stateOf(USERS);
+  const { pubsub, notifications } = features.stateOf(PUBSUB);
+  const { scripts, functions } = features.stateOf(SCRIPTS);
+  const { cursors } = features.stateOf(CURSORS);
+  const waits = features.stateOf(BLOCKING);
+  const topology = { options: shards.options, shards, clients, ...features.stateOf(TOPOLOGY) };
 
   const conversation: ConversationParts = {
     shards,

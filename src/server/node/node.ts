@@ -54,6 +54,19 @@ import { Shutdown } from './shutdown.ts';
 
 export type { NodeOptions } from '../options/node_options.ts';
 
+interface Internals {
+  readonly options: NodeOptions;
+  readonly commands: Commands;
+  readonly log: Log;
+  readonly peers: Peers;
+  readonly shards: Shards;
+  readonly pieces: PieceExchange;
+  readonly vectorMemory: VectorMemory;
+  readonly clients: Clients;
+  readonly features: RunningFeatures;
+  readonly frontends: Frontends;
+}
+
 export class Node {
   readonly replica: Replica;
   readonly groupLog: GroupLog;
@@ -61,6 +74,7 @@ export class Node {
   readonly hardState: HardStateFile;
   readonly diskMonitor: DiskMonitor;
   readonly #options: NodeOptions;
+  readonly #commands: Commands;
   readonly #log: Log;
   readonly #groups = new Map<GroupId, HostedGroup>();
   /** Those of the hosted groups, and of the shards that lie on other nodes. */
@@ -134,7 +148,7 @@ export class Node {
     };
     const features = this.#features;
     const { events } = features;
-    const { commands = COMMAND_TABLE } = options;
+    this.#commands = options.commands ?? COMMAND_TABLE;
     this.#vectorMemory = vectorMemory;
     this.#pieces = new PieceExchange(options, peers.bus, onFailure);
     const shared: SharedParts = {
@@ -146,10 +160,10 @@ export class Node {
       diskMonitor,
       encoder: new MessageEncoder(),
       vectorMemory,
-      commands,
+      commands: this.#commands,
       backfillPace: new BackfillPace(options.vectors?.backfillPauseMs),
-      cursors: () => features.partsOf(CURSORS).cursors,
-      audienceOf: (message) => features.partsOf(PUBSUB).pubsub.subscriptions.audienceOf(message),
+      cursors: () => features.stateOf(CURSORS).cursors,
+      audienceOf: (message) => features.stateOf(PUBSUB).pubsub.subscriptions.audienceOf(message),
       onFailure,
       first: () => first,
       onHosted: (hosted) => events.group(hosted),
@@ -192,8 +206,8 @@ export class Node {
     };
     const clients = new Clients({ shards, budget: vectorMemory, port: () => this.port, events });
     this.#clients = clients;
-    this.#frontends = this.#startFeatures(commands);
-    const { users, refusals } = features.partsOf(USERS);
+    this.#frontends = this.#startFeatures();
+    const { users, refusals } = features.stateOf(USERS);
     this.#listeners = new Listeners({
       options,
       peers,
@@ -224,13 +238,15 @@ export class Node {
 
   /** Clients must log in, as far as this node knows. */
   get needsLogin(): boolean {
-    return !this.#features.partsOf(USERS).users.isOpen;
+    return !this.#features.stateOf(USERS).users.isOpen;
   }
 
   /** Like `ACL SETUSER` without a login, for the program that runs the node. */
   setUser(name: string, rules: readonly string[], done: (error: Error | null) => void): void {
-    setUser([name, ...rules].map(utf8), this.#features.partsOf(USERS), (reply) =>
-      done(reply.type === 'error' ? new Error(reply.text) : null),
+    setUser(
+      [name, ...rules].map(utf8),
+      { commands: this.#commands, ...this.#features.stateOf(USERS) },
+      (reply) => done(reply.type === 'error' ? new Error(reply.text) : null),
     );
   }
 
@@ -273,8 +289,10 @@ export class Node {
   }
 
   /** For the admin port and the simulator; not a stable interface. */
-  get internals() {
+  get internals(): Internals {
     return {
+      options: this.#options,
+      commands: this.#commands,
       log: this.#log,
       peers: this.#peers,
       shards: this.#shards,
@@ -320,7 +338,7 @@ export class Node {
     });
   }
 
-  #startFeatures(commands: Commands): Frontends {
+  #startFeatures(): Frontends {
     const [options, peers] = [this.#options, this.#peers];
     const { clock, limits = DEFAULT_LIMITS, answers } = options;
     const services = {
@@ -332,7 +350,7 @@ export class Node {
       groups: this.#groups,
       disk: this.diskMonitor,
       clients: this.#clients,
-      commands,
+      commands: this.#commands,
       limits: { ...limits, commonRevision: () => peers.commonRevision(), answers },
       status: () => this.status(),
       onFailure: (error: Error) => this.#fail(error),

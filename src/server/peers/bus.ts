@@ -2,7 +2,8 @@
  * Carries the messages between nodes that belong to no Raft group. `send` and `on` pass single messages. `ask` and `answer`
  * put a question to some peers, and collect their answers until a deadline.
  *
- * A message arrives at most once, and in order with the sender's forwarded batches. It is lost while the link is down.
+ * What `send` sends arrives at most once, and unless it is urgent, in order with the sender's forwarded batches. It is lost
+ * while the link is down.
  * Every version ignores the types that it does not know, so an earlier node is simply silent.
  */
 
@@ -40,7 +41,7 @@ export interface AskOptions<Answer> {
   readonly to?: readonly NodeId[];
   readonly fields?: Fields;
   readonly waitMs: number;
-  /** Default: a new one. A question with the id of one that has ended takes that one's late answers. */
+  /** Default: a new one. No open question may have it. A question with the id of one that has ended takes that one's late answers. */
   readonly id?: number;
   /** An answer that fails this test is ignored. */
   readonly accepts?: (fields: Fields) => boolean;
@@ -111,14 +112,17 @@ export class Bus {
   answer<Answer>(
     query: Query<Answer>,
     respond: (fields: Fields, reply: (fields: Fields) => void, id: number) => void,
+    onLateAnswer?: (answer: Answer) => void,
   ): void {
     this.on(query.question, (from, [, raw, ...fields]) => {
       const id = decodeNumber(raw);
       respond(fields, (answer) => this.send(from, [query.answer, id, ...answer]), id);
     });
-    this.on(query.answer, (from, [, id, ...fields]) =>
-      this.#unanswered.get(keyOf(query, decodeNumber(id), from))?.take(fields),
-    );
+    this.on(query.answer, (from, [, id, ...fields]) => {
+      const unanswered = this.#unanswered.get(keyOf(query, decodeNumber(id), from));
+      if (unanswered === undefined) onLateAnswer?.(query.decode(fields));
+      else unanswered.take(fields);
+    });
   }
 
   /** It does not ask this node itself. */

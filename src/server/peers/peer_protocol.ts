@@ -107,7 +107,7 @@ export type PeerFrame =
       readonly message: Fields;
       readonly isUrgent?: boolean;
     }
-  /** Messages and other questions about subscribers, and their answers; see `server/pubsub`. */
+  /** Messages and other questions about subscribers, and their answers; see `server/features/pubsub`. */
   | {
       readonly kind: 'pubsub';
       readonly sender: number;

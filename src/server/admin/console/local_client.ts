@@ -26,7 +26,7 @@ export interface LocalClient {
 }
 
 export interface LocalClientOptions {
-  readonly node: Node;
+  readonly node: Pick<Node['internals'], 'options' | 'clients' | 'features' | 'frontends'>;
   readonly caller: Omit<Caller, 'rights'>;
   readonly bucket?: string;
   /** The connection ends when its replies together are longer. */
@@ -38,13 +38,13 @@ export async function withLocalClient<Value>(
   { node, caller, bucket = DEFAULT_BUCKET, replyBytesMax = Number.POSITIVE_INFINITY }: LocalClientOptions,
   work: (client: LocalClient) => Promise<Value>,
 ): Promise<Value> {
-  const { shards, clients, features, frontends } = node.internals;
-  const { clock } = shards.options;
+  const { options, clients, features, frontends } = node;
+  const { clock } = options;
   const [near, far] = [new PipeEnd(caller), new PipeEnd(caller)];
   [near.other, far.other] = [far, near];
   far.handler = frontends.openSession(far, RESP_CODEC);
   const state = [...clients.sessions.keys()].findLast(({ connection }) => connection === far);
-  state?.logIn(caller.login, features.partsOf(USERS).users);
+  state?.logIn(caller.login, features.stateOf(USERS).users);
   if (state !== undefined) state.name = 'console';
   let replyBytes = 0;
   const connect = (_address: unknown, handler: ConnectionHandler): Connection => {

@@ -99,7 +99,7 @@ export async function answer(
   if (topic === 'status') return statusOf(node);
   if (topic === 'sample') return sampleOf(node);
   if (topic === 'searching') {
-    const { isWalking, completedAtMs } = features.partsOf(TRAFFIC).bigKeys;
+    const { isWalking, completedAtMs } = features.stateOf(TRAFFIC).bigKeys;
     return (
       completedAtMs === null ||
       (isWalking && shards.options.clock.monotonicMs() - completedAtMs > WALK_FRESH_MS)
@@ -108,7 +108,9 @@ export async function answer(
   if (!Object.hasOwn(LISTS, topic)) throw new Error('its version does not know this question');
   const caller = { login, certified, remote: REMOTE };
   const read = LISTS[topic as keyof Lists];
-  return await withLocalClient<Answers[Topic]>({ node, caller }, ({ ask }) => read(ask, shards.options.id));
+  return await withLocalClient<Answers[Topic]>({ node: node.internals, caller }, ({ ask }) =>
+    read(ask, shards.options.id),
+  );
 }
 
 function statusOf(node: Node): Answers['status'] {
@@ -121,7 +123,7 @@ function statusOf(node: Node): Answers['status'] {
     clients: clients.sessions.size,
     memory_bytes: processUsage?.().memoryBytes,
     uptime_seconds: Math.floor(
-      (shards.options.clock.monotonicMs() - features.partsOf(INFO).startedAtMs) / 1000,
+      (shards.options.clock.monotonicMs() - features.stateOf(INFO).startedAtMs) / 1000,
     ),
   };
 }
@@ -133,7 +135,7 @@ function sampleOf({ internals: { shards, clients, features, log }, diskMonitor }
     .filter((one) => one.isRequest)
     .map((one) => one.durations.cumulative());
   return {
-    startedAtMs: features.partsOf(INFO).startedAtWallMs,
+    startedAtMs: features.stateOf(INFO).startedAtWallMs,
     atMs: shards.options.clock.monotonicMs(),
     latencies: [...BOUNDS_MS, 0].map((_bound, at) => counts.reduce((sum, one) => sum + one[at], 0)),
     errors: clients.counts.errors,
@@ -144,7 +146,7 @@ function sampleOf({ internals: { shards, clients, features, log }, diskMonitor }
     memoryBytes: usage?.memoryBytes ?? 0,
     freeBytes: diskSpace?.()?.freeBytes ?? null,
     clients: clients.sessions.size,
-    slots: [...features.partsOf(TRAFFIC).traffic.slotTotals],
+    slots: [...features.stateOf(TRAFFIC).traffic.slotTotals],
   };
 }
 

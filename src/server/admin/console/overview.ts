@@ -34,7 +34,7 @@ export async function overviewOf(node: Node, questions: NodeQuestions, caller: C
   const work = nodes.flatMap(({ id, fields }) =>
     fields.backups ? [`A backup is being read from node ${id}`] : [],
   );
-  if (shards.map.isSplit && mayRun(caller, 'shard|status', node)) {
+  if (shards.map.isSplit && mayRun(caller, 'shard|status', node.internals.commands)) {
     const status = parseShardStatus(formatFields(shardStatus(shards)));
     if (!status.isSettled) work.push(`Shards: ${describeWork(status)}`);
   }
@@ -44,7 +44,7 @@ export async function overviewOf(node: Node, questions: NodeQuestions, caller: C
     commonPeerRevision: peers.commonRevision(),
     upgrade,
     nodes,
-    shards: mayRun(caller, 'shard|list', node) ? shardViews(node) : null,
+    shards: mayRun(caller, 'shard|list', node.internals.commands) ? shardViews(node) : null,
     work,
     problems: problemsOf({ self, leader, upgrade, nodes }),
   };

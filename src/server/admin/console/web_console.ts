@@ -60,7 +60,7 @@ const STATUS_ROUTES = new Map<string, Route>([
     'plots',
     ({ node, history, caller, field }) => ({
       ...history.plots(Number(field('spanMs')) || Number.POSITIVE_INFINITY),
-      ...(!mayRun(caller, 'traffic|slots', node) && { heat: null }),
+      ...(!mayRun(caller, 'traffic|slots', node.internals.commands) && { heat: null }),
     }),
   ],
 ]);
@@ -133,25 +133,25 @@ export class WebConsole implements Site {
     if (!isKnownHost(request.headers, this.#options.names)) return UNKNOWN_HOST;
     if (this.#served === null) return [503, 'the node is starting'];
     const { node } = this.#served;
-
-    const refusal = clientRefusal({ tls }, node.internals.shards.options.security ?? {});
+    const refusal = clientRefusal({ tls }, node.internals.options.security ?? {});
     if (refusal !== null) return [403, refusal];
     if (!path.startsWith(API)) return await serveFile(path.slice(FILES.length) || 'index.html', request);
     if (request.method !== 'POST') return [405, 'use POST', { allow: 'POST' }];
     if (!isFromOwnPage(request.headers)) return [403, "only the console's own page may call this"];
-    const caller = await callerOf(request, tls, node);
+    const caller = await callerOf(request, tls, node.internals);
     // Without `www-authenticate` the browser neither asks for the password nor keeps it.
     if (caller === null) return [401, 'a user and its password are required'];
     const name = path.slice(API.length);
     const { showsData } = this.#options;
     const identity: Identity = {
       user: caller.rights.user.name,
-      node: node.internals.shards.options.id,
+      node: node.internals.options.id,
       showsData,
     };
     const route = name === 'identity' ? () => identity : (STATUS_ROUTES.get(name) ?? DATA_ROUTES.get(name));
     if (route === undefined) return [404, 'the console has no such call'];
-    if (STATUS_ROUTES.has(name) && !mayRun(caller, 'info', node)) return [403, 'this user may not ask INFO'];
+    if (STATUS_ROUTES.has(name) && !mayRun(caller, 'info', node.internals.commands))
+      return [403, 'this user may not ask INFO'];
     if (DATA_ROUTES.has(name) && !showsData) return [403, 'this node runs without --admin-console data'];
     if (this.#calls >= CALLS_MAX) return [503, 'the console is busy: try again'];
     this.#calls++;
@@ -206,7 +206,7 @@ function asUser(
   replyBytesMax = PAGE_REPLY_BYTES_MAX,
 ): Promise<unknown> {
   const bucket = field('bucket') || 'default';
-  return withLocalClient({ node, caller, bucket, replyBytesMax }, work);
+  return withLocalClient({ node: node.internals, caller, bucket, replyBytesMax }, work);
 }
 
 function scanAsUser(call: Call, work: (ask: LocalClient['ask']) => Promise<unknown>): Promise<unknown> {

@@ -95,13 +95,11 @@ export function hostGroup(
     members.length === 1 && shard === null ? 'throw' : 'wait',
     new StateDigest(options.digestWindowEntries),
   );
-
   const replica = new Replica({
     id,
     founders: foundersOf(group, options),
     onCrossSlot: shared.onCrossSlot,
     shard: shard?.hooks,
-
     prepareSplit: (entry, at) => shared.prepareSplit(hosted, entry, at),
     addresses: options.addresses ?? new Map(),
     timing: options.timing ?? DEFAULT_TIMING,

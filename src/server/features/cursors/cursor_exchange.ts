@@ -10,7 +10,7 @@ import { PeerRevision } from '../../../base/peer_revision.ts';
 import type { Clock } from '../../../io/clock.ts';
 import { decodeBytes, decodeList, decodeNumber, decodeText } from '../../../kv/requests/field_codecs.ts';
 import type { NodeId } from '../../../raft/message.ts';
-import type { Bus, Query } from '../../peers/bus.ts';
+import type { Bus, CancelQuestion, Query } from '../../peers/bus.ts';
 import { messageTypes } from '../../peers/node_messages.ts';
 import { bytesOfCursor, type Cursor, type CursorTable } from './cursor_table.ts';
 
@@ -48,8 +48,12 @@ export class CursorExchange {
     this.#table = table;
     this.#bus = bus;
     this.#clock = clock;
-    bus.answer(LOOKUP, ([numbers], reply) =>
-      reply([encodeLatest(decodeNumbers(numbers).flatMap((number) => table.get(number) ?? []))]),
+    bus.answer(
+      LOOKUP,
+      ([numbers], reply) =>
+        reply([encodeLatest(decodeNumbers(numbers).flatMap((number) => table.get(number) ?? []))]),
+      // The client will try again.
+      (rows) => this.#learn(rows),
     );
     bus.on(MessageType.CursorNews, (_from, [, issued, used]) => {
       for (const number of decodeNumbers(used)) table.markUsed(number);
@@ -76,6 +80,7 @@ export class CursorExchange {
       done();
       return;
     }
+    let cancel: CancelQuestion = () => {};
     const end = (): void => {
       if (!this.#lookups.delete(lookup)) return;
       cancel();
@@ -83,7 +88,7 @@ export class CursorExchange {
     };
     const lookup = { numbers, end };
     this.#lookups.add(lookup);
-    const cancel = bus.ask(LOOKUP, {
+    cancel = bus.ask(LOOKUP, {
       id: this.#nextId++,
       to: asked,
       fields: [numbers.map(Number)],

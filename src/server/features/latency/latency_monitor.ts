@@ -48,13 +48,9 @@ export class LatencyMonitor {
     if (ms > 0) this.#awaitPulse();
   }
 
-  isSpike(ms: number): boolean {
-    return this.#thresholdMs > 0 && ms >= this.#thresholdMs;
-  }
-
   /** Ignores a duration below the threshold. */
   add(event: LatencyEvent, durationMs: number): void {
-    if (!this.isSpike(durationMs)) return;
+    if (this.#thresholdMs === 0 || durationMs < this.#thresholdMs) return;
     const second = Math.floor(this.#clock.wallMs() / 1000);
     const spikes = this.events.get(event) ?? { latest: [], highestMs: 0 };
     const { latest } = spikes;

@@ -96,7 +96,6 @@ export class StopCheck {
     const [id, check] = [random.below(2 ** 32), new Check()];
     const patienceMs = PATIENCE_TIMEOUTS * timing.electionTimeoutMs;
     const deadlineMs = clock.monotonicMs() + patienceMs;
-
     for (;;) {
       const asked = members.filter((peer) => peers.isUp(peer) && !this.#isEarlier(peer));
       // All rounds have one id, so that a slow answer counts in a later one.
@@ -112,7 +111,6 @@ export class StopCheck {
       const problems = this.#problemsWithout(node, check);
       const isSure = problems.length === 0 && asked.every((peer) => check.reaches.has(peer));
       if (!isSure && clock.monotonicMs() < deadlineMs && !calls.isStopped) continue;
-
       if (problems.length === 0) return { type: 'ok' };
       return errorResult('invalid', `node ${node} must not be stopped now: ${problems.join('; ')}`);
     }

@@ -20,8 +20,8 @@ export const TRAFFIC = feature({
       group: 'server',
       help: ['KEYS|BIGKEYS|SLOTS|WALK [count]', 'The hot keys, big keys and load by slot of this node'],
       ...familyWithHelp('TRAFFIC', 'admin', {
-        KEYS: immediateCommand('traffic|keys', ADMIN, 0, 1),
-        BIGKEYS: task('traffic|bigkeys', { ...ADMIN, isRepeatable: true }, 0, 1),
+        KEYS: immediateCommand('traffic|keys', { ...ADMIN, showsKeys: true }, 0, 1),
+        BIGKEYS: task('traffic|bigkeys', { ...ADMIN, showsKeys: true, isRepeatable: true }, 0, 1),
         SLOTS: immediateCommand('traffic|slots', ADMIN),
         WALK: immediateCommand('traffic|walk', ADMIN),
       }),

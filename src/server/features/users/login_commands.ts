@@ -65,7 +65,7 @@ interface LoginAttempt {
 
 /** Calls `done` with the login, or with null for a wrong password. A delay after a wrong password slows down guessing. */
 export function checkPassword(
-  parts: LoginParts,
+  parts: Pick<LoginParts, 'options' | 'users' | 'passwords' | 'logins'>,
   { name, password, remote, isAbandoned }: LoginAttempt,
   done: (login: Login | null) => void,
 ): void {

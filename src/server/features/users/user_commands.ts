@@ -38,7 +38,7 @@ const LOG_ENTRIES = 10;
 
 export function setUser(
   [word, ...words]: readonly Uint8Array[],
-  { users, passwords, commands }: UserParts,
+  { users, passwords, commands }: Pick<UserParts, 'users' | 'passwords' | 'commands'>,
   done: (reply: Reply) => void,
 ): void {
   const name = fromUtf8(word);

@@ -32,7 +32,7 @@ import type { ClientState } from '../../clients/client_state.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import type { Requester } from '../../cluster/routing/router_job.ts';
 import type { Shards } from '../../cluster/shards.ts';
-import { type CommandClass, classOf, reportsRevision, showsKeys } from '../../connection/command_class.ts';
+import { type CommandClass, classOf, reportsRevision } from '../../connection/command_class.ts';
 import { NO_AUTH } from '../../connection/hello.ts';
 import {
   breaksIfRefused,
@@ -189,7 +189,7 @@ export class Conversation {
       if (users.wasConfirmed) users.keepFresh();
       return users.wasConfirmed;
     }
-    if ((command.verb === 'task' || command.verb === 'node') && showsKeys(command.name))
+    if ((command.verb === 'task' || command.verb === 'node') && command.showsKeys)
       return mayNameKeys(this.#parts);
     if (command.verb === 'task') return command.users !== 'current';
     // While no user exists, other groups and shards do not depend on the first group.
@@ -372,9 +372,7 @@ export class Conversation {
     this.#endTransaction();
     client.reset();
     client.group = this.#parts.shards.first;
-
     client.terms = undefined;
-
     client.followsMoved = false;
     this.#parts.features.events.clientReset(client);
     client.logIn(null, this.#parts.users);

@@ -95,7 +95,6 @@ export class Responder {
 
   #report({ slots }: PendingBatch, commands: number, ms: number): void {
     const { command, counts, request } = slots.find((slot) => slot.request !== null) ?? slots[commands - 1];
-
     if (command.verb === 'ask' && command.waitMs > 0) return;
     this.#parts.features.events.batch(this.#client, { name: counts.name, request, commands, ms });
   }

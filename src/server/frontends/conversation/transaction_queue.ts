@@ -36,7 +36,6 @@ const LISTED_BYTES = 48;
 export class TransactionQueue extends Multi<QueuedCommand, Guard> {
   /** The bucket in use at MULTI, or null before MULTI. */
   bucketBefore: string | null = null;
-
   /** The queue's copies of the scripts' sources. Null while a leader may need each source as often as it is used. */
   readonly #sources: WeakMap<Uint8Array, Uint8Array> | null;
   /** EXEC needs its request twice: to see whether it fits into the batch, and to send it. */

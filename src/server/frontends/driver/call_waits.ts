@@ -49,15 +49,7 @@ export class CallWaits {
       return;
     }
     // The node knows a waiter by its client, and a connection may have many waiters.
-
-    const client = new ClientState(
-      owner.id,
-      owner.connection,
-      owner.parser,
-
-      shards,
-      owner.connectedAtMs,
-    );
+    const client = new ClientState(owner.id, owner.connection, owner.parser, shards, owner.connectedAtMs);
     client.wait.onProgress(nowMs);
     const finish = (result: Result): void => {
       this.#waits.delete(call.id);

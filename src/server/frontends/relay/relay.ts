@@ -123,7 +123,6 @@ export class Relay implements MessageSink {
 
   constructor(host: RelayHost, request: wire.Request, relay: wire.Relay, done: (body: Body) => void) {
     const { parts, client, parser } = host;
-
     this.#host = host;
     this.#request = request;
     this.#relay = relay;

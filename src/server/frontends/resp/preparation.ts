@@ -13,7 +13,6 @@ export class Preparation {
   readonly #conversation: Conversation;
   readonly #features: Dispatch;
   readonly #reader: CommandReader;
-
   /** The functions were confirmed after the input up to here had arrived. So a pipeline of calls needs one confirmation. */
   #confirmedBytes = 0;
   /** The last command that has waited for a feature. None waits twice. */

@@ -82,7 +82,6 @@ export class Session implements ConnectionHandler, LoopedSession {
   /** The result of fetching the users from the leader, if this batch required that. */
   #confirmation: Result | null = null;
   #inFlight: 'nothing' | 'request' | 'task' = 'nothing';
-
   #ending: 'no' | 'after-answers' | 'closed' = 'no';
   /** The connection has released its buffers. */
   #isDestroyed = false;
