@@ -100,3 +100,7 @@ it('a scenario with an unknown profile is refused', () => {
     '`options.profile` is not one of',
   );
 });
+
+it('holds when a script sends RESTORE to a cluster that does not have it yet', () => {
+  expect(runSeed('500071/one-node', { stormMs: 20_000 }).failure).toBeNull();
+});

@@ -3,6 +3,7 @@
  * and again after the blackout, every key is read whole, and those answers are checked like any other.
  */
 
+import { knows, PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setWitness } from '../../../src/base/witness.ts';
 import { DATABASES, type Trait } from '../../model/command.ts';
 import { CHANNELS } from '../../model/commands/messages.ts';
@@ -75,6 +76,8 @@ export class AuditedWorkload implements Actor {
       random: world.random.fork('generator'),
       latest: oracle.latest,
       without,
+      laterVerbs:
+        upgrade && !knows(upgrade.from, PeerRevision.Payloads) ? ['DUMP', 'RESTORE', 'RESTORE-ASKING'] : [],
       subjects: audited.subjects,
       families: FAMILIES.filter(
         ({ name }) => (upgrade?.from ?? Number.POSITIVE_INFINITY) >= (MODELLED_FROM[name] ?? 0),
