@@ -1,5 +1,5 @@
 /**
- * The list of kinds, and the command table made from it. Loading this module installs the kinds and their operations into `kv`, so
+ * The list of kinds, and the table of their commands. Loading this module installs the kinds and their operations into `kv`, so
  * every program that applies, encodes or routes requests must import it. One that does not fails at its first request.
  *
  * To add a kind, give it a folder and add it to `BUILT_IN`. `test/kinds/tally.ts` is a small example.
