@@ -5,6 +5,7 @@ import { count } from '../../sim/cli/arguments.ts';
 import { median } from '../../sim/percentile.ts';
 import { writePlot } from '../plot.ts';
 import { formatTable } from '../table.ts';
+import { measureAcross } from './across.ts';
 import {
   measureCost,
   measureFailover,
@@ -17,7 +18,7 @@ import { measureScaling } from './simulated.ts';
 
 const USAGE = `Usage: npm run bench -- shards [--only PATTERN] [--mib 1024] [--nodes 100] [--plots DIRECTORY]
 
-  --only PATTERN  a regular expression for the parts: cost, idle, transaction, split, failover, scale
+  --only PATTERN  a regular expression for the parts: cost, idle, transaction, across, split, failover, scale
   --mib N         the size of the shard that is split and moved
   --nodes N       the largest simulated cluster
 `;
@@ -36,6 +37,7 @@ export async function benchShards(args: readonly string[]): Promise<void> {
     cost: measureCost,
     idle: measureIdle,
     transaction: measureTransaction,
+    across: () => measureAcross(),
     split: () => measureSplitAndMove(mib),
     failover: measureFailover,
     scale: () =>

@@ -39,7 +39,7 @@ function keysIn({ first, last }: { first: number; last: number }, count: number)
   return keys;
 }
 
-async function withCluster<T>(
+export async function withCluster<T>(
   nodes: number,
   use: (server: Server, operator: Operator) => Promise<T>,
 ): Promise<T> {
