@@ -26,6 +26,9 @@ import type { Session } from './session.ts';
 
 const RETRY: Backoff = { firstMs: 5, lastMs: 200 };
 
+/** A node that does not lead has the call because the leader has failed. It finds the next one sooner than the map tells. */
+const DETOUR_TICKS = 4;
+
 /** What the engine may do to any of its calls. */
 export interface RunningCall {
   onTick(nowMs: number): void;
@@ -80,8 +83,10 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   #channel: Channel | null = null;
   #id = 0;
   #failures = 0;
-  /** The number of attempts at the last tick. */
-  #tickedAttempts = -1;
+  /** The attempt gives way to another leader after so many more ticks. */
+  #patientTicks = 0;
+  /** It leaves a silent node only once: a long request on a slow link delays the pings to every node. */
+  #hasLeftSuspect = false;
   #lastFailure: Failure | null = null;
   /** The lane and number of a write, for all its attempts. -1 for a read. */
   #lane = -1;
@@ -156,14 +161,23 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   onTick(nowMs: number): void {
     const { key } = this.#terms;
     // The attempt has lasted a whole tick, and its node may be frozen or cut off.
-    if (
-      key !== undefined &&
-      this.#tickedAttempts === this.attempts &&
-      this.#context.pool.hasOtherLeader(key, this.nodeId)
-    )
+    if (key !== undefined && this.#patientTicks-- <= 0 && this.#context.pool.hasOtherLeader(key, this.nodeId))
       this.repeat();
-    this.#tickedAttempts = this.attempts;
+    else if (this.#channel?.isSuspect === true && this.#mayLeaveSuspect) {
+      this.#hasLeftSuspect = true;
+      this.repeat();
+    }
+
     if (!this.#isOver) this.#watchDeadline(nowMs);
+  }
+
+  get #mayLeaveSuspect(): boolean {
+    return (
+      !this.#hasLeftSuspect &&
+      this.onlyNodeId === 0 &&
+      !isStream(this.body) &&
+      this.#context.pool.hasResponsiveNode
+    );
   }
 
   #watchDeadline(nowMs: number): void {
@@ -272,6 +286,9 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
     this.#id = id;
     this.nodeId = channel.nodeId;
     this.attempts++;
+    const { key } = this.#terms;
+    this.#patientTicks =
+      key === undefined || this.#context.pool.shardOf(key)?.leader === channel.nodeId ? 1 : DETOUR_TICKS;
   }
 
   /** A repeat that waited anew would keep its caller beyond the time that it has asked for. */

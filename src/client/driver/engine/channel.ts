@@ -28,6 +28,8 @@ export const LIBRARY = { libraryName: 'envelopedb-js', libraryVersion: '1.0.0' }
 
 const PING_MS = 1000;
 const SILENCE_MS_MAX = 3000;
+/** A proxy with calls in flight pings at each tick, and takes them elsewhere after this silence. The connection stays. */
+const SUSPECT_MS = 750;
 /** A node hashes a password slowly on purpose. */
 const LOGIN_MS_MAX = 10_000;
 /** A batch of this size is written at once, so the node works on it while the next is gathered. */
@@ -84,6 +86,9 @@ export class Channel {
   #batchBytes = 0;
   #silentMs = 0;
   #silenceMsMax: number;
+  readonly #relays: boolean;
+  /** The silence since the first of those pings. */
+  #unansweredMs = 0;
 
   constructor(address: Address, login: Login, seams: DriverSeams, owner: ChannelOwner) {
     this.#name = formatAddress(address);
@@ -91,6 +96,7 @@ export class Channel {
     this.#owner = owner;
     this.#silenceMsMax = login.password === undefined ? SILENCE_MS_MAX : LOGIN_MS_MAX;
     const { relays, ...credentials } = login;
+    this.#relays = relays === true;
     const features = [
       Feature.ShardMap,
       ...(relays ? [Feature.Relay, Feature.RelayPieces] : [Feature.Collections, Feature.Subscriptions]),
@@ -104,6 +110,11 @@ export class Channel {
       onClose: (error) => this.#onSocketClosed(error),
     });
     this.#connection.write(joinInSlab([PREAMBLE, frame]));
+  }
+
+  /** The node may be frozen or cut off. */
+  get isSuspect(): boolean {
+    return this.#unansweredMs >= SUSPECT_MS;
   }
 
   nextId(): number {
@@ -146,9 +157,11 @@ export class Channel {
 
   onTick(): void {
     this.#silentMs += TICK_MS;
+    const isAwaited = this.#relays && this.#receivers.size > 0;
+    if (isAwaited || this.#unansweredMs > 0) this.#unansweredMs += TICK_MS;
     if (this.#silentMs > this.#silenceMsMax) {
       this.#drop(`${this.#name} sent nothing for ${this.#silenceMsMax} ms`);
-    } else if (this.#state === 'open' && this.#silentMs % PING_MS === 0) {
+    } else if (this.#state === 'open' && (isAwaited || this.#silentMs % PING_MS === 0)) {
       this.#write(encodeRequest({ id: this.nextId(), body: { case: 'ping', value: {} } }));
     }
   }
@@ -182,6 +195,7 @@ export class Channel {
 
   #onData(bytes: Uint8Array): void {
     if (this.#state === 'open') this.#silentMs = 0;
+    this.#unansweredMs = 0;
     this.#reader.push(bytes);
     while (this.#state !== 'closed') {
       const message = this.#reader.next(RESPONSE_BYTES_MAX);

@@ -70,8 +70,9 @@ export class Pool {
     if (avoidedId !== 0) this.dialAll();
     const leaderId = key === null ? 0 : (this.shardOf(key)?.leader ?? 0);
     const leader = leaderId === 0 || leaderId === avoidedId ? null : this.channelTo(leaderId);
-    if (leader !== null) return leader;
-    const others = [...this.#open.values()].filter(({ nodeId }) => nodeId !== avoidedId);
+    if (leader !== null && !leader.isSuspect) return leader;
+    const open = [...this.#open.values()].filter(({ nodeId }) => nodeId !== avoidedId);
+    const others = this.hasResponsiveNode ? open.filter(({ isSuspect }) => !isSuspect) : open;
     if (others.length > 0) return others[this.#seams.random.below(others.length)];
     return this.#open.get(avoidedId) ?? null;
   }
@@ -130,7 +131,11 @@ export class Pool {
   /** Whether the key has a leader other than that node, and a connection to it is open. */
   hasOtherLeader(key: Uint8Array, nodeId: number): boolean {
     const leader = this.shardOf(key)?.leader ?? nodeId;
-    return leader !== nodeId && this.#open.has(leader);
+    return leader !== nodeId && this.#open.get(leader)?.isSuspect === false;
+  }
+
+  get hasResponsiveNode(): boolean {
+    return [...this.#open.values()].some(({ isSuspect }) => !isSuspect);
   }
 
   /** No connection is open, and a node has refused the login. Further attempts would only fill that node's `ACL LOG`. */
@@ -196,7 +201,11 @@ export class Pool {
   }
 
   #onShardMap({ nodes, shards }: ShardMap): void {
-    this.#shards = shards;
+    // A node that is cut off knows no leaders. Its map must not erase what the others have said.
+    const known = new Map(this.#shards.map((shard) => [shard.firstSlot, shard]));
+    this.#shards = shards.map((shard) =>
+      shard.leader === 0 ? (known.get(shard.firstSlot) ?? shard) : shard,
+    );
     this.nodeIds = nodes.map(({ id }) => id);
     const listed = new Set<Endpoint>();
     for (const { id, host, port, identity } of nodes) {
