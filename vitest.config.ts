@@ -4,7 +4,7 @@ import { COMPILED_SOURCES } from './test/compile.ts';
 
 /** Their nodes keep two cores busy and must meet default timeouts, so they run alone. */
 const TIMED = [
-  'test/process/{large_values,limits,long_scripts,operation_counts,planned_changes,sick_disk}.test.ts',
+  'test/process/{large_values,limits,long_scripts,operation_counts,planned_changes,shard_storm,sick_disk}.test.ts',
 ];
 
 /** Slow tests that start programs or load other libraries, or need more than Node. Each has a process of its own. */

@@ -3,7 +3,8 @@ import { Redis } from 'ioredis';
 import { type Row, withCluster } from './real.ts';
 
 const [CONNECTIONS, SHARDS, ACCOUNTS] = [12, 6, 10_000];
-const [WARM_UP_MS, TURN_MS, TURNS] = [4000, 1000, 4];
+/** On two cores, V8 takes about ten seconds to optimise three nodes. */
+const [WARM_UP_MS, TURN_MS, TURNS] = [10_000, 1000, 4];
 const TRANSFER = "return {redis.call('DECRBY', KEYS[1], ARGV[1]), redis.call('INCRBY', KEYS[2], ARGV[1])}";
 
 export interface Workload {

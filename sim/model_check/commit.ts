@@ -249,14 +249,8 @@ class CommitModel {
         add(`shard ${shard.first} asks about ${txn}`, () =>
           inquire(shard, this.#map.ofSlot(home), txn, epoch),
         );
-      for (const [txn, others] of state?.decisions ?? [])
-        add(`shard ${shard.first} repeats ${txn}`, () =>
-          repeatDecision(
-            txn,
-            others.map((first) => this.#map.ofSlot(first)),
-            shard,
-          ),
-        );
+      for (const [txn, decision] of state?.decisions ?? [])
+        add(`shard ${shard.first} repeats ${txn}`, () => repeatDecision(txn, decision, this.#map, shard));
     }
     return steps;
   }

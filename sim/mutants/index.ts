@@ -12,6 +12,7 @@ import { LSM_MUTANTS } from './planted/lsm.ts';
 import { RAFT_MUTANTS } from './planted/raft.ts';
 import { REPLICA_MUTANTS } from './planted/replica.ts';
 import { RESIDENT_MUTANTS } from './planted/residents.ts';
+import { ROUND_MUTANTS } from './planted/rounds.ts';
 import { SERVER_MUTANTS } from './planted/server.ts';
 import { SHARD_MUTANTS } from './planted/shards.ts';
 import { TOOLS_MUTANTS } from './planted/tools.ts';
@@ -28,6 +29,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...KV_MUTANTS,
   ...SERVER_MUTANTS,
   ...SHARD_MUTANTS,
+  ...ROUND_MUTANTS,
   ...COLLECTION_MUTANTS,
   ...DRIVER_MUTANTS,
   ...FAILOVER_MUTANTS,

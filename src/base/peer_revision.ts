@@ -56,12 +56,14 @@ export const PeerRevision = {
   Corrections: 17,
   /** `JSON.*` requests that count only a share of their document in a transaction. */
   NarrowPaths: 18,
+  /** Across shards: reads without locks, rounds that lock keys and that nodes share, and commits that carry the writes. */
+  SharedRounds: 19,
 } as const;
 
 export type Capability = (typeof PeerRevision)[keyof typeof PeerRevision];
 
 /** The peer revision of this release: the highest of `PeerRevision`. */
-export const PEER_REVISION = 18;
+export const PEER_REVISION = 19;
 /** Files hold nothing newer than this revision, unless they carry a later one as their **mark**. */
 export const UNMARKED_REVISION = 16;
 

@@ -24,6 +24,8 @@ export interface Witness {
   onProposed(group: number, index: number, term: number, write: object): void;
   /** A read or a script is evaluated at this time of its group. */
   onEvaluated(request: object, timeMs: number): void;
+  /** A read without locks has seen these times of its shards. */
+  onReadAcross(request: object, shards: readonly { readonly first: number; readonly nowMs: number }[]): void;
   /** Whether `onApplied` needs the entry's result. */
   wantsResult(group: number, index: number, term: number): boolean;
   /** @param timeMs The state machine's time after the entry. */

@@ -8,6 +8,7 @@
 import { CORE_OPERATIONS } from '../kv/core_operations.ts';
 import { installOperation } from '../kv/operations/operation.ts';
 import { installValueKind } from '../kv/records/kind.ts';
+import { CHECKED_READ } from '../kv/shard/checked_read.ts';
 import { INTENT_OPERATIONS } from '../kv/shard/intents.ts';
 import { LANE_WRITE } from '../kv/shard/lane_writes.ts';
 import { SHARD_SESSION_OPERATIONS } from '../kv/shard/shard_sessions.ts';
@@ -87,6 +88,7 @@ for (const core of [
   ...SPLIT_OPERATIONS,
   ...INTENT_OPERATIONS,
   ...SHARD_SESSION_OPERATIONS,
+  CHECKED_READ,
   LANE_WRITE,
   READINESS,
   WATCH,

@@ -33,6 +33,9 @@ export interface JournalLimits {
 export const NO_JOURNAL: JournalLimits = { changes: 0, keyBytes: 0 };
 export const DEFAULT_JOURNAL_LIMITS: JournalLimits = { changes: 65_536, keyBytes: 4 * 1024 * 1024 };
 
+/** Searching more changes would cost a read across shards more than another attempt. */
+const SEARCHED_CHANGES_MAX = 2048;
+
 export class Journal {
   readonly #limits: JournalLimits;
   #start: Index;
@@ -93,6 +96,19 @@ export class Journal {
     for (const part of [this.#older, this.#newer]) {
       if (part !== null && part.visit(revision, visit) === 'end') return;
     }
+  }
+
+  /** Whether an entry after `since` has written one of the store keys or dropped a bucket. True also if that is too far back to tell. */
+  mayHaveChanged(keys: readonly Uint8Array[], since: Index): boolean {
+    if (since < this.#start) return true;
+    const wanted = new KeyMap<{ readonly key: Uint8Array }>();
+    for (const key of keys) wanted.set({ key });
+    let [hasChanged, left] = [false, SEARCHED_CHANGES_MAX];
+    this.since(since, ({ kind, key }) => {
+      hasChanged = --left < 0 || kind === ChangeKind.Drop || wanted.get(key) !== undefined;
+      return hasChanged ? 'end' : 'more';
+    });
+    return hasChanged;
   }
 
   /** Whether an entry after its `since` has put one of the store keys, or the journal does not reach back that far. */

@@ -133,10 +133,10 @@ export class StateMachine {
    * A state machine that continues from this one without changing it. The fork reads through to this store, so it is valid
    * only while this one applies no entry that the fork lacks.
    */
-  fork(changes?: Pick<MachineState, 'nowMs' | 'shard'>): StateMachine {
+  fork(changes?: Pick<MachineState, 'nowMs' | 'shard'>, draft = this.draft()): StateMachine {
     const state = { ...this.#state, drops: new Map(this.#state.drops) };
     if (changes !== undefined) Object.assign(state, changes);
-    const fork = new StateMachine(this.draft(), NO_JOURNAL, 'throw', null, state);
+    const fork = new StateMachine(draft, NO_JOURNAL, 'throw', null, state);
     fork.#indexes = this.#indexes;
     return fork;
   }

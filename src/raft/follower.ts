@@ -28,6 +28,8 @@ export class Follower {
   /** Our log matches the leader's up to here. Nothing beyond it may be acknowledged or committed. */
   #matchIndex: Index = 0;
   #acknowledgedIndex: Index = 0;
+  /** See `Raft.learnCommit`. */
+  #learnedCommitIndex: Index = 0;
 
   constructor(core: Core, leader: NodeId | null) {
     this.#core = core;
@@ -64,6 +66,7 @@ export class Follower {
     this.#matchIndex = Math.max(this.#matchIndex, expected - 1);
     // After the last entry of this message, our log may still differ from the leader's.
     core.advanceCommit(Math.min(message.commitIndex, expected - 1));
+    if (this.#learnedCommitIndex > core.commitIndex) this.learnCommit(this.#learnedCommitIndex);
     // Reply even if nothing is new: the append may be a probe, or a retry after a lost reply. Also reply while entries are
     // damaged, so that the leader continues and resends what it can.
     if (log.durableIndex >= expected - 1 || log.damage.damagedCount > 0) this.#acknowledge(from);
@@ -79,6 +82,11 @@ export class Follower {
     const { round, sentAtMs } = message;
     core.send(from, { type: 'heartbeat-reply', term: core.term, round, sentAtMs });
     this.#reads.repeat(core.nowMs, core.timing.heartbeatMs);
+  }
+
+  learnCommit(index: Index): void {
+    this.#learnedCommitIndex = index;
+    this.#core.advanceCommit(Math.min(index, this.#matchIndex));
   }
 
   onSnapshotOffer(from: NodeId, message: Message & { type: 'snapshot-offer' }): void {

@@ -250,6 +250,11 @@ export class Raft {
     this.#core.learn(configuration, index);
   }
 
+  /** A node in that term has had this commit index. A follower then need not wait for its leader's next message. */
+  learnCommit(term: Term, index: Index): void {
+    if (this.#role.role === 'follower' && term === this.#core.term) this.#role.learnCommit(index);
+  }
+
   /** The log has become durable up to `durableIndex`. */
   onDurable(durableIndex: Index, nowMs: number): void {
     this.#setTime(nowMs);

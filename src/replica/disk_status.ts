@@ -6,6 +6,8 @@ import type { NodeId } from '../raft/message.ts';
 export interface SpaceStatus {
   /** Whether the group's disks have room for a write of this size beside their reserves. If so, the room is taken. */
   admits(bytes: number, configuration: Configuration): boolean;
+  /** This node has ample space, and no peer is short. */
+  readonly isAmple: boolean;
   /** Half of this node's reserve was used up, and it is not whole again. */
   readonly isCritical: boolean;
   /** The disk is so small that its log is shorter than usual. */
@@ -33,5 +35,5 @@ export const HEALTHY_DISKS: DiskStatus = {
   isOutrun: false,
   majorityMs: 0,
   unfitPeers: new Set(),
-  space: { admits: () => true, isCritical: false, isSmall: false, isUp: () => false },
+  space: { admits: () => true, isAmple: true, isCritical: false, isSmall: false, isUp: () => false },
 };

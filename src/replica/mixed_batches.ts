@@ -116,8 +116,8 @@ const NONE: readonly HeldResult[] = [];
 const WAITING_MAX = 10_000;
 const OVERLOADED = errorResult('overloaded', 'overloaded: too many scripts wait');
 /** SCRIPT KILL spares a script that ends within this time, since it cannot be the one that was meant. */
-const KILL_AFTER_MS = 500;
-const KILLED = 'Script killed by user with SCRIPT KILL...';
+export const KILL_AFTER_MS = 500;
+export const KILLED = 'Script killed by user with SCRIPT KILL...';
 const TICK: Write = { type: 'tick' };
 
 export class MixedBatches {

@@ -301,6 +301,14 @@ export class Replica {
     this.#planTurn();
   }
 
+  /** See `Raft.learnCommit`. */
+  learnCommit(term: Term, index: Index): void {
+    if (this.#stopped || index <= this.#raft.commitIndex) return;
+    this.#sleep?.wake();
+    this.#raft.learnCommit(term, index);
+    this.#planTurn();
+  }
+
   /** See `Raft.campaign`. */
   campaign(): void {
     this.#raft.campaign(this.#options.clock.monotonicMs());

@@ -46,6 +46,9 @@ interface ReplicaWritesParts extends Pick<MixedBatchesOptions, 'read' | 'confirm
   readonly planTurn: () => void;
 }
 
+/** A longer commit holds a long answer. It is refused under overload, and its transaction is aborted. */
+const URGENT_BYTES_MAX = 256 * 1024;
+
 export class ReplicaWrites {
   readonly queue: MixedBatches;
   gate: WriteGate | null = null;
@@ -215,7 +218,8 @@ export class ReplicaWrites {
   #append({ type }: Write, payload: Uint8Array, pendingBytes: number): Result | null {
     if (maybe('spurious-refusal')) return NOT_LEADER;
     // These free locks. After a refusal, the keys would stay locked until the transaction's patience ends.
-    const priority = type === 'txn-finish' || type === 'txn-inquire' ? 'urgent' : 'normal';
+    const isShortCommit = type === 'txn-commit' && payload.length <= URGENT_BYTES_MAX;
+    const priority = type === 'txn-finish' || type === 'txn-inquire' || isShortCommit ? 'urgent' : 'normal';
     const isFull =
       priority === 'normal' &&
       pendingBytes > 0 &&

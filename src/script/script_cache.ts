@@ -12,6 +12,12 @@ export class ScriptCache {
   #bytes = 0;
   #lastUsed: Uint8Array | null = null;
 
+  readonly #bytesMax: number;
+
+  constructor(bytesMax = SCRIPT_CACHE_BYTES) {
+    this.#bytesMax = bytesMax;
+  }
+
   get bytes(): number {
     return this.#bytes;
   }
@@ -28,7 +34,7 @@ export class ScriptCache {
     this.#sources.set(digest, this.#lastUsed);
     this.#bytes += source.length + OVERHEAD_BYTES;
     for (const [oldest, { length }] of this.#sources) {
-      if (this.#bytes <= SCRIPT_CACHE_BYTES) break;
+      if (this.#bytes <= this.#bytesMax) break;
       this.#sources.delete(oldest);
       this.#bytes -= length + OVERHEAD_BYTES;
     }

@@ -50,7 +50,9 @@ describe('the lane of a script across shards', () => {
     const send = (id: number, lane: Partial<ScriptLane> = {}): void => {
       const once = { session, lane: 0, number: 1, openIndex: session, isRepeated: true, ...lane };
       const requester = { waitingSinceMs: Number.POSITIVE_INFINITY, hasGivenUp: false };
-      rig.shardsOf(id).scripts.execute([{ ...request, once }], requester, (own) => results.push(...own));
+      rig
+        .shardsOf(id)
+        .coordinators.rounds.execute([{ ...request, once }], requester, (own) => results.push(...own));
     };
     const home = rig.shardsOf(1).map.all[1];
     const forgetOthers = (): void =>

@@ -18,10 +18,10 @@ it.each([
     .map(({ leader }) => leader);
   const [coordinator] = [1, 2, 3].filter((id) => !leaders.includes(id));
   const survivor = rig.client(leaders[0]);
-  for (let count = 0; count < 8; count++) rig.client(coordinator).send(...Array(50).fill(TRANSFER).flat());
+  for (let count = 0; count < 8; count++) rig.client(coordinator).send(...Array(1000).fill(TRANSFER).flat());
   rig.run(50 + ms);
   const isLocked = () => rig.shardsOf(leaders[0]).map.all.some(({ state }) => state?.intents.size);
-  for (let waited = 0; waited < 5 && !isLocked(); waited++) rig.run(1);
+  for (let waited = 0; waited < 20 && !isLocked(); waited++) rig.run(1);
   expect(isLocked()).toBe(true);
 
   rig.kill(coordinator);

@@ -145,10 +145,12 @@ export const HARMLESS_MAYBES = [
   'slow-script',
   'earlier-fetch',
   'low-probe',
+  'lone-round',
 ];
 export const DISTURBING_MAYBES = [
   'late-call',
   'late-finish',
+  'lost-coordinator',
   'needless-snapshot',
   'slow-coordinator',
   'slow-install',

@@ -44,15 +44,15 @@ export const SHARD_MUTANTS: readonly Mutant[] = [
     name: 'commit-reported-as-abort',
     what: 'a home that is asked about a committed transaction says that it was aborted',
     file: 'src/kv/shard/intents.ts',
-    find: "      if (shard.decisions.has(txn)) return { type: 'flag', value: true };\n",
+    find: '      if (decision !== undefined) return answerOf(decision);\n',
     replace: '',
   },
   {
     name: 'abandoned-intent-stays',
     what: 'nobody resolves the intent of a dead coordinator',
     file: 'src/server/cluster/placement/shard_upkeep.ts',
-    find: "  if (answer.type === 'flag') yield*",
-    replace: "  if (answer.type === 'flag' && answer.value) yield*",
+    find: 'if (finish !== null) yield*',
+    replace: 'if (finish?.commits === true) yield*',
   },
   {
     name: 'decision-forgotten-early',

@@ -84,7 +84,7 @@ const REPAIRS_PERMILLE = 300;
 const REPEATED_SCRIPTS_PERMILLE = 400;
 const UPGRADE_PERMILLE = 100;
 /** Drivers need revision 9, and collections 11. */
-const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15, 16, 16, 16, 17];
+const EARLIER_REVISIONS = [9, 10, 11, 11, 12, 13, 14, 15, 16, 16, 18, 17];
 
 export const AUDITED_PROFILES: readonly Profile[] = WEIGHTS.map((weights) => ({
   name: weights.name,
@@ -179,6 +179,8 @@ function optionsOf(weights: Weights, general: WorldOptions, random: SimRandom): 
       'late-finish': random.pick([0, 500]),
       'prompt-forget': random.pick([0, 500]),
       'slow-scan': random.pick([0, 0, 500]),
+      'lone-round': random.fork('lone rounds').pick([0, 500, 1000]),
+      'lost-coordinator': random.fork('lost coordinators').pick([0, 50, 300]),
     },
     tinySizes: [...new Set([...general.tinySizes, ...(random.chance(700) ? TINY_COLLECTIONS : [])])],
   };

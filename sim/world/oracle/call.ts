@@ -9,6 +9,7 @@ import {
   keysIn,
   type Request,
 } from '../../model/request.ts';
+import type { ShardTime } from './timeline.ts';
 
 /** A place in the timeline at which a request has executed. */
 export interface Placement {
@@ -61,6 +62,8 @@ export class Call {
   readonly placements: Placement[] = [];
   /** The times at which nodes have evaluated it without an entry. */
   readonly timesMs: number[] = [];
+  /** The same for each read across shards without locks. */
+  readonly shardTimes: (readonly ShardTime[])[] = [];
   /** Why it must not take effect from now on. */
   barred: string | null = null;
   /** The earliest state that explains its answer, or the one that its entry made. Null until it is answered. */

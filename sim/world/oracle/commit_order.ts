@@ -15,6 +15,7 @@ import { Endpoint } from '../../env/network/endpoint.ts';
 import type { Moment } from '../../model/database.ts';
 import { textOf } from '../../model/reply.ts';
 import type { Call } from './call.ts';
+import type { ShardTime } from './timeline.ts';
 import { shardAt, slotOfKey, type Timeline } from './timeline.ts';
 
 /** Where and when one shard has executed its part of a request. */
@@ -149,6 +150,11 @@ export class CommitOrder implements Witness {
     for (const call of this.#calls.get(request) ?? []) call.timesMs.push(Math.floor(timeMs));
   }
 
+  onReadAcross(request: object, shards: readonly ShardTime[]): void {
+    for (const call of this.#callsOf(request) ?? [])
+      call.shardTimes.push(shards.toSorted((one, other) => one.first - other.first));
+  }
+
   wantsResult(group: number, index: number, term: number): boolean {
     return index > (this.#appliedIndex.get(group) ?? 0) && this.#proposed.has(`${group} ${index} ${term}`);
   }
@@ -183,6 +189,14 @@ export class CommitOrder implements Witness {
     } else {
       const calls = this.#callsOf(write);
       if (calls === undefined || this.#isRepeatedInLane(write, result)) return;
+      // The node has tried only the first key, and now runs the whole pop.
+      if (
+        result.type === 'nothing' &&
+        'keys' in write &&
+        write.keys.length === 1 &&
+        new Set(calls[0].keys).size > 1
+      )
+        return;
       // TXN has commands for that branch. For MULTI it means that a key had changed.
       const answer = ('answer' in write && write.type === 'lane-write' && write.answer) || result;
       const hasFailedGuard = answer.type === 'transaction' && answer.branch === 'failure';

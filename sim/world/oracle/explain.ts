@@ -72,14 +72,16 @@ export function explain(
 
 function* placementsOf(call: Call, timeline: Timeline, floor: number): Iterable<Placement> {
   yield* call.placements.filter(({ position }) => position >= floor);
-  if (call.placements.length > 0 && !call.wasMerged) return;
+  if (call.placements.length > 0 && !call.wasMerged && call.shardTimes.length === 0) return;
   const { latest } = timeline;
   const timesMs = call.timesMs.length > 0 ? [...new Set(call.timesMs)] : [0];
+  const readings = [...call.shardTimes, ...timesMs.map((nowMs) => [{ first: 0, nowMs }])];
   for (let position = floor; position <= timeline.position; position++) {
     const state = timeline.at(position);
     const shard = (key: string): number => shardAt(state.shards, slotOfKey(key)).first;
-    for (const timeMs of timesMs) {
-      const nowMs = (key: string): number => Math.max(timeIn(state, key), timeMs);
+    for (const times of readings) {
+      const nowMs = (key: string): number =>
+        Math.max(timeIn(state, key), shardAt(times, slotOfKey(key)).nowMs);
       // A key may be shown as expired only once an entry has that time. Otherwise it could come back.
       const expiredThroughMs = (key: string): number => Math.min(nowMs(key), timeIn(latest, key));
       yield { position, moment: { ...TIMELESS, nowMs, expiredThroughMs, shard } };

@@ -13,8 +13,10 @@ import { slotOfKey } from '../oracle/timeline.ts';
 import { type Actor, repeat } from '../profiles/profile.ts';
 import type { WorldState } from '../state.ts';
 import { ShardSafety, unfinishedWork } from './shard_checks.ts';
+import { Tellers } from './tellers.ts';
 
 const MISSED_SPLIT_PERMILLE = 400;
+const TELLERS_PERMILLE = 500;
 const REPLICAS = 3;
 const SHARDS_MAX = 7;
 /** The operator splits quickly until it has this many shards, so that most of a storm has them. */
@@ -69,6 +71,11 @@ export class ShardedCluster implements Actor {
     this.#settle('the blackout');
     for (let left = this.#random.pick(RESTARTS_IN_SLEEP); left > 0 && !this.#world.failed; left--)
       this.#restartInSleep();
+    const tellers = new Tellers(this.#world);
+    if (!this.#world.failed && tellers.canRun && this.#random.chance(TELLERS_PERMILLE)) {
+      tellers.run();
+      this.#settle('the tellers');
+    }
     this.#stopChecks();
   }
 

@@ -31,6 +31,14 @@ const BUILDING: ReadonlyMap<string, number> = new Map<PointWrite['type'], number
 /** Up to this offset a write is assumed to create its value, which saves a lookup. */
 const UNCHECKED_PADDING_BYTES = 1024;
 
+/** Whether `builtBytes` can be above 0 for these effects of an evaluation, in any state. */
+export function mayBuild(effects: Write): boolean {
+  if (effects.type !== 'transaction') return effects.type === 'packed-writes';
+  return effects.success.some(
+    ({ type }) => BUILDING.has(type) || type === 'set-range' || type.startsWith('bit-'),
+  );
+}
+
 /** Sources count as the applied state has them. */
 export function builtBytes(write: Write | Point, machine: StateMachine): number {
   switch (write.type) {

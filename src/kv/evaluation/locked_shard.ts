@@ -1,5 +1,5 @@
 /**
- * Runs the commands of scripts in a shard that their coordinator has locked as a whole. The lock keeps its keys from changing, so
+ * Runs the commands of a round in a shard, on keys that its coordinator has locked. The lock keeps them from changing, so
  * any replica that has applied the lock can do this, on a fork and without the log. The coordinator logs the effects afterwards.
  *
  * | action    | effect                                                                    |
@@ -11,7 +11,10 @@
  */
 
 import { assert } from '../../base/assert.ts';
+import type { SlotRange } from '../../codec/slots.ts';
+import { SLOTS } from '../../codec/slots.ts';
 import { isWrite } from '../operations/operation.ts';
+import { lastIdKey, pack } from '../records/collections.ts';
 import type { Intent } from '../records/shard_state.ts';
 import { OK } from '../requests/answers.ts';
 import type { RequestOf, Script, ScriptLane, Step } from '../requests/request.ts';
@@ -38,12 +41,14 @@ export interface LockedReplica extends Pick<WorkspaceOptions, 'mayFlush'> {
   readonly isReadable: () => boolean;
 }
 
+/** Writes of other keys go on, and take the next collection ids. The fork takes its own from here, or it would see their members. */
+const FORK_IDS = pack([2 ** 40]).slice();
+
 export class LockedShard {
-  readonly txn: string;
   /** The number of actions so far. */
   sequence = 0;
   readonly #replica: LockedReplica;
-  readonly #intent: Intent;
+  readonly #isValid: () => boolean;
   readonly #options: WorkspaceOptions;
   /** The state after the scripts that were kept. */
   readonly #machine: StateMachine;
@@ -53,29 +58,46 @@ export class LockedShard {
 
   /** Null unless the replica has applied the lock, and still holds it. */
   static open(replica: LockedReplica, txn: string, limits: ScriptLimits): LockedShard | null {
-    const intent = replica.stateMachine.shard?.intents.get(txn);
-    return intent?.names === null && replica.isReadable()
-      ? new LockedShard(replica, txn, intent, limits)
-      : null;
+    const { stateMachine } = replica;
+    const intent = stateMachine.shard?.intents.get(txn);
+    if (intent === undefined || !replica.isReadable()) return null;
+    return new LockedShard(replica, intent, limits, () => stateMachine.shard?.intents.get(txn) === intent);
   }
 
-  private constructor(replica: LockedReplica, txn: string, intent: Intent, limits: ScriptLimits) {
-    const { shard } = replica.stateMachine;
-    const { revision: index, timeMs } = intent;
-    this.txn = txn;
+  /** For a guess at what commands would do. It takes any key, and is valid until the replica applies an entry. */
+  static withoutLock(replica: LockedReplica, timeMs: number, limits: ScriptLimits): LockedShard {
+    const { stateMachine } = replica;
+    const { appliedIndex } = stateMachine;
+    const all = { first: 0, end: SLOTS };
+    return new LockedShard(
+      replica,
+      { revision: appliedIndex + 1, timeMs },
+      limits,
+      () => stateMachine.appliedIndex === appliedIndex,
+      all,
+    );
+  }
+
+  private constructor(
+    replica: LockedReplica,
+    { revision: index, timeMs }: Pick<Intent, 'revision' | 'timeMs'>,
+    limits: ScriptLimits,
+    isValid: () => boolean,
+    slots?: SlotRange,
+  ) {
+    const { stateMachine } = replica;
+    const shard = stateMachine.shard && { ...stateMachine.shard, ...slots, intents: new Map() };
     this.#replica = replica;
-    this.#intent = intent;
+    this.#isValid = isValid;
     this.#options = { index, timeMs, limits, mayPack: () => true, mayFlush: replica.mayFlush, isPart: true };
+    const draft = stateMachine.draft();
+    draft.put(lastIdKey, FORK_IDS);
     // The writes will take effect as of the lock's time, whatever ticks have followed it.
-    this.#machine = replica.stateMachine.fork({
-      nowMs: timeMs,
-      shard: shard && { ...shard, intents: new Map() },
-    });
+    this.#machine = stateMachine.fork({ nowMs: timeMs, shard }, draft);
   }
 
   get isHeld(): boolean {
-    const { stateMachine, isReadable } = this.#replica;
-    return stateMachine.shard?.intents.get(this.txn) === this.#intent && isReadable();
+    return this.#isValid() && this.#replica.isReadable();
   }
 
   /** @throws LockLost, TooLarge, CorruptionError, DiskError */
@@ -134,17 +156,13 @@ export class LockedShard {
   }
 
   *#keep(): Work<EffectsEntry | null> {
-    const { index, timeMs } = this.#options;
-    const [write, executed] = [this.#workspace?.toEntry() ?? null, this.#workspace?.toAttempt()];
+    if (this.#workspace?.hasFailedWrite === true) for (const write of this.#end()) yield* this.#call(write);
+    const workspace = this.#workspace;
     this.#end();
-    if (write === null) return null;
-    const started = this.#machine.begin(
-      index,
-      { timeMs, write, ...(executed && { executed }) },
-      'not-wanted',
-    );
-    if (isWork(started)) yield* started;
-    return write;
+    if (workspace === null) return null;
+    // Applying an entry would also update indexes, whose records the lock does not cover.
+    yield* workspace.commitToFork();
+    return workspace.toEntry();
   }
 
   /** Drops the current script's workspace, and returns its writes. */

@@ -148,6 +148,15 @@ export class Workspace {
     return isAdoptable ? { draft, state, bytes } : undefined;
   }
 
+  get hasFailedWrite(): boolean {
+    return this.#hasFailedWrite;
+  }
+
+  /** Writes its records to the base, which must be a fork. */
+  commitToFork(): Work<void> {
+    return this.#draft.commit();
+  }
+
   keepTo(declared: Footprint): void {
     if (declared !== 'all' && declared.length > 0) this.#slot = slotOf(declared[0].key);
     this.#noteSlots(declared);

@@ -2,6 +2,7 @@
 
 import { hasKey, hasSlot, slotOf, slotOfRange } from '../../codec/slots.ts';
 import { type Holdings, isLocked, isShard, lockName } from '../records/shard_state.ts';
+import type { ScriptLane } from '../requests/request.ts';
 import { isEvaluated, type OfKey, type Request, SYSTEM_BUCKET } from '../requests/request.ts';
 import { failure, type Reason, type Result } from '../requests/result.ts';
 import { SetInPayload } from '../requests/set_in_payload.ts';
@@ -91,9 +92,23 @@ export function shardRefusal(state: Holdings, request: Request): Result | null {
   if (!isShard(state) && isEvaluated(request)) return WRONG_SHARD;
   for (const { key } of footprint) if (!hasKey(state, key)) return WRONG_SHARD;
   if (state.intents.size === 0) return null;
-  // The holder of the whole shard may be running this very script, and will record that in its lane.
-  if (isEvaluated(request) && [...state.intents.values()].some(({ names }) => names === null)) return LOCKED;
+  // A round may be running this very script, and will record that in its lane.
+  if (
+    isEvaluated(request) &&
+    request.once !== undefined &&
+    footprint.length === 0 &&
+    isLocked(state, lockName(laneLockOf(request.once)))
+  )
+    return LOCKED;
   return footprint.some((key) => isLocked(state, lockName(key))) ? LOCKED : null;
+}
+
+/** Stands in for the keys of a script that declares none, so that two attempts in one lane exclude each other. Its slot is 0. */
+export function laneLockOf(once: ScriptLane | undefined): OfKey {
+  return {
+    bucket: once === undefined ? ' lane' : ` lane ${once.session} ${once.lane}`,
+    key: new Uint8Array(0),
+  };
 }
 
 function slotOfSet(set: OfKey): number {

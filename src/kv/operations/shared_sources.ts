@@ -49,7 +49,7 @@ export function repeatedSourceBytes(steps: readonly Request[]): number {
   return bytes;
 }
 
-function mapScripts(batch: RequestBatch, change: (script: Script) => Script): RequestBatch {
+export function mapScripts(batch: RequestBatch, change: (script: Script) => Script): RequestBatch {
   return batch.map((request) => {
     if (request.type === 'script') return change(request);
     if (request.type !== 'program') return request;

@@ -6,10 +6,12 @@
  * | `00 'r'`     | the `ShardRecord`                                       |
  * | `00 'i' txn` | an intent: `[home, epoch, revision, timeMs, patienceMs, keys]` |
  * | `00 'j' txn` | the writes of that intent                               |
- * | `00 'o' txn` | a decision to commit: the shards that have yet to learn it |
+ * | `00 'o' txn` | a decision to commit: the shards that have yet to learn it, then any writes that it carries for them |
  */
 import { decode, encode } from '@msgpack/msgpack';
 import { fromUtf8, utf8 } from '../../codec/bytes.ts';
+import { packIntoSharedBuffer } from '../../codec/message_pack.ts';
+import { slabCopy } from '../../codec/slab.ts';
 import type { SlotRange } from '../../codec/slots.ts';
 import type { OfKey } from '../requests/request.ts';
 import { nameOf } from './key_name.ts';
@@ -42,17 +44,30 @@ export interface Intent {
   readonly names: ReadonlySet<string> | null;
 }
 
+/** A home's decision to commit. */
+export interface Decision {
+  /** The transaction's other shards. */
+  readonly others: readonly number[];
+  /** The encoded writes of each. Empty if their intents hold them. */
+  readonly writes: readonly Uint8Array[];
+}
+
 /** Never changed in place, so that forks and suspended entries can share it. */
 export interface ShardState extends ShardRecord {
   readonly intents: ReadonlyMap<string, Intent>;
-  /** The transactions that this shard has committed as their home, each with its other shards. */
-  readonly decisions: ReadonlyMap<string, readonly number[]>;
+  /** The transactions that this shard has committed as their home. */
+  readonly decisions: ReadonlyMap<string, Decision>;
 }
 
 /** The part of the state that decides whether a request may execute. */
 export type Holdings = SlotRange & { readonly intents: ReadonlyMap<string, Pick<Intent, 'names'>> };
 
 const RECORD_KEY = systemKey(Owner.Shard, 0);
+
+/** Like MessagePack's `encode`, without its new buffer for each call. */
+export function encodeRecord(fields: readonly unknown[]): Uint8Array {
+  return slabCopy(packIntoSharedBuffer(fields));
+}
 
 export function transactionKey(owner: number, txn: string): Uint8Array {
   const name = utf8(txn);
@@ -73,7 +88,7 @@ export function saveShardRecord(cells: Cells, record: ShardRecord): void {
 export function saveIntent(cells: Cells, txn: string, intent: Intent): void {
   const { home, epoch, revision, timeMs, patienceMs, names } = intent;
   const fields = [home, epoch, revision, timeMs, patienceMs, names && [...names]];
-  cells.put(transactionKey(Owner.Intent, txn), encode(fields));
+  cells.put(transactionKey(Owner.Intent, txn), encodeRecord(fields));
 }
 
 /** @throws CorruptionError, DiskError */
@@ -87,7 +102,14 @@ export function loadShardState(store: StoreView): ShardState | null {
     const [home, ownEpoch, revision, timeMs, patienceMs, names] = fields as IntentFields;
     return { home, epoch: ownEpoch, revision, timeMs, patienceMs, names: names && new Set(names) };
   });
-  const decisions = loadAll(store, Owner.Decision, (others) => others as number[]);
+  const decisions = loadAll(
+    store,
+    Owner.Decision,
+    (fields): Decision => ({
+      others: (fields as unknown[]).filter((one) => typeof one === 'number'),
+      writes: (fields as unknown[]).filter((one) => one instanceof Uint8Array),
+    }),
+  );
   return { first, end, rootIndex, sweepFrom, epoch, sessionsIndex, intents, decisions };
 }
 

@@ -3,6 +3,9 @@
  * answers what they give on a draft. One participant is the transaction's home, and its `txn-commit` entry is the decision. `txn-finish`
  * then makes the others execute their writes, which gives the same results because the keys were locked meanwhile.
  *
+ * A round takes bare locks, and knows its writes only afterwards. If they are short, the commit **carries** them: the home keeps
+ * them with its decision, and each `txn-finish` brings a shard its own. That saves an entry in every shard.
+ *
  * Aborts are presumed, and leave no record: a home that has neither an intent nor a decision will never commit. That needs
  * one rule, because the home's own `txn-prepare` may still be on its way. An inquiry about an unknown transaction raises the
  * home's epoch, and the home refuses to prepare a transaction of an earlier epoch. No clock is involved.
@@ -13,6 +16,8 @@ import { assert } from '../../base/assert.ts';
 import { PeerRevision } from '../../base/peer_revision.ts';
 import { sometimes } from '../../base/rare.ts';
 import { size } from '../../base/sizes.ts';
+import { unpack } from '../../codec/message_pack_reader.ts';
+import { slabCopy } from '../../codec/slab.ts';
 import {
   type ApplyContext,
   highestPeerRevision,
@@ -23,11 +28,13 @@ import {
   operation,
   runWrite,
 } from '../operations/operation.ts';
-import { nested } from '../operations/request_codec.ts';
+import { encodeRequest, nested } from '../operations/request_codec.ts';
 import { guardsField, pointsField } from '../operations/transaction_fields.ts';
 import { Owner } from '../records/key_space.ts';
 import { LiveKeys } from '../records/live_keys.ts';
+import type { Decision } from '../records/shard_state.ts';
 import {
+  encodeRecord,
   type Intent,
   lockName,
   type ShardState,
@@ -35,6 +42,7 @@ import {
   transactionKey,
 } from '../records/shard_state.ts';
 import { OK } from '../requests/answers.ts';
+import { bytesOf, countOf, itemsOf } from '../requests/division.ts';
 import * as field from '../requests/field_codecs.ts';
 import type { OfKey, OnceWrite, Point, PointWrite, Request, RequestOf } from '../requests/request.ts';
 import type { Result } from '../requests/result.ts';
@@ -76,7 +84,7 @@ declare module '../requests/request.ts' {
       readonly earlier: 'kept' | 'discarded';
       readonly points: readonly Point[];
     };
-    /** Gives the lock of a whole shard its writes: the effects of scripts, and their lanes. Answers `nothing` if it is gone. */
+    /** Gives a bare lock its writes: the effects of a round, and their lanes. Answers `nothing` if it is gone. */
     'txn-write': { readonly txn: string; readonly writes: readonly IntentWrite[] };
     /** Answers a list of whether it committed and the client's result, or `nothing` if the transaction was aborted. */
     'txn-commit': {
@@ -86,9 +94,13 @@ declare module '../requests/request.ts' {
       /** The client's result, which a session stores. Null: that of the intent's write of the whole shard. */
       readonly result: Result | null;
       readonly once?: Once;
+      /** The carried writes of each of the others, and last the home's. */
+      readonly writes?: readonly Uint8Array[];
+      /** Earlier decisions that all their shards have learned. */
+      readonly forgets?: readonly string[];
     };
-    'txn-finish': { readonly txn: string; readonly commits: boolean };
-    /** Asks the home whether the transaction has committed. If not, it never will. */
+    'txn-finish': { readonly txn: string; readonly commits: boolean; readonly writes?: Uint8Array };
+    /** Asks the home whether the transaction has committed. If not, it never will. `finishOfAnswer` reads the answer. */
     'txn-inquire': { readonly txn: string; readonly epoch: number };
     /** All participants have finished. */
     'txn-forget': { readonly txn: string };
@@ -96,6 +108,7 @@ declare module '../requests/request.ts' {
 }
 
 const NOTHING: Result = { type: 'nothing' };
+const NO_WRITES = encode([]);
 const NAMES_PER_STEP = size('intent-step-names', 256, 2);
 const txn = field.text;
 const OWN = { is: 'other-write', peerRevision: PeerRevision.Shards } as const;
@@ -182,8 +195,11 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
       others: field.nullable(field.list(field.number)),
       result: field.nullable<Result>({ encode: encodeResult, decode: decodeResult }),
       once: field.optional(onceField),
+      writes: field.optional(field.list(field.bytes)),
+      forgets: field.optional(field.list(txn)),
     },
-    peerRevision: ({ once }) => {
+    peerRevision: ({ once, writes, forgets }) => {
+      if (writes !== undefined || forgets !== undefined) return PeerRevision.SharedRounds;
       if (once?.isTrial === true) return PeerRevision.SpanningScripts;
       return once?.lane === undefined ? PeerRevision.Shards : PeerRevision.Lanes;
     },
@@ -192,11 +208,12 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
   }),
   operation('txn-finish', {
     ...OWN,
-    fields: { txn, commits: field.flag },
-    *apply(applying, { txn, commits }): Work<Result> {
+    fields: { txn, commits: field.flag, writes: field.optional(field.bytes) },
+    peerRevision: ({ writes }) => (writes === undefined ? PeerRevision.Shards : PeerRevision.SharedRounds),
+    *apply(applying, { txn, commits, writes }): Work<Result> {
       const intent = shardOf(applying.keys).intents.get(txn);
       if (intent === undefined) return OK;
-      if (commits) yield* executeWrites(applying, txn, intent);
+      if (commits) yield* executeWrites(applying, txn, intent, writes);
       release(applying.keys, txn);
       return OK;
     },
@@ -206,7 +223,8 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
     fields: { txn, epoch: field.number },
     apply({ keys }, { txn, epoch }) {
       const shard = shardOf(keys);
-      if (shard.decisions.has(txn)) return { type: 'flag', value: true };
+      const decision = shard.decisions.get(txn);
+      if (decision !== undefined) return answerOf(decision);
       sometimes('a home aborts an abandoned transaction');
       if (shard.intents.has(txn)) release(keys, txn);
       else if (epoch >= shard.epoch) updateShard(keys, { epoch: epoch + 1 });
@@ -217,13 +235,50 @@ export const INTENT_OPERATIONS: readonly Operation[] = [
     ...OWN,
     fields: { txn },
     apply({ keys }, { txn }) {
-      const shard = shardOf(keys);
-      keys.cells.delete(transactionKey(Owner.Decision, txn));
-      keys.state.shard = { ...shard, decisions: without(shard.decisions, txn) };
+      forget(keys, txn);
       return OK;
     },
   }),
 ];
+
+/** The entry that ends the transaction in one of its shards. Without a decision it aborts. */
+export function finishOf(
+  txn: string,
+  decision: Decision | undefined,
+  shard: number,
+): RequestOf<'txn-finish'> {
+  const writes = decision?.writes[decision.others.indexOf(shard)];
+  return writes === undefined
+    ? { type: 'txn-finish', txn, commits: decision !== undefined }
+    : { type: 'txn-finish', txn, commits: true, writes };
+}
+
+/** The same from the answer to `txn-inquire`. Null if that has failed. */
+export function finishOfAnswer(txn: string, answer: Result, shard: number): RequestOf<'txn-finish'> | null {
+  if (answer.type === 'flag') return { type: 'txn-finish', txn, commits: answer.value };
+  if (answer.type !== 'list') return null;
+  const [others, writes] = answer.items.map(itemsOf);
+  return finishOf(
+    txn,
+    { others: others.map(countOf), writes: writes.flatMap((one) => bytesOf(one) ?? []) },
+    shard,
+  );
+}
+
+function answerOf({ others, writes }: Decision): Result {
+  if (writes.length === 0) return { type: 'flag', value: true };
+  return {
+    type: 'list',
+    items: [
+      { type: 'list', items: others.map((count) => ({ type: 'count', count })) },
+      { type: 'list', items: writes.map((value) => ({ type: 'value', value })) },
+    ],
+  };
+}
+
+export function encodeIntentWrites(writes: readonly IntentWrite[]): Uint8Array {
+  return encodeRecord(writes.map(encodeRequest));
+}
 
 function* prepare(applying: ApplyContext, request: RequestOf<'txn-prepare'>): Work<Result> {
   const { keys } = applying;
@@ -267,6 +322,7 @@ function* draftPoints(
 ): Work<Result> {
   saveWrites(keys, txn, [...earlier, ...points.filter(isPointWrite)]);
   if (!isResultWanted) return OK;
+  if (earlier.length + points.length === 0) return { type: 'transaction', branch: 'success', results: [] };
   const drafted = new LiveKeys(new Draft(keys.cells), { ...keys.state, nowMs: intent.timeMs });
   drafted.revision = intent.revision;
   // All rounds together may pass a limit that none did alone. The points would then miss some of the earlier writes.
@@ -278,14 +334,15 @@ function* draftPoints(
 
 function* commit(
   applying: ApplyContext,
-  { txn, others, result, once }: RequestOf<'txn-commit'>,
+  { txn, others, result, once, writes = [], forgets = [] }: RequestOf<'txn-commit'>,
 ): Work<Result> {
   const { keys } = applying;
+  for (const earlier of forgets) forget(keys, earlier);
   const intent = shardOf(keys).intents.get(txn);
   if (intent === undefined) return NOTHING;
   let hasCommitted = false;
   function* execute(locks: Intent): Work<Result> {
-    const own = others === null ? OK : yield* executeWrites(applying, txn, locks);
+    const own = others === null ? OK : yield* executeWrites(applying, txn, locks, writes.at(-1));
     hasCommitted = others !== null;
     return result ?? own;
   }
@@ -298,20 +355,26 @@ function* commit(
   release(keys, txn);
   if (hasCommitted && others !== null && others.length > 0) {
     const shard = shardOf(keys);
-    keys.cells.put(transactionKey(Owner.Decision, txn), encode(others));
-    keys.state.shard = { ...shard, decisions: new Map(shard.decisions).set(txn, others) };
+    const decision: Decision = { others, writes: writes.slice(0, -1).map((bytes) => slabCopy(bytes)) };
+    keys.cells.put(transactionKey(Owner.Decision, txn), encodeRecord([...others, ...decision.writes]));
+    keys.state.shard = { ...shard, decisions: new Map(shard.decisions).set(txn, decision) };
   }
   return { type: 'list', items: [{ type: 'flag', value: hasCommitted }, answer] };
 }
 
 /** Returns the result of the last write. */
-function* executeWrites(applying: ApplyContext, txn: string, intent: Intent): Work<Result> {
+function* executeWrites(
+  applying: ApplyContext,
+  txn: string,
+  intent: Intent,
+  carried: Uint8Array | undefined,
+): Work<Result> {
   const { keys } = applying;
   const asPrepared = new LiveKeys(keys.cells, { ...keys.state, nowMs: intent.timeMs });
   asPrepared.revision = intent.revision;
   let result = OK;
   let isAsPrepared = intent.names !== null;
-  for (const write of loadWrites(keys, txn)) {
+  for (const write of carried === undefined ? loadWrites(keys, txn) : writesField.decode(unpack(carried))) {
     const isOfKeys = isPoint(write) || isOfScript(write);
     isAsPrepared ||= isOfKeys;
     result = yield* runWrite(
@@ -341,6 +404,12 @@ function isIntentWrite(request: Request): request is IntentWrite {
   return isOnceWrite(request) || isOfScript(request);
 }
 
+function forget(keys: LiveKeys, txn: string): void {
+  const shard = shardOf(keys);
+  keys.cells.delete(transactionKey(Owner.Decision, txn));
+  keys.state.shard = { ...shard, decisions: without(shard.decisions, txn) };
+}
+
 function release(keys: LiveKeys, txn: string): void {
   const shard = shardOf(keys);
   keys.cells.delete(transactionKey(Owner.Intent, txn));
@@ -349,7 +418,10 @@ function release(keys: LiveKeys, txn: string): void {
 }
 
 function saveWrites({ cells }: LiveKeys, txn: string, writes: readonly IntentWrite[]): void {
-  cells.put(transactionKey(Owner.IntentWrites, txn), encode(writesField.encode(writes)));
+  cells.put(
+    transactionKey(Owner.IntentWrites, txn),
+    writes.length === 0 ? NO_WRITES : encode(writesField.encode(writes)),
+  );
 }
 
 function loadWrites({ cells }: LiveKeys, txn: string): readonly IntentWrite[] {

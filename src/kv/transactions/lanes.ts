@@ -40,6 +40,10 @@ export function givenUp(number: number, last: number): Result {
   return errorResult('invalid', `write ${number} was given up: its lane has gone on to write ${last}`);
 }
 
+export function isGivenUp(result: Result): boolean {
+  return result.type === 'error' && /^write \d+ was given up/.test(result.message);
+}
+
 /** The next call may overwrite the returned bytes. */
 export function lendLaneRecord(number: number, result: Result): Uint8Array {
   const at = writeVarint(head, 0, number);

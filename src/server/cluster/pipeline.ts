@@ -21,11 +21,17 @@ import type { Once } from '../../kv/shard/shard_sessions.ts';
 import { reportsRevision } from '../connection/command_class.ts';
 import { DEFAULT_TIMEOUTS } from '../options/node_options.ts';
 import type { Router } from './routing/router.ts';
-import { type Done, isStaleRead, isUnknown, type Requester } from './routing/router_job.ts';
+import { type Done, hasUnknown, isStaleRead, isUnknown, type Requester } from './routing/router_job.ts';
 import { WriteOrder } from './routing/write_order.ts';
 import { Shard } from './shards/shard.ts';
 import { call, isError, type Target, type Task, withShardName } from './shards/shard_calls.ts';
 import type { Shards } from './shards.ts';
+import { firstKeyPop } from './transactions/first_key_pop.ts';
+import { readsOf, readWithoutLocks } from './transactions/read_without_locks.ts';
+import { ROUND_REQUESTS } from './transactions/round.ts';
+import type { RoundDone } from './transactions/round_member.ts';
+import type { RoundRequest } from './transactions/round_request.ts';
+import { isRoundRequest } from './transactions/round_request.ts';
 import { readFor } from './transactions/shard_reads.ts';
 
 /** The pause before a request is sent again whose shard this node does not know yet. */
@@ -131,15 +137,8 @@ export class Pipeline {
       return;
     }
     const parts = this.#divide();
-    if (parts.size === 0 && isEvaluated(this.#batch[0]) && this.#mayRunScripts) {
-      this.#runScripts();
-      return;
-    }
     if (parts.size === 0) {
-      this.#perform(this.#batch[0], this.#span(this.#batch[0]), this.#requester, (result) => {
-        this.#take(0, result);
-        this.#afterRound(result);
-      });
+      this.#runAcross();
       return;
     }
     let left = parts.size;
@@ -156,27 +155,76 @@ export class Pipeline {
     }
   }
 
-  get #mayRunScripts(): boolean {
-    return mayUse(this.#shards.peers, PeerRevision.SpanningScripts);
+  /** Runs the first request, which needs several shards or work of this node. */
+  #runAcross(): void {
+    const {
+      map,
+      peers,
+      coordinators: { rounds },
+    } = this.#shards;
+    const [first] = this.#batch;
+    const onResult = (result: Result): void => {
+      this.#take(0, result);
+      this.#afterRound(result);
+    };
+    const withLocks = (): void => {
+      if (this.#mayJoinRound(first)) this.#joinRound(first);
+      else this.#perform(first, this.#span(first), this.#requester, onResult);
+    };
+    const read = first.type === 'lane-write' ? first.write : first;
+    const short = this.#order.isSettled ? firstKeyPop(map, first) : null;
+    if (short !== null) this.#popFirstKey(short.shard, short.pop, withLocks);
+    else if (readsOf(read) === null || !needsOneMoment(read) || !mayUse(peers, PeerRevision.SharedRounds))
+      withLocks();
+    else if (rounds.isContended(read)) withLocks();
+    else
+      this.#perform(first, readWithoutLocks(map, read, this.#requester), this.#requester, (result) => {
+        if (result !== null) return onResult(result);
+        rounds.onConflict(read);
+        withLocks();
+      });
   }
 
-  /** Runs the first requests that are scripts over several shards. They may touch any key, so they wait for all fences. */
-  #runScripts(): void {
-    const { scripts, map } = this.#shards;
-    const requests: Evaluated[] = [];
-    for (const [at, request] of this.#batch.entries()) {
-      if (!isEvaluated(request) || this.#results[at] !== undefined || this.#targetOf(request) !== null) break;
+  #popFirstKey(shard: Shard, pop: Request, onEmpty: () => void): void {
+    const done: Done = ([result]) => {
+      if (result.type === 'nothing') return onEmpty();
+      this.#take(0, withShardName(shard, result));
+      if (isUnknown(result)) this.#order.onUnknown([...this.#routersOf(this.#batch[0]), shard.router]);
+      this.#afterRound(result);
+    };
+    this.#order.route(shard.router, [pop], done, this.#requester);
+  }
+
+  #mayJoinRound(request: Request): request is RoundRequest {
+    const { peers } = this.#shards;
+    if (isEvaluated(request)) return mayUse(peers, PeerRevision.SpanningScripts);
+    // A blocked client's transaction may pass the gate that holds back all others, and must not start once that client has left.
+    if (this.#requester.isCalledWaiter !== undefined || !needsOneMoment(request)) return false;
+    return mayUse(peers, PeerRevision.SharedRounds) && isRoundRequest(request);
+  }
+
+  /** Gives a round the first request, and the writes after it that need one too. */
+  #joinRound(first: RoundRequest): void {
+    const { coordinators, map } = this.#shards;
+    const requests = [first];
+    for (const request of isWrite(first) ? this.#batch.slice(1, ROUND_REQUESTS.value) : NO_BATCH) {
+      const isOpen = this.#results[requests.length] === undefined && this.#targetOf(request) === null;
+      if (!isOpen || !isWrite(request) || !this.#mayJoinRound(request)) break;
       requests.push(request);
     }
-    const done: Done = (results) => {
+    // A script may touch any key.
+    const routers = (): Router[] =>
+      requests.some(isEvaluated)
+        ? map.all.map(({ router }) => router)
+        : requests.flatMap((request) => this.#routersOf(request));
+    const done: RoundDone = (results, fence) => {
       for (const [at, result] of results.entries()) this.#take(at, result);
-      // A round's home decides the script, and that may be any shard.
-      if (results.some(isUnknown)) this.#order.onUnknownAnywhere(map.all.map(({ router }) => router));
+      if (fence !== undefined && hasUnknown(results))
+        this.#order.onUnknownInRound(fence, (router) => routers().includes(router));
       this.#afterRound(results[0]);
     };
-    const routers = this.#order.isSettled ? [] : map.all.map(({ router }) => router);
-    this.#order.fence(routers, this.#requester, (refusal) =>
-      refusal === null ? scripts.execute(requests, this.#requester, done) : done([refusal]),
+    this.#order.fence(this.#order.isSettled ? [] : routers(), this.#requester, (refusal) =>
+      refusal === null ? coordinators.execute(requests, this.#requester, done) : done([refusal]),
     );
   }
 
@@ -185,7 +233,12 @@ export class Pipeline {
   }
 
   /** Starts the task that answers a request over several shards, after the fences that they need. */
-  #perform(request: Request, task: Task<Result>, requester: Requester, end: (result: Result) => void): void {
+  #perform<T>(
+    request: Request,
+    task: Task<T>,
+    requester: Requester,
+    end: (result: T | Result) => void,
+  ): void {
     const routers = this.#order.isSettled || isStaleRead(request) ? [] : this.#routersOf(request);
     this.#order.fence(routers, requester, (refusal) => {
       if (refusal === null) this.#shards.calls.start(task, end);
@@ -231,10 +284,7 @@ export class Pipeline {
       return yield* call(first, request);
     if (isEvaluated(request)) return SCRIPT_SPANS_SHARDS;
     if (!isWrite(request)) {
-      // WATCH needs no common moment, since EXEC checks all its revisions under locks.
-      const isWatch = request.type === 'revisions' || request.type === 'watch';
-      const needsLocks = isPoint(request) && !isStaleRead(request) && !isWatch;
-      return yield* needsLocks
+      return yield* isPoint(request) && needsOneMoment(request)
         ? transactions.execute(request, null, this.#requester)
         : reads.execute(request, this.#requester);
     }
@@ -331,6 +381,11 @@ function hasScriptWithoutKeys(request: Evaluated): boolean {
     footprintOf(request).length === 0 ||
     steps.some((step) => step.type === 'script' && step.keys.length === 0)
   );
+}
+
+/** WATCH needs none, since EXEC checks all its revisions under locks. */
+function needsOneMoment(request: Request): boolean {
+  return !isStaleRead(request) && request.type !== 'revisions' && request.type !== 'watch';
 }
 
 function isMisrouted(result: Result): boolean {

@@ -29,8 +29,8 @@ import { ShardMap } from './shards/shard_map.ts';
 import { ShardReplicas } from './shards/shard_replicas.ts';
 import { membersIn } from './shards/shard_report.ts';
 import { ShardSettings } from './shards/shard_settings.ts';
+import { Coordinators } from './transactions/coordinators.ts';
 import { CrossShard } from './transactions/cross_shard.ts';
-import { ScriptRounds } from './transactions/script_rounds.ts';
 import { ShardReads } from './transactions/shard_reads.ts';
 
 export interface ShardsOptions {
@@ -51,7 +51,7 @@ export class Shards implements ShardContext {
   readonly settings: ShardSettings;
   readonly sessions: SessionProofs;
   readonly transactions: CrossShard;
-  readonly scripts: ScriptRounds;
+  readonly coordinators: Coordinators;
   readonly reads: ShardReads;
   readonly gossip: ShardGossip;
   readonly #parts: ShardsOptions;
@@ -86,14 +86,20 @@ export class Shards implements ShardContext {
     this.settings = new ShardSettings(this.first);
     this.sessions = new SessionProofs(this.first, options.clock);
     this.transactions = new CrossShard(options, this.map, this.calls);
-    const { map, calls, transactions } = this;
-    this.scripts = new ScriptRounds({
-      earliestMember: () => this.peers.earliestMember(),
+    const { map, calls, transactions, peers, first, sessions } = this;
+    const { diskMonitor } = shared;
+    this.coordinators = new Coordinators({
       options,
+      peers,
+      first,
       map,
       calls,
+      sessions,
       transactions,
       interpret: interpreterOf(shared),
+      hasSpace: () => diskMonitor.status.space.isAmple,
+      isFit: () =>
+        !this.isDraining && diskMonitor.status.state === 'ok' && !this.gossip.catchingUp.has(options.id),
     });
     this.reads = new ShardReads(this.map);
     this.gossip = new ShardGossip(this);
@@ -179,6 +185,7 @@ export class Shards implements ShardContext {
     this.#replicas.stop();
     for (const shard of this.map.all) shard.reviewWaiting();
     this.calls.stop();
+    this.coordinators.stop();
   }
 
   #hooksOf(shard: Shard): ShardHooks {
@@ -200,6 +207,7 @@ export class Shards implements ShardContext {
         const end = shard.state?.end ?? shard.end;
         if (end < shard.end) this.map.learn(end);
         shard.reviewWaiting();
+        this.coordinators.rounds.onTurn();
         this.gossip.onTurn(shard);
         this.#schedule.onTurn(shard);
         const unflushedBytes = shard.hosted?.store.unflushedBytes ?? 0;
@@ -226,6 +234,7 @@ export class Shards implements ShardContext {
       const due = this.#schedule.due(nowMs);
       for (const shard of due) this.#review(shard, nowMs);
       this.gossip.pulse();
+      this.coordinators.pulse(nowMs);
       this.#upkeep.review(due, nowMs);
       if (!this.isDraining) this.#balancer.review(nowMs);
       this.#planPulse();

@@ -24,6 +24,7 @@ import { keysIn } from '../../kv/records/collections.ts';
 import { configurationKey, sessionOfKey, sessionRange, userRange } from '../../kv/records/key_space.ts';
 import { loadShardState, type ShardState, saveShardRecord } from '../../kv/records/shard_state.ts';
 import type { Write } from '../../kv/requests/request.ts';
+import { finishOf } from '../../kv/shard/intents.ts';
 import { groupOfShard } from '../../kv/shard/shard_group.ts';
 import { StateMachine } from '../../kv/state_machine.ts';
 import { EntryKind, type GroupId, type Index } from '../../log/entry.ts';
@@ -201,11 +202,11 @@ class ShardRepairer {
     const path = shardDirectory(this.#options.directory, shard);
     const writes: Write[] = [...decisions.keys()].map((txn) => ({ type: 'txn-forget', txn }));
     for (const [txn, { home }] of intents) {
-      const commits = this.#states.get(home)?.decisions.has(txn) === true;
-      writes.push({ type: 'txn-finish', txn, commits });
+      const finish = finishOf(txn, this.#states.get(home)?.decisions.get(txn), shard);
+      writes.push(finish);
       if (this.#states.has(home) && !this.#empty.has(home))
         this.#report.notes.push(
-          `shard ${shard}: an open transaction was ${commits ? 'committed' : 'aborted'}`,
+          `shard ${shard}: an open transaction was ${finish.commits ? 'committed' : 'aborted'}`,
         );
       else {
         const what = `the decision on transaction ${txn} is in shard ${home}, which is not here`;

@@ -64,6 +64,10 @@ export class DiskReserve implements SpaceStatus {
     return this.#space.level;
   }
 
+  get isAmple(): boolean {
+    return this.level === 'ample' && !this.hasShortPeer;
+  }
+
   get reserveBytes(): number {
     return this.#space.reserveBytes;
   }

@@ -9,6 +9,7 @@ import { size } from '../../../base/sizes.ts';
 import { keyAfter, keysIn } from '../../../kv/records/collections.ts';
 import { sessionOfKey, sessionRange } from '../../../kv/records/key_space.ts';
 import type { ShardState } from '../../../kv/records/shard_state.ts';
+import { finishOfAnswer } from '../../../kv/shard/intents.ts';
 import { DEFAULTS } from '../../../lsm/store_options.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import type { HostedGroup } from '../groups/hosted_group.ts';
@@ -128,19 +129,14 @@ export class ShardUpkeep {
       const isLost =
         coordinator !== null &&
         coordinator !== options.id &&
-        !peers.isUp(coordinator) &&
-        !peers.watch.isSending(coordinator, electionTimeoutMs);
+        (peers.isUp(coordinator)
+          ? peers.watch.silentMs(coordinator) >= electionTimeoutMs
+          : !peers.watch.isSending(coordinator, electionTimeoutMs));
       whenDue(txn, isLost ? 0 : patienceMs, () => inquire(shard, map.learn(home), txn, epoch));
     }
     const decisionMs = DECISION_TIMEOUTS * electionTimeoutMs;
-    for (const [txn, others] of decisions)
-      whenDue(txn, decisionMs, () =>
-        repeatDecision(
-          txn,
-          others.map((first) => map.learn(first)),
-          shard,
-        ),
-      );
+    for (const [txn, decision] of decisions)
+      whenDue(txn, decisionMs, () => repeatDecision(txn, decision, map, shard));
   }
 
   #forgetSessions(shard: Shard, { store, replica }: HostedGroup): void {
@@ -183,5 +179,6 @@ function needsTurn({ replica, store }: HostedGroup, reviews: number): boolean {
 export function* inquire(shard: Shard, home: Shard, txn: string, epoch: number): Task<void> {
   sometimes('a shard asks about an abandoned transaction');
   const answer = yield* call(home, { type: 'txn-inquire', txn, epoch });
-  if (answer.type === 'flag') yield* call(shard, { type: 'txn-finish', txn, commits: answer.value });
+  const finish = finishOfAnswer(txn, answer, shard.first);
+  if (finish !== null) yield* call(shard, finish);
 }

@@ -10,12 +10,14 @@ import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { sometimes } from '../../../base/rare.ts';
 import { witness } from '../../../base/witness.ts';
+import { isAdministration } from '../../../kv/operations/operation.ts';
 import type { BatchOutcome, RequestBatch } from '../../../kv/operations/request_batch.ts';
 import { withSharedSources } from '../../../kv/operations/shared_sources.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { IdRange, Response } from '../../peers/peer_protocol.ts';
 import { batchFrame, outcomeOf, requestFrame } from './batch_frames.ts';
+import { needsOrigin } from './origins.ts';
 import type { RouterOptions } from './router_job.ts';
 import { isWriting, type Job, LOST } from './router_job.ts';
 
@@ -110,7 +112,7 @@ export class ForwardedBatches {
     for (const [id, job] of this.#jobs) {
       if (job.peer === null || job.peer === leader) continue;
       if (isWriting(job)) {
-        const waitMs = job.origin === null && !isAsking(job) ? LIKELY_RESPONSE_MS : RECALL_AFTER_MS;
+        const waitMs = job.origin === null && !isRepeatable(job) ? LIKELY_RESPONSE_MS : RECALL_AFTER_MS;
         job.peerDeadlineMs = Math.min(job.peerDeadlineMs, nowMs + waitMs);
         deposed.add(job.peer);
       } else {
@@ -164,7 +166,11 @@ export class ForwardedBatches {
   }
 }
 
-/** Whether the job is a fence or a recall, which lost batches wait for and which may be repeated. */
-function isAsking({ batch: [first] }: Job): boolean {
-  return first.type === 'tick' || first.type === 'recall';
+/** Whether the job's sender simply repeats it: a fence, a recall, a write in a lane, or a step of a transaction across shards. */
+function isRepeatable({ batch }: Job): boolean {
+  return batch.every((request) =>
+    isAdministration(request)
+      ? request.type === 'recall' || request.type === 'txn-run'
+      : !needsOrigin(request),
+  );
 }

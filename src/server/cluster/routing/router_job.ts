@@ -59,7 +59,7 @@ export const NO_ORIGINS = {
 
 /** The client that waits for a batch. */
 export interface Requester {
-  /** A leader has called this blocked client to take an element. */
+  /** Set only for a blocked client: whether a leader has called it to take an element. */
   readonly isCalledWaiter?: boolean;
   /** Monotonic time from which the batch's wait for a leader counts. */
   readonly waitingSinceMs: number;

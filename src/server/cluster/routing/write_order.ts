@@ -14,15 +14,23 @@ import { type Done, isStaleRead, isUnknown, NO_LEADER, type Requester } from './
 
 const FENCE: RequestBatch = [{ type: 'tick' }];
 
+/** Unless it answers an error, a write of unknown outcome has taken effect or never will. */
+export type Fence = (requester: Requester | null, done: (result: Result) => void) => void;
+
+export function fenceOf(decider: Router): Fence {
+  return (requester, done) => decider.route(FENCE, ([result]) => done(result), 'nearest', requester);
+}
+
 export class WriteOrder {
   /** For each group that a write of unknown outcome may change, the group whose log decides that. Null until the first one. */
   #deciders: Map<Router, Router> | null = null;
 
-  #isAnywhere = false;
+  /** The fences for writes in rounds, each with a test for the groups that its writes may change. Null until the first one. */
+  #ofRounds: Map<Fence, (group: Router) => boolean> | null = null;
 
   /** No command has to wait. */
   get isSettled(): boolean {
-    return this.#deciders === null || this.#deciders.size === 0;
+    return !this.#deciders?.size && !this.#ofRounds?.size;
   }
 
   /** @param groups Those of the write, in slot order. The last one decides a transaction over several shards. */
@@ -31,11 +39,10 @@ export class WriteOrder {
     for (const group of groups) this.#deciders.set(group, groups[groups.length - 1]);
   }
 
-  /** Like `onUnknown`, for a write that any of these groups may decide. The next command waits for a fence in each. */
-  onUnknownAnywhere(groups: readonly Router[]): void {
-    this.#deciders ??= new Map();
-    for (const group of groups) this.#deciders.set(group, group);
-    this.#isAnywhere = true;
+  /** Like `onUnknown`, for writes that none of their own groups need decide. */
+  onUnknownInRound(fence: Fence, mayChange: (group: Router) => boolean): void {
+    this.#ofRounds ??= new Map();
+    this.#ofRounds.set(fence, mayChange);
   }
 
   /** Like `Router.route`, after the fence that the group needs. */
@@ -56,23 +63,24 @@ export class WriteOrder {
     done: (refusal: Result | null) => void,
   ): void {
     const deciders = this.#deciders;
-    if (deciders?.size === 0) this.#isAnywhere = false;
-    const decider = (this.#isAnywhere ? [...(deciders?.keys() ?? [])] : groups)
-      .map((group) => deciders?.get(group))
-      .find((one) => one !== undefined);
-    if (deciders === null || decider === undefined) {
+    const decider = groups.map((group) => deciders?.get(group)).find((one) => one !== undefined);
+    const fence =
+      decider === undefined
+        ? [...(this.#ofRounds ?? [])].find(([, mayChange]) => groups.some(mayChange))?.[0]
+        : fenceOf(decider);
+    if (fence === undefined) {
       done(null);
       return;
     }
     sometimes('a command waits for a fence');
-    const onFenced: Done = ([result]) => {
+    fence(requester, (result) => {
       if (result.type === 'error') {
         done(isUnknown(result) ? NO_LEADER : result);
         return;
       }
-      for (const [group, its] of deciders) if (its === decider) deciders.delete(group);
+      for (const [group, its] of deciders ?? []) if (its === decider) deciders?.delete(group);
+      this.#ofRounds?.delete(fence);
       this.fence(groups, requester, done);
-    };
-    decider.route(FENCE, onFenced, 'nearest', requester);
+    });
   }
 }

@@ -6,6 +6,7 @@
 import { CorruptionError, DiskError, toError } from '../../../base/errors.ts';
 import { knows, PeerRevision } from '../../../base/peer_revision.ts';
 import { sometimes } from '../../../base/rare.ts';
+import type { LockedReplica } from '../../../kv/evaluation/locked_shard.ts';
 import { type Action, LockedShard, LockLost, type Outcome } from '../../../kv/evaluation/locked_shard.ts';
 import { decodeWrite, encodeWrite } from '../../../kv/operations/write_codec.ts';
 import { bytesOf, itemsOf } from '../../../kv/requests/division.ts';
@@ -34,6 +35,19 @@ export function localAccess(
   return locked && ((action) => runOn(hosted, locked, action));
 }
 
+/** See `LockedShard.withoutLock`. */
+export function accessWithoutLock(
+  hosted: HostedGroup,
+  timeMs: number,
+  { scriptLimits }: NodeOptions,
+): LockAccess {
+  let fork: LockedShard | undefined;
+  return (action) => {
+    fork ??= LockedShard.withoutLock(replicaOf(hosted), timeMs, scriptLimits ?? DEFAULT_SCRIPT_LIMITS);
+    return runOn(hosted, fork, action);
+  };
+}
+
 /** @param wake Called when an answer has arrived, so that the work need not wait any longer. */
 export function remoteAccess(router: Router, txn: string, wake: () => void): LockAccess {
   let sequence = 0;
@@ -53,7 +67,7 @@ export class LockServer {
   readonly #hosted: HostedGroup;
   readonly #options: NodeOptions;
   readonly #onFailure: (error: Error) => void;
-  #locked: LockedShard | null = null;
+  readonly #locked = new Map<string, LockedShard>();
 
   constructor(hosted: HostedGroup, options: NodeOptions, onFailure: (error: Error) => void) {
     this.#hosted = hosted;
@@ -61,17 +75,19 @@ export class LockServer {
     this.#onFailure = onFailure;
   }
 
-  /** Frees the fork once its lock is gone. */
+  /** Frees each fork once its lock is gone. */
   review(): void {
-    if (this.#locked?.isHeld === false) this.#locked = null;
+    if (this.#locked.size === 0) return;
+    for (const [txn, { isHeld }] of this.#locked) if (!isHeld) this.#locked.delete(txn);
   }
 
   run(request: RequestOf<'txn-run'>, done: (result: Result) => void): void {
     const { txn, sequence } = request;
-    if (sequence === 0) this.#locked = open(this.#hosted, txn, this.#options) ?? this.#locked;
-    const locked = this.#locked;
+    const opened = sequence === 0 ? open(this.#hosted, txn, this.#options) : null;
+    if (opened !== null) this.#locked.set(txn, opened);
+    const locked = this.#locked.get(txn);
     // Another leader may have had the earlier actions.
-    if (locked?.txn !== txn || locked.sequence !== sequence) done(LOST);
+    if (locked?.sequence !== sequence) done(LOST);
     else this.#continue(new Slices(runOn(this.#hosted, locked, request)), done);
   }
 
@@ -105,15 +121,15 @@ function outcomeOf({ action }: Action, answer: Result): Outcome {
   return { effects: bytes && (decodeWrite(bytes).write as EffectsEntry) };
 }
 
-function open(
-  { stateMachine, replica }: HostedGroup,
-  txn: string,
-  { scriptLimits }: NodeOptions,
-): LockedShard | null {
+function open(hosted: HostedGroup, txn: string, { scriptLimits }: NodeOptions): LockedShard | null {
+  return LockedShard.open(replicaOf(hosted), txn, scriptLimits ?? DEFAULT_SCRIPT_LIMITS);
+}
+
+function replicaOf({ stateMachine, replica }: HostedGroup): LockedReplica {
   const isReadable = (): boolean =>
     !replica.isStopped && !replica.isInstalling && replica.maintenance.refusal === null;
   const mayFlush = (): boolean => knows(replica.commonRevision, PeerRevision.Corrections);
-  return LockedShard.open({ stateMachine, isReadable, mayFlush }, txn, scriptLimits ?? DEFAULT_SCRIPT_LIMITS);
+  return { stateMachine, isReadable, mayFlush };
 }
 
 /** A later attempt may find the damage repaired, or ask another replica. */

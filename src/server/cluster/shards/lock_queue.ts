@@ -2,12 +2,14 @@
  * Holds the batches that a shard's leader cannot execute because a key is locked, in order of arrival. A waiting batch also keeps
  * later transactions from locking its keys until it is done, so nothing starves.
  *
- * No deadlock arises: a transaction waits here only while it holds locks in lower shards alone (`cross_shard.ts`).
+ * No deadlock arises: a transaction waits here only while it holds locks in lower shards alone (`cross_shard.ts`). A prepare
+ * that does not `wait` may hold any, so it waits only briefly, and only behind plain requests.
  */
 import { sometimes } from '../../../base/rare.ts';
 import type { Clock } from '../../../io/clock.ts';
 import { hasReason, LOCKED, type LockNames, lockNamesOf, overlap } from '../../../kv/operations/footprint.ts';
 import type { BatchDone, BatchOutcome, Caller, RequestBatch } from '../../../kv/operations/request_batch.ts';
+import type { Request } from '../../../kv/requests/request.ts';
 import { isEvaluated } from '../../../kv/requests/request.ts';
 import type { HostedGroup } from '../groups/hosted_group.ts';
 import { isStaleRead } from '../routing/router_job.ts';
@@ -23,6 +25,8 @@ interface Waiter {
   triedAt: number;
 }
 
+/** How long such a prepare waits. Giving up costs its whole round an abort and another attempt. */
+const IMPATIENT_MS = 50;
 const BUSY: BatchOutcome = { results: [{ type: 'nothing' }], refusal: null };
 const STILL_LOCKED: BatchOutcome = { results: [], refusal: LOCKED };
 
@@ -47,13 +51,15 @@ export class LockQueue {
     const { replica } = this.#group;
     const [first] = batch;
     if (first.type === 'txn-prepare' && this.#isReserved(first.txn, lockNamesOf(first), null)) {
-      this.#add(batch, done, caller, -1);
+      if (first.waits || !this.#hasWaitingTransaction()) this.#add(batch, done, caller, -1);
+      else done(BUSY);
       return;
     }
     const triedAt = replica.appliedIndex;
     const onOutcome: BatchDone = (outcome) => {
-      if (this.#mustWait(outcome) && !isStaleRead(first)) this.#add(batch, done, caller, triedAt);
-      else done(outcome);
+      if (!this.#mustWait(outcome) || isStaleRead(first)) done(outcome);
+      else if (isImpatient(first)) done(BUSY);
+      else this.#add(batch, done, caller, triedAt);
     };
     replica.execute(batch, onOutcome, caller);
   }
@@ -67,7 +73,8 @@ export class LockQueue {
     for (const waiter of [...this.#waiters]) {
       const [first] = waiter.batch;
       if (waiter.triedAt === Number.POSITIVE_INFINITY || !this.#waiters.has(waiter)) continue;
-      if (
+      if (isImpatient(first) && nowMs >= waiter.sinceMs + IMPATIENT_MS) this.#end(waiter, BUSY);
+      else if (
         nowMs >= waiter.sinceMs + waitMs ||
         !replica.isLeader ||
         replica.isStopped ||
@@ -79,6 +86,11 @@ export class LockQueue {
           this.#retry(waiter);
       }
     }
+  }
+
+  #hasWaitingTransaction(): boolean {
+    for (const { batch } of this.#waiters) if (batch[0].type === 'txn-prepare') return true;
+    return false;
   }
 
   #mustWait({ results, refusal }: BatchOutcome): boolean {
@@ -99,10 +111,7 @@ export class LockQueue {
 
   #add(batch: RequestBatch, done: BatchDone, caller: Caller | null, triedAt: number): void {
     const [first] = batch;
-    if (first.type === 'txn-prepare' && !first.waits) {
-      done(BUSY);
-      return;
-    }
+
     sometimes('a request waits for a lock');
     // A script may touch keys that it has not declared.
     const names = isEvaluated(first) ? null : lockNamesOf(first);
@@ -134,4 +143,8 @@ export class LockQueue {
     if (this.#waiters.size > 0) this.#group.replica.review();
     waiter.done(outcome);
   }
+}
+
+function isImpatient(request: Request): boolean {
+  return request.type === 'txn-prepare' && !request.waits;
 }

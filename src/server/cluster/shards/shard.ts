@@ -1,6 +1,7 @@
 /** One shard as a node sees it: its replica here, if any, and its leader's last report. The shard's router uses it as its replica. */
-import type { BatchDone, Caller, RequestBatch } from '../../../kv/operations/request_batch.ts';
+import type { BatchDone, BatchOutcome, Caller, RequestBatch } from '../../../kv/operations/request_batch.ts';
 import { isShard, type ShardState } from '../../../kv/records/shard_state.ts';
+import type { Result } from '../../../kv/requests/result.ts';
 import { groupOfShard } from '../../../kv/shard/shard_group.ts';
 import type { GroupId, Index, Term } from '../../../log/entry.ts';
 import { isVoter } from '../../../raft/configuration.ts';
@@ -42,6 +43,7 @@ export class Shard implements RoutedReplica {
   #queue: LockQueue | null = null;
   #lockServer: LockServer | null = null;
   #lastLeader: NodeId | null = null;
+  #heardIndex: Index = 0;
 
   constructor(first: number, end: number, shared: SharedParts, neighbours: Neighbours) {
     this.#neighbours = neighbours;
@@ -116,6 +118,15 @@ export class Shard implements RoutedReplica {
     return Math.max(this.isLeader ? 0 : reported, this.#hosted?.replica.decidedIndex ?? 0);
   }
 
+  /** The latest index that this node knows to be committed. */
+  get committedIndex(): Index {
+    return Math.max(this.#heardIndex, this.#hosted?.replica.raft.commitIndex ?? 0);
+  }
+
+  onCommitted(index: Index): void {
+    this.#heardIndex = Math.max(this.#heardIndex, index);
+  }
+
   /** This node has a voting replica with the shard's own state. */
   get isCurrent(): boolean {
     const replica = this.#hosted?.replica;
@@ -140,7 +151,21 @@ export class Shard implements RoutedReplica {
     if (this.#queue === null) done({ results: [], refusal: NOT_LEADER });
     else if (first.type === 'txn-run')
       this.#lockServer?.run(first, (result) => done({ results: [result], refusal: null }));
+    else if (first.type === 'txn-prepare' && first.points.length === 0)
+      this.#queue.execute(batch, (outcome) => done(this.#withCommitIndex(outcome)), caller);
     else this.#queue.execute(batch, done, caller);
+  }
+
+  /** Adds the term and the commit index to the answer of a bare lock, so that the coordinator's replica can apply it at once. */
+  #withCommitIndex(outcome: BatchOutcome): BatchOutcome {
+    const [locked, ...rest] = outcome.results;
+    if (locked?.type !== 'transaction' || this.#hosted === null) return outcome;
+    const { term, commitIndex } = this.#hosted.replica.raft;
+    const results = [term, commitIndex].map((count): Result => ({ type: 'count', count }));
+    return {
+      results: [{ type: 'transaction', branch: locked.branch, results }, ...rest],
+      refusal: outcome.refusal,
+    };
   }
 
   reviewWaiting(): void {

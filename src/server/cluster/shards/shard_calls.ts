@@ -80,6 +80,7 @@ export class ShardCalls {
     const end = (): void => {
       if (!this.#pauses.delete(end)) return;
       timer?.cancel();
+      if (alarm !== undefined) alarm.onRing = null;
       resume();
     };
     this.#pauses.add(end);

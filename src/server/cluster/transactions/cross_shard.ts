@@ -2,8 +2,9 @@
  * Coordinates a request over several shards by two-phase commit; `kv/shard/intents.ts` has the shards' side. The coordinator
  * keeps nothing on disk. If it dies, the shards finish or abort the transaction themselves (`shard_upkeep.ts`).
  *
- * The first attempt prepares the shards in parallel, and waits for no lock. After a conflict, the next attempts prepare them one
- * by one in slot order, and wait. So no cycle of waits can form. The client is answered as soon as the home has committed,
+ * The first attempt prepares the shards in parallel, and waits for no lock. After a conflict, the next ones first wait in the
+ * shard that was busy, while they hold no lock. The last resort is to wait in all, in slot order. So no cycle of waits can form.
+ * The client is answered as soon as the home has committed,
  * since the other shards keep the keys locked until they have the writes.
  */
 
@@ -15,8 +16,9 @@ import { slotOf } from '../../../codec/slots.ts';
 import { type Footprint, footprintOf, hasReason } from '../../../kv/operations/footprint.ts';
 import { isPoint, isWrite } from '../../../kv/operations/operation.ts';
 import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import type { Decision } from '../../../kv/records/shard_state.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
-import { itemsOf } from '../../../kv/requests/division.ts';
+import { countOf, itemsOf } from '../../../kv/requests/division.ts';
 import {
   ANSWER_BYTES_MAX,
   bytesOfFields,
@@ -29,8 +31,8 @@ import {
   VALUE_BYTES_MAX,
 } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { finishOf } from '../../../kv/shard/intents.ts';
 import type { Once } from '../../../kv/shard/shard_sessions.ts';
-import { aborted } from '../../../kv/transactions/transaction.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import { CALLER_GONE } from '../../../replica/refusal.ts';
@@ -56,12 +58,18 @@ export interface Attempt {
   readonly asked: Set<Shard>;
   /** The bytes sent to each shard so far. They bound its entries and its intent. */
   readonly sentBytes: Map<Shard, number>;
+  /** The shards in which it waits for locks, one by one and in slot order. It then tries the others at once. */
+  readonly awaited: readonly Shard[];
+  /** The first shard that had no locks for it. */
+  busy: Shard | null;
 }
 
 /** What an attempt has found under its locks. A null result: only the commit will tell. */
 interface Evaluated {
   readonly result: Result | null;
   readonly writes: boolean;
+  /** The encoded writes of each of the attempt's shards, if the commit is to carry them. */
+  readonly carried?: readonly Uint8Array[];
 }
 
 interface Locks {
@@ -80,8 +88,10 @@ export const AGAIN = errorResult(
 );
 export const BACKUP_PREFIX = 'backup';
 const PATIENCE_DOUBLINGS_MAX = 4;
+/** From this attempt on a transaction waits in all its shards, so that it finishes. */
+const ORDERED_ATTEMPT = size('ordered-attempt', 3, 1);
 /** Each round executes the earlier rounds' writes again, so the cost grows with the square of their number. */
-const ROUNDS_MAX = 128;
+export const ROUNDS_MAX = 128;
 const TOO_MANY_ROUNDS = errorResult(
   'invalid',
   `a transaction has more than ${ROUNDS_MAX} commands that read in one shard and write in another`,
@@ -91,7 +101,7 @@ const TOO_LARGE = errorResult(
   `a command over several shards sends one of them more than ${TRANSACTION_VALUE_BYTES_MAX} bytes of keys, locks and values`,
 );
 /** A request that answers values is prepared in this many shards at once, which bounds the memory of their answers. */
-const READS_PARALLEL_MAX = size('shards-prepared-at-once', 16, 2);
+export const READS_PARALLEL_MAX = size('shards-prepared-at-once', 16, 2);
 
 export class CrossShard {
   readonly #options: NodeOptions;
@@ -111,34 +121,53 @@ export class CrossShard {
     this.#calls = calls;
   }
 
-  /** A `wrong-shard` result means that nothing was executed, and that the map was outdated. */
-  *execute(request: Spanning, once: Once | null, requester: Requester): Task<Result> {
+  /**
+   * Runs the request in a transaction of its own. A `wrong-shard` result means that nothing was executed, and that the map was outdated.
+   * @param onConflict Called before each further attempt.
+   */
+  *execute(
+    request: Spanning,
+    once: Once | null,
+    requester: Requester,
+    onConflict?: () => void,
+  ): Task<Result> {
     const { clock, timeouts = DEFAULT_TIMEOUTS } = this.#options;
     let deadlineMs = Number.POSITIVE_INFINITY;
-    for (let number = 0; ; number++) {
-      const result = yield* this.#try(this.#newAttempt(request, number, requester), request, once);
+    for (let number = 0, busy: Shard | null = null; ; number++) {
+      const attempt = this.#newAttempt(request, number, requester, busy);
+      const result = yield* this.#try(attempt, request, once);
+      busy = attempt.busy;
       if (result !== AGAIN || clock.monotonicMs() >= deadlineMs) return result;
       // The first attempt waits for no lock, so its time does not count. It may have waited for a long script.
       if (number === 0) deadlineMs = clock.monotonicMs() + timeouts.answerMs;
       sometimes('a transaction over several shards begins again');
+      onConflict?.();
     }
   }
 
-  /** Begins an attempt that locks these shards as a whole. It ends with `commit` or `abort`. */
-  begin(shards: readonly Shard[], number: number, requester: Requester): Attempt {
+  /** Begins a round's attempt in these shards. It ends with `commit` or `abort`. @param busy That of the last attempt. */
+  begin(shards: readonly Shard[], number: number, requester: Requester, busy: Shard | null): Attempt {
     const sorted = shards.toSorted((a, b) => a.first - b.first);
     const shardOf: ShardOf = (key) => sorted.findLast(({ first }) => first <= slotOf(key)) ?? sorted[0];
-    return this.#attemptOn(sorted, shardOf, number, requester);
+    return this.#attemptOn(sorted, shardOf, number, requester, busy);
   }
 
-  /** Returns the branch that the guards choose, or why the attempt has failed. @param patienceMs How long the locks last at least. */
-  *lockShards(
+  /**
+   * Takes bare locks, and returns the branch that the guards choose, or why the attempt has failed.
+   * @param keys A shard with none of them is locked as a whole.
+   * @param patienceMs How long the locks last at least.
+   */
+  *lock(
     attempt: Attempt,
+    keys: readonly OfKey[],
     guards: readonly Guard[],
     patienceMs: number,
   ): Task<'success' | 'failure' | Result> {
-    const round = yield* this.#prepare(attempt, { footprint: 'all', guards, patienceMs }, new Map());
-    return round instanceof Map ? branchOf(round) : round;
+    const round = yield* this.#prepare(attempt, { footprint: keys, guards, patienceMs }, new Map());
+    if (!(round instanceof Map)) return round;
+    for (const [{ hosted }, { results }] of round)
+      hosted?.replica.learnCommit(countOf(results[0]), countOf(results[1]));
+    return branchOf(round);
   }
 
   abort({ txn, asked }: Attempt): void {
@@ -150,7 +179,7 @@ export class CrossShard {
     return (this.#options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
   }
 
-  #newAttempt(request: Spanning, number: number, requester: Requester): Attempt {
+  #newAttempt(request: Spanning, number: number, requester: Requester, busy: Shard | null): Attempt {
     const footprint = footprintOf(request);
     // The map may change during the attempt. Its rounds must all divide the keys alike.
     const bySlot = new Map(
@@ -159,10 +188,16 @@ export class CrossShard {
     const shards =
       footprint === 'all' ? this.#map.all : [...new Set(bySlot.values())].sort((a, b) => a.first - b.first);
     const shardOf: ShardOf = (key) => bySlot.get(slotOf(key)) ?? shards[0];
-    return this.#attemptOn(shards, shardOf, number, requester);
+    return this.#attemptOn(shards, shardOf, number, requester, busy);
   }
 
-  #attemptOn(shards: readonly Shard[], shardOf: ShardOf, number: number, requester: Requester): Attempt {
+  #attemptOn(
+    shards: readonly Shard[],
+    shardOf: ShardOf,
+    number: number,
+    requester: Requester,
+    busy: Shard | null,
+  ): Attempt {
     const { id, random } = this.#options;
     this.#name ||= [id, random.below(2 ** 32), random.below(2 ** 32)]
       .map((part) => part.toString(36))
@@ -175,6 +210,8 @@ export class CrossShard {
       shardOf,
       asked: new Set(),
       sentBytes: new Map(),
+      awaited: number < ORDERED_ATTEMPT.value ? shards.filter((shard) => shard === busy) : shards,
+      busy: null,
     };
   }
 
@@ -198,14 +235,17 @@ export class CrossShard {
     if (maybe('slow-coordinator')) yield { pauseMs: this.#options.random.below(4) * this.#electionTimeoutMs };
     const finished = this.#finished.get(home);
     this.#finished.delete(home);
-    if (finished !== undefined) this.#calls.start(forget(home, finished));
+    const { carried } = evaluated;
+    const decision: Decision = { others: others.map(({ first }) => first), writes: carried ?? [] };
+    if (finished !== undefined && carried === undefined) this.#calls.start(forget(home, finished));
     // Even a transaction that writes nothing ends with this entry. It proves that all locks were held at the same time.
     const decided = yield* call(home, {
       type: 'txn-commit',
       txn,
-      others: evaluated.writes ? others.map(({ first }) => first) : null,
+      others: evaluated.writes ? decision.others : null,
       result: once === null && evaluated.result !== null ? { type: 'ok' } : evaluated.result,
       ...(once && { once }),
+      ...(carried && { writes: carried, forgets: finished ?? [] }),
     });
     if (isUnknown(decided)) return decided;
     const [flag, answer] = itemsOf(decided);
@@ -213,7 +253,7 @@ export class CrossShard {
     sometimes('a coordinator has the decision of the home');
     if (maybe('late-finish')) yield { pauseMs: this.#electionTimeoutMs >> 4 };
     this.#calls.start(
-      finish(txn, isError(decided) ? shards : others, hasCommitted ? 'commit' : 'abort'),
+      finish(txn, isError(decided) ? shards : others, hasCommitted ? decision : 'abort'),
       (isConfirmed) => {
         if (!hasCommitted || !isConfirmed || others.length === 0) return;
         if (maybe('prompt-forget')) this.#calls.start(forget(home, [txn]));
@@ -244,7 +284,8 @@ export class CrossShard {
     if (isOtherBranch) plan = new TransactionPlan(request.failure, attempt.shardOf);
     else plan.take(resultsOf(round));
     for (let rounds = 0; !plan.isDone; rounds++) {
-      if (rounds >= ROUNDS_MAX) return { failure: TOO_MANY_ROUNDS };
+      // These refusals go through the commit, where a lane may have an earlier attempt's answer.
+      if (rounds >= ROUNDS_MAX) return { result: TOO_MANY_ROUNDS, writes: false };
       const earlier = isOtherBranch && rounds === 0 ? 'discarded' : 'kept';
       const parts = plan.nextRound();
       const shards = earlier === 'discarded' ? attempt.shards : [...parts.keys()];
@@ -255,16 +296,12 @@ export class CrossShard {
         attempt,
         shards.map((shard) => ({ target: shard, batch: run(shard) })),
       );
+      if (round === TOO_LARGE) return { result: TOO_LARGE, writes: false };
       if (!(round instanceof Map)) return { failure: round };
       plan.take(resultsOf(round));
     }
-    const { results, hasFailed } = plan;
-    const last = results[results.length - 1];
-    if (isTransaction && hasFailed && 'message' in last)
-      return { result: aborted(results.length - 1, last.message), writes: false };
-    const result: Result = isTransaction ? { type: 'transaction', branch, results } : last;
-    if (answerBytes(result) > ANSWER_BYTES_MAX) return { result: answerTooLong(), writes: false };
-    return { result, writes: !hasFailed && (isOtherBranch ? request.failure : points).some(isWrite) };
+    const result = plan.resultFor(request, branch);
+    return { result, writes: !isError(result) && (isOtherBranch ? request.failure : points).some(isWrite) };
   }
 
   *#prepare(
@@ -272,7 +309,7 @@ export class CrossShard {
     { footprint, guards, write, answersValues, patienceMs = 0 }: Locks,
     parts: Map<Shard, Point[]>,
   ): Task<Round | Result> {
-    const { txn, number, shards, shardOf, asked, requester } = attempt;
+    const { txn, number, shards, shardOf, asked, requester, awaited } = attempt;
     const [locks, ownGuards] = [new Map<Shard, OfKey[]>(), new Map<Shard, Guard[]>()];
     if (footprint !== 'all') for (const key of footprint) addTo(locks, shardOf(key.key), key);
     for (const guard of guards) addTo(ownGuards, shardOf(guard.key), guard);
@@ -289,24 +326,34 @@ export class CrossShard {
             (1 + shards.length / 64) *
             2 ** Math.min(number + 1, PATIENCE_DOUBLINGS_MAX),
         ),
-      waits: number > 0,
+
       ...(write && { write }),
     } as const;
-    const calls = shards.map((shard, at): Call & { target: Shard } => {
+    const calls = [...new Set([...awaited, ...shards])].map((shard, at): Call & { target: Shard } => {
       const own = {
         locks: locks.get(shard) ?? null,
         guards: ownGuards.get(shard) ?? [],
         points: parts.get(shard) ?? [],
       };
-      const prepare: RequestOf<'txn-prepare'> = { ...common, ...own, end: shard.end };
-      return { target: shard, batch: [prepare], requester: number === 0 || at === 0 ? requester : null };
+      const prepare: RequestOf<'txn-prepare'> = {
+        ...common,
+        ...own,
+        end: shard.end,
+        waits: at < awaited.length,
+      };
+      return {
+        target: shard,
+        batch: [prepare],
+        requester: awaited.length === 0 || at === 0 ? requester : null,
+      };
     });
     const all: Round = new Map();
-    const parallel = number > 0 ? 1 : answersValues ? READS_PARALLEL_MAX.value : calls.length;
-    for (let from = 0, bytes = 0; from < calls.length; from += parallel) {
+    const parallel = answersValues ? READS_PARALLEL_MAX.value : calls.length;
+    for (let from = 0, bytes = 0; from < calls.length; ) {
       // The answer may be shorter than the shards' results: COPY reads a value and answers a number.
       if (bytes > ANSWER_BYTES_MAX + VALUE_BYTES_MAX) return answerTooLong();
-      const some = calls.slice(from, from + parallel);
+      const some = calls.slice(from, from + (from < awaited.length ? 1 : parallel));
+      from += some.length;
       for (const { target } of some) asked.add(target);
       const round = yield* collect(attempt, some);
       if (!(round instanceof Map)) return round;
@@ -328,9 +375,10 @@ type Round = Map<Shard, Extract<Result, { type: 'transaction' }>>;
 
 /** Sends a round of requests that execute commands under locks. Returns why the attempt fails if one did not. */
 function* collect(
-  { sentBytes }: Attempt,
+  attempt: Attempt,
   calls: readonly (Call & { readonly target: Shard })[],
 ): Task<Round | Result> {
+  const { sentBytes } = attempt;
   for (const { target, batch } of calls) {
     const bytes = (sentBytes.get(target) ?? 0) + bytesOfFields(batch[0]);
     if (bytes > TRANSACTION_VALUE_BYTES_MAX) return TOO_LARGE;
@@ -342,6 +390,7 @@ function* collect(
     const shard = calls[at].target;
     if (result.type === 'transaction') round.set(shard, result);
     else if (result.type === 'count') shard.epoch = Math.max(shard.epoch, result.count);
+    else attempt.busy ??= shard;
     // Without a commit nothing takes effect, so an unknown outcome of this step is not one of the transaction.
     if (result.type === 'error' && result.code !== 'unknown' && !hasReason(result, 'locked'))
       failure = result;
@@ -359,17 +408,21 @@ function resultsOf(round: Round): Map<Shard, readonly Result[]> {
 }
 
 /** Tells the shards the outcome. Returns whether all have confirmed it. */
-export function* finish(txn: string, shards: readonly Shard[], outcome: 'commit' | 'abort'): Task<boolean> {
-  const results = yield shards.slice(maybe('unreached-shard') ? 1 : 0).map((target) => ({
-    target,
-    batch: [{ type: 'txn-finish', txn, commits: outcome === 'commit' }],
-  }));
-  return results.filter(([result]) => result.type === 'ok').length === shards.length;
+export function* finish(txn: string, shards: readonly Shard[], outcome: Decision | 'abort'): Task<boolean> {
+  const decision = outcome === 'abort' ? undefined : outcome;
+  const calls = shards
+    .slice(maybe('unreached-shard') ? 1 : 0)
+    .map((target) => ({ target, batch: [finishOf(txn, decision, target.first)] }));
+  const results = yield calls;
+  // A new leader would wait for the intent's whole patience before it asked the home.
+  const repeated = yield calls.filter((_call, at) => isUnknown(results[at][0]));
+  return [...results, ...repeated].filter(([result]) => result.type === 'ok').length === shards.length;
 }
 
 /** Repeats a home's decision to commit. The home forgets it once all shards know it. */
-export function* repeatDecision(txn: string, shards: readonly Shard[], home: Shard): Task<void> {
-  if (yield* finish(txn, shards, 'commit')) yield* forget(home, [txn]);
+export function* repeatDecision(txn: string, decision: Decision, map: ShardMap, home: Shard): Task<void> {
+  const shards = decision.others.map((first) => map.learn(first));
+  if (yield* finish(txn, shards, decision)) yield* forget(home, [txn]);
 }
 
 function* forget(home: Shard, txns: readonly string[]): Task<void> {

@@ -1,4 +1,4 @@
-/** The shards that one round of scripts has locked, as one store: it divides each command among them, and collects their writes. */
+/** The shards in which a round has locks, as one store: it divides each command among them, and collects their writes. */
 
 import { addTo } from '../../../base/add_to.ts';
 import { assert } from '../../../base/assert.ts';
@@ -6,12 +6,21 @@ import { sometimes } from '../../../base/rare.ts';
 import { SLOTS, slotOf } from '../../../codec/slots.ts';
 import type { CommandTarget } from '../../../kv/evaluation/evaluation.ts';
 import { type Action, NEW_SESSION } from '../../../kv/evaluation/locked_shard.ts';
+import type { Footprint } from '../../../kv/operations/footprint.ts';
 import { footprintOf } from '../../../kv/operations/footprint.ts';
-import { isLongRead, isPoint, isWrite, keysOf, operationOf } from '../../../kv/operations/operation.ts';
+import {
+  isLongRead,
+  isPoint,
+  isPointWrite,
+  isWrite,
+  keysOf,
+  operationOf,
+} from '../../../kv/operations/operation.ts';
+import { lockName } from '../../../kv/records/shard_state.ts';
 import { itemsOf } from '../../../kv/requests/division.ts';
+import type { OfKey, Request } from '../../../kv/requests/request.ts';
 import {
   bytesOfFields,
-  type Evaluated,
   type Point,
   type Script,
   type ScriptLane,
@@ -24,6 +33,7 @@ import { givenUp } from '../../../kv/transactions/lanes.ts';
 import type { Work } from '../../../kv/work.ts';
 import type { OutdatedMember } from '../../peers/member_versions.ts';
 import { upgradeRefusal } from '../routing/batch_frames.ts';
+import { visitEffects } from '../shards/key_effects.ts';
 import type { LockAccess } from '../shards/lock_access.ts';
 import type { Shard } from '../shards/shard.ts';
 import { isError } from '../shards/shard_calls.ts';
@@ -33,20 +43,25 @@ export interface Locked {
   readonly shard: Shard;
   /** The end of its slots when it was locked. */
   readonly end: number;
+  /** The locked keys, by `lockName`. Null if the whole shard is locked. */
+  readonly keys: ReadonlyMap<string, OfKey> | null;
   readonly access: LockAccess;
 }
 
-/** A script needs a shard that is not locked: that of these slots, or all. */
+/** A script needs keys that are not locked. */
 export class NotLocked extends Error {
-  readonly slots: readonly number[] | 'all';
+  readonly keys: Footprint;
 
-  constructor(slots: readonly number[] | 'all') {
-    super('a script needs a shard that is not locked');
-    this.slots = slots;
+  constructor(keys: Footprint) {
+    super('a script needs keys that are not locked');
+    this.keys = keys;
   }
 }
 
 type Command = Exclude<Step, Script>;
+
+/** The writes that can make or extend a list, a sorted set or a stream. */
+const FILLING = /^(list|zset|stream|geo|sort|rename|copy|move|restore)/;
 
 export class LockedShards implements CommandTarget {
   readonly nowMs: number;
@@ -54,7 +69,9 @@ export class LockedShards implements CommandTarget {
   readonly writes = new Map<Shard, IntentWrite[]>();
   bytes = 0;
   /** The requests that have run on it, in order. */
-  readonly executed = new Map<Evaluated, Result>();
+  readonly executed = new Map<Request, Result>();
+  /** The keys that may have got elements for blocked clients, by `lockName`. */
+  readonly filled = new Set<string>();
   readonly #all: readonly Locked[];
   readonly #earliestMember: () => OutdatedMember | null;
   /** Those in which the current script has written. */
@@ -79,10 +96,17 @@ export class LockedShards implements CommandTarget {
     if (refusal !== null) return refusal;
     const footprint = footprintOf(step);
     if (footprint === 'all') return yield* this.#callAll(step);
-    const missing = footprint.map(({ key }) => slotOf(key)).filter((slot) => this.#find(slot) === undefined);
+    const missing = footprint.filter((key) => !this.has(key));
     if (missing.length > 0) throw new NotLocked(missing);
+    if (isPointWrite(step) && FILLING.test(step.type))
+      visitEffects(step, (key, { adds }) => adds && key !== null && this.filled.add(lockName(key)));
     if (footprint.length > 1 && isPoint(step)) return yield* this.#callParts(step);
     return yield* this.#call(footprint.length === 0 ? this.#all[0] : this.#of(footprint[0].key), step);
+  }
+
+  has(key: OfKey): boolean {
+    const locked = this.#find(slotOf(key.key));
+    return locked !== undefined && (locked.keys === null || locked.keys.has(lockName(key)));
   }
 
   /** What the lane answers in the shard of that slot, or null if the script is to run. */
@@ -181,7 +205,10 @@ export class LockedShards implements CommandTarget {
 
   /** Scans or empties a bucket. */
   *#callAll(step: Command): Work<Result> {
-    if (this.#all.reduce((slots, { shard, end }) => slots + end - shard.first, 0) < SLOTS)
+    if (
+      this.#all.reduce((slots, { shard, end, keys }) => slots + (keys === null ? end - shard.first : 0), 0) <
+      SLOTS
+    )
       throw new NotLocked('all');
     const { merge, finish, label } = operationOf(step);
     if (isLongRead(step) && merge === null)

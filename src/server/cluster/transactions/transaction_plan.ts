@@ -5,10 +5,14 @@
 import { addTo } from '../../../base/add_to.ts';
 import { assert } from '../../../base/assert.ts';
 import { keysOf, operationOf } from '../../../kv/operations/operation.ts';
+import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { inOnePiece } from '../../../kv/reads/long_answer.ts';
+import { answerTooLong } from '../../../kv/requests/answers.ts';
 import type { Division, Grouping } from '../../../kv/requests/division.ts';
-import type { Point } from '../../../kv/requests/request.ts';
+import type { Point, Request } from '../../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
+import { aborted } from '../../../kv/transactions/transaction.ts';
 import type { Shard } from '../shards/shard.ts';
 import { isError } from '../shards/shard_calls.ts';
 
@@ -53,6 +57,16 @@ export class TransactionPlan {
 
   get isDone(): boolean {
     return this.hasFailed || this.results.length === this.#points.length;
+  }
+
+  /** The client's result, once the plan is done. */
+  resultFor({ type }: Request, branch: 'success' | 'failure'): Result {
+    const { results } = this;
+    const last = results[results.length - 1];
+    if (type === 'transaction' && this.hasFailed && 'message' in last)
+      return aborted(results.length - 1, last.message);
+    const result: Result = type === 'transaction' ? { type, branch, results } : last;
+    return answerBytes(result) > ANSWER_BYTES_MAX ? answerTooLong() : result;
   }
 
   /** What each shard executes next. */

@@ -18,8 +18,8 @@ import type { Index, Term } from '../../../log/entry.ts';
 import { CALLER_GONE, NOT_LEADER } from '../../../replica/refusal.ts';
 import type { WriteGate } from '../../../replica/replica_options.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
+import { visitEffects } from '../../cluster/shards/key_effects.ts';
 import { hasPriority } from '../../cluster/shards/priority.ts';
-import { visitEffects } from './key_effects.ts';
 import type { Line, Place } from './line.ts';
 import { CALL_MS, type WaitingLines } from './waiting_lines.ts';
 

@@ -20,7 +20,7 @@ import type { Result } from '../../../kv/requests/result.ts';
 import type { Index, Term } from '../../../log/entry.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
-import { awaitedKeys } from './key_effects.ts';
+import { awaitedKeys } from '../../cluster/shards/key_effects.ts';
 import { Line, type Place } from './line.ts';
 import type { LineMessage } from './line_messages.ts';
 import { CHECKED_BYTES, CHECKED_WAITERS, readinessOf, TURN_MS } from './readiness_check.ts';

@@ -63,7 +63,7 @@ export const LATENCY = feature({
       slowLog.add(client, {
         ...batch,
         request: request?.type === 'lane-write' ? request.write : request,
-        spansShards: request !== null && shards.scripts.seen.has(request),
+        spansShards: request !== null && shards.coordinators.seen.has(request),
       });
     },
     stop: ({ latency }) => latency.stop(),

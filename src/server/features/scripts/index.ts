@@ -17,7 +17,7 @@ import { feature } from '../feature.ts';
 import { FUNCTION_TASKS } from './function_commands.ts';
 import { Functions } from './functions.ts';
 import { ScriptChecks } from './script_checks.ts';
-import { killScript } from './script_kill.ts';
+import { killScript, startRoundKills } from './script_kill.ts';
 
 const LIBRARIES: Access = { access: 'write', categories: ['write', 'scripting'] };
 
@@ -25,6 +25,7 @@ export const SCRIPTS = feature({
   needs: ['options', 'shards', 'clients', 'onFailure'],
   start: ({ options: { clock, luaRunner }, shards, onFailure }) => ({
     scripts: new ScriptCache(),
+    killInRounds: startRoundKills(shards),
     functions: new Functions(shards.first.router),
     scriptChecks: new ScriptChecks({ clock, runner: luaRunner, onFailure }),
   }),
@@ -89,8 +90,8 @@ export const SCRIPTS = feature({
     Memory: { number_of_cached_scripts: scripts.size },
     Stats: {
       cross_slot_scripts: clients.counts.crossSlotScripts,
-      cross_shard_scripts: shards.scripts.seen.count,
-      cross_shard_digests: shards.scripts.seen.describe(),
+      cross_shard_scripts: shards.coordinators.seen.count,
+      cross_shard_digests: shards.coordinators.seen.describe(),
     },
   }),
 });

@@ -44,7 +44,7 @@ export function visitEffects(write: Write, visit: EffectVisitor): void {
     case 'txn-prepare':
       // Later rounds may write any locked key, and may take from one that this round only reads.
       if (write.locks === null) visit(null, BOTH);
-      else for (const key of write.locks) visit(key, ADDS);
+      else for (const key of write.locks) visit(key, write.points.length === 0 ? BOTH : ADDS);
       for (const point of write.points) {
         if (isWrite(point)) visitPoint(point, visit);
         else for (const key of keysOf(point)) visit(key, TAKES);

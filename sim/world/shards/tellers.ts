@@ -1,0 +1,172 @@
+/**
+ * Bounds the wait of each call across shards while a majority is healthy. After the storm, tellers at all nodes contend for a few
+ * accounts, and one node is frozen or crashes. No teller of another node may get an error or wait for long.
+ *
+ * The time of elections does not count, since split votes have no bound. The tellers also check the sum of the accounts, and that
+ * each transfer counts once.
+ */
+import { sometimes } from '../../../src/base/rare.ts';
+import type { SimRandom } from '../../env/random.ts';
+import { ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
+import { encode } from '../audit/wire.ts';
+import { LineClient } from '../clients/line_client.ts';
+import type { Machine } from '../machine.ts';
+import type { WorldState } from '../state.ts';
+
+const BUCKET = 'service';
+const ACCOUNTS = Array.from({ length: 6 }, (_none, at) => `account${at}`);
+const MOVE = "redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) return {redis.call('INCR', KEYS[3])}";
+const STEP_MS = 5;
+/** A call may wait this many election timeouts, to notice a lost coordinator, and this many commits. */
+const [WAIT_TIMEOUTS, WAIT_COMMITS] = [2, 60];
+
+interface Teller {
+  readonly machine: Machine;
+  readonly line: LineClient;
+  transfers: number;
+  /** The commands in flight. */
+  commands: readonly (readonly string[])[];
+  waitedMs: number;
+}
+
+export class Tellers {
+  readonly #world: WorldState;
+  readonly #random: SimRandom;
+  readonly #tellers = new Set<Teller>();
+  readonly #boundMs: number;
+  #victim: Machine | null = null;
+  #leaderlessMs = 0;
+
+  constructor(world: WorldState) {
+    const { timing, surroundings } = world.options;
+    this.#world = world;
+    this.#random = world.random.fork('tellers');
+    this.#boundMs =
+      WAIT_TIMEOUTS * timing.electionTimeoutMs +
+      WAIT_COMMITS * (2 * surroundings.networkDelayMsMax + surroundings.syncMsMax);
+  }
+
+  /** Whether any one node can be spared, and the world's own delays leave room for the bound. */
+  get canRun(): boolean {
+    const { options, atlas } = this.#world;
+    const machines = this.#world.inService();
+    const shards = machines[0]?.node?.internals.shards.map.all ?? [];
+    const isWhole = (voters: readonly number[] = []): boolean =>
+      voters.length >= 3 && voters.every((id) => machines.some((machine) => machine.id === id));
+    const isQuick = options.surroundings.slowSyncPermille === 0 && options.tuning.answerMs >= this.#boundMs;
+    return (
+      isQuick &&
+      !atlas.isAnyInjured &&
+      shards.length > 1 &&
+      shards.every(({ report }) => isWhole(report?.voters))
+    );
+  }
+
+  run(): void {
+    const world = this.#world;
+    const { lifecycle, options } = world;
+    const { electionTimeoutMs } = options.timing;
+    sometimes('tellers work while a node fails');
+
+    const network = world.attachOutside('tellers');
+    const machines = world.inService();
+    for (const machine of machines) {
+      const commands = [['USE', BUCKET]];
+      this.#tellers.add({
+        machine,
+        line: new LineClient(network, machine.host, encode(commands)),
+        transfers: 0,
+        commands,
+        waitedMs: 0,
+      });
+    }
+    this.#serve(this.#random.between(electionTimeoutMs, 2 * electionTimeoutMs));
+    // The lowest node coordinates most rounds.
+    const victim = this.#random.pick([machines[0], this.#random.pick(machines)]);
+    this.#victim = victim;
+    if (this.#random.chance(700)) victim.process.pause();
+    else lifecycle.crash(victim);
+    this.#serve(2 * electionTimeoutMs);
+    this.#drain();
+    if (victim.process.alive) victim.process.resume();
+    else lifecycle.boot(victim);
+    this.#serve(electionTimeoutMs / 2);
+    this.#drain();
+    for (const { line } of this.#tellers) line.leave();
+  }
+
+  #serve(ms: number): void {
+    for (let left = ms; left > 0 && !this.#world.failed; left -= STEP_MS) {
+      for (const teller of this.#tellers) if (teller.commands.length === 0) this.#send(teller);
+      this.#step();
+    }
+  }
+
+  #drain(): void {
+    const isWaiting = ({ machine, commands }: Teller): boolean =>
+      machine !== this.#victim && commands.length > 0;
+    while (!this.#world.failed && [...this.#tellers].some(isWaiting)) this.#step();
+  }
+
+  #send(teller: Teller): void {
+    const [from, to, own] = [
+      this.#random.pick(ACCOUNTS),
+      this.#random.pick(ACCOUNTS),
+      `teller${teller.machine.id}`,
+    ];
+    teller.commands = this.#random.pick([
+      [['MULTI'], ['DECR', from], ['INCR', to], ['INCR', own], ['EXEC']],
+      [['EVAL', MOVE, '3', from, to, own]],
+      [['EVAL', MOVE.replaceAll('KEYS', 'ARGV'), '0', from, to, own]],
+      [['MGET', ...ACCOUNTS]],
+    ]);
+    teller.waitedMs = 0;
+    teller.line.send(encode(teller.commands));
+  }
+
+  #step(): void {
+    const world = this.#world;
+    world.advance(STEP_MS);
+    const isUp = (id: number | null): boolean =>
+      id !== null && world.machine(id).process.alive && !world.machine(id).process.paused;
+    const hasLeaders = world
+      .inService()
+      .every(
+        (machine) =>
+          machine === this.#victim ||
+          machine.node?.internals.shards.map.all.every(({ leader }) => isUp(leader)),
+      );
+    if (!hasLeaders) this.#leaderlessMs += STEP_MS;
+    for (const teller of this.#tellers) {
+      const { machine, line, commands } = teller;
+      if (commands.length === 0) continue;
+      if (hasLeaders && machine !== this.#victim) teller.waitedMs += STEP_MS;
+      if (line.answers.length === commands.length)
+        this.#check(teller, replyOf(line.answers.splice(0)[commands.length - 1]));
+      else if (teller.waitedMs > this.#boundMs)
+        this.#fail(teller, `has no answer after ${teller.waitedMs} ms with leaders`);
+    }
+  }
+
+  #check(teller: Teller, reply: Reply): void {
+    const [[verb]] = teller.commands;
+    const numbers = Array.isArray(reply) ? reply.map(Number) : [];
+    if (reply instanceof ErrorReply) {
+      const isExcused =
+        teller.machine === this.#victim || this.#leaderlessMs >= this.#world.options.tuning.noLeaderMs / 2;
+      if (!isExcused) this.#fail(teller, `was answered ${reply.text}`);
+      teller.line.leave();
+      this.#tellers.delete(teller);
+    } else if (verb === 'MGET') {
+      if (numbers.reduce((sum, one) => sum + one, 0) !== 0)
+        this.#fail(teller, `shows half a transfer: ${numbers}`);
+    } else if (verb !== 'USE' && numbers.at(-1) !== ++teller.transfers)
+      this.#fail(teller, `is transfer ${teller.transfers}, but counts ${numbers.at(-1)}`);
+    teller.commands = [];
+  }
+
+  #fail({ machine, commands }: Teller, what: string): void {
+    const state = this.#victim === null ? 'all nodes are healthy' : `only node ${this.#victim.id} has failed`;
+    this.#world.fail('tellers', `${state}, and at node ${machine.id} ${commands.flat().join(' ')} ${what}`);
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Reads keys of several shards at one moment, with no lock and no log entry.
+ *
+ * The node first notes for each shard an index that it knows to be committed. That is the read's moment. It then sends each shard
+ * a linearizable read, which fails if one of its keys has changed after that index (`kv/shard/checked_read.ts`). So each value was
+ * committed before the moment, and was still current after it. A transaction that had committed by then, but not finished in some
+ * shard, shows there as a lock or as a change.
+ */
+
+import { sometimes } from '../../../base/rare.ts';
+import { witness } from '../../../base/witness.ts';
+import { hasReason } from '../../../kv/operations/footprint.ts';
+import { isPoint, isWrite, keysOf } from '../../../kv/operations/operation.ts';
+import { answerBytes } from '../../../kv/operations/request_batch.ts';
+import { countOf } from '../../../kv/requests/division.ts';
+import type { Point, Read, Request } from '../../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX, bytesOfFields } from '../../../kv/requests/request.ts';
+import type { Result } from '../../../kv/requests/result.ts';
+import type { Index } from '../../../log/entry.ts';
+import type { Requester } from '../routing/router_job.ts';
+import type { Shard } from '../shards/shard.ts';
+import type { Call, Task } from '../shards/shard_calls.ts';
+import type { ShardMap } from '../shards/shard_map.ts';
+import { READS_PARALLEL_MAX } from './cross_shard.ts';
+import { TransactionPlan } from './transaction_plan.ts';
+
+/** The first attempt may fail only because this node's indices are old. */
+const ATTEMPTS = 2;
+/** A larger request would hardly be read in one slice, as the check needs. */
+const REQUEST_BYTES_MAX = 1024 * 1024;
+const NO_KEYS: readonly Uint8Array[] = [];
+
+/** The commands of a request that only reads named keys, or null for any other. */
+export function readsOf(request: Request): readonly Point[] | null {
+  if (request.type !== 'transaction') return isPoint(request) && !isWrite(request) ? [request] : null;
+  return request.guards.length === 0 && !request.success.some(isWrite) ? request.success : null;
+}
+
+/** Returns null if the request must take locks after all. */
+export function* readWithoutLocks(
+  map: ShardMap,
+  request: Request,
+  requester: Requester,
+): Task<Result | null> {
+  const points = readsOf(request);
+  if (points === null || bytesOfFields(request) > REQUEST_BYTES_MAX) return null;
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    const result = yield* tryToRead(map, request, points, attempt === 0 ? requester : null);
+    if (result !== 'changed') return result;
+    sometimes('a read across shards meets a change');
+  }
+  return null;
+}
+
+function* tryToRead(
+  map: ShardMap,
+  request: Request,
+  points: readonly Point[],
+  requester: Requester | null,
+): Task<Result | 'changed' | null> {
+  const indices = new Map<Shard, Index>();
+  for (const point of points)
+    for (const { key } of keysOf(point)) {
+      const shard = map.ofKey(key);
+      if (!indices.has(shard)) indices.set(shard, shard.committedIndex);
+    }
+  const plan = new TransactionPlan(points, (key) => map.ofKey(key));
+  const times: { first: number; nowMs: number }[] = [];
+  const { terms } = request as Read;
+  for (let bytes = 0; !plan.isDone; ) {
+    // The commands of a transaction must see one time in each shard.
+    if (times.length > 0 && points.length > 1) return null;
+    const calls: (Call & { readonly target: Shard })[] = [];
+    for (const [target, own] of plan.nextRound()) {
+      const read = {
+        type: 'txn-read',
+        bucket: own[0].bucket,
+        keys: NO_KEYS,
+        since: indices.get(target) ?? 0,
+        points: own,
+      } as const;
+      calls.push({ target, batch: [terms === undefined ? read : { terms, ...read }], requester });
+    }
+    const results = new Map<Shard, readonly Result[]>();
+    for (let from = 0; from < calls.length; from += READS_PARALLEL_MAX.value) {
+      for (const [at, [result]] of (yield calls.slice(from, from + READS_PARALLEL_MAX.value)).entries()) {
+        if (result.type !== 'transaction') return hasReason(result, 'locked') ? null : result;
+        const { target } = calls[from + at];
+        target.onCommitted(countOf(result.results[0]));
+        times.push({ first: target.first, nowMs: countOf(result.results[1]) });
+        if (result.branch === 'success') results.set(target, result.results.slice(2));
+        bytes += answerBytes(result);
+      }
+      if (bytes > ANSWER_BYTES_MAX) return null;
+    }
+    if (results.size < calls.length) return 'changed';
+    plan.take(results);
+  }
+  witness?.onReadAcross(request, times);
+  return plan.resultFor(request, 'success');
+}

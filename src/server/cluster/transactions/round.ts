@@ -1,0 +1,347 @@
+/**
+ * One **round**: a transaction across shards (`cross_shard.ts`) that several clients' commands, transactions and scripts share.
+ *
+ * 1. Lock what its members are known to need.
+ * 2. Run their requests here, one after the other, on forks of the shards (`locked_shards.ts`).
+ * 3. Commit their writes.
+ *
+ * A script that touches a key without its lock is undone, and waits for another round.
+ */
+
+import { addTo } from '../../../base/add_to.ts';
+import { mayUse, PeerRevision } from '../../../base/peer_revision.ts';
+import { sometimes } from '../../../base/rare.ts';
+import { size } from '../../../base/sizes.ts';
+import { witness } from '../../../base/witness.ts';
+import { mayBuild } from '../../../kv/evaluation/built_bytes.ts';
+import type { Place, ScriptEnding } from '../../../kv/evaluation/evaluation.ts';
+import { Evaluation, failedEvaluation, TooLongInPlace } from '../../../kv/evaluation/evaluation.ts';
+import { LockLost } from '../../../kv/evaluation/locked_shard.ts';
+import { isPoint, isWrite } from '../../../kv/operations/operation.ts';
+import { answerBytes, isUnavailable } from '../../../kv/operations/request_batch.ts';
+import { lockName } from '../../../kv/records/shard_state.ts';
+import { answerTooLong, OK } from '../../../kv/requests/answers.ts';
+import type { Evaluated, Point, Transaction } from '../../../kv/requests/request.ts';
+import { ANSWER_BYTES_MAX, isEvaluated } from '../../../kv/requests/request.ts';
+import type { Result } from '../../../kv/requests/result.ts';
+import { encodeIntentWrites } from '../../../kv/shard/intents.ts';
+import { Slices } from '../../../kv/slices.ts';
+import { DEFAULT_SCRIPT_LIMITS, TooLarge } from '../../../kv/transactions/script_limits.ts';
+import type { Work } from '../../../kv/work.ts';
+import { cancel } from '../../../kv/work.ts';
+import { DEFAULT_TIMING } from '../../../raft/core.ts';
+import { KILLED } from '../../../replica/mixed_batches.ts';
+import type { Requester } from '../routing/router_job.ts';
+import { isUnknown, NO_LEADER, STOPPING } from '../routing/router_job.ts';
+import { fenceOf } from '../routing/write_order.ts';
+import { visitEffects } from '../shards/key_effects.ts';
+import { localAccess, remoteAccess } from '../shards/lock_access.ts';
+import type { Shard } from '../shards/shard.ts';
+import type { Task } from '../shards/shard_calls.ts';
+import { Alarm, isError } from '../shards/shard_calls.ts';
+import type { Attempt } from './cross_shard.ts';
+import { AGAIN } from './cross_shard.ts';
+import type { LockPlanner } from './lock_planner.ts';
+import { LockSet } from './lock_set.ts';
+import type { Locked } from './locked_shards.ts';
+import { LockedShards, NotLocked } from './locked_shards.ts';
+import type { RoundMember } from './round_member.ts';
+import type { RoundParts } from './round_parts.ts';
+import type { RoundRequest } from './round_request.ts';
+import { guardsOf, laneOf, laneSlotOf, withoutLane } from './round_request.ts';
+
+/** A round starts no further request after this many, or this time, or these bytes of writes and answers. Others wait for its locks. */
+export const ROUND_REQUESTS = size('round-scripts', 256, 2);
+const ROUND_MS = 50;
+export const ROUND_BYTES = size('round-bytes', 1024 * 1024, 256);
+/** Up to this size the commit carries the writes. More would make the home store much that is not its own. */
+const CARRIED_BYTES_MAX = size('carried-bytes', 128 * 1024, 150);
+/** A round that has lost its locks while its requests ran asks for this many times as long. */
+const PATIENCE_FACTOR = 4;
+/** A script that runs longer starts again in a round of its own, and frees the keys of the others. */
+const SHARED_SCRIPT_MS = 200;
+const WAIT_MS = 1;
+const GUARD_FAILED: Result = { type: 'transaction', branch: 'failure', results: [] };
+
+/** What a round tells and asks the node's queue of members. */
+export interface RoundHost {
+  readonly planner: LockPlanner;
+
+  /** A long script has run for this time. That does not count as waiting. */
+  onRun(ms: number): void;
+}
+
+export class Round {
+  readonly members: readonly RoundMember[];
+  readonly locks: LockSet;
+  readonly startedAtMs: number;
+  /** How many requests it had run when it was full. Null if it never was. */
+  capacity: number | null = null;
+  /** Ring it when a replica has had a turn. */
+  readonly applied = new Alarm();
+  readonly #answered = new Alarm();
+  readonly #parts: RoundParts;
+  readonly #host: RoundHost;
+  /** Those of each member's first requests. They hold once the round commits. */
+  readonly #results = new Map<RoundMember, Result[]>();
+
+  constructor(parts: RoundParts, host: RoundHost, members: readonly RoundMember[]) {
+    this.#parts = parts;
+    this.#host = host;
+    this.members = members;
+    this.locks = new LockSet(parts.map);
+    this.startedAtMs = this.#nowMs;
+    for (const { locks } of members) this.locks.add(locks);
+  }
+
+  /** Answers the members that it has run. Returns why it has failed without effect, or null. */
+  *run(): Task<Result | null> {
+    const { map, transactions } = this.#parts;
+    const { members, locks } = this;
+    const [{ failures, requests, requester, busy }] = members;
+    // The first client's leaving must not fail the others.
+    const all: Requester = { waitingSinceMs: this.startedAtMs, hasGivenUp: false };
+    const attempt = transactions.begin(
+      [...locks.shards],
+      failures,
+      members.length === 1 ? requester : all,
+      busy,
+    );
+    const whole = locks.wholeShards;
+    const locked = attempt.shards.map((shard) => ({
+      shard,
+      end: shard.end,
+      keys: whole.has(shard) ? null : locks.keys,
+    }));
+    const keys = [...locks.keys.values()].filter(({ key }) => !whole.has(map.ofKey(key)));
+    const branch = yield* transactions.lock(
+      attempt,
+      keys,
+      guardsOf(requests[0]),
+      Math.max(...members.map(({ patienceMs }) => patienceMs)),
+    );
+    let failure = typeof branch === 'string' ? null : branch;
+    if (typeof branch === 'string') {
+      const store = yield* this.#open(attempt, locked);
+
+      failure =
+        (yield* this.#drive(this.#runMembers(store, branch))) ?? (yield* this.#commit(attempt, store));
+    }
+    if (failure !== null && !isUnknown(failure)) {
+      transactions.abort(attempt);
+      for (const member of members) member.busy = attempt.busy;
+      return failure;
+    }
+    const home = attempt.shards[attempt.shards.length - 1];
+    for (const [member, results] of this.#results) {
+      if (failure === null) member.answer(results);
+      else
+        member.answer(
+          results.map((_result, at) => (isWrite(member.requests[at]) ? failure : NO_LEADER)),
+          fenceOf(home.router),
+        );
+    }
+    return null;
+  }
+
+  get #nowMs(): number {
+    return this.#parts.options.clock.monotonicMs();
+  }
+
+  *#open({ txn, shards }: Attempt, locked: readonly Omit<Locked, 'access'>[]): Task<LockedShards> {
+    const { options, peers, calls } = this.#parts;
+    const isBehind = (shard: Shard): boolean => shard.state?.intents.has(txn) !== true && shard.servesReads;
+    // An earlier leader does not answer its commit index. A linearizable read fetches that.
+    if (!mayUse(peers, PeerRevision.SharedRounds))
+      yield shards.filter(isBehind).map((target) => ({ target, batch: [{ type: 'shard-mark' }] }));
+    const untilMs = this.#nowMs + (options.timing ?? DEFAULT_TIMING).heartbeatMs;
+    while (shards.some(isBehind) && this.#nowMs < untilMs && !calls.isStopped)
+      yield { pauseMs: Math.max(WAIT_MS, Math.ceil(untilMs - this.#nowMs)), alarm: this.applied };
+    const times = shards.flatMap(({ state }) => state?.intents.get(txn)?.timeMs ?? []);
+    return new LockedShards(
+      locked.map(({ shard, end, keys }) => ({
+        shard,
+        end,
+        keys,
+        access:
+          localAccess(shard.hosted, txn, options) ?? remoteAccess(shard.router, txn, this.#answered.ring),
+      })),
+      times.length > 0 ? Math.max(...times) : Math.floor(options.clock.wallMs()),
+      () => peers.earliestMember(),
+    );
+  }
+
+  /** Runs the work in slices. Returns why the round has failed, or null. */
+  *#drive(work: Work<null>): Task<Result | null> {
+    const startMs = this.#nowMs;
+    try {
+      for (let slices = new Slices(work), lastMs = startMs; slices.next() === 'unfinished'; ) {
+        if (this.#parts.calls.isStopped) return STOPPING;
+        yield { pauseMs: slices.isWaiting ? WAIT_MS : 0, alarm: this.#answered };
+        // The killed script may be within a command. The next round answers it without running it.
+        if (this.members.some(({ running, killed }) => running?.request === killed)) return AGAIN;
+        if (this.#nowMs < lastMs + 2 * ROUND_MS) continue;
+        this.#host.onRun(this.#nowMs - lastMs);
+        lastMs = this.#nowMs;
+        const slow = this.members.find(
+          ({ running }) => running !== null && lastMs > running.sinceMs + SHARED_SCRIPT_MS,
+        );
+        if (slow === undefined || this.members.length === 1) continue;
+        slow.isSolitary = true;
+        return AGAIN;
+      }
+      return null;
+    } catch (error) {
+      if (!(error instanceof LockLost)) throw error;
+      sometimes('a round of scripts loses a lock');
+      return AGAIN;
+    } finally {
+      cancel(work);
+      const patienceMs = Math.ceil(PATIENCE_FACTOR * (this.#nowMs - startMs));
+      for (const member of this.members) {
+        member.patienceMs = Math.max(member.patienceMs, patienceMs);
+        const { running, killed } = member;
+        if (running?.request === killed || this.#nowMs < (running?.sinceMs ?? 0) + SHARED_SCRIPT_MS)
+          member.running = null;
+      }
+    }
+  }
+
+  *#runMembers(store: LockedShards, branch: 'success' | 'failure'): Work<null> {
+    const untilMs = this.#nowMs + ROUND_MS;
+    let [count, bytes] = [0, 0];
+    for (const member of this.members) {
+      for (const request of member.requests) {
+        const isFull =
+          count >= ROUND_REQUESTS.value || store.bytes + bytes >= ROUND_BYTES.value || this.#nowMs >= untilMs;
+        // A killed script that went back to its connection would run again.
+        if (isFull && count > 0 && member.killed === null) {
+          this.capacity = count;
+          return null;
+        }
+        if (member.requester.hasGivenUp || takesNewElements(request, store)) break;
+        count++;
+        const result = yield* this.#runOnce(member, request, store, branch);
+        // A lane's refusal is a member's only result, so that no later request overtakes the refused one.
+        if (result === null || (isUnavailable(result) && this.#results.has(member))) break;
+        addTo(this.#results, member, result);
+        if (isUnavailable(result) || request === member.killed) break;
+        bytes += answerBytes(result);
+      }
+    }
+    return null;
+  }
+
+  /** Runs the request, unless its lane has the answer. Returns null if it needs another round. */
+  *#runOnce(
+    member: RoundMember,
+    request: RoundRequest,
+    store: LockedShards,
+    branch: 'success' | 'failure',
+  ): Work<Result | null> {
+    const once = laneOf(request);
+    const slot = once === undefined ? 0 : laneSlotOf(request);
+    const known = once === undefined ? null : yield* store.answerInLane(once, slot);
+    if (known !== null) return known;
+    const refusal =
+      branch === 'failure'
+        ? GUARD_FAILED
+        : member.killed === request
+          ? failedEvaluation(request, KILLED)
+          : null;
+    const ending: ScriptEnding | null =
+      refusal === null ? yield* this.#evaluate(member, request, store) : { end: 'failed', result: refusal };
+    if (member.running?.request === request) member.running = null;
+    if (ending?.end !== 'returned') yield* store.discard();
+    if (ending === null) return null;
+    const hasWritten = ending.end === 'returned' && (yield* store.keep());
+    if (once !== undefined) store.record(once, slot, { result: ending.result, hasWritten });
+    if (refusal === null) store.executed.set(request, ending.result);
+    return ending.result;
+  }
+
+  *#evaluate(member: RoundMember, request: RoundRequest, store: LockedShards): Work<ScriptEnding | null> {
+    if (isEvaluated(request)) member.running ??= { request, sinceMs: this.#nowMs };
+    for (let place: Place = 'in-place'; ; place = 'thread') {
+      try {
+        return yield* this.#execute(withoutLane(request), store, place);
+      } catch (error) {
+        if (error instanceof NotLocked) {
+          sometimes('a script needs a key that its round has not locked');
+          this.#host.planner.onMiss(member, request, error.keys);
+          return null;
+        }
+        if (error instanceof TooLarge) {
+          if (isEvaluated(request))
+            return { end: 'failed', result: failedEvaluation(request, error.message) };
+          if (request === member.requests[0]) member.isSolitary = member.isTooLarge = true;
+          return null;
+        }
+        if (!(error instanceof TooLongInPlace) || place === 'thread') throw error;
+      }
+      yield* store.discard();
+    }
+  }
+
+  *#execute(request: Evaluated | Point | Transaction, store: LockedShards, place: Place): Work<ScriptEnding> {
+    if (isPoint(request)) {
+      const result = yield* store.call(request);
+      if (answerBytes(result) > ANSWER_BYTES_MAX) return { end: 'failed', result: answerTooLong() };
+      return { end: isError(result) ? 'failed' : 'returned', result };
+    }
+    const { interpret, options } = this.#parts;
+    const { clock, scriptLimits: limits = DEFAULT_SCRIPT_LIMITS } = options;
+    const evaluation = new Evaluation(store, { interpret, clock, limits }, place);
+    return yield* evaluation.run(
+      isEvaluated(request) ? request : { type: 'program', guards: [], steps: request.success },
+    );
+  }
+
+  /** Returns why the round has failed, or null. */
+  *#commit(attempt: Attempt, store: LockedShards): Task<Result | null> {
+    const { txn, shards } = attempt;
+    const carried = this.#mayCarry(store)
+      ? shards.map((shard) => encodeIntentWrites(store.writes.get(shard) ?? []))
+      : undefined;
+    if (carried === undefined) {
+      const calls = [...store.writes].map(([target, writes]) => ({
+        target,
+        batch: [{ type: 'txn-write', txn, writes } as const],
+      }));
+      for (const [result] of yield calls) {
+        // Without a commit nothing takes effect, so an unknown outcome of this step is not one of the round.
+        if (result.type !== 'ok') return isError(result) && !isUnknown(result) ? result : AGAIN;
+      }
+    }
+    for (const [request, result] of store.executed) witness?.onCommitting(txn, request, result);
+    const decided = yield* this.#parts.transactions.commit(
+      attempt,
+      { result: OK, writes: store.writes.size > 0, ...(carried && { carried }) },
+      null,
+    );
+    if (isError(decided)) return decided;
+    if (this.#results.size > 1) sometimes('clients share a round');
+    return null;
+  }
+
+  /** A shard cannot refuse carried writes, so they must not endanger the reserve of a disk. */
+  #mayCarry({ writes, bytes }: LockedShards): boolean {
+    const { peers, hasSpace } = this.#parts;
+    if (writes.size === 0 || bytes > CARRIED_BYTES_MAX.value || !mayUse(peers, PeerRevision.SharedRounds))
+      return false;
+    return hasSpace() && ![...writes.values()].some((own) => own.some(mayBuild));
+  }
+}
+
+/**
+ * Blocked clients come before later pops, and only a shard's leader knows them. So such a pop waits for the next round's lock. A
+ * script does not show what it takes.
+ */
+function takesNewElements(request: RoundRequest, { filled }: LockedShards): boolean {
+  let takes = false;
+  if (filled.size > 0 && !isEvaluated(request) && isWrite(request))
+    visitEffects(request, (key, effect) => {
+      takes ||= effect.takes && (key === null || filled.has(lockName(key)));
+    });
+  return takes;
+}

@@ -1,0 +1,307 @@
+/**
+ * The queue of this node's rounds (`round.ts`). One runs at a time, and all that arrives meanwhile shares the next. So the cost of a
+ * request falls as the load rises, and requests on the same keys never meet each other's locks.
+ *
+ * A slow round holds up only the members that need its keys. A member whose shard has no leader waits here, and holds no lock.
+ */
+
+import { assert } from '../../../base/assert.ts';
+import { maybe } from '../../../base/rare.ts';
+import { slotOf } from '../../../codec/slots.ts';
+import { footprintOf, hasReason } from '../../../kv/operations/footprint.ts';
+import type { Request } from '../../../kv/requests/request.ts';
+import { isEvaluated } from '../../../kv/requests/request.ts';
+import type { Result } from '../../../kv/requests/result.ts';
+import { errorResult } from '../../../kv/requests/result.ts';
+import { DEFAULT_TIMING } from '../../../raft/core.ts';
+import { KILL_AFTER_MS } from '../../../replica/mixed_batches.ts';
+import { CALLER_GONE } from '../../../replica/refusal.ts';
+import type { RouterTimeouts } from '../../options/node_options.ts';
+import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
+import type { Requester } from '../routing/router_job.ts';
+import { NO_LEADER, STOPPING } from '../routing/router_job.ts';
+import type { Task } from '../shards/shard_calls.ts';
+import { Alarm, withShardName } from '../shards/shard_calls.ts';
+import { AGAIN } from './cross_shard.ts';
+import { LockPlanner } from './lock_planner.ts';
+import { LockSet } from './lock_set.ts';
+import { readsOf } from './read_without_locks.ts';
+import type { RoundHost } from './round.ts';
+import { ROUND_BYTES, ROUND_REQUESTS, Round } from './round.ts';
+import type { RoundDone } from './round_member.ts';
+import { RoundMember } from './round_member.ts';
+import type { RoundParts } from './round_parts.ts';
+import type { RoundRequest } from './round_request.ts';
+import { declaredKeysOf, laneOf, withoutLane } from './round_request.ts';
+
+/** How often the members that cannot start are looked at. After a failed round, the map may learn of a split in this time. */
+const REVIEW_MS = 5;
+/** A round is slow once it has taken this many times as long as usual. */
+const SLOW_FACTOR = 3;
+/** The next round waits for returning clients for at most this share of the usual time. */
+const GATHERING_SHARE = 1 / 3;
+/** One slow request must not make the next round tiny. */
+const SPARE_REQUESTS = 16;
+const WAITING_MAX = 10_000;
+/** Keys whose transactions meet other locks twice within the first time count as contended for the second. */
+const CONFLICTS_APART_MS = 1000;
+const CONTENDED_MS = 5000;
+const OVERLOADED = errorResult('overloaded', 'overloaded: too many transactions over several shards wait');
+
+export class Rounds implements RoundHost {
+  readonly planner: LockPlanner;
+  readonly #parts: RoundParts;
+  /** Oldest first. */
+  #waiting: RoundMember[] = [];
+  readonly #running = new Set<Round>();
+  /** By slot. */
+  readonly #conflictAtMs = new Map<number, number>();
+  readonly #contendedUntilMs = new Map<number, number>();
+  /** The delays of the reviews that are planned. */
+  readonly #planned = new Set<number>();
+  /** How long a round usually takes. */
+  #usualMs = 0;
+  /** A round takes members up to this many requests. Locks for more than it can run would only be in the way. */
+  #requestsMax = ROUND_REQUESTS.value;
+  /** After a round, the next waits briefly until so many members wait. */
+  #expected = 0;
+  readonly #gathered = new Alarm();
+
+  constructor(parts: RoundParts) {
+    this.#parts = parts;
+    this.planner = new LockPlanner(parts);
+  }
+
+  /** Runs the requests in order. */
+  execute(requests: readonly RoundRequest[], requester: Requester, done: RoundDone): void {
+    const { isStopped } = this.#parts.calls;
+    if (isStopped || this.#waiting.length >= WAITING_MAX) {
+      done(requests.map(() => (isStopped ? STOPPING : OVERLOADED)));
+      return;
+    }
+    const member = new RoundMember(
+      requests,
+      new LockSet(this.#parts.map),
+      requester,
+      this.#nowMs + this.#timeouts.answerMs,
+      done,
+    );
+    this.planner.plan(member);
+    if (this.#waiting.push(member) === this.#expected) this.#gathered.ring();
+    this.#planReview(0);
+  }
+
+  /** Runs a request that is no script in a transaction of its own. The shards execute it, so this node needs no replicas. */
+  *executeAlone(request: RoundRequest, requester: Requester): Task<Result> {
+    const commands = withoutLane(request);
+    assert(!isEvaluated(commands), 'only a round runs scripts');
+    return yield* this.#parts.transactions.execute(commands, laneOf(request) ?? null, requester, () =>
+      this.onConflict(request),
+    );
+  }
+
+  /** Another coordinator has found the request's keys contended. */
+  onContended(request: RoundRequest): void {
+    for (const slot of slotsOf(request)) this.#contendedUntilMs.set(slot, this.#nowMs + CONTENDED_MS);
+  }
+
+  isContended(request: Request): boolean {
+    if (this.#contendedUntilMs.size === 0) return false;
+    const nowMs = this.#nowMs;
+    return slotsOf(request).some((slot) => nowMs < (this.#contendedUntilMs.get(slot) ?? nowMs));
+  }
+
+  /** Ends the scripts that run now, unless they end soon by themselves. Returns whether it has ended one. */
+  *kill(): Task<boolean> {
+    const busy = this.#members.flatMap((member) =>
+      member.running === null ? [] : [{ member, script: member.running }],
+    );
+    let hasKilled = false;
+    for (const { member, script } of busy) {
+      while (
+        member.running === script &&
+        this.#nowMs < script.sinceMs + KILL_AFTER_MS &&
+        !this.#parts.calls.isStopped
+      )
+        yield { pauseMs: REVIEW_MS };
+      if (member.running !== script) continue;
+      member.killed = script.request;
+      hasKilled = true;
+    }
+    return hasKilled;
+  }
+
+  /** A shard's replica has had a turn. */
+  onTurn(): void {
+    if (this.#running.size > 0) for (const round of this.#running) round.applied.ring();
+  }
+
+  onRun(ms: number): void {
+    for (const member of this.#members) member.deadlineMs += ms;
+  }
+
+  get #members(): RoundMember[] {
+    return [...this.#running].flatMap(({ members }) => members).concat(this.#waiting);
+  }
+
+  get #nowMs(): number {
+    return this.#parts.options.clock.monotonicMs();
+  }
+
+  get #timeouts(): RouterTimeouts {
+    return this.#parts.options.timeouts ?? DEFAULT_TIMEOUTS;
+  }
+
+  #planReview(ms: number): void {
+    if (this.#planned.has(ms)) return;
+    this.#planned.add(ms);
+    this.#parts.calls.pause(ms, () => {
+      this.#planned.delete(ms);
+      this.#review();
+    });
+  }
+
+  #review(): void {
+    const { map, calls, options } = this.#parts;
+    const nowMs = this.#nowMs;
+    const { heartbeatMs, electionTimeoutMs } = options.timing ?? DEFAULT_TIMING;
+    if (this.#waiting.length === 0) return;
+    const slowMs = Math.min(electionTimeoutMs, Math.max(heartbeatMs, SLOW_FACTOR * this.#usualMs));
+    if (!calls.isStopped && [...this.#running].some(({ startedAtMs }) => nowMs < startedAtMs + slowMs)) {
+      this.#planReview(heartbeatMs);
+      return;
+    }
+    // Members that wait keep later ones from their keys, so that none starves.
+    const [taken, shared] = [new LockSet(map), new LockSet(map)];
+    for (const { locks } of this.#running) taken.add(locks);
+    const groups: RoundMember[][] = [[]];
+    const refused = new Map<RoundMember, Result>();
+    let requests = 0;
+    this.#waiting = this.#waiting.filter((member) => {
+      const { locks } = member;
+      if (requests >= this.#requestsMax || shared.bytes >= ROUND_BYTES.value) return true;
+      const obstacle = this.#obstacleOf(member, nowMs);
+      if (obstacle === 'no-leader') return true;
+      if (obstacle !== null) {
+        refused.set(member, obstacle);
+        return false;
+      }
+      const meetsOthers = locks.overlaps(shared);
+      const mustWait = locks.overlaps(taken) || (member.isSolitary && meetsOthers);
+      (mustWait || member.isSolitary ? taken : shared).add(locks);
+      if (mustWait) return true;
+      // At different coordinators these would meet each other's locks.
+      if (meetsOthers && readsOf(withoutLane(member.requests[0])) === null)
+        this.onConflict(member.requests[0]);
+      requests += member.requests.length;
+      if (member.isSolitary) groups.push([member]);
+      else groups[0].push(member);
+      return false;
+    });
+    const rounds = groups
+      .filter(({ length }) => length > 0)
+      .map((members) => new Round(this.#parts, this, members));
+    for (const round of rounds) this.#running.add(round);
+    for (const round of rounds) calls.start(this.#run(round), () => this.#onEnded(round));
+    for (const [member, refusal] of refused) member.answer([refusal]);
+    if (this.#waiting.length > 0)
+      this.#planReview(this.#waiting.length > ROUND_REQUESTS.value ? heartbeatMs : REVIEW_MS);
+  }
+
+  /** Why the member cannot start now: the error that ends it, or that it must wait. */
+  #obstacleOf(member: RoundMember, nowMs: number): Result | 'no-leader' | null {
+    const { calls } = this.#parts;
+    if (calls.isStopped) return STOPPING;
+    if (member.requester.hasGivenUp) return CALLER_GONE;
+    const shard = [...member.locks.shards].find(({ leader }) => leader === null);
+    if (shard === undefined) {
+      member.leaderlessSinceMs = null;
+      return nowMs >= member.deadlineMs ? AGAIN : null;
+    }
+    const { noLeaderMs } = this.#timeouts;
+    member.leaderlessSinceMs ??= nowMs;
+    // A member that has waited for other reasons survives a quick election.
+    const graceMs = shard.router.isLongLeaderless ? 0 : noLeaderMs / 2;
+    const untilMs = Math.max(
+      member.requester.waitingSinceMs + noLeaderMs,
+      member.leaderlessSinceMs + graceMs,
+      shard.expectsLeaderUntilMs,
+    );
+    return nowMs >= untilMs ? withShardName(shard, NO_LEADER) : 'no-leader';
+  }
+
+  #onEnded(round: Round): void {
+    this.#running.delete(round);
+    this.#waiting.unshift(...round.members.filter(({ isAnswered }) => !isAnswered));
+
+    this.#review();
+  }
+
+  *#run(round: Round): Task<void> {
+    const { members } = round;
+    const [{ requests, isTooLarge }] = members;
+    const isLone =
+      members.length === 1 && requests.length === 1 && !isEvaluated(requests[0]) && !maybe('lone-round');
+    const failure = yield* isLone || isTooLarge ? this.#runAlone(members[0]) : round.run();
+    if (failure !== null) {
+      this.#onFailure(round, failure);
+      yield { pauseMs: REVIEW_MS };
+      return;
+    }
+    this.#usualMs +=
+      (Math.min(this.#nowMs - round.startedAtMs, SLOW_FACTOR * this.#usualMs + REVIEW_MS) - this.#usualMs) /
+      8;
+    this.#requestsMax = Math.min(
+      ROUND_REQUESTS.value,
+      2 * (round.capacity ?? this.#requestsMax) + SPARE_REQUESTS,
+    );
+    // Most clients send their next request at once. Without this pause they would form two halves, each with its own rounds.
+    this.#expected = this.#waiting.length + members.length;
+    const isWorthWaiting =
+      members.length > 1 &&
+      this.#expected < this.#requestsMax &&
+      members.every(({ isAnswered }) => isAnswered);
+    if (isWorthWaiting)
+      yield {
+        pauseMs: Math.floor(Math.min(REVIEW_MS, GATHERING_SHARE * this.#usualMs)),
+        alarm: this.#gathered,
+      };
+  }
+
+  /** Like `Round.run`. With nothing to share, the shards execute the commands as they lock, which is quicker. */
+  *#runAlone(member: RoundMember): Task<Result | null> {
+    const result = yield* this.executeAlone(member.requests[0], member.requester);
+    if (hasReason(result, 'wrong-shard')) return result;
+    member.answer([result]);
+    return null;
+  }
+
+  /** The requests have met others' locks or writes. */
+  onConflict(...requests: readonly Request[]): void {
+    const nowMs = this.#nowMs;
+    for (const slot of new Set(requests.flatMap(slotsOf))) {
+      if (nowMs - (this.#conflictAtMs.get(slot) ?? Number.NEGATIVE_INFINITY) < CONFLICTS_APART_MS)
+        this.#contendedUntilMs.set(slot, nowMs + CONTENDED_MS);
+      this.#conflictAtMs.set(slot, nowMs);
+    }
+  }
+
+  #onFailure({ members, startedAtMs }: Round, failure: Result): void {
+    if (failure === AGAIN && members[0].busy !== null)
+      this.onConflict(...members.map(({ requests }) => requests[0]));
+    const isPassing = failure === AGAIN || hasReason(failure, 'wrong-shard');
+    // A full disk, or a lock that stays, must fail only the members that it concerns.
+    const mustPart = !isPassing || this.#nowMs >= startedAtMs + this.#timeouts.noLeaderMs;
+    for (const member of members) {
+      // The first attempt waits for no lock, so its time does not count. It may have waited for a long script.
+      if (member.failures++ === 0) member.deadlineMs = this.#nowMs + this.#timeouts.answerMs;
+      member.isSolitary ||= mustPart;
+      if (!isPassing && members.length === 1) member.answer([failure]);
+    }
+  }
+}
+
+function slotsOf(request: Request): number[] {
+  const keys = isEvaluated(request) ? declaredKeysOf(request) : footprintOf(request);
+  return keys === 'all' ? [] : keys.map(({ key }) => slotOf(key));
+}
