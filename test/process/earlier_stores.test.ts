@@ -28,6 +28,7 @@ import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
 import { HELD as SECOND_VERSIONS } from '../fixtures/with_second_versions.ts';
 import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
 import { HELD as SHARDS } from '../fixtures/with_shards.ts';
+import { HELD as SHARED_ROUNDS } from '../fixtures/with_shared_rounds.ts';
 import { HELD as SPANNING_SCRIPTS } from '../fixtures/with_spanning_scripts.ts';
 import { HELD } from '../fixtures/with_users.ts';
 import { HELD as VECTORS } from '../fixtures/with_vectors.ts';
@@ -120,6 +121,7 @@ it.each([
   ['with-first-rules', 'fe50d9d5', FIRST_RULES],
   ['with-corrections', '5adacd4a', CORRECTIONS],
   ['with-narrow-paths', '929fed36', NARROW_PATHS],
+  ['with-shared-rounds', 'bcc708bf', SHARED_ROUNDS],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
