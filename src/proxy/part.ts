@@ -14,7 +14,9 @@ import type { Engine } from '../client/driver/engine/engine.ts';
 import type { Fields } from '../client/driver/engine/requests.ts';
 import { joinInSlab } from '../codec/slab.ts';
 import type { Clock } from '../io/clock.ts';
+import { isWrite } from '../kv/operations/operation.ts';
 import { isBlocking } from '../server/connection/command_class.ts';
+import { isRepeatable } from '../server/frontends/calls/errors.ts';
 import { type Relayed, RelayedSchema, RelayStatus } from '../wire/envelopedb_pb.ts';
 import type { Unit } from './unit.ts';
 
@@ -87,7 +89,7 @@ export class Part {
 
   send(): void {
     const owner = this.#owner;
-    const units = this.#nextUnits();
+    const units = withReadsApart(this.#nextUnits());
     const [first] = units;
     const commands = units.length === 1 ? first.commands : units.flatMap((unit) => unit.commands);
     const input = commands.length === 1 ? commands[0].bytes : joinInSlab(commands.map(({ bytes }) => bytes));
@@ -106,6 +108,7 @@ export class Part {
       key: first.keys?.[0] ?? units.find(({ keys }) => keys?.length)?.keys?.[0] ?? ANY_KEY,
       onlyReads: !units.some(({ mayWrite, mayPublish }) => mayWrite || mayPublish),
       amend: (answer: Relayed) => this.#amended(value, units, answer),
+      isUnrepeatable: first.last.command.verb === 'task' && !isRepeatable(first.last.command),
       pieces: this,
     };
     const call = owner.engine.call({ case: 'relay', value }, terms, (outcome) =>
@@ -233,6 +236,20 @@ export class Part {
     if (longestRead > 0) this.#owner.readBytes = Math.max(longestRead, this.#owner.readBytes >> 1);
     return count;
   }
+}
+
+/**
+ * A call that does not write keeps no answers, and a repeat may answer fewer of its reads. A message after those would go out again
+ * in another call, under another id. So reads and messages get separate calls.
+ */
+function withReadsApart(units: readonly Unit[]): readonly Unit[] {
+  if (!units.some(({ mayPublish }) => mayPublish)) return units;
+  const publishes = ({ commands }: Unit): boolean =>
+    commands.some(({ command }) => command.verb === 'publish');
+  const writes = ({ commands }: Unit): boolean =>
+    commands.some(({ command }) => command.verb === 'ask' && isWrite(command.request));
+  const end = units.findIndex((unit) => publishes(unit) !== publishes(units[0]));
+  return end < 0 || units.some(writes) ? units : units.slice(0, end);
 }
 
 export function isError(reply: Uint8Array | null): boolean {

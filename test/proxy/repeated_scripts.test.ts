@@ -1,5 +1,6 @@
 /** A request across shards takes effect once, also if its repeat arrives while a node still has the first copy. */
 import { describe, expect, it } from 'vitest';
+import { encode } from '../../sim/world/audit/wire.ts';
 import { utf8 } from '../../src/codec/bytes.ts';
 import type { Evaluated, ScriptLane } from '../../src/kv/requests/request.ts';
 import type { Result } from '../../src/kv/requests/result.ts';
@@ -35,6 +36,30 @@ it.each<[string, (string | string[])[]]>([
   rig.run(3000);
   expect(client.ask(`MGET ${A} ${B}`)).toEqual(['1', '1']);
   rig.expectNoFailure();
+});
+
+it('a message after reads is delivered once, although a repeat could answer only the first read', () => {
+  const rig = new ProxyRig(1, {}, 1);
+  const [client, subscriber, other] = [rig.application(), rig.client(), rig.client()];
+  subscriber.ask('SUBSCRIBE news');
+  client.ask('SET a short');
+  rig.network.block('node1', 'proxy');
+  client.raw.send(
+    utf8(
+      encode([
+        ['GET', 'a'],
+        ['GET', 'a'],
+        ['PUBLISH', 'news', 'hello'],
+      ]),
+    ),
+  );
+  rig.run(50);
+  other.ask('SETRANGE a 1100000 x');
+  rig.network.resetConnections('proxy', 'node1');
+  rig.network.healAll();
+  expect([client.next(), client.next(), client.next()][2]).toBe(1);
+  rig.run(100);
+  expect([subscriber.poll(), subscriber.poll()]).toEqual([['message', 'news', 'hello'], undefined]);
 });
 
 describe('the lane of a script across shards', () => {

@@ -51,6 +51,8 @@ export interface CallTerms<K extends Kind = never> {
   readonly key?: Uint8Array;
   /** A body that could write does not, so it needs no lane. */
   readonly onlyReads?: boolean;
+  /** A node would refuse a repeat, so a short silence is no reason for one. */
+  readonly isUnrepeatable?: boolean;
   /** Returns a body that is sent in place of giving this answer, or null. It keeps the call's lane and number. */
   amend?(answer: Answer<K>): Body<K> | null;
   /** Sees each response first, and returns true for one after which the attempt goes on. */
@@ -174,6 +176,7 @@ export class Call<K extends Kind> implements Receiver, Waiter, RunningCall {
   get #mayLeaveSuspect(): boolean {
     return (
       !this.#hasLeftSuspect &&
+      this.#terms.isUnrepeatable !== true &&
       this.onlyNodeId === 0 &&
       !isStream(this.body) &&
       this.#context.pool.hasResponsiveNode

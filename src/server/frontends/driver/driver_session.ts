@@ -54,8 +54,8 @@ const CALL_OVERHEAD_BYTES = 800;
 const PIECES_BYTES_MAX = MIB;
 /** The most requests that one turn of the event loop reads. */
 const TURN_REQUESTS = size('driver-turn-requests', 1024, 2);
-/** A client whose pings cannot be read hears from the node this often. */
-const PONG_MS = 500;
+/** A client whose pings cannot be read hears from the node at each tick, unless it has within this time. A proxy leaves after 500 ms. */
+const PONG_MS = 100;
 const PONG: Body = { case: 'pong', value: {} };
 const NO_MEMORY: Problem = { code: ErrorCode.OVERLOADED, message: MEMORY_FULL };
 
