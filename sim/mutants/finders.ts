@@ -15,7 +15,10 @@ export const FINDERS: Readonly<Record<string, string>> = {
     log-ahead-of-the-snapshot`,
   'collection-shards profile': `
     borrowed-key-stays commit-reported-as-abort parent-serves-reads pop-from-two-shards
-    own-drop-by-old-rules sleeps-on-a-restarted-leader`,
+    own-drop-by-old-rules sleeps-on-a-restarted-leader
+    read-ignores-changes read-ignores-deletes read-across-ignores-locks round-touches-unlocked-keys
+    carried-writes-not-answered unconfirmed-decision-forgotten repeat-without-its-lane own-lane-shared
+    frozen-coordinator-awaited frozen-coordinator-keeps-locks commit-learned-beyond-match`,
   'collections profile': `
     recall-forgets-predictions lost-batch-never-recalled recalled-batch-sent-again
     adopted-writes-unjournaled
@@ -81,6 +84,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
     configuration-not-in-the-store earlier-ids-of-a-new-life leaving-members-unlisted newcomers-unheard
     no-links-to-new-members removal-told-while-joint`,
   'one-node profile': `
+    carried-writes-not-repeated
     expired-field-is-read relay-outside-its-lane round-forgets-its-lanes
     proxy-drops-watches round-keeps-a-stopped-script round-scans-locked-shards-only
     answered-prefix-resumed intent-kept-only-by-leader own-write-of-another-entry

@@ -1,5 +1,5 @@
 /** What commands across shards cost and lock, and what becomes of them when their coordinator is lost. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { PeerRevision } from '../../src/base/peer_revision.ts';
 import { keyIn, type ShardClient, ShardRig } from './rig.ts';
 
@@ -74,6 +74,14 @@ it('a failed transaction leaves the others of its round alone', () => {
   client.ask(`SET ${C} text`);
   const replies = client.pipeline(...TRANSFER, 'MULTI', `INCR ${A}`, `INCR ${C}`, 'EXEC', ...TRANSFER);
   expect([replies[3], replies[7], replies[11]]).toEqual([[1, 1], expect.stringMatching(/command 2/), [2, 2]]);
+});
+
+it('a command does not fail because a later one of its pipeline needs a shard without a leader', () => {
+  const rig = start();
+  vi.spyOn(rig.shardsOf(1).map.all[2], 'leader', 'get').mockReturnValue(null);
+  const client = rig.client(1);
+  client.raw.send(`MSET ${A} 1 ${B} 1\r\nMSET ${A} 2 ${C} 2\r\n`);
+  expect([client.next(), client.next()]).toEqual(['OK', expect.stringMatching(/no leader in shard/)]);
 });
 
 it('a blocked client gets its element before a later pop of the same pipeline', () => {

@@ -141,3 +141,31 @@ it.each([
   expect(violation).toBeNull();
   expect(endings[bounds.transactions]).toBeGreaterThan(0);
 }, 60_000);
+
+it.each<[string, string, Write, number]>([
+  ['another key was written', 'success', { ...APPEND, key: utf8('other') }, 2],
+  ['the key was written', 'failure', APPEND, 2],
+  ['the key was deleted', 'failure', { type: 'get-delete', ...KEY }, 2],
+  ['its bucket was dropped', 'failure', { type: 'drop-bucket', bucket: KEY.bucket }, 2],
+  ['the key has expired, and is not swept', 'failure', { ...APPEND, key: utf8('other') }, 100],
+  ['the key has expired, and is swept', 'failure', { type: 'tick' }, 100],
+])('if %s, a checked read ends in %s', (_what, branch, write, timeMs) => {
+  const { machine, apply } = newMachine();
+  apply({ type: 'shard-adopt', first: 0 });
+  apply({
+    type: 'set-if',
+    ...KEY,
+    value: utf8('v'),
+    condition: { type: 'always' },
+    expiry: { type: 'at', ms: 50 },
+    answer: 'status',
+  });
+  const since = machine.appliedIndex;
+  apply(write, timeMs);
+  expect(
+    machine.read(
+      { type: 'txn-read', bucket: KEY.bucket, keys: [], since, points: [{ type: 'get', ...KEY }] },
+      0,
+    ),
+  ).toMatchObject({ branch });
+});

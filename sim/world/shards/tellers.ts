@@ -5,7 +5,7 @@
  * The time of elections does not count, since split votes have no bound. The tellers also check the sum of the accounts, and that
  * each transfer counts once.
  */
-import { sometimes } from '../../../src/base/rare.ts';
+import { setRareProbe, sometimes } from '../../../src/base/rare.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { ErrorReply, type Reply, replyOf } from '../../model/reply.ts';
 import { encode } from '../audit/wire.ts';
@@ -15,12 +15,16 @@ import type { WorldState } from '../state.ts';
 
 const BUCKET = 'service';
 const ACCOUNTS = Array.from({ length: 6 }, (_none, at) => `account${at}`);
+/** These exist all together, or not at all. */
+const FLAGS = ['flag0', 'flag1', 'flag2', 'flag3'];
 const MOVE = "redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) return {redis.call('INCR', KEYS[3])}";
 const STEP_MS = 5;
+const [AIM_MS, AIM_STEPS] = [0.25, 400];
 /** A call may wait this many election timeouts, to notice a lost coordinator, and this many commits. */
 const [WAIT_TIMEOUTS, WAIT_COMMITS] = [2, 60];
 
 interface Teller {
+  readonly id: number;
   readonly machine: Machine;
   readonly line: LineClient;
   transfers: number;
@@ -70,9 +74,10 @@ export class Tellers {
 
     const network = world.attachOutside('tellers');
     const machines = world.inService();
-    for (const machine of machines) {
+    for (const [id, machine] of [...machines, ...machines.slice(-2)].entries()) {
       const commands = [['USE', BUCKET]];
       this.#tellers.add({
+        id,
         machine,
         line: new LineClient(network, machine.host, encode(commands)),
         transfers: 0,
@@ -83,6 +88,7 @@ export class Tellers {
     this.#serve(this.#random.between(electionTimeoutMs, 2 * electionTimeoutMs));
     // The lowest node coordinates most rounds.
     const victim = this.#random.pick([machines[0], this.#random.pick(machines)]);
+    if (this.#random.chance(700)) this.#serveUntilCommitAt(victim);
     this.#victim = victim;
     if (this.#random.chance(700)) victim.process.pause();
     else lifecycle.crash(victim);
@@ -95,11 +101,27 @@ export class Tellers {
     for (const { line } of this.#tellers) line.leave();
   }
 
-  #serve(ms: number): void {
-    for (let left = ms; left > 0 && !this.#world.failed; left -= STEP_MS) {
+  #serve(ms: number, stepMs = STEP_MS): void {
+    for (let left = ms; left > 0 && !this.#world.failed; left -= stepMs) {
       for (const teller of this.#tellers) if (teller.commands.length === 0) this.#send(teller);
-      this.#step();
+      this.#step(stepMs);
     }
+  }
+
+  /** Stops while the commit of a round of this coordinator is under way, if one comes soon. */
+  #serveUntilCommitAt({ process }: Machine): void {
+    const world = this.#world;
+    const { rareProbe } = world;
+    let isCommitting = false;
+    const onMark = (mark: string): void => {
+      isCommitting ||= process.isRunning && mark === 'a coordinator has prepared all shards';
+      rareProbe.sometimes(mark);
+    };
+    setRareProbe({ ...rareProbe, sometimes: onMark });
+    for (let steps = 0; steps < AIM_STEPS && !isCommitting && !world.failed; steps++)
+      this.#serve(AIM_MS, AIM_MS);
+    world.advance(AIM_MS);
+    setRareProbe(rareProbe);
   }
 
   #drain(): void {
@@ -109,24 +131,24 @@ export class Tellers {
   }
 
   #send(teller: Teller): void {
-    const [from, to, own] = [
-      this.#random.pick(ACCOUNTS),
-      this.#random.pick(ACCOUNTS),
-      `teller${teller.machine.id}`,
-    ];
+    const [from, to, own] = [this.#random.pick(ACCOUNTS), this.#random.pick(ACCOUNTS), `teller${teller.id}`];
     teller.commands = this.#random.pick([
       [['MULTI'], ['DECR', from], ['INCR', to], ['INCR', own], ['EXEC']],
       [['EVAL', MOVE, '3', from, to, own]],
       [['EVAL', MOVE.replaceAll('KEYS', 'ARGV'), '0', from, to, own]],
+      [['EVAL', MOVE.replace('KEYS[2]', 'ARGV[1]'), '3', from, from, own, to]],
       [['MGET', ...ACCOUNTS]],
+      [['MSET', ...FLAGS.flatMap((flag) => [flag, '1'])]],
+      [['DEL', ...FLAGS]],
+      [['EXISTS', ...FLAGS]],
     ]);
     teller.waitedMs = 0;
     teller.line.send(encode(teller.commands));
   }
 
-  #step(): void {
+  #step(ms = STEP_MS): void {
     const world = this.#world;
-    world.advance(STEP_MS);
+    world.advance(ms);
     const isUp = (id: number | null): boolean =>
       id !== null && world.machine(id).process.alive && !world.machine(id).process.paused;
     const hasLeaders = world
@@ -136,11 +158,11 @@ export class Tellers {
           machine === this.#victim ||
           machine.node?.internals.shards.map.all.every(({ leader }) => isUp(leader)),
       );
-    if (!hasLeaders) this.#leaderlessMs += STEP_MS;
+    if (!hasLeaders) this.#leaderlessMs += ms;
     for (const teller of this.#tellers) {
       const { machine, line, commands } = teller;
       if (commands.length === 0) continue;
-      if (hasLeaders && machine !== this.#victim) teller.waitedMs += STEP_MS;
+      if (hasLeaders && machine !== this.#victim) teller.waitedMs += ms;
       if (line.answers.length === commands.length)
         this.#check(teller, replyOf(line.answers.splice(0)[commands.length - 1]));
       else if (teller.waitedMs > this.#boundMs)
@@ -160,7 +182,9 @@ export class Tellers {
     } else if (verb === 'MGET') {
       if (numbers.reduce((sum, one) => sum + one, 0) !== 0)
         this.#fail(teller, `shows half a transfer: ${numbers}`);
-    } else if (verb !== 'USE' && numbers.at(-1) !== ++teller.transfers)
+    } else if (verb === 'EXISTS' || verb === 'DEL') {
+      if (Number(reply) % FLAGS.length !== 0) this.#fail(teller, `finds ${reply} of the keys`);
+    } else if ((verb === 'MULTI' || verb === 'EVAL') && numbers.at(-1) !== ++teller.transfers)
       this.#fail(teller, `is transfer ${teller.transfers}, but counts ${numbers.at(-1)}`);
     teller.commands = [];
   }

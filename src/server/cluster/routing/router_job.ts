@@ -60,13 +60,24 @@ export const NO_ORIGINS = {
 /** The client that waits for a batch. */
 export interface Requester {
   /** Set only for a blocked client: whether a leader has called it to take an element. */
-  readonly isCalledWaiter?: boolean;
+  readonly isCalledWaiter?: boolean | undefined;
   /** Monotonic time from which the batch's wait for a leader counts. */
   readonly waitingSinceMs: number;
   /** The client no longer waits and may have retried elsewhere, so the batch must not start. */
   readonly hasGivenUp: boolean;
   /** Restarts the wait for a leader. */
   onProgress?(nowMs: number): void;
+}
+
+/** The same client, whose wait for a leader begins anew. */
+export function waitingSince(requester: Requester, nowMs: number): Requester {
+  return {
+    isCalledWaiter: requester.isCalledWaiter,
+    waitingSinceMs: nowMs,
+    get hasGivenUp() {
+      return requester.hasGivenUp;
+    },
+  };
 }
 
 export type Done = (results: readonly Result[]) => void;

@@ -73,7 +73,7 @@ export class LockQueue {
     for (const waiter of [...this.#waiters]) {
       const [first] = waiter.batch;
       if (waiter.triedAt === Number.POSITIVE_INFINITY || !this.#waiters.has(waiter)) continue;
-      if (isImpatient(first) && nowMs >= waiter.sinceMs + IMPATIENT_MS) this.#end(waiter, BUSY);
+      if (nowMs >= waiter.sinceMs + givesWayAfterMs(first)) this.#end(waiter, BUSY);
       else if (
         nowMs >= waiter.sinceMs + waitMs ||
         !replica.isLeader ||
@@ -147,4 +147,11 @@ export class LockQueue {
 
 function isImpatient(request: Request): boolean {
   return request.type === 'txn-prepare' && !request.waits;
+}
+
+/** A round gives way early too, so that its coordinator can run the members whose keys are free. */
+function givesWayAfterMs(request: Request): number {
+  if (isImpatient(request)) return IMPATIENT_MS;
+  const isOfRound = request.type === 'txn-prepare' && request.locks !== null && request.points.length === 0;
+  return isOfRound ? request.patienceMs / 2 : Number.POSITIVE_INFINITY;
 }

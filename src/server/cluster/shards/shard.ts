@@ -118,9 +118,9 @@ export class Shard implements RoutedReplica {
     return Math.max(this.isLeader ? 0 : reported, this.#hosted?.replica.decidedIndex ?? 0);
   }
 
-  /** The latest index that this node knows to be committed. */
+  /** The latest index that this node knows some replica to have applied. */
   get committedIndex(): Index {
-    return Math.max(this.#heardIndex, this.#hosted?.replica.raft.commitIndex ?? 0);
+    return Math.max(this.#heardIndex, this.#hosted?.replica.appliedIndex ?? 0);
   }
 
   onCommitted(index: Index): void {

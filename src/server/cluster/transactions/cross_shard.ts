@@ -37,7 +37,7 @@ import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import { CALLER_GONE } from '../../../replica/refusal.ts';
 import { DEFAULT_TIMEOUTS, type NodeOptions } from '../../options/node_options.ts';
-import { isUnknown, type Requester } from '../routing/router_job.ts';
+import { isUnknown, type Requester, waitingSince } from '../routing/router_job.ts';
 import { priorityMark } from '../shards/priority.ts';
 import type { Shard } from '../shards/shard.ts';
 import { type Call, call, isError, type ShardCalls, type Task } from '../shards/shard_calls.ts';
@@ -133,11 +133,16 @@ export class CrossShard {
   ): Task<Result> {
     const { clock, timeouts = DEFAULT_TIMEOUTS } = this.#options;
     let deadlineMs = Number.POSITIVE_INFINITY;
+    let waiting = requester;
     for (let number = 0, busy: Shard | null = null; ; number++) {
-      const attempt = this.#newAttempt(request, number, requester, busy);
+      const attempt = this.#newAttempt(request, number, waiting, busy);
       const result = yield* this.#try(attempt, request, once);
       busy = attempt.busy;
-      if (result !== AGAIN || clock.monotonicMs() >= deadlineMs) return result;
+      if (result !== AGAIN) return result;
+      const nowMs = clock.monotonicMs();
+      if (nowMs >= deadlineMs) return result;
+      // Waiting for locks is no waiting for a leader.
+      if (busy?.leader !== null) waiting = waitingSince(requester, nowMs);
       // The first attempt waits for no lock, so its time does not count. It may have waited for a long script.
       if (number === 0) deadlineMs = clock.monotonicMs() + timeouts.answerMs;
       sometimes('a transaction over several shards begins again');

@@ -85,8 +85,8 @@ export class OwnLanes {
   /** Moves each lane on. The guard makes that wait for a round that holds the write's locks, and has already looked at the lane. */
   *#close(own: readonly RoundRequest[], requester: Requester | null): Task<Result> {
     const { map, sessions } = this.#parts;
-    // The last goes first. A late round would otherwise skip a closed write, and execute the one after it.
-    for (const request of own.toReversed()) {
+
+    for (const request of own) {
       const [once, keys, slot] = [laneOf(request), declaredKeysOf(request), laneSlotOf(request)];
       const lock = keys === 'all' ? undefined : keys.find(({ key }) => slotOf(key) === slot);
       assert(once !== undefined && lock !== undefined, 'a forwarded write has a lane and a key');

@@ -26,13 +26,14 @@ import { ANSWER_BYTES_MAX, isEvaluated } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { encodeIntentWrites } from '../../../kv/shard/intents.ts';
 import { Slices } from '../../../kv/slices.ts';
+import { isGivenUp } from '../../../kv/transactions/lanes.ts';
 import { DEFAULT_SCRIPT_LIMITS, TooLarge } from '../../../kv/transactions/script_limits.ts';
 import type { Work } from '../../../kv/work.ts';
 import { cancel } from '../../../kv/work.ts';
 import { DEFAULT_TIMING } from '../../../raft/core.ts';
 import { KILLED } from '../../../replica/mixed_batches.ts';
 import type { Requester } from '../routing/router_job.ts';
-import { isUnknown, NO_LEADER, STOPPING } from '../routing/router_job.ts';
+import { isUnknown, NO_LEADER, STOPPING, waitingSince } from '../routing/router_job.ts';
 import { fenceOf } from '../routing/write_order.ts';
 import { visitEffects } from '../shards/key_effects.ts';
 import { localAccess, remoteAccess } from '../shards/lock_access.ts';
@@ -98,13 +99,13 @@ export class Round {
   *run(): Task<Result | null> {
     const { map, transactions } = this.#parts;
     const { members, locks } = this;
-    const [{ failures, requests, requester, busy }] = members;
+    const [{ failures, requests, busy }] = members;
     // The first client's leaving must not fail the others.
     const all: Requester = { waitingSinceMs: this.startedAtMs, hasGivenUp: false };
     const attempt = transactions.begin(
       [...locks.shards],
       failures,
-      members.length === 1 ? requester : all,
+      members.length === 1 ? waitingSince(members[0].requester, this.startedAtMs) : all,
       busy,
     );
     const whole = locks.wholeShards;
@@ -225,7 +226,7 @@ export class Round {
         // A lane's refusal is a member's only result, so that no later request overtakes the refused one.
         if (result === null || (isUnavailable(result) && this.#results.has(member))) break;
         addTo(this.#results, member, result);
-        if (isUnavailable(result) || request === member.killed) break;
+        if (isUnavailable(result) || isGivenUp(result) || request === member.killed) break;
         bytes += answerBytes(result);
       }
     }

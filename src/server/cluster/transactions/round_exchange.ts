@@ -3,8 +3,10 @@
  *
  * With each pulse, a coordinator says whether it **offers** its rounds, and which of the receiver's members it has. A member that
  * goes unmentioned for an election timeout is lost. That one rule covers a dead, frozen or restarted coordinator, and a lost message.
+ * The same message names the members whose clients have given up, which are dropped unless they have run.
  */
 
+import { addTo } from '../../../base/add_to.ts';
 import { maybe } from '../../../base/rare.ts';
 import { size } from '../../../base/sizes.ts';
 import { witness } from '../../../base/witness.ts';
@@ -39,6 +41,7 @@ type ForwardDone = (results: readonly Result[] | null) => void;
 interface Sent {
   readonly peer: NodeId;
   readonly first: RoundRequest;
+  readonly requester: Requester;
   readonly done: ForwardDone;
   heardAtMs: number;
 }
@@ -49,8 +52,8 @@ export class RoundExchange {
   readonly #parts: RoundParts;
   readonly #rounds: Rounds;
   readonly #sent = new Map<number, Sent>();
-  /** The ids of each peer's members that are here. */
-  readonly #received = new Map<NodeId, Set<number>>();
+  /** The requesters of each peer's members that are here, by id. */
+  readonly #received = new Map<NodeId, Map<number, { hasGivenUp: boolean }>>();
   /** A source goes to a peer once, and then only its digest. */
   readonly #sentDigests = new Map<NodeId, WeakMap<Uint8Array, Uint8Array>>();
   readonly #sources = new ScriptCache(SOURCE_BYTES_MAX.value);
@@ -66,12 +69,7 @@ export class RoundExchange {
   }
 
   /** Returns false if nothing was sent. */
-  send(
-    peer: NodeId,
-    requests: readonly RoundRequest[],
-    { waitingSinceMs }: Requester,
-    done: ForwardDone,
-  ): boolean {
+  send(peer: NodeId, requests: readonly RoundRequest[], requester: Requester, done: ForwardDone): boolean {
     const { peers, options } = this.#parts;
     // The first id is random, so that no answer to an earlier process of this node fits.
     this.#lastId ||= options.random.below(2 ** 20) * 2 ** 32 + options.random.below(2 ** 32);
@@ -85,19 +83,25 @@ export class RoundExchange {
       return script;
     });
     witness?.onSent(id, requests);
-    const waitedMs = Math.floor(Math.min(nowMs - waitingSinceMs, 2 ** 30));
+    const waitedMs = Math.floor(Math.min(nowMs - requester.waitingSinceMs, 2 ** 30));
     if (!peers.bus.send(peer, [MessageType.RoundMember, id, waitedMs, shortened.map(encodeRequest)]))
       return false;
-    this.#sent.set(id, { peer, first: requests[0], done, heardAtMs: nowMs });
+    this.#sent.set(id, { peer, first: requests[0], requester, done, heardAtMs: nowMs });
     return true;
   }
 
   pulse(stance: 'offers' | 'declines'): void {
     const { peers, options } = this.#parts;
+    const unwanted = new Map<NodeId, number[]>();
+    for (const [id, { peer, requester }] of this.#sent) if (requester.hasGivenUp) addTo(unwanted, peer, id);
     for (const peer of peers.linked()) {
-      const ids = [...(this.#received.get(peer) ?? [])];
-      if (stance === 'offers' || ids.length > 0)
-        peers.bus.send(peer, [MessageType.RoundOffer, stance === 'offers', ids], 'urgent');
+      const ids = [...(this.#received.get(peer)?.keys() ?? [])];
+      if (stance === 'offers' || ids.length > 0 || unwanted.has(peer))
+        peers.bus.send(
+          peer,
+          [MessageType.RoundOffer, stance === 'offers', ids, unwanted.get(peer) ?? []],
+          'urgent',
+        );
     }
     const oldestMs = this.#nowMs - (options.timing ?? DEFAULT_TIMING).electionTimeoutMs;
     for (const [peer, atMs] of this.offers)
@@ -122,7 +126,11 @@ export class RoundExchange {
     for (const [id, sent] of this.#sent) if (sent.peer === peer && this.#sent.delete(id)) sent.done(null);
   }
 
-  #onOffer(from: NodeId, [, offers, ids]: NodeMessage): void {
+  #onOffer(from: NodeId, [, offers, ids, unwanted]: NodeMessage): void {
+    for (const id of decodeList(unwanted ?? [])) {
+      const requester = this.#received.get(from)?.get(decodeNumber(id));
+      if (requester !== undefined) requester.hasGivenUp = true;
+    }
     if (offers === true) this.offers.set(from, this.#nowMs);
     else this.offers.delete(from);
     for (const id of decodeList(ids)) {
@@ -150,8 +158,8 @@ export class RoundExchange {
     if (!requests.every(isRoundRequest))
       throw malformed('a member of a round has a request that cannot share one');
     witness?.onReceived(id, requests);
-    const ids = this.#received.get(from) ?? new Set();
-    this.#received.set(from, ids.add(id));
+    const ids = this.#received.get(from) ?? new Map();
+    this.#received.set(from, ids.set(id, requester));
     const answer: Done = (results) => {
       ids.delete(id);
       peers.bus.send(from, [

@@ -16,7 +16,7 @@ export class RoundMember {
   /** A request with guards stands alone, since they are compared as the locks are taken. */
   requests: readonly RoundRequest[];
   readonly requester: Requester;
-  readonly locks: LockSet;
+  locks: LockSet;
   /** It gets a round of its own. */
   isSolitary: boolean;
   /** Its first request is no script, and is beyond the limits of one. */

@@ -19,7 +19,7 @@ import { CALLER_GONE } from '../../../replica/refusal.ts';
 import type { RouterTimeouts } from '../../options/node_options.ts';
 import { DEFAULT_TIMEOUTS } from '../../options/node_options.ts';
 import type { Requester } from '../routing/router_job.ts';
-import { NO_LEADER, STOPPING } from '../routing/router_job.ts';
+import { NO_LEADER, STOPPING, waitingSince } from '../routing/router_job.ts';
 import type { Task } from '../shards/shard_calls.ts';
 import { Alarm, withShardName } from '../shards/shard_calls.ts';
 import { AGAIN } from './cross_shard.ts';
@@ -183,6 +183,7 @@ export class Rounds implements RoundHost {
       const obstacle = this.#obstacleOf(member, nowMs);
       if (obstacle === 'no-leader') return true;
       if (obstacle !== null) {
+        if (obstacle !== STOPPING && obstacle !== CALLER_GONE && this.#cutToFirst(member)) return true;
         refused.set(member, obstacle);
         return false;
       }
@@ -220,14 +221,23 @@ export class Rounds implements RoundHost {
     }
     const { noLeaderMs } = this.#timeouts;
     member.leaderlessSinceMs ??= nowMs;
-    // A member that has waited for other reasons survives a quick election.
-    const graceMs = shard.router.isLongLeaderless ? 0 : noLeaderMs / 2;
+    // A member that has waited for other reasons survives an election.
+    const graceMs = shard.router.isLongLeaderless ? 0 : noLeaderMs;
     const untilMs = Math.max(
       member.requester.waitingSinceMs + noLeaderMs,
       member.leaderlessSinceMs + graceMs,
       shard.expectsLeaderUntilMs,
     );
     return nowMs >= untilMs ? withShardName(shard, NO_LEADER) : 'no-leader';
+  }
+
+  /** A request must not fail for the shards or the writes of those after it. Returns false if none follow. */
+  #cutToFirst(member: RoundMember): boolean {
+    if (member.requests.length === 1 || member.running !== null || member.killed !== null) return false;
+    member.requests = member.requests.slice(0, 1);
+    member.locks = new LockSet(this.#parts.map);
+    this.planner.plan(member);
+    return true;
   }
 
   #onEnded(round: Round): void {
@@ -270,7 +280,7 @@ export class Rounds implements RoundHost {
 
   /** Like `Round.run`. With nothing to share, the shards execute the commands as they lock, which is quicker. */
   *#runAlone(member: RoundMember): Task<Result | null> {
-    const result = yield* this.executeAlone(member.requests[0], member.requester);
+    const result = yield* this.executeAlone(member.requests[0], waitingSince(member.requester, this.#nowMs));
     if (hasReason(result, 'wrong-shard')) return result;
     member.answer([result]);
     return null;
@@ -289,14 +299,17 @@ export class Rounds implements RoundHost {
   #onFailure({ members, startedAtMs }: Round, failure: Result): void {
     if (failure === AGAIN && members[0].busy !== null)
       this.onConflict(...members.map(({ requests }) => requests[0]));
+    const { electionTimeoutMs } = this.#parts.options.timing ?? DEFAULT_TIMING;
     const isPassing = failure === AGAIN || hasReason(failure, 'wrong-shard');
     // A full disk, or a lock that stays, must fail only the members that it concerns.
-    const mustPart = !isPassing || this.#nowMs >= startedAtMs + this.#timeouts.noLeaderMs;
+    const mustPart =
+      !isPassing || (members[0].failures > 0 && this.#nowMs >= startedAtMs + 2 * electionTimeoutMs);
     for (const member of members) {
       // The first attempt waits for no lock, so its time does not count. It may have waited for a long script.
       if (member.failures++ === 0) member.deadlineMs = this.#nowMs + this.#timeouts.answerMs;
       member.isSolitary ||= mustPart;
-      if (!isPassing && members.length === 1) member.answer([failure]);
+      const wasCut = mustPart && this.#cutToFirst(member);
+      if (!isPassing && members.length === 1 && !wasCut) member.answer([failure]);
     }
   }
 }

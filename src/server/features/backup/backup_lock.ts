@@ -7,6 +7,7 @@
  */
 import type { Random } from '../../../io/random.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
+import { isUnknown } from '../../cluster/routing/router_job.ts';
 import type { Shard } from '../../cluster/shards/shard.ts';
 import { type Call, call, type Task } from '../../cluster/shards/shard_calls.ts';
 import type { ShardContext } from '../../cluster/shards/shard_context.ts';
@@ -45,7 +46,7 @@ export function* lockShards(
     calls.start(finish(lock.txn, lock.shards.slice(0, asked), 'abort'));
     if (refusal.type === 'error') why = `: ${refusal.message}`;
     // A shard without a leader would only hold up the writes of the others again.
-    if (refusal.type === 'error' && refusal.reason === undefined) break;
+    if (refusal.type === 'error' && refusal.reason === undefined && !isUnknown(refusal)) break;
   }
   return errorResult('unavailable', `the shards could not be locked for a backup${why}`);
 }
