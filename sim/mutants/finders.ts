@@ -16,7 +16,7 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'collection-shards profile': `
     borrowed-key-stays commit-reported-as-abort parent-serves-reads pop-from-two-shards
     own-drop-by-old-rules sleeps-on-a-restarted-leader
-    read-ignores-changes read-ignores-deletes read-across-ignores-locks round-touches-unlocked-keys
+    read-across-ignores-locks round-touches-unlocked-keys
     carried-writes-not-answered unconfirmed-decision-forgotten repeat-without-its-lane own-lane-shared
     frozen-coordinator-awaited frozen-coordinator-keeps-locks commit-learned-beyond-match`,
   'collections profile': `
@@ -157,7 +157,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
     erase-clears-all-expiries expired-is-there expiry-by-own-clock feed-from-before-the-start
     feed-refused-at-the-oldest feed-without-deletes half-an-entry-digested persisted-anyway
     prune-takes-live-entries repetition-carried-out session-window-one-too-wide sweep-of-the-rewritten
-    window-begun-in-its-middle`,
+    window-begun-in-its-middle
+    read-ignores-changes read-ignores-deletes read-ignores-expiry`,
   'vectors profile': `
     vector-arena-never-released vector-centre-depends-on-timing vector-checkpoint-of-old-generation
     vector-checkpoint-orphaned vector-checkpoint-unchecked vector-checkpoint-unsynced

@@ -24,6 +24,7 @@ import { StateMachine } from '../../../src/kv/state_machine.ts';
 import type { Store, StoreOptions } from '../../../src/lsm/store.ts';
 import type { SimRandom } from '../../env/random.ts';
 import { DATABASES } from '../../model/command.ts';
+import type { Stored } from '../../model/database.ts';
 import { isLive, nameOf } from '../../model/database.ts';
 import { ANY_ERROR } from '../../model/execute.ts';
 import { ErrorReply } from '../../model/reply.ts';
@@ -156,9 +157,11 @@ class CommandTrial {
   #round(live: OpenComponents): void {
     const random = this.#random;
     this.#elapsedMs += random.below(ROUND_MS_MAX);
+    const [since, before] = [live.machine.appliedIndex, this.#model.latest().all()];
     if (random.chance(200)) this.#offsetMs = random.pick(CLOCKS);
     for (let count = random.between(0, this.#workload.batchMax); count > 0 && live.store.writable; count--)
       this.#send(live, this.#workload.draw());
+    this.#readChecked(live, since, before);
     for (let count = random.between(0, 3); count > 0; count--) this.#readAsLeader(live);
     if (random.chance(300) && live.machine.isTickDue(this.#wallMs)) this.#append(live, { type: 'tick' });
     if (random.chance(100) && live.store.writable) this.#append(live, { type: 'tick', pruneFrom: EMPTY });
@@ -241,6 +244,21 @@ class CommandTrial {
     if (result === 'due' && keysNamedIn(request.action).some(isHash)) return;
     const right = this.#model.execute(request, { type: 'ok' });
     compare(request, result, reads.failures > failures ? ANY_ERROR : right);
+  }
+
+  /** A read across shards must fail on each key that has changed, gone or expired since the round began. */
+  #readChecked({ machine }: OpenComponents, since: number, before: readonly Stored[]): void {
+    const latest = this.#model.latest();
+    for (const { database, key, revision } of before) {
+      if (latest.find(nameOf(database, key))?.revision === revision) continue;
+      const point = askOf({ database, action: ['EXISTS', key] })?.request as PointRead;
+      const result = machine.read(
+        { type: 'txn-read', bucket: point.bucket, keys: [], since, points: [point] },
+        0,
+      );
+      if (result !== 'due' && result.type === 'transaction' && result.branch === 'success')
+        throw new Error(`${key} has changed after entry ${since}, but a checked read does not notice`);
+    }
   }
 
   #readAsLeader(live: OpenComponents): void {
