@@ -425,7 +425,7 @@ export class Replica {
     this.#planTurn();
   }
 
-  /** A connection to or from the peer has closed: see `Raft.onPeerLost`. */
+  /** The peer has closed a connection, or fallen silent: see `Raft.onPeerLost`. */
   onPeerLost(peer: NodeId): void {
     if (this.#stopped) return;
     this.#sleep?.wake();

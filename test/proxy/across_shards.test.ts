@@ -7,6 +7,8 @@ const ACCOUNTS = Array.from({ length: 12 }, (_none, at) => `account:${at}`);
 const MOVE = "redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[3])";
 const STEP_MS = 10;
 const WAIT_MS_MAX = 1500;
+/** An election timeout, and the steps by which two followers keep apart. */
+const ELECTED_MS = 520;
 
 /** Each kind's commands, and the right last reply of its call number `count`. */
 const KINDS = {
@@ -66,6 +68,34 @@ it.each(['frozen', 'killed'])('a %s node stalls nobody', (fault) => {
     if (fault === 'frozen') process.resume();
     else rig.boot(id);
     rig.run(1500);
+    rig.settle();
+  }
+});
+
+it('a frozen node loses its shards as fast as a killed one, and is not handed others', () => {
+  const rig = new ProxyRig(1, {}, 5);
+  rig.operate('SHARD SET REPLICAS 3', 'SHARD SPLIT INTO 6');
+  const client = rig.application();
+  for (const frozen of [...rig.machines, ...rig.machines]) {
+    const shards = rig.machines.flatMap((one) =>
+      one === frozen ? [] : (one.node?.internals.shards.map.all ?? []),
+    );
+    expect(shards).toHaveLength(24);
+    // Sleeping shards wake by another rule.
+
+    client.send('FLUSHDB');
+    rig.run(100);
+    frozen.process.pause();
+    // A shard takes no writes during a transfer, and one to a live node takes a few milliseconds.
+    let transferMs = 0;
+    for (let ms = 0; ms < 1500; ms += STEP_MS) {
+      rig.run(STEP_MS);
+      if (shards.some(({ hosted }) => hosted?.replica.raft.isTransferring)) transferMs += STEP_MS;
+      if (ms === ELECTED_MS) expect(shards.filter(({ leader }) => leader === frozen.id)).toHaveLength(0);
+    }
+    expect(transferMs, `node ${frozen.id}`).toBeLessThan(200);
+    frozen.process.resume();
+    rig.run(3000);
     rig.settle();
   }
 });

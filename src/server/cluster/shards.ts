@@ -252,6 +252,11 @@ export class Shards implements ShardContext {
     if (replica.isAsleep && !replica.isLeader && leader !== null) {
       if (nowMs - this.peers.watch.heardAtMs(leader) >= electionTimeoutMs) replica.review();
     } else this.#replicas.fitJournal(shard);
+    // A frozen leader closes no connection. With random timeouts and a split vote, its shards would wait up to four times as long.
+    const silentMs =
+      leader === null || replica.isLeader || replica.isAsleep ? 0 : this.peers.watch.silentMs(leader);
+    if (leader !== null && silentMs > electionTimeoutMs / 2 && silentMs < electionTimeoutMs)
+      replica.onPeerLost(leader);
     if (this.gossip.hasLeft(shard) && !this.isDraining) this.#replicas.remove(shard);
   }
 }

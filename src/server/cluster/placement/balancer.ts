@@ -129,7 +129,10 @@ export class Balancer {
   }
 
   #take({ shard, type, node: id }: Step, nodes: readonly NodeState[], nowMs: number): void {
-    const { first, map, settings } = this.#shards;
+    const { first, map, settings, peers, options } = this.#shards;
+    const { electionTimeoutMs } = options.timing ?? DEFAULT_TIMING;
+    // A frozen node loses its shards before it counts as down, and then looks idle. A transfer to it would stall another shard.
+    if (type === 'transfer' && id !== options.id && peers.watch.silentMs(id) > electionTimeoutMs / 2) return;
     const member = memberOf(first.replica.raft.configuration, id);
     if (type === 'add' && member !== undefined)
       this.#act(map.ofSlot(shard), { type: 'member-add', ...member }, nowMs);

@@ -258,6 +258,8 @@ export class Rounds implements RoundHost {
       yield { pauseMs: REVIEW_MS };
       return;
     }
+    // Those that are left over must not make the next round lock its shards one by one.
+    for (const member of members) member.failures = Math.min(member.failures, 1);
     this.#usualMs +=
       (Math.min(this.#nowMs - round.startedAtMs, SLOW_FACTOR * this.#usualMs + REVIEW_MS) - this.#usualMs) /
       8;
