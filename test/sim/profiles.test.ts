@@ -104,3 +104,11 @@ it('a scenario with an unknown profile is refused', () => {
 it('holds when a script sends RESTORE to a cluster that does not have it yet', () => {
   expect(runSeed('500071/one-node', { stormMs: 20_000 }).failure).toBeNull();
 });
+
+it.each([
+  ['a split takes away the watched key of a transaction with a scan', '263/collection-shards'],
+  ['a node with an unreadable sector in its log forks a shard', '199/collection-shards'],
+  ['tellers meet a limit of one waiting byte', '147/shards'],
+])('holds when %s', (_what, seed) => {
+  expect(runSeed(seed, { stormMs: 20_000 }).failure).toBeNull();
+});

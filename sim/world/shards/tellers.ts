@@ -18,6 +18,8 @@ const ACCOUNTS = Array.from({ length: 6 }, (_none, at) => `account${at}`);
 /** These exist all together, or not at all. */
 const FLAGS = ['flag0', 'flag1', 'flag2', 'flag3'];
 const MOVE = "redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) return {redis.call('INCR', KEYS[3])}";
+/** A world that lets fewer bytes wait than the tellers write at once has asked for refusals. */
+const WRITE_BYTES = 2000;
 const STEP_MS = 5;
 const [AIM_MS, AIM_STEPS] = [0.25, 400];
 /** A call may wait this many election timeouts, to notice a lost coordinator, and this many commits. */
@@ -174,8 +176,12 @@ export class Tellers {
     const [[verb]] = teller.commands;
     const numbers = Array.isArray(reply) ? reply.map(Number) : [];
     if (reply instanceof ErrorReply) {
+      const { flow, noLeaderMs } = this.#world.options.tuning;
+      const mayRefuse = (flow.uncommittedBytesMax ?? Number.POSITIVE_INFINITY) < WRITE_BYTES;
       const isExcused =
-        teller.machine === this.#victim || this.#leaderlessMs >= this.#world.options.tuning.noLeaderMs / 2;
+        teller.machine === this.#victim ||
+        this.#leaderlessMs >= noLeaderMs / 2 ||
+        (mayRefuse && reply.text.endsWith('bytes of writes wait'));
       if (!isExcused) this.#fail(teller, `was answered ${reply.text}`);
       teller.line.leave();
       this.#tellers.delete(teller);

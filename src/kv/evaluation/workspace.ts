@@ -162,9 +162,12 @@ export class Workspace {
     this.#noteSlots(declared);
   }
 
-  /** Returns the transaction's result if a guard does not hold, otherwise null. */
+  /** Returns the transaction's result if a guard does not hold, otherwise null. @throws OutsideShard */
   *compare(guards: readonly Guard[]): Work<Result | null> {
+    const { shard } = this.#keys.state;
     for (const guard of guards) {
+      // The footprint of a transaction with a scan names no keys, and a split may have taken this one away.
+      if (shard !== null) this.#checkShard({ type: 'get', bucket: guard.bucket, key: guard.key }, shard);
       this.#keys.touchedBytes = 0;
       const started = runTransaction(this.#keys, { ...NO_EFFECTS, guards: [guard] });
       const compared = this.#metered(finished(started));

@@ -226,11 +226,10 @@ export class ShardReplicas {
           readers: store.tableReaders(),
           release: held.release,
         };
-        this.#beginLog(shard, fork, done);
+        done(null);
       });
     };
-    const beginEmptyLog: Step = (done) =>
-      fork === null ? this.#beginLog(shard, hardState?.initial.term ?? 0, done) : done(null);
+    const beginLog: Step = (done) => this.#beginLog(shard, fork ?? hardState?.initial.term ?? 0, done);
     const open: Step = (done) => {
       openStore(
         options,
@@ -247,10 +246,7 @@ export class ShardReplicas {
     };
     // The log comes first: a replica exists once its tables are published, and must then find its log.
     const stage: Step = (done) => stageTables(place, source, done);
-    this.#run(
-      [openVotes, holdTables, beginEmptyLog, stage, (done) => publishTables(place, done), open],
-      () => {},
-    );
+    this.#run([openVotes, holdTables, beginLog, stage, (done) => publishTables(place, done), open], () => {});
   }
 
   /** @param start A fork, or for an empty replica the term up to which an earlier one may have acknowledged entries. */
