@@ -43,7 +43,7 @@ const MORE = [
 const ISOLATED = [
   'test/io/{directory_lock,late_starter,node_clock,node_network,path_sync,platforms,without_links}.test.ts',
   'test/{embedded/fake_timers,exchange/faults,kinds/new_kind,server/vectors}.test.ts',
-  'test/sim/lab/{commands,guard}.test.ts',
+  'test/sim/lab/{behaviour,commands,guard,processes}.test.ts',
 ];
 
 /** A long file that starts last leaves the other core idle. */

@@ -39,16 +39,19 @@ export type {
   CheckContext,
   ClientContext,
   ClientEnvironment,
+  DisturbContext,
   DrawContext,
   Lab,
   LabEnvironment,
   LabFaults,
+  LabProcess,
   LabRandom,
   LabSource,
   MachineContext,
   MachineEnvironment,
+  OutputLine,
 } from './lab/lab.ts';
-export { playLab } from './lab/play.ts';
+export { playLab } from './lab/play_lab.ts';
 export { type LabOptions, type LabResult, runLab } from './lab/run_lab.ts';
 export { type LabTestOptions, testLab } from './lab/test_lab.ts';
 export type { RunResult } from './world/result.ts';

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { readCommit } from '../report/commit.ts';
 import { renderReport } from '../report/render.ts';
-import { formatTranscript } from '../report/transcript.ts';
+import { formatOutput, formatTranscript } from '../report/transcript.ts';
 import { SIM } from '../root.ts';
 import type { RunResult } from '../world/result.ts';
 import { expectWritable } from './arguments.ts';
@@ -17,6 +17,8 @@ export interface ReportOptions {
   readonly report: string | undefined;
   readonly transcript: string | undefined;
   readonly history: string | undefined;
+  /** Prints what a lab's processes have printed, and the faults between. */
+  readonly output?: boolean | undefined;
   readonly onLine: ((line: string) => void) | null;
 }
 
@@ -25,6 +27,7 @@ export const REPORT_OPTIONS = {
   report: { type: 'string' },
   transcript: { type: 'string' },
   history: { type: 'string' },
+  output: { type: 'boolean' },
 } as const;
 
 /**
@@ -36,8 +39,8 @@ export async function runWithReport(
   what: string | object,
   options: ReportOptions,
 ): Promise<RunResult> {
-  const { stormMs, replay, report, transcript, history, onLine } = options;
-  if (report === undefined && transcript === undefined && history === undefined)
+  const { stormMs, replay, report, transcript, history, output, onLine } = options;
+  if (report === undefined && transcript === undefined && history === undefined && !output)
     return await subject.play(what, stormMs, onLine);
   for (const file of [report, transcript, history]) expectWritable(file);
   const recording = { stormMs, replay: `${SIM} ${replay}`, commit: readCommit(), ...(onLine && { onLine }) };
@@ -45,5 +48,6 @@ export async function runWithReport(
   if (report !== undefined) writeFileSync(report, renderReport(recorded.record));
   if (transcript !== undefined) writeFileSync(transcript, formatTranscript(recorded.record));
   if (history !== undefined) writeFileSync(history, recorded.history());
+  if (output) process.stdout.write(formatOutput(recorded.record));
   return recorded.result;
 }

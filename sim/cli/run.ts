@@ -30,6 +30,7 @@ ${SUBJECT_HELP}  --seed S         run this one seed (any text) and print what it
 With --seed:
   --twice          run it twice and report the first event that differs
   --trace          print one line per event to standard output
+  --output         print all that the lab's processes have printed
   --report FILE    draw the run, as one HTML page
   --transcript FILE  write one line for each thing that happened
   --history FILE   write what the clients saw, for \`sim check --order program\`
@@ -51,7 +52,7 @@ const OF_A_CAMPAIGN = [
   'coverage',
   'json',
 ] as const;
-const OF_A_RECORD = ['trace', 'report', 'transcript', 'history'] as const;
+const OF_A_RECORD = ['trace', 'output', 'report', 'transcript', 'history'] as const;
 /**
  * These options need trials. Without them, a seed that failed in a trial would seem fixed, and the trials' coverage marks
  * would seem unreachable.
@@ -98,7 +99,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
       refuse(values, OF_A_RECORD, 'does not go with --twice');
       return runTwice(subject, values.seed, stormMs, replay);
     }
-    const { report, transcript, history } = values;
+    const { report, transcript, history, output } = values;
     const onLine = values.trace === true ? printLine : null;
     return runOne(subject, values.seed, {
       stormMs,
@@ -106,6 +107,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
       report,
       transcript,
       history,
+      output,
       onLine,
     });
   }

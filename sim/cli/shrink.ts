@@ -91,6 +91,10 @@ export async function shrinkCommand(args: readonly string[]): Promise<number> {
   process.stdout.write(
     `${subject.eventCount(small)} events on ${subject.hostsOf(small)} after ${shrunk.runs} runs:\n\n${events}\n\n${shrunk.result.failure?.check}: ${shrunk.result.failure?.message}\n\nsaved; replay: ${SIM} replay ${quoted(out)}${subject.replayFlags}\n`,
   );
+  if (performance.now() > until)
+    process.stdout.write(
+      `the time was up; go on with: ${SIM} shrink ${quoted(out)} --out ${quoted(out)}${subject.replayFlags}\n`,
+    );
   return 0;
 }
 

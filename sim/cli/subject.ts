@@ -148,12 +148,17 @@ async function labSubject(file: string, replayFlags: string): Promise<Subject<la
     describe: labScenario.describeScenario,
     eventCount: labScenario.eventCount,
     hostsOf: ({ nodes, clients }) =>
-      [counted(nodes, 'node'), counted(settings.machines, 'machine'), counted(clients, 'client')]
+      [
+        counted(nodes, 'node'),
+        counted(settings.machines, 'machine'),
+        counted(settings.processes.size, 'process', 'processes'),
+        counted(clients, 'client'),
+      ]
         .filter((text) => !text.startsWith('0'))
         .join(' and '),
   };
 }
 
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
+function counted(count: number, noun: string, plural = `${noun}s`): string {
+  return `${count} ${count === 1 ? noun : plural}`;
 }

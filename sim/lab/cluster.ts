@@ -1,14 +1,16 @@
 /** The EnvelopeDB nodes of a lab, and the driver's connection to them. Both are the production code, with its default timeouts. */
 import type { Cluster } from '../../src/client/driver/cluster.ts';
 import { connect } from '../../src/client/driver/connect.ts';
-import type { Logger } from '../../src/io/logger.ts';
+import { type Logger, silentLogger } from '../../src/io/logger.ts';
+import { RedisProxy } from '../../src/proxy/proxy.ts';
 import { Node } from '../../src/server/node/node.ts';
 import { simSecrets } from '../env/secrets.ts';
 import { outcomeOfError } from './errors.ts';
-import type { LabEnvironment, MachineEnvironment } from './lab.ts';
+import type { ClientContext, LabEnvironment, MachineEnvironment } from './lab.ts';
 import { hostNames } from './scenario.ts';
 
-const PORT = 9001;
+export const PORT = 9001;
+export const PROXY_PORT = 6379;
 const RECONNECT_MS = 50;
 /** Small files make a run fast, and let it reach flushes. */
 const FILE_BYTES = 256 * 1024;
@@ -41,6 +43,31 @@ export function startNode(environment: MachineEnvironment, start: NodeStart): vo
     },
     (outcome) => (outcome.ok ? onOpen(outcome.value) : onFailure(outcome.error)),
   );
+}
+
+export function startProxy(
+  { name, clock, network, random }: LabEnvironment,
+  nodes: number,
+  onFailure: (error: Error) => void,
+): void {
+  new RedisProxy({
+    nodes: hostNames('node', nodes).map((host) => ({ host, port: PORT })),
+    listen: [{ host: name, port: PROXY_PORT }],
+    clock,
+    network,
+    random,
+    logger: silentLogger,
+    onFailure,
+  });
+}
+
+export async function split(context: ClientContext, shards: number): Promise<void> {
+  await context.db.command(['SHARD', 'SPLIT', 'INTO', shards]);
+  const isSettled = async (): Promise<boolean> => {
+    const status = String(await context.db.command(['SHARD', 'STATUS']));
+    return status.includes('settled:yes') && status.includes(`shards:${shards}\r`);
+  };
+  while (!(await isSettled())) await sleep(context, RECONNECT_MS);
 }
 
 export function urlOf(nodes: number): string {

@@ -1,13 +1,17 @@
 /** Builds the objects that a lab's functions receive. */
+
 import type { Cluster } from '../../src/client/driver/cluster.ts';
 import type { Disk } from '../../src/io/disk.ts';
 import { sleep, urlOf } from './cluster.ts';
-import { Refused } from './errors.ts';
-import type { Environment } from './hosts.ts';
-import type { AsyncServices, ClientContext, MachineContext } from './lab.ts';
+import { NoAnswer, Refused } from './errors.ts';
+import { expectNumber } from './expect.ts';
+import type { Environment, Hosts } from './hosts.ts';
+import type { AsyncServices, CauseFault, ClientContext, DisturbContext, MachineContext } from './lab.ts';
 import { ask, serve } from './messages.ts';
 import { SavedState } from './saved_state.ts';
 import { hostNames } from './scenario.ts';
+
+const CAUSED_FAULT_MS = 1000;
 
 export interface Topology {
   readonly nodes: number;
@@ -33,9 +37,29 @@ export function clientContext(
   environment: Environment,
   topology: Topology,
   db: Cluster | null,
-  run: Pick<ClientContext, 'nowUs' | 'isOver' | 'succeeded'>,
+  run: Pick<ClientContext, 'nowUs' | 'isOver' | 'succeeded' | 'output' | 'printed' | 'fetch'>,
 ): ClientContext {
   return withNodes(Object.assign(asyncServices(environment, topology), run), 'db', db);
+}
+
+export function disturbContext(context: ClientContext, hosts: Hosts): DisturbContext {
+  const causing =
+    (kind: 'crash' | 'pause' | 'disconnect' | 'stop'): CauseFault =>
+    (host, forMs = CAUSED_FAULT_MS) => {
+      const names = hosts.all.flatMap(({ role, name }) =>
+        role === 'operator' || (kind === 'stop' && role !== 'process') ? [] : [name],
+      );
+      if (!names.includes(host))
+        throw new TypeError(`${kind} takes one of ${names.join(', ')}, not '${host}'`);
+      expectNumber(`the duration of ${kind}`, forMs, 0);
+      return !context.isOver() && hosts.inject({ kind, hosts: [host], atUs: 0, forMs });
+    };
+  return Object.assign(context, {
+    crash: causing('crash'),
+    pause: causing('pause'),
+    disconnect: causing('disconnect'),
+    stop: causing('stop'),
+  });
 }
 
 function asyncServices(environment: Environment, { nodes, machines }: Topology): Environment & AsyncServices {
@@ -50,6 +74,9 @@ function asyncServices(environment: Environment, { nodes, machines }: Topology):
           `ask takes a machine's name (${names.join(', ') || 'there are none'}), not '${machine}'`,
         );
       return ask(environment, machine, message, timeoutMs);
+    },
+    giveUp: (why = 'gave up') => {
+      throw new NoAnswer(why);
     },
     refuse: (why = 'refused') => {
       throw new Refused(why);

@@ -6,7 +6,7 @@ export class Refused extends Error {
   readonly code = 'LAB_REFUSED';
 }
 
-/** Thrown by `ask`. The request may have taken effect. */
+/** Thrown by `ask`, `fetch` and `giveUp`. The request may have taken effect. */
 export class NoAnswer extends Error {
   readonly code = 'NO_ANSWER';
 }

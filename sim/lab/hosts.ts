@@ -1,4 +1,5 @@
 /** The hosts of a lab, and the faults that strike them. A fault that does not fit, such as a crash of a dead process, does nothing. */
+
 import { SimClock } from '../env/clock.ts';
 import { SimDisk } from '../env/disk.ts';
 import { SimNetwork } from '../env/network.ts';
@@ -10,13 +11,14 @@ import type { Recorder } from '../report/recorder.ts';
 import type { FaultAction } from '../world/faults/faults.ts';
 import { damageFile } from '../world/faults/inject.ts';
 import type { LabEnvironment } from './lab.ts';
+import { Names } from './names.ts';
 import { DRAFT } from './saved_state.ts';
 import { hostNames, type LabFault, type LabScenario, US_PER_MS } from './scenario.ts';
 import type { LabSettings } from './settings.ts';
 
 export interface Host {
   /** The operator runs the lab's `setup` and `check`. */
-  readonly role: 'operator' | 'node' | 'machine' | 'client';
+  readonly role: 'operator' | 'node' | 'machine' | 'process' | 'client';
   /** From 1, within its role. */
   readonly number: number;
   readonly name: string;
@@ -40,8 +42,13 @@ export interface HostEvents {
   /** Runs inside the host's new process. */
   onStart(host: Host, environment: Environment): void;
   onCrash(host: Host): void;
+  /** Returns false if the host has no process to take SIGTERM. */
+  onStop(host: Host, downMs: number): boolean;
   onPanic(host: Host, error: Error): void;
 }
+
+/** A process that has ended by itself, or after the storm, is down this long. */
+export const RESTART_MS = 100;
 
 const DAMAGES = {
   rot: 'has a flipped bit',
@@ -55,6 +62,7 @@ export class Hosts {
   readonly trace = new Trace();
   /** In the order of their lanes. */
   readonly all: Host[] = [];
+  readonly names: Names;
   readonly struck: Struck[] = [];
   faults = 0;
   crashes = 0;
@@ -67,6 +75,7 @@ export class Hosts {
   readonly #drifting = new Set<Host>();
   /** Each ends one current fault. */
   readonly #cures = new Set<() => void>();
+  #isHealed = false;
 
   constructor(settings: LabSettings, scenario: LabScenario, events: HostEvents, recorder: Recorder | null) {
     const { scheduler, trace } = this;
@@ -95,9 +104,16 @@ export class Hosts {
       this.all.push(host);
     };
     add('operator', 'operator', 0);
-    const counts = { node: scenario.nodes, machine: settings.machines, client: scenario.clients };
-    for (const role of ['node', 'machine', 'client'] as const)
-      for (const [at, name] of hostNames(role, counts[role]).entries()) add(role, name, at);
+    const names = {
+      node: hostNames('node', scenario.nodes),
+      machine: hostNames('machine', settings.machines),
+      process: [...settings.processes.keys()],
+      client: hostNames('client', scenario.clients),
+    };
+    for (const role of ['node', 'machine', 'process', 'client'] as const)
+      for (const [at, name] of names[role].entries()) add(role, name, at);
+    // Shrinking drops nodes and clients, which must not move the addresses of processes.
+    this.names = new Names([...names.process, ...names.machine, ...names.node, ...names.client, 'operator']);
   }
 
   note(label: string, name: string, lane = 0): void {
@@ -107,7 +123,7 @@ export class Hosts {
 
   boot(host: Host): void {
     const { name, process, clock, lane } = host;
-    if (host.disk !== null || host.lives > 0) this.note('boot', name, lane);
+    if (host.disk !== null || host.role === 'process' || host.lives > 0) this.note('boot', name, lane);
     if (host.role !== 'node') this.#recorder?.onUp(lane);
     process.restart();
     const network = this.#network.attach(process, name);
@@ -115,19 +131,50 @@ export class Hosts {
     process.run(() => this.#events.onStart(host, { name, clock, network, random }));
   }
 
-  inject(fault: LabFault): void {
+  /** Starts a second program on the host. It shares the host's network faults, and no others. */
+  bootBeside(host: Host, start: (environment: Environment) => void): void {
+    const { name } = host;
+    const process = new SimProcess(`beside ${name}`, this.scheduler);
+    const clock = new SimClock(this.scheduler, process, { offsetMs: 0, driftPpm: 0 });
+    process.onPanic = host.process.onPanic;
+    process.run(() =>
+      start({
+        name,
+        clock,
+        network: this.#network.attach(process, name),
+        random: this.#random.fork(process.name),
+      }),
+    );
+  }
+
+  /** A process has ended by itself. @param downMs Null if it does not start again. */
+  onExit(host: Host, code: number, downMs: number | null): void {
+    this.#tell(`${labelOf(host)} exits with code ${code}`);
+    this.note('exit', `${host.name} code ${code}`, host.lane);
+    host.process.crash();
+    if (downMs !== null) this.#cureAfter(downMs, () => this.#bootAgain(host));
+  }
+
+  /** Returns false if the fault does not fit. */
+  inject(fault: LabFault): boolean {
     const hosts = fault.hosts.flatMap((name) => this.all.find((host) => host.name === name) ?? []);
     const undo = this.#apply(fault, hosts);
-    if (undo === null) return;
+    if (undo === null) return false;
     this.faults++;
+    this.#cureAfter(fault.forMs, undo);
+    return true;
+  }
+
+  #cureAfter(ms: number, undo: () => void): void {
     const cure = (): void => {
       if (this.#cures.delete(cure)) undo();
     };
     this.#cures.add(cure);
-    this.scheduler.after(fault.forMs * US_PER_MS, cure);
+    this.scheduler.after((this.#isHealed ? Math.min(ms, RESTART_MS) : ms) * US_PER_MS, cure);
   }
 
   healAll(): void {
+    this.#isHealed = true;
     for (const cure of [...this.#cures]) cure();
   }
 
@@ -135,8 +182,12 @@ export class Hosts {
   #apply(fault: LabFault, hosts: readonly Host[]): (() => void) | null {
     const { kind } = fault;
     const [host] = hosts;
-    const outside = this.all.filter((other) => other.disk !== null && !hosts.includes(other));
     if (host === undefined) return null;
+    const isCutOff = ({ disk, role }: Host): boolean =>
+      disk !== null ||
+      (kind === 'disconnect' && (role === 'process' || (role === 'client' && host.role === 'process')));
+    const outside = this.all.filter((other) => isCutOff(other) && !hosts.includes(other));
+    if (kind === 'stop') return this.#stop(host, fault.forMs);
     if (kind === 'crash') return host.process.alive ? this.#crash(host) : null;
     if (kind === 'pause') return host.process.alive && !host.process.paused ? this.#pause(host) : null;
     if (kind === 'drift') return this.#drifting.has(host) ? null : this.#drift(host, fault.ppm);
@@ -155,10 +206,19 @@ export class Hosts {
     host.process.crash();
     host.disk?.crash();
     this.#events.onCrash(host);
-    return () => {
-      this.#tell(`${labelOf(host)} starts again`);
-      this.boot(host);
-    };
+    return () => this.#bootAgain(host);
+  }
+
+  #bootAgain(host: Host): void {
+    this.#tell(`${labelOf(host)} starts again`);
+    this.boot(host);
+  }
+
+  #stop(host: Host, downMs: number): (() => void) | null {
+    if (!this.#events.onStop(host, downMs)) return null;
+    this.#tell(`${labelOf(host)} gets SIGTERM`);
+    this.note('signal', 'SIGTERM', host.lane);
+    return () => {};
   }
 
   #pause(host: Host): () => void {
@@ -251,6 +311,7 @@ export class Hosts {
   }
 }
 
-export function labelOf({ role, number }: Host): string {
+export function labelOf({ role, number, name }: Host): string {
+  if (role === 'process') return name;
   return role === 'operator' ? 'the operator' : `${role} ${number}`;
 }

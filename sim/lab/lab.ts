@@ -45,6 +45,8 @@ export interface AsyncServices {
   readonly ask: <Answer = unknown>(machine: string, message: unknown, timeoutMs?: number) => Promise<Answer>;
   /** Throws an error which says that the operation, or the request being served, has had no effect. */
   readonly refuse: (why?: string) => never;
+  /** Throws an error which says that it may or may not have had an effect. */
+  readonly giveUp: (why?: string) => never;
   /** The address of the lab's nodes, for `connect(url, { seams: context })`. Reading it throws if there are none. */
   readonly url: string;
 }
@@ -63,6 +65,51 @@ export interface ClientContext extends Omit<ClientEnvironment, 'random'>, AsyncS
   readonly db: Cluster;
   /** `startClient` calls this after each successful request. A run in which nothing succeeded fails. */
   readonly succeeded: () => void;
+  /** All lines that the lab's processes have printed so far. */
+  readonly output: readonly OutputLine[];
+  /** Waits for the next line that a process prints, and that contains the text or matches the expression. */
+  readonly printed: (pattern: string | RegExp) => Promise<OutputLine>;
+  /** Sends an HTTP request to a process. It throws unless the whole answer comes in time: 5 s by default. */
+  readonly fetch: (
+    url: string | URL,
+    init?: Omit<RequestInit, 'signal'> & { readonly timeoutMs?: number },
+  ) => Promise<Response>;
+}
+
+export interface OutputLine {
+  /** The true virtual time. */
+  readonly atMs: number;
+  /** Such as `worker1`. */
+  readonly host: string;
+  readonly stream: 'stdout' | 'stderr';
+  readonly text: string;
+}
+
+/** Strikes a host, such as `worker1` or `node2`, for 1 s by default. Returns false if it is already down or paused, or the storm is over. */
+export type CauseFault = (host: string, forMs?: number) => boolean;
+
+export interface DisturbContext extends ClientContext {
+  readonly crash: CauseFault;
+  readonly pause: CauseFault;
+  readonly disconnect: CauseFault;
+  /** Sends SIGTERM to a process. It starts again `forMs` after it has ended. */
+  readonly stop: CauseFault;
+}
+
+/** A Node program, which runs unchanged. docs/processes.md is the manual. */
+export interface LabProcess {
+  /** Its entry file. A relative path starts at the lab's file. */
+  readonly file: string | URL;
+  /** How many run, each on a host of its own. Default: 1. */
+  readonly count?: number;
+  readonly args?: readonly (string | number)[];
+  readonly env?: Readonly<Record<string, string | number | undefined>>;
+  /** With `after-faults`, the default, an uncaught error or an exit code other than 0 fails the run. */
+  readonly restart?: 'after-faults' | 'on-failure' | 'always';
+  /** It is killed this long after SIGTERM. Default: 10000. */
+  readonly graceMs?: number;
+  /** False spares it the random faults, as for a stand-in of another service. */
+  readonly faults?: boolean;
 }
 
 export interface CheckContext<Op> extends ClientContext {
@@ -94,6 +141,13 @@ export interface LabFaults {
   readonly stallEveryMs?: number;
   /** A client's process stops, perhaps in the middle of an operation. Its clock goes on. */
   readonly clientPauseEveryMs?: number;
+  /** One of the lab's `processes` is killed between two callbacks. */
+  readonly processCrashEveryMs?: number;
+  readonly processPauseEveryMs?: number;
+  /** It gets SIGTERM, and starts again after it has ended. */
+  readonly processStopEveryMs?: number;
+  /** Its connections break, and it can reach no other host. */
+  readonly processDisconnectEveryMs?: number;
   /** A host's clock and timers run fast or slow, by up to `clockDriftPpmMax` parts per million (default 100000). */
   readonly clockDriftEveryMs?: number;
   readonly clockDriftPpmMax?: number;
@@ -116,6 +170,12 @@ export type Nondeterminism = 'time' | 'randomness' | 'io';
 export interface Lab<Op = unknown> {
   /** The number of EnvelopeDB nodes. */
   readonly nodes?: number;
+  /** The cluster is split into this many before the setup. */
+  readonly shards?: number;
+  /** Node programs by name, each as its entry file or with options. They start after the setup. */
+  readonly processes?: Readonly<Record<string, string | URL | LabProcess>>;
+  /** Runs `envelopedb proxy` beside each process, on port 6379. */
+  readonly proxy?: boolean;
   /** The number of your own servers. */
   readonly machines?: number;
   /** Starts the service on a machine: at the beginning, and again after each crash. */
@@ -132,6 +192,12 @@ export interface Lab<Op = unknown> {
   startClient?(context: ClientContext): unknown;
   /** The answers of `perform` must be linearizable for this model. */
   readonly model?: Model<unknown, Op>;
+  /** Starts with the storm, and causes faults of its own. */
+  disturb?(context: DisturbContext): unknown;
+  /** Like `check`, but runs every 100 ms from the storm on, and at the end. Errors that faults explain are ignored until then. */
+  always?(context: ClientContext): unknown;
+  /** Runs before `check`, and is repeated until it returns true, for up to `recoveryMs`. */
+  eventually?(context: CheckContext<Op>): unknown;
   /** Runs when all faults are healed and all operations have ended. It fails the run by throwing, or by returning anything but nothing or true. */
   check?(context: CheckContext<Op>): unknown;
   /** Default: crashes, pauses of machines and nodes, and network faults. */

@@ -1,11 +1,12 @@
 /** Imports a lab's file. */
 import { statSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describeError } from './errors.ts';
+import { LabError } from './expect.ts';
 import type { LabSource } from './lab.ts';
-import { LabError, settingsOf } from './settings.ts';
+import { FOLDERS, settingsOf } from './settings.ts';
 
 /** @throws LabError that names the file and the cause */
 export async function loadLab(file: string): Promise<LabSource> {
@@ -18,6 +19,7 @@ export async function loadLab(file: string): Promise<LabSource> {
       | LabSource
       | undefined;
     if (source === undefined) throw new LabError('it must `export default` the lab');
+    if (Object(source) === source) FOLDERS.set(source, dirname(resolve(file)));
     settingsOf(source);
     return source;
   } catch (error) {

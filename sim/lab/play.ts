@@ -2,17 +2,22 @@
  * Runs a lab whose code may be `async`.
  *
  * A run never returns to the event loop: between two events it only waits for `process.nextTick`, which comes when all promises
- * have settled. So no real timer or I/O can slip in, and nothing else in the thread runs while the guard watches.
+ * have settled. So no real timer or I/O can slip in, and nothing else in the thread runs while the guard watches. A lab with
+ * processes needs more of Node's own order: see `turns.ts`.
  */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Recorder } from '../report/recorder.ts';
 import type { RunResult } from '../world/result.ts';
 import { describeError } from './errors.ts';
+import { LabError } from './expect.ts';
 import { Guard } from './guard.ts';
 import type { LabSource } from './lab.ts';
+import { importLibraries } from './runtime/libraries.ts';
+import { Sources } from './runtime/sources.ts';
 import { drawScenario, type LabScenario } from './scenario.ts';
-import { expectSeed, type LabSettings, settingsOf } from './settings.ts';
+import { type LabSettings, settingsOf } from './settings.ts';
 import { describeTimeline } from './timeline.ts';
+import { Turns, takeOver } from './turns.ts';
 import { LabWorld } from './world.ts';
 
 export interface PlayOptions {
@@ -32,19 +37,7 @@ export interface Played {
 
 /** Runs wait for each other, because the guard changes globals. */
 let latest: Promise<unknown> = Promise.resolve();
-
-/**
- * Runs one seed of a lab, in this thread.
- * @throws RangeError if the lab is invalid.
- */
-export async function playLab<Op>(
-  lab: LabSource<Op>,
-  seed: string,
-  options: Pick<PlayOptions, 'stormMs' | 'onLine'> = {},
-): Promise<RunResult> {
-  expectSeed(seed);
-  return (await play(lab as LabSource, seed, options)).result;
-}
+let sharedSources: Sources | null = null;
 
 /** @param what A seed, or a scenario. */
 export function play(
@@ -64,6 +57,7 @@ async function playAlone(
 ): Promise<Played> {
   await nextTurn();
   const settings = settingsOf(source);
+  const sources = settings.processes.size > 0 ? await currentSources() : null;
   let world: LabWorld | null = null;
   let scenario: LabScenario;
   let early: string | null = null;
@@ -75,12 +69,16 @@ async function playAlone(
       options.onLine?.(line);
       isPrinting = false;
     });
-  const stopListening = takeOverRejections((error) =>
-    world?.fail('exception', `nobody awaits a promise that was rejected: ${describeError(error)}`),
-  );
+  const onError = (error: unknown, origin = 'unhandledRejection'): void =>
+    world?.fail(
+      'exception',
+      `${origin === 'unhandledRejection' ? 'nobody awaits a promise that was rejected: ' : ''}${describeError(error)}`,
+    );
+  const turns = new Turns(onError);
+  const stopListening = sources === null ? takeOver('unhandledRejection', (error) => onError(error)) : null;
   const guard = new Guard({
     tolerate: settings.lab.tolerate ?? [],
-    isWatched: () => !isPrinting && world?.isInNode !== true,
+    isWatched: () => turns.isInLab && !isPrinting && world?.isInNode !== true,
     onUse: (message) => {
       early ??= message;
       world?.fail('determinism', message);
@@ -91,27 +89,34 @@ async function playAlone(
     world = new LabWorld(settings, scenario, {
       onLine,
       recorder: options.makeRecorder?.(settings, scenario),
+      sources,
     });
     if (early !== null) world.fail('determinism', early);
-    for (const _event of world.run()) await guard.settled();
-    for (const _event of world.check()) await guard.settled();
+    const steps = world.steps();
+    if (sources === null) for (const _event of steps) await guard.settled();
+    else
+      await turns.run(() => {
+        guard.onSettled();
+        return steps.next().done === true;
+      });
   } finally {
     guard.close();
     // Node reports unhandled rejections only now.
     await nextTurn();
-    stopListening();
+    stopListening?.();
   }
   return { result: resultOf(world, scenario), settings, scenario, world };
 }
 
-/** Returns a function that restores the other listeners, such as a test runner's. */
-function takeOverRejections(listener: (error: unknown) => void): () => void {
-  const others = process.listeners('unhandledRejection');
-  process.removeAllListeners('unhandledRejection').on('unhandledRejection', listener);
-  return () => {
-    process.off('unhandledRejection', listener);
-    for (const other of others) process.on('unhandledRejection', other);
-  };
+async function currentSources(): Promise<Sources> {
+  const libraries = await importLibraries();
+  if (libraries === null)
+    throw new LabError(
+      'processes need a release of envelopedb, or else: npm install --save-dev acorn import-meta-resolve',
+    );
+  sharedSources ??= new Sources(libraries);
+  sharedSources.refresh();
+  return sharedSources;
 }
 
 function resultOf(world: LabWorld, { seed }: LabScenario): RunResult {

@@ -20,8 +20,8 @@ export async function recordLab(
   const { result, settings, scenario, world } = await play(lab, what, {
     stormMs,
     onLine,
-    makeRecorder: ({ machines }, { nodes, clients }) => {
-      recorder = new Recorder({ nodes, machines, clients });
+    makeRecorder: ({ machines, processes }, { nodes, clients }) => {
+      recorder = new Recorder({ nodes, machines, processes: [...processes.keys()], clients });
       return recorder;
     },
   });

@@ -3,9 +3,10 @@
  * `network` and `random` of its environment, and no promises.
  */
 import { toError } from '../../src/base/errors.ts';
+import { expectNumber, expectSeed } from './expect.ts';
 import type { ClientEnvironment, Lab, LabFaults, MachineEnvironment } from './lab.ts';
 import { drawScenario } from './scenario.ts';
-import { checkFaults, expectNumber, expectSeed } from './settings.ts';
+import { checkFaults } from './settings.ts';
 import { LabWorld } from './world.ts';
 
 export interface LabOptions {
@@ -52,6 +53,8 @@ export function runLab(options: LabOptions): LabResult {
     lab,
     recoveryMs: 0,
     nodes: 0,
+    shards: 1,
+    processes: new Map(),
     machines,
     clients,
     stormMs,

@@ -6,16 +6,9 @@
 import { EnvelopeError, toError } from '../../src/base/errors.ts';
 import { describeModelOp } from '../check/describe_model_op.ts';
 import { SimRandom } from '../env/random.ts';
+import { HOSTS_MAX, LabError, NUMBER_MAX } from './expect.ts';
 import { strictJson } from './json.ts';
-import {
-  DEFAULT_FAULTS,
-  DRIFT_PPM_MAX,
-  HOSTS_MAX,
-  LabError,
-  type LabSettings,
-  NODES_MAX,
-  NUMBER_MAX,
-} from './settings.ts';
+import { DEFAULT_FAULTS, DRIFT_PPM_MAX, type LabSettings, NODES_MAX } from './settings.ts';
 
 export const US_PER_MS = 1000;
 const FORMAT = 1;
@@ -31,11 +24,12 @@ const FAULT_KINDS = [
   'drift',
   'jump',
   'damage',
+  'stop',
 ] as const;
 const DAMAGES = ['rot', 'lost-write', 'bad-sector', 'lost-name'] as const;
 
 type Effect =
-  | { readonly kind: 'crash' | 'pause' | 'partition' | 'disconnect' | 'stall' }
+  | { readonly kind: 'crash' | 'pause' | 'partition' | 'disconnect' | 'stall' | 'stop' }
   /** Positive is fast. */
   | { readonly kind: 'drift'; readonly ppm: number }
   | { readonly kind: 'jump'; readonly byMs: number }
@@ -98,7 +92,8 @@ function drawFaults(settings: LabSettings, stormMs: number, random: SimRandom): 
   const machines = hostNames('machine', settings.machines);
   const servers = [...hostNames('node', settings.nodes), ...machines];
   const clients = hostNames('client', settings.clients);
-  const all = [...servers, ...clients];
+  const processes = [...settings.processes].flatMap(([name, { faults }]) => (faults ? [name] : []));
+  const all = [...servers, ...processes, ...clients];
   const { faults } = settings;
   const {
     outageMsMax = DEFAULT_FAULTS.outageMsMax,
@@ -114,7 +109,9 @@ function drawFaults(settings: LabSettings, stormMs: number, random: SimRandom): 
   };
   const route = (): string[] => {
     const from = random.pick(all);
-    const others = from.startsWith('client') ? servers : all.filter((to) => to !== from);
+    const others = clients.includes(from)
+      ? [...servers, ...settings.processes.keys()]
+      : all.filter((to) => to !== from);
     return [from, ...some(others, others.length)];
   };
   const drawn: LabFault[] = [];
@@ -125,8 +122,10 @@ function drawFaults(settings: LabSettings, stormMs: number, random: SimRandom): 
       checkCount(drawn.push({ atUs: atMs * US_PER_MS, ...draw(), forMs }));
     }
   };
-  repeat(faults.crashEveryMs, outageMsMax, () => ({ kind: 'crash', hosts: some(servers, 1) }));
-  repeat(faults.pauseEveryMs, outageMsMax, () => ({ kind: 'pause', hosts: some(servers, 1) }));
+  if (servers.length > 0) {
+    repeat(faults.crashEveryMs, outageMsMax, () => ({ kind: 'crash', hosts: some(servers, 1) }));
+    repeat(faults.pauseEveryMs, outageMsMax, () => ({ kind: 'pause', hosts: some(servers, 1) }));
+  }
   if (servers.length > 1)
     repeat(faults.partitionEveryMs, outageMsMax, () => ({
       kind: 'partition',
@@ -151,6 +150,10 @@ function drawFaults(settings: LabSettings, stormMs: number, random: SimRandom): 
   };
   const signed = (own: SimRandom, max: number): number => own.pick([-1, 1]) * own.between(1, max);
   repeatApart('clientPauseEveryMs', clients, outageMsMax, () => ({ kind: 'pause' }));
+  repeatApart('processCrashEveryMs', processes, outageMsMax, () => ({ kind: 'crash' }));
+  repeatApart('processPauseEveryMs', processes, outageMsMax, () => ({ kind: 'pause' }));
+  repeatApart('processStopEveryMs', processes, outageMsMax, () => ({ kind: 'stop' }));
+  repeatApart('processDisconnectEveryMs', processes, outageMsMax, () => ({ kind: 'disconnect' }));
   repeatApart('clockDriftEveryMs', all, outageMsMax, (own) => ({
     kind: 'drift',
     ppm: signed(own, clockDriftPpmMax),
@@ -247,7 +250,7 @@ function checkScenario(scenario: LabScenario, settings: LabSettings): void {
   if (typeof seed !== 'string') throw new Error('`seed` is not a text');
   expect('noise', noise, 0, NUMBER_MAX);
   expect('nodes', nodes, Math.min(1, settings.nodes), settings.nodes && NODES_MAX);
-  expect('clients', clients, 1, HOSTS_MAX);
+  expect('clients', clients, Math.min(1, settings.clients), settings.clients && HOSTS_MAX);
   expect('stormMs', stormMs, 0, NUMBER_MAX);
   if (!Array.isArray(faults) || !Array.isArray(operations))
     throw new Error('`faults` and `operations` must be lists');
@@ -256,6 +259,7 @@ function checkScenario(scenario: LabScenario, settings: LabSettings): void {
   const known = [
     ...hostNames('node', nodes),
     ...hostNames('machine', settings.machines),
+    ...settings.processes.keys(),
     ...hostNames('client', clients),
   ];
   for (const [at, fault] of (faults as Partial<LabFault>[]).entries()) {
@@ -273,6 +277,8 @@ function checkScenario(scenario: LabScenario, settings: LabSettings): void {
       throw new Error(
         `\`faults[${at}].hosts\` must list one of ${known.join(', ')}, or several for a partition or stall`,
       );
+    if (fault.kind === 'stop' && !settings.processes.has(hosts[0]))
+      throw new Error(`\`faults[${at}].hosts\` must list a process`);
     if (fault.kind === 'drift') expect(`faults[${at}].ppm`, fault.ppm, -DRIFT_PPM_MAX, DRIFT_PPM_MAX);
     if (fault.kind === 'jump') expect(`faults[${at}].byMs`, fault.byMs, -NUMBER_MAX, NUMBER_MAX);
     if (fault.kind !== 'damage') continue;

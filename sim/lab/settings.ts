@@ -1,25 +1,33 @@
 /** Checks a lab and fills in its defaults. Mistakes are refused, because a lab that does nothing would always pass. */
-import { closest } from 'fastest-levenshtein';
-import { show } from './json.ts';
+import { SHARDS_MAX } from '../../src/server/cluster/shards/shard_settings.ts';
+import { expectFields, expectNumber, HOSTS_MAX, LabError, NUMBER_MAX } from './expect.ts';
 import type { Lab, LabFaults, LabSource, Nondeterminism } from './lab.ts';
+import { type ProcessSettings, processSettings } from './process_settings.ts';
 
-type Numbers = 'nodes' | 'machines' | 'clients' | 'stormMs' | 'calmMs' | 'recoveryMs' | 'thinkMsMax';
+type Numbers =
+  | 'nodes'
+  | 'shards'
+  | 'machines'
+  | 'clients'
+  | 'stormMs'
+  | 'calmMs'
+  | 'recoveryMs'
+  | 'thinkMsMax';
 
 export interface LabSettings extends Readonly<Record<Numbers, number>> {
   /** Call its functions as its methods, since they may use `this`. */
   readonly lab: Lab;
   readonly faults: LabFaults;
+  /** By host name. */
+  readonly processes: ReadonlyMap<string, ProcessSettings>;
 }
 
-/** A mistake in a lab's definition. */
-export class LabError extends RangeError {
-  readonly code = 'USAGE';
-}
+/** The folder of each lab that was loaded from a file. */
+export const FOLDERS = new WeakMap<LabSource, string>();
 
-export const NUMBER_MAX = 1_000_000_000;
 /** The most nodes of a cluster without shards. */
 export const NODES_MAX = 31;
-export const HOSTS_MAX = 1000;
+
 /** A simulated clock runs at more than half speed. */
 export const DRIFT_PPM_MAX = 499_999;
 
@@ -30,6 +38,10 @@ export const DEFAULT_FAULTS = {
   disconnectEveryMs: 3000,
   clientCrashEveryMs: 4000,
   stallEveryMs: 200,
+  processCrashEveryMs: 2000,
+  processPauseEveryMs: 4000,
+  processStopEveryMs: 4000,
+  processDisconnectEveryMs: 4000,
   clientPauseEveryMs: 0,
   clockDriftEveryMs: 0,
   clockJumpEveryMs: 0,
@@ -47,6 +59,7 @@ const FAULT_RANGES: Readonly<Record<string, readonly [min: number, max: number]>
 };
 const NUMBERS: Readonly<Record<Numbers, readonly [fallback: number, min: number, max: number]>> = {
   nodes: [0, 0, NODES_MAX],
+  shards: [1, 1, SHARDS_MAX],
   machines: [0, 0, HOSTS_MAX],
   clients: [3, 1, HOSTS_MAX],
   stormMs: [5000, 0, NUMBER_MAX],
@@ -54,8 +67,18 @@ const NUMBERS: Readonly<Record<Numbers, readonly [fallback: number, min: number,
   recoveryMs: [10_000, 0, NUMBER_MAX],
   thinkMsMax: [300, 1, 1_000_000],
 };
-const FUNCTIONS = ['startMachine', 'setup', 'draw', 'perform', 'startClient', 'check'] as const;
-const FIELDS = [...Object.keys(NUMBERS), ...FUNCTIONS, 'model', 'faults', 'tolerate'];
+const FUNCTIONS = [
+  'startMachine',
+  'setup',
+  'draw',
+  'perform',
+  'startClient',
+  'disturb',
+  'always',
+  'eventually',
+  'check',
+] as const;
+const FIELDS = [...Object.keys(NUMBERS), ...FUNCTIONS, 'processes', 'proxy', 'model', 'faults', 'tolerate'];
 const TOLERABLE: readonly Nondeterminism[] = ['time', 'randomness', 'io'];
 
 /** Makes the lab of one run. @throws LabError */
@@ -63,9 +86,7 @@ export function settingsOf(source: LabSource): LabSettings {
   const lab = typeof source === 'function' ? source() : source;
   if (typeof lab !== 'object' || lab === null || 'then' in lab)
     throw new LabError('a lab is an object, or a function that returns one and is not async');
-  const unknown = Object.keys(lab).find((name) => !FIELDS.includes(name));
-  if (unknown !== undefined)
-    throw new LabError(`a lab has no field '${unknown}'; did you mean '${closest(unknown, FIELDS)}'?`);
+  expectFields('a lab', lab, FIELDS);
   for (const name of FUNCTIONS)
     if (lab[name] !== undefined && typeof lab[name] !== 'function')
       throw new LabError(`${name} takes a function`);
@@ -76,21 +97,35 @@ export function settingsOf(source: LabSource): LabSettings {
   });
   const { faults = DEFAULT_FAULTS } = lab;
   checkFaults(faults);
-  const problem = problemOf(lab);
+  const processes = processSettings(lab, FOLDERS.get(source) ?? '.');
+  const problem = problemOf(lab, processes.size);
   if (problem !== null) throw new LabError(problem);
-  return { ...(Object.fromEntries(numbers) as Record<Numbers, number>), lab, faults };
+  return {
+    ...(Object.fromEntries(numbers) as Record<Numbers, number>),
+    ...(!lab.perform && !lab.startClient && { clients: 0 }),
+    lab,
+    faults,
+    processes,
+  };
 }
 
-function problemOf(lab: Lab): string | null {
+function problemOf(lab: Lab, processes: number): string | null {
   const { nodes, machines, startMachine, draw, perform, startClient, model, check, tolerate = [] } = lab;
-  if (!nodes && !machines) return 'a lab needs nodes (of EnvelopeDB) or machines (for your own servers)';
+  if (!nodes && !machines && !processes)
+    return 'a lab needs nodes (of EnvelopeDB) or machines (for your own servers) or processes';
+  if (!nodes && lab.shards !== undefined) return 'shards needs nodes';
+  if (typeof (lab.proxy ?? false) !== 'boolean') return 'proxy takes true or false';
+  if (lab.proxy && (!nodes || !processes)) return 'proxy needs nodes and processes';
   if (!machines !== !startMachine) return 'machines and startMachine go together';
   if (!machines && lab.faults?.diskDamageEveryMs) return 'faults.diskDamageEveryMs needs machines';
   if (!draw !== !perform) return 'draw and perform go together';
-  if (!perform === !startClient) return 'a lab needs either draw and perform, or startClient';
+  const needsClients = processes === 0 || lab.clients !== undefined;
+  if (!perform === !startClient && (perform || needsClients))
+    return 'a lab needs either draw and perform, or startClient';
   if (model !== undefined && !perform) return 'a model judges the answers of perform, which is missing';
   if (model !== undefined && typeof model?.step !== 'function') return 'a model has `initial` and `step`';
-  if (!model && !check) return 'a lab needs a check or a model, or it could never fail';
+  if (!model && !check && processes === 0 && !lab.always && !lab.eventually)
+    return 'a lab needs a check or a model, or it could never fail';
   if (!Array.isArray(tolerate) || tolerate.some((kind) => !TOLERABLE.includes(kind)))
     return `tolerate takes a list of ${TOLERABLE.join(', ')}`;
   return null;
@@ -105,13 +140,4 @@ export function checkFaults(faults: LabFaults): void {
     const [min, max] = FAULT_RANGES[name] ?? [0, NUMBER_MAX];
     if (value !== undefined) expectNumber(`faults.${name}`, value, min, max);
   }
-}
-
-export function expectNumber(name: string, value: unknown, min: number, max = NUMBER_MAX): void {
-  if (Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max) return;
-  throw new LabError(`${name} takes a whole number from ${min} to ${max}, not ${show(value)}`);
-}
-
-export function expectSeed(seed: unknown): void {
-  if (typeof seed !== 'string' || seed === '') throw new LabError('seed takes a text that is not empty');
 }

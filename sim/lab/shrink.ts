@@ -68,7 +68,7 @@ export function shrinkLab(
 }
 
 function withOneNode({ faults }: LabScenario): Partial<LabScenario> {
-  return { nodes: 1, faults: withoutHosts(faults, (host) => host.startsWith('node') && host !== 'node1') };
+  return { nodes: 1, faults: withoutHosts(faults, (host) => /^node\d/.test(host) && host !== 'node1') };
 }
 
 function withoutHosts(faults: readonly LabFault[], isGone: (host: string) => boolean): LabFault[] {

@@ -2,7 +2,7 @@
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { formatSummary } from '../cli/summary.ts';
-import { expectNumber } from './settings.ts';
+import { expectNumber } from './expect.ts';
 
 export interface LabTestOptions {
   /** The number of seeds, from `first` on. Defaults: 20 and 1. */

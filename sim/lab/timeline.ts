@@ -6,23 +6,38 @@ import type { Performed } from './workload.ts';
 import type { LabWorld } from './world.ts';
 
 const LINES_MAX = 60;
+const PRINTED_LINES_MIN = 10;
+const PRINTED_LENGTH_MAX = 160;
 /** A failed check names no operations. If there are this few, all of them are its evidence. */
 const FEW_OPERATIONS = 8;
 const OUTCOMES = { ok: 'ok', fail: 'refused', unknown: 'unknown' } as const;
 
-/** One line for each fault and operation, up to the end of the run. A long one shows only its last lines. */
-export function describeTimeline({ hosts, workload }: LabWorld): string {
+/** One line for each fault, operation and printed line, up to the end of the run. A long one shows only its last lines. */
+export function describeTimeline({ hosts, workload, processes }: LabWorld): string {
   const operations = workload.performed.map((performed) => ({
     atUs: performed.startUs,
     endUs: performed.endUs,
     text: `client ${performed.planned.client}: ${describeModelOp(performed.call.op)}${endingOf(performed)}`,
   }));
-  const lines = [...hosts.struck.map((fault) => ({ ...fault, endUs: null })), ...operations].sort(byTime);
+  const events = [...hosts.struck.map((fault) => ({ ...fault, endUs: null })), ...operations];
+  const { lines: output } = processes.output;
+  // Much output must not hide the few faults of a shrunk run.
+  const printed = output
+    .slice(-Math.max(PRINTED_LINES_MIN, LINES_MAX - events.length))
+    .map(({ atMs, host, text }) => ({
+      atUs: Math.round(atMs * 1000),
+      endUs: null,
+      text: `${host} | ${text.length > PRINTED_LENGTH_MAX ? `${text.slice(0, PRINTED_LENGTH_MAX)}...` : text}`,
+    }));
+  const lines = [...printed, ...events].sort(byTime).slice(-LINES_MAX);
+  const hidden = events.length + output.length - lines.length;
   const ms = (us: number | null): string => (us === null ? '' : (us / 1000).toFixed(1)).padStart(9);
   return [
     ` start ms    end ms`,
-    ...(lines.length > LINES_MAX ? [`      ... ${lines.length - LINES_MAX} earlier lines`] : []),
-    ...lines.slice(-LINES_MAX).map(({ atUs, endUs, text }) => `${ms(atUs)} ${ms(endUs)}  ${text}`),
+    ...(hidden > 0
+      ? [`      ... ${hidden} earlier lines${output.length > 0 ? ': see --output and --transcript' : ''}`]
+      : []),
+    ...lines.map(({ atUs, endUs, text }) => `${ms(atUs)} ${ms(endUs)}  ${text}`),
   ].join('\n');
 }
 

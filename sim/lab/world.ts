@@ -12,17 +12,22 @@ import type { TraceProbe } from '../env/probes.ts';
 import { SimCrash } from '../env/process.ts';
 import type { Recorder } from '../report/recorder.ts';
 import type { Failure } from '../world/result.ts';
-import { connectTo, startNode } from './cluster.ts';
-import { clientContext, machineContext, type Topology } from './contexts.ts';
+import { connectTo, split, startNode, startProxy } from './cluster.ts';
+import { clientContext, disturbContext, machineContext, type Topology } from './contexts.ts';
 import { describeError, outcomeOfError, placesIn } from './errors.ts';
 import { type Environment, type Host, Hosts, labelOf } from './hosts.ts';
-import { isThenable, show } from './json.ts';
+import { isThenable } from './json.ts';
 import type { ClientContext } from './lab.ts';
+import { Processes } from './processes.ts';
+import type { Sources } from './runtime/sources.ts';
 import { type LabScenario, US_PER_MS } from './scenario.ts';
 import type { LabSettings } from './settings.ts';
+import { firstViolation, lastingProblem, problemIn } from './verdict.ts';
 import { Workload } from './workload.ts';
 
-export interface Observers {
+export interface WorldOptions {
+  /** A lab with processes needs them. */
+  readonly sources?: Sources | null;
   readonly onLine?: ((line: string) => void) | null | undefined;
   readonly recorder?: Recorder | undefined;
   readonly probe?: TraceProbe | undefined;
@@ -40,6 +45,7 @@ const ROUND_US = 100_000;
 export class LabWorld {
   readonly hosts: Hosts;
   readonly workload: Workload;
+  readonly processes: Processes;
   failure: Failure | null = null;
   /** The host and the error, if the failure is an exception. */
   thrown: { readonly host: Host; readonly error: unknown } | null = null;
@@ -55,10 +61,15 @@ export class LabWorld {
   readonly #looping = new Set<Host>();
   #operator: ClientContext | null = null;
   #isOver = false;
+  #isDisturbing = false;
   #spins = 0;
   #spinsAtUs = 0;
 
-  constructor(settings: LabSettings, scenario: LabScenario, { onLine, recorder, probe }: Observers) {
+  constructor(
+    settings: LabSettings,
+    scenario: LabScenario,
+    { onLine, recorder, probe, sources = null }: WorldOptions,
+  ) {
     this.#settings = settings;
     this.#scenario = scenario;
     this.#topology = { nodes: scenario.nodes, machines: settings.machines };
@@ -70,14 +81,23 @@ export class LabWorld {
         onStart: (host, environment) => this.#start(host, environment),
         onCrash: (host) => {
           this.#nodes.delete(host);
+          this.processes.onCrash(host);
           this.#looping.delete(host);
           if (host.role === 'client') this.workload.onClientCrash(host.number);
         },
+        onStop: (host, downMs) => this.processes.stop(host, downMs),
         onPanic: (host, error) => this.#onThrown(host, error),
       },
       this.#recorder,
     );
     this.workload = new Workload(settings, scenario.operations, this.hosts);
+    this.processes = new Processes({
+      settings,
+      nodes: scenario.nodes,
+      hosts: this.hosts,
+      sources,
+      fail: (check, message) => this.fail(check, message),
+    });
     this.hosts.trace.onLine = onLine ?? null;
     this.hosts.trace.probe = recorder ?? probe ?? null;
     recorder?.onStart(() => this.nowUs);
@@ -96,6 +116,13 @@ export class LabWorld {
     this.failure ??= { check, message };
   }
 
+  /** The whole run, with its checks. */
+  *steps(): Steps {
+    yield* this.run();
+    yield* this.#check();
+    this.processes.close();
+  }
+
   /** The setup, the storm and the calm. */
   *run(): Steps {
     const { hosts, workload } = this;
@@ -103,11 +130,18 @@ export class LabWorld {
     yield* this.#setUp();
     workload.startUs = this.nowUs;
     hosts.note('phase', 'storm');
-    for (const host of hosts.all) if (host.role === 'client' && this.failure === null) hosts.boot(host);
+    for (const host of hosts.all)
+      if (!isServer(host) && host.role !== 'operator' && this.failure === null) hosts.boot(host);
+    this.#watchStorm();
     yield;
     for (const fault of faults)
       if (fault.atUs < stormMs * US_PER_MS) hosts.scheduler.after(fault.atUs, () => hosts.inject(fault));
     yield* this.#advance(this.nowUs + stormMs * US_PER_MS);
+    if (this.#isDisturbing && hosts.faults === 0)
+      this.fail(
+        'disturb',
+        'the storm has ended without any fault, while disturb still waits. Is stormMs too short, or its line never printed?',
+      );
     if (this.failure !== null) return;
     this.#isOver = true;
     workload.calmUs = this.nowUs;
@@ -117,15 +151,30 @@ export class LabWorld {
     yield* this.#advance(this.nowUs + this.#settings.calmMs * US_PER_MS);
     yield* this.#finishOperations();
     yield* this.#finishLoops();
+    yield* this.#advance(this.nowUs + PATIENCE_MS * US_PER_MS, () => this.processes.areSettled);
   }
 
-  /** Call it after `run`. */
-  *check(): Steps {
+  #watchStorm(): void {
     const { lab } = this.#settings;
+    const context = this.#operator;
+    if (context === null || this.failure !== null) return;
+    if (lab.always !== undefined)
+      firstViolation(lab, context).then((problem) => this.fail('always', problem));
+    const disturb = async (): Promise<void> => {
+      this.#isDisturbing = true;
+      await lab.disturb?.(disturbContext(context, this.hosts));
+      this.#isDisturbing = false;
+    };
+    if (lab.disturb !== undefined)
+      disturb().catch((error: unknown) => this.fail('disturb', describeError(error)));
+  }
+
+  *#check(): Steps {
+    const { lab, recoveryMs, clients } = this.#settings;
     const calls = this.workload.performed.map(({ call }) => call);
-    if (this.workload.successes === 0) this.fail('nothing succeeded', this.#whyNothingSucceeded());
+    if (clients > 0 ? this.workload.successes === 0 : !this.processes.hasWorked)
+      this.fail('nothing succeeded', this.#whyNothingSucceeded());
     if (!this.workload.hasRecovered) {
-      const { recoveryMs } = this.#settings;
       this.fail(
         'no recovery',
         `no operation was answered after the faults had ended, not even ${recoveryMs} ms later (recoveryMs)`,
@@ -133,11 +182,20 @@ export class LabWorld {
     }
     if (this.failure !== null) return;
     if (lab.model !== undefined) this.#checkModel(lab.model, calls);
-    if (this.failure !== null || lab.check === undefined) return;
+    const names = (['eventually', 'always', 'check'] as const).filter((name) => lab[name] !== undefined);
+    if (this.failure !== null || names.length === 0) return;
     this.hosts.note('phase', 'check');
-    const found = yield* this.#operate('check', (context) => lab.check?.(Object.assign(context, { calls })));
-    if (found === undefined || found === null || found === true) return;
-    this.fail('check', typeof found === 'string' && found !== '' ? found : `check returned ${show(found)}`);
+    for (const name of names) {
+      const task = (operator: ClientContext): unknown => {
+        const context = Object.assign(operator, { calls });
+        return name === 'eventually' ? lastingProblem(lab, context, recoveryMs) : lab[name]?.(context);
+      };
+      const problem = problemIn(
+        name,
+        yield* this.#operate(name, task, PATIENCE_MS + (name === 'eventually' ? recoveryMs : 0)),
+      );
+      if (problem !== null) this.fail(name, problem);
+    }
   }
 
   #checkModel(model: Model, calls: readonly ModelCall[]): void {
@@ -157,19 +215,29 @@ export class LabWorld {
     const { lab } = this.#settings;
     const [operator, ...others] = this.hosts.all;
     this.hosts.note('phase', 'setup');
-    for (const host of others) if (host.role !== 'client') this.hosts.boot(host);
+    for (const host of others) if (isServer(host)) this.hosts.boot(host);
     this.hosts.boot(operator);
     yield;
     if (this.#scenario.nodes === 0 && lab.setup === undefined) return;
     yield* this.#advance(PATIENCE_MS * US_PER_MS, () => this.#operator !== null);
     // A read waits for the first leader.
     if (this.#scenario.nodes > 0) yield* this.#operate('setup', ({ db }) => db.bucket().get('leader'));
+    const { shards } = this.#settings;
+    if (shards > 1) yield* this.#operate('setup', (context) => split(context, shards));
+    for (const host of lab.proxy ? others.filter(({ role }) => role === 'process') : [])
+      this.hosts.bootBeside(host, (environment) =>
+        startProxy(environment, this.#scenario.nodes, (error) => this.#onThrown(host, error)),
+      );
     yield* this.#operate('setup', (context) => lab.setup?.(context));
     yield* this.#advance(Math.ceil(this.nowUs / ROUND_US) * ROUND_US);
   }
 
   /** Runs a function of the lab on the operator's host, until it has returned. */
-  *#operate(name: 'setup' | 'check', task: (context: ClientContext) => unknown): Steps<unknown> {
+  *#operate(
+    name: string,
+    task: (context: ClientContext) => unknown,
+    patienceMs = PATIENCE_MS,
+  ): Steps<unknown> {
     const context = this.#operator;
     if (context === null) this.fail('hang', 'the cluster did not start');
     if (context === null || this.failure !== null) return undefined;
@@ -178,8 +246,8 @@ export class LabWorld {
       ending = { value: await task(context) };
     })().catch((error: unknown) => this.fail(name, describeError(error)));
     yield;
-    yield* this.#advance(this.nowUs + PATIENCE_MS * US_PER_MS, () => ending !== null);
-    if (ending === null) this.fail('hang', `${name} did not return within ${PATIENCE_MS / 1000} s`);
+    yield* this.#advance(this.nowUs + patienceMs * US_PER_MS, () => ending !== null);
+    if (ending === null) this.fail('hang', `${name} did not return within ${patienceMs / 1000} s`);
     return (ending as { readonly value: unknown } | null)?.value;
   }
 
@@ -242,7 +310,8 @@ export class LabWorld {
       if (isThenable(started)) started.then(undefined, onBug);
     };
     const disk = host.disk?.attach(host.process);
-    if (disk === undefined && this.#scenario.nodes > 0)
+    if (host.role === 'process') this.processes.start(host, environment);
+    else if (disk === undefined && this.#scenario.nodes > 0)
       watch(
         connectTo(this.#scenario.nodes, environment).then((db) => this.#startClient(host, environment, db)),
       );
@@ -271,6 +340,7 @@ export class LabWorld {
   #startClient(host: Host, environment: Environment, db: ClientContext['db'] | null): unknown {
     const { lab } = this.#settings;
     const context = clientContext(environment, this.#topology, db, {
+      ...this.processes.servicesFor(host, environment, (error) => this.#onThrown(host, error)),
       nowUs: () => this.nowUs,
       isOver: () => this.#askIsOver(),
       succeeded: () => {
@@ -313,9 +383,16 @@ export class LabWorld {
 
   #whyNothingSucceeded(): string {
     const { performed } = this.workload;
+    if (this.#settings.clients === 0)
+      return 'no process has received data or printed to its standard output, so the run has tested nothing';
     if (this.#settings.lab.startClient !== undefined)
       return 'no client called succeeded(), so the run has tested nothing';
     if (performed.length === 0) return 'there were no operations, so the run has tested nothing';
     return `none of ${performed.length} operations succeeded, so the run has tested nothing. The last one ended with: ${performed.at(-1)?.text}`;
   }
+}
+
+/** Servers start before the setup, and the others after it. */
+function isServer({ role }: Host): boolean {
+  return role === 'node' || role === 'machine';
 }

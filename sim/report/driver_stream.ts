@@ -27,6 +27,7 @@ export class DriverStream {
 
 function describeRequest({ id, once, body }: Request): string {
   let name = `#${id} ${body.case === 'operation' ? describeOperation(body.value) : body.case}`;
+  if (body.case === 'command') name += ` ${body.value.words.map((word) => fromUtf8(word)).join(' ')}`;
   if (body.case === 'transaction') name += ` [${body.value.success.map(describeOperation).join('; ')}]`;
   return once === undefined
     ? name

@@ -215,8 +215,17 @@ export function labelRaftMessage(message: Message): MessageLabel {
 
 /** @param text Bytes of either client protocol. */
 export function labelClientBytes(text: string, kind: 'request' | 'answer'): MessageLabel {
-  const oneLine = printable(text.replace(/\r?\n$/, '').replaceAll('\r\n', ' ⏎ '));
+  const oneLine = printable(
+    (kind === 'request' ? asWords(text) : text).replace(/\r?\n$/, '').replaceAll('\r\n', ' ⏎ '),
+  );
   return { kind: 'client', isReply: kind === 'answer', term: 0, name: kind, text: shorten(oneLine) };
+}
+
+/** Shows commands in Redis' protocol as a user would type them. */
+function asWords(text: string): string {
+  return /^\*\d+\r\n\$/.test(text)
+    ? text.replaceAll(/(?<=^|\r\n)\*\d+\r\n\$\d+\r\n/g, '').replaceAll(/\r\n\$\d+\r\n/g, ' ')
+    : text;
 }
 
 function rangeOf(entries: readonly Entry[]): string {

@@ -6,6 +6,8 @@ import { assert } from '../../src/base/assert.ts';
 import { type LabelledMessage, PeerStream, type StreamKind } from './peer_stream.ts';
 import type { Fate, MessageRecord } from './record.ts';
 
+const NODE = /^node\d/;
+
 /** A message in flight. */
 interface Flight {
   message: LabelledMessage;
@@ -125,9 +127,8 @@ function keyOf(connection: number, route: string): string {
 }
 
 function streamKind(from: string, to: string, side: 'dialled' | 'answering'): StreamKind {
-  if (!from.startsWith('node') && !to.startsWith('node'))
-    return side === 'dialled' ? 'own-request' : 'own-answer';
-  if (!from.startsWith('node')) return 'request';
-  if (!to.startsWith('node')) return 'answer';
+  if (!NODE.test(from) && !NODE.test(to)) return side === 'dialled' ? 'own-request' : 'own-answer';
+  if (!NODE.test(from)) return 'request';
+  if (!NODE.test(to)) return 'answer';
   return side === 'dialled' ? 'peer-dialled' : 'peer-answering';
 }

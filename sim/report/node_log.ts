@@ -42,7 +42,7 @@ export class NodeLog {
   }
 
   /** @param how `crash` for a power loss, `kill` for the process alone, `exit` for a graceful shutdown. */
-  onEnd(nowUs: number, id: number, how: string): void {
+  onEnd(nowUs: number, id: number, how: string, code?: string): void {
     this.#seen.delete(id);
     this.lastEnded = id;
     const ofProcess = new Set(['follower', 'candidate', 'leader', 'starting', 'paused']);
@@ -54,7 +54,9 @@ export class NodeLog {
       this.#spans.closeAll(nowUs, isSync, ', cut short by the crash');
     }
     this.#spans.open(nowUs, `down ${id}`, { lane: id, kind: 'down', term: 0, text: `down (${how})` });
-    const text = { crash: 'crashes', kill: 'is killed' }[how] ?? 'ends in order';
+    const text =
+      { crash: 'crashes', kill: 'is killed' }[how] ??
+      (code === undefined ? 'ends in order' : `exits with${code}`);
     this.#mark(id, 'crash', text);
   }
 

@@ -117,6 +117,8 @@ export type MarkKind =
   | 'connection'
   | 'disk'
   | 'log'
+  /** A line that a lab's process has printed. */
+  | 'output'
   /** A check failed here. */
   | 'failure';
 

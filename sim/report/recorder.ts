@@ -24,6 +24,8 @@ export interface RecorderTopology {
   readonly nodes: number;
   /** The servers of a user's lab. Their lanes follow those of the nodes. */
   readonly machines?: number;
+  /** The host names of a lab's processes. Their lanes follow those of the machines. */
+  readonly processes?: readonly string[];
   readonly clients: number;
 }
 
@@ -55,6 +57,7 @@ export class Recorder implements Probe {
   readonly #lanes: readonly Lane[];
   readonly #nodes: number;
   readonly #servers: number;
+  readonly #processLanes: ReadonlyMap<string, number>;
   readonly #marks: MarkRecord[] = [];
   readonly #spans = new SpanLog();
   readonly #messages: MessageLog;
@@ -65,13 +68,15 @@ export class Recorder implements Probe {
   readonly #partitions = new PartitionLog(WORLD);
   #nowUs: () => number = () => 0;
 
-  constructor({ nodes, machines = 0, clients }: RecorderTopology) {
+  constructor({ nodes, machines = 0, processes = [], clients }: RecorderTopology) {
     this.#nodes = nodes;
-    this.#servers = nodes + machines;
+    this.#servers = nodes + machines + processes.length;
+    this.#processLanes = new Map(processes.map((name, at) => [name, nodes + machines + at + 1]));
     this.#lanes = [
       { kind: 'world', number: 0, name: 'world' },
       ...oneTo(nodes).map((number) => ({ kind: 'node' as const, number, name: `node ${number}` })),
       ...oneTo(machines).map((number) => ({ kind: 'node' as const, number, name: `machine ${number}` })),
+      ...processes.map((name, at) => ({ kind: 'node' as const, number: at + 1, name })),
       ...oneTo(clients).map((number) => ({ kind: 'client' as const, number, name: `client ${number}` })),
     ];
     this.#messages = new MessageLog((host) => this.#laneOf(host));
@@ -216,13 +221,18 @@ export class Recorder implements Probe {
     if (label === 'boot') {
       this.#nodeLog.onBoot(nowUs, node);
     } else if (NODE_ENDS.has(label)) {
-      this.#nodeLog.onEnd(nowUs, node, label);
+      // A lab's process gives its exit code after its name.
+      this.#nodeLog.onEnd(nowUs, node, label, / code \d+$/.exec(name ?? '')?.[0]);
     } else if (label === 'calm' || label === 'blackout') {
       // All faults end when this phase begins.
       this.#spans.closeAll(nowUs, ({ kind }) => isFaultKind(kind));
       this.#phase(label);
     } else if (label === 'phase') {
       this.#phase(name ?? '');
+    } else if (label === 'print') {
+      this.#mark(node, 'output', name ?? '');
+    } else if (label === 'signal') {
+      this.#mark(node, 'fault', `gets ${name}`);
     } else if (label === 'disk-crash') {
       const lane = this.#nodeLog.lastEnded;
       if (lane !== null) this.#mark(lane, 'disk', `what was not synced: ${name ?? 'lost'}`);
@@ -267,8 +277,8 @@ export class Recorder implements Probe {
 
   #laneOf(host: string): number {
     const [, role, number] = /^(node|machine|client)(\d+)$/.exec(host) ?? [];
-    // Any other host is an operator.
-    if (role === undefined) return WORLD;
+    // Any other host is a lab's process or an operator.
+    if (role === undefined) return this.#processLanes.get(host) ?? WORLD;
     return Number(number) + (role === 'node' ? 0 : role === 'machine' ? this.#nodes : this.#servers);
   }
 

@@ -14,3 +14,14 @@ export function formatTranscript(record: RunRecord): string {
   const lines = buildLines(buildItems(record), record.lanes).map((line) => formatLine(line, record.lanes));
   return `${[...head, ...lines].join('\n')}\n`;
 }
+
+/** Only the lines that a lab's processes have printed, and the starts, ends and faults of hosts. */
+export function formatOutput({ marks, lanes }: RunRecord): string {
+  return marks
+    .filter(({ kind }) => ['output', 'start', 'crash', 'fault'].includes(kind))
+    .map(
+      ({ atUs, lane, kind, text }) =>
+        `${(atUs / 1000).toFixed(1).padStart(9)} ms  ${lanes[lane].name}${kind === 'output' ? ' |' : ':'} ${text}\n`,
+    )
+    .join('');
+}

@@ -16,6 +16,7 @@ const STATED: readonly (readonly [string, RegExp])[] = [
     'deploy/compose.yaml',
     'deploy/kubernetes.yaml',
     'deploy/sidecar.yaml',
+    'docs/bank.md',
     'docs/deploy.md',
     'docs/embedding.md',
     'docs/tutorial.md',

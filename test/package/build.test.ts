@@ -6,7 +6,8 @@ import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { Consumer, ROOT } from './consumer.ts';
 import { DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
-import { followLabPage, followTutorial } from './lab_pages.ts';
+import { followBankPage, followLabPage } from './lab_pages.ts';
+import { describeProcesses } from './process_pages.ts';
 
 function run(...args: string[]): void {
   const { status, stdout, stderr } = spawnSync(process.execPath, args, { cwd: ROOT, encoding: 'utf8' });
@@ -17,6 +18,7 @@ beforeAll(() => {
   // The step 'types' has checked the sources.
   run('node_modules/typescript/bin/tsc', '--project', 'tsconfig.build.json', '--noCheck');
   run('scripts/copy_pages.mjs');
+  run('scripts/bundle_libraries.mjs');
   run('--import', 'tsx', 'sim/playground/main.ts', '--out', 'dist/sim/playground/site');
   run('--import', 'tsx', 'web/write_site.ts');
   run('scripts/strip_marks.mjs');
@@ -90,7 +92,7 @@ describe('the installed package', () => {
     expect(printed).toBe('null true\n');
   });
 
-  it('finds, shrinks, draws and fixes the bug of docs/tutorial.md', () => followTutorial(consumer));
+  it('finds, shrinks, draws and fixes the bug of docs/bank.md', () => followBankPage(consumer));
 
   it('shrinks the register of docs/lab.md, which holds once it is fixed', () => followLabPage(consumer));
 
@@ -284,3 +286,5 @@ describe('the installed package', () => {
     });
   });
 });
+
+describeProcesses();

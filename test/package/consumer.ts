@@ -45,16 +45,18 @@ export class Consumer {
   }
 
   /** Makes one of this repository's dependencies available to the project. */
-  install(name: string): void {
+  install(name: string, from = join(ROOT, 'node_modules')): void {
     const place = join(this.#directory, 'node_modules', name);
     mkdirSync(dirname(place), { recursive: true });
-    symlinkSync(join(ROOT, 'node_modules', name), place);
+
+    symlinkSync(join(from, name), place);
   }
 
   /** Makes a package's command available to `npx`. */
   link(command: string, program: string): void {
     mkdirSync(this.pathOf('node_modules/.bin'), { recursive: true });
     chmodSync(this.pathOf(`node_modules/${program}`), 0o755);
+
     symlinkSync(`../${program}`, this.pathOf(`node_modules/.bin/${command}`));
   }
 

@@ -1,11 +1,11 @@
-/** Follows docs/tutorial.md and docs/lab.md, step by step, in a project that has the package installed. */
+/** Follows docs/bank.md and docs/lab.md, step by step, in a project that has the package installed. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { type Consumer, ROOT } from './consumer.ts';
 
 /** The code blocks of a page, in order. */
-function blocksOf(page: string): string[] {
+export function blocksOf(page: string): string[] {
   const text = readFileSync(join(ROOT, 'docs', page), 'utf8');
   return [...text.matchAll(/^```\w*\n(.*?)^```$/gms)].map(([, block]) => block);
 }
@@ -27,8 +27,8 @@ function expectSession(consumer: Consumer, block: string, status: number): void 
   expect(ran.status).toBe(status);
 }
 
-export function followTutorial(consumer: Consumer): void {
-  const [install, bank, lab, campaign, shrink, draw, test, runTest, fix, afterFix] = blocksOf('tutorial.md');
+export function followBankPage(consumer: Consumer): void {
+  const [install, bank, lab, campaign, shrink, draw, test, runTest, fix, afterFix] = blocksOf('bank.md');
   // `Consumer` has unpacked that release. `install.test.ts` installs it with npm.
   const { name, version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
   expect(install).toBe(`npm install ./${name}-${version}.tgz vitest\n`);

@@ -163,6 +163,29 @@ export class Endpoint implements Connection {
     scheduler.soon(this.#tellClosed);
   }
 
+  /** Closes as a process's exit does: the peer gets all that was written, and then the end. The handler hears nothing more. */
+  abandon(): void {
+    if (this.#state === 'closed') return;
+    const isOpen = this.#state === 'open';
+    for (let piece = this.#outbox.shift(); isOpen && piece !== null; piece = this.#outbox.shift())
+      this.#out.send(piece);
+    if (!this.#hasSentEnd) this.#out.send(makeSignal(isOpen ? 'end' : 'reset'));
+    this.#shut(null);
+  }
+
+  /** As `abandon`, but the peer sees a reset. */
+  reset(): void {
+    if (this.#state === 'closed') return;
+    this.#out.send(makeSignal('reset'));
+    this.#shut(null);
+  }
+
+  /** A probe of TCP keep-alive. A peer that has forgotten the connection answers with a reset. */
+  probe(): void {
+    if (this.#state === 'open' && this.#inbox.size === 0 && this.#peer?.isClosed)
+      this.#in.send(makeSignal('reset'));
+  }
+
   /** Breaks the connection on this side. */
   fail(code: string): void {
     if (this.#state === 'closed') return;

@@ -20,6 +20,7 @@ const HEADS_MAX = 1500;
 const LABELS_MAX = 120;
 const LABEL_DX_MIN = 22;
 const ARROW_TEXT_MAX = 26;
+const OUTPUT_TEXT_MAX = 60;
 
 /**
  * @param {Scene} scene
@@ -181,9 +182,9 @@ export function arrowText({ kind, name, term, text }) {
  */
 export function drawMarks(context, scene, palette) {
   const { items, index } = scene.groups.mark;
-  /** @type {Map<number, number>} For each lane, the x position at which its last commit label ends. */
+  /** @type {Map<number, number>} For each lane, the x position at which its last label ends. */
   const written = new Map();
-  /** @type {Map<number, number>} For each lane, the x position of the last commit that was drawn. */
+  /** @type {Map<number, number>} For each lane, the x position of the last commit or printed line that was drawn. */
   const drawn = new Map();
   context.font = FONT_SMALL;
   context.textBaseline = 'middle';
@@ -192,11 +193,11 @@ export function drawMarks(context, scene, palette) {
     if (item.type !== 'mark' || scene.mask[item.id] === 0) return;
     const point = pointOf(scene, item);
     if (point === null) return;
-    if (item.record.kind === 'commit') {
+    if (item.record.kind === 'commit' || item.record.kind === 'output') {
       // Skips a mark on the same pixel as the previous one.
       if (point.x < (drawn.get(item.lane) ?? Number.NEGATIVE_INFINITY) + 1) return;
       drawn.set(item.lane, point.x);
-      drawCommit(context, palette, item, point, written);
+      drawLabelled(context, palette, item, point, written);
     } else drawMark(context, scene, palette, item, point);
   });
 }
@@ -208,11 +209,12 @@ export function drawMarks(context, scene, palette) {
  * @param {{ x: number, y: number }} point
  * @param {Map<number, number>} written
  */
-function drawCommit(context, palette, item, { x, y }, written) {
-  context.fillStyle = palette.good;
+function drawLabelled(context, palette, item, { x, y }, written) {
+  const isCommit = item.record.kind === 'commit';
+  context.fillStyle = isCommit ? palette.good : palette.ink;
   context.fillRect(x - 0.75, y - 6, 1.5, 9);
   if (x < (written.get(item.lane) ?? Number.NEGATIVE_INFINITY) + 6) return;
-  const text = /\d+$/.exec(item.title)?.[0] ?? '';
+  const text = isCommit ? (/\d+$/.exec(item.title)?.[0] ?? '') : item.title.slice(0, OUTPUT_TEXT_MAX);
   context.fillText(text, x + 3, y);
   written.set(item.lane, x + 3 + widthOf(context, text));
 }

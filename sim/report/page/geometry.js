@@ -132,6 +132,7 @@ function markOffset(kind) {
     case 'fault':
       return -12;
     case 'disk':
+    case 'output':
       return 14;
     case 'log':
       return -6;

@@ -27,6 +27,7 @@ export const CLASSES = [
   { name: 'role', title: 'roles and votes', isOn: true },
   { name: 'commit', title: 'commits', isOn: true },
   { name: 'process', title: 'processes', isOn: true },
+  { name: 'output', title: 'output', isOn: true },
   { name: 'fault', title: 'faults', isOn: true },
   { name: 'vote', title: 'vote', isOn: true },
   { name: 'append', title: 'append', isOn: true },
@@ -63,6 +64,7 @@ const MARK_CLASSES = {
   connection: 'connection',
   disk: 'disk',
   log: 'log',
+  output: 'output',
 };
 
 /**

@@ -1,0 +1,26 @@
+/** Checks the values in a lab's definition. */
+import { closest } from 'fastest-levenshtein';
+import { show } from './json.ts';
+
+/** A mistake in a lab's definition. */
+export class LabError extends RangeError {
+  readonly code = 'USAGE';
+}
+
+export const NUMBER_MAX = 1_000_000_000;
+export const HOSTS_MAX = 1000;
+
+export function expectNumber(name: string, value: unknown, min: number, max = NUMBER_MAX): void {
+  if (Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max) return;
+  throw new LabError(`${name} takes a whole number from ${min} to ${max}, not ${show(value)}`);
+}
+
+export function expectSeed(seed: unknown): void {
+  if (typeof seed !== 'string' || seed === '') throw new LabError('seed takes a text that is not empty');
+}
+
+export function expectFields(owner: string, given: object, fields: readonly string[]): void {
+  const unknown = Object.keys(given).find((name) => !fields.includes(name));
+  if (unknown !== undefined)
+    throw new LabError(`${owner} has no field '${unknown}'; did you mean '${closest(unknown, fields)}'?`);
+}

@@ -1,0 +1,240 @@
+/** Node's built-in modules, as one process sees them. A module that is not listed here can be imported, but not called. */
+import asyncHooks from 'node:async_hooks';
+import channels from 'node:diagnostics_channel';
+import { createRequire } from 'node:module';
+import os from 'node:os';
+import util from 'node:util';
+import { getHeapStatistics } from 'node:v8';
+import zlib from 'node:zlib';
+import { unwatched } from '../guard.ts';
+import { cryptoOf } from './crypto.ts';
+import { dnsOf } from './dns.ts';
+import type { EventLoop } from './event_loop.ts';
+import { filesOf } from './files.ts';
+import { httpOf } from './http.ts';
+import { Net } from './net.ts';
+import {
+  extend,
+  type Fields,
+  fieldsFrom,
+  functionNames,
+  overlay,
+  refusals,
+  trusted,
+  withCallback,
+} from './overlay.ts';
+import { consoleOf, type Launch, MEMORY_BYTES, type Print, type ProcessObject } from './process_object.ts';
+import { perfHooksOf } from './time.ts';
+import { timersOf } from './timers.ts';
+
+/** They only compute. */
+const PURE =
+  /^(assert|buffer|constants|events|path|punycode|querystring|readline|stream|_stream_\w+|string_decoder|url|util|vm)(\/|$)/;
+/** The functions of other modules that only compute. */
+const HARMLESS =
+  /^(isBuiltin|findSourceMap|SourceMap|(de)?serialize|\w*[sS]erializer|mark\w+|checkServerIdentity|getCiphers)$/;
+
+const requireReal = createRequire(process.execPath);
+
+export interface BuiltinParts {
+  readonly launch: Launch;
+  readonly process: ProcessObject;
+  readonly print: Print;
+  readonly createRequire: (from: string | URL) => unknown;
+}
+
+export class Builtins {
+  readonly #loop: EventLoop;
+  readonly #made = new Map<string, object>();
+  readonly #makers: Readonly<Record<string, () => object>>;
+
+  constructor(loop: EventLoop, { launch, process, print, createRequire }: BuiltinParts) {
+    const net = new Net(loop, launch.takenPorts);
+    this.#loop = loop;
+    this.#makers = {
+      async_hooks: () => asyncHooksOf(loop),
+      cluster: () => this.#refused('cluster', { on() {}, once() {} }),
+      console: () => consoleOf(loop, process),
+      crypto: () => cryptoOf(loop),
+      diagnostics_channel: () => channelsOf(loop),
+      dns: () => dnsOf(loop),
+      fs: () => filesOf(loop, print),
+      http: () => httpOf(loop, net),
+      https: () => this.#refused('https', httpsAgents(loop)),
+      inspector: () => this.#refused('inspector', { url() {} }),
+      module: () => {
+        const own = this.#refused('module', {
+          createRequire,
+          prototype: {},
+          _cache: {},
+          _extensions: {},
+          enableCompileCache() {},
+          syncBuiltinESMExports() {},
+        });
+        return Object.assign(own, { Module: own });
+      },
+      net: () => net.module,
+      os: () => osOf(loop),
+      perf_hooks: () => perfHooksOf(loop),
+      process: () => process,
+      timers: () => timersOf(loop),
+      tty: () => this.#refused('tty', { isatty: () => false }),
+      util: () =>
+        overlay(util, {
+          parseArgs: (config: object) => util.parseArgs({ args: [...launch.args], ...config }),
+        }),
+      v8: () =>
+        this.#refused('v8', {
+          getHeapSpaceStatistics: () => [],
+          getHeapStatistics: () =>
+            fieldsFrom(
+              Object.keys(getHeapStatistics()),
+              (name) => (name === 'heap_size_limit' ? 16 : 1) * MEMORY_BYTES,
+            ),
+        }),
+      worker_threads: () =>
+        this.#refused('worker_threads', {
+          isMainThread: true,
+          parentPort: null,
+          threadId: 0,
+          workerData: null,
+        }),
+      zlib: () => zlibOf(loop),
+      ...fieldsFrom(
+        ['dns/promises', 'fs/promises', 'timers/promises'],
+        (name) => () => this.get(name.split('/')[0]).promises as object,
+      ),
+    };
+  }
+
+  get(specifier: string): Fields {
+    const name = specifier.replace(/^node:/, '');
+    if (!this.#made.has(name))
+      this.#made.set(
+        name,
+        unwatched(() => this.#make(name)),
+      );
+    return this.#made.get(name) as Fields;
+  }
+
+  #make(name: string): object {
+    if (Object.hasOwn(this.#makers, name)) return this.#makers[name]();
+    // Merely loading it changes how the simulator's own thread handles errors.
+    if (name === 'domain') return refusals(this.#loop, 'domain.', ['create', 'createDomain', 'Domain']);
+    if (!PURE.test(name)) return this.#refused(name, {});
+    const real = requireReal(`node:${name}`);
+    return typeof real === 'function' ? real : overlay(real, {});
+  }
+
+  #refused(name: string, own: object): object {
+    const real = requireReal(`node:${name}`);
+    return overlay(real, {
+      ...refusals(
+        this.#loop,
+        `${name}.`,
+        functionNames(real).filter((call) => !HARMLESS.test(call)),
+      ),
+      ...own,
+    });
+  }
+}
+
+/** HTTP libraries make such agents even if they never use TLS. */
+function httpsAgents(loop: EventLoop): object {
+  const { Agent: Real } = requireReal('node:https');
+  const Agent = extend(
+    Real,
+    (agent, args) => Reflect.apply(Real, agent, args),
+    refusals(loop, 'https.Agent.', ['createConnection']),
+  );
+  return { Agent, globalAgent: new Agent() };
+}
+
+/** Node keeps storages and hooks until they are disabled. */
+function asyncHooksOf(loop: EventLoop): object {
+  return overlay(asyncHooks, {
+    AsyncLocalStorage: class extends asyncHooks.AsyncLocalStorage<unknown> {
+      constructor(...args: []) {
+        super(...args);
+        loop.cleanups.add(() => this.disable());
+      }
+    },
+    createHook(callbacks: asyncHooks.HookCallbacks): asyncHooks.AsyncHook {
+      const hook = asyncHooks.createHook(callbacks);
+      loop.cleanups.add(() => hook.disable());
+      return hook;
+    },
+  });
+}
+
+/** Node's channels are shared by name, and would let one process hear another. */
+function channelsOf(loop: EventLoop): object {
+  const named = new Map<string | symbol, channels.Channel>();
+  const channel = (name: string | symbol): channels.Channel => {
+    const found = named.get(name) ?? channels.channel(Symbol(String(name)));
+    named.set(name, found);
+    return found;
+  };
+  loop.cleanups.add(() => {
+    // Node keeps a channel while it has subscribers, and has no call that lists them.
+    for (const one of named.values())
+      for (const listener of [...(Reflect.get(one, '_subscribers') ?? [])]) one.unsubscribe(listener);
+  });
+  const traced = (name: string) =>
+    fieldsFrom(['start', 'end', 'asyncStart', 'asyncEnd', 'error'], (event) =>
+      channel(`tracing:${name}:${event}`),
+    );
+  return overlay(channels, {
+    channel,
+    subscribe: (name: string, listener: channels.ChannelListener) => channel(name).subscribe(listener),
+    unsubscribe: (name: string, listener: channels.ChannelListener) => channel(name).unsubscribe(listener),
+    hasSubscribers: (name: string) => channel(name).hasSubscribers,
+    tracingChannel: (given: unknown) =>
+      trusted(channels, 'tracingChannel')(typeof given === 'string' ? traced(given) : given),
+  });
+}
+
+function osOf(loop: EventLoop): object {
+  const { name } = loop.environment;
+  const [address] = loop.names.addressesOf(name);
+  return overlay(os, {
+    ...refusals(loop, 'os.', ['setPriority']),
+    hostname: () => name,
+    uptime: () => loop.read('monotonicMs') / 1000,
+    loadavg: () => [0, 0, 0],
+    freemem: () => 15 * MEMORY_BYTES,
+    totalmem: () => 16 * MEMORY_BYTES,
+    availableParallelism: () => 1,
+    cpus: () => [{ model: 'simulated', speed: 1000, times: { user: 0, nice: 0, sys: 0, idle: 0, irq: 0 } }],
+    networkInterfaces: () => ({
+      eth0: [
+        {
+          address,
+          netmask: '255.0.0.0',
+          family: 'IPv4',
+          mac: '02:00:00:00:00:00',
+          internal: false,
+          cidr: `${address}/8`,
+        },
+      ],
+    }),
+  });
+}
+
+/** Streams of zlib always work in the thread pool, so only the calls for whole buffers are left. */
+function zlibOf(loop: EventLoop): object {
+  const names = functionNames(zlib);
+  const synchronous = names.filter((name) => name.endsWith('Sync'));
+  return overlay(zlib, {
+    ...refusals(
+      loop,
+      'zlib.',
+      names.filter((name) => name !== 'crc32'),
+    ),
+    ...fieldsFrom(synchronous, (name) => trusted(zlib, name)),
+    ...fieldsFrom(
+      synchronous.map((name) => name.replace('Sync', '')),
+      (name) => withCallback(loop, trusted(zlib, `${name}Sync`)),
+    ),
+  });
+}

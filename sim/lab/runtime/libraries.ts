@@ -1,0 +1,16 @@
+/**
+ * The libraries that read an application's modules. Servers have no use for them, so they are no dependencies of the package:
+ * `scripts/bundle_libraries.mjs` includes them in this file's build.
+ */
+
+/** Null if the package was installed without being built, and the project lacks them. */
+export async function importLibraries() {
+  try {
+    const [{ parse }, { resolve }] = [await import('acorn'), await import('import-meta-resolve')];
+    return { parse, resolve };
+  } catch {
+    return null;
+  }
+}
+
+export type Libraries = NonNullable<Awaited<ReturnType<typeof importLibraries>>>;

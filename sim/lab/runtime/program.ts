@@ -1,0 +1,150 @@
+/** One life of a simulated Node process: it runs an entry file, and ends as Node would. */
+import { isBuiltin } from 'node:module';
+import { constants } from 'node:os';
+import { inspect } from 'node:util';
+import type { Environment } from '../hosts.ts';
+import type { Names } from '../names.ts';
+import { Builtins } from './builtins.ts';
+import { EventLoop, type LoopEvents, type Origin } from './event_loop.ts';
+import { globalsOf } from './globals.ts';
+import { Modules } from './modules.ts';
+import { type Launch, type Print, type ProcessObject, processOf } from './process_object.ts';
+import type { Sources } from './sources.ts';
+
+export interface Exit {
+  readonly code: number;
+  /** The error that nobody caught. */
+  readonly uncaught?: unknown;
+}
+
+export interface ProgramEvents extends Pick<LoopEvents, 'onFailure' | 'onInput'> {
+  readonly print: Print;
+  onExit(exit: Exit): void;
+}
+
+const UNSETTLED_AWAIT = 13;
+const FAILED_HANDLER = 7;
+
+export class Program {
+  readonly #loop: EventLoop;
+  readonly #events: ProgramEvents;
+  readonly #process: ProcessObject;
+  #isAwaiting = false;
+  #isExiting = false;
+
+  constructor(
+    environment: Environment,
+    names: Names,
+    sources: Sources,
+    launch: Launch,
+    events: ProgramEvents,
+  ) {
+    const { onFailure, onInput } = events;
+    const loop = new EventLoop(
+      environment,
+      names,
+      { onFailure, onInput, onUncaught: this.#onUncaught, onEmpty: this.#onEmpty },
+      'application',
+    );
+    const print: Print = (stream, bytes) => loop.isAlive && events.print(stream, bytes);
+    const process = processOf(loop, launch, {
+      print,
+      signal: (name) => {
+        this.signal(name);
+        if (!loop.isAlive) throw ended();
+      },
+      exit: (code) => {
+        // A loop has caught the first error, and would catch them forever. This lets it reach a wait, which never ends.
+        if (!loop.isAlive) return;
+        this.#exit({ code: Number(code ?? process.exitCode ?? 0) });
+        throw ended();
+      },
+    });
+    this.#loop = loop;
+    this.#events = events;
+    this.#process = process;
+    loop.defer(() => {
+      const builtins = new Builtins(loop, {
+        launch,
+        process,
+        print,
+        createRequire: (from) => modules.requireFrom(from),
+      });
+      const modules: Modules = new Modules(launch.file, sources, builtins, globalsOf(loop, builtins));
+      Object.assign(process, {
+        getBuiltinModule: (name: string) => (isBuiltin(name) ? builtins.get(name) : undefined),
+      });
+      const started = modules.start();
+      this.#isAwaiting = started !== null;
+      started
+        ?.finally(() => {
+          this.#isAwaiting = false;
+        })
+        .catch((error: unknown) => this.#onUncaught(error, 'unhandledRejection', 'entry'));
+    });
+  }
+
+  /** @param signal Its name or number. */
+  signal(signal: string): void {
+    const [name, number] =
+      Object.entries(constants.signals).find((pair) => pair.map(String).includes(signal)) ?? [];
+    if (name === undefined || number === undefined) throw new TypeError(`Unknown signal: ${signal}`);
+    if (this.#process.listenerCount(name) > 0) this.#loop.defer(() => this.#process.emit(name, name, number));
+    else this.#end({ code: 128 + number });
+  }
+
+  kill(): void {
+    this.#loop.end('kill');
+  }
+
+  readonly #onEmpty = (): void => {
+    this.#process.emit('beforeExit', this.#process.exitCode ?? 0);
+    this.#loop.after(0, () => {
+      if (this.#loop.isHeld) return;
+      if (this.#isAwaiting) this.#process.stderr.write('Warning: Detected unsettled top-level await\n');
+      this.#exit({ code: Number(this.#process.exitCode ?? (this.#isAwaiting ? UNSETTLED_AWAIT : 0)) });
+    });
+  };
+
+  /** @param promise The rejected one. Node treats a failed entry file as an exception. */
+  readonly #onUncaught = (error: unknown, origin: Origin, promise?: Promise<unknown> | 'entry'): void => {
+    const process = this.#process;
+    if (!this.#loop.isAlive) return;
+    try {
+      if (promise instanceof Promise && process.emit('unhandledRejection', error, promise)) return;
+    } catch (thrown) {
+      this.#onUncaught(thrown, 'uncaughtException');
+      return;
+    }
+    try {
+      process.emit('uncaughtExceptionMonitor', error, origin);
+      if (!process.emit('uncaughtException', error, origin)) this.#exit({ code: 1, uncaught: error });
+    } catch (uncaught) {
+      this.#end({ code: FAILED_HANDLER, uncaught });
+    }
+  };
+
+  #exit(exit: Exit): void {
+    const process = this.#process;
+    process.exitCode = exit.code;
+    if (!this.#isExiting) {
+      this.#isExiting = true;
+      process.emit('exit', exit.code);
+    }
+    this.#end({ ...exit, code: Number(process.exitCode ?? 0) });
+  }
+
+  #end(exit: Exit): void {
+    if (!this.#loop.isAlive) return;
+    // The run's failure already shows a call that is not simulated.
+    if ('uncaught' in exit && Object(exit.uncaught).code !== 'ERR_NOT_SIMULATED')
+      this.#process.stderr.write(`${inspect(exit.uncaught)}\n`);
+    this.#loop.end('exit');
+    this.#events.onExit(exit);
+  }
+}
+
+/** Unwinds the application's stack. Code that catches it can no longer reach anything outside its process. */
+function ended(): Error {
+  return new Error('the process has ended');
+}

@@ -1,0 +1,5 @@
+// `node main.cjs NAME` runs one case. No case depends on how long anything takes, only on what causes what.
+const cases = { ...require('./loop.cjs'), ...require('./sockets.cjs'), ...require('./http.cjs') };
+
+module.exports = Object.keys(cases);
+if (require.main === module) cases[process.argv[2]]();
