@@ -118,7 +118,7 @@ export class Guard {
     });
   }
 
-  /** For a run that does not use `settled`. */
+  /** Resets the count of promises between two steps of a lab with processes, whose limit is ten times as high. */
   onSettled(): void {
     // An application may well await once for each row of a large table.
     this.#promises = -9 * PROMISES_MAX;

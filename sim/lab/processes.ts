@@ -43,7 +43,7 @@ export class Processes {
   #hasStarted = false;
   readonly #parts: ProcessParts;
   readonly #lives = new Map<Host, Life>();
-  /** Those under the `fetch` of the lab's own functions. */
+  /** The event loops on which the lab's own functions run `fetch`. */
   readonly #labLoops = new Set<EventLoop>();
 
   constructor(parts: ProcessParts) {

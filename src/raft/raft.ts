@@ -283,7 +283,7 @@ export class Raft {
 
   /**
    * A connection to or from the peer has closed, so the peer may have crashed. Call this for both directions: the peer's
-   * last messages can still arrive on one connection after the other has closed.
+   * last messages can still arrive on one connection after the other has closed. A shard also calls it when the peer's pulses stop.
    */
   onPeerLost(peer: NodeId): void {
     if (this.#role.role === 'follower' && this.#role.leader === peer) this.#role.onLeaderLost();

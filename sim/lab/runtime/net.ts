@@ -31,7 +31,7 @@ export class Net {
   readonly #servers = new WeakMap<net.Server, ServerState>();
   readonly #ports: Set<number>;
 
-  /** @param takenPorts Those of other programs on the host. */
+  /** @param takenPorts The ports on which other programs of the host listen. */
   constructor(loop: EventLoop, takenPorts: readonly number[]) {
     class Socket extends SimSocket {
       constructor(options?: SocketOptions) {
@@ -66,7 +66,7 @@ export class Net {
     return socket.connect(...args);
   };
 
-  /** In the order in which they were accepted. */
+  /** The server's open sockets, oldest first. */
   socketsOf(server: net.Server): SimSocket[] {
     return [...this.#stateOf(server).sockets];
   }

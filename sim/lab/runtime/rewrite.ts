@@ -6,7 +6,7 @@
  */
 import type { AnyNode, Identifier, Literal, Pattern, Program } from 'acorn';
 
-/** Each is as long as the words that it replaces. */
+/** These names are short enough to replace `import` and `export default` without moving a column. */
 export const IMPORT = '$imprt';
 const DEFAULT = '$default';
 

@@ -10,7 +10,7 @@ import { type Callback, codedError, systemError } from './overlay.ts';
 
 type Done = (error?: Error | null) => void;
 
-/** Of the constructor, `connect` and `listen`. */
+/** The options that a socket's constructor, `connect` and `listen` take. */
 export interface SocketOptions extends Pick<DuplexOptions, 'allowHalfOpen' | 'highWaterMark' | 'signal'> {
   readonly port?: unknown;
   readonly host?: string | undefined;
