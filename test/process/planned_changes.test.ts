@@ -69,6 +69,6 @@ it('answers every write of plain and cluster clients, and executes it once', asy
     await Promise.all(writers);
   }
   console.info('the longest wait in ms:', longestMs);
-  expect(wrong, cluster.log).toEqual([]);
+  expect(wrong, `${wrong[0]}\n${cluster.log}`).toEqual([]);
   expect(await clients[0].dbsize()).toBe(KEYS + 4 * clients.length);
 });

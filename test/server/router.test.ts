@@ -639,3 +639,14 @@ it.each([
     }
   expect(bench.answers).toEqual([[1, 'unavailable']]);
 });
+
+it('counts the time without a leader from its loss, also before it hears of that', () => {
+  const bench = new Bench();
+  bench.move(2);
+  bench.run(5000);
+  bench.leader = null;
+  expect(bench.router.isLongLeaderless).toBe(false);
+  bench.router.onLeaderChange();
+  bench.run(3001);
+  expect(bench.router.isLongLeaderless).toBe(true);
+});

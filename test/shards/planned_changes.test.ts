@@ -1,6 +1,8 @@
 /** Splits and moves make clients wait briefly, and give them no error. */
+
 import { expect, it } from 'vitest';
 import { DEFAULT_TIMING } from '../../src/raft/core.ts';
+import { DEFAULT_TIMEOUTS } from '../../src/server/options/node_options.ts';
 import { keyIn, ShardRig } from './rig.ts';
 
 const [A, B] = [keyIn(1, 8, 'a'), keyIn(6, 8, 'b')];
@@ -36,6 +38,29 @@ it.each([60, 130])('answers all commands while shards split, with syncs %i times
   }
   expect([...errors]).toEqual([]);
   rig.expectNoFailure();
+});
+
+it('answers the commands that have waited long for a lock when their shard changes its leader', () => {
+  const rig = new ShardRig(3);
+  rig.operate('SHARD SPLIT INTO 2');
+  const backup = rig.client();
+  const [{ leader }] = backup.shards();
+  backup.raw.ask('BACKUP SHARDS\nBACKUP LOCK 20000\n', 100);
+  const clients = [1, 2, 3].flatMap((id) =>
+    COMMANDS.concat(`GET ${A}`).map((command) => {
+      const client = rig.client(id);
+      client.send(command);
+      return { id, command, client };
+    }),
+  );
+  rig.run(DEFAULT_TIMEOUTS.noLeaderMs + 300);
+  const [shard] = rig.shardsOf(leader).map.all;
+  shard.router.route([{ type: 'member-transfer', id: (leader % 3) + 1 }], () => {});
+  rig.run(200);
+  expect(shard.isLeader).toBe(false);
+  backup.raw.end();
+  for (const { id, command, client } of clients)
+    expect.soft(String(client.next()), `${command} at node ${id}`).not.toMatch(/^-/);
 });
 
 it('needs no election timeout when a shard returns to a node that had it', () => {

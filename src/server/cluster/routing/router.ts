@@ -68,7 +68,8 @@ export class Router {
   /** When this node lost its leader. Null while it knows one, and at startup until it first loses one. */
   #leaderLostAtMs: number | null = null;
   #leaderChangedAtMs = Number.NEGATIVE_INFINITY;
-  readonly #startedAtMs: number;
+  /** Null once a leader has been known. */
+  #startedAtMs: number | null;
   readonly #largeWrites: LargeWrites;
   #sweep: Timer | null = null;
   #unanswered = 0;
@@ -158,6 +159,7 @@ export class Router {
   onLeaderChange(): void {
     const nowMs = this.#options.clock.monotonicMs();
     const { leader } = this.#options.replica;
+    if (leader !== null) this.#startedAtMs = null;
     this.#leaderLostAtMs = leader === null ? (this.#leaderLostAtMs ?? nowMs) : null;
     if (this.#proposed.size + this.#forwarded.size > 0) this.#leaderChangedAtMs = nowMs;
     if (leader !== null) this.#forwarded.onNewLeader(leader);
@@ -179,6 +181,8 @@ export class Router {
     const { replica, clock, timeouts } = this.#options;
     if (replica.leader !== null) return false;
     const sinceMs = this.#leaderLostAtMs ?? this.#startedAtMs;
+    // The leader was lost a moment ago, and `onLeaderChange` is still to come.
+    if (sinceMs === null) return false;
     return clock.monotonicMs() > Math.max(sinceMs + timeouts.noLeaderMs, replica.expectsLeaderUntilMs ?? 0);
   }
 
@@ -277,6 +281,8 @@ export class Router {
       job.settle();
     }
     if (!this.#forwarded.send(job, batch, leader)) return false;
+    // The leader waits for the lock. If it is lost meanwhile, the job lacks only a leader.
+    if (hasReason(job.refusal, 'locked')) job.refusal = NO_LEADER;
     this.#planSweep();
     return true;
   }
@@ -376,7 +382,7 @@ export class Router {
     const nowMs = clock.monotonicMs();
     const isInTime =
       !this.#stopped && nowMs < job.answerDeadlineMs && job.dispatchedAtMs < job.retryDeadlineMs;
-    // The batch's wait has passed in a frozen process, this one or the leader's. It must still get to the next leader.
+    // The batch's wait has passed behind a lock, or in a frozen process. It must still get to the next leader.
     if (isInTime && job.refusal === NO_LEADER && nowMs >= job.dispatchedAtMs + timeouts.noLeaderMs / 2)
       job.leaderDeadlineMs = Math.max(
         job.leaderDeadlineMs,

@@ -5,12 +5,14 @@
  * No deadlock arises: a transaction waits here only while it holds locks in lower shards alone (`cross_shard.ts`). A prepare
  * that does not `wait` may hold any, so it waits only briefly, and only behind plain requests.
  */
+
 import { sometimes } from '../../../base/rare.ts';
 import type { Clock } from '../../../io/clock.ts';
 import { hasReason, LOCKED, type LockNames, lockNamesOf, overlap } from '../../../kv/operations/footprint.ts';
 import type { BatchDone, BatchOutcome, Caller, RequestBatch } from '../../../kv/operations/request_batch.ts';
 import type { Request } from '../../../kv/requests/request.ts';
 import { isEvaluated } from '../../../kv/requests/request.ts';
+import { NOT_LEADER } from '../../../replica/refusal.ts';
 import type { HostedGroup } from '../groups/hosted_group.ts';
 import { isStaleRead } from '../routing/router_job.ts';
 import { hasPriority } from './priority.ts';
@@ -29,6 +31,8 @@ interface Waiter {
 const IMPATIENT_MS = 50;
 const BUSY: BatchOutcome = { results: [{ type: 'nothing' }], refusal: null };
 const STILL_LOCKED: BatchOutcome = { results: [], refusal: LOCKED };
+/** The router takes the batch to the next leader, however long it has waited here. */
+const DEPOSED: BatchOutcome = { results: [], refusal: NOT_LEADER };
 
 export class LockQueue {
   readonly #group: Pick<HostedGroup, 'replica' | 'stateMachine'>;
@@ -74,12 +78,8 @@ export class LockQueue {
       const [first] = waiter.batch;
       if (waiter.triedAt === Number.POSITIVE_INFINITY || !this.#waiters.has(waiter)) continue;
       if (nowMs >= waiter.sinceMs + givesWayAfterMs(first)) this.#end(waiter, BUSY);
-      else if (
-        nowMs >= waiter.sinceMs + waitMs ||
-        !replica.isLeader ||
-        replica.isStopped ||
-        waiter.caller?.hasGivenUp === true
-      )
+      else if (!replica.isLeader || replica.isStopped) this.#end(waiter, DEPOSED);
+      else if (nowMs >= waiter.sinceMs + waitMs || waiter.caller?.hasGivenUp === true)
         this.#end(waiter, STILL_LOCKED);
       else if (replica.appliedIndex > waiter.triedAt && stateMachine.shardRefusal(first) !== LOCKED) {
         if (first.type !== 'txn-prepare' || !this.#isReserved(first.txn, waiter.names, waiter))
@@ -93,9 +93,9 @@ export class LockQueue {
     return false;
   }
 
-  #mustWait({ results, refusal }: BatchOutcome): boolean {
+  #mustWait(outcome: BatchOutcome): boolean {
     const { replica } = this.#group;
-    return results.length === 0 && hasReason(refusal, 'locked') && replica.isLeader && !replica.isStopped;
+    return isLocked(outcome) && replica.isLeader && !replica.isStopped;
   }
 
   /** Whether a batch before `self` waits for one of the transaction's keys. */
@@ -132,7 +132,8 @@ export class LockQueue {
     waiter.triedAt = Number.POSITIVE_INFINITY;
     const onOutcome: BatchDone = (outcome) => {
       waiter.triedAt = triedAt;
-      if (!this.#mustWait(outcome)) this.#end(waiter, outcome);
+      if (!isLocked(outcome)) this.#end(waiter, outcome);
+      else if (!this.#mustWait(outcome)) this.#end(waiter, DEPOSED);
       else if (replica.appliedIndex > triedAt) replica.review();
     };
     replica.execute(waiter.batch, onOutcome, waiter.caller);
@@ -143,6 +144,10 @@ export class LockQueue {
     if (this.#waiters.size > 0) this.#group.replica.review();
     waiter.done(outcome);
   }
+}
+
+function isLocked({ results, refusal }: BatchOutcome): boolean {
+  return results.length === 0 && hasReason(refusal, 'locked');
 }
 
 function isImpatient(request: Request): boolean {
