@@ -1,4 +1,5 @@
 /** Runs many seeds on worker threads, shows progress and sums up the results. */
+
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
@@ -146,7 +147,7 @@ export class Campaign {
   async run(): Promise<CampaignSummary> {
     const { seeds, jobs } = this.#options;
     const threads = Math.max(1, Math.min(jobs ?? availableParallelism(), seeds ?? Number.MAX_SAFE_INTEGER));
-    const worker = IS_BUILT ? join(ROOT, 'sim/cli/worker.js') : await compiled('sim/cli/worker.ts');
+    const worker = await workerFile();
     if (this.#options.coverage) this.#branches = new Branches(worker);
     await Promise.all(Array.from({ length: threads }, () => this.#work(worker)));
     this.#progress.end();
@@ -288,6 +289,10 @@ export class Campaign {
       }),
     };
   }
+}
+
+export async function workerFile(): Promise<string> {
+  return IS_BUILT ? join(ROOT, 'sim/cli/worker.js') : await compiled('sim/cli/worker.ts');
 }
 
 /** Numeric seeds sort by value, and before all others. */

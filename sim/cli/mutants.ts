@@ -148,7 +148,7 @@ function choose(names: readonly string[]): readonly Mutant[] {
 function formatHunt({ mutant, found, seeds, seconds, check, shrunk }: Hunt, width: number): string {
   const time = `${seconds.toFixed(1)} s`.padStart(8);
   const outcome = found ? `found at seed ${String(seeds).padStart(4)}` : `NOT FOUND in ${seeds} seeds`;
-  const schedule = shrunk === null ? '' : `, ${shrunk.from} events shrunk to ${shrunk.to}`;
+  const schedule = shrunk === null ? '' : `, ${shrunk.from} steps shrunk to ${shrunk.to}`;
   return `${mutant.padEnd(width)}  ${time}  ${outcome}  ${check}${schedule}`.trimEnd();
 }
 

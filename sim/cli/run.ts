@@ -8,7 +8,7 @@ import { Campaign } from './campaign.ts';
 import { Comparison } from './comparison.ts';
 import { REPORT_OPTIONS, type ReportOptions, runWithReport } from './outputs.ts';
 import { SUBJECT_HELP, SUBJECT_OPTIONS, type Subject, subjectOf } from './subject.ts';
-import { formatSummary } from './summary.ts';
+import { formatSummary, labCounts } from './summary.ts';
 
 export const RUN_HELP = `Usage: ${SIM} [run] [options]
 
@@ -183,7 +183,7 @@ export function describeRun(result: RunResult, seconds: number, replay: string):
     `  ${result.simulatedSeconds.toFixed(1)} s simulated in ${seconds.toFixed(2)} s: ${(result.simulatedSeconds / seconds).toFixed(0)} simulated seconds per second`,
     lab === undefined
       ? `  ${events} events, ${operations} operations, ${result.entries} entries committed, ${faults} faults, ${crashes} crashes, ${result.elections} elections`
-      : `  ${events} events, ${operations} operations (${lab.successes} succeeded), ${faults} faults, ${crashes} crashes`,
+      : `  ${events} events, ${labCounts(result, lab.successes)}`,
   ];
   if (result.undecided > 0)
     lines.push('  NOT DECIDED whether the history is linearizable: it was too hard to search');

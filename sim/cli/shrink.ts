@@ -1,9 +1,11 @@
 /** `npm run sim -- shrink SEED`: minimises a failing run, and saves it as a scenario. */
+
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { SIM } from '../root.ts';
 import { isTrialOrProfileFailure } from '../world/result.ts';
 import { count, expectWritable, quoted, UsageError } from './arguments.ts';
+import { counted } from './counted.ts';
 import { ProgressLine } from './progress_line.ts';
 import { openScenario, SUBJECT_HELP, SUBJECT_OPTIONS, subjectOf } from './subject.ts';
 
@@ -54,13 +56,14 @@ export async function shrinkCommand(args: readonly string[]): Promise<number> {
       ? await subject.scenarioOf(name, stormMs)
       : { scenario: saved.scenario, result: await subject.play(saved.scenario, stormMs, null) };
   const { failure } = result;
+  const title = saved === null ? `seed ${name}` : name;
   if (failure === null) {
-    process.stdout.write(`${name}: every check held, there is nothing to shrink\n`);
+    process.stdout.write(`${title}: every check held, there is nothing to shrink\n`);
     return 1;
   }
   if (isTrialOrProfileFailure(failure)) {
     process.stdout.write(
-      `${name} fails: ${failure.check}\n${failure.message}\nthis failure is outside the seed's own schedule, and runs again with its seed alone: ${SIM} --seed ${quoted(name)} --storm-ms ${stormMs}${subject.flags}\n`,
+      `${title} fails: ${failure.check}\n${failure.message}\nthis failure is outside the seed's own schedule, and runs again with its seed alone: ${SIM} --seed ${quoted(name)} --storm-ms ${stormMs}${subject.flags}\n`,
     );
     return 1;
   }
@@ -68,13 +71,14 @@ export async function shrinkCommand(args: readonly string[]): Promise<number> {
   expectWritable(out);
   const until = performance.now() + seconds * 1000;
   const progress = new ProgressLine();
-  process.stdout.write(`${name} fails: ${failure.check}; ${subject.eventCount(scenario)} events\n`);
+  const steps = (of: object): string => counted(subject.eventCount(of), 'step');
+  process.stdout.write(`${title} fails: ${failure.check}; its scenario has ${steps(scenario)}\n`);
   const shrunk = await subject.shrink(scenario, {
     check: failure.check,
     runsMax: Number.MAX_SAFE_INTEGER,
     noises,
     isOver: () => performance.now() > until,
-    onProgress: (best, runs) => progress.show(() => `${runs} runs, ${subject.eventCount(best)} events`),
+    onProgress: (best, runs) => progress.show(() => `${runs} runs, ${steps(best)}`),
   });
   progress.end();
   if (shrunk === null) {
@@ -89,7 +93,7 @@ export async function shrinkCommand(args: readonly string[]): Promise<number> {
   writeFileSync(out, subject.encode(small, out));
   const events = shrunk.result.lab?.timeline ?? head(subject.describe(small));
   process.stdout.write(
-    `${subject.eventCount(small)} events on ${subject.hostsOf(small)} after ${shrunk.runs} runs:\n\n${events}\n\n${shrunk.result.failure?.check}: ${shrunk.result.failure?.message}\n\nsaved; replay: ${SIM} replay ${quoted(out)}${subject.replayFlags}\n`,
+    `${steps(small)} on ${subject.hostsOf(small)} after ${counted(shrunk.runs, 'run')}:\n\n${events}\n\n${shrunk.result.failure?.check}: ${shrunk.result.failure?.message}\n\nsaved; replay: ${SIM} replay ${quoted(out)}${subject.replayFlags}\n`,
   );
   if (performance.now() > until)
     process.stdout.write(

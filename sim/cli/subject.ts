@@ -23,6 +23,7 @@ import * as worldScenario from '../world/scenario.ts';
 import { shrinkScenario } from '../world/shrink.ts';
 import { World } from '../world/world.ts';
 import { quoted, readInput, UsageError } from './arguments.ts';
+import { counted } from './counted.ts';
 
 type OnLine = ((line: string) => void) | null;
 type Chosen = { readonly [Option in keyof typeof SUBJECT_OPTIONS]?: string | undefined };
@@ -157,8 +158,4 @@ async function labSubject(file: string, replayFlags: string): Promise<Subject<la
         .filter((text) => !text.startsWith('0'))
         .join(' and '),
   };
-}
-
-function counted(count: number, noun: string, plural = `${noun}s`): string {
-  return `${count} ${count === 1 ? noun : plural}`;
 }

@@ -1,5 +1,7 @@
 /** Formats the summary of a campaign. */
+
 import type { CampaignSummary } from './campaign.ts';
+import { counted } from './counted.ts';
 
 const SEEDS_LISTED_MAX = 20;
 
@@ -7,8 +9,9 @@ export function formatSummary(summary: CampaignSummary): string {
   const { seeds, failed, seconds, threads, undecided, lab } = summary;
   const rate = summary.simulatedSecondsPerSecond;
   const lines = [
+    // Scripts read this line, so its words never change.
     `${seeds} seeds: ${seeds - failed.length - undecided} held, ${failed.length} failed`,
-    `  ${summary.simulatedSeconds.toFixed(0)} s simulated in ${seconds.toFixed(1)} s: ${rate.toFixed(0)} simulated seconds per second on ${threads} threads (${(rate / threads).toFixed(0)} each)`,
+    `  ${summary.simulatedSeconds.toFixed(0)} s simulated in ${seconds.toFixed(1)} s: ${rate.toFixed(0)} simulated seconds per second on ${counted(threads, 'thread')} (${(rate / threads).toFixed(0)} each)`,
     ...(lab === undefined ? worldLines(summary) : labLines(summary, lab)),
   ];
   return `${lines.join('\n')}\nhash ${summary.hash}\n`;
@@ -18,8 +21,8 @@ function labLines(
   summary: CampaignSummary,
   { successes, commands }: Required<CampaignSummary>['lab'],
 ): string[] {
-  const { operations, faults, crashes, undecidedSeeds, failed } = summary;
-  const lines = [`  ${operations} operations (${successes} succeeded), ${faults} faults, ${crashes} crashes`];
+  const { undecidedSeeds, failed } = summary;
+  const lines = [`  ${labCounts(summary, successes)}`];
   if (undecidedSeeds.length > 0)
     lines.push(`  NOT DECIDED, too hard for the model's search: seeds ${listed(undecidedSeeds)}`);
   if (failed.length > 1) lines.push(`  failed seeds: ${listed(failed.map(({ seed }) => seed))}`);
@@ -27,6 +30,16 @@ function labLines(
   return first === undefined
     ? lines
     : [...lines, '', `seed ${first.seed} FAILED: ${first.check}`, first.message, '', commands.trimEnd()];
+}
+
+/** A lab of processes may have no clients, and so no operations. */
+export function labCounts(
+  { operations, faults, crashes }: Pick<CampaignSummary, 'operations' | 'faults' | 'crashes'>,
+  successes: number,
+): string {
+  const performed =
+    operations + successes === 0 ? '' : `${counted(operations, 'operation')} (${successes} succeeded), `;
+  return `${performed}${counted(faults, 'fault')}, ${counted(crashes, 'crash', 'crashes')}`;
 }
 
 function listed(seeds: readonly string[]): string {

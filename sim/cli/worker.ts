@@ -1,10 +1,14 @@
-/** The worker thread of a campaign. It runs the seeds that it receives. */
+/** The worker thread of a campaign. It runs the seeds or scenarios that it receives. */
+
 import { parentPort } from 'node:worker_threads';
 import type { LabSource } from '../lab/lab.ts';
 import { loadLab } from '../lab/load.ts';
 import { play } from '../lab/play.ts';
+import { parseScenario } from '../lab/scenario.ts';
+import { settingsOf } from '../lab/settings.ts';
 import type { RunOptions, RunResult } from '../world/result.ts';
 import { runSeed } from '../world/run.ts';
+import { readInput } from './arguments.ts';
 
 export interface SeedOrder {
   readonly seed: string;
@@ -16,6 +20,12 @@ export interface WorkerOrder extends SeedOrder {
   readonly trials: NonNullable<RunOptions['trials']>;
   /** The file of a user's lab. */
   readonly lab?: string | undefined;
+}
+
+export interface ReplayOrder {
+  readonly lab: string;
+  /** The file that `shrink` has saved. */
+  readonly scenario: string;
 }
 
 export interface WorkerAnswer {
@@ -44,11 +54,17 @@ async function runLabSeed(file: string, { seed, stormMs }: SeedOrder): Promise<R
   return isSame ? result : { ...result, failure: RUNS_DIFFER };
 }
 
-parentPort?.on('message', async (order: WorkerOrder | 'blocks') => {
-  // `branches.ts` answers that.
-  if (order === 'blocks') return;
+async function run(order: WorkerOrder | ReplayOrder): Promise<RunResult> {
+  if ('scenario' in order) {
+    const lab = await loadLab(order.lab);
+    return (await play(lab, parseScenario(readInput(order.scenario), order.scenario, settingsOf(lab))))
+      .result;
+  }
   const { seed, stormMs, trials, lab } = order;
-  const result =
-    lab === undefined ? runSeed(seed, { stormMs: stormMs ?? 0, trials }) : await runLabSeed(lab, order);
-  parentPort?.postMessage({ result } satisfies WorkerAnswer);
+  return lab === undefined ? runSeed(seed, { stormMs: stormMs ?? 0, trials }) : await runLabSeed(lab, order);
+}
+
+parentPort?.on('message', async (order: WorkerOrder | ReplayOrder | 'blocks') => {
+  // `branches.ts` answers that.
+  if (order !== 'blocks') parentPort?.postMessage({ result: await run(order) } satisfies WorkerAnswer);
 });

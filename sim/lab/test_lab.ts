@@ -1,13 +1,15 @@
 /** Makes a lab a test of vitest or `node:test`. */
 import { relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { formatSummary } from '../cli/summary.ts';
-import { expectNumber } from './expect.ts';
+import { counted } from '../cli/counted.ts';
+import { expectNumber, LabError } from './expect.ts';
 
 export interface LabTestOptions {
   /** The number of seeds, from `first` on. Defaults: 20 and 1. */
   readonly seeds?: number;
   readonly first?: number;
+  /** Files that `shrink` has saved, given like the lab's. Each becomes a test of its own. */
+  readonly scenarios?: readonly (string | URL)[];
   /** Worker threads. Default: 1, since a test runner already uses all cores. */
   readonly jobs?: number;
   /** Default: ten minutes. */
@@ -23,29 +25,27 @@ export type DeclareTest = (name: string, options: { timeout: number }, body: () 
  * @param file The lab's file, as a URL or as a path from the working directory.
  */
 export function testLab(test: DeclareTest, file: string | URL, options: LabTestOptions = {}): void {
-  const { seeds = 20, first = 1, jobs = 1, timeoutMs = 600_000 } = options;
+  const { seeds = 20, first = 1, jobs = 1, timeoutMs = 600_000, scenarios = [] } = options;
   for (const [name, value] of Object.entries({ seeds, jobs, timeoutMs })) expectNumber(name, value, 1);
   expectNumber('first', first, 0);
-  const isUrl = typeof file !== 'string' || file.startsWith('file:');
-  const lab = relative('.', isUrl ? fileURLToPath(String(file)) : file);
-  test(`${lab} holds for ${seeds} seeds`, { timeout: timeoutMs }, async () => {
-    // Imported by a computed name, so that a bundle of `envelopedb/sim` does not take in the command line.
-    const path = `../cli/campaign${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`;
-    const { Campaign }: typeof import('../cli/campaign.ts') = await import(
-      new URL(path, import.meta.url).href
+  if (!Array.isArray(scenarios)) throw new LabError('scenarios must be a list of files');
+  const lab = pathOf(file);
+  for (const scenario of scenarios.map(pathOf))
+    test(`${lab} holds for ${scenario}`, { timeout: timeoutMs }, async () =>
+      (await bodies()).testScenario({ lab, scenario }),
     );
-    const summary = await new Campaign({
-      lab,
-      first,
-      seeds,
-      jobs,
-      seconds: null,
-      stormMs: null,
-      trials: 'none',
-      untilFailure: true,
-      failures: null,
-      requireMarks: false,
-    }).run();
-    if (!summary.ok) throw new Error(formatSummary(summary));
-  });
+  test(`${lab} holds for ${counted(seeds, 'seed')}`, { timeout: timeoutMs }, async () =>
+    (await bodies()).testSeeds({ lab, first, seeds, jobs }),
+  );
+}
+
+function pathOf(file: string | URL): string {
+  const isUrl = typeof file !== 'string' || file.startsWith('file:');
+  return relative('.', isUrl ? fileURLToPath(String(file)) : file);
+}
+
+/** The name is computed, so that a bundle of `envelopedb/sim` does not take in the command line. */
+function bodies(): Promise<typeof import('../cli/lab_tests.ts')> {
+  const path = `../cli/lab_tests${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`;
+  return import(new URL(path, import.meta.url).href);
 }

@@ -15,7 +15,7 @@ function shapeOf(output: string): string {
   return output
     .replace(/^hash \w+$/m, 'hash')
     .replaceAll(/\b(ann|bob|cy)\b/g, 'NAME')
-    .replaceAll(/\d+(\.\d+)?(?! (events on|nodes?|clients?|machines?|seeds|held|failed))/g, 'N')
+    .replaceAll(/\d+(\.\d+)?(?! (steps on|nodes?|clients?|machines?|seeds|held|failed))/g, 'N')
     .replaceAll(/ +/g, ' ');
 }
 

@@ -7,6 +7,7 @@ import { Consumer } from './consumer.ts';
 import { blocksOf } from './lab_pages.ts';
 
 const SEEDS = IS_LONG ? 200 : 2;
+const CLUSTERS = ['SHARDS=1', ...(IS_LONG ? ['SHARDS=4', 'PROXY=1', 'SHARDS=4 PROXY=1'] : [])];
 const [TUTORIAL, PAGE] = ['tutorial.md', 'processes.md'].map(blocksOf);
 
 export function describeProcesses(): void {
@@ -17,6 +18,11 @@ export function describeProcesses(): void {
     return ran.output;
   };
   const sim = (args: string, status: number): string => shell(`npx envelopedb sim ${args}`, status);
+  /** A second process, with other threads, must give the same hash. */
+  const expectRepeated = (line: string): void => {
+    const [one, other] = [1, 2].map((jobs) => shell(`${line} --jobs ${jobs}`, 0));
+    expect(other).toContain(/^hash .*/m.exec(one)?.[0]);
+  };
   const read = (file: string): string => readFileSync(consumer.pathOf(file), 'utf8');
   const fix = (file: string, diff: string): void => {
     const [wrong, right] = diff.split('\n').map((line) => line.slice(1));
@@ -46,12 +52,14 @@ export function describeProcesses(): void {
       const commands = /^replay: .*\nshrink: .*/m.exec(campaign)?.[0];
       expect(shell(commandOf(campaign), 1)).toContain(commands);
       expect(shell(commandOf(shrink), 0)).toMatch(
-        /^1 events on 1 node.*worker1 crashes.*charged order \d+ twice/ms,
+        /^1 step on 1 node.*worker1 crashes.*charged order \d+ twice/ms,
       );
       shell(draw, 1);
       for (const shown of ['evalsha', 'POST /charges/', '"kind":"output"'])
         expect(read('shop.html')).toContain(shown);
-      expect(shell(runTest, 1)).toContain(commands);
+      const failed = shell(runTest, 1);
+      for (const shown of [commands, 'replay failure-1.json --lab shop.lab.mjs'])
+        expect(failed).toContain(shown);
       writeFileSync(
         consumer.pathOf('aimed.lab.mjs'),
         read('shop.lab.mjs').replace(/faults: \{.*/, `faults: {}, ${PAGE.at(-1)}`),
@@ -59,7 +67,7 @@ export function describeProcesses(): void {
       expect(sim('--lab aimed.lab.mjs --seed 1', 1)).toContain('charged order 3 twice');
       fix('worker.mjs', diff);
       for (const command of afterFix.trimEnd().split('\n')) shell(command, 0);
-      if (IS_LONG) sim(`--lab shop.lab.mjs --seeds ${SEEDS}`, 0);
+      if (IS_LONG) expectRepeated(`npx envelopedb sim --lab shop.lab.mjs --seeds ${SEEDS}`);
     });
 
     it.each([
@@ -69,20 +77,17 @@ export function describeProcesses(): void {
       const found = sim(`--lab ${name}.lab.mjs --until-failure --jobs 1`, 1);
       expect(found).toMatch(message);
       fix(file, diff);
-      sim(`--lab ${name}.lab.mjs --first ${/^seed (\d+)/m.exec(found)?.[1]} --seeds ${SEEDS} --jobs 1`, 0);
+      const campaign = `npx envelopedb sim --lab ${name}.lab.mjs --first ${/^seed (\d+)/m.exec(found)?.[1]} --seeds ${SEEDS}`;
+      if (IS_LONG) expectRepeated(campaign);
+      else shell(`${campaign} --jobs 1`, 0);
     });
 
-    it.each([
-      'SHARDS=1',
-      ...(IS_LONG ? ['SHARDS=4 PROXY=1'] : []),
-    ])('runs BullMQ, node-redis and our driver with %s, alike in two processes', (cluster) => {
-      const [one, other] = [1, 2].map((jobs) =>
-        shell(
-          `${cluster} npx envelopedb sim --lab libraries.lab.mjs --seeds ${IS_LONG ? SEEDS : '1 --storm-ms 3000'} --jobs ${jobs}`,
-          0,
-        ),
-      );
-      expect(other).toContain(/^hash .*/m.exec(one)?.[0]);
+    it.each(CLUSTERS)('runs BullMQ, node-redis and our driver with %s, alike in two processes', (cluster) => {
+      const share = SEEDS / CLUSTERS.length;
+      const seeds = IS_LONG
+        ? `--first ${1 + share * CLUSTERS.indexOf(cluster)} --seeds ${share}`
+        : '--seeds 1 --storm-ms 3000';
+      expectRepeated(`${cluster} npx envelopedb sim --lab libraries.lab.mjs ${seeds}`);
     });
 
     it('holds for the API of the manual', () => {

@@ -16,6 +16,7 @@ export type Origin = 'uncaughtException' | 'unhandledRejection';
 export interface LoopEvents {
   onUncaught(error: unknown, origin: Origin, promise?: Promise<unknown>): void;
   onEmpty(): void;
+  onWarning?(warning: Error): void;
   /** A socket has received data. */
   onInput(): void;
   /** The run cannot go on, even if the application catches the error. */
@@ -48,7 +49,7 @@ export class EventLoop {
     this.environment = environment;
     this.names = names;
     this.events = events;
-    this.#shared = runs === 'application' ? new SharedState() : null;
+    this.#shared = runs === 'application' ? new SharedState((warning) => events.onWarning?.(warning)) : null;
   }
 
   /** Call it once the ticks and promises of an event have settled. */

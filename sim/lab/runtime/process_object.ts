@@ -26,7 +26,7 @@ export interface ProcessCalls {
 
 export type ProcessObject = EventEmitter &
   Pick<NodeJS.Process, 'exitCode'> &
-  Record<'stdout' | 'stderr', Writable>;
+  Record<'stdout' | 'stderr', Writable> & { emitWarning(warning: Error): void };
 
 const SHARED = [
   'allowedNodeEnvironmentFlags',

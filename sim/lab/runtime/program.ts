@@ -43,7 +43,13 @@ export class Program {
     const loop = new EventLoop(
       environment,
       names,
-      { onFailure, onInput, onUncaught: this.#onUncaught, onEmpty: this.#onEmpty },
+      {
+        onFailure,
+        onInput,
+        onUncaught: this.#onUncaught,
+        onEmpty: this.#onEmpty,
+        onWarning: (warning) => this.#process.emitWarning(warning),
+      },
       'application',
     );
     const print: Print = (stream, bytes) => loop.isAlive && events.print(stream, bytes);

@@ -6,9 +6,11 @@ import { FRAMES_MAX, formatStack } from './stacks.ts';
 /** Some become enumerable when they are first read. */
 const NODES_GLOBALS = new Set(Object.getOwnPropertyNames(globalThis));
 
+const NODES_WARNING = process.emitWarning;
+
 export class SharedState {
   /** Each owner, with the values that are not in place. */
-  readonly #settings: readonly (readonly [object, Record<string, unknown>])[] = [
+  readonly #settings: (readonly [object, Record<string, unknown>])[] = [
     [Error, { prepareStackTrace: formatStack, stackTraceLimit: FRAMES_MAX }],
     [EventEmitter, { defaultMaxListeners: 10 }],
     [inspect.defaultOptions, { ...inspect.defaultOptions }],
@@ -17,6 +19,16 @@ export class SharedState {
   /** An assignment to an undeclared name makes a real global. */
   #globals: Record<string, unknown> = {};
   #realGlobals: string[] = [];
+
+  /** Node gives its other warnings only once, so they would make two runs differ. */
+  constructor(onListenersWarning: (warning: Error) => void) {
+    const emitWarning = (warning: unknown, ...rest: unknown[]): void => {
+      if (warning instanceof Error && warning.name === 'MaxListenersExceededWarning')
+        onListenersWarning(warning);
+      else Reflect.apply(NODES_WARNING, process, [warning, ...rest]);
+    };
+    this.#settings.push([process, { emitWarning }]);
+  }
 
   enter(): void {
     this.#swap();

@@ -36,6 +36,10 @@ const MODULES: Record<string, Record<string, string>> = {
       "import one, { two } from './index.mjs'; const first = one(); export const sum = () => first + two",
     'c.cjs': 'exports.two = 2',
   },
+  'too many listeners give a warning': {
+    'a.cjs':
+      "process.on('warning', (w) => console.log(w.name, w.count)); for (let n = 0; n < 12; n++) process.on('x', Date)",
+  },
   'an await that never settles gives code 13': { 'a.mjs': 'console.log(1); await new Promise(() => {})' },
   'a package gives import and require their own files': {
     'a.js': `import p from 'p'; import own from '#own' with { type: 'json' }; import { createRequire } from 'module';

@@ -37,6 +37,14 @@ describe('a lab as a test', () => {
     await runAsTest(saved('fresh.cjs', `\ufeffmodule.exports = () => { let next = 0; return ${lab}; };\r\n`));
   });
 
+  it('fails if a scenario is missing, or is none', async () => {
+    const bodies: (() => Promise<void>)[] = [];
+    const scenarios = ['none.json', saved('empty.json', '{}')];
+    testLab((_name, _options, body) => bodies.push(body), 'test/sim/lab/counter_lab.ts', { scenarios });
+    for (const [at, name] of ['none.json', 'empty.json'].entries())
+      await expect(bodies[at]()).rejects.toThrow(name);
+  });
+
   it('fails if its file is missing', async () => {
     await expect(runAsTest('none.mjs')).rejects.toThrow(/^there is no lab file none\.mjs$/);
   });
