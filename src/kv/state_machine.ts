@@ -219,7 +219,7 @@ export class StateMachine {
     return this.#store.appliedIndex;
   }
 
-  get journal(): Pick<Journal, 'mayHavePut' | 'events'> {
+  get journal(): Pick<Journal, 'mayHavePut' | 'events' | 'start'> {
     return this.#journal;
   }
 

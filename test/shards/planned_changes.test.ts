@@ -86,3 +86,25 @@ it('needs no election timeout when a shard returns to a node that had it', () =>
   expect(longestMs).toBeLessThan(DEFAULT_TIMING.electionTimeoutMs / 4);
   rig.expectNoFailure();
 });
+
+it('continues a feed that waits for a lock at a leader that has restarted, and so lacks its changes', () => {
+  const rig = new ShardRig(3);
+  rig.operate('SHARD SPLIT INTO 2');
+  const [reader, backup] = [rig.client(1), rig.client(1)];
+  const [position] = reader.ask('FEED $');
+  reader.ask(`SET ${A} 1`);
+  rig.run(200);
+  expect(rig.client(2).ask('FLUSH')).toBe('OK');
+  rig.kill(2);
+  rig.boot(2);
+  rig.run(2000);
+  expect(rig.client(2).ask(`FEED ${position}`)).toMatch(/not kept any more/);
+  const [shard] = rig.shardsOf(2).map.all;
+  shard.router.route([{ type: 'member-transfer', id: 2 }], () => {});
+  backup.raw.ask('BACKUP SHARDS\nBACKUP LOCK 20000\n', 100);
+  reader.send(`FEED ${position}`);
+  rig.run(50);
+  expect([shard.isLeader, reader.poll()]).toEqual([true, undefined]);
+  backup.raw.end();
+  expect(reader.next()).toEqual([expect.any(String), [expect.arrayContaining([A, '1'])]]);
+});

@@ -19,13 +19,14 @@ import { knows, mayUse, PeerRevision } from '../../../base/peer_revision.ts';
 import { PendingMap } from '../../../base/pending_map.ts';
 import { rarely, sometimes } from '../../../base/rare.ts';
 import type { Timer } from '../../../io/clock.ts';
-import { hasReason } from '../../../kv/operations/footprint.ts';
+import { hasReason, LOCKED } from '../../../kv/operations/footprint.ts';
 import {
   type BatchOutcome,
   isDamage,
   type RequestBatch,
   unmixedPrefix,
 } from '../../../kv/operations/request_batch.ts';
+import { isFeedExpired } from '../../../kv/reads/feed.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import type { NodeId } from '../../../raft/message.ts';
 import type { PeerFrame, Question, Response } from '../../peers/peer_protocol.ts';
@@ -95,7 +96,8 @@ export class Router {
       onUnknown: (job, results) => this.#finish(job, results),
     });
     this.#forwarded = new ForwardedBatches(options, drawn, {
-      onOutcome: (job, outcome) => this.#onOutcome(job, outcome),
+      onOutcome: (job, outcome) =>
+        this.#isKeptOnlyHere(job, outcome) ? this.#onRefused(job, LOCKED) : this.#onOutcome(job, outcome),
       onReturned: (job) => this.#takeBack(job),
       onLost: (job, why) => this.#lose(job, why),
     });
@@ -310,6 +312,12 @@ export class Router {
       );
       this.#recall(job, results);
     }
+  }
+
+  /** A feed waits for locks at the leader. A leader that has restarted may lack changes that this node still has. */
+  #isKeptOnlyHere(job: Job, { results }: BatchOutcome): boolean {
+    if (results.length === 0 || !isFeedExpired(results[0]) || job.results.length > 0) return false;
+    return !isWriting(job) && this.#options.replica.keepsChangesOf?.(job.batch[0]) === true;
   }
 
   /** @param unknown The job's further results, if the true ones cannot be had. */

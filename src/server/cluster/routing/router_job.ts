@@ -21,6 +21,8 @@ export type RoutedReplica = Pick<
 > & {
   /** A shard that a split has just made gets until this time to elect its first leader. */
   readonly expectsLeaderUntilMs?: number;
+  /** Whether the request is a feed that this node's replica can answer once its shard has no locks. */
+  keepsChangesOf?(request: Request): boolean;
 };
 
 export interface RouterOptions {

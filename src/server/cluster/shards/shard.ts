@@ -1,6 +1,8 @@
 /** One shard as a node sees it: its replica here, if any, and its leader's last report. The shard's router uses it as its replica. */
+
 import type { BatchDone, BatchOutcome, Caller, RequestBatch } from '../../../kv/operations/request_batch.ts';
 import { isShard, type ShardState } from '../../../kv/records/shard_state.ts';
+import type { Request } from '../../../kv/requests/request.ts';
 import type { Result } from '../../../kv/requests/result.ts';
 import { groupOfShard } from '../../../kv/shard/shard_group.ts';
 import type { GroupId, Index, Term } from '../../../log/entry.ts';
@@ -144,6 +146,12 @@ export class Shard implements RoutedReplica {
 
   get servesReads(): boolean {
     return this.isCurrent && this.#hosted?.replica.servesReads === true;
+  }
+
+  keepsChangesOf(request: Request): boolean {
+    if (request.type !== 'feed' || request.since === null || this.#hosted === null) return false;
+    const { journal } = this.#hosted.stateMachine;
+    return this.servesReads && (request.of === 'events' ? journal.events : journal).start <= request.since;
   }
 
   execute(batch: RequestBatch, done: BatchDone, caller: Caller | null = null): void {
