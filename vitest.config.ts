@@ -25,6 +25,7 @@ const SLOW_SHARED = [
   'test/{script/long_scripts,script/large_scripts,script/limits,inspect/repair,cli/backup,cli/repair,lsm/every_failure}.test.ts',
   'test/server/{disk_reserve,table_repair,divergence,sick_disk,log_damage,vector_load,upgrade}.test.ts',
   'test/server/{driver/{locks,waits,subscriptions},scan_cursors,waiting_order,watch}.test.ts',
+  'test/proxy/across_shards.test.ts',
   'test/kinds/**/*redis.test.ts',
   'test/kinds/json/resident.test.ts',
   'test/shards/{backup,cluster_port,commands,degraded,limits,repair,split}.test.ts',

@@ -1,10 +1,14 @@
 /** One node of five fails while clients of the proxy contend for keys across shards. None gets an error, or waits for long. */
+
 import { expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
+import { IS_LONG } from '../long.ts';
 import { ProxyRig } from './rig.ts';
 
 const ACCOUNTS = Array.from({ length: 12 }, (_none, at) => `account:${at}`);
 const MOVE = "redis.call('DECR', KEYS[1]) redis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[3])";
+/** The lowest ids coordinate, so their loss matters most. */
+const FAILING_NODES = IS_LONG ? 5 : 2;
 const STEP_MS = 10;
 const WAIT_MS_MAX = 1500;
 /** An election timeout, and the steps by which two followers keep apart. */
@@ -60,7 +64,7 @@ it.each(['frozen', 'killed'])('a %s node stalls nobody', (fault) => {
       rig.run(STEP_MS);
     }
   };
-  for (const { id, process } of rig.machines) {
+  for (const { id, process } of rig.machines.slice(0, FAILING_NODES)) {
     serve(400, 'no fault');
     if (fault === 'frozen') process.pause();
     else rig.kill(id);
