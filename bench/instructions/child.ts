@@ -8,6 +8,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { getPriority } from 'node:os';
+import { setFlagsFromString } from 'node:v8';
 import type { Node } from '../../src/index.ts';
 import type { Connection } from '../../src/io/network.ts';
 import { Loops, MemoryDisk, MemoryNetwork, type Ports } from './seams.ts';
@@ -128,6 +129,8 @@ for (let pass = 1; pass <= PASSES; pass++) {
   // A full collection costs compiled code, and V8 needs two passes to compile all of it again.
   if (pass < PASSES - 1) globalThis.gc?.();
   if (pass === PASSES) {
+    // The optimiser's calls of `malloc` and `memset` would count, and can outweigh a follower's work on a read.
+    setFlagsFromString('--no-turbofan');
     await setCounting('on');
     loops.onTurn = (loop) => {
       getPriority();

@@ -47,7 +47,8 @@ function each(command: (n: number) => Words, setUp: readonly Words[] = []): Pick
 
 export const WORKLOADS: readonly Workload[] = [
   { name: 'SET', ...SINGLE, ...each(set) },
-  { name: 'GET', ...SINGLE, ...each(get, ALL_KEYS) },
+  // A follower has one turn for 50 reads, so V8 needs more of them to optimise its code.
+  { name: 'GET', ...SINGLE, operations: 7500, ...each(get, ALL_KEYS) },
   { name: 'SET at a follower', ...SINGLE, at: 'follower', ...each(set) },
   { name: 'SET, 16 shards', ...SINGLE, shards: 16, ...each(set) },
   { name: 'SET pipelined', ...PIPELINED, ...each(set) },
