@@ -20,8 +20,8 @@ export interface LabTestOptions {
 export type DeclareTest = (name: string, options: { timeout: number }, body: () => Promise<void>) => unknown;
 
 /**
- * Declares a test that runs the lab's seeds until one fails. Its error has the commands that replay and shrink that seed. The
- * lab runs in threads of its own, so the runner's mocks and fake timers do not reach it.
+ * Declares a test for each saved scenario, and one that runs the lab's seeds until one fails. An error says how to replay the
+ * run. The lab runs in threads of its own, so the runner's mocks and fake timers do not reach it.
  * @param file The lab's file, as a URL or as a path from the working directory.
  */
 export function testLab(test: DeclareTest, file: string | URL, options: LabTestOptions = {}): void {

@@ -1,4 +1,4 @@
-/** Splits and moves make clients wait briefly, and give them no error. */
+/** Splits, moves and changes of leader make clients wait briefly, and give them no error. */
 
 import { expect, it } from 'vitest';
 import { DEFAULT_TIMING } from '../../src/raft/core.ts';
