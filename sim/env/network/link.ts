@@ -45,14 +45,15 @@ const HALF_CLOSED_US = 1_000_000;
 
 export class Link implements ChannelEnds, EndpointOwner {
   readonly client: Endpoint;
-  readonly #parts: LinkParts;
+  /** Without the handler: a link may outlive its client's process, and must not keep it in memory. */
+  readonly #parts: Omit<LinkParts, 'handler'>;
   readonly #forward: Channel;
   readonly #backward: Channel;
   #server: Endpoint | null = null;
   #giveUp: Handle | null = null;
   #isReset = false;
 
-  constructor(parts: LinkParts) {
+  constructor({ handler, ...parts }: LinkParts) {
     const { weather, owner, number, fromHost, toHost } = parts;
     this.#parts = parts;
     const there = owner.isBlocked(fromHost, toHost);
@@ -68,7 +69,7 @@ export class Link implements ChannelEnds, EndpointOwner {
       localHost: fromHost,
       out: this.#forward,
       in: this.#backward,
-      handler: parts.handler,
+      handler,
     });
   }
 

@@ -115,10 +115,15 @@ describe('a process', () => {
     const app =
       program(`${SERVER} ${STAYS} import { AsyncLocalStorage } from 'node:async_hooks'; import dc from 'node:diagnostics_channel';
       globalThis.ballast = Array(20_000).fill(0.5); dc.subscribe('a', () => {}); new AsyncLocalStorage().enterWith(ballast);
-      fetch('http://localhost/silent'); await fetch('http://localhost'); await fetch('http://web'); console.log('up');`);
+      import net from 'node:net'; net.connect(81, 'web').on('data', () => ballast);
+      fetch('http://localhost/silent');  await fetch('http://localhost'); await fetch('http://web'); console.log('up');`);
+    // This server never writes, so it keeps the connections of clients that died without a word.
+    const web = program(
+      `${SERVER} import net from 'node:net'; net.createServer((socket) => socket.on('error', () => {})).listen(81);`,
+    );
     const bytes: number[] = [];
     const { failure } = await played({
-      processes: { web: program(SERVER), app },
+      processes: { web, app },
       stormMs: 100_000,
       async disturb({ printed, crash }) {
         for (let life = 1; life <= 1200; life++) {
