@@ -17,6 +17,8 @@ export class ProxyClient extends ConnectionState<ClientParser> implements Listed
   subscriber: Subscriptions | null = null;
   /** The last CONSISTENCY command has allowed stale reads. */
   readsStale = false;
+  /** From the answer to the last stale read (`server/frontends/relay/arrival.ts`). */
+  arrival = '';
   /** The last ERRORS and CONSISTENCY commands that have changed a setting. */
   readonly #settings = new Map<string, Uint8Array>();
   #joinedSettings: Uint8Array | null = null;
@@ -41,6 +43,7 @@ export class ProxyClient extends ConnectionState<ClientParser> implements Listed
       bucket: bucket === DEFAULT_BUCKET ? '' : bucket,
       resp3: this.protocol === 3,
       tracks: this.tracker !== null,
+      arrival: this.arrival,
     };
     return this.#joinedSettings === null ? state : { ...state, settings: this.#joinedSettings };
   }

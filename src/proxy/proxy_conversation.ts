@@ -126,8 +126,9 @@ export class ProxyConversation {
   }
 
   /** A node has answered a unit that may have changed the connection. */
-  onAnswered(unit: Unit, { bucket, watched }: Relayed): void {
+  onAnswered(unit: Unit, { bucket, watched, arrival }: Relayed): void {
     const client = this.#client;
+    if (arrival !== '') client.arrival = arrival;
     if (bucket !== '') client.parser.bucket = bucket;
     if (isError(unit.reply)) {
       this.onFailed(unit);

@@ -129,7 +129,7 @@ function readOnce(end: number): Once | undefined {
 }
 
 function readOperation(end: number): Request['body'] | null {
-  const bucket = readBucket(end);
+  const bucket = readText(1, end);
   const key = fields.bytes(2, end);
   const kind = readKind(end);
   fields.leave(end);
@@ -138,14 +138,15 @@ function readOperation(end: number): Request['body'] | null {
 }
 
 function readRelay(end: number): Request['body'] | null {
-  const bucket = readBucket(end);
+  const bucket = readText(1, end);
   const input = fields.bytes(2, end);
   const resp3 = fields.integer(3, end, 1) === 1;
   const spareMs = fields.integer(4, end, UINT32_MAX);
   const settings = fields.bytes(5, end);
   const tracks = fields.integer(10, end, 1) === 1;
+  const arrival = readText(11, end);
   fields.leave(end);
-  if (bucket === null) return null;
+  if (bucket === null || arrival === null) return null;
   return {
     case: 'relay',
     value: {
@@ -160,14 +161,16 @@ function readRelay(end: number): Request['body'] | null {
       anchor: [],
       checksOnly: false,
       tracks,
+      arrival,
     },
   };
 }
 
 function readRelayed(id: number, end: number): Response | null {
   const replies = fields.list(1, end);
+  const arrival = readText(7, end);
   fields.leave(end);
-  if (!fields.finish()) return null;
+  if (!fields.finish() || arrival === null) return null;
   const value: Relayed = {
     $typeName: 'envelopedb.v1.Relayed',
     replies,
@@ -175,15 +178,16 @@ function readRelayed(id: number, end: number): Response | null {
     bucket: '',
     watched: [],
     anchor: [],
+    arrival,
   };
   return { $typeName: 'envelopedb.v1.Response', id, body: { case: 'relayed', value } };
 }
 
-function readBucket(end: number): string | null {
-  const name = fields.bytes(1, end);
+function readText(field: number, end: number): string | null {
+  const bytes = fields.bytes(field, end);
+  if (bytes.length === 0) return '';
   // The library drops a leading byte order mark.
-  if (name[0] === 0xef) return null;
-  return name.length === 0 ? '' : strictUtf8(name);
+  return bytes[0] === 0xef ? null : strictUtf8(bytes);
 }
 
 function readKind(outerEnd: number): Operation['kind'] | null {

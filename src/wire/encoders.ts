@@ -64,6 +64,7 @@ function writeOperation(
 function writeRelay(writer: BackwardWriter, relay: MessageInitShape<typeof RelaySchema>): boolean {
   const { bucket, input, resp3, spareMs, settings, watched, sources, anchor, checksOnly } = relay;
   if (watched?.length || sources?.length || anchor?.length || checksOnly) return false;
+  if (relay.arrival) writer.text(11, relay.arrival);
   if (relay.tracks) writer.integer(10, 1);
   if (settings?.length) writer.bytes(5, settings);
   if (spareMs) writer.integer(4, spareMs);
@@ -105,8 +106,9 @@ export function writeResponse(writer: BackwardWriter, { id, body }: ResponseInit
       writeValue(writer, 8, body.value);
       break;
     case 'relayed': {
-      const { replies, status, bucket, watched, anchor, touched } = body.value;
+      const { replies, status, bucket, watched, anchor, touched, arrival } = body.value;
       if (status || bucket || watched?.length || anchor?.length || touched) return false;
+      if (arrival) writer.text(7, arrival);
       for (const reply of reversed(replies)) writer.bytes(1, reply);
       writer.enclose(12, 0);
       break;

@@ -109,6 +109,7 @@ it.each([
   ['a split takes away the watched key of a transaction with a scan', '263/collection-shards'],
   ['a node with an unreadable sector in its log forks a shard', '199/collection-shards'],
   ['tellers meet a limit of one waiting byte', '147/shards'],
+  ['the proxy takes a stale read to a node that lags', '387/proxy'],
 ])('holds when %s', (_what, seed) => {
   expect(runSeed(seed, { stormMs: 20_000 }).failure).toBeNull();
 });

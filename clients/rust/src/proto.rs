@@ -573,6 +573,8 @@ pub struct Relay {
     pub checks_only: bool,
     #[prost(bool, tag = "10")]
     pub tracks: bool,
+    #[prost(string, tag = "11")]
+    pub arrival: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Relayed {
@@ -588,6 +590,8 @@ pub struct Relayed {
     pub anchor: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
     #[prost(message, optional, tag = "6")]
     pub touched: ::core::option::Option<Touched>,
+    #[prost(string, tag = "7")]
+    pub arrival: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Touched {

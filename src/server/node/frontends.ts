@@ -66,7 +66,18 @@ export function assembleFrontends(
     new Conversation(client, conversation, sink);
   const common = { clock, clients, features, waits, openConversation };
   const session: SessionParts = { ...common, limits, commands, pieces, users, onFailure };
-  const relay: RelayParts = { ...common, shards, limits, commands, pieces, scripts, pubsub, notifications };
+  const runId = `${shards.options.id}@${clock.wallMs()}`;
+  const relay: RelayParts = {
+    ...common,
+    runId,
+    shards,
+    limits,
+    commands,
+    pieces,
+    scripts,
+    pubsub,
+    notifications,
+  };
   const executor: ExecutorParts = { ...common, shards, pubsub };
   const driver: DriverParts = {
     clock,

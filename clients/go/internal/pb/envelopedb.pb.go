@@ -4304,7 +4304,9 @@ type Relay struct {
 	// Only checks the user's rights. Each reply is OK or the denial.
 	ChecksOnly bool `protobuf:"varint,9,opt,name=checks_only,json=checksOnly,proto3" json:"checks_only,omitempty"`
 	// The client caches what it reads, so the answer to scripts has `touched`.
-	Tracks        bool `protobuf:"varint,10,opt,name=tracks,proto3" json:"tracks,omitempty"`
+	Tracks bool `protobuf:"varint,10,opt,name=tracks,proto3" json:"tracks,omitempty"`
+	// From the last answer that had one.
+	Arrival       string `protobuf:"bytes,11,opt,name=arrival,proto3" json:"arrival,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4409,16 +4411,25 @@ func (x *Relay) GetTracks() bool {
 	return false
 }
 
+func (x *Relay) GetArrival() string {
+	if x != nil {
+		return x.Arrival
+	}
+	return ""
+}
+
 type Relayed struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each of the first commands, in RESP. The others were not executed.
 	Replies [][]byte    `protobuf:"bytes,1,rep,name=replies,proto3" json:"replies,omitempty"`
 	Status  RelayStatus `protobuf:"varint,2,opt,name=status,proto3,enum=envelopedb.v1.RelayStatus" json:"status,omitempty"`
 	// The bucket in use afterwards, if that has changed.
-	Bucket        string     `protobuf:"bytes,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
-	Watched       []*Watched `protobuf:"bytes,4,rep,name=watched,proto3" json:"watched,omitempty"`
-	Anchor        [][]byte   `protobuf:"bytes,5,rep,name=anchor,proto3" json:"anchor,omitempty"`
-	Touched       *Touched   `protobuf:"bytes,6,opt,name=touched,proto3" json:"touched,omitempty"`
+	Bucket  string     `protobuf:"bytes,3,opt,name=bucket,proto3" json:"bucket,omitempty"`
+	Watched []*Watched `protobuf:"bytes,4,rep,name=watched,proto3" json:"watched,omitempty"`
+	Anchor  [][]byte   `protobuf:"bytes,5,rep,name=anchor,proto3" json:"anchor,omitempty"`
+	Touched *Touched   `protobuf:"bytes,6,opt,name=touched,proto3" json:"touched,omitempty"`
+	// Set after a stale read. With it, the client's next one sees no older state at any node.
+	Arrival       string `protobuf:"bytes,7,opt,name=arrival,proto3" json:"arrival,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4493,6 +4504,13 @@ func (x *Relayed) GetTouched() *Touched {
 		return x.Touched
 	}
 	return nil
+}
+
+func (x *Relayed) GetArrival() string {
+	if x != nil {
+		return x.Arrival
+	}
+	return ""
 }
 
 // The keys that the scripts of a relay have read and written.
@@ -5006,7 +5024,7 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\x05error\x18\b \x01(\v2\x14.envelopedb.v1.ErrorH\x00R\x05errorB\x06\n" +
 	"\x04kind\"4\n" +
 	"\x06Values\x12*\n" +
-	"\x05items\x18\x01 \x03(\v2\x14.envelopedb.v1.ValueR\x05items\"\x9f\x02\n" +
+	"\x05items\x18\x01 \x03(\v2\x14.envelopedb.v1.ValueR\x05items\"\xb9\x02\n" +
 	"\x05Relay\x12\x16\n" +
 	"\x06bucket\x18\x01 \x01(\tR\x06bucket\x12\x14\n" +
 	"\x05input\x18\x02 \x01(\fR\x05input\x12\x14\n" +
@@ -5019,14 +5037,16 @@ const file_envelopedb_v1_envelopedb_proto_rawDesc = "" +
 	"\vchecks_only\x18\t \x01(\bR\n" +
 	"checksOnly\x12\x16\n" +
 	"\x06tracks\x18\n" +
-	" \x01(\bR\x06tracks\"\xeb\x01\n" +
+	" \x01(\bR\x06tracks\x12\x18\n" +
+	"\aarrival\x18\v \x01(\tR\aarrival\"\x85\x02\n" +
 	"\aRelayed\x12\x18\n" +
 	"\areplies\x18\x01 \x03(\fR\areplies\x122\n" +
 	"\x06status\x18\x02 \x01(\x0e2\x1a.envelopedb.v1.RelayStatusR\x06status\x12\x16\n" +
 	"\x06bucket\x18\x03 \x01(\tR\x06bucket\x120\n" +
 	"\awatched\x18\x04 \x03(\v2\x16.envelopedb.v1.WatchedR\awatched\x12\x16\n" +
 	"\x06anchor\x18\x05 \x03(\fR\x06anchor\x120\n" +
-	"\atouched\x18\x06 \x01(\v2\x16.envelopedb.v1.TouchedR\atouched\"S\n" +
+	"\atouched\x18\x06 \x01(\v2\x16.envelopedb.v1.TouchedR\atouched\x12\x18\n" +
+	"\aarrival\x18\a \x01(\tR\aarrival\"S\n" +
 	"\aTouched\x12\x12\n" +
 	"\x04read\x18\x01 \x03(\fR\x04read\x12\x18\n" +
 	"\awritten\x18\x02 \x03(\fR\awritten\x12\x1a\n" +

@@ -416,6 +416,7 @@ function relayState(v: Visit): void {
     [relay('GET k', { settings: bytesOf('INCR k\r\n') }), INVALID],
     [relay('GET k', { bucket: `${BUCKET}2`, resp3: true }), '_'],
     [relay('GET k; GET none'), '$1 1 $-1'],
+    [relay('READ STALE GET k', { arrival: 'elsewhere' }), '$1 1'],
     [relay('CONSISTENCY', { settings: bytesOf('CONSISTENCY LEASE\r\n') }), textLike(/lease/i)],
     [relay('CONSISTENCY'), textLike(/linearizable/i)],
     [relay('INCR k; BLPOP l 0'), 'SINGLY'],

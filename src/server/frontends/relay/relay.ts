@@ -45,12 +45,15 @@ import { LongList } from '../conversation/long_list.ts';
 import { PendingBatch, type Slot } from '../conversation/pending_batch.ts';
 import type { MessageSink } from '../conversation/publisher.ts';
 import { Responder, type ResponderParts } from '../conversation/responder.ts';
+import { Arrival } from './arrival.ts';
 import { bucketOf, guardOf, learnScripts, watchedOf } from './relay_input.ts';
 import type { RelayPieces } from './relay_pieces.ts';
 import { areSimpleReads, divided, merged } from './relay_plan.ts';
 import { RelayWait, type WaitParts } from './relay_wait.ts';
 
 export interface RelayParts extends ResponderParts, WaitParts {
+  /** Differs between nodes, and between the starts of one. */
+  readonly runId: string;
   readonly shards: Shards;
   readonly limits: ProtocolLimits;
   readonly commands: Commands;
@@ -113,6 +116,8 @@ export class Relay implements MessageSink {
   #list: LongList | null = null;
   /** Set while the node waits for the messages up to the anchor. */
   #pause: Timer | null = null;
+  /** Null unless the call has a stale read. */
+  #arrival: Arrival | null = null;
   #isHurried = false;
   #messages = 0;
   /** The proxy has told its client that the commands up to EXEC are queued, so they must not run by themselves. */
@@ -263,13 +268,20 @@ export class Relay implements MessageSink {
       ? (conversation.refusalOf(command, used) ?? OK)
       : (this.#refusedMulti ?? conversation.take(command));
     const isForGroup = isRequest(taken);
-    const request = isForGroup ? taken : null;
+    const request = isForGroup ? this.#sinceArrival(taken) : null;
     const reply = isForGroup ? null : taken;
     if (command.verb === 'exec') this.#refusedMulti = null;
     else if (command.verb === 'multi' && !conversation.isQueueing) this.#refusedMulti = reply;
     const counts = this.#host.parts.clients.statistics.of(used[0]);
     witness?.onRelayed(this.#client.connection, this.#request.id, this.#batch.slots.length, request);
     this.#batch.add({ command, dialect, protocol, usesCodes, counts, request, reply }, kind, terms);
+  }
+
+  #sinceArrival(request: Request): Request {
+    if (!('terms' in request) || request.terms?.consistency !== 'stale') return request;
+    const { runId, clock } = this.#host.parts;
+    this.#arrival ??= new Arrival(this.#relay.arrival, runId, clock.monotonicMs());
+    return { ...request, terms: this.#arrival.limit(request.terms) };
   }
 
   /** Fetches the users, the functions and the command's cursors, and begins again. */
@@ -496,6 +508,7 @@ export class Relay implements MessageSink {
   }
 
   #answer(value: Answer): void {
+    if (this.#arrival !== null) value.arrival = this.#arrival.text;
     this.#done({ case: 'relayed', value });
   }
 

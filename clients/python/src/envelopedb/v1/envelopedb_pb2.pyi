@@ -644,7 +644,7 @@ class Values(_message.Message):
     def __init__(self, items: _Optional[_Iterable[_Union[Value, _Mapping]]] = ...) -> None: ...
 
 class Relay(_message.Message):
-    __slots__ = ("bucket", "input", "resp3", "spare_ms", "settings", "watched", "sources", "anchor", "checks_only", "tracks")
+    __slots__ = ("bucket", "input", "resp3", "spare_ms", "settings", "watched", "sources", "anchor", "checks_only", "tracks", "arrival")
     BUCKET_FIELD_NUMBER: _ClassVar[int]
     INPUT_FIELD_NUMBER: _ClassVar[int]
     RESP3_FIELD_NUMBER: _ClassVar[int]
@@ -655,6 +655,7 @@ class Relay(_message.Message):
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     CHECKS_ONLY_FIELD_NUMBER: _ClassVar[int]
     TRACKS_FIELD_NUMBER: _ClassVar[int]
+    ARRIVAL_FIELD_NUMBER: _ClassVar[int]
     bucket: str
     input: bytes
     resp3: bool
@@ -665,23 +666,26 @@ class Relay(_message.Message):
     anchor: _containers.RepeatedScalarFieldContainer[bytes]
     checks_only: bool
     tracks: bool
-    def __init__(self, bucket: _Optional[str] = ..., input: _Optional[bytes] = ..., resp3: bool = ..., spare_ms: _Optional[int] = ..., settings: _Optional[bytes] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., sources: _Optional[_Iterable[bytes]] = ..., anchor: _Optional[_Iterable[bytes]] = ..., checks_only: bool = ..., tracks: bool = ...) -> None: ...
+    arrival: str
+    def __init__(self, bucket: _Optional[str] = ..., input: _Optional[bytes] = ..., resp3: bool = ..., spare_ms: _Optional[int] = ..., settings: _Optional[bytes] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., sources: _Optional[_Iterable[bytes]] = ..., anchor: _Optional[_Iterable[bytes]] = ..., checks_only: bool = ..., tracks: bool = ..., arrival: _Optional[str] = ...) -> None: ...
 
 class Relayed(_message.Message):
-    __slots__ = ("replies", "status", "bucket", "watched", "anchor", "touched")
+    __slots__ = ("replies", "status", "bucket", "watched", "anchor", "touched", "arrival")
     REPLIES_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
     BUCKET_FIELD_NUMBER: _ClassVar[int]
     WATCHED_FIELD_NUMBER: _ClassVar[int]
     ANCHOR_FIELD_NUMBER: _ClassVar[int]
     TOUCHED_FIELD_NUMBER: _ClassVar[int]
+    ARRIVAL_FIELD_NUMBER: _ClassVar[int]
     replies: _containers.RepeatedScalarFieldContainer[bytes]
     status: RelayStatus
     bucket: str
     watched: _containers.RepeatedCompositeFieldContainer[Watched]
     anchor: _containers.RepeatedScalarFieldContainer[bytes]
     touched: Touched
-    def __init__(self, replies: _Optional[_Iterable[bytes]] = ..., status: _Optional[_Union[RelayStatus, str]] = ..., bucket: _Optional[str] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., anchor: _Optional[_Iterable[bytes]] = ..., touched: _Optional[_Union[Touched, _Mapping]] = ...) -> None: ...
+    arrival: str
+    def __init__(self, replies: _Optional[_Iterable[bytes]] = ..., status: _Optional[_Union[RelayStatus, str]] = ..., bucket: _Optional[str] = ..., watched: _Optional[_Iterable[_Union[Watched, _Mapping]]] = ..., anchor: _Optional[_Iterable[bytes]] = ..., touched: _Optional[_Union[Touched, _Mapping]] = ..., arrival: _Optional[str] = ...) -> None: ...
 
 class Touched(_message.Message):
     __slots__ = ("read", "written", "unlisted")
