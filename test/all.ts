@@ -188,6 +188,6 @@ function seedCount(output: string): Count {
   return {
     passed: Number(match[2]),
     failed: Number(match[3]),
-    failures: output.match(/^seed \S+ FAILED: .*/gm) ?? [],
+    failures: [...new Set(output.match(/^seed \S+ FAILED: .*/gm))],
   };
 }

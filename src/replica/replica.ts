@@ -278,6 +278,11 @@ export class Replica {
     return this.#raft.leader !== null && this.#raft.commitIndex - this.appliedIndex <= SERVING_LAG_MAX;
   }
 
+  /** A stale read was answered as a linearizable one, perhaps by another node. Later ones must not go back in time. */
+  onStaleBypassed(): void {
+    this.#reads.onStaleBypassed();
+  }
+
   /** This node is the only member of its group. */
   get isAlone(): boolean {
     const { members } = this.#raft.configuration;

@@ -142,6 +142,10 @@ export class ReplicaReads {
     this.#options.planTurn();
   }
 
+  onStaleBypassed(): void {
+    this.#stale.onBypassed(this.#options.clock.monotonicMs());
+  }
+
   addStale(reads: readonly Read[], terms: StaleTerms, done: BatchDone): void {
     this.#stale.read(reads, terms, this.#options.clock.monotonicMs(), done);
   }

@@ -52,6 +52,8 @@ export class StaleReads {
   #appliedIndex: Index = 0;
   /** The applied state is complete as of this time. */
   #provenAtMs = Number.NEGATIVE_INFINITY;
+  /** Until this time, stale reads may have seen the leader's state. No later one may see an older state. */
+  #bypassedAtMs = Number.NEGATIVE_INFINITY;
   /** Confirmed read indices that are not applied yet, sorted by time and index. */
   readonly #ahead: Proof[] = [];
   /** The read-index request in flight. */
@@ -65,7 +67,7 @@ export class StaleReads {
   /** `done` is called once, possibly before this returns. */
   read(reads: readonly Read[], terms: StaleTerms, nowMs: number, done: BatchDone): void {
     const { waitMs, run } = this.#options;
-    const neededMs = nowMs - terms.maxAgeMs;
+    const neededMs = Math.max(nowMs - terms.maxAgeMs, this.#bypassedAtMs);
     if (neededMs <= this.#provenAtMs && terms.minRevision <= this.#appliedIndex) {
       // Request a new read index before the last one is too old, so that later reads need not wait.
       if (nowMs - this.#latestMs() > terms.maxAgeMs / 2) this.#ask(nowMs);
@@ -75,6 +77,10 @@ export class StaleReads {
     rarely('a stale read waits for what it must see');
     this.#waiting.push({ reads, terms, done, neededMs, deadlineMs: nowMs + waitMs });
     if (neededMs > this.#latestMs()) this.#ask(nowMs);
+  }
+
+  onBypassed(nowMs: number): void {
+    this.#bypassedAtMs = nowMs;
   }
 
   get isIdle(): boolean {
@@ -180,7 +186,11 @@ export class StaleReads {
     const last = Number.isFinite(age)
       ? `is complete as of ${age} ms ago`
       : 'was not confirmed since it started';
-    done(tooStale(`what this node has applied ${last}, and ${terms.maxAgeMs} ms are allowed (MAXAGE)`));
+    const bound =
+      age < terms.maxAgeMs
+        ? 'an earlier read may have seen more'
+        : `${terms.maxAgeMs} ms are allowed (MAXAGE)`;
+    done(tooStale(`what this node has applied ${last}, and ${bound}`));
   }
 }
 

@@ -32,7 +32,7 @@ import { ROUND_REQUESTS } from './transactions/round.ts';
 import type { RoundDone } from './transactions/round_member.ts';
 import type { RoundRequest } from './transactions/round_request.ts';
 import { isRoundRequest } from './transactions/round_request.ts';
-import { readFor } from './transactions/shard_reads.ts';
+import { onReadAnswered, readFor } from './transactions/shard_reads.ts';
 
 /** The pause before a request is sent again whose shard this node does not know yet. */
 const RETRY_MS = 5;
@@ -147,6 +147,8 @@ export class Pipeline {
       const onResults: Done = (results) => {
         for (let at = 0; at < results.length; at++)
           this.#take(part[at].at, withShardName(target, results[at]));
+        if (target instanceof Shard && results.length > 0)
+          onReadAnswered(target, this.#batch[part[0].at], part[0].request, results[0]);
         if (part[0].at === 0) [first] = results;
         if (--left === 0) this.#afterRound(first);
       };

@@ -190,6 +190,10 @@ export function unknownResults(requests: RequestBatch, why: Result): Result[] {
     .map((request) => (isWrite(request) ? why : NO_LEADER));
 }
 
+export function isClusterFailure(result: Result): boolean {
+  return result.type === 'error' && ['unknown', 'unavailable', 'overloaded'].includes(result.code);
+}
+
 /** A stale read asks for this node's own state, so it is never forwarded. */
 export function isStaleRead(request: Request): boolean {
   return !isWrite(request) && request.terms?.consistency === 'stale';

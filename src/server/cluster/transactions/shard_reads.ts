@@ -16,10 +16,17 @@ import { answerBytes } from '../../../kv/operations/request_batch.ts';
 import { answerTooLong } from '../../../kv/requests/answers.ts';
 import { bytesOf, countOf, type Division, itemsOf } from '../../../kv/requests/division.ts';
 import { formatPosition, indexIn, type Mark, type Position } from '../../../kv/requests/position.ts';
-import type { LongRead, PointRead, Read, ReadTerms, RequestOf } from '../../../kv/requests/request.ts';
+import type {
+  LongRead,
+  PointRead,
+  Read,
+  ReadTerms,
+  Request,
+  RequestOf,
+} from '../../../kv/requests/request.ts';
 import { ANSWER_BYTES_MAX } from '../../../kv/requests/request.ts';
 import { errorResult, type Result } from '../../../kv/requests/result.ts';
-import type { Requester } from '../routing/router_job.ts';
+import { isClusterFailure, isStaleRead, type Requester } from '../routing/router_job.ts';
 import type { Shard } from '../shards/shard.ts';
 import { isError, type Task } from '../shards/shard_calls.ts';
 import type { ShardMap } from '../shards/shard_map.ts';
@@ -43,6 +50,8 @@ const DROPPED = errorResult(
 interface Part {
   readonly shard: Shard;
   readonly end: number;
+  /** With the client's terms. */
+  readonly asked: Read;
   readonly read: Read;
 }
 
@@ -71,6 +80,12 @@ export function readFor(shard: Shard, read: Read): Read {
     answer: 'plain',
   };
   return { ...plain, terms: own };
+}
+
+/** Call it with the first result of each batch that `readFor` has made. */
+export function onReadAnswered(shard: Shard, asked: Request, sent: Request, result: Result): void {
+  if (isStaleRead(asked) && !isStaleRead(sent) && !isClusterFailure(result))
+    shard.hosted?.replica.onStaleBypassed();
 }
 
 export class ShardReads {
@@ -209,10 +224,11 @@ export class ShardReads {
         requester: from === 0 ? requester : null,
       }));
       for (const [at, results] of answers.entries()) {
+        const { shard, end: expected, asked, read } = batch[at];
+        onReadAnswered(shard, asked, read, results[0]);
         const error = results.find(isError);
         if (error !== undefined) return error;
         const [end, index, rootIndex] = itemsOf(results[1]).map(countOf);
-        const { shard, end: expected } = batch[at];
         if (end !== expected) {
           this.#map.learnEnd(end);
           return WRONG_SHARD;
@@ -226,7 +242,7 @@ export class ShardReads {
 }
 
 function partOf(shard: Shard, read: Read): Part {
-  return { shard, end: shard.end, read: readFor(shard, read) };
+  return { shard, end: shard.end, asked: read, read: readFor(shard, read) };
 }
 
 function positionResult(marks: Position): Result {

@@ -12,7 +12,7 @@ import type { Result } from '../../../kv/requests/result.ts';
 import { type Message, takeMessages } from '../../../kv/transactions/messages.ts';
 import type { ClientCommand } from '../../../protocol/command.ts';
 import { failureReply, type Reply, replyOf } from '../../../protocol/reply.ts';
-import { isStaleRead } from '../../cluster/routing/router_job.ts';
+import { isClusterFailure, isStaleRead } from '../../cluster/routing/router_job.ts';
 import type { PubSub } from '../../features/pubsub/pubsub.ts';
 import type { Slot } from './pending_batch.ts';
 import type { TransactionQueue } from './transaction_queue.ts';
@@ -35,10 +35,6 @@ export function withStamp(write: Transaction, seed: number): Transaction {
   const keys = first === undefined ? [] : [first.key];
   const stamp = { type: 'stamp', bucket: first?.bucket ?? DEFAULT_BUCKET, keys, seed } as const;
   return { ...write, success: [...write.success, stamp] };
-}
-
-function isClusterFailure(result: Result): boolean {
-  return result.type === 'error' && ['unknown', 'unavailable', 'overloaded'].includes(result.code);
 }
 
 export type MessageSink = Pick<PubSub, 'mayPublish' | 'isBacklogged' | 'publish'>;
