@@ -110,6 +110,7 @@ it.each([
   ['a node with an unreadable sector in its log forks a shard', '199/collection-shards'],
   ['tellers meet a limit of one waiting byte', '147/shards'],
   ['the proxy takes a stale read to a node that lags', '387/proxy'],
+  ['a new vector index meets a flushed bitmap', '418/one-node'],
 ])('holds when %s', (_what, seed) => {
   expect(runSeed(seed, { stormMs: 20_000 }).failure).toBeNull();
 });

@@ -6,7 +6,8 @@ import type { StoredValue } from '../../kv/records/stored_value.ts';
 
 /** For a value of another kind this is its record, which is no JSON. */
 export function documentIn(keys: LiveKeys, found: StoredValue): StoredValue {
-  return readableString(keys, found) ?? found;
+  // A drop leaves an empty value, until the sweep has freed the members.
+  return found.length === 0 ? found : (readableString(keys, found) ?? found);
 }
 
 /** A copy, or undefined if the key is missing. */

@@ -158,6 +158,26 @@ describe('a string in chunks', () => {
     expect(client.pipeline(`SET k1 y IFEQ ${text}`, `SET k1 y IFEQ ${changed}`)).toEqual([null, 'OK']);
   });
 
+  it('is no obstacle to a new vector index while it is flushed but not swept', () => {
+    const rig = new ShardRig(1);
+    const client = rig.client();
+    const bits = Array.from({ length: 300 }, (_, at) => [0, MIB].map((bit) => `SETBIT k${at} ${bit} 1`));
+    client.pipeline(...bits.flat());
+    client.pipeline(...bits.map((_, at) => ['SETRANGE', `k${at}`, '1', 'x'.repeat(9000)]));
+    const search = 'VSEARCH i K 2 VECTOR 1 1';
+    const found = [['a', expect.anything(), '{"v":[1,0]}']];
+    const replies = client.pipeline(
+      'FLUSHDB',
+      'SET a {"v":[1,0]}',
+      'VINDEX CREATE i ON default PATH v DIM 2 METRIC l2',
+      search,
+    );
+    rig.run(3000);
+    rig.expectNoFailure();
+    expect(client.pipeline('SET b 1', search)).toEqual(['OK', found]);
+    expect(replies).toEqual(['OK', 'OK', 'OK', found]);
+  });
+
   it('is refused by those that cannot answer in pieces if it is longer than a value, but stops no scan or feed', () => {
     const client = new ShardRig(1).client();
     const [position] = client.ask('FEED $');
