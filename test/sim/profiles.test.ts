@@ -111,6 +111,7 @@ it.each([
   ['tellers meet a limit of one waiting byte', '147/shards'],
   ['the proxy takes a stale read to a node that lags', '387/proxy'],
   ['a new vector index meets a flushed bitmap', '418/one-node'],
+  ['a write needs a later proof of its session after its coordinator is lost', '756/collection-shards'],
 ])('holds when %s', (_what, seed) => {
   expect(runSeed(seed, { stormMs: 20_000 }).failure).toBeNull();
 });

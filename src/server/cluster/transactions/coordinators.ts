@@ -155,7 +155,11 @@ export class Coordinators {
       return;
     }
     this.rounds.execute(rest, requester, (results) => {
-      if (isUndecided(results[0]) && isWrite(rest[0])) giveUp();
+      if (hasReason(results[0], 'session-unproven'))
+        this.#parts.calls.start(this.#lanes.withLaterProof(rest), (proven) =>
+          proven === null ? giveUp() : this.#repeat(proven, earlier, requester, done),
+        );
+      else if (isUndecided(results[0]) && isWrite(rest[0])) giveUp();
       else if (results.length === rest.length) done([...earlier, ...results]);
       else this.#repeat(rest.slice(results.length), [...earlier, ...results], requester, done);
     });

@@ -77,6 +77,23 @@ export class OwnLanes {
     if (this.#session !== 0) this.#parts.sessions.doubt(this.#session);
   }
 
+  /** The requests with a later proof that the session is open. Null if the first cannot get one. */
+  *withLaterProof(requests: readonly RoundRequest[]): Task<readonly RoundRequest[] | null> {
+    const refused = laneOf(requests[0]);
+    if (refused?.session !== this.#session) return null;
+    this.doubt();
+    const proof = yield* this.#parts.sessions.prove(claimOf(refused.session));
+    if ('type' in proof || proof.openIndex <= refused.openIndex) return null;
+    return requests.map((request) => {
+      const once = laneOf(request);
+      if (once?.session !== refused.session) return request;
+      return inLane(request.type === 'lane-write' ? request.write : request, {
+        ...once,
+        openIndex: proof.openIndex,
+      });
+    });
+  }
+
   /** Once the fence has passed, each of these writes has taken effect or never will. */
   fenceOf(own: readonly RoundRequest[]): Fence {
     return (requester, done) => this.#parts.calls.start(this.#close(own, requester), done);
