@@ -117,6 +117,12 @@ export class Maintenance {
     return this.tableRepair.isBlocked || this.tableRepair.mustRebuild;
   }
 
+  /** This follower gets no entries until it has installed the offered snapshot, which may take minutes. */
+  get awaitsSnapshot(): boolean {
+    const { raft } = this.#options;
+    return raft.commitIndex < this.#offeredIndex && raft.role !== 'leader';
+  }
+
   /** A full disk blocks applying: either the log cannot grow, or the memtables are full and cannot be flushed. */
   get lacksSpace(): boolean {
     const { log, store } = this.#options.replica;

@@ -275,6 +275,7 @@ export class Replica {
   get servesReads(): boolean {
     if (this.maintenance.canApplyNothing || this.#options.log.damagedCount > 0) return false;
     if ((this.maintenance.lacksSpace || this.#disks.isSick) && !this.isLeader) return false;
+    if (this.maintenance.awaitsSnapshot) return false;
     return this.#raft.leader !== null && this.#raft.commitIndex - this.appliedIndex <= SERVING_LAG_MAX;
   }
 
@@ -483,9 +484,16 @@ export class Replica {
     this.maintenance.takeOffer(output);
     this.#disks.onOutput(output, nowMs);
     this.#outbox.persistAndSend(output);
+    if (output.snapshot !== null && this.maintenance.awaitsSnapshot) this.#giveUpRequests();
     if (output.isUnfinished) this.#planTurn();
     this.#readStates = output.reads;
     return this.#raft.isGathering ? 'messages' : 'messages-and-log';
+  }
+
+  /** The router then takes the reads to the leader, and asks it what became of the writes. */
+  #giveUpRequests(): void {
+    this.#reads.expire(Number.POSITIVE_INFINITY);
+    this.#proposals.onSnapshot(Number.POSITIVE_INFINITY);
   }
 
   #beginFullTurn(nowMs: number): void {

@@ -122,3 +122,52 @@ describe('a follower that lags behind the log', () => {
     expect(keys(rig, away)).toEqual(keys(rig, leader));
   });
 });
+
+describe('a node that fetches a long snapshot', () => {
+  const SLOW: Partial<NodeOptions> = {
+    ...SMALL,
+    snapshots: { logTailEntries: 10, chunkBytes: 500, bytesPerSecondMax: 1000 },
+    timeouts: { noLeaderMs: 30_000, answerMs: 60_000 },
+  };
+  const isFetching = (rig: ServerRig, id: number) =>
+    rig.machine(id).node?.replica.maintenance.snapshots.isBusy;
+
+  it('has the leader answer its reads', () => {
+    const rig = new ServerRig(3, SLOW);
+    const leader = rig.leader();
+    const [away] = others(rig, leader);
+    rig.crash(away);
+    fill(rig, leader, 'a');
+    rig.boot(away);
+    rig.network.block(`node${leader}`, `node${away}`);
+    rig.run(100);
+    const client = rig.connect(away);
+    expect(client.ask('PING\r\n', 20)).toBe('+PONG\r\n');
+    // The first read comes before the offer, and the second after it.
+    expect(client.ask('STRLEN a:19:19\r\n', 20)).toBe('');
+    rig.network.healAll();
+    rig.run(3000);
+    expect(client.take()).toBe(':80\r\n');
+    expect(client.ask('STRLEN a:19:19\r\n', 20)).toBe(':80\r\n');
+    expect(isFetching(rig, away)).toBe(true);
+  });
+
+  it('has the leader finish a write that it proposed before it was deposed', () => {
+    const rig = new ServerRig(3, SLOW);
+    const old = rig.leader();
+    const peers = others(rig, old);
+    const client = rig.connect(old);
+    expect(client.ask('INCR n\r\n')).toBe(':1\r\n');
+    for (const peer of peers) {
+      rig.network.block(`node${old}`, `node${peer}`);
+      rig.network.block(`node${peer}`, `node${old}`);
+    }
+    expect(client.ask('INCR n\r\n', 10)).toBe('');
+    rig.run(1500);
+    fill(rig, peers[0], 'a');
+    rig.network.healAll();
+    rig.run(3000);
+    expect(client.take()).toBe(':2\r\n');
+    expect(isFetching(rig, old)).toBe(true);
+  });
+});
