@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildSync } from 'esbuild';
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Lua 5.1 has no `math.type` of its own, so it knows no integers. */
@@ -24,11 +24,21 @@ const [{ text }] = buildSync({
   define: { 'import.meta.url': JSON.stringify(import.meta.url) },
 }).outputFiles;
 
-it.skipIf(process.platform !== 'linux').each([
-  ['exec "$0"', 'float'],
-  ['exec "$0" --jitless', 'integer'],
-  ['ulimit -v 4000000; exec "$0"', 'integer'],
-])('a script runs after `%s`', (command, type) => {
-  const options = { input: text, encoding: 'utf8', stdio: 'pipe' } as const;
-  expect(execFileSync('sh', ['-c', command, process.execPath], options)).toBe(type);
+function outputOf(command: string, input: string): string {
+  return execFileSync('sh', ['-c', command, process.execPath], { input, encoding: 'utf8', stdio: 'pipe' });
+}
+
+describe.skipIf(process.platform !== 'linux')('a script runs', () => {
+  it.each([
+    ['exec "$0"', 'float'],
+    ['exec "$0" --jitless', 'integer'],
+  ])('after `%s`', (command, type) => {
+    expect(outputOf(command, text)).toBe(type);
+  });
+
+  it('in a small address space, where only newer versions of Node have WebAssembly', () => {
+    const command = 'ulimit -v 4000000; exec "$0"';
+    const probe = "try { new WebAssembly.Memory({ initial: 1 }); process.stdout.write('yes'); } catch {}";
+    expect(outputOf(command, text)).toBe(outputOf(command, probe) === 'yes' ? 'float' : 'integer');
+  });
 });
