@@ -99,6 +99,11 @@ export class SimNetwork implements LinkOwner {
     for (const link of this.#links) if (link.joins(hostA, hostB)) link.hangUp();
   }
 
+  /** Sends a probe of TCP keep-alive on each connection of the process. */
+  probeFrom(process: SimProcess): void {
+    for (const link of this.#links) link.probeFrom(process);
+  }
+
   /** The number of connections that have at least one open side. */
   get size(): number {
     return this.#links.size;

@@ -1,5 +1,6 @@
 /** The hosts of a lab, and the faults that strike them. A fault that does not fit, such as a crash of a dead process, does nothing. */
 
+import { KEEP_ALIVE_MS } from '../../src/io/node/connection.ts';
 import { SimClock } from '../env/clock.ts';
 import { SimDisk } from '../env/disk.ts';
 import { SimNetwork } from '../env/network.ts';
@@ -102,6 +103,8 @@ export class Hosts {
       const host = { role, number: at + 1, name, lane: this.all.length, process, clock, disk, lives: 0 };
       process.onPanic = (error) => events.onPanic(host, error);
       this.all.push(host);
+      // Probes would change the saved scenarios of labs without processes.
+      if (role === 'node' && settings.processes.size > 0) this.#planProbes(process);
     };
     add('operator', 'operator', 0);
     const names = {
@@ -137,6 +140,8 @@ export class Hosts {
     const process = new SimProcess(`beside ${name}`, this.scheduler);
     const clock = new SimClock(this.scheduler, process, { offsetMs: 0, driftPpm: 0 });
     process.onPanic = host.process.onPanic;
+    this.#planProbes(process);
+
     process.run(() =>
       start({
         name,
@@ -145,6 +150,14 @@ export class Hosts {
         random: this.#random.fork(process.name),
       }),
     );
+  }
+
+  /** Our servers use TCP keep-alive, so they drop the connections of peers that have vanished. */
+  #planProbes(process: SimProcess): void {
+    this.scheduler.after(KEEP_ALIVE_MS * US_PER_MS, () => {
+      this.#network.probeFrom(process);
+      this.#planProbes(process);
+    });
   }
 
   /** A process has ended by itself. @param downMs Null if it does not start again. */

@@ -134,6 +134,10 @@ export class Link implements ChannelEnds, EndpointOwner {
     if (this.#server?.process === process) this.#server.onProcessCrash();
   }
 
+  probeFrom(process: SimProcess): void {
+    for (const endpoint of [this.client, this.#server]) if (endpoint?.process === process) endpoint.probe();
+  }
+
   onDue(channel: Channel): void {
     this.#parts.owner.onPacket?.(this, channel);
   }

@@ -99,6 +99,35 @@ describe('a process', () => {
   });
 
   it.each([
+    ['a node', {}],
+    ['the proxy', { proxy: true }],
+  ])('is dropped by the keep-alive of %s once it has vanished', async (_server, cluster) => {
+    const app = program(`import net from 'node:net';
+      for (let i = 0; i < 20; i++) net.connect(process.env.REDIS_PORT, process.env.REDIS_HOST).resume().write('SUBSCRIBE news\\r\\n')`);
+    const subscribers: number[] = [];
+    const { failure } = await played({
+      ...cluster,
+      nodes: 1,
+      processes: { app },
+      stormMs: 70_000,
+      async disturb({ sleep, crash, db }) {
+        await sleep(1000);
+        for (let round = 0; round < 2; round++) {
+          crash('app1', 100);
+          for (const ms of [2000, 30_000]) {
+            await sleep(ms);
+            const [, count] = (await db.command(['PUBSUB', 'NUMSUB', 'news'])) as unknown[];
+            subscribers.push(Number(count));
+          }
+        }
+      },
+    });
+    expect(failure).toBeNull();
+    const withVanished = expect.toSatisfy((count) => count > 20);
+    expect(subscribers).toEqual([withVanished, 20, withVanished, 20]);
+  });
+
+  it.each([
     ['for (const end = Date.now() + 5; Date.now() < end; );', /waits for the clock/],
     [Buffer.from('\uFEFFconsole.log(1)', 'utf16le'), /main.js: save it as UTF-8/],
     ['\nlet = = 1', /main.js: Unexpected token \(2:6\)/],
