@@ -62,7 +62,7 @@ describe.skipIf(programs.length === 0)('the drivers together', () => {
         });
 
         const token = await holder.call<number>({ ...lock, op: 'lock', ttlMs: 1500 });
-        holder.freeze();
+        await holder.freeze();
         const lateWrite = holder.send(write('late'));
         expect(await rival.call({ ...lock, op: 'lock', ttlMs: 600_000 })).toBeGreaterThan(token);
         await rival.call(write('in time'));

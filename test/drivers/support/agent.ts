@@ -1,6 +1,7 @@
 /** Talks to a driver's agent, a process that runs calls given as lines of JSON. See `clients/conformance/README.md`. */
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, execFileSync, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { eventually } from '../../process/cluster.ts';
 import type { Program } from '../toolchain.ts';
 import { usableToolchains } from '../toolchains.ts';
 
@@ -18,7 +19,7 @@ export interface Answer {
 export type Call = Readonly<Record<string, unknown>>;
 
 /** Only catches hangs, so it leaves room for a busy machine. */
-const EXIT_MS = 20_000;
+const WAIT_MS = 20_000;
 const SHOWN_CHARACTERS_MAX = 4000;
 
 /** Builds the agents of the selected drivers. `ENVELOPEDB_AGENT` is the shell command of another, to test instead. */
@@ -76,8 +77,13 @@ export class Agent {
   }
 
   /** Suspends the process without warning, until `thaw` resumes it. */
-  freeze(): void {
+  async freeze(): Promise<void> {
     this.#child.kill('SIGSTOP');
+    // Until one thread has taken the signal, the others can still run calls.
+    await eventually('a suspended agent', WAIT_MS, async () => {
+      const state = execFileSync('ps', ['-o', 'state=', '-p', String(this.#child.pid)]);
+      return state.includes('T') || null;
+    });
   }
 
   thaw(): void {
@@ -87,7 +93,7 @@ export class Agent {
   /** Ends the agent's input. Rejects unless the agent then exits cleanly. */
   async stop(): Promise<void> {
     this.#child.stdin.end();
-    const timer = setTimeout(() => this.kill(), EXIT_MS);
+    const timer = setTimeout(() => this.kill(), WAIT_MS);
     const exit = await this.#exit;
     clearTimeout(timer);
     if (exit !== 0) throw this.#broken;
