@@ -1,5 +1,5 @@
-/** redis-cli and redis-benchmark, and the commands of docs/security.md, where the machine has those tools. */
-import { execFile, spawn, spawnSync } from 'node:child_process';
+/** redis-cli and redis-benchmark, and the commands of the README and docs/security.md, where the machine has those tools. */
+import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,6 +8,7 @@ import { promisify } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ProcessCluster } from './cluster.ts';
 import { freeRange } from './ports.ts';
+import { RawConnection } from './raw_connection.ts';
 
 const NEEDS =
   'redis-cli --tls --version && redis-benchmark --version && openssl version | grep -v "OpenSSL 1\\|Libre"';
@@ -22,13 +23,38 @@ async function shell(line: string, cwd = tmpdir()): Promise<string> {
   return (stdout + stderr).trim();
 }
 
+/** Types the README's first commands at each prompt that it names. Each prompt splits and unquotes a line in its own way. */
+async function expectReadmeAtEveryPrompt(port: number): Promise<void> {
+  const readme = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');
+  const input = /```text\n(.*?)```/s.exec(readme)?.[1] ?? '';
+  const prompts = [
+    ['redis-cli', '-p', String(port)],
+    [process.execPath, ...ProcessCluster.program, 'cli', `127.0.0.1:${port}`],
+  ];
+  for (const [program, ...args] of prompts) {
+    expect(execFileSync(program, args, { input, encoding: 'utf8' }), program).toBe('2\nAlice\nOK\n\n');
+    // The next prompt must store the value itself.
+    await shell(`redis-cli -p ${port} FLUSHALL`);
+  }
+  const asNetcat = await RawConnection.open(port);
+  onTestFinished(() => asNetcat.close());
+  expect(await asNetcat.send(input.trimEnd().split('\n'))).toEqual([
+    { type: 'integer', value: 2 },
+    { type: 'bulk', value: Buffer.from('Alice') },
+    { type: 'simple', text: 'OK' },
+    { type: 'bulk', value: null },
+  ]);
+  await shell(`redis-cli -p ${port} FLUSHALL`);
+}
+
 describe.skipIf(!isThere)("Redis' tools", () => {
-  it('work in each of their modes', async () => {
+  it("work in each of their modes, and take the README's lines as our prompt and nc do", async () => {
     const cluster = await ProcessCluster.prepare([], 1);
     onTestFinished(() => cluster.stop());
     const [port] = cluster.ports;
     cluster.start(port);
     await cluster.allAnswer();
+    await expectReadmeAtEveryPrompt(port);
     const cli = `redis-cli -p ${port}`;
     expect(await shell(`seq 500 | sed 's/.*/SET a-long-key:& &/' | ${cli} --pipe`)).toContain(
       'errors: 0, replies: 500',
