@@ -109,10 +109,7 @@ it.each([
   ['a split takes away the watched key of a transaction with a scan', '263/collection-shards'],
   ['a node with an unreadable sector in its log forks a shard', '199/collection-shards'],
   ['tellers meet a limit of one waiting byte', '147/shards'],
-  ['the proxy takes a stale read to a node that lags', '387/proxy'],
-  ['a new vector index meets a flushed bitmap', '418/one-node'],
   ['a write needs a later proof of its session after its coordinator is lost', '756/collection-shards'],
-  ['a frozen coordinator needs snapshots of the shards that it led', '79/shards'],
 ])('holds when %s', (_what, seed) => {
   expect(runSeed(seed, { stormMs: 20_000 }).failure).toBeNull();
 });

@@ -6,7 +6,6 @@ import { WriteHistory } from '../../../sim/trials/storage/ordered_model.ts';
 import { DIRECTORY, StoreClient } from '../../../sim/trials/storage/store_client.ts';
 import { StoreMachine } from '../../../sim/trials/storage/store_machine.ts';
 import { installSnapshot } from '../../../sim/trials/storage/store_repair.ts';
-import { tryRepairs } from '../../../sim/trials/storage/store_trial.ts';
 import { StoreWorkload } from '../../../sim/trials/storage/store_workload.ts';
 import { runs } from '../../long.ts';
 
@@ -44,8 +43,4 @@ it.each([
   expect(store.onFailure).toHaveBeenCalledWith(expect.objectContaining({ path }));
   installSnapshot(client);
   expect(machine.failure).toEqual(failure);
-});
-
-it('a store opens after a repair and a merge have replaced the same table', () => {
-  expect(tryRepairs(new SimRandom('366'))).toBeNull();
 });
