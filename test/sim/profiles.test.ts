@@ -101,10 +101,6 @@ it('a scenario with an unknown profile is refused', () => {
   );
 });
 
-it('holds when a script sends RESTORE to a cluster that does not have it yet', () => {
-  expect(runSeed('500071/one-node', { stormMs: 20_000 }).failure).toBeNull();
-});
-
 it.each([
   ['a split takes away the watched key of a transaction with a scan', '263/collection-shards'],
   ['a node with an unreadable sector in its log forks a shard', '199/collection-shards'],

@@ -1,11 +1,15 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SimRandom } from '../../../sim/env/random.ts';
+import { CommandDraws } from '../../../sim/model/command_draws.ts';
 import { Draft, type Records } from '../../../sim/model/database.ts';
 import { execute } from '../../../sim/model/execute.ts';
 import { Generator } from '../../../sim/model/generator.ts';
 import { commandsIn, type Request, wireOf } from '../../../sim/model/request.ts';
 import { Syntax } from '../../../sim/model/syntax.ts';
 import { TABLE } from '../../../sim/model/table.ts';
+import { AuditedWorkload } from '../../../sim/world/audit/workload.ts';
+import { World } from '../../../sim/world/world.ts';
+import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { COMMAND_TABLE } from '../../../src/server/features/command_table.ts';
 
 /** The commands that the generator does not draw, by the start of their verb. The first reason that matches counts. */
@@ -62,6 +66,30 @@ describe('the generator', () => {
       return unsent.map((word) => `${syntax}: ${word}`);
     });
     expect(missing).toEqual([]);
+  });
+
+  it.each([
+    ['never catch the refusal of a cluster that lacks it', PeerRevision.Payloads - 1, ['call']],
+    ['may catch its errors once the cluster has it', PeerRevision.Payloads, ['call', 'pcall']],
+  ])('draws scripts with RESTORE that %s', (_what, from, expected) => {
+    const drawn = vi
+      .spyOn(CommandDraws.prototype, 'command')
+      .mockReturnValue(['RESTORE', 'k', '0', 'payload']);
+    onTestFinished(() => drawn.mockRestore());
+    const audit = { clients: 0, drivers: 0, isSplit: true, upgrade: { from, atMs: 1000 } };
+    const calls: string[] = [];
+    for (let seed = 0; seed < 20 && calls.length < 30; seed++) {
+      const world = new World(`${seed}/one-node`, null, null);
+      world.enter(() => {
+        const { generator } = new AuditedWorkload(world, audit).audit;
+        for (let count = 0; count < 400; count++) {
+          const { action } = generator.request('connection');
+          if ('script' in action && action.script.some(([verb]) => verb === 'RESTORE'))
+            calls.push(action.through);
+        }
+      });
+    }
+    expect([...new Set(calls)].sort()).toEqual(expected);
   });
 });
 
