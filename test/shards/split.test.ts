@@ -80,6 +80,25 @@ describe('a split', () => {
     expect(client.ask(`MGET ${low} ${high}`)).toEqual([null, null]);
   });
 
+  it('does not abort a transaction with a scan, whose watched key it has just moved', () => {
+    const rig = filled();
+    // The first step of a split gives all keys to one shard.
+    rig.shardsOf(1).first.router.route([{ type: 'shard-split', at: 0 }], () => {});
+    rig.run(2000);
+    const leaders = [rig.leader(), rig.client().shards()[0].leader];
+    const [id] = [1, 2, 3].filter((node) => !leaders.includes(node));
+    const [watcher, high] = [rig.client(id), keyIn(1, 2)];
+    watcher.pipeline(`SET ${high} a`, `WATCH ${high}`, 'MULTI', `KEYS ${high}`, `APPEND ${high} b`);
+    // The node misses the split, so it sends the transaction to the shard that had all keys.
+    rig.machine(id).process.pause();
+    watcher.send('EXEC');
+    expect(rig.client(leaders[0]).ask('SHARD SPLIT INTO 2')).toBe('OK');
+    rig.run(2000);
+    expect(rig.shardsOf(leaders[1]).map.all[0].state).toMatchObject({ end: 8192, sweepFrom: null });
+    rig.machine(id).process.resume();
+    expect(watcher.next()).toEqual([[high], 2]);
+  });
+
   it.each([
     ['its log', {}],
     ['snapshots', { snapshots: { logTailEntries: 0 } }],
