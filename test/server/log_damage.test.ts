@@ -420,6 +420,20 @@ describe('a sector that cannot be read', () => {
     expect(machine.node).toBeNull();
     expect(machine.failure?.message).toMatch(/EIO/);
   });
+
+  it('stops the node in order when it forks a shard, whose log may have been there', () => {
+    const { rig, leader, followers } = written();
+    const [id] = followers;
+    const machine = rig.machine(id);
+    rig.kill(id);
+    const { path, offset } = entryAt(rig, machine, 10);
+    machine.disk.breakSector(path, offset);
+    rig.boot(id);
+    rig.run(2500);
+    expect(machine.failure).toBeNull();
+    expect(rig.connect(leader).ask('SHARD SPLIT INTO 2\r\n', 2000)).toBe('+OK\r\n');
+    expect(machine.failure?.message).toContain(`${path}: EIO`);
+  });
 });
 
 describe('a segment whose file is missing', () => {

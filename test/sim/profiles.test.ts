@@ -102,7 +102,6 @@ it('a scenario with an unknown profile is refused', () => {
 });
 
 it.each([
-  ['a node with an unreadable sector in its log forks a shard', '199/collection-shards'],
   ['tellers meet a limit of one waiting byte', '147/shards'],
   ['a write needs a later proof of its session after its coordinator is lost', '756/collection-shards'],
 ])('holds when %s', (_what, seed) => {
