@@ -6,7 +6,9 @@ import type { Machine } from '../../sim/world/machine.ts';
 import { NO_FAULTS, PLAIN_SURROUNDINGS, PLAIN_TUNING } from '../../sim/world/options.ts';
 import { recordSeed, runWorld } from '../../sim/world/run.ts';
 import type { Scenario } from '../../sim/world/scenario.ts';
+import { Tellers } from '../../sim/world/shards/tellers.ts';
 import { World } from '../../sim/world/world.ts';
+import { DEFAULT_FLOW } from '../../src/raft/flow.ts';
 
 const STORM_MS = 3000;
 const plain: Scenario = withoutFaults(recordSeed('strokes', STORM_MS, 'none').scenario);
@@ -277,5 +279,27 @@ describe('a disk fault', () => {
     const slow = vi.spyOn(storm.machine.disk, 'setSlowness');
     storm.run();
     expect(slow.mock.calls[0]).toEqual([10]);
+  });
+});
+
+describe('a limit of one waiting byte', () => {
+  it.each([
+    ['excuses refusals to the tellers if the world has set it', 1, undefined],
+    ['fails the tellers otherwise', DEFAULT_FLOW.uncommittedBytesMax, expect.stringMatching(/writes wait$/)],
+  ])('%s', (_what, declaredBytes, problem) => {
+    const tuning = { ...PLAIN_TUNING, flow: { ...DEFAULT_FLOW, uncommittedBytesMax: 1 } };
+    const world = new World(plain.seed, { ...plain, options: { ...plain.options, tuning } }, null);
+    world.enter(() => {
+      for (const machine of world.machines) world.lifecycle.boot(machine);
+      world.advance(2000);
+      world.operate(1, 'SHARD SPLIT INTO 2');
+      world.advance(3000);
+      // The nodes keep the limit with which they have started.
+      tuning.flow = { ...DEFAULT_FLOW, uncommittedBytesMax: declaredBytes };
+      const tellers = new Tellers(world);
+      expect(tellers.canRun).toBe(true);
+      tellers.run();
+    });
+    expect(world.failure?.message).toEqual(problem);
   });
 });

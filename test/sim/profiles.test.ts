@@ -102,7 +102,6 @@ it('a scenario with an unknown profile is refused', () => {
 });
 
 it.each([
-  ['tellers meet a limit of one waiting byte', '147/shards'],
   ['a write needs a later proof of its session after its coordinator is lost', '756/collection-shards'],
 ])('holds when %s', (_what, seed) => {
   expect(runSeed(seed, { stormMs: 20_000 }).failure).toBeNull();
