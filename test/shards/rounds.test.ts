@@ -160,9 +160,9 @@ describe('a script across shards', () => {
 
 describe('a transfer whose coordinator is frozen', () => {
   /** Node 1 then coordinates for node 2, whose client is returned. */
-  function meet(rig: ShardRig): ShardClient {
+  function meet(rig: ShardRig, calls = 100): ShardClient {
     const clients = [rig.client(1), rig.client(2)];
-    loop(rig, clients, TRANSFER, 100);
+    loop(rig, clients, TRANSFER, calls);
     return clients[1];
   }
 
@@ -176,6 +176,23 @@ describe('a transfer whose coordinator is frozen', () => {
     rig.machine(1).process.resume();
     rig.run(2000);
     expect(client.ask(`MGET ${A} ${B}`)).toEqual(['201', '201']);
+  });
+
+  it('counts once if a shard wants a later proof of its session', () => {
+    const rig = start();
+    const client = meet(rig, 20);
+    const { first, map, sessions } = rig.shardsOf(2);
+    // The shard of C has not seen the session of node 2, and forgets others as of an index that this node has yet to reach.
+    const closedIndex = first.store.appliedIndex + 1;
+    map.all[2].router.route([{ type: 'sessions-forget', sessions: [], closedIndex }], () => {});
+    rig.run(20);
+    const doubt = vi.spyOn(sessions, 'doubt');
+    rig.machine(1).process.pause();
+    expect(client.pipeline('MULTI', `INCR ${A}`, `INCR ${C}`, 'EXEC')[3]).toEqual([41, 1]);
+    expect(doubt).toHaveBeenCalled();
+    rig.machine(1).process.resume();
+    rig.run(2000);
+    expect(client.ask(`MGET ${A} ${C}`)).toEqual(['41', '1']);
   });
 
   it("has no effect after its connection's next command, if its outcome was unknown", () => {

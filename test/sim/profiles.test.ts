@@ -100,9 +100,3 @@ it('a scenario with an unknown profile is refused', () => {
     '`options.profile` is not one of',
   );
 });
-
-it.each([
-  ['a write needs a later proof of its session after its coordinator is lost', '756/collection-shards'],
-])('holds when %s', (_what, seed) => {
-  expect(runSeed(seed, { stormMs: 20_000 }).failure).toBeNull();
-});
