@@ -177,8 +177,8 @@ function greeting(leader: string, ports: readonly number[], { data, flags, shard
   ];
   const plain = [
     `  nc ${HOST} ${ports[0]}`,
-    '  SET user:1 {"name": "Alice", "score": 100}',
-    '  JGET user:1 name',
+    '  HSET user:1 name Alice score 100',
+    '  HGET user:1 name',
     '',
     `or with Redis' tools: redis-cli -p ${ports[0]}. Ctrl-C stops the cluster.`,
   ];

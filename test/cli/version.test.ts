@@ -11,6 +11,7 @@ const STATED: readonly (readonly [string, RegExp])[] = [
   ['clients/rust/Cargo.toml', /^version = "(.*)"/gm],
   ['clients/rust/Cargo.lock', /name = "envelopedb"\nversion = "(.*)"/g],
   ...[
+    'README.md',
     'clients/typescript/README.md',
     'deploy/Dockerfile',
     'deploy/compose.yaml',
