@@ -34,6 +34,8 @@ export interface CampaignOptions {
   readonly failures: string | null;
   /** Fail the campaign if it never reaches one of the coverage marks. */
   readonly requireMarks: boolean;
+  /** Ends the campaign early, once it has run so many seeds and has reached these marks. */
+  readonly enough?: { readonly seeds: number; readonly marks: readonly string[] };
   /** Report the branches of `src` that no seed ran. Counting them slows the runs. */
   readonly coverage?: boolean;
 }
@@ -201,8 +203,10 @@ export class Campaign {
   }
 
   #takeOrder(): SeedOrder | null {
-    const { first, seeds, seconds, stormMs, untilFailure } = this.#options;
+    const { first, seeds, seconds, stormMs, untilFailure, enough } = this.#options;
     if (this.#isStopped || (untilFailure && this.#failed.length > 0)) return null;
+    if (enough && this.#seeds >= enough.seeds && enough.marks.every((mark) => this.#marks.has(mark)))
+      return null;
     if (seconds !== null && performance.now() - this.#startedAt > seconds * 1000) return null;
     const before = this.#first.shift();
     if (before !== undefined) return before;

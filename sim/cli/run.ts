@@ -6,6 +6,7 @@ import type { RunResult } from '../world/result.ts';
 import { count, quoted, refuse, UsageError } from './arguments.ts';
 import { Campaign } from './campaign.ts';
 import { Comparison } from './comparison.ts';
+import { declaredMarks } from './marks.ts';
 import { REPORT_OPTIONS, type ReportOptions, runWithReport } from './outputs.ts';
 import { SUBJECT_HELP, SUBJECT_OPTIONS, type Subject, subjectOf } from './subject.ts';
 import { formatSummary, labCounts } from './summary.ts';
@@ -24,6 +25,7 @@ ${SUBJECT_HELP}  --seed S         run this one seed (any text) and print what it
   --until-failure  stop at the first failing seed
   --failures FILE  keep failing seeds there, and run them first the next time
   --require-marks  fail when a mark in the code was never reached
+  --until-marks N  the same, but stop as soon as N seeds have run and every mark is reached
   --coverage       list the branches of src that no seed ran, and the features that never met
   --json           the summary as JSON
 
@@ -49,6 +51,7 @@ const OF_A_CAMPAIGN = [
   'until-failure',
   'failures',
   'require-marks',
+  'until-marks',
   'coverage',
   'json',
 ] as const;
@@ -57,7 +60,7 @@ const OF_A_RECORD = ['trace', 'output', 'report', 'transcript', 'history'] as co
  * These options need trials. Without them, a seed that failed in a trial would seem fixed, and the trials' coverage marks
  * would seem unreachable.
  */
-const NEEDS_TRIALS = ['failures', 'require-marks'] as const;
+const NEEDS_TRIALS = ['failures', 'require-marks', 'until-marks'] as const;
 const DEFAULT_SEEDS = 200;
 
 export async function runCommand(args: readonly string[]): Promise<number> {
@@ -75,6 +78,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
       'until-failure': { type: 'boolean' },
       failures: { type: 'string' },
       'require-marks': { type: 'boolean' },
+      'until-marks': { type: 'string' },
       coverage: { type: 'boolean' },
       json: { type: 'boolean' },
       twice: { type: 'boolean' },
@@ -113,12 +117,17 @@ export async function runCommand(args: readonly string[]): Promise<number> {
   }
   refuse(values, ['twice', 'mutant', ...OF_A_RECORD], 'is for one run: name its seed with --seed');
   if (values.lab !== undefined)
-    refuse(values, ['no-trials', 'require-marks', 'coverage'], "is for EnvelopeDB's world, not for a lab");
+    refuse(
+      values,
+      ['no-trials', 'require-marks', 'until-marks', 'coverage'],
+      "is for EnvelopeDB's world, not for a lab",
+    );
   if (values['no-trials'] === true)
     refuse(values, NEEDS_TRIALS, 'needs the trials, which --no-trials leaves out');
-  if (IS_BUILT) refuse(values, ['coverage'], 'needs a clone of the repository');
+  if (IS_BUILT) refuse(values, ['coverage', 'until-marks'], 'needs a clone of the repository');
   const minutes = count(values.minutes, 'minutes', 0, 1);
   const seconds = 60 * minutes + count(values.seconds, 'seconds', 0, 1);
+  const seedsMin = count(values['until-marks'], 'until-marks', 0, 1);
   const campaign = new Campaign({
     first: count(values.first, 'first', 1),
     seeds: values.seeds === undefined && seconds > 0 ? null : count(values.seeds, 'seeds', DEFAULT_SEEDS, 1),
@@ -129,7 +138,8 @@ export async function runCommand(args: readonly string[]): Promise<number> {
     jobs: values.jobs === undefined ? null : count(values.jobs, 'jobs', 1, 1),
     untilFailure: values['until-failure'] === true,
     failures: values.failures ?? null,
-    requireMarks: values['require-marks'] === true,
+    requireMarks: values['require-marks'] === true || seedsMin > 0,
+    ...(seedsMin > 0 && { enough: { seeds: seedsMin, marks: declaredMarks('sometimes') } }),
     coverage: values.coverage === true,
   });
   // The first Ctrl-C ends the campaign with a summary. The second exits at once.

@@ -112,6 +112,14 @@ describe('a campaign', () => {
     expect(shown[1]).toContain(`, ${marks} marks, 0 failed`);
   });
 
+  it('ends early once it has both enough seeds and the wanted marks', async () => {
+    const [first, second] = ['1', '2'].map((seed) => runSeed(seed, { stormMs: 200, trials: 'none' }).marks);
+    const onlyInSecond = second.filter((mark) => !first.includes(mark));
+    const seedsUntil = async (seeds: number, marks: readonly string[]) =>
+      (await new Campaign({ ...OPTIONS, seeds: 3, trials: 'none', enough: { seeds, marks } }).run()).seeds;
+    expect([await seedsUntil(1, onlyInSecond), await seedsUntil(2, first)]).toEqual([2, 2]);
+  });
+
   it('returns the results so far when it is stopped', async () => {
     let nowMs = 0;
     const line = new ProgressLine({ write: () => campaign.stop() }, () => {
