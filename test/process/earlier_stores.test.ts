@@ -25,6 +25,7 @@ import { HELD as LARGE } from '../fixtures/with_large_values.ts';
 import { HELD as LATER_TYPES } from '../fixtures/with_later_types.ts';
 import { HELD as NARROW_PATHS } from '../fixtures/with_narrow_paths.ts';
 import { HELD as ORIGINS } from '../fixtures/with_origins.ts';
+import { HELD as RESIDENT_VALUES } from '../fixtures/with_resident_values.ts';
 import { HELD as SECOND_VERSIONS } from '../fixtures/with_second_versions.ts';
 import { HELD as SHARDED_COLLECTIONS } from '../fixtures/with_sharded_collections.ts';
 import { HELD as SHARDS } from '../fixtures/with_shards.ts';
@@ -122,6 +123,7 @@ it.each([
   ['with-corrections', '5adacd4a', CORRECTIONS],
   ['with-narrow-paths', '929fed36', NARROW_PATHS],
   ['with-shared-rounds', 'bcc708bf', SHARED_ROUNDS],
+  ['with-resident-values', '3580d459', RESIDENT_VALUES],
 ] as const)('opens the store %s of commit %s', async (store, commit, held) => {
   await expectAnswers(await start(await prepareWith(commit, store)), held);
 });
