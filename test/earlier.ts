@@ -1,29 +1,56 @@
-/** The earlier releases against which upgrades are tested. `build_earlier.ts` builds them from the history. */
-import { existsSync } from 'node:fs';
+/** The earlier releases against which upgrades are tested. The first test that needs one builds it from the history. */
+import { execFile, spawnSync } from 'node:child_process';
+import { rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { extract } from 'tar';
+import { canRun } from './drivers/toolchain.ts';
+import { madeOnce } from './made_once.ts';
 
 export interface Release {
-  readonly commit: string;
   /** A built checkout. */
   readonly directory: string;
   /** Node's arguments for its `envelopedb`. */
   readonly program: readonly string[];
+  /** False where git or the history is missing. */
   readonly isBuilt: boolean;
 }
 
-const CACHE = fileURLToPath(new URL('../node_modules/.cache/releases', import.meta.url));
+/** Their peer revisions are 11, 16 and 19. */
+const COMMITS = { '0.1.0': '1313660f', '1.0.0': 'fe50d9d5', '1.1.0': '3580d459' };
+const ROOT = fileURLToPath(new URL('..', import.meta.url));
+const TSC = join(ROOT, 'node_modules/typescript/bin/tsc');
+const run = promisify(execFile);
 
-function release(commit: string, directory = join(CACHE, commit)): Release {
-  const main = resolve(directory, 'dist/src/cli/main.js');
-  return { commit, directory: resolve(directory), program: [main], isBuilt: existsSync(main) };
+export async function release(version: keyof typeof COMMITS): Promise<Release> {
+  const commit = COMMITS[version];
+  const directory = join(ROOT, 'node_modules/.cache/releases', commit);
+  const isKnown = spawnSync('git', ['cat-file', '-e', commit], { cwd: ROOT }).status === 0;
+  const isBuilt = canRun(`the upgrade from ${version}`, isKnown ? null : 'git and the whole history');
+  if (isBuilt) await madeOnce(directory, (draft) => build(commit, draft));
+  return { directory, program: programIn(directory), isBuilt };
 }
 
-/** Version 1.0.0, of peer revision 16. */
-export const LAST_RELEASE = release('fe50d9d5');
-/** The last build of version 0.1.0, of peer revision 11. */
-export const FIRST_RELEASE = release('1313660f');
-/** For tests that hold for any earlier version. */
-export const EARLIER = process.env.ENVELOPEDB_EARLIER
-  ? release('', process.env.ENVELOPEDB_EARLIER)
-  : LAST_RELEASE;
+/** For tests that hold for any earlier version. `ENVELOPEDB_EARLIER` names another built checkout. */
+export async function lastRelease(): Promise<Release> {
+  const other = process.env.ENVELOPEDB_EARLIER;
+  if (!other) return await release('1.1.0');
+  return { directory: resolve(other), program: programIn(other), isBuilt: true };
+}
+
+function programIn(directory: string): string[] {
+  return [resolve(directory, 'dist/src/cli/main.js')];
+}
+
+/** Each release gets its own locked packages. */
+async function build(commit: string, cwd: string): Promise<void> {
+  const file = join(cwd, 'sources.tar');
+  await run('git', ['archive', '--output', file, commit], { cwd: ROOT });
+  await extract({ file, cwd });
+  rmSync(file);
+  const install = ['ci', '--omit=dev', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund'];
+  await run('npm', install, { cwd });
+  const options = ['--project', 'tsconfig.build.json', '--noCheck', '--declaration', 'false'];
+  await run(process.execPath, [TSC, ...options], { cwd });
+}

@@ -1,6 +1,6 @@
 /**
  * Recall of a vector set with default settings, against NumPy's exact search (see exact.py). The bench and
- * `test/bench/sentences.test.ts` share the measurement.
+ * `test/bench/sentences` share the measurement.
  */
 
 import { execFileSync } from 'node:child_process';

@@ -177,6 +177,9 @@ export const FINDERS: Readonly<Record<string, string>> = {
     sick-node-campaigns suspended-entry-is-digested`,
 };
 
+/** No known seed finds these, so `npm run test:long` does not hunt them. */
+export const NEVER_FOUND: readonly string[] = [];
+
 export function finderOf(bug: string): string | undefined {
   return Object.keys(FINDERS).find((part) => FINDERS[part].split(/\s+/).includes(bug));
 }

@@ -1,4 +1,4 @@
-/** Errors that make `--join` fail at once. `test/process/join_waits.test.ts` covers the ones that it retries. */
+/** Errors that make `--join` fail at once. `test/process/join_waits` covers the ones that it retries. */
 import { createServer, type Server } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { askToJoin } from '../../src/cli/joining.ts';

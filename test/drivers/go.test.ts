@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from '../process/cluster.ts';
 import { GOFLAGS, MODULE_DIRECTORY, run, toolchain } from './go.ts';
 import { isUsable } from './toolchain.ts';
@@ -43,8 +44,9 @@ describe.skipIf(!isUsable(toolchain))('the Go driver', () => {
     await run('go', ['vet', './...'], join(MODULE_DIRECTORY, 'bench'));
   });
 
-  it('passes its unit tests under the race detector', async () => {
-    await run('go', ['test', '-race', '-vet=off', '-count=1', '.']);
+  it('passes its unit tests, in the long run under the race detector', async () => {
+    // That detector needs its own build of the standard library.
+    await run('go', ['test', ...(IS_LONG ? ['-race'] : []), '-vet=off', '-count=1', '.']);
   });
 
   it('has current generated code', async () => {

@@ -1,10 +1,11 @@
 /** The Python driver's toolchain: one virtual environment with the pinned tools, which imports the driver from its source. */
 import { execFile, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { madeOnce } from '../made_once.ts';
 import { cacheOf, type Toolchain } from './toolchain.ts';
 
 export const PROJECT = fileURLToPath(new URL('../../clients/python', import.meta.url));
@@ -34,31 +35,14 @@ export async function virtualEnvironment(
   const { stdout: base } = await run('python3', ['-c', 'import sys; print(sys.executable, sys.version)']);
   const inputs = createHash('sha256').update(base).update(sources.join()).update(readFileSync(requirements));
   const directory = join(cacheOf('python'), `env-${inputs.digest('hex').slice(0, 12)}`);
-  if (!existsSync(directory)) await createEnvironment(directory, requirements, sources);
-  return join(directory, 'bin', 'python');
-}
-
-/** Builds under another name and renames, so that another process never sees half an environment. */
-async function createEnvironment(
-  directory: string,
-  requirements: string,
-  sources: readonly string[],
-): Promise<void> {
-  mkdirSync(cacheOf('python'), { recursive: true });
-  const draft = mkdtempSync(`${directory}-`);
-  try {
+  await madeOnce(directory, async (draft) => {
     const interpreter = join(draft, 'bin', 'python');
     await run('python3', ['-m', 'venv', draft]);
     await run(interpreter, ['-m', 'pip', 'install', '--quiet', '--no-compile', '-r', requirements]);
     const { stdout } = await run(interpreter, ['-c', 'import site; print(site.getsitepackages()[0])']);
     writeFileSync(join(stdout.trim(), 'sources.pth'), sources.join('\n'));
-    renameSync(draft, directory);
-  } catch (error) {
-    // Another process may have finished first.
-    if (!existsSync(directory)) throw error;
-  } finally {
-    rmSync(draft, { recursive: true, force: true });
-  }
+  });
+  return join(directory, 'bin', 'python');
 }
 
 export const toolchain: Toolchain = {

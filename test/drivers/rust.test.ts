@@ -88,25 +88,28 @@ describe.skipIf(!isUsable(toolchain))('the Rust driver', { timeout: 900_000 }, (
       await tryOut('from-package', [add, ...ADDS.slice(1)], EXAMPLES, 'package');
     });
 
-    it.runIf(IS_LONG)("installs from a git URL, and runs the README's first example", async () => {
-      const repository = join(directory, basename(directory));
-      mkdirSync(repository);
-      const filter = (path: string): boolean => path !== join(CRATE, 'target');
-      cpSync(CRATE, join(repository, 'clients/rust'), { recursive: true, filter });
-      const author = [
-        '-c',
-        'user.name=Test',
-        '-c',
-        'user.email=test@example.com',
-        '-c',
-        'commit.gpgsign=false',
-      ];
-      for (const args of [['init'], ['add', '.'], [...author, 'commit', '-m', 'Add the driver']]) {
-        await run('git', args, repository);
-      }
-      const add = ADDS[0].map((word) => (word.startsWith('https:') ? pathToFileURL(repository).href : word));
-      await tryOut('from-git', [add, ADDS[1]], EXAMPLES.slice(0, 1), 'git');
-    });
+    if (IS_LONG)
+      it("installs from a git URL, and runs the README's first example", async () => {
+        const repository = join(directory, basename(directory));
+        mkdirSync(repository);
+        const filter = (path: string): boolean => path !== join(CRATE, 'target');
+        cpSync(CRATE, join(repository, 'clients/rust'), { recursive: true, filter });
+        const author = [
+          '-c',
+          'user.name=Test',
+          '-c',
+          'user.email=test@example.com',
+          '-c',
+          'commit.gpgsign=false',
+        ];
+        for (const args of [['init'], ['add', '.'], [...author, 'commit', '-m', 'Add the driver']]) {
+          await run('git', args, repository);
+        }
+        const add = ADDS[0].map((word) =>
+          word.startsWith('https:') ? pathToFileURL(repository).href : word,
+        );
+        await tryOut('from-git', [add, ADDS[1]], EXAMPLES.slice(0, 1), 'git');
+      });
   });
 });
 

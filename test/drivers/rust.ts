@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { cacheOf, type Program, type Toolchain } from './toolchain.ts';
 
 export const CRATE = fileURLToPath(new URL('../../clients/rust', import.meta.url));
-export const TARGET = join(cacheOf('rust'), 'target');
+export const TARGET = process.env.CARGO_TARGET_DIR || join(cacheOf('rust'), 'target');
 
 /** Debug information and incremental builds only make a cold build slower. */
 const ENVIRONMENT = { CARGO_TARGET_DIR: TARGET, CARGO_PROFILE_DEV_DEBUG: 'false', CARGO_INCREMENTAL: '0' };

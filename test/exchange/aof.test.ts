@@ -1,4 +1,4 @@
-/** The readers of append-only files. `test/process/move_files.test.ts` imports those of a real Redis. */
+/** The readers of append-only files. `test/process/move_files` imports those of a real Redis. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { encodeCommand } from '../../src/client/command_connection.ts';

@@ -251,7 +251,7 @@ describe.skipIf(process.platform !== 'linux' || !canMap())('removing a file', ()
     const { ended, calls } = fillThreadPool();
     for (const path of paths) disk.remove(path);
     expect(readdirSync(root)).toEqual([]);
-    const removed = (): number => openPaths().filter((path) => path.endsWith(' (deleted)')).length;
+    const removed = (): number => openPaths().filter((path) => path.startsWith(`${root}/`)).length;
     expect(removed()).toBeGreaterThan(0);
     expect(removed()).toBeLessThanOrEqual(32);
     await settle(() => removed() === 0);

@@ -4,10 +4,11 @@
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { cpSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { madeOnce } from '../made_once.ts';
 
 const SOURCE = fileURLToPath(new URL('node', import.meta.url));
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/jobs', import.meta.url));
@@ -17,22 +18,9 @@ const INSTALL = ['ci', '--ignore-scripts', '--omit=optional', '--prefer-offline'
 export async function nodeLibraries(): Promise<string> {
   const lock = createHash('sha256').update(readFileSync(join(SOURCE, 'package-lock.json')));
   const directory = join(CACHE, `node-${lock.digest('hex').slice(0, 12)}`);
-  if (!existsSync(directory)) await install(directory);
-  return join(directory, 'node_modules');
-}
-
-/** Installs under another name and renames, so that another process never sees half an install. */
-async function install(directory: string): Promise<void> {
-  mkdirSync(dirname(directory), { recursive: true });
-  const draft = mkdtempSync(`${directory}-`);
-  try {
+  await madeOnce(directory, (draft) => {
     for (const name of ['package.json', 'package-lock.json']) cpSync(join(SOURCE, name), join(draft, name));
-    await promisify(execFile)('npm', INSTALL, { cwd: draft });
-    renameSync(draft, directory);
-  } catch (error) {
-    // Another process may have finished first.
-    if (!existsSync(directory)) throw error;
-  } finally {
-    rmSync(draft, { recursive: true, force: true });
-  }
+    return promisify(execFile)('npm', INSTALL, { cwd: draft });
+  });
+  return join(directory, 'node_modules');
 }

@@ -12,6 +12,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { SimRandom } from '../../sim/env/random.ts';
 import { format } from '../../sim/world/clients/dialect.ts';
 import { setTinySizes } from '../../src/base/sizes.ts';
+import { runs } from '../long.ts';
 import { ServerRig } from '../server/rig.ts';
 
 /** A reply: its RESP type byte and text as one string, or an array of its type byte and its items. */
@@ -39,7 +40,7 @@ export const REDIS_7 = ['redis-server', 'redis-check-rdb'].find((program) =>
     spawnSync(program, ['--version'], { argv0: 'redis-server', encoding: 'utf8' }).stdout ?? '',
   ),
 );
-const SEEDS = process.env.ENVELOPEDB_LONG_TESTS === '1' ? 100 : 4;
+const SEEDS = runs(4);
 
 /** Starts Redis 8 for the tests of the enclosing block. Returns the path of its socket. */
 export function useRedis(): () => string {

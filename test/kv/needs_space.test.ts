@@ -1,4 +1,4 @@
-/** Which packed writes of a large script a full disk refuses. `test/server/disk_reserve.test.ts` covers the commands. */
+/** Which packed writes of a large script a full disk refuses. `test/server/disk_reserve` covers the commands. */
 import { expect, it } from 'vitest';
 import { utf8 } from '../../src/codec/bytes.ts';
 import '../../src/kinds/index.ts';

@@ -1,39 +1,30 @@
-/** A project with the built package installed: packed, then unpacked into its `node_modules`. Nothing is downloaded. */
-import { spawnSync } from 'node:child_process';
-import {
-  chmodSync,
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+/** A project with the built package installed: its tarball is unpacked into its `node_modules`. Nothing is downloaded. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type BuildOptions, buildSync } from 'esbuild';
-import { releaseManifest } from '../../scripts/release_manifest.mjs';
+import { IS_BUILT, LOADER, TARBALL } from '../loader.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+
+let isBuilt = IS_BUILT;
+
+/** Builds `dist` and packs it, unless this run has done so. Without the runner, run one such file at a time. */
+export function buildOnce(): void {
+  if (!isBuilt) execFileSync(process.execPath, ['--import', LOADER, 'test/build.ts'], { cwd: ROOT });
+  isBuilt = true;
+}
 
 export class Consumer {
   readonly #directory = mkdtempSync(join(tmpdir(), 'envelopedb-consumer-'));
 
-  /** Requires `dist` to be built. */
   constructor() {
-    const release = join(this.#directory, 'release');
-    for (const name of ['dist', 'docs', 'LICENSE', 'README.md']) {
-      cpSync(join(ROOT, name), join(release, name), { recursive: true });
-    }
-    const manifest = releaseManifest(readFileSync(join(ROOT, 'package.json'), 'utf8'));
-    writeFileSync(join(release, 'package.json'), manifest);
-    const packed = this.#run('npm', ['pack', release, '--ignore-scripts', '--json', '--offline']);
-    rmSync(release, { recursive: true });
-    const [{ filename }] = JSON.parse(packed) as { filename: string }[];
-    mkdirSync(join(this.#directory, 'node_modules/envelopedb'), { recursive: true });
-    this.#run('tar', ['-xzf', filename, '-C', 'node_modules/envelopedb', '--strip-components=1']);
+    buildOnce();
+    mkdirSync(this.pathOf('node_modules/envelopedb'), { recursive: true });
+    this.#run('tar', ['-xzf', TARBALL, '-C', 'node_modules/envelopedb', '--strip-components=1']);
+    const manifest = readFileSync(this.pathOf('node_modules/envelopedb/package.json'), 'utf8');
     const { bin, dependencies, optionalDependencies } = JSON.parse(manifest) as {
       bin: { envelopedb: string };
       dependencies: object;

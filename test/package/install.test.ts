@@ -24,7 +24,7 @@ import { toolchain as python } from '../drivers/python.ts';
 import { toolchain as rust } from '../drivers/rust.ts';
 import { IS_LONG } from '../long.ts';
 import { freePorts } from '../process/ports.ts';
-import { ROOT } from './consumer.ts';
+import { buildOnce, ROOT } from './consumer.ts';
 import { CLIENT_EXAMPLES, DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
 import { buildRelease } from './release.ts';
 
@@ -100,15 +100,13 @@ beforeAll(() => {
   for (const name of [...TRACKED, 'tsconfig.build.json']) {
     cpSync(join(ROOT, name), join(repository, name), { recursive: true });
   }
-  // The step 'types' has checked the sources, and `build.test.ts` checks the declarations.
-  const build = join(repository, 'tsconfig.build.json');
-  writeFileSync(build, readFileSync(build, 'utf8').replace('"noEmit": false', '"noCheck": true, $&'));
   // For a git URL npm would install 200 MB of development tools, although it uses none with scripts blocked.
-  const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as object;
-  writeFileSync(
-    join(repository, 'package.json'),
-    JSON.stringify({ ...manifest, devDependencies: {} }, null, 2),
-  );
+  const manifest = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+  manifest.devDependencies = {};
+  // The same script has built `dist` for this run.
+  buildOnce();
+  manifest.scripts.build = `cp -R '${join(ROOT, 'dist')}' dist`;
+  writeFileSync(join(repository, 'package.json'), JSON.stringify(manifest, null, 2));
 });
 
 afterAll(() => rmSync(root, { recursive: true }));
@@ -307,20 +305,21 @@ describe('the release command', () => {
     expect(readdirSync(root)).not.toContain('refused');
   });
 
-  it.skipIf(!BUILDS_ALL)('builds all files by default', () => {
-    expect(
-      readdirSync(released(''))
-        .sort()
-        .map((name) => name.replace(version(), 'V')),
-    ).toEqual([
-      'SHA256SUMS',
-      `envelopedb-V-linux-${process.arch}.tar.gz`,
-      'envelopedb-V-py3-none-any.whl',
-      'envelopedb-V.crate',
-      'envelopedb-V.tgz',
-      'envelopedb-client-V.tgz',
-    ]);
-  });
+  if (IS_LONG)
+    it.skipIf(!BUILDS_ALL)('builds all files by default', () => {
+      expect(
+        readdirSync(released(''))
+          .sort()
+          .map((name) => name.replace(version(), 'V')),
+      ).toEqual([
+        'SHA256SUMS',
+        `envelopedb-V-linux-${process.arch}.tar.gz`,
+        'envelopedb-V-py3-none-any.whl',
+        'envelopedb-V.crate',
+        'envelopedb-V.tgz',
+        'envelopedb-client-V.tgz',
+      ]);
+    });
 });
 
 describe('the commands of the Dockerfile build a working program', () => {
@@ -337,11 +336,12 @@ describe('the commands of the Dockerfile build a working program', () => {
     300_000,
   );
 
-  it.skipIf(!IS_LONG)('from a package that was installed from a git URL and has never run', () => {
-    const context = join(root, 'git/node_modules/envelopedb');
-    rmSync(join(context, 'dist'), { recursive: true });
-    expectImageOf('git', context);
-  });
+  if (IS_LONG)
+    it('from a package that was installed from a git URL and has never run', () => {
+      const context = join(root, 'git/node_modules/envelopedb');
+      rmSync(join(context, 'dist'), { recursive: true });
+      expectImageOf('git', context);
+    });
 
-  it.skipIf(!IS_LONG)('from a clone, after installing the build tools', () => expectImageOf('clone', ROOT));
+  if (IS_LONG) it('from a clone, after installing the build tools', () => expectImageOf('clone', ROOT));
 });

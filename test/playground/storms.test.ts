@@ -4,8 +4,9 @@ import { SimRandom } from '../../sim/env/random.ts';
 import { type Action, CLUSTER_ACTIONS, LINK_ACTIONS, NODE_ACTIONS } from '../../sim/playground/actions.ts';
 import { formatLink, openingOf, parseLink } from '../../sim/playground/link.ts';
 import { Session } from '../../sim/playground/session.ts';
+import { runs } from '../long.ts';
 
-const SEEDS = process.env.ENVELOPEDB_LONG_TESTS === '1' ? 200 : 4;
+const SEEDS = runs(4);
 const ACTIONS = 40;
 const COMMANDS =
   `SET x 1; GET x; GET y; DEL y; INCR z; APPEND x a; EXPIRE y 1; RENAME x y; MSET x 1 y 2; MULTI; EXEC; USE b;

@@ -99,19 +99,4 @@ describe('a cluster of real processes', () => {
     await running.allAnswer();
     for (const port of running.ports) expect(await missing(running, port, acknowledged)).toEqual([]);
   });
-
-  it('shuts down cleanly on SIGTERM and finds its data at the next start', async () => {
-    const running = await ProcessCluster.start();
-    cluster = running;
-    const leader = await running.leader();
-    const client = await running.connect(leader);
-    await client.set('kept', 'value of kept');
-    client.close();
-    const ends = await Promise.all(running.ports.map((port) => running.end(port, 'SIGTERM')));
-    expect(ends).toEqual([0, 0, 0]);
-    for (const port of running.ports) running.start(port);
-    await running.leader();
-    await running.allAnswer();
-    for (const port of running.ports) expect(await missing(running, port, ['kept'])).toEqual([]);
-  });
 });

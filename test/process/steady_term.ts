@@ -3,13 +3,16 @@
  * the system itself keeps a node waiting for longer than the default election timeout. So these clusters have a long
  * timeout, and the tests also limit the processor time of each turn of the event loop.
  *
- * With `ENVELOPEDB_DEFAULT_TIMEOUTS=1` the nodes keep the default timeout. That needs a quiet machine.
+ * In the long run, or with `ENVELOPEDB_DEFAULT_TIMEOUTS=1`, the nodes keep the default timeout. That needs a quiet machine, so
+ * these tests run alone.
  */
 import { expect } from 'vitest';
+import { IS_LONG } from '../long.ts';
 import { eventually, ProcessCluster } from './cluster.ts';
 
 const WATCH = new URL('long_turns.mjs', import.meta.url).href;
-const OPTIONS = process.env.ENVELOPEDB_DEFAULT_TIMEOUTS === '1' ? [] : ['--election-timeout-ms', '4000'];
+const HAS_DEFAULTS = IS_LONG || process.env.ENVELOPEDB_DEFAULT_TIMEOUTS === '1';
+const OPTIONS = HAS_DEFAULTS ? [] : ['--election-timeout-ms', '4000'];
 const TURN_MS_MAX = 1000;
 
 /** With the default, each endless script would take a quarter of a minute. */

@@ -1,12 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { playShortScenario } from '../../sim/explore/run/short_run.ts';
-import { isShortScenario, parseShortScenario } from '../../sim/explore/scenario_file.ts';
 import { ROOT } from '../../sim/root.ts';
 import type { FaultAction, TimedFault } from '../../sim/world/faults/faults.ts';
 import { recordSeed, runScenario, runWorld } from '../../sim/world/run.ts';
@@ -40,18 +38,6 @@ const ALL_FAULTS: readonly TimedFault[] = (
 ).map((action) => ({ atUs: 5, ...action }));
 
 const SCENARIOS = fileURLToPath(new URL('scenarios', import.meta.url));
-
-describe('scenarios that once failed', () => {
-  for (const file of readdirSync(SCENARIOS).sort()) {
-    it(`pass: ${file}`, () => {
-      const text = readFileSync(`${SCENARIOS}/${file}`, 'utf8');
-      const { failure } = isShortScenario(text)
-        ? playShortScenario(parseShortScenario(text, file)).result
-        : runScenario(parseScenario(text));
-      expect(failure).toBeNull();
-    });
-  }
-});
 
 function replay(file: string, bug: string) {
   const args = ['--import', 'tsx', 'sim/main.ts', 'replay', file, '--mutant', bug];

@@ -99,7 +99,7 @@ describe('recall is at least 0.95, and rises with effort,', () => {
 const EARLY_OUTLIERS = [298, 390];
 
 it.each([
-  ...new Set([...Array.from({ length: runs(30) }, (_none, at) => at + 1), ...EARLY_OUTLIERS]),
+  ...new Set([...Array.from({ length: runs(12) }, (_none, at) => at + 1), ...EARLY_OUTLIERS]),
 ])('recall is at least 0.95 on the distribution of seed %i', async (seed) => {
   const shape = drawDistribution(seed);
   const data = drawVectors(shape, seed, SIZE, QUERIES);

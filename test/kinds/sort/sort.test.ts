@@ -55,16 +55,19 @@ describe('SORT', () => {
     expect(client.pipeline('SORT list ALPHA STORE to', 'LRANGE to 0 -1')).toEqual([6000, numbers.toSorted()]);
   });
 
-  it.runIf(IS_LONG)('refuses to build too much, and then has written nothing', () => {
-    const { client } = rigWithList();
-    client.ask(`SETRANGE w1 ${1 << 20} x`);
-    expect(client.ask(`SORT list ${'GET w* '.repeat(33)}STORE list`)).toContain('max built collection bytes');
-    expect(client.ask(`SORT list${' GET w*'.repeat(25)}`)).toContain('max answer bytes');
-    client.ask(`RPUSH list${' 1'.repeat(260)}`);
-    expect(client.ask('SORT list BY w* ALPHA')).toContain('max built collection bytes');
-    expect(client.ask('SORT list GET w*->f')).toContain('max met bytes');
-    expect(client.ask('LRANGE list 0 2')).toEqual(['1', '2', '3']);
-  });
+  if (IS_LONG)
+    it('refuses to build too much, and then has written nothing', () => {
+      const { client } = rigWithList();
+      client.ask(`SETRANGE w1 ${1 << 20} x`);
+      expect(client.ask(`SORT list ${'GET w* '.repeat(33)}STORE list`)).toContain(
+        'max built collection bytes',
+      );
+      expect(client.ask(`SORT list${' GET w*'.repeat(25)}`)).toContain('max answer bytes');
+      client.ask(`RPUSH list${' 1'.repeat(260)}`);
+      expect(client.ask('SORT list BY w* ALPHA')).toContain('max built collection bytes');
+      expect(client.ask('SORT list GET w*->f')).toContain('max met bytes');
+      expect(client.ask('LRANGE list 0 2')).toEqual(['1', '2', '3']);
+    });
 
   it('stores into another shard, but refuses patterns that read keys once there are shards', () => {
     const rig = new ShardRig(1);

@@ -62,7 +62,8 @@ describe.skipIf(lacks('python3 -m pip --version'))('Python', () => {
     '%s of %s',
     async (name, release) => {
       const target = `${BUILT}/${release}`;
-      if (!existsSync(target)) await run('python3', ['-m', 'pip', 'install', '--target', target, release]);
+      if (!existsSync(target))
+        await run('python3', ['-m', 'pip', 'install', '--no-compile', '--target', target, release]);
       expect(
         await example('env', `PYTHONPATH=${target}`, 'python3', `${HERE}examples/first_examples.py`, name),
       ).toEqual([]);

@@ -6,9 +6,12 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { run as runGo } from '../../drivers/go.ts';
+import { TARGET } from '../../drivers/rust.ts';
 
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 const BUILT = fileURLToPath(new URL('../../../node_modules/.cache/clients', import.meta.url));
+/** Apart from the driver's, because Cargo locks a folder while it builds. */
+const RUST_TARGET = `${TARGET}/clients`;
 const [REDIS_PY, REDIS_PY_4] = ['redis==8.2.1', 'redis==4.6.0'];
 const JAVA = ['java', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-cp', `${BUILT}/java:${BUILT}/java/*`];
 const run = promisify(execFile);
@@ -66,8 +69,8 @@ const LANGUAGES = [
   },
   {
     needs: ['cargo --version', 'pkg-config openssl'],
-    build: () => run('cargo', ['build', '--locked', '--target-dir', `${BUILT}/rust`], { cwd: `${HERE}rust` }),
-    programs: { 'redis-rs': [`${BUILT}/rust/debug/client`] },
+    build: () => run('cargo', ['build', '--locked', '--target-dir', RUST_TARGET], { cwd: `${HERE}rust` }),
+    programs: { 'redis-rs': [`${RUST_TARGET}/debug/client`] },
   },
 ];
 

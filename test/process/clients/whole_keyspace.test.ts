@@ -69,20 +69,21 @@ describe.each(['plain', 'TLS and a password'])('%s', (mode) => {
     expect(await plain.dbsize()).toBe(0);
   });
 
-  it.skipIf(isSecure)("node-redis' pool scans through the balancer", async () => {
-    const pool = createClientPool({ url: await startBalancer(cluster.ports) }, { minimum: 3 });
-    await pool.connect();
-    const [keys, nodes] = [[] as string[], new Set<string>()];
-    let cursor = '0';
-    do {
-      const [page, node] = await pool.execute((client) =>
-        Promise.all([client.scan(cursor), client.clusterMyId()]),
-      );
-      keys.push(...page.keys);
-      nodes.add(node);
-      ({ cursor } = page);
-    } while (cursor !== '0');
-    await pool.close();
-    expect([keys, nodes.size]).toEqual([KEYS, 3]);
-  });
+  if (!isSecure)
+    it("node-redis' pool scans through the balancer", async () => {
+      const pool = createClientPool({ url: await startBalancer(cluster.ports) }, { minimum: 3 });
+      await pool.connect();
+      const [keys, nodes] = [[] as string[], new Set<string>()];
+      let cursor = '0';
+      do {
+        const [page, node] = await pool.execute((client) =>
+          Promise.all([client.scan(cursor), client.clusterMyId()]),
+        );
+        keys.push(...page.keys);
+        nodes.add(node);
+        ({ cursor } = page);
+      } while (cursor !== '0');
+      await pool.close();
+      expect([keys, nodes.size]).toEqual([KEYS, 3]);
+    });
 });

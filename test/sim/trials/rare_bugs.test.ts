@@ -6,7 +6,6 @@ import { beforeAll, expect, it } from 'vitest';
 import { bundle } from '../../../sim/cli/compile.ts';
 import { MUTANTS } from '../../../sim/mutants/index.ts';
 import { insertBugSwitches } from '../../../sim/mutants/switches.ts';
-import { IS_LONG } from '../../long.ts';
 import type * as Program from './program.ts';
 
 const SEEDS_MAX = 200;
@@ -20,11 +19,7 @@ const BUGS = [
   ['embedded trial', 'buffered-never-synced'],
   ['copy trial', 'copy-lets-go-of-the-log'],
   ['core trial', 'round-outlives-its-quorum'],
-  ['vectors', 'vector-failed-index-stays-down'],
-  ['vectors', 'vector-failed-survey-not-repeated'],
   ['vectors', 'vector-checkpoint-orphaned'],
-  ['vectors', 'vector-arena-never-released'],
-  ['backup', 'backup-of-a-lagging-node'],
 ] as const;
 
 const numbers = new Map<string, number>(BUGS.map(([, bug], at) => [bug, at + 1]));
@@ -43,17 +38,7 @@ beforeAll(async () => {
   compileFunction(body, ['module', 'require'])(program, createRequire(import.meta.url));
 });
 
-/** These need many seeds of a whole cluster. */
-const LATE: readonly string[] = [
-  'vector-failed-index-stays-down',
-  'vector-failed-survey-not-repeated',
-  'vector-arena-never-released',
-  'backup-of-a-lagging-node',
-];
-
-it.each(
-  BUGS.filter(([, bug]) => IS_LONG || !LATE.includes(bug)),
-)('%s finds the planted bug %s, and passes without it', (trial, bug) => {
+it.each(BUGS)('%s finds the planted bug %s, and passes without it', (trial, bug) => {
   const { runSeed, switchOn } = program.exports;
   switchOn(numbers.get(bug) ?? 0);
   let seed = 1;

@@ -1,0 +1,272 @@
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { transformSync } from 'esbuild';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { buildOnce, Consumer, ROOT } from './consumer.ts';
+import { DRIVER_EXAMPLES, FIRST_EXAMPLE_PRINTS, withNode } from './driver_examples.ts';
+
+beforeAll(buildOnce);
+
+describe('the built package', () => {
+  it('has a file and types for each entry point and command in package.json', () => {
+    const { exports, bin } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
+      exports: Record<string, string | Record<string, string>>;
+      bin: Record<string, string>;
+    };
+    const named = [...Object.values(exports), bin].flatMap((one) =>
+      typeof one === 'string' ? [one] : Object.values(one),
+    );
+    expect(named.length).toBeGreaterThan(4);
+    expect(named.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+  });
+
+  it.each([
+    ['index', 'src/index'],
+    ['client', 'src/client/index'],
+    ['level', 'src/embedded/level/index'],
+    ['sim', 'sim/index'],
+  ])('exports the same names from entry/%s.js as from the built module', (entry, module) => {
+    // Vitest would take many seconds to transform the built modules.
+    const namesOf = (path: string) => `Object.keys(await import('./${path}')).sort()`;
+    const program = `console.log(JSON.stringify([${namesOf(`entry/${entry}.js`)}, ${namesOf(`dist/${module}.js`)}]))`;
+    const printed = execFileSync(process.execPath, ['--input-type=module', '-e', program], { cwd: ROOT });
+    const [entered, built] = JSON.parse(String(printed));
+    expect(entered).toEqual(built);
+  });
+
+  it('contains no coverage probes, which only the simulator needs', () => {
+    const built = join(ROOT, 'dist/src');
+    const marked = readdirSync(built, { recursive: true, encoding: 'utf8' })
+      .filter((path) => path.endsWith('.js') && !path.endsWith('rare.js'))
+      .filter((path) => /\b(sometimes|rarely|maybe)\(/.test(readFileSync(join(built, path), 'utf8')));
+    expect(marked).toEqual([]);
+  });
+});
+
+describe('the installed package', () => {
+  let consumer: Consumer;
+
+  beforeAll(() => {
+    consumer = new Consumer();
+    consumer.install('@types/node');
+  });
+
+  afterAll(() => consumer.remove());
+
+  it('opens a store without the Level packages', () => {
+    const printed = consumer.run(
+      'store.js',
+      `import { open } from 'envelopedb';
+      const db = await open('./data');
+      const users = db.bucket('users', { values: 'json' });
+      await users.put('alice', { score: 100 });
+      await db.compact();
+      console.log(users.get('alice').score, db.stats().tables);
+      await db.close();
+      await import('envelopedb/level').catch(({ code, message }) => console.log(code, message.includes('abstract-level')));`,
+    );
+    expect(printed).toBe('100 1\nERR_MODULE_NOT_FOUND true\n');
+  });
+
+  it('runs a simulation', () => {
+    const printed = consumer.run(
+      'sim.js',
+      `import { runSeed } from 'envelopedb/sim';
+      const { failure, events } = runSeed('2', { stormMs: 1000, trials: 'none' });
+      console.log(failure, events > 100);`,
+    );
+    expect(printed).toBe('null true\n');
+  });
+
+  it('replays a link of the playground with the hash that a clone gives', () => {
+    const link = 'v1/free/seed=2/t=5/4,kill,3';
+    const inClone = spawnSync(process.execPath, ['scripts/run.mjs', 'sim/main.ts', 'play', link], {
+      cwd: ROOT,
+      encoding: 'utf8',
+    });
+    expect(inClone.stdout).toMatch(/hash \w{16}/);
+    expect(consumer.shell(`npx envelopedb sim play ${link}`)).toEqual({ status: 0, output: inClone.stdout });
+  });
+
+  it('serves the playground, whose page names the installed command', async () => {
+    const args = [consumer.pathOf('node_modules/.bin/envelopedb'), 'sim', 'playground', '--port', '0'];
+    const server = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+    onTestFinished(() => void server.kill());
+    const greeting = await Promise.race([once(server.stdout, 'data'), once(server, 'exit')]);
+    const [address] = /http:\S+/.exec(String(greeting)) ?? expect.fail('the playground did not start');
+    expect(await (await fetch(address)).text()).toContain('<title>EnvelopeDB playground');
+    expect(await (await fetch(`${address}playground.js`)).text()).toContain('npx envelopedb sim play ');
+  });
+
+  it('says which commands of the simulator need a clone', () => {
+    expect(consumer.shell('npx envelopedb sim mutants')).toMatchObject({
+      status: 2,
+      output: expect.stringContaining('needs a clone'),
+    });
+    expect(consumer.shell('npx envelopedb sim --first 2 --seeds 1 --no-trials --storm-ms 500')).toMatchObject(
+      {
+        status: 0,
+      },
+    );
+  });
+
+  it('checks histories as docs/histories.md says', () => {
+    const page = readFileSync(join(ROOT, 'docs/histories.md'), 'utf8');
+    const example = /```ts\n(.*?)```/s.exec(page)?.[1] ?? '';
+    consumer.check({ 'history.ts': example });
+    const { code } = transformSync(example, { loader: 'ts', format: 'esm', target: 'node20' });
+    const told = code.replace(/^stream\.finish\(\)\.type;/m, 'console.log(stream.finish().type);');
+    expect(consumer.run('history.js', told)).toBe('linearizable\n');
+  });
+
+  it('checks against an own model as docs/models.md says', () => {
+    const page = readFileSync(join(ROOT, 'docs/models.md'), 'utf8');
+    consumer.run('queue.mjs', /```js\n(\/\/ queue\.mjs.*?)```/s.exec(page)?.[1] ?? '');
+    const program = /```js\n(import .*?)```/s.exec(page)?.[1] ?? '';
+    expect(consumer.run('own_model.mjs', program)).toBe('not-linearizable\n');
+  });
+
+  it('works as a Level database when abstract-level is installed', () => {
+    consumer.install('abstract-level');
+    const printed = consumer.run(
+      'level.js',
+      `import { EnvelopeLevel } from 'envelopedb/level';
+      const db = new EnvelopeLevel('./level', { valueEncoding: 'json' });
+      await db.put('a', { n: 1 }, { sync: true });
+      await db.batch([{ type: 'put', key: 'b', value: { n: 2 } }]);
+      for await (const [key, value] of db.iterator({ gte: 'a' })) console.log(key, value.n);
+      await db.close();`,
+    );
+    expect(printed).toBe('a 1\nb 2\n');
+  });
+
+  it('warns and keeps working when a bundler has left out the table-writer thread', () => {
+    const program = (options: string): string =>
+      `import { open } from 'envelopedb';
+      open('./data', ${options}).then(async (db) => {
+        for (let i = 0; i < 2000; i++) await db.bucket().put('k' + i, 'v', { durability: 'buffered' });
+        await db.compact();
+        console.log(await db.bucket().count());
+        await db.close();
+      }, (error) => console.log(error.code, error.message));`;
+    const steps = program("{ background: 'steps', tuning: { memtableBytes: 16384 } }");
+    for (const format of ['esm', 'cjs'] as const) {
+      expect(consumer.runBundled('thread', program('{}'), { format })).toMatch(
+        /^UNSUPPORTED run_writer_thread\.js is missing, .* envelopedb is external, or .* background: 'steps'/,
+      );
+      expect(consumer.runBundled('steps', steps, { format })).toBe('2000\n');
+    }
+    const packages = 'external' as const;
+    expect(consumer.runBundled('whole', program('{}'), { format: 'esm', packages })).toBe('2000\n');
+  });
+
+  it.each([
+    'README.md',
+    'docs/embedding.md',
+    'docs/level.md',
+    'docs/tuning.md',
+  ])('runs the examples of %s as they are written', (page) => {
+    const examples = [...readFileSync(join(ROOT, page), 'utf8').matchAll(/```ts\n(.*?)```/gs)];
+    expect(examples.length).toBeGreaterThan(1);
+    // A new user tries the first example on any version of Node, so it must run without transpiling.
+    expect(consumer.run('first.mjs', examples[0][1])).toBe('{ score: 100 }\n');
+    const sources: Record<string, string> = {};
+    for (const [at, [, text]] of examples.entries()) {
+      // An example that continues an earlier one needs an open store.
+      const opening = text.includes('open(') ? '' : "await using db = await open('./data');\n";
+      const imports = text.includes('import ') ? '' : "import { open } from 'envelopedb';\n";
+      const source = text.includes('import ') ? text : `${imports}${opening}${text}`;
+      sources[`example${at}.ts`] = `${source}\nexport {};\n`;
+      const { code } = transformSync(source, { loader: 'ts', format: 'esm', target: 'node20' });
+      consumer.run(`example${at}.js`, code);
+    }
+    consumer.check(sources);
+  });
+
+  it('runs the examples of docs/vectors.md, with word counts standing in for the embedding model', () => {
+    const [first, typed] = [
+      ...readFileSync(join(ROOT, 'docs/vectors.md'), 'utf8').matchAll(/```[jt]s\n(.*?)```/gs),
+    ].map(([, text]) => text);
+    expect(first.trim().split('\n').length).toBeLessThanOrEqual(20);
+    const model = `import { crc32 } from 'node:zlib';
+      process.argv.push(${JSON.stringify(join(ROOT, 'docs/formats'))}, readFileSync(${JSON.stringify(join(ROOT, 'docs/formats/log.md'))}, 'utf8').split('\\n\\n')[1]);
+      const pipeline = () => (text) => {
+        const data = new Float32Array(384);
+        for (const word of text.split(' ')) data[crc32(word) % 384]++;
+        return { data };
+      };`;
+    expect(consumer.run('search.mjs', first.replace(/import { pipeline.*/, model))).toMatch(
+      /^1.00 log.md#1 /,
+    );
+    expect(consumer.run('films.mjs', transformSync(typed, { loader: 'ts' }).code)).toBe('alien 5\n');
+    consumer.check({
+      'films.ts': `${typed}// @ts-expect-error\nawait films.add({ id: 'x', vector: [1, 0] });`,
+    });
+  });
+
+  it("runs the examples of the driver's README against a node", async () => {
+    const opening =
+      "import { connect, DriverError } from 'envelopedb/client';\nawait using db = await connect('envelopedb://localhost:9001');\n";
+    const [first, ...later] = DRIVER_EXAMPLES;
+    const sources = later.map((text, at) => [`driver${at}.ts`, opening + text] as const);
+    consumer.check({ 'driver.ts': first, ...Object.fromEntries(sources) });
+    await withNode((aimed) => {
+      expect(consumer.run('driver.mjs', aimed(first))).toBe(FIRST_EXAMPLE_PRINTS);
+      for (const [, source] of sources) {
+        const { code } = transformSync(aimed(source), { loader: 'ts', format: 'esm', target: 'node20' });
+        const promised = [...source.matchAll(/console\.log.* \/\/ (.*)/g)].map(([, line]) => `${line}\n`);
+        expect(consumer.run('driver.mjs', code)).toBe(promised.join(''));
+      }
+    });
+  });
+
+  it("has types that depend on no other types, not even Node's", () => {
+    consumer.check(
+      {
+        'alone.ts': `import { open, verifyStore } from 'envelopedb';
+        await using db = await open('./data');
+        const bytes: Uint8Array | undefined = db.bucket('raw', { values: 'buffer' }).get('k');
+        await db.compact({ onProgress: ({ doneBytes }) => doneBytes.toFixed() });
+        const { damage } = await verifyStore('./data');
+        export { bytes, damage };`,
+        'driver.ts': `import { connect } from 'envelopedb/client';
+        await using db = await connect('envelopedb://localhost');
+        const users = db.bucket<{ score: number }>('users', { values: 'json' });
+        export const score: number | undefined = (await users.get('alice'))?.score;
+        // @ts-expect-error
+        await users.put('alice', 'text');`,
+      },
+      'none',
+    );
+    const withNode = `import { open } from 'envelopedb';
+      await using db = await open('./data');
+      const bytes: Buffer | undefined = db.bucket('raw', { values: 'buffer' }).get('k');
+      await db.compact({ signal: AbortSignal.timeout(1000) });
+      // @ts-expect-error
+      await db.compact({ signal: 5 });
+      export { bytes };`;
+    consumer.check({ 'node.ts': withNode });
+  });
+
+  it('has types that reject wrong arguments to its entry points', () => {
+    consumer.check({
+      'types.ts': `import { type Bucket, type DatabaseStatistics, json, open } from 'envelopedb';
+      import { EnvelopeLevel } from 'envelopedb/level';
+      import { runSeed } from 'envelopedb/sim';
+      const db = await open('./data');
+      const score: unknown = db.bucket('users', { values: 'json' }).get('alice');
+      const typed: Bucket<string, { score: number }> = db.bucket('users', { values: json<{ score: number }>() });
+      const known: number | undefined = typed.get('alice')?.score;
+      const bytes: Uint8Array | undefined = db.bucket('raw', { values: 'buffer' }).get('k');
+      const stats: DatabaseStatistics = db.stats();
+      const level = new EnvelopeLevel<string, number>(db, { bucket: 'l', valueEncoding: 'json' });
+      await level.put('a', 1, { sync: true, ttlMs: 1000 });
+      await level.batch().put('b', 2).write({ sync: true });
+      // @ts-expect-error: its values are numbers.
+      await level.put('a', 'text');
+      console.log(score, bytes, stats.levels, runSeed('1', { stormMs: 1 }).failure);`,
+    });
+  });
+});

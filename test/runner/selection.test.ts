@@ -1,0 +1,44 @@
+import { expect, it } from 'vitest';
+import { SHARES, select } from './selection.ts';
+
+const COMPOSE = 'test/deploy/compose.test.ts';
+const SYSTEMD = 'test/deploy/systemd.test.ts';
+const GO = 'test/drivers/go.test.ts';
+const FILES = [COMPOSE, SYSTEMD, GO];
+/** The three files fill only the first shares. */
+const NOBODYS_HOUR = SHARES - 1;
+
+function selectAfter(paths: string[] | null, hour = NOBODYS_HOUR) {
+  return select(FILES, {
+    changes: paths && { paths, hour },
+    helpersOf: (test) => (test === SYSTEMD ? ['test/process/ports.ts'] : []),
+    secondsOf: () => 1,
+  });
+}
+
+it('a change chooses the suites that watch its path, and the run says what it leaves out', () => {
+  const { chosen, leftOut, reasons } = selectAfter(['src/raft/raft.ts', 'deploy/compose.yaml']);
+  expect([chosen, leftOut]).toEqual([[COMPOSE, SYSTEMD], [GO]]);
+  expect(reasons.slice(1)).toEqual([
+    '  deploy: all 2 files run, because deploy/compose.yaml has changed',
+    '  drivers: 1 of 1 files are left out, because its paths are unchanged',
+  ]);
+});
+
+it('a test runs when it has changed, or a helper of it has', () => {
+  expect(selectAfter([GO]).chosen).toEqual([GO]);
+  expect(selectAfter(['test/process/ports.ts']).chosen).toEqual([SYSTEMD]);
+});
+
+it.each([
+  [null],
+  [['package-lock.json']],
+  [['.ci/run']],
+])('every suite runs after the changes %j', (paths) => {
+  expect(selectAfter(paths)).toMatchObject({ chosen: FILES, leftOut: [] });
+});
+
+it.each([1, 24])('runs that are %i hours apart take each unchanged file once in a round', (hours) => {
+  const runs = Array.from({ length: SHARES }, (_none, run) => selectAfter([], 5 + run * hours).chosen);
+  expect(runs.flat().sort()).toEqual(FILES);
+});

@@ -1,0 +1,73 @@
+/**
+ * Chooses the files of the periphery's suites for a run of CI: the suites whose paths have changed, the tests that have changed
+ * or whose helpers have, and a rotating share of the rest.
+ */
+import { type Changes, WINDOW_HOURS } from './changes.ts';
+import { PATHS_OF_ALL, TIERS, type Tier, tierOf } from './tiers.ts';
+
+/** The share follows the hour of the last commit. A day has no multiple of this, so daily runs get all shares too. */
+export const SHARES = 11;
+
+export interface SelectionOptions {
+  /** Null chooses every file. */
+  readonly changes: Changes | null;
+  readonly helpersOf: (test: string) => readonly string[];
+  readonly secondsOf: (test: string) => number;
+}
+
+export interface Selection {
+  readonly chosen: readonly string[];
+  readonly leftOut: readonly string[];
+  /** Lines that say what runs, what does not, and why. */
+  readonly reasons: readonly string[];
+}
+
+/** @param files All files of the periphery's suites. */
+export function select(
+  files: readonly string[],
+  { changes, helpersOf, secondsOf }: SelectionOptions,
+): Selection {
+  const all = (reason: string) => ({ chosen: files, leftOut: [], reasons: [`Every suite runs: ${reason}`] });
+  if (changes === null) return all('the history cannot tell what has changed');
+  const changedAmong = (starts: readonly string[] = []): string | undefined =>
+    changes.paths.find((path) => starts.some((start) => path.startsWith(start)));
+  const common = changedAmong(PATHS_OF_ALL);
+  if (common !== undefined) return all(`${common} has changed`);
+
+  const changed = new Set(changes.paths);
+  const share = changes.hour % SHARES;
+  const inTurn = deal(files, secondsOf)[share];
+  const leftOut: string[] = [];
+  const reasons = [
+    `Changes of the ${WINDOW_HOURS} hours up to the last commit choose the suites, with share ${share + 1} of ${SHARES} of the rest:`,
+  ];
+  for (const name of [...new Set(files.map(tierOf))].sort()) {
+    const suite = files.filter((file) => tierOf(file) === name);
+    const cause = changedAmong((TIERS[name] as Tier).paths);
+    if (cause !== undefined) {
+      reasons.push(`  ${name}: all ${suite.length} files run, because ${cause} has changed`);
+      continue;
+    }
+    const touched = suite.filter((file) => [file, ...helpersOf(file)].some((path) => changed.has(path)));
+    const others = suite.filter((file) => !touched.includes(file));
+    const left = others.filter((file) => !inTurn.includes(file));
+    leftOut.push(...left);
+    reasons.push(
+      `  ${name}: ${left.length} of ${suite.length} files are left out, because its paths are unchanged`,
+      ...touched.map((file) => `    ${file} runs, because it or a helper has changed`),
+      ...others.filter((file) => inTurn.includes(file)).map((file) => `    ${file} runs in its turn`),
+    );
+  }
+  return { chosen: files.filter((file) => !leftOut.includes(file)), leftOut, reasons };
+}
+
+/** Deals the files into shares of about equal cost: the dearest first, each to the share that is cheapest so far. */
+function deal(files: readonly string[], secondsOf: (test: string) => number): string[][] {
+  const shares = Array.from({ length: SHARES }, () => ({ files: [] as string[], seconds: 0 }));
+  for (const file of files.toSorted((a, b) => secondsOf(b) - secondsOf(a))) {
+    const cheapest = shares.reduce((best, share) => (share.seconds < best.seconds ? share : best));
+    cheapest.files.push(file);
+    cheapest.seconds += secondsOf(file);
+  }
+  return shares.map((share) => share.files);
+}

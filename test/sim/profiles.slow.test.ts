@@ -1,0 +1,109 @@
+import { beforeAll, describe, expect, it } from 'vitest';
+import { PROFILES } from '../../sim/world/profiles/all.ts';
+import { recordSeed, runScenario, runSeed } from '../../sim/world/run.ts';
+import { encodeScenario, parseScenario } from '../../sim/world/scenario.ts';
+import { IS_LONG } from '../long.ts';
+
+/** The coverage marks that each profile exists to reach. */
+const MARKS: Readonly<Record<string, readonly string[]>> = {
+  membership: ['a joint configuration is entered', 'a learner has caught up and is promoted'],
+  'table-repair': [
+    'a damaged table is put aside',
+    'a damaged table is repaired',
+    'a whole state is fetched in place of a damaged one',
+    'an entry depends on what is damaged',
+    'a leader hands over because of damage',
+    'a read that meets damage is handed on',
+    'a peer refuses to serve a range',
+  ],
+  'paused-leader': ['a link doubts its peer', 'a write is lost with its leader'],
+  'catch-up': ['a snapshot is installed'],
+  divergence: [
+    'a replica has diverged',
+    'the leader has diverged',
+    'a diverged replica is rebuilt',
+    'a diverged node restarts',
+    'replicas have done the same in a window',
+  ],
+  'lost-disk': ['a node without its data directory is refused', 'the identity of a member is written down'],
+  retries: [
+    'a batch is dropped since its client has given up',
+    'a proposed write is given up for lack of a leader',
+  ],
+  'long-work': ['an entry is suspended'],
+  'slow-link': ['a message takes the express link', 'a follower is offered a snapshot'],
+  shards: [
+    'a shard is forked from its parent',
+    'a node creates an empty replica of a shard',
+    'a node removes its replica of a shard',
+    'a request waits for a lock',
+    'a home aborts an abandoned transaction',
+    'a tick deletes keys of another shard',
+    'an idle shard sleeps',
+  ],
+  drivers: [
+    'the session of a driver expires while a write is in doubt',
+    'the feed of a driver has expired at every node',
+    'the calls beside a late one are queued again',
+    "a driver's wait gets an element",
+    "a driver's subscription has a gap",
+  ],
+  'driver-shards': ['a shard is forked from its parent', 'a request waits for a lock'],
+  'one-node': [
+    'a member tree has three levels',
+    'a shard is forked from its parent',
+    'a backup of the audited world is checked',
+  ],
+  collections: [
+    'a member tree has three levels',
+    'a blocked client has waited through the storm',
+    'a stale read waits for what it must see',
+  ],
+  'collection-shards': ['a tick deletes keys of another shard', 'a request waits for a lock'],
+  vectors: [
+    'a vector checkpoint gets its name',
+    'a vector index fails',
+    'a damaged vector checkpoint is ignored',
+    'replicas agree on a later generation of a vector index',
+  ],
+};
+const SEEDS_MAX = 80;
+/** A storm and a directed profile. The long run replays all. */
+const REPLAYED = ['membership', 'divergence'];
+
+describe.each(PROFILES)('the profile $name', ({ name, stormMs, direct }) => {
+  let first: ReturnType<typeof recordSeed>;
+  beforeAll(() => {
+    first = recordSeed(`1/${name}`, 20_000);
+  });
+
+  it('passes all checks', () => {
+    expect(first.result.failure).toBeNull();
+  });
+
+  if (IS_LONG && name in MARKS)
+    it('reaches its coverage marks', () => {
+      const missing = new Set(MARKS[name]);
+      for (let seed = 1; missing.size > 0 && seed <= SEEDS_MAX; seed++) {
+        const { failure, marks } = seed === 1 ? first.result : runSeed(`${seed}/${name}`, { stormMs });
+        expect(failure, `seed ${seed}/${name}`).toBeNull();
+        for (const mark of marks) missing.delete(mark);
+      }
+      expect([...missing]).toEqual([]);
+    });
+
+  if (IS_LONG || REPLAYED.includes(name))
+    it('can be saved as a scenario and replayed from it', () => {
+      const scenario = parseScenario(encodeScenario(first.scenario));
+      expect(scenario).toMatchObject({ stormMs, options: { profile: name } });
+      // Only a directed run replays event by event: a storm's requests are sent from the scenario.
+      expect(runScenario(scenario)).toMatchObject(direct === undefined ? { failure: null } : first.result);
+    });
+});
+
+it('a scenario with an unknown profile is refused', () => {
+  const text = encodeScenario(recordSeed('1/membership', 0).scenario);
+  expect(() => parseScenario(text.replace('"membership"', '"other"'))).toThrow(
+    '`options.profile` is not one of',
+  );
+});

@@ -1,0 +1,45 @@
+/** The trials must raise no false alarm. `rare_bugs.test.ts` and `npm run mutants` show that they find bugs. */
+import { describe, expect, it, vi } from 'vitest';
+import { SimRandom } from '../../../sim/env/random.ts';
+import { TRIALS } from '../../../sim/trials/all.ts';
+import { WriteHistory } from '../../../sim/trials/storage/ordered_model.ts';
+import { DIRECTORY, StoreClient } from '../../../sim/trials/storage/store_client.ts';
+import { StoreMachine } from '../../../sim/trials/storage/store_machine.ts';
+import { installSnapshot } from '../../../sim/trials/storage/store_repair.ts';
+import { StoreWorkload } from '../../../sim/trials/storage/store_workload.ts';
+
+describe.each(TRIALS)('the $name', ({ run }) => {
+  it('reports no failure on correct code', () => {
+    for (let seed = 0; seed < 10; seed++)
+      expect(
+        run(new SimRandom(`${seed}`), () => {}),
+        `seed ${seed}`,
+      ).toBeNull();
+  });
+});
+
+it.each([
+  ['accepts an install that fails with a table that it has corrupted', 'trial', null],
+  ['reports an install that fails with other damage', 'store', expect.stringContaining('CorruptionError')],
+])('the store trial %s', (_what, culprit, failure) => {
+  const random = new SimRandom('install');
+  const machine = new StoreMachine(random);
+  const workload = new StoreWorkload(random, 'plain');
+  const run = { random, machine, workload, history: new WriteHistory(), corrupted: new Set<string>() };
+  const store = machine.openSoundStore(DIRECTORY, { damagedTables: 'refuse' }) ?? expect.unreachable();
+  const client = new StoreClient(run, store);
+  for (let tables = 0; tables < 2; tables++) {
+    client.write(20);
+    store.flush(() => {});
+    machine.pass(1_000_000);
+  }
+  const [path] = machine.files(`${DIRECTORY}/table-`);
+  for (let at = 0; at < machine.disk.sizeOf(path); at += 20) machine.disk.flipByte(path, at);
+  if (culprit === 'trial') run.corrupted.add(path);
+  store.onFailure = vi.fn();
+  store.merge(() => {});
+  machine.pass(1_000_000);
+  expect(store.onFailure).toHaveBeenCalledWith(expect.objectContaining({ path }));
+  installSnapshot(client);
+  expect(machine.failure).toEqual(failure);
+});

@@ -1,0 +1,280 @@
+/**
+ * Chromium uses the console of a real cluster, in which a hot key, a big key and a slow disk are planted, and a node dies.
+ * The long tests do so with 1,024 shards and a million keys. ENVELOPEDB_SCREENSHOTS names a folder for pictures.
+ */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import type { Browser, Locator, Page } from 'playwright-core';
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { utf8 } from '../../src/codec/bytes.ts';
+import { SLOTS, slotOf } from '../../src/codec/slots.ts';
+import type { Plots } from '../../src/server/admin/console/views.ts';
+import { CHROMIUM, launchChromium } from '../chromium.ts';
+import { IS_LONG } from '../long.ts';
+import { ConsoleCluster } from './console_cluster.ts';
+
+const [SHARDS, KEYS] = IS_LONG ? [1024, 1_000_000] : [4, 1000];
+const SCREENSHOTS = process.env.ENVELOPEDB_SCREENSHOTS;
+/** Only catches hangs. */
+const PATIENCE_MS = 120_000;
+const MARKUP = '<img src=x onerror=alert(1)>';
+const canPreload = process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0;
+
+let cluster: ConsoleCluster;
+let browser: Browser;
+let page: Page;
+let scratch = '';
+let address = '';
+let isLoading = true;
+/** Errors of the page, violations of its security policy, and requests to anywhere else. */
+const problems: string[] = [];
+/** Calls that failed, which the page repeats. A test that fails prints them. */
+const refusals: string[] = [];
+
+const region = (name: string): Locator => page.getByRole('region', { name, exact: true });
+const click = (name: string): Promise<void> => page.getByRole('link', { name, exact: true }).click();
+const see = (name: string, text: string | RegExp): Promise<void> =>
+  region(name).getByText(text).first().waitFor();
+
+/** Playwright's `waitForFunction` evaluates text in the page from its second try on, which the page's policy forbids. */
+const until = (condition: string): Promise<void> =>
+  expect.poll(() => page.evaluate(condition), { timeout: PATIENCE_MS }).toBe(true);
+
+async function open(fragment = ''): Promise<void> {
+  await page.goto('about:blank');
+  await page.goto(address + fragment);
+}
+
+/** Checks that the view fits a wide window and a phone. */
+async function look(name: string): Promise<void> {
+  for (const colorScheme of SCREENSHOTS === undefined ? [null] : (['dark', 'light'] as const)) {
+    for (const width of [390, 1280]) {
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize({ width, height: 800 });
+      await until('document.documentElement.scrollWidth <= innerWidth');
+      if (SCREENSHOTS === undefined) continue;
+      await pause(500);
+      await page.screenshot({
+        path: join(SCREENSHOTS, `${name}-${colorScheme}-${width}.png`),
+        fullPage: true,
+      });
+    }
+  }
+}
+
+async function plant(): Promise<void> {
+  // One shard at a time, since three nodes on one machine cannot keep a thousand busy.
+  const pairs = Array.from({ length: SHARDS }, (): string[] => []);
+  for (let at = 0; at < KEYS; at++) {
+    const key = `user:${at}`;
+    pairs[Math.floor((slotOf(utf8(key)) * SHARDS) / SLOTS)].push(key, `{"score":${at % 1000}}`);
+  }
+  // Leaders are still being spread.
+  for (const words of pairs)
+    await vi.waitFor(() => cluster.run([['MSET', ...words]]), { timeout: PATIENCE_MS });
+  await cluster.run([
+    ['SET', 'report:yearly', 'x'.repeat(500_000)],
+    ['HSET', `page:${MARKUP}`, MARKUP, `<script>alert(2)</script>`],
+    ...['1', '2', '3'].map((id) => ['XADD', 'jobs', id, 'to', 'alice', 'subject', 'Welcome']),
+    ['XGROUP', 'CREATE', 'jobs', 'mail', '0'],
+  ]);
+}
+
+async function load(): Promise<void> {
+  const some = (at: number): string => `user:${at % 2 === 0 ? 7 : Math.floor(KEYS * Math.random())}`;
+  while (isLoading) {
+    // Requests fail while a node dies.
+    await cluster
+      .run(
+        Array.from({ length: 100 }, (_none, at) => ['GET', some(at)]),
+        1,
+      )
+      .catch(() => {});
+    await pause(100);
+  }
+}
+
+if (CHROMIUM === undefined)
+  process.stderr.write("left out: the console's page; needs Chromium on the PATH\n");
+
+describe.skipIf(CHROMIUM === undefined)('the console in Chromium', () => {
+  beforeAll(async () => {
+    scratch = mkdtempSync(join(tmpdir(), 'envelopedb-console-'));
+    if (canPreload)
+      execFileSync('cc', [
+        '-shared',
+        '-fPIC',
+        '-o',
+        `${scratch}/sick.so`,
+        'test/process/sick_disk.c',
+        '-ldl',
+      ]);
+    // As the manual advises for many shards.
+    if (IS_LONG) vi.stubEnv('UV_THREADPOOL_SIZE', '16');
+    cluster = await ConsoleCluster.start(3, (at, port) => {
+      if (at === 2 && canPreload)
+        vi.stubEnv('LD_PRELOAD', `${scratch}/sick.so`).stubEnv('SICK_DISK', `${scratch}/sick`);
+      return ['--admin-port', port, '--admin-console', 'data', '--zone', `rack-${at + 1}`];
+    });
+    vi.unstubAllEnvs();
+    await cluster.nodes.leader();
+    await cluster.nodes.split(SHARDS);
+    await plant();
+    void load();
+    address = `http://127.0.0.1:${cluster.adminPorts[0]}/`;
+    browser = await launchChromium();
+    page = await browser.newPage();
+    page.setDefaultTimeout(PATIENCE_MS);
+    page.on('pageerror', (error) => problems.push(error.message));
+    page.on('dialog', (dialog) => problems.push(dialog.message()));
+    page.on('console', (message) => {
+      if (message.type() === 'error' && !message.text().startsWith('Failed to load'))
+        problems.push(message.text());
+    });
+    page.on('response', async (response) => {
+      if (response.status() === 400)
+        refusals.push(`${response.url()}: ${await response.text().catch(String)}`);
+    });
+    page.on('request', (request) => request.url().startsWith(address) || problems.push(request.url()));
+  });
+
+  afterEach(({ task }) => {
+    const refused = refusals.splice(0);
+    if (task.result?.state === 'fail') console.warn(refused.join('\n'));
+    expect(problems.splice(0)).toEqual([]);
+  });
+
+  afterAll(async () => {
+    isLoading = false;
+    await browser?.close();
+    await cluster?.nodes.stop();
+    rmSync(scratch, { recursive: true, force: true });
+  });
+
+  it('shows the nodes and shards', async () => {
+    await open();
+    await see('Problems', '3 of 3 nodes answer');
+    await see('node 3', 'rack-3');
+    await see(`${SHARDS} shards`, '1, 2, 3');
+    await look('health');
+  });
+
+  it('leads to the hot key and the big key with two clicks', async () => {
+    await open();
+    await click('Traffic');
+    await region('Hot keys')
+      .locator('tbody tr:first-child', { hasText: /^user:7default/ })
+      .waitFor();
+    await region('Big keys').locator('tbody tr:first-child', { hasText: 'report:yearly' }).waitFor();
+    await look('traffic');
+    await click('report:yearly');
+    await see('Value', '488KiB');
+  });
+
+  it('browses keys by prefix, a page at a time', async () => {
+    await open('#keys');
+    await click('jobs');
+    await see('Consumer groups', 'mail');
+    await look('keys');
+    // With many shards, the first page may end before this folder.
+    await (IS_LONG ? open('#keys?prefix=user:') : click('user:'));
+    await click('0');
+    await see('Value', '"score"');
+    await region('Keys').getByRole('button', { name: 'Next' }).click();
+    await see('Keys', 'Page 2');
+    expect(await region('Keys').getByRole('listitem').count()).toBe(200);
+    await page.getByLabel('Prefix or pattern').fill('user:99?');
+    await page.keyboard.press('Enter');
+    await click('999');
+  });
+
+  it('shows markup in keys, values and replies as text', async () => {
+    await open('#keys?prefix=page:');
+    await click(MARKUP);
+    await see('Value', '<script>alert(2)</script>');
+    await click('Prompt');
+    await page.getByLabel('Command').fill(`HGETALL "page:${MARKUP}"`);
+    await page.keyboard.press('Enter');
+    await see('Prompt', '<script>alert(2)</script>');
+    expect(await page.locator('main img, main script').count()).toBe(0);
+    await look('prompt');
+  });
+
+  it.runIf(canPreload)('names a slow disk at once, and its link opens the manual there', async () => {
+    await open();
+    writeFileSync(`${scratch}/sick`, `sync ${cluster.nodes.directory} 1500`);
+    onTestFinished(() => rmSync(`${scratch}/sick`));
+    await region('Problems')
+      .getByRole('listitem')
+      .filter({ hasText: /Node 3 has a (slow disk|disk that hangs)/ })
+      .getByRole('link')
+      .click();
+    await until(
+      "Math.abs(document.getElementById('at-a-disk-that-hangs-or-crawls')?.getBoundingClientRect().top - 68) < 9",
+    );
+    await look('manual');
+  });
+
+  it('shows a dead node, its past and the elections', async () => {
+    const { nodes } = cluster;
+    const leads = async (): Promise<void> => {
+      await cluster.run([['MEMBER', 'TRANSFER', '3']]).catch(() => {});
+      const { nodes: seen } = await cluster.call<Plots>('plots');
+      expect(seen[2].figures.cores.at(-1)).not.toBeNull();
+      expect(await nodes.leader()).toBe(nodes.ports[2]);
+    };
+    await vi.waitFor(leads, { timeout: PATIENCE_MS, interval: 500 });
+    await nodes.end(nodes.ports[2], 'SIGKILL');
+    await open();
+    await see('Problems', /Node 3 at .* is unreachable/);
+    await see('Problems', 'too few live replicas');
+    await look('dead');
+    await click('Activity');
+    await see('Elections', /Node [12] was elected/);
+    await page.getByText('node 3', { exact: true }).waitFor();
+    await region('Load by slot').locator('canvas').first().waitFor();
+    expect(Math.max(...((await cluster.call<Plots>('plots')).heat ?? []).flat())).toBeGreaterThan(0);
+    await look('activity');
+    await click('Traffic');
+    await see('Hot keys', 'Nothing from node 3');
+  });
+
+  it('asks for a login, and forgets it at the logout', async () => {
+    isLoading = false;
+    await cluster.nodes.lock('root', 'pä:ss');
+    await open('#keys');
+    for (const password of ['wrong', 'pä:ss']) {
+      await page.getByLabel('User').fill('root');
+      await page.getByLabel('Password').fill(password);
+      await page.keyboard.press('Enter');
+      if (password === 'wrong') await page.getByText('The user or the password is wrong').waitFor();
+    }
+    await see('Keys', 'jobs');
+    await page.getByRole('button', { name: 'Log out' }).click();
+    await page.getByLabel('Password').waitFor();
+    expect(await page.getByText('jobs').count()).toBe(0);
+    await look('login');
+  });
+
+  it('ignores the login that the browser keeps for /status', async () => {
+    await cluster.run([['ACL', 'SETUSER', 'viewer', 'on', '>secret', '+info']]);
+    const tab = await browser.newPage();
+    onTestFinished(() => tab.close());
+    const status = new URL('/status', address).href;
+    await tab.goto(status.replace('//', '//viewer:secret@'));
+    expect((await tab.goto(status))?.status()).toBe(200);
+    const [identity] = await Promise.all([tab.waitForResponse('**/api/identity'), tab.goto(address)]);
+    expect(identity.status()).toBe(401);
+    for (const leave of [() => tab.reload(), () => tab.getByRole('button', { name: 'Log out' }).click()]) {
+      await tab.getByLabel('User').fill('root');
+      await tab.getByLabel('Password').fill('pä:ss');
+      await tab.keyboard.press('Enter');
+      await tab.getByText('root at node').waitFor();
+      await leave();
+      await tab.getByLabel('Password').waitFor();
+    }
+  });
+});
