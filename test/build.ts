@@ -1,6 +1,6 @@
 /**
- * Builds and packs the package, once for all tests. It is unpacked into `PACKAGE`, so real processes run the code that users get.
- * Beside its program goes `bundled.js`, the same program, which starts in half the time.
+ * Builds and packs the package, once for all tests. It is unpacked into `PACKAGE`. Most real processes run `bundled.js` there,
+ * a bundle of its program that starts in half the time.
  */
 import { execSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -4,11 +4,11 @@ import { expect, it } from 'vitest';
 import { jsonOfCbor } from '../../src/kinds/rdb/json_cbor.ts';
 import { ValueType } from '../../src/kinds/rdb/layout.ts';
 import { RdbError } from '../../src/kinds/rdb/rdb_input.ts';
-import { runs } from '../long.ts';
+import { IS_LONG } from '../long.ts';
 import { ShardRig } from '../shards/rig.ts';
 import { bytesOf, moduleId, payloadOf, string } from './payloads.ts';
 
-const RUNS = { seed: 4, numRuns: runs(200) };
+const RUNS = { seed: 4, numRuns: IS_LONG ? 50_000 : 200 };
 const hex = (digits: string): Buffer => Buffer.from(digits.replaceAll(' ', ''), 'hex');
 const textOf = (bytes: Buffer): string => [...jsonOfCbor(bytes)].join('');
 

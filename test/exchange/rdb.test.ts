@@ -8,11 +8,11 @@ import type { Words } from '../../src/protocol/kind_exchange.ts';
 import { rdbPages } from '../../src/tools/exchange/rdb/import_rdb.ts';
 import { Spool } from '../../src/tools/exchange/spool.ts';
 import { HAS_REDIS_8, REDIS_7 } from '../kinds/beside_redis.ts';
-import { runs } from '../long.ts';
+import { IS_LONG } from '../long.ts';
 import { bytesOf, moduleId, payloadOf, string } from './payloads.ts';
 import { contentOf, LIBRARY, RealRedis, range, sampleData } from './real_redis.ts';
 
-const RUNS = { seed: 53, numRuns: runs(1000) };
+const RUNS = { seed: 53, numRuns: IS_LONG ? 200_000 : 1000 };
 const UNREADABLE = /^the RDB file is unreadable at byte \d+: /;
 /** Without a checksum. */
 const fileOf = (header: string, ...entries: Parameters<typeof bytesOf>): Buffer =>

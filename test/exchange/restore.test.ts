@@ -11,7 +11,7 @@ import { classOf } from '../../src/server/connection/command_class.ts';
 import { COMMAND_TABLE } from '../../src/server/features/command_table.ts';
 import { PendingBatch, type Slot } from '../../src/server/frontends/conversation/pending_batch.ts';
 import { HAS_REDIS_8 } from '../kinds/beside_redis.ts';
-import { runs } from '../long.ts';
+import { IS_LONG } from '../long.ts';
 import { ShardRig } from '../shards/rig.ts';
 import { bytesOf, moduleId, payloadOf, string } from './payloads.ts';
 import { EXPIRY, RealRedis, range } from './real_redis.ts';
@@ -236,7 +236,7 @@ describe('RESTORE', () => {
         expect(kept === 1, `${damaged.toString('hex')}: ${restored}`).toBe(restored !== 'OK');
         expect(String(dumped), damaged.toString('hex')).toMatch(/^\d+$|cannot write a vectorset/);
       });
-      fc.assert(property, { seed: 53, numRuns: runs(200) });
+      fc.assert(property, { seed: 53, numRuns: IS_LONG ? 20_000 : 200 });
     },
   );
 });

@@ -1,4 +1,4 @@
-/** Commands at the limits that docs/commands.md, docs/redis.md and docs/vectors.md state. See `limits`. */
+/** Commands at the limits that docs/commands.md, docs/redis.md and docs/vectors.md state. See `test/process/limits`. */
 import type { FoundCommand } from '../../src/protocol/command.ts';
 import type { Words } from './raw_connection.ts';
 

@@ -19,8 +19,9 @@ export function tests(name: string, files: readonly string[], report: string): S
   return {
     name,
     check: async (run) => {
+      const earlier = readReport(report).length;
       await run(['node_modules/vitest/vitest.mjs', 'run', '--reporter=./test/runner/reporter.ts', ...files]);
-      return countTests(files, readReport(report));
+      return countTests(files, readReport(report).slice(earlier));
     },
   };
 }

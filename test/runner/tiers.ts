@@ -34,29 +34,56 @@ export const TIERS = {
   deploy: { runs: 'changed', paths: ['deploy/', 'docs/deploy.md', 'test/deploy/'], budgetSeconds: 100 },
   drivers: {
     runs: 'changed',
-    paths: ['clients/', 'proto/', 'src/client/driver/', 'src/wire/', 'test/fixtures/released_schema/'],
+    paths: [
+      'clients/',
+      'proto/',
+      'src/client/driver/',
+      'src/wire/',
+      'docs/drivers.md',
+      'test/fixtures/released_schema/',
+    ],
     budgetSeconds: 900,
   },
   exchange: {
     runs: 'changed',
-    paths: ['src/tools/exchange/', 'src/cli/exchange_commands.ts', 'src/cli/import_redis.ts'],
+    paths: [
+      'src/tools/exchange/',
+      'src/kinds/rdb/',
+      'docs/redis.md',
+      'src/cli/exchange_commands.ts',
+      'src/cli/import_redis.ts',
+    ],
     budgetSeconds: 300,
   },
   jobs: { runs: 'changed', paths: ['test/jobs/', 'src/proxy/'], budgetSeconds: 350 },
   lab: {
     runs: 'changed',
     paths: [
+      'sim/cli/',
+      'sim/env/',
       'sim/lab/',
+      'sim/report/',
       'test/sim/lab/',
       'test/package/application/',
       ...pages('bank lab processes tutorial'),
     ],
     budgetSeconds: 300,
   },
-  limits: { runs: 'changed', paths: ['src/protocol/', 'src/script/'], budgetSeconds: 280 },
+  limits: {
+    runs: 'changed',
+    paths: ['src/protocol/', 'src/script/', 'test/process/clients/long_pipeline.py'],
+    budgetSeconds: 280,
+  },
   package: {
     runs: 'changed',
-    paths: ['entry/', 'scripts/', 'deploy/Dockerfile', '.dockerignore', 'clients/typescript/'],
+    paths: [
+      'entry/',
+      'src/embedded/level/',
+      'scripts/',
+      'deploy/Dockerfile',
+      '.dockerignore',
+      'clients/typescript/',
+    ],
     budgetSeconds: 260,
   },
   playground: {
@@ -64,10 +91,20 @@ export const TIERS = {
     paths: ['sim/playground/', 'src/display/page/', 'docs/playground.md'],
     budgetSeconds: 180,
   },
-  sim: { runs: 'changed', paths: ['sim/', ...pages('histories models simulation')], budgetSeconds: 600 },
+  sim: {
+    runs: 'changed',
+    paths: ['sim/', 'test/sim/scenarios/', ...pages('histories models simulation')],
+    budgetSeconds: 600,
+  },
   tools: {
     runs: 'changed',
-    paths: ['src/cli/', 'src/tools/', 'src/display/', ...pages('backups console operations security')],
+    paths: [
+      'src/cli/',
+      'src/tools/',
+      'src/display/',
+      'docs/monitoring',
+      ...pages('backups cli console deploy operations'),
+    ],
     budgetSeconds: 600,
   },
   upgrade: { runs: 'changed', paths: ['src/base/peer_revision.ts'], budgetSeconds: 200 },
@@ -94,6 +131,7 @@ export const PATHS_OF_ALL = [
   'test/build.ts',
   'test/bundle.ts',
   'test/compile.ts',
+  'test/runner/time_limits.ts',
 ];
 
 export function isTierName(word: string): word is TierName {

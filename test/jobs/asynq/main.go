@@ -1,5 +1,5 @@
 // Command jobs uses asynq: `features URL URL` checks its features, and `produce URL` and `work URL` are its side of
-// failover_run.ts. `housekeeping URL COMMAND` is for grown_queues.
+// failover_run.ts. `housekeeping URL COMMAND` is for test/jobs/grown_queues.
 package main
 
 import (

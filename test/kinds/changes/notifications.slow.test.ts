@@ -1,4 +1,4 @@
-/** Keyspace notifications in simulated clusters. `redis` compares the events of each command. */
+/** Keyspace notifications in simulated clusters. `test/kinds/changes/redis` compares the events of each command. */
 import { expect, it } from 'vitest';
 import { ProxyRig } from '../../proxy/rig.ts';
 import { keyIn, type ShardClient, ShardRig } from '../../shards/rig.ts';

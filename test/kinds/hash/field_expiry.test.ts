@@ -1,4 +1,4 @@
-/** Fields that expire while time passes. `expiry_redis` has the answers of the commands. */
+/** Fields that expire while time passes. `test/kinds/hash/expiry_redis` has the answers of the commands. */
 import { expect, it } from 'vitest';
 import { problemOfRecords } from '../../../sim/world/audit/records.ts';
 import { keyIn, ShardRig } from '../../shards/rig.ts';

@@ -1,6 +1,6 @@
 /**
  * `main.ts storm|failover SECONDS FIRST`: five nodes behind two proxies, with one fault at a time. It prints a report as JSON, and
- * the nodes' logs to standard error. `shard_storm` starts it in its namespaces.
+ * the nodes' logs to standard error. `test/process/shard_storm` starts it in its namespaces.
  *
  * A storm has all faults, splits, moves and a backup. A failover only kills and freezes. `FIRST` shifts which fault meets which node.
  */
