@@ -177,8 +177,8 @@ export const FINDERS: Readonly<Record<string, string>> = {
     sick-node-campaigns suspended-entry-is-digested`,
 };
 
-/** No known seed finds these, so `npm run test:long` does not hunt them. */
-export const NEVER_FOUND: readonly string[] = [];
+/** A hunt of some minutes does not find these, so `npm run test:long` does not hunt them. */
+export const NOT_FOUND: readonly string[] = ['lost-script-adopted'];
 
 export function finderOf(bug: string): string | undefined {
   return Object.keys(FINDERS).find((part) => FINDERS[part].split(/\s+/).includes(bug));

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
-import { NEVER_FOUND } from '../../sim/mutants/finders.ts';
+import { NOT_FOUND } from '../../sim/mutants/finders.ts';
 import { MUTANTS } from '../../sim/mutants/index.ts';
 import { ROOT } from '../../sim/root.ts';
 import { firstSeed, recentChanges } from './changes.ts';
@@ -129,7 +129,7 @@ function testsAfterBuild(files: readonly string[]): Step[] {
 function simulations(): Step[] {
   if (!flags.long) return [steps.simulation(CI_SEEDS.first, ['--seeds', `${CI_SEEDS.count}`])];
   const seeds = ['--seeds', `${LONG_SEEDS.max}`, '--until-marks', `${LONG_SEEDS.min}`];
-  const bugs = MUTANTS.map(({ name }) => name).filter((name) => !NEVER_FOUND.includes(name));
+  const bugs = MUTANTS.map(({ name }) => name).filter((name) => !NOT_FOUND.includes(name));
   return [steps.simulation(firstSeed(ROOT), seeds), steps.hunt(bugs, HUNT_SECONDS)];
 }
 
