@@ -3,7 +3,7 @@
 import { isSameAddress, isSameStored, parseAddress, storedAddress } from '../../base/address.ts';
 import { assert } from '../../base/assert.ts';
 import { EnvelopeError, toError } from '../../base/errors.ts';
-import { knows, PeerRevision, UNMARKED_REVISION } from '../../base/peer_revision.ts';
+import { knows, mayUse, PeerRevision, UNMARKED_REVISION } from '../../base/peer_revision.ts';
 import { rarely } from '../../base/rare.ts';
 import type { Address } from '../../io/network.ts';
 import { decodeList, decodeNumber } from '../../kv/requests/field_codecs.ts';
@@ -91,6 +91,8 @@ export class Peers {
   /** The version that each peer announced last. */
   readonly #versions = new Map<NodeId, string>();
   #hasStarted = false;
+  /** When drivers' scripts got lanes: Infinity until then, and -Infinity if they had them at this node's start. */
+  #scriptLanesSinceMs: number;
 
   /**
    * @param groups The hosted groups. The owner fills this map and `routers` before it calls any method.
@@ -148,6 +150,7 @@ export class Peers {
       },
       Math.max(hardState.commonRevision, options.presumedRevision ?? 0),
     );
+    this.#scriptLanesSinceMs = mayUse(this, PeerRevision.SpanningScripts) ? -Infinity : Infinity;
     this.#address = address === undefined ? '' : storedAddress(address);
     this.watch = new PeerWatch({
       node: id,
@@ -214,6 +217,12 @@ export class Peers {
     return this.upgrade.common || this.#common.value;
   }
 
+  /** For how long drivers' scripts have had lanes. It is negative while they have none. */
+  scriptLanesAgeMs(): number {
+    this.#noteScriptLanes();
+    return this.#options.clock.monotonicMs() - this.#scriptLanesSinceMs;
+  }
+
   get upgradeStage(): UpgradeStage {
     if (this.commonRevision() === this.revision) return 'complete';
     return this.commonRevision() === this.upgrade.hold ? 'held' : 'incomplete';
@@ -256,7 +265,14 @@ export class Peers {
       });
   }
 
+  #noteScriptLanes(): void {
+    if (!mayUse(this, PeerRevision.SpanningScripts)) this.#scriptLanesSinceMs = Infinity;
+    else if (this.#scriptLanesSinceMs === Infinity)
+      this.#scriptLanesSinceMs = this.#options.clock.monotonicMs();
+  }
+
   #broadcastRevisions(): void {
+    this.#noteScriptLanes();
     for (const peer of this.#links.keys()) this.#sendRevisions(peer);
   }
 
