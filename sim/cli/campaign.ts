@@ -40,6 +40,9 @@ export interface CampaignOptions {
   readonly coverage?: boolean;
 }
 
+/** How many of the missing marks the progress names. */
+const MARKS_SHOWN = 5;
+
 interface FailedSeed extends Failure {
   readonly seed: string;
 }
@@ -257,7 +260,12 @@ export class Campaign {
     const { simulatedSeconds, events } = this.#total;
     const of = this.#options.seeds === null ? '' : `/${this.#options.seeds}`;
     const marks = this.#hasMarks ? ` ${this.#marks.size} marks,` : '';
-    return `${this.#seeds}${of} seeds, ${events} events, ${simulatedSeconds.toFixed(0)} s simulated (${(simulatedSeconds / seconds).toFixed(0)} s/s),${marks} ${this.#failed.length} failed`;
+    const missing = this.#options.enough?.marks.filter((mark) => !this.#marks.has(mark)) ?? [];
+    const awaited =
+      missing.length === 0
+        ? ''
+        : `; ${missing.length} marks to go: ${missing.slice(0, MARKS_SHOWN).join('; ')}`;
+    return `${this.#seeds}${of} seeds, ${events} events, ${simulatedSeconds.toFixed(0)} s simulated (${(simulatedSeconds / seconds).toFixed(0)} s/s),${marks} ${this.#failed.length} failed${awaited}`;
   }
 
   #summarize(threads: number): CampaignSummary {

@@ -109,7 +109,14 @@ function wholePlan(): Step[] {
     steps.program('types', ['node_modules/typescript/bin/tsc', '--noEmit']),
     steps.tests('quick tests', quick, REPORT),
   ];
-  const rest = [...testsAfterBuild(others), steps.corpusReplay(), ...simulations()];
+  // Only the long run's seeds are new with each commit, so they come first.
+  const rest = flags.long
+    ? [longSimulation(), ...testsAfterBuild(others), steps.corpusReplay(), hunt()]
+    : [
+        ...testsAfterBuild(others),
+        steps.corpusReplay(),
+        steps.simulation(CI_SEEDS.first, ['--seeds', `${CI_SEEDS.count}`]),
+      ];
   const otherNode = process.env.ENVELOPEDB_OTHER_NODE;
   return [
     ...(flags.rest ? [] : first),
@@ -126,11 +133,20 @@ function testsAfterBuild(files: readonly string[]): Step[] {
   return [steps.preparation('build', 'test/build.ts'), steps.tests('tests', files, REPORT)];
 }
 
-function simulations(): Step[] {
-  if (!flags.long) return [steps.simulation(CI_SEEDS.first, ['--seeds', `${CI_SEEDS.count}`])];
-  const seeds = ['--seeds', `${LONG_SEEDS.max}`, '--until-marks', `${LONG_SEEDS.min}`];
-  const bugs = MUTANTS.map(({ name }) => name).filter((name) => !NOT_FOUND.includes(name));
-  return [steps.simulation(firstSeed(ROOT), seeds), steps.hunt(bugs, HUNT_SECONDS)];
+function longSimulation(): Step {
+  return steps.simulation(firstSeed(ROOT), [
+    '--seeds',
+    `${LONG_SEEDS.max}`,
+    '--until-marks',
+    `${LONG_SEEDS.min}`,
+  ]);
+}
+
+function hunt(): Step {
+  return steps.hunt(
+    MUTANTS.map(({ name }) => name).filter((name) => !NOT_FOUND.includes(name)),
+    HUNT_SECONDS,
+  );
 }
 
 function summary(): string[] {
