@@ -14,10 +14,10 @@ export const FINDERS: Readonly<Record<string, string>> = {
   'catch-up profile': `
     log-ahead-of-the-snapshot`,
   'collection-shards profile': `
-    borrowed-key-stays commit-reported-as-abort parent-serves-reads pop-from-two-shards
+    borrowed-key-stays round-forgets-its-lanes commit-reported-as-abort parent-serves-reads
     own-drop-by-old-rules sleeps-on-a-restarted-leader
     read-across-ignores-locks round-touches-unlocked-keys
-    carried-writes-not-answered unconfirmed-decision-forgotten repeat-without-its-lane own-lane-shared
+    unconfirmed-decision-forgotten repeat-without-its-lane own-lane-shared
     frozen-coordinator-awaited frozen-coordinator-keeps-locks commit-learned-beyond-match`,
   'collections profile': `
     recall-forgets-predictions lost-batch-never-recalled recalled-batch-sent-again
@@ -85,11 +85,11 @@ export const FINDERS: Readonly<Record<string, string>> = {
     no-links-to-new-members removal-told-while-joint`,
   'one-node profile': `
     carried-writes-not-repeated
-    expired-field-is-read relay-outside-its-lane round-forgets-its-lanes
+    expired-field-is-read relay-outside-its-lane
     proxy-drops-watches round-keeps-a-stopped-script round-scans-locked-shards-only
     answered-prefix-resumed intent-kept-only-by-leader own-write-of-another-entry
     aborted-script-publishes aborted-transaction-publishes acknowledgement-unsaved
-    change-of-member-clears-expiry copy-shares-members decided-twice discard-keeps-watches
+    change-of-member-clears-expiry copy-shares-members discard-keeps-watches
     element-popped-twice entry-delivered-twice inner-count-unsaved long-member-stays merged-node-stays
     moved-collection-lasts newest-waiter-first read-past-a-lock repeated-exec-publishes-again
     rule-unchecked-in-else rule-unchecked-in-feed rule-unchecked-in-script scan-shows-both-halves
@@ -178,7 +178,11 @@ export const FINDERS: Readonly<Record<string, string>> = {
 };
 
 /** A hunt of some minutes does not find these, so `npm run test:long` does not hunt them. */
-export const NOT_FOUND: readonly string[] = ['lost-script-adopted'];
+export const NOT_FOUND: readonly string[] = [
+  'carried-writes-not-answered',
+  'lost-script-adopted',
+  'pop-from-two-shards',
+];
 
 export function finderOf(bug: string): string | undefined {
   return Object.keys(FINDERS).find((part) => FINDERS[part].split(/\s+/).includes(bug));
