@@ -150,7 +150,9 @@ export class Peers {
       },
       Math.max(hardState.commonRevision, options.presumedRevision ?? 0),
     );
-    this.#scriptLanesSinceMs = mayUse(this, PeerRevision.SpanningScripts) ? -Infinity : Infinity;
+    // A node that joins knows no revision yet, like one whose files are from before it was stored. Only the latter has a term.
+    const isNew = hardState.initial.term === 0;
+    this.#scriptLanesSinceMs = isNew || mayUse(this, PeerRevision.SpanningScripts) ? -Infinity : Infinity;
     this.#address = address === undefined ? '' : storedAddress(address);
     this.watch = new PeerWatch({
       node: id,
@@ -266,6 +268,7 @@ export class Peers {
   }
 
   #noteScriptLanes(): void {
+    if (this.commonRevision() === 0) return;
     if (!mayUse(this, PeerRevision.SpanningScripts)) this.#scriptLanesSinceMs = Infinity;
     else if (this.#scriptLanesSinceMs === Infinity)
       this.#scriptLanesSinceMs = this.#options.clock.monotonicMs();
