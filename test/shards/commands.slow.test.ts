@@ -292,3 +292,25 @@ it('a transaction over shards is refused if a member does not know one of its co
   earliest.mockRestore();
   expect(run()).toHaveLength(2);
 });
+
+it("no command overtakes a session's write that a shard refuses for want of a later proof", () => {
+  const rig = split();
+  const client = rig.client(1);
+  const session = client.ask('SESSION OPEN');
+  const { first, map, sessions } = rig.shardsOf(1);
+  client.ask(`SESSION DO ${session} 1 SET ${A} 1`);
+  rig.run(100);
+  const closedIndex = first.store.appliedIndex + 1;
+  map.all[2].router.route([{ type: 'sessions-forget', sessions: [], closedIndex }], () => {});
+  rig.run(20);
+  const doubt = vi.spyOn(sessions, 'doubt');
+  const commands = [
+    `SESSION DO ${session} 2 APPEND ${C} a`,
+    `SESSION DO ${session} 3 APPEND ${C} b`,
+    `APPEND ${C} c`,
+    `GET ${C}`,
+  ];
+  client.raw.send(`${commands.join('\n')}\n`);
+  expect(commands.map(() => client.next())).toEqual([1, 2, 3, 'abc']);
+  expect(doubt).toHaveBeenCalled();
+});

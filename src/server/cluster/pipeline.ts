@@ -264,6 +264,7 @@ export class Pipeline {
       // A script that declares no key may well need other shards, so none of their requests may pass it.
       isAlone ||= isEvaluated(request) && hasScriptWithoutKeys(request);
       if (isAlone && parts.size > Number(parts.has(target))) break;
+      if (!mayFollow(parts.get(target)?.at(-1)?.request, request)) break;
       if (keptBytes <= KEPT_BYTES_MAX.value || at === 0 || parts.has(target))
         addTo(parts, target, { at, request });
     }
@@ -374,6 +375,15 @@ export function targetOf({ map, first }: Shards, request: Request): Target | nul
   const shard = map.ofKey(footprint[0].key);
   for (let at = 1; at < footprint.length; at++) if (map.ofKey(footprint[at].key) !== shard) return null;
   return shard;
+}
+
+/**
+ * A shard may refuse a session's write only when it applies it, for want of a later proof. The write is then sent again, so only
+ * those that would be refused with it may follow it in a batch.
+ */
+function mayFollow(earlier: Request | undefined, request: Request): boolean {
+  if (earlier?.type !== 'shard-session-write') return true;
+  return request.type === earlier.type && request.session === earlier.session;
 }
 
 /** The keys of a transaction's guards and other commands say nothing about those of its script. */
