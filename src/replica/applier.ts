@@ -54,6 +54,9 @@ const TURN_BYTES = size('apply-turn-bytes', 1024 * 1024, 128);
 /** How many entries are read from the log at once. After a write stall, the unapplied ones must be read again. */
 const READ_ENTRIES = size('apply-read-entries', 128, 2);
 
+/** A script's commands read and write about this many bytes in a microsecond. */
+const ADOPTED_BYTES_PER_COST = 128;
+
 interface SuspendedEntry {
   readonly entry: Entry;
   readonly slices: Slices<Result | null>;
@@ -65,9 +68,16 @@ export class Applier {
   /** The bytes and the estimated cost of the entries applied in this event-loop turn. */
   #bytes = 0;
   #cost = 0;
+  /** The cost that this turn has saved by adopting the records of scripts. */
+  #adoptedCost = 0;
 
   constructor(options: ApplierOptions) {
     this.#options = options;
+  }
+
+  /** An estimate of how long the entries of the last `apply` would take after a restart. */
+  get replayMs(): number {
+    return (this.#cost + this.#adoptedCost) / 1000;
   }
 
   /** @throws CorruptionError when an entry depends on damaged data and no other node has a copy. */
@@ -75,10 +85,11 @@ export class Applier {
     const { store, log, raft, tableRepair, outbox, snapshots, planTurn } = this.#options;
     const target = Math.min(raft.commitIndex, log.durableIndex, tableRepair.applyLimit);
     if (snapshots.isInstalling || store.appliedIndex >= target) this.abandon();
-    // Apply nothing until term and vote are durable: in a single-node group no other node remembers them.
-    if (outbox.isHoldingBack || snapshots.isInstalling) return;
     this.#bytes = 0;
     this.#cost = 0;
+    this.#adoptedCost = 0;
+    // Apply nothing until term and vote are durable: in a single-node group no other node remembers them.
+    if (outbox.isHoldingBack || snapshots.isInstalling) return;
     if (this.#suspended !== null && !this.#applyIfReadable(this.#suspended.entry)) return;
     let applied = 0;
     // Check `writable` before reading entries, or every turn of a write stall would read them again.
@@ -158,8 +169,9 @@ export class Applier {
       const isWanted =
         isOwn || hasOrigin(entry.payload) || witness?.wantsResult(log.group, entry.index, entry.term);
       const wanted = isWanted ? 'wanted' : 'not-wanted';
-      const timed =
-        this.#options.executed.find(entry) ?? writeOf(entry, isOwn ? proposals.writeOf(entry) : undefined);
+      const adopted = this.#options.executed.find(entry);
+      if (adopted !== null) this.#adoptedCost += adopted.executed.bytes / ADOPTED_BYTES_PER_COST;
+      const timed = adopted ?? writeOf(entry, isOwn ? proposals.writeOf(entry) : undefined);
       if (!isWork(timed) && timed.write.type === 'shard-split' && !this.#maySplit(entry, timed.write))
         return 'not-begun';
       const started = stateMachine.begin(entry.index, timed, wanted);

@@ -450,6 +450,7 @@ export class Replica {
     this.#stopped = true;
     this.#timer.cancel();
     this.#applier.abandon();
+    this.#options.replayBudget?.remove(this.#options.store);
     this.#outbox.stop();
     this.maintenance.stop();
     this.#writes.queue.stop();
@@ -548,9 +549,12 @@ export class Replica {
   }
 
   #apply(startMs: number): void {
+    const { clock, replayBudget, store } = this.#options;
     const before = this.appliedIndex;
     this.#applier.apply();
-    if (this.appliedIndex > before) this.counts.applies.add(this.#options.clock.monotonicMs() - startMs);
+    const ms = clock.monotonicMs() - startMs;
+    if (this.appliedIndex > before) this.counts.applies.add(ms);
+    if (!this.#stopped) replayBudget?.add(store, Math.max(ms, this.#applier.replayMs));
   }
 
   #onDurable(index: Index): void {

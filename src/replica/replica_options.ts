@@ -25,6 +25,7 @@ import type { HardStateFile } from './hard_state_file.ts';
 import type { TimedMessage } from './message_codec.ts';
 import type { OpenAnswers } from './open_answers.ts';
 import type { ResultBudget } from './recent_results.ts';
+import type { ReplayBudget } from './replay_budget.ts';
 import type { SnapshotMessage } from './transfer/codec.ts';
 import type { SnapshotLimits } from './transfer/snapshots.ts';
 import type { Turns } from './turns.ts';
@@ -66,6 +67,7 @@ export interface ReplicaOptions {
   readonly openAnswers?: OpenAnswers;
   /** Shared by the node's replicas. */
   readonly resultBudget?: ResultBudget;
+  readonly replayBudget?: ReplayBudget;
   readonly interpret: Interpreter;
   readonly scriptLimits?: ScriptLimits | undefined;
   readonly clock: Clock;

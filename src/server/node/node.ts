@@ -23,6 +23,7 @@ import { BackfillPace } from '../../replica/backfill_pace.ts';
 import type { HardStateFile } from '../../replica/hard_state_file.ts';
 import { MessageEncoder } from '../../replica/message_codec.ts';
 import { ResultBudget } from '../../replica/recent_results.ts';
+import { ReplayBudget } from '../../replica/replay_budget.ts';
 import type { Replica } from '../../replica/replica.ts';
 import { type Flush, Turns } from '../../replica/turns.ts';
 import { Clients } from '../clients/clients.ts';
@@ -154,6 +155,7 @@ export class Node {
     const shared: SharedParts = {
       openAnswers: this.#pieces.answers,
       resultBudget: new ResultBudget(),
+      replayBudget: new ReplayBudget(),
       options,
       log,
       peers,

@@ -21,6 +21,7 @@ import type { MessageEncoder } from '../../../replica/message_codec.ts';
 import type { OpenAnswers } from '../../../replica/open_answers.ts';
 import type { ResultBudget } from '../../../replica/recent_results.ts';
 import { dropFlushedDamagedEntries, fenceIfEntriesLost } from '../../../replica/repair/log_damage.ts';
+import type { ReplayBudget } from '../../../replica/replay_budget.ts';
 import { Replica } from '../../../replica/replica.ts';
 import type { ShardHooks } from '../../../replica/replica_options.ts';
 import { encodeSnapshotMessage } from '../../../replica/transfer/codec.ts';
@@ -55,6 +56,7 @@ export interface SharedParts {
   readonly commands: Commands;
   readonly openAnswers: OpenAnswers;
   readonly resultBudget: ResultBudget;
+  readonly replayBudget: ReplayBudget;
   readonly cursors: () => CursorMemory;
   readonly audienceOf: (message: Message) => Work<number>;
   readonly first: () => HostedGroup;
@@ -112,6 +114,7 @@ export function hostGroup(
     backfillPace: shared.backfillPace,
     openAnswers: shared.openAnswers,
     resultBudget: shared.resultBudget,
+    replayBudget: shared.replayBudget,
     upgradeRefusal: (request) => upgradeRefusal(request, peers.earliestMember()),
     scriptLimits: options.scriptLimits,
     interpret: interpreterOf(shared),
