@@ -1,4 +1,5 @@
 /** Documents stay documents through every export and copy. A node with `--answers redis` stands in for a Redis with RedisJSON. */
+import { spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -118,6 +119,27 @@ it.runIf(HAS_REDIS_8)('a Redis without the module loads an export with --documen
   const redis = await RealRedis.start({ rdb: readFileSync(path) });
   expect((await redis.link.ask([['GET', 'scalar']])).map(textOf)).toEqual(['7']);
 });
+
+it.runIf(HAS_REDIS_8)(
+  'redis-cli --pipe delivers every key without an error, with JSON and without',
+  async () => {
+    await exportBucket({ ...optionsFor(own), format: 'redis' });
+    const redis = await RealRedis.start();
+    for (const port of [redis.port, other.ports[0]]) {
+      const { stdout, status } = spawnSync('redis-cli', ['-p', `${port}`, '--pipe'], {
+        input: readFileSync(path),
+      });
+      expect([String(stdout), status]).toEqual([expect.stringContaining('errors: 0'), 0]);
+    }
+    expect(await contentOf(other)).toEqual(await contentOf(own));
+    const replies = await redis.link.ask([
+      ['GET', 'doc'],
+      ['GET', 'scalar'],
+      ['PEXPIRETIME', 'doc'],
+    ]);
+    expect(replies.map(textOf)).toEqual(['{"a":1,"b":2,"c":3}', '7', `${EXPIRY}`]);
+  },
+);
 
 it('a copy keeps documents, and its comparison sees values instead of their spelling', async () => {
   const sides = { source: linkTo(other), target: linkTo(own), toleranceMs: 0 };

@@ -16,10 +16,30 @@ import { commandsOfEntry, type Entry, RecordError, requireUtf8, toBuffer, type W
 const CRLF = Buffer.from('\r\n');
 /** This only bounds memory. The node enforces a lower limit, and states it in its error. */
 const COMMAND_BYTES_MAX = 2 * DEFAULT_LIMITS.valueBytes;
+const JSON_SET = Buffer.from('JSON.SET');
+/** A Redis without RedisJSON stores the document as a string, and reports no error. Exports hold this text, so it never changes. */
+const SET_DOCUMENT = [
+  'EVAL',
+  "if redis.pcall('JSON.SET',KEYS[1],'$',ARGV[1]).err then redis.call('SET',KEYS[1],ARGV[1]) end",
+  '1',
+].map((word) => Buffer.from(word));
 
 export function formatRedis(entry: Entry | ExportRecord): Buffer {
   if ('words' in entry) return formatCommand((entry.redisWords ?? entry.words).map(toBuffer));
-  return Buffer.concat(commandsOfEntry(entry).map(formatCommand));
+  return Buffer.concat(commandsOfEntry(entry).map(forAnyRedis).map(formatCommand));
+}
+
+function forAnyRedis(words: Buffer[]): Buffer[] {
+  const [verb, key, _path, value] = words;
+  return verb.equals(JSON_SET) ? [...SET_DOCUMENT, key, value] : words;
+}
+
+/** Undoes `forAnyRedis`. */
+function withoutScript(words: Buffer[]): Buffer[] {
+  if (words.length !== SET_DOCUMENT.length + 2 || !SET_DOCUMENT.every((word, at) => word.equals(words[at])))
+    return words;
+  const [key, value] = words.slice(SET_DOCUMENT.length);
+  return [JSON_SET, key, toBuffer('$'), value];
 }
 
 function formatCommand(words: readonly Buffer[]): Buffer {
@@ -35,7 +55,7 @@ export async function* redisWrites(input: Input): AsyncGenerator<Write> {
       await readLine(input);
       continue;
     }
-    const words = first === '*' ? await readResp(input) : await readInline(input);
+    const words = first === '*' ? withoutScript(await readResp(input)) : await readInline(input);
     const definitions = definitionExchanges().find(({ isCommand }) => isCommand(words));
     if (definitions?.namesBucket(words)) throw new RecordError(line, namesBucket(printable(words[0])));
     const refusal = definitions === undefined ? refusalOf(words) : null;
