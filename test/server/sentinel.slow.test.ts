@@ -32,7 +32,7 @@ describe.each([9000, SENTINEL_PORT])('at port %d', (port) => {
 
     const [byChannel, byPattern, late] = [at(one), at(other), at(one)];
     byChannel.ask('SUBSCRIBE +switch-master');
-    byPattern.ask('PSUBSCRIBE *');
+    byPattern.ask('PSUBSCRIBE *-master');
     late.ask('SENTINEL MASTER jobs');
     rig.kill(leader);
     rig.run(2000);
@@ -42,16 +42,35 @@ describe.each([9000, SENTINEL_PORT])('at port %d', (port) => {
     for (const name of ['jobs', 'cache']) {
       const event = ['+switch-master', `${name} node${leader} 9000 ${successor} 9000`];
       for (const client of [byChannel, late]) expect(client.next()).toEqual(['message', ...event]);
-      expect(byPattern.next()).toEqual(['pmessage', '*', ...event]);
+      expect(byPattern.next()).toEqual(['pmessage', '*-master', ...event]);
     }
     expect(names('REPLICAS jobs')).toHaveLength(1);
     expect(byChannel.ask('PING')).toEqual(['pong', '']);
-    expect(byPattern.ask('PUNSUBSCRIBE')).toEqual(['punsubscribe', '*', 0]);
+    expect(byPattern.ask('PUNSUBSCRIBE')).toEqual(['punsubscribe', '*-master', 0]);
 
     rig.kill(other);
     rig.run(5000);
     expect(at(one).ask(ASK)).toBe('-ERR no leader');
     rig.expectNoFailure();
+  });
+
+  it("announces a master's death and return with the events of Redis' sentinels", () => {
+    const { rig, leader, one } = start(3);
+    const client = new ShardClient(rig, one, port);
+    client.pipeline(ASK, 'PSUBSCRIBE *');
+    rig.kill(leader);
+    rig.run(2000);
+    const successor = rig.leader();
+    rig.boot(leader);
+    const replica = (id: number) => `slave node${id}:9000 node${id} 9000 @ mymaster node${successor} 9000`;
+    const events = [
+      ['+sdown', `master mymaster node${leader} 9000`],
+      ['+switch-master', `mymaster node${leader} 9000 node${successor} 9000`],
+      ...[1, 2, 3].filter((id) => id !== successor).map((id) => ['+slave', replica(id)]),
+      ['+sdown', replica(leader)],
+      ['-sdown', replica(leader)],
+    ];
+    expect(events.map(() => client.next().slice(2))).toEqual(events);
   });
 
   it('a question waits for the election', () => {

@@ -168,6 +168,19 @@ export const NODE_CLIENTS = {
     target.onEnd(() => client.disconnect());
     return plainJob(client, 'io-sentinel');
   },
+  'node-redis sentinel': async (target) => {
+    const client = redis6
+      .createSentinel({
+        name: 'mymaster',
+        sentinelRootNodes: target.ports.map((port) => ({ host, port })),
+        nodeClientOptions: nodeOptions(target),
+        sentinelClientOptions: nodeOptions(target),
+      })
+      .on('error', ignore);
+    await client.connect();
+    target.onEnd(() => client.destroy());
+    return plainJob(client, 'node-sentinel');
+  },
   keyv: (target) => {
     const [kept, passing] = [keyv(target, 'kept'), keyv(target, 'passing')];
     return async () => {

@@ -49,7 +49,7 @@ export const SENTINEL = feature({
     };
   },
   on: {
-    linkUp: ({ sentinel }, peer) => sentinel.peers.onLinkUp(peer),
+    linkUp: ({ sentinel }, peer) => sentinel.onLinkUp(peer),
     leaderChange: ({ sentinel }) => sentinel.reviewMaster(),
     stop: ({ sentinel }) => sentinel.stop(),
   },

@@ -3,7 +3,7 @@
  * disagreement for a failover. So all name the leader of the first group, which exists with or without shards and which no
  * balancer moves.
  *
- * Each node announces a new leader to its own subscribers of `+switch-master`, as each sentinel does. That bypasses
+ * Each node announces a new leader to its own subscribers, as each sentinel does (`sentinel_events.ts`). That bypasses
  * `pubsub/delivery.ts`, because the addresses in the message depend on the connection.
  */
 
@@ -19,16 +19,17 @@ import { errorReply, failureReply, type Reply, replyOf } from '../../../protocol
 import { writeReply } from '../../../protocol/reply_writer.ts';
 import { DEFAULT_SENTINEL_NAMES, sentinelReply } from '../../../protocol/sentinel_command.ts';
 import { type Member, memberOf } from '../../../raft/configuration.ts';
+import type { NodeId } from '../../../raft/message.ts';
 import type { HostedGroup } from '../../cluster/groups/hosted_group.ts';
 import { memberAddress } from '../../connection/member_address.ts';
 import type { Subscriber } from '../../connection/subscriber.ts';
 import type { NodeOptions } from '../../options/node_options.ts';
 import type { Bus } from '../../peers/bus.ts';
 import { Subscriptions, type Topic } from '../pubsub/subscriptions.ts';
+import { eventOfReturn, eventsOfFailover, type SentinelEvent } from './sentinel_events.ts';
 import { SentinelPeers } from './sentinel_peers.ts';
 
-const CHANNEL = utf8('+switch-master');
-const EVENT = { type: 'publish', scope: 'channel', channel: CHANNEL, payload: utf8('') } as const;
+const NO_PAYLOAD = utf8('');
 /** In microseconds. */
 const MESSAGE_COST = 20;
 
@@ -51,6 +52,8 @@ export class Sentinel {
   #master: Member | null = null;
   /** The master that a connection was told of, until it subscribes. */
   readonly #told = new WeakMap<Connection, Member>();
+  /** The members that were announced as down. */
+  readonly #down = new Set<NodeId>();
   readonly #announcements = new Queue<Slices<void>>();
   #timer: Timer | null = null;
 
@@ -115,6 +118,13 @@ export class Sentinel {
     if (told !== undefined) this.#planAnnouncement(told, connection);
   }
 
+  onLinkUp(peer: NodeId): void {
+    this.peers.onLinkUp(peer);
+    const member = memberOf(this.#node.first.replica.raft.configuration, peer);
+    if (this.#down.delete(peer) && member && this.#master !== null)
+      this.#plan([eventOfReturn(member, this.#master)], null);
+  }
+
   stop(): void {
     this.#timer?.cancel();
   }
@@ -132,8 +142,18 @@ export class Sentinel {
   #planAnnouncement(from: Member, only: Connection | null): void {
     const to = this.#master;
     if (to === null || to.id === from.id) return;
+    const { options, first, bus } = this.#node;
+    const isDown = from.id !== options.id && !bus.isUp(from.id);
+    if (isDown) this.#down.add(from.id);
+    this.#plan(
+      eventsOfFailover({ from, to, isDown, members: first.replica.raft.configuration.members }),
+      only,
+    );
+  }
+
+  #plan(events: readonly SentinelEvent[], only: Connection | null): void {
     if (this.subscriptions.subscribers + this.#clientSubscriptions.subscribers === 0) return;
-    this.#announcements.push(new Slices(this.#announce([from, to], only)));
+    for (const event of events) this.#announcements.push(new Slices(this.#announce(event, only)));
     this.#timer ??= this.#node.options.clock.after(0, this.#runSlice);
   }
 
@@ -142,19 +162,25 @@ export class Sentinel {
     this.#timer = this.#announcements.size > 0 ? this.#node.options.clock.after(0, this.#runSlice) : null;
   };
 
-  *#announce(masters: readonly Member[], only: Connection | null): Work<void> {
+  *#announce(event: SentinelEvent, only: Connection | null): Work<void> {
+    const message = {
+      type: 'publish',
+      scope: 'channel',
+      channel: utf8(event.channel),
+      payload: NO_PAYLOAD,
+    } as const;
     const { askedNames } = this.peers;
     const names = [...new Set([...this.names, ...askedNames])];
     // An application that subscribes to `*` expects only its own messages, unless it uses Sentinel.
-    const ofClients = (yield* this.#clientSubscriptions.topicsOf(EVENT)).filter(
+    const ofClients = (yield* this.#clientSubscriptions.topicsOf(message)).filter(
       ({ scope }) => scope === 'channel' || askedNames.size > 0,
     );
-    for (const topic of [...ofClients, ...(yield* this.subscriptions.topicsOf(EVENT))]) {
+    for (const topic of [...ofClients, ...(yield* this.subscriptions.topicsOf(message))]) {
       for (const subscriber of topic.subscribers.keys()) {
         // The master of a proxy's clients stays the proxy, and drivers have none.
         if (subscriber.outlet !== null || subscriber.sink !== null) continue;
         if (only !== null && only !== subscriber.client.connection) continue;
-        this.#send(subscriber, topic, names, masters);
+        this.#send(subscriber, topic, names, event);
         yield MESSAGE_COST * names.length;
       }
     }
@@ -164,13 +190,13 @@ export class Sentinel {
     { client }: Subscriber,
     { scope, bytes }: Topic,
     names: readonly string[],
-    masters: readonly Member[],
+    { channel, text }: SentinelEvent,
   ): void {
     const { connection, protocol } = client;
-    const addresses = masters.flatMap((member) => this.#addressOf(member, connection) ?? []);
-    const change = addresses.map(({ host, port }) => `${host} ${port}`).join(' ');
+    const addressOf = (member: Member): Address =>
+      this.#addressOf(member, connection) ?? { host: '?', port: 0 };
     const head = scope === 'pattern' ? ['pmessage', bytes] : ['message'];
-    const pushes = names.map((name) => [...head, CHANNEL, `${name} ${change}`].map(replyOf));
+    const pushes = names.map((name) => [...head, channel, text(name, addressOf)].map(replyOf));
     connection.write(writeReply({ type: 'pushes', pushes }, protocol));
   }
 }
