@@ -1,17 +1,51 @@
-/** One node's LRU cache of script sources, by digest. As in Redis, a client that gets NOSCRIPT sends the source again. */
+/**
+ * One node's cache of script sources, by digest. As in Redis, a client that gets NOSCRIPT sends the source again.
+ *
+ * Redis never evicts what SCRIPT LOAD has brought, and many clients rely on that. Here the scripts of EVAL are evicted first,
+ * down to a quarter of the cache. Within each kind the least recently used goes.
+ */
 import { byteTextOf } from '../codec/byte_text.ts';
 import { digestOf } from './libraries/redis.ts';
 
 export const SCRIPT_CACHE_BYTES = 32 * 1024 * 1024;
 const OVERHEAD_BYTES = 256;
 const DIGEST_BYTES = 40;
+const EVALUATED_SHARE = 0.25;
 
-export class ScriptCache {
-  /** Least recently used first. */
-  readonly #sources = new Map<string, Uint8Array>();
-  #bytes = 0;
+/** The sources of one kind, least recently used first. */
+class Sources {
+  readonly byDigest = new Map<string, Uint8Array>();
+  bytes = 0;
   #lastUsed: Uint8Array | null = null;
 
+  add(digest: string, source: Uint8Array): void {
+    this.#lastUsed = source;
+    this.byDigest.set(digest, source);
+    this.bytes += source.length + OVERHEAD_BYTES;
+  }
+
+  use(digest: string): Uint8Array | null {
+    const source = this.byDigest.get(digest);
+    if (source === undefined) return null;
+    if (source === this.#lastUsed) return source;
+    this.#lastUsed = source;
+    this.byDigest.delete(digest);
+    this.byDigest.set(digest, source);
+    return source;
+  }
+
+  remove(digest: string): Uint8Array | null {
+    const source = this.byDigest.get(digest);
+    if (source === undefined) return null;
+    this.byDigest.delete(digest);
+    this.bytes -= source.length + OVERHEAD_BYTES;
+    return source;
+  }
+}
+
+export class ScriptCache {
+  #loaded = new Sources();
+  #evaluated = new Sources();
   readonly #bytesMax: number;
 
   constructor(bytesMax = SCRIPT_CACHE_BYTES) {
@@ -19,25 +53,28 @@ export class ScriptCache {
   }
 
   get bytes(): number {
-    return this.#bytes;
+    return this.#loaded.bytes + this.#evaluated.bytes;
   }
 
   get size(): number {
-    return this.#sources.size;
+    return this.#loaded.byDigest.size + this.#evaluated.byDigest.size;
   }
 
-  /** Returns the digest. */
+  /** For EVAL. Returns the digest. */
   add(source: Uint8Array): string {
     const digest = digestOf(source);
     if (this.#use(digest) !== null) return digest;
-    this.#lastUsed = new Uint8Array(source);
-    this.#sources.set(digest, this.#lastUsed);
-    this.#bytes += source.length + OVERHEAD_BYTES;
-    for (const [oldest, { length }] of this.#sources) {
-      if (this.#bytes <= this.#bytesMax) break;
-      this.#sources.delete(oldest);
-      this.#bytes -= length + OVERHEAD_BYTES;
-    }
+    this.#evaluated.add(digest, new Uint8Array(source));
+    this.#evict();
+    return digest;
+  }
+
+  /** For SCRIPT LOAD. Returns the digest. */
+  load(source: Uint8Array): string {
+    const digest = digestOf(source);
+    if (this.#loaded.use(digest) !== null) return digest;
+    this.#loaded.add(digest, this.#evaluated.remove(digest) ?? new Uint8Array(source));
+    this.#evict();
     return digest;
   }
 
@@ -53,17 +90,20 @@ export class ScriptCache {
   }
 
   clear(): void {
-    this.#sources.clear();
-    this.#bytes = 0;
+    this.#loaded = new Sources();
+    this.#evaluated = new Sources();
   }
 
   #use(digest: string): Uint8Array | null {
-    const source = this.#sources.get(digest);
-    if (source === undefined) return null;
-    if (source === this.#lastUsed) return source;
-    this.#lastUsed = source;
-    this.#sources.delete(digest);
-    this.#sources.set(digest, source);
-    return source;
+    return this.#loaded.use(digest) ?? this.#evaluated.use(digest);
+  }
+
+  #evict(): void {
+    while (this.bytes > this.#bytesMax) {
+      const sources =
+        this.#evaluated.bytes > EVALUATED_SHARE * this.#bytesMax ? this.#evaluated : this.#loaded;
+      const [oldest] = sources.byDigest.keys();
+      sources.remove(oldest);
+    }
   }
 }

@@ -47,6 +47,19 @@ it('a function works across shards and through the proxy, and takes effect once 
   expect(client.ask(`FCALL add 1 ${from} 1`)).toBe('-ERR Function not found');
 });
 
+it('a function is found in any letter case, and an exact match wins', () => {
+  const client = new ShardRig(1).client();
+  const functions = ['getName', 'twin', 'TWIN'].map(
+    (name) => `redis.register_function('${name}', function() return '${name}' end)`,
+  );
+  client.ask(['FUNCTION', 'LOAD', `#!lua name=cases\n${functions.join('\n')}`]);
+  expect(client.pipeline('FCALL GETNAME 0', 'FCALL twin 0', 'FCALL TWIN 0')).toEqual([
+    'getName',
+    'twin',
+    'TWIN',
+  ]);
+});
+
 it('a node without a leader does not queue a call of the version that it knows', () => {
   const rig = new ShardRig(3);
   const client = rig.client(1);

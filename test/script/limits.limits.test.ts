@@ -116,6 +116,17 @@ describe('a script', () => {
     }
     expect([cache.find(unused), cache.size]).toEqual([null, 32]);
   });
+
+  it('is not evicted by EVAL once it is loaded, and leaves EVAL room', () => {
+    const cache = new ScriptCache(40_000);
+    const source = (n: number) => utf8(`${n}`.padEnd(744));
+    cache.add(source(0));
+    const loaded = Array.from({ length: 30 }, (_none, n) => utf8(cache.load(source(n))));
+    for (let n = 100; n < 200; n++) cache.add(source(n));
+    expect(loaded.map((digest) => cache.find(digest))).not.toContain(null);
+    for (let n = 200; n < 300; n++) cache.load(source(n));
+    expect([cache.find(utf8(cache.add(source(300)))), cache.bytes]).toEqual([source(300), 40_000]);
+  });
 });
 
 it('counts long call arguments against the step limit, and converts a number beyond 64 bits as Redis does', () => {

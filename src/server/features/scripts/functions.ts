@@ -22,6 +22,8 @@ export interface Library {
 }
 
 interface Callable {
+  /** As its library has registered it. */
+  readonly name: Uint8Array;
   readonly source: Uint8Array;
   readonly mayWrite: boolean;
 }
@@ -30,6 +32,7 @@ export class Functions {
   libraries: readonly Library[] = [];
   readonly #stored: SystemValue;
   #byName = new Map<string, Callable>();
+  #byLowerCaseName = new Map<string, Callable>();
 
   constructor(router: Router) {
     this.#stored = new SystemValue({
@@ -41,8 +44,9 @@ export class Functions {
     });
   }
 
+  /** Redis ignores the letter case. Here two names may differ only in that, so an exact match wins. */
   find(name: string): Callable | undefined {
-    return this.#byName.get(name);
+    return this.#byName.get(name) ?? this.#byLowerCaseName.get(name.toLowerCase());
   }
 
   /** After the result `ok`, the copy holds every change that was acknowledged before this call. */
@@ -68,8 +72,12 @@ export class Functions {
     this.#byName = new Map(
       libraries.flatMap(({ code, functions }) => {
         const source = bytesOfText(scriptOfLibrary(code));
-        return functions.map(({ name, flags }) => [name, { source, mayWrite: !flags.includes('no-writes') }]);
+        return functions.map(({ name, flags }) => [
+          name,
+          { name: bytesOfText(name), source, mayWrite: !flags.includes('no-writes') },
+        ]);
       }),
     );
+    this.#byLowerCaseName = new Map([...this.#byName].map(([name, found]) => [name.toLowerCase(), found]));
   }
 }

@@ -64,7 +64,7 @@ export const SCRIPTS = feature({
       const refusal = checkScript(source);
       if (refusal !== null) return errorReply(refusal.message);
       const error = scriptChecks.checkAtOnce(source);
-      return error === null ? replyOf(scripts.add(source)) : plainAnswer(error);
+      return error === null ? replyOf(scripts.load(source)) : plainAnswer(error);
     },
     'script|exists': (digests, _client, { scripts }) =>
       replyOf(digests.map((digest) => (scripts.find(digest) === null ? 0 : 1))),
@@ -81,7 +81,7 @@ export const SCRIPTS = feature({
       if (refusal !== null) return done(errorReply(refusal.message));
       const source = word.slice();
       scriptChecks.check(source, (error) =>
-        done(error === null ? replyOf(scripts.add(source)) : plainAnswer(error)),
+        done(error === null ? replyOf(scripts.load(source)) : plainAnswer(error)),
       );
     },
     'script|kill': killScript,

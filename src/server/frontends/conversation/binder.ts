@@ -87,7 +87,7 @@ export class Binder {
     return this.#bindScript(client, {
       ...call,
       source: found.source,
-      args: [call.source, ...call.args],
+      args: [found.name, ...call.args],
       mode,
     });
   }
