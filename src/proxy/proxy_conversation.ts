@@ -12,6 +12,7 @@ import { isOwn } from './own_commands.ts';
 import { isError } from './part.ts';
 import type { ProxyClient } from './proxy_client.ts';
 import type { ProxyParts } from './proxy_parts.ts';
+import { StandaloneDisguise } from './standalone_disguise.ts';
 import { TransactionBlock } from './transaction_block.ts';
 import { Unit } from './unit.ts';
 
@@ -23,6 +24,7 @@ export class ProxyConversation {
   readonly #client: ProxyClient;
   readonly #proxy: ProxyParts;
   readonly #block: TransactionBlock;
+  readonly #disguise = new StandaloneDisguise();
 
   constructor(client: ProxyClient, proxy: ProxyParts) {
     this.#client = client;
@@ -78,6 +80,8 @@ export class ProxyConversation {
     if (block.isOpen && isOwn(command))
       return this.refuse(parsed, errorReply(`'${found?.name}' does not work inside MULTI through the proxy`));
     if (block.isOpen) return block.add(parsed, source);
+    const disguised = this.#disguise.replyTo(command, this.#client.libraryName);
+    if (disguised !== null) return disguised;
     if (command.verb === 'say') return command.reply;
     if (isCaching(command)) return TRACKING_HANDLERS['client|caching'](command.args, this.#client);
     if (command.verb !== 'unwatch')
@@ -141,7 +145,7 @@ export class ProxyConversation {
         client.setSetting('consistency', command.terms.consistency === 'linearizable' ? null : bytes);
         client.readsStale = command.terms.consistency === 'stale';
       } else if (command.verb === 'task' && command.name === 'script|load')
-        this.#proxy.scripts.add(command.args[0]);
+        this.#proxy.scripts.load(command.args[0]);
     }
   }
 
