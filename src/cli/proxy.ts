@@ -33,6 +33,7 @@ const SHARED = [
   'answers',
   'sentinel-names',
   'connections-max',
+  'idle-timeout-seconds',
   'key-bytes-max',
   'value-bytes-max',
 ] as const;
@@ -109,6 +110,7 @@ async function runProxy(values: Values): Promise<void> {
     timeoutMs: Number(values['timeout-ms']),
     limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes, answers: values.answers as Answers },
     connectionsMax: Number(values['connections-max']),
+    idleTimeoutSeconds: Number(values['idle-timeout-seconds']),
     memoryBytes: Number(values['memory-bytes']),
     sentinelNames: sentinelNamesOf(values),
     onFailure: (error) => {

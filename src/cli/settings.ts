@@ -15,6 +15,7 @@ import { DEFAULT_SENTINEL_NAMES } from '../protocol/sentinel_command.ts';
 import { DEFAULT_CLOCK_DRIFT_PPM_MAX, DEFAULT_TIMING } from '../raft/core.ts';
 import { DEFAULT_FLOW } from '../raft/flow.ts';
 import { DEFAULT_SNAPSHOT_LIMITS } from '../replica/transfer/snapshots.ts';
+import { IDLE_SECONDS_MAX } from '../server/connection/idle_timeout.ts';
 import { MEMORY_BYTES, memoryPlan } from '../server/options/memory_plan.ts';
 import {
   CONNECTIONS_MAX,
@@ -120,6 +121,12 @@ export const SETTINGS = {
     'Hot collections and documents that stay decoded; 0: a 32nd of memory-bytes, up to 128MiB',
   ),
   'connections-max': count(CONNECTIONS_MAX, 1, 1_000_000, 'Connections at a time'),
+  'idle-timeout-seconds': count(
+    0,
+    0,
+    IDLE_SECONDS_MAX,
+    'Closes a client that does nothing for this long; 0: never',
+  ),
   'vector-threads': count(DEFAULT_VECTOR_THREADS, 1, THREADS_MAX, 'Threads for vector indexes'),
   'vector-backfill-pause-ms': ms(0, 0, 10_000, 'Deprecated: slows VINDEX CREATE'),
   'key-bytes-max': bytes(DEFAULT_LIMITS.keyBytes, KIB, DEFAULT_LIMITS.keyBytes, 'Longest key in a command'),
@@ -272,6 +279,7 @@ export function tuningOf(given: Values): Partial<NodeOptions> {
     flow: numbers(Object.keys(DEFAULT_FLOW)),
     limits: { keyBytes, valueBytes, lineBytes: keyBytes + valueBytes, databases: number('databases') },
     connectionsMax: number('connections-max'),
+    idleTimeoutSeconds: number('idle-timeout-seconds'),
     vectors: {
       workers: new VectorThreads(number('vector-threads'), 'background'),
       backfillPauseMs: number('vector-backfill-pause-ms'),

@@ -15,6 +15,7 @@ import { errorReply } from '../protocol/reply.ts';
 import { ScriptCache } from '../script/script_cache.ts';
 import { ClientMemory } from '../server/connection/client_memory.ts';
 import { CommandStatistics } from '../server/connection/command_statistics.ts';
+import { IdleTimeout } from '../server/connection/idle_timeout.ts';
 import { clientLine } from '../server/features/client_list/client_line.ts';
 import { COMMAND_TABLE } from '../server/features/command_table.ts';
 import { CONNECTIONS_MAX } from '../server/options/node_options.ts';
@@ -53,6 +54,7 @@ export class RedisProxy implements ProxyParts {
     { readonly session: ProxySession; readonly listener: Listener }
   >();
   readonly #listeners: readonly Listener[];
+  readonly #idleTimeout: IdleTimeout;
   #isStopped = false;
 
   constructor(options: ProxyOptions) {
@@ -72,6 +74,11 @@ export class RedisProxy implements ProxyParts {
       sessions,
       options,
     );
+    this.#idleTimeout = new IdleTimeout(clock, (sinceMs) => {
+      for (const [client, { session }] of this.#sessions)
+        if (session.isIdleSince(sinceMs) && !client.isSubscribed) this.kill(client);
+    });
+    this.#idleTimeout.set(options.idleTimeoutSeconds ?? 0);
     this.#listeners = options.listen.map((address) => {
       const onError = (error: Error): void => {
         // Failing to open a port is fatal. Failing to accept one connection is not.
@@ -117,6 +124,7 @@ export class RedisProxy implements ProxyParts {
   /** Answers the commands in flight, within their timeout, and closes all connections. */
   stop(done: () => void): void {
     this.#isStopped = true;
+    this.#idleTimeout.set(0);
     for (const listener of this.#listeners) listener.close();
     const sessions = [...this.#sessions.values()];
     const patience = this.clock.after(this.timeoutMs, () => {

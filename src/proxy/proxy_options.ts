@@ -21,6 +21,8 @@ export interface ProxyOptions {
   readonly timeoutMs?: number;
   readonly limits?: ProtocolLimits;
   readonly connectionsMax?: number;
+  /** A client that does nothing for this long is closed. Default, and 0: never. */
+  readonly idleTimeoutSeconds?: number;
   /** The budget for clients' commands and unread replies. */
   readonly memoryBytes?: number;
   readonly sentinelNames?: readonly string[];

@@ -9,6 +9,7 @@ import type { ParserState } from '../connection/connection_state.ts';
 import { CONNECTIONS_MAX } from '../options/node_options.ts';
 import { ClientState, type KnownUsers } from './client_state.ts';
 import { ConnectionLimit } from './connection_limit.ts';
+import { SilentClients } from './silent_clients.ts';
 
 export interface ClientSession extends MemoryHolder {
   /** Closes the connection after its pending replies. */
@@ -36,6 +37,7 @@ export interface ClientsOptions {
 
 export class Clients {
   readonly sessions = new Map<ClientState, ClientSession>();
+  readonly silent = new SilentClients(() => ++this.counts.clients);
   readonly connections: ConnectionLimit;
   readonly memory: ClientMemory;
   readonly statistics = new CommandStatistics();
@@ -73,7 +75,7 @@ export class Clients {
     return share === null ? this.firstPort : (this.#options.shards.options.clusterPort ?? 0);
   }
 
-  /** The clients that CLIENT LIST shows. */
+  /** The clients that CLIENT LIST shows, apart from the silent ones. */
   get listed(): ClientState[] {
     return [...this.sessions.keys()].filter(({ isKilled }) => !isKilled);
   }
@@ -85,12 +87,13 @@ export class Clients {
     session: ClientSession,
   ): ClientState<Parser> {
     const { shards } = this.#options;
+    const silent = this.silent.find(connection);
     const client = new ClientState(
-      ++this.counts.clients,
+      silent?.client?.id ?? ++this.counts.clients,
       connection,
       parser,
       shards,
-      shards.options.clock.monotonicMs(),
+      silent?.atMs ?? shards.options.clock.monotonicMs(),
     );
     this.sessions.set(client, session);
     return client;

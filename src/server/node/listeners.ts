@@ -143,11 +143,19 @@ export class Listeners {
       if (this.port === 0) this.#parts.onFailure(error);
       else logger.log('warn', 'accept-failed', { node: id, why: error.message });
     };
-    this.#listeners.push(network.listen(address, (one) => this.#onConnection(one, rules), onError));
+    const listener: Listener = network.listen(
+      address,
+      (one) => this.#onConnection(one, listener.port, rules),
+      onError,
+    );
+    this.#listeners.push(listener);
   }
 
-  #onConnection(connection: Connection, rules: PortRules): void {
-    const { options } = this.#parts;
+  #onConnection(connection: Connection, port: number, rules: PortRules): void {
+    const {
+      options,
+      clients: { silent },
+    } = this.#parts;
     if (this.#isStopped) {
       connection.handler = this.#ignore(connection);
       connection.destroy();
@@ -160,12 +168,17 @@ export class Listeners {
           bytes[0] === PREAMBLE[0] && rules.own === undefined
             ? this.#acceptPeer(connection, rules)
             : this.#acceptClient(connection, bytes[0], rules);
+        silent.delete(connection);
         connection.handler.onData(bytes);
       },
       onEnd: () => connection.destroy(),
-      onClose: () => this.#connections.delete(connection),
+      onClose: () => {
+        silent.delete(connection);
+        this.#connections.delete(connection);
+      },
     };
     connection.handler = handler;
+    if (rules.own === undefined) silent.add(connection, port, options.clock.monotonicMs());
     this.#silentSinceMs.set(handler, options.clock.monotonicMs());
     this.accepted++;
     this.#connections.add(connection);

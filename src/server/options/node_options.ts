@@ -112,6 +112,8 @@ export interface NodeOptions {
   readonly luaRunner?: LuaRunner;
   /** Limit on open connections, including those of peers. Further clients get an error and are closed. */
   readonly connectionsMax?: number;
+  /** A client that does nothing for this long is closed. Default, and 0: never. */
+  readonly idleTimeoutSeconds?: number;
   /** The file descriptors that connections and shards may use together. By default there is no limit. */
   readonly descriptorsMax?: number;
   /** Called after a fatal error has stopped the node. */

@@ -178,6 +178,15 @@ describe("a driver's write", () => {
     expect(driver.call(command('ACL SETUSER x', once(0, 2, true))).error).toMatchObject(inDoubt);
   });
 
+  it('gets the first answer of its script at a node that has just joined', () => {
+    const rig = new ShardRig(3);
+    const once = new RawDriver(rig, 1).open();
+    const words = ['EVAL', "return redis.call('INCR', 'n')", '0'].map(utf8);
+    const at = (id: number, repeated: boolean) =>
+      new RawDriver(rig, id).call(ask('command', { words }, once(0, 1, repeated)));
+    expect([at(1, false), at(rig.addNode(), true)]).toEqual(Array(2).fill({ reply: { integer: 1 } }));
+  });
+
   it('may be retried after an unknown outcome only if it has a lane', () => {
     const rig = new ShardRig(3);
     const leader = rig.leader();

@@ -10,34 +10,49 @@ import {
   task,
 } from '../../../protocol/node_commands.ts';
 import type { ClientState } from '../../clients/client_state.ts';
+import { SilentClient } from '../../clients/silent_clients.ts';
+import { IDLE_SECONDS_MAX, IdleTimeout } from '../../connection/idle_timeout.ts';
 import { BLOCKING } from '../blocking/index.ts';
 import { feature } from '../feature.ts';
+import { MONITOR } from '../monitor/index.ts';
+import { integerSetting } from '../setting.ts';
 import { CLIENT_HANDLERS, type ClientRegistry } from './client_commands.ts';
-import { clientLine } from './client_line.ts';
+import { clientLine, hasSubscriptions } from './client_line.ts';
+
+type Listed = ClientState | SilentClient;
 
 const OTHER_CLIENTS: Access = { access: 'admin', categories: ['admin', 'dangerous', 'connection'] };
 
 export const CLIENT_LIST = feature({
-  needs: ['clock', 'clients'],
-  uses: [BLOCKING],
-  start({ clock, clients, blocked }) {
-    const localAddressOf = (client: ClientState): string =>
-      `${client.connection.localHost ?? ''}:${clients.portOf(client)}`;
+  needs: ['options', 'clock', 'clients'],
+  uses: [BLOCKING, MONITOR],
+  start({ options, clock, clients, blocked, monitors }) {
+    const localAddressOf = (client: Listed): string =>
+      `${client.connection.localHost ?? ''}:${client instanceof SilentClient ? client.port : clients.portOf(client)}`;
     const registry: ClientRegistry = {
       clock,
       get listedClients() {
-        return clients.listed;
+        return [...clients.listed, ...clients.silent.list()].sort((a, b) => a.id - b.id);
       },
       localAddressOf,
-      describe: (client: ClientState) =>
+      describe: (client: Listed) =>
         clientLine(client, clock.monotonicMs(), {
           localAddress: localAddressOf(client),
-          isBlocked: blocked.isBlocked(client),
+          isBlocked: !(client instanceof SilentClient) && blocked.isBlocked(client),
         }),
-      kill: (client: ClientState) => clients.kill(client),
-      unblock: (client: ClientState, answer) => blocked.unblock(client, answer),
+      kill: (client: Listed) =>
+        client instanceof SilentClient ? clients.silent.close(client.connection) : clients.kill(client),
+      unblock: (client: Listed, answer) =>
+        !(client instanceof SilentClient) && blocked.unblock(client, answer),
     };
-    return { registry };
+    const idleTimeout = new IdleTimeout(clock, (sinceMs) => {
+      clients.silent.closeOlderThan(sinceMs);
+      for (const [client, session] of clients.sessions)
+        if (session.isIdleSince(sinceMs) && !hasSubscriptions(client) && !monitors.has(client))
+          clients.kill(client);
+    });
+    idleTimeout.set(options.idleTimeoutSeconds ?? 0);
+    return { registry, idleTimeout };
   },
   commands: {
     CLIENT: {
@@ -62,4 +77,10 @@ export const CLIENT_LIST = feature({
     },
   },
   handlers: CLIENT_HANDLERS,
+  settings: ({ idleTimeout }) => ({
+    timeout: integerSetting(idleTimeout.seconds, [0, IDLE_SECONDS_MAX], (seconds) =>
+      idleTimeout.set(seconds),
+    ),
+  }),
+  on: { stop: ({ idleTimeout }) => idleTimeout.set(0) },
 });

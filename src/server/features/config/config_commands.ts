@@ -28,7 +28,6 @@ function settingsOf({ options, clients, limits, reports }: ConfigParts): Map<str
         connections.max = max;
       }),
       'proto-max-bulk-len': fixedSetting(limits.valueBytes),
-      timeout: fixedSetting(0),
       maxmemory: fixedSetting(0),
       'maxmemory-policy': fixedSetting('noeviction'),
       appendonly: fixedSetting('yes'),

@@ -88,7 +88,7 @@ function redisSections(client: ClientState, parts: InfoParts): Layout {
       uptime_in_days: Math.floor(seconds / 86_400),
     },
     Clients: {
-      connected_clients: clients.listed.length,
+      connected_clients: clients.listed.length + clients.silent.size,
       maxclients: clients.connections.limit,
       blocked_clients: null,
       tracking_clients: null,

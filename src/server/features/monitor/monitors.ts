@@ -58,6 +58,10 @@ export class Monitors implements WordTap {
     return OK;
   }
 
+  has(client: ClientState): boolean {
+    return this.#monitors.has(client);
+  }
+
   remove(client: ClientState): void {
     if (this.isOn && this.#monitors.delete(client)) this.isOn = this.#monitors.size > 0;
   }
