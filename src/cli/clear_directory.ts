@@ -13,6 +13,7 @@ import {
   shardOfPath,
 } from '../embedded/backup/paths.ts';
 import { syncDirectoryNow } from '../io/node/directory_names.ts';
+import { DEFECT_FILE } from './defect_note.ts';
 
 const IDENTITIES = ['identity.json', 'founder.json'] as const;
 const PARTS = [
@@ -21,6 +22,7 @@ const PARTS = [
   'snapshot',
   'mend',
   'odd',
+  DEFECT_FILE,
   'user-change',
   'probe.tmp',
   'reserve.tmp',

@@ -28,6 +28,7 @@ import { CONNECTIONS_MAX } from '../server/options/node_options.ts';
 import { ThreadRunBuilder } from '../threads/thread_run_builder.ts';
 import type { Values } from './args.ts';
 import { clearDirectory } from './clear_directory.ts';
+import { noteDefect, takeDefectNote } from './defect_note.ts';
 import { exitStatusOf } from './exit_status.ts';
 import { given } from './given.ts';
 import { shrinkHeapUnderPressure, spaceOutCollections } from './heap.ts';
@@ -94,6 +95,10 @@ export async function startNode(options: HostOptions): Promise<Node> {
   if (options.clear) clearDirectory(directory);
   if (anew !== null) writeIdentity(directory, anew);
   const place = await placeOf(options);
+  const defect = takeDefectNote(directory);
+  if (defect !== null)
+    logger.log('warn', 'resident-set-off', { why: `the last run ended with a defect: ${defect}` });
+  process.on('uncaughtExceptionMonitor', (error) => noteDefect(directory, error));
   const openFiles = openFilesMax();
   const descriptorsMax = descriptorsMaxOf(openFiles);
   const connectionsWanted = tuning.connectionsMax ?? CONNECTIONS_MAX;
@@ -115,15 +120,23 @@ export async function startNode(options: HostOptions): Promise<Node> {
         diskSpace: () => diskSpace(directory),
         connectionsMax: Math.min(connectionsWanted, descriptorsMax),
         descriptorsMax,
-        store: { ...tuning.store, runBuilder: new ThreadRunBuilder(diskOptions.reads) },
+        store: {
+          ...tuning.store,
+          ...(defect !== null && { residentBytes: 0 }),
+          runBuilder: new ThreadRunBuilder(diskOptions.reads),
+        },
         onFailure: (error) => {
+          noteDefect(directory, error);
           process.stderr.write(`envelopedb: node ${place.id} cannot go on: ${error.message}\n`);
           process.exit(exitStatusOf(error));
         },
       },
       (outcome) => {
         if (outcome.ok) resolve(outcome.value);
-        else reject(outcome.error);
+        else {
+          noteDefect(directory, outcome.error);
+          reject(outcome.error);
+        }
       },
     );
   });

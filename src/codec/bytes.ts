@@ -52,6 +52,16 @@ export function utf8(text: string): Uint8Array {
   return bytes;
 }
 
+/** Writes the whole text to the start of a target that has room for it, and returns the number of bytes. */
+export function writeUtf8(text: string, target: Uint8Array): number {
+  const { read, written } = encoder.encodeInto(text, target);
+  if (read === text.length) return written;
+  // From Node 25.4 on, `encodeInto` may stop early in a target that fits exactly (nodejs/node#65994).
+  const bytes = encoder.encode(text);
+  target.set(bytes);
+  return bytes.length;
+}
+
 /** Decodes UTF-8; malformed bytes become U+FFFD. */
 export function fromUtf8(bytes: Uint8Array): string {
   if (bytes.length > LOOP_DECODED_MAX) return decoder.decode(bytes);

@@ -15,6 +15,8 @@ export interface Handle {
 
 /** A store or a draft, for records that only their owner cares about. Its writes pass no journal, upkeep or digest. */
 export interface ByHandle {
+  /** Without one, a document is never split into spans, so a defect in those cannot stop the node. */
+  readonly hasResidentSet: boolean;
   /** Null if the caller must look the key up. */
   peekAt(handle: Handle): DecodedRecord | null;
   putAt(handle: Handle, record: DecodedRecord): void;

@@ -63,6 +63,7 @@ export interface FoundEmptyRange {
 }
 
 export class Memtables implements ByHandle {
+  readonly hasResidentSet: boolean;
   readonly #residents: ResidentSet;
   readonly #memtableBytes: number;
   #active: Memtable;
@@ -90,6 +91,7 @@ export class Memtables implements ByHandle {
   /** @param flushedIndex The last log index that the tables cover. */
   constructor(memtableBytes: number, flushedIndex: Index, budget: ResidentBudget) {
     this.#memtableBytes = memtableBytes;
+    this.hasResidentSet = budget.bytesMax > 0;
     this.#residents = new ResidentSet(budget);
     this.#active = new Memtable(memtableBytes);
     this.#appliedIndex = flushedIndex;

@@ -85,7 +85,8 @@ export class Document {
     const bytes = found.copy();
     const text = yield* checkedText(bytes);
     const isLong = bytes.length > TEXT_SPANS_MAX * SPAN_CHARACTERS.value;
-    const root = isLong && mayStayParsed(found) ? yield* splitJson(text, 0) : null;
+    const maySplit = isLong && mayStayParsed(found) && keys.cells.byHandle?.hasResidentSet !== false;
+    const root = maySplit ? yield* splitJson(text, 0) : null;
     if (root !== null && isWorthKeeping(root)) offer(keys, key, bytes, root);
     return yield* Document.#ofValid(root ?? text, queries, below, effort);
   }

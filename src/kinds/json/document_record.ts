@@ -1,6 +1,7 @@
 /** The record of a key whose document stays parsed (`spans.ts`). Its bytes are those of any other document: a header and the text. */
 
 import { assert } from '../../base/assert.ts';
+import { writeUtf8 } from '../../codec/bytes.ts';
 import { Scratch } from '../../codec/scratch.ts';
 import { DecodedValue, DOCUMENT, type Header } from '../../kv/records/stored_value.ts';
 import type { Index } from '../../log/entry.ts';
@@ -13,7 +14,6 @@ const SPAN_BYTES = 400;
 const HELD_PER_BYTE = 2;
 
 const [COMMA, CLOSE_OBJECT, CLOSE_ARRAY] = [...',}]'].map((character) => character.charCodeAt(0));
-const encoder = new TextEncoder();
 const scratch = new Scratch();
 
 export class DocumentRecord extends DecodedValue {
@@ -59,7 +59,7 @@ export class DocumentRecord extends DecodedValue {
 function writeContainer({ spans, isObject }: LongContainer, target: Uint8Array, start: number): number {
   let at = start;
   for (const { text, child } of spans) {
-    const { written } = encoder.encodeInto(text, target.subarray(at));
+    const written = writeUtf8(text, target.subarray(at));
     if (at > start) target[at] = COMMA;
     at += written - 1;
     if (child !== null) at = writeContainer(child, target, at);

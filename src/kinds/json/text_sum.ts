@@ -3,11 +3,11 @@
  * of its parts, however it is divided. It enters the digest, and changes only with the types of the digests' messages.
  */
 
+import { writeUtf8 } from '../../codec/bytes.ts';
 import { Scratch } from '../../codec/scratch.ts';
 
 const BASE = 0x01000193;
 const BYTES_PER_CHARACTER_MAX = 3;
-const encoder = new TextEncoder();
 const scratch = new Scratch();
 
 export class TextSum {
@@ -18,7 +18,7 @@ export class TextSum {
 
   static of(text: string): TextSum {
     const bytes = scratch.lend(BYTES_PER_CHARACTER_MAX * text.length);
-    return TextSum.ofBytes(bytes, encoder.encodeInto(text, bytes).written);
+    return TextSum.ofBytes(bytes, writeUtf8(text, bytes));
   }
 
   static ofBytes(bytes: Uint8Array, length = bytes.length): TextSum {

@@ -136,6 +136,10 @@ export class Draft implements KeyValueStore, ByHandle {
     if (this.#changes.get(key) === undefined) this.#base.keep?.(key, record);
   }
 
+  get hasResidentSet(): boolean {
+    return this.#baseByHandle?.hasResidentSet ?? true;
+  }
+
   peekAt(handle: Handle): DecodedRecord | null {
     if (this.#deleted.length > 0) return null;
     const at = this.#positionAt(handle);

@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { PeerRevision } from '../../../src/base/peer_revision.ts';
 import { setTinySizes } from '../../../src/base/sizes.ts';
-import { utf8 } from '../../../src/codec/bytes.ts';
+import { fromUtf8, utf8 } from '../../../src/codec/bytes.ts';
 import { DocumentRecord } from '../../../src/kinds/json/document_record.ts';
 import { storeKey } from '../../../src/kv/records/key_space.ts';
 import { ShardRig } from '../../shards/rig.ts';
@@ -84,6 +84,21 @@ describe('a hot document', () => {
     run('JSON.ARRPOP', 'k', '$', '0');
     expect(record().root.spans.filter((span) => !before.has(span))).toHaveLength(2);
     expect(encoding).not.toHaveBeenCalled();
+  });
+
+  it('is encoded whole by a TextEncoder that stops early in a buffer that fits exactly, as that of Node 26 does', () => {
+    const json = JSON.stringify([...ITEMS, 'я'.repeat(300)]);
+    const record = hotNode(json).record();
+    const encoder = TextEncoder.prototype;
+    const { encodeInto } = encoder;
+    vi.spyOn(encoder, 'encodeInto').mockImplementation(function (this: typeof encoder, text, target) {
+      return encodeInto.call(
+        this,
+        text,
+        text.includes('я') ? target.subarray(0, utf8(text).length - 1) : target,
+      );
+    });
+    expect(fromUtf8(record.lendBytes().subarray(record.start))).toBe(json);
   });
 
   it('fills the memtable with dear commands, so that a restart repeats few of them', () => {
